@@ -55,6 +55,10 @@ void World::fetch(const model::ServerId& to, const model::MdFetch& request, base
   call<model::MdFetchReply>(to, "md.fetch", wire::encode(request), timeout, std::move(done));
 }
 
+void World::storage_usage(const model::ServerId& partd, const Done<model::StorageUsage>& done) {
+  call<model::StorageUsage>(partd, "storage.usage", "", meta::kFetchTimeout, done);
+}
+
 void World::abort(const model::ServerId& to, const model::MdAbort& request) {
   if (auto* p = peer(to)) p->notify("md.abort", wire::encode(request));
 }

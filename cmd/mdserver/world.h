@@ -44,6 +44,7 @@ class World final : public meta::Host {
              Done<model::MdStoreReply> done) override;
   void fetch(const model::ServerId& to, const model::MdFetch& request, base::Duration timeout,
              Done<model::MdFetchReply> done) override;
+  void storage_usage(const model::ServerId& partd, const Done<model::StorageUsage>& done) override;
   void abort(const model::ServerId& to, const model::MdAbort& request) override;
   void tell_changed(const model::ServerId& partd, const model::MapChanged& message) override;
 

@@ -39,6 +39,11 @@ base::Result<std::optional<model::Timeline>> Timelines::last_dropped(const std::
     const auto& definition = table->definition;
     last = std::max(last.value_or(model::Timeline{}), definition ? timeline_of(*definition) : model::Timeline{});
   }
+  // A pruned record may have had this name. This read comes last, because pruning can run during the others.
+  const auto pruned = coord_.get(md_.layout().dropped());
+  if (!pruned && pruned.error().code != base::Code::not_found) return base::fail(pruned.error());
+  if (pruned && !pruned->value.empty())
+    last = std::max(last.value_or(model::Timeline{}), coord::dropped_timeline(pruned->value));
   return last;
 }
 

@@ -47,6 +47,12 @@ std::string dropped_table_text(const model::Metadata& final_map) {
   return dropped_text({final_map.name, final_map.txnseq}) + lines.text();
 }
 
+std::string pruned_drops_text(model::Timeline highest) { return Lines().add("timeline", highest.value).text(); }
+
+model::Timeline dropped_timeline(std::string_view text) {
+  return {Lines::parse(text).need_number("timeline").value_or(0)};
+}
+
 base::Result<DroppedTable> parse_dropped_table(std::string_view text) {
   TRY_ASSIGN(const auto dropped, parse_dropped(text));
   DroppedTable table{.name = dropped.table};

@@ -11,6 +11,7 @@
 
 #include "lib/base/result.h"
 #include "lib/model/map/metadata.h"
+#include "lib/model/timeline.h"
 
 namespace cantle::coord {
 
@@ -30,5 +31,10 @@ std::string replica_tag(const model::AssignmentId& assignment);
 
 std::string dropped_table_text(const model::Metadata& final_map);
 base::Result<DroppedTable> parse_dropped_table(std::string_view text);
+
+// The value of /dropped itself, which is empty until a record is pruned.
+std::string pruned_drops_text(model::Timeline highest);
+// Of that value, or of a record.
+model::Timeline dropped_timeline(std::string_view text);
 
 }  // namespace cantle::coord

@@ -61,6 +61,9 @@ void Chores::tick(TableAgent& agent, TableAgent* group_primary) {
     if (!map->ended.empty()) sweep_ended(agent, table, *map);
   }
   if (agent.config() != nullptr && agent.config()->regions_behind) reconcile(agent, table, map);
+  if (map->next_region.value > map->partitions.size() + kEndedRegionsMax &&
+      std::exchange(table.regions_checked, map->txnid) != map->txnid)
+    table.next_regions = std::min(table.next_regions, now() + kRegionsKeptMin);
   if (now() >= table.next_regions) {
     table.next_regions = now() + kRegionsEvery;
     sweep_regions(agent, table, map);
@@ -234,20 +237,22 @@ void Chores::sweep_regions(TableAgent& agent, Table& table, std::shared_ptr<cons
         const auto& d = t->agent->distribution();
         const auto used = region_nodes(*map);
         std::map<model::Region, base::Instant> unused;
-        size_t removed = 0;
+        std::vector<std::pair<base::Instant, model::Region>> by_age;
         for (const auto& text : names->names) {
           const model::Region region{static_cast<uint32_t>(std::strtoul(text.c_str(), nullptr, 10))};
           if (to_string(region) != text || used.contains(region) || region >= map->next_region) continue;
           const auto it = t->unused_since.find(region);
           const auto since = it != t->unused_since.end() ? it->second : now();
-          if (now() - since >= kRegionsKept && removed < kRegionsRemovedAtOnce) {
-            removed++;
-            remove_tree(host_.layout().region(d, region), [](base::Status) {});
-          } else {
-            unused[region] = since;
-          }
+          unused[region] = since;
+          by_age.emplace_back(since, region);
         }
         t->unused_since = std::move(unused);
+        std::ranges::sort(by_age);
+        const size_t excess = by_age.size() - std::min(by_age.size(), kEndedRegionsMax);
+        if (excess != 0) t->next_regions = std::max(now() + kDriveEvery, by_age.front().first + kRegionsKeptMin);
+        for (size_t i = 0; i < std::min(by_age.size(), kRegionsRemovedAtOnce); i++)
+          if (now() - by_age[i].first >= (i < excess ? kRegionsKeptMin : kRegionsKept))
+            remove_tree(host_.layout().region(d, by_age[i].second), [](const base::Status&) {});
       }));
 }
 

@@ -5,7 +5,7 @@
 //   * drives splits and merges whose task nobody has held for kUndrivenFor (reshape.md, "Driver")
 //   * SWEEP_ENDED once every server that held the parent has observed its end
 //   * brings region nodes up to METADATA where TableConfig says `regions_behind`
-//   * removes nodes of regions that ended or were aborted a day ago
+//   * removes nodes of regions that ended or were aborted a day ago, or sooner beyond kEndedRegionsMax
 //   * removes rings of the bell that everybody has heard
 //   * removes TableConfig and all under it once every assigned server has observed that the table was dropped, or is
 //   down or dead; such a server learns of the drop from /dropped/<uuid> when it returns
@@ -34,6 +34,8 @@ constexpr base::Duration kSweepEndedEvery = std::chrono::seconds(3);
 constexpr base::Duration kRemoveDroppedEvery = std::chrono::milliseconds(100);
 constexpr base::Duration kRegionsEvery = std::chrono::minutes(10);
 constexpr base::Duration kRegionsKept = std::chrono::hours(24);
+constexpr size_t kEndedRegionsMax = 64;  // of one table; older ones are kept only for kRegionsKeptMin
+constexpr base::Duration kRegionsKeptMin = std::chrono::seconds(15);
 constexpr size_t kDrivenAtOnce = 64;  // operations of one table
 constexpr size_t kRegionsRemovedAtOnce = 100;
 constexpr base::Duration kRingsKept = std::chrono::minutes(1);
@@ -68,6 +70,7 @@ class Chores {
     std::unique_ptr<MoveRunner> moves;
     std::unique_ptr<GroupRunner> group;  // only of a secondary, whose splits and merges no tool drives
     model::TxnId driven;                 // of a secondary: the map last searched for operations
+    model::TxnId regions_checked;        // the map that last scheduled a sweep of the regions
     base::Instant next_drive, next_sweep, next_regions, next_rings, next_removal;
     bool sweeping = false, reconciling = false, removing = false, listing = false, hearing = false;
     std::map<model::Region, base::Instant> unused_since;  // regions that METADATA does not know

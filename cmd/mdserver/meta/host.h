@@ -16,6 +16,7 @@
 #include "lib/meta/file_store.h"
 #include "lib/model/messages/md_messages.h"
 #include "lib/model/messages/messages.h"
+#include "lib/model/messages/storage_messages.h"
 
 namespace cantle::meta {
 
@@ -49,6 +50,9 @@ class Host {
                      Done<model::MdStoreReply> done) = 0;
   virtual void fetch(const model::ServerId& to, const model::MdFetch& request, base::Duration timeout,
                      Done<model::MdFetchReply> done) = 0;
+  virtual void storage_usage(const model::ServerId& partd, const Done<model::StorageUsage>& done) {
+    done(base::fail(base::Code::unavailable, "no connection to " + partd.name));
+  }
   // Hints: sent once, not answered.
   virtual void abort(const model::ServerId& to, const model::MdAbort& request) = 0;
   virtual void tell_changed(const model::ServerId& partd, const model::MapChanged& message) = 0;

@@ -61,10 +61,14 @@ void Service::tick() {
     next_flush_ = now + kTablesPoll;
     host_.files().flush();
   }
+  drop_pruner_.tick();
   const auto primaries = group_primaries(tables_);
+  size_t unused = 0;
+  for (const auto& [name, agent] : tables_) unused += agent->unused_tables();
   for (auto it = tables_.begin(); it != tables_.end();) {
     auto& agent = *it->second;
     agent.tick();
+    agent.forget_unused(unused > kDroppedMapsMax);
     const auto primary = primaries.find(it->first);
     chores_->tick(agent, primary != primaries.end() ? table(primary->second) : nullptr);
     if (agent.gone()) {

@@ -19,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/mdserver/meta/drop_pruner.h"
 #include "cmd/mdserver/meta/table_agent.h"
 #include "lib/base/lifetime.h"
 #include "lib/model/messages/md_restore.h"
@@ -74,6 +75,7 @@ class Service {
   Host& host_;
   std::map<std::string, std::unique_ptr<TableAgent>> tables_;
   std::unique_ptr<Chores> chores_;
+  DropPruner drop_pruner_{host_};
   bool listed_ = false, listing_ = false, armed_ = false;
   base::Instant next_list_, next_flush_;
   base::Lifetime lifetime_;

@@ -79,7 +79,7 @@ void TableAgent::hint() {
 bool TableAgent::drop_confirmed(const model::TableUuid& uuid) {
   auto& check = dropped_[uuid];
   if (check.confirmed || now() < check.next) return check.confirmed;
-  check.next = now() + kForgetUnborn;
+  check.next = now() + kDropCheckEvery;
   host_.session().exists(host_.layout().dropped(uuid), nullptr,
                          lifetime_.guard([this, uuid](const base::Result<coord::Stat>& marker) {
                            if (marker) dropped_[uuid].confirmed = true;
@@ -87,19 +87,25 @@ bool TableAgent::drop_confirmed(const model::TableUuid& uuid) {
   return false;
 }
 
-void TableAgent::tick() {
-  if (now() >= next_poll_) hint();
-  for (auto& [uuid, r] : replicas_) r->tick();
-  // Files of a creation that was never committed, or of a table that is gone: nobody will ever ask for them.
+// Deletes the files of creations that were never committed, and of dropped tables.
+void TableAgent::forget_unused(bool many_dropped) {
   std::erase_if(replicas_, [&](const auto& entry) {
     const auto& r = *entry.second;
-    if (&r == live_ || !r.idle() || now() - r.last_used() < kForgetUnborn) return false;
+    const auto unused_for = now() - r.last_used();
+    if (&r == live_ || !r.idle() || unused_for < kForgetDroppedMin) return false;
     if (live_ == nullptr && !seen_none_) return false;
-    if (r.machine().seen().value != 0 && !drop_confirmed(entry.first)) return false;
+    const bool dropped = drop_confirmed(entry.first);
+    if (r.machine().seen().value != 0 && !dropped) return false;
+    if (unused_for < kForgetUnborn && !(dropped && many_dropped && changes_.empty() && members_.empty())) return false;
     dropped_.erase(entry.first);
     host_.files().forget(entry.first);
     return true;
   });
+}
+
+void TableAgent::tick() {
+  if (now() >= next_poll_) hint();
+  for (auto& [uuid, r] : replicas_) r->tick();
   if (!changes_.empty()) {
     const auto list = changes_;
     for (const auto& change : list)

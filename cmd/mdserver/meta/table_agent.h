@@ -38,6 +38,10 @@ constexpr size_t kGatherMax = 500;                                     // operat
 constexpr base::Duration kGatherFor = std::chrono::milliseconds(100);  // MARK_AVAILABLEs wait so long for company
 constexpr base::Duration kCachedConfigFor = std::chrono::seconds(2);
 constexpr base::Duration kForgetUnborn = std::chrono::hours(1);  // files of a creation that never was committed
+// The files of a dropped table stay as long, unless the server has those of more than kDroppedMapsMax such tables.
+constexpr size_t kDroppedMapsMax = 16;
+constexpr base::Duration kForgetDroppedMin = std::chrono::seconds(5);
+constexpr base::Duration kDropCheckEvery = std::chrono::seconds(10);
 
 class TableAgent {
  public:
@@ -63,6 +67,7 @@ class TableAgent {
   model::MdTableStatus status() const;
 
   void tick();
+  void forget_unused(bool many_dropped);  // after each tick()
   void session_lost() { reader_.session_lost(); }
   // Looks at TableConfig now.
   void hint();
@@ -75,6 +80,8 @@ class TableAgent {
   const model::TableConfig* config() const;
   const wire::MetadataFile* current() const { return live_ != nullptr ? live_->current() : nullptr; }
   bool first_live_member() const;  // this server, of those listed and alive
+  // Other tables of this name that have files here; 0 until TableConfig has been read.
+  size_t unused_tables() const { return live_ != nullptr ? replicas_.size() - 1 : seen_none_ ? replicas_.size() : 0; }
   bool gone() const { return seen_none_ && replicas_.empty() && changes_.empty(); }
   void read_config(ConfigReader::Done done) { reader_.read(std::move(done)); }
   // Writes TableConfig as it is but for `edit`, at the version last read. For chores; the outcome is not assumed.

@@ -255,8 +255,8 @@ void MetadataReplica::sweep(base::WallMs wall_ms, Effects& out) {
   std::vector<model::TxnId> gone;
   for (const auto& [txnid, file] : files_) {
     if (gone.size() >= kFilesDeletedAtOnce) break;
-    const bool recent =
-        file.txnseq.value + kFilesKept > config.metadata_txnseq.value || file.stored_ms + keep_ms > wall_ms;
+    const size_t kept = file.stored_ms + keep_ms > wall_ms ? kFilesKeptMax : kFilesKept;
+    const bool recent = file.txnseq.value + kept > config.metadata_txnseq.value;
     if (lost(file, links) || (!recent && txnid != config.metadata_txnid && file.txnseq < config.metadata_txnseq))
       gone.push_back(txnid);
   }

@@ -32,6 +32,7 @@
 namespace cantle::proto {
 
 constexpr size_t kFilesKept = 64;
+constexpr size_t kFilesKeptMax = 256;  // however young they are
 constexpr base::Duration kFilesKeptFor = std::chrono::hours(1);
 constexpr base::Duration kSweepEvery = std::chrono::seconds(10);
 constexpr size_t kStoresAtOnce = 64;  // of one table; more are refused with `overloaded`
