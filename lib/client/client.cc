@@ -53,14 +53,52 @@ void Client::fetch_map(const std::string& table, model::TxnSeq at_least) {
               [this, table](base::Result<MapPtr> map) { got_map(table, std::move(map)); });
 }
 
+// The logs of a split or merge continue their parents' LSNs, so they inherit the session tokens.
+void Client::replace_map(Table& table, MapPtr map) {
+  const auto old = std::exchange(table.map, std::move(map));
+  table.gaps.map_changed();
+  if (!old || old->replication != model::Replication::quorum) return;
+  const bool same_table = table.map && table.map->table == old->table;
+  for (const auto& partition : old->partitions) {
+    if (same_table && table.map->find(partition.id) != nullptr) continue;
+    leaders_.erase(partition.id);
+    if (const auto token = seen_.extract(partition.id); token && same_table)
+      for (const auto& id : partitions_over(*table.map, partition.interval))
+        seen_[id] = std::max(seen_[id], token.mapped());
+  }
+}
+
+// Nothing reports the drop of a table that is no longer used, so all are checked each time the cache has doubled.
+void Client::probe_tables() {
+  constexpr size_t kSlack = 32;
+  if (tables_.size() <= 2 * tables_kept_ + kSlack) return;
+  tables_kept_ = tables_.size();
+  std::vector<std::string> names;
+  for (auto& [name, table] : tables_) {
+    table.probed = true;
+    if (!table.fetching) names.push_back(name);
+  }
+  for (const auto& name : names) fetch_map(name, {});
+}
+
+std::vector<model::PartitionId> Client::partitions_over(const model::Metadata& map, const model::Interval& keys) {
+  std::vector<model::PartitionId> ids;
+  for (const auto* p = map.find(keys.begin); p != nullptr; p = map.find(p->interval.end)) {
+    ids.push_back(p->id);
+    if (p->interval.end.empty() || !keys.contains(p->interval.end)) break;
+  }
+  return ids;
+}
+
 void Client::got_map(const std::string& table, base::Result<MapPtr> map) {
   auto& t = tables_[table];
   t.fetching = false;
   t.fetched = loop_.now();
   // A table that was dropped and created again counts from 1.
-  if (map && (!t.map || (*map)->txnseq > t.map->txnseq || (*map)->table != t.map->table)) {
-    t.map = *map;
-    t.gaps.map_changed();
+  if (map && (!t.map || (*map)->txnseq > t.map->txnseq || (*map)->table != t.map->table)) replace_map(t, *map);
+  if (std::exchange(t.probed, false) && !map && map.error().code == Code::no_such_table) {
+    replace_map(t, nullptr);
+    tables_kept_ -= std::min<size_t>(tables_kept_, 1);
   }
   std::vector<Table::Waiter> ready, later;
   for (auto& w : t.waiting) {
@@ -75,6 +113,7 @@ void Client::got_map(const std::string& table, base::Result<MapPtr> map) {
   }
   const MapPtr in_hand = t.map;
   if (!in_hand && !t.fetching) tables_.erase(table);  // names of missing tables must not accumulate
+  if (map) probe_tables();
   for (auto& w : ready) {
     if (in_hand && in_hand->txnseq >= w.at_least)
       w.done(in_hand);

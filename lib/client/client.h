@@ -203,9 +203,13 @@ class Client {
     };
     std::vector<Waiter> waiting;
     SessionGaps gaps;
+    bool probed = false;  // the map is evicted if the current fetch finds no table
   };
   void fetch_map(const std::string& table, model::TxnSeq at_least);
   void got_map(const std::string& table, base::Result<MapPtr> map);
+  void replace_map(Table& table, MapPtr map);
+  void probe_tables();
+  static std::vector<model::PartitionId> partitions_over(const model::Metadata& map, const model::Interval& keys);
 
   io::Loop& loop_;
   Servers& servers_;
@@ -217,6 +221,8 @@ class Client {
   ClientCounts counts_;
   std::optional<model::Version> newest_;  // that it wrote or read: the next write comes after it
   std::map<std::string, Table> tables_;
+  size_t tables_kept_ = 0;  // by the last probe_tables()
+  // These two hold only partitions of the maps in tables_.
   std::unordered_map<model::PartitionId, model::ServerId> leaders_;  // of quorum tables, as somebody said last
   std::unordered_map<model::PartitionId, uint64_t> seen_;            // likewise: the highest LSN that it was told
   std::unique_ptr<Connections> connections_;

@@ -171,7 +171,7 @@ class TxnFlow final : public NumberedFlow {
         table = &client_.tables_[op.table];
         opened.clear();
       }
-      if (opened.size() == table->map->partitions.size()) continue;
+      if (!table->map || opened.size() == table->map->partitions.size()) continue;
       const auto* partition = table->map->find(model::txn_routing_key(*table->map, op));
       const auto at = std::ranges::lower_bound(opened, partition);
       if (partition == nullptr || (at != opened.end() && *at == partition)) continue;

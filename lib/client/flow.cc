@@ -87,8 +87,6 @@ void Flow::attempt(const MapPtr& map) {
   map_ = map;
   region_ = partition->region;
   partition_ = partition->id;
-  parents_ = {partition->parent};
-  if (partition->made_by_merge()) parents_.push_back(partition->parent_high);
   of_quorum_ = map->replication == model::Replication::quorum;
   replicated_ = partition->assignments.size() > 1;
   lane_ = partition_.hash() + (!has_send_window(method()) ? 0 : purpose_ == Purpose::read ? 1 : 2);
@@ -201,7 +199,7 @@ void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others)
           return self->attempt_failed(server, result.error(), others);
         }
         self->client_.health_.answered(server);
-        if (self->of_leader_ && self->snapshot_server_.name.empty()) self->client_.leaders_[self->partition_] = server;
+        if (self->of_leader_ && self->snapshot_server_.name.empty()) self->set_leader(server);
         if (const auto read = self->succeeded(*result); !read) self->give_up(read.error());
       });
 }
@@ -251,30 +249,37 @@ void Flow::attempt_failed(const model::ServerId& server, const base::Error& erro
   client_.after(next.delay, [self = shared_from_this()] { self->find_map(); });
 }
 
-// A token of an ancestor is one of each descendant: their logs go on from its. Where more than one split or merge came
-// since the client last read here, the map tells of those that not every server has seen yet. Of two that were merged
-// the larger one counts: the target's log begins behind both.
+// This attempt's partition, or its successors if the client has a newer map by now.
+std::vector<model::PartitionId> Flow::current_partitions() const {
+  const auto current = client_.map_in_hand(table_);
+  if (!current || !map_ || current->table != map_->table) return {};
+  return Client::partitions_over(*current, map_->partitions.get(region_)->interval);
+}
+
 std::optional<uint64_t> Flow::session_token() const {
   if (const auto it = client_.seen_.find(partition_); it != client_.seen_.end()) return it->second;
   std::optional<uint64_t> token;
-  auto line = parents_;
-  for (size_t i = 0; i < line.size(); i++) {
-    if (line[i].none()) continue;
-    if (const auto it = client_.seen_.find(line[i]); it != client_.seen_.end()) {
+  for (const auto& id : current_partitions())
+    if (const auto it = client_.seen_.find(id); it != client_.seen_.end())
       token = std::max(token.value_or(0), it->second);
-      continue;
-    }
-    if (!map_) continue;
-    if (const auto* e = model::find_parent(*map_, line[i])) line.push_back(e->id);
-    for (const auto* e : model::find_merged(*map_, line[i])) line.push_back(e->id);
-  }
   return token;
 }
 
 void Flow::saw_lsn(uint64_t lsn) {
   if (!of_quorum_ || lsn == 0) return;
-  const auto before = session_token().value_or(0);
-  client_.seen_[partition_] = std::max(before, lsn);
+  auto& seen = client_.seen_;
+  if (const auto it = seen.find(partition_); it != seen.end()) {
+    it->second = std::max(it->second, lsn);
+    return;
+  }
+  for (const auto& id : current_partitions()) seen[id] = std::max(seen[id], lsn);
+}
+
+void Flow::set_leader(const model::ServerId& server) {
+  if (const auto it = client_.leaders_.find(partition_); it != client_.leaders_.end())
+    it->second = server;
+  else if (std::ranges::count(current_partitions(), partition_) != 0)
+    client_.leaders_.emplace(partition_, server);
 }
 
 void Flow::read_at(uint64_t lsn) {
@@ -286,8 +291,9 @@ void Flow::read_at(uint64_t lsn) {
 void Flow::learn_leader(const model::ServerId& server, const base::Error& error) {
   auto& leaders = client_.leaders_;
   if (error.code == Code::not_leader && !error.detail.empty()) {
-    leaders[partition_] = model::ServerId{error.detail};
-    tried_.erase(leaders[partition_]);
+    const model::ServerId leader{error.detail};
+    set_leader(leader);
+    tried_.erase(leader);
     return;
   }
   if (error.code != Code::not_leader && error.code != Code::unavailable && error.code != Code::outcome_unknown) return;

@@ -82,6 +82,8 @@ class Flow : public std::enable_shared_from_this<Flow> {
   void attempt_timed_out(size_t request_bytes);
   void attempt_failed(const model::ServerId& server, const base::Error& error, size_t others);
 
+  std::vector<model::PartitionId> current_partitions() const;
+  void set_leader(const model::ServerId& server);
   void learn_leader(const model::ServerId& server, const base::Error& error);
   std::string place() const;  // of the last attempt, for people
 
@@ -95,7 +97,6 @@ class Flow : public std::enable_shared_from_this<Flow> {
   MapPtr map_;  // that the last attempt acted on, and the partition there
   model::Region region_;
   model::PartitionId partition_;
-  absl::InlinedVector<model::PartitionId, 2> parents_;  // two: it was merged from them
   uint64_t gap_ = 0;                         // of the partition when the last attempt was sent
   bool of_quorum_ = false, of_leader_ = false, replicated_ = false;
   std::set<model::ServerId> tried_;  // since the last delay

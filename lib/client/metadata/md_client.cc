@@ -57,6 +57,7 @@ void MdClient::Core::read_config(const std::string& table, base::Instant deadlin
       return done(base::fail(config.error().code, "the configuration of table " + table + " is damaged: " +
                                                       config.error().text + "; run zkctl fsck"));
     self->configs[table] = *config;
+    self->forget_dropped();
     done(std::move(config));
   };
   session.sync(path, [replies, join](base::Status synced) {
@@ -66,6 +67,22 @@ void MdClient::Core::read_config(const std::string& table, base::Instant deadlin
   session.get(path, nullptr, [replies, join](base::Result<coord::Node> node) {
     replies->node.emplace(std::move(node));
     join();
+  });
+}
+
+void MdClient::Core::forget_dropped() {
+  constexpr size_t kSlack = 16;
+  if (configs.size() <= 2 * tables_kept + kSlack) return;
+  tables_kept = configs.size();
+  session.children(layout.distributions(), nullptr, [weak = weak_from_this()](base::Result<coord::Children> listed) {
+    const auto self = weak.lock();
+    if (!self || !listed) return;
+    const std::set<std::string> names(listed->names.begin(), listed->names.end());
+    const auto dropped = [&](const auto& entry) { return !names.contains(coord::table_directory(entry.first)); };
+    std::erase_if(self->maps, dropped);
+    std::erase_if(self->configs, dropped);
+    std::erase_if(self->answered, dropped);
+    self->tables_kept = self->configs.size();
   });
 }
 

@@ -41,12 +41,15 @@ struct MdClient::Core : std::enable_shared_from_this<MdClient::Core> {
   std::map<model::ServerId, base::Instant> heard;     // the latest reply
   std::set<model::ServerId> lagging;                  // passed over, and not prompt since
   std::set<model::ServerId> preconnected;             // and not used yet
+  size_t tables_kept = 0;                             // by the last forget_dropped()
 
   base::Instant now() { return loop.now(); }
   // `fn` later, unless the client is gone by then.
   void after(base::Duration delay, std::function<void()> fn);
 
   void read_config(const std::string& table, base::Instant deadline, Done<model::TableConfig> done);
+  // Removes dropped tables from the caches, each time that these have doubled.
+  void forget_dropped();
   // Those to ask, best first. From a fresh TableConfig, or the last one when the service is away.
   // `known`: the list as last read is good enough, since whoever is asked knows better.
   void members(const std::string& table, bool known, base::Instant deadline, Done<std::vector<model::ServerId>> done);

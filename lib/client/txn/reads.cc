@@ -94,6 +94,7 @@ base::Status TxnReads::add_page(const model::ScanRequest& request, model::ScanRe
     return base::fail(error);
   }
   result.map = client_.map_in_hand(request.table);
+  if (!result.map) return base::fail(base::Code::no_such_table, "table " + request.table + " was dropped");
   result.dimensions = model::dimensions(result.map->keyspace);
   if (result.dimensions != 0 && !(request.begin.empty() && request.end.empty()))
     return base::fail(base::Code::invalid, "a spatial table cannot be scanned by prefix or key range; use a box");

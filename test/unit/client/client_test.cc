@@ -161,6 +161,23 @@ TEST_F(ClientTest, a_session_token_of_either_of_two_that_were_merged_is_one_of_w
   EXPECT_TRUE(session_get("a"));
   EXPECT_TRUE(session_get("x"));
   EXPECT_EQ(tokens, (std::vector<std::optional<uint64_t>>{12, 13}));
+  // The client misses several splits and merges, and the map no longer lists them.
+  serve(quorum(20, {"", "g"}, 10, [&](model::Partition& p) { p.parent = id(9); }));
+  EXPECT_TRUE(session_get("a"));
+  EXPECT_TRUE(session_get("x"));
+  EXPECT_EQ(tokens, (std::vector<std::optional<uint64_t>>{12, 13, 13, 13}));
+}
+
+TEST_F(ClientTest, the_maps_of_dropped_tables_do_not_accumulate) {
+  ASSERT_TRUE(put("a", "1"));
+  const auto map = map_of(1, {""});
+  for (int i = 0; i < 1000; i++) {
+    const auto name = "t" + std::to_string(i);
+    cluster.other_maps = {{name, map}};
+    ASSERT_TRUE(await<MapPtr>(loop, 20s, [&](const Done<MapPtr>& done) { client().with_map(name, {}, done); }));
+    ASSERT_LT(map.use_count(), 50);
+  }
+  EXPECT_NE(client().map_in_hand("t"), nullptr);
 }
 
 TEST_F(ClientTest, an_old_map_is_replaced_when_a_server_says_so) {
