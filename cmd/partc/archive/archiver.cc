@@ -44,6 +44,9 @@ class Archiver final : public Destination {
 
   uint64_t next_number() const override { return archive_.newest() + 1; }
   base::Status problem() const override { return failure_; }
+  void forget_unlisted(const partc::Catalog& listed) override {
+    std::erase_if(bases_, [&](const auto& known) { return !listed.contains(known.first); });
+  }
 
   bool needs_copy(const model::Metadata&, const SegmentTable* entry) override {
     if (entry == nullptr) return true;

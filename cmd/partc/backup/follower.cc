@@ -65,6 +65,11 @@ base::Status Follower::copy_tables() {
   failed_.clear();
   base::Status all = base::ok();
   auto wanted = capture_.listed();  // a copy, because cuts change the list
+  destination_.forget_unlisted(wanted);
+  std::erase_if(lost_, [&](const auto& lost) {
+    const auto same = [&](const auto& table) { return table.second.table_uuid == lost.first; };
+    return std::ranges::none_of(wanted, same) && partc::was_dropped(source_, lost.first).value_or(false);
+  });
   for (const auto& map : tables())
     if (!destination_.needs_copy(*map, capture_.included(map->name))) wanted.erase(map->name);
   for (const auto& [name, config] : wanted) {

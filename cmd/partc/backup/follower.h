@@ -30,6 +30,8 @@ class Destination {
   virtual base::Status maintain(const Tick&) { return base::ok(); }
   // An error if the last stored instant needs an operator.
   virtual base::Status problem() const { return base::ok(); }
+  // Frees the state of tables that the source no longer has. Never called during a copy.
+  virtual void forget_unlisted(const partc::Catalog&) {}
 };
 
 class Follower {

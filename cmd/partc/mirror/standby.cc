@@ -129,6 +129,13 @@ base::Result<model::Mark> Standby::verify(const backup::Segment& segment) {
   return mark;
 }
 
+void Standby::forget_unlisted(const partc::Catalog& listed) {
+  const auto gone = [&](const auto& table) { return !listed.contains(table.first) && !last_.find(table.first); };
+  std::erase_if(targets_, gone);
+  std::erase_if(facts_, gone);
+  std::erase_if(timelines_, gone);
+}
+
 base::Result<std::string> Standby::refusal(const client::MapPtr& map, bool went_back) {
   const auto* entry = last_.find(map->name);
   proto::mirror::TableFacts facts{.push = map->replication == model::Replication::push,

@@ -38,6 +38,7 @@ class Standby final : public backup::Destination {
   uint64_t next_number() const override { return 1; }
   bool needs_copy(const model::Metadata&, const backup::SegmentTable* base) override { return base == nullptr; }
   base::Result<std::string> refusal(const client::MapPtr& map, bool went_back) override;
+  void forget_unlisted(const partc::Catalog& listed) override;
   base::Result<backup::SegmentTable> copy(const client::MapPtr& map, const backup::Tick& tick) override;
   base::Status store(backup::Cut& cut) override;
   base::Status problem() const override;
