@@ -68,7 +68,7 @@ void Service::tick() {
   for (auto it = tables_.begin(); it != tables_.end();) {
     auto& agent = *it->second;
     agent.tick();
-    agent.forget_unused(unused > kDroppedMapsMax);
+    agent.forget_unused(unused > kDroppedMapsMax && chores_->driving(it->first).empty());
     const auto primary = primaries.find(it->first);
     chores_->tick(agent, primary != primaries.end() ? table(primary->second) : nullptr);
     if (agent.gone()) {

@@ -131,10 +131,11 @@ void Elections::perform(Replica& r, election::SwapGovernment& e) {
     const election::Swapped in{number, proto::swap_result(done), done.value_or(0)};
     elect(id, in);
   };
-  drop_fence_.check(r.table, r.distribution, [this, d = r.distribution, region = r.region, e, swapped](const base::Status& exists) {
-    if (!exists) return swapped(base::fail(exists.error()));
-    governments_.swap(d, region, e.version, e.to, swapped);
-  });
+  drop_fence_.check(r.table, r.distribution,
+                    [this, d = r.distribution, region = r.region, e, swapped](const base::Status& exists) {
+                      if (!exists) return swapped(base::fail(exists.error()));
+                      governments_.swap(d, region, e.version, e.to, swapped);
+                    });
 }
 
 void Elections::perform(Replica& r, election::Seal& e) {

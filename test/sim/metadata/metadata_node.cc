@@ -52,6 +52,12 @@ MdNode::MdNode(MdCluster& cluster, MdHost& host)
   });
 }
 
+void MdNode::storage_usage(const model::ServerId& partd, const Done<model::StorageUsage>& done) {
+  const auto usage = cluster_.usages.find(partd);
+  if (usage == cluster_.usages.end()) return Host::storage_usage(partd, done);
+  done(usage->second);
+}
+
 MdNode::~MdNode() {
   service_.reset();
   registration_.reset();

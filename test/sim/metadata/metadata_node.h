@@ -4,6 +4,7 @@
 // MdHost survives the lives: what is on its disk, its clock, its incarnations.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <string>
 
@@ -40,6 +41,7 @@ struct MdCluster {
   CoordService& coord;
   coord::Layout layout;
   SimExecutor::Times times;
+  std::map<model::ServerId, model::StorageUsage> usages{};  // of the partds that answer
 };
 
 class SimTimers final : public coord::Timers {
@@ -73,6 +75,7 @@ class MdNode final : public meta::Host {
              Done<model::MdStoreReply> done) override;
   void fetch(const model::ServerId& to, const model::MdFetch& request, Duration timeout,
              Done<model::MdFetchReply> done) override;
+  void storage_usage(const model::ServerId& partd, const Done<model::StorageUsage>& done) override;
   void abort(const model::ServerId& to, const model::MdAbort& request) override;
   void tell_changed(const model::ServerId& partd, const model::MapChanged& message) override;
 

@@ -66,6 +66,7 @@ class MdWorld {
   Scheduler& scheduler() { return scheduler_; }
   Network& network() { return network_; }
   CoordService& coord() { return coord_; }
+  MdCluster& cluster() { return cluster_; }
   MdHost& host(size_t i) { return *hosts_.at(i); }
   MdHost& host(const std::string& name);
   void start(MdHost& host);

@@ -11,7 +11,7 @@ namespace {
 // Even seeds keep one to three epochs, so that a run's few elections cause pruning.
 Verdict run_with_pruning(uint64_t seed, const QuorumChaos& chaos) {
   QuorumWorld w(seed, chaos);
-  if (seed % 2 == 0) w.engine.epochs_kept = 1 + seed / 2 % 3;
+  if (seed % 2 == 0) w.engine.epochs_kept = static_cast<uint32_t>(1 + seed / 2 % 3);
   return w.run();
 }
 

@@ -150,7 +150,7 @@ Verdict run_quorum_watch(uint64_t seed) {
   auto chaos = seed % 2 == 0 ? QuorumChaos::draw_everything(random) : QuorumChaos::draw_merges(random);
   chaos.partitions = 1;
   QuorumWorld world(seed, chaos);
-  if (chaos.forgets) world.engine.epochs_kept = 1 + seed % 3;
+  if (chaos.forgets) world.engine.epochs_kept = static_cast<uint32_t>(1 + seed % 3);
   const auto servers = [&] {
     std::vector<model::ServerId> ids;
     for (const auto& host : world.hosts) ids.push_back(host->id);

@@ -232,5 +232,16 @@ TEST_F(MetadataReplicaTest, old_files_are_kept_for_an_hour_and_the_last_64_for_l
   for (size_t i = 100 - kFilesKept; i < 100; i++) EXPECT_TRUE(r_.has(maps[i]->txnid));
 }
 
+TEST_F(MetadataReplicaTest, a_burst_of_changes_leaves_a_fixed_number_of_files) {
+  MapPtr map = base_;
+  std::vector<FileInfo> files{info(map, 1)};
+  while (files.size() < 1000) files.push_back(info(map = next(map), 1));
+  open(files, map->txnid, map->txnseq);
+  seen(map);
+  step(Tick{at(20000), 1000});
+  EXPECT_EQ(r_.files().size(), kFilesKeptMax);
+  EXPECT_TRUE(r_.has(map->txnid));
+}
+
 }  // namespace
 }  // namespace cantle::proto

@@ -9,7 +9,7 @@ using namespace replica;
 namespace {
 // Before a file is known to be of this chain, it waits for the coordination service for this long: an aborted one whose
 // md.abort came goes at once, whatever else nobody needs goes with the next sweep.
-constexpr size_t kFilesDeletedAtOnce = 256;
+constexpr size_t kFilesDeletedAtOnce = 1024;
 }  // namespace
 
 replica::Effects MetadataReplica::step(const Input& input) {

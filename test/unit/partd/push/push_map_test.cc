@@ -295,6 +295,21 @@ TEST(PushMap, a_dropped_table_goes_to_the_trash_without_proof) {
   EXPECT_EQ(r.answer(r.put("b")), "NO_SUCH_TABLE");
 }
 
+TEST(PushMap, a_dropped_table_is_freed_unless_a_write_refers_to_it) {
+  for (const bool writing : {false, true}) {
+    DriverWorld w;
+    PushRig r(w);
+    r.install();
+    r.hold_appends = writing;
+    r.put("a");
+    r.install(model::ops::DropTable{true});
+    EXPECT_EQ(r.server.remembered_tables().size(), 1U);
+    r.feed(push::TableDropped{w.map->table, true});
+    EXPECT_EQ(r.server.remembered_tables().size(), writing ? 1U : 0U);
+    EXPECT_EQ(r.answer(r.put("b")), "NO_SUCH_TABLE");
+  }
+}
+
 // --- observed: the barrier -------------------------------------------------------------------------------------
 
 TEST(PushMap, observed_waits_for_the_appends_begun_under_older_maps) {

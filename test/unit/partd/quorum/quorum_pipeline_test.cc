@@ -726,7 +726,7 @@ TEST(LeaderTicks, a_follower_that_needs_a_snapshot_has_no_acknowledgement_deadli
   r.leader->opened(r.now, lagging, generation, reply, r.out);
   r.leader->point_found(r.now, lagging, generation, reply.end, r.out);
   r.leader->old_sent(r.now, lagging, generation, std::vector{at(1, 8)}, r.out);
-  r.now = r.now + 1ms;
+  r.now = r.now + (kDeadlineMost - 1ms);
   r.leader->old_sent(r.now, lagging, generation, base::fail(base::Code::not_found, "retired"), r.out);
   ASSERT_TRUE(std::holds_alternative<SendOutside>(r.out.back()));
   r.now = r.now + (kOutsideAgain - 1ms);
