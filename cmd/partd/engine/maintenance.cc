@@ -17,6 +17,11 @@ constexpr uint32_t kCountRecords = 5000;  // counted in one background transacti
 constexpr uint32_t kFreeRecordsLeast = 64;
 constexpr uint32_t kFreeFirstStep = 4;  // rows; the least that a piece takes from a transaction's budget
 
+bool has_freeing_piece(const Catalog& catalog) {
+  return std::ranges::any_of(
+      catalog.extents(), [](const auto& extent) { return std::ranges::any_of(extent.second.pieces, &Piece::freeing); });
+}
+
 // The number of rows is unknown, so the steps double: a piece is charged at most about twice what it holds.
 base::Status free_piece(WriteTxn& txn, const Part& part, uint32_t& budget, ExtentRow& row) {
   TRY_ASSIGN(row, read_extent(txn, part.extent));
@@ -82,7 +87,7 @@ void Maintenance::free_some(std::vector<Part> parts, const WriteCount& writes) {
         for (const auto& part : parts) catalog_.txn_entries().free(part.extent, part.interval);
         if (!s) return;
         catalog_.update_extents(*rows);
-        if (writes && writes() == before) background(writes);
+        if (writes && writes() == before && has_freeing_piece(catalog_)) background(writes);
       });
 }
 
