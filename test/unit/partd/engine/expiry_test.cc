@@ -116,6 +116,7 @@ TEST_F(StoredExpiry, records_from_repairs_and_snapshots_are_found) {
   EXPECT_EQ(expired(1, 100), "ab");
 
   QuorumStore source;
+  ASSERT_TRUE(source.open());
   ASSERT_TRUE(source.create_quorum(2, 2));
   ASSERT_TRUE(create_quorum(2, 2));
   auto payload = one("c");
