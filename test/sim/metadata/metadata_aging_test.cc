@@ -66,7 +66,8 @@ class MetadataAging : public testing::Test {
 };
 
 TEST_F(MetadataAging, drop_records_stay_while_a_server_needs_them) {
-  for (const auto& id : w.host(0).node->nodes().partds) w.cluster().usages[id].format = meta::kDropPruningFormat;
+  for (const auto& name : children_of(w.coord().tree(), w.layout().active()))
+    w.cluster().usages[{name}].format = meta::kDropPruningFormat;
   const auto tables = add_drop_records(1000);
   auto& usage = w.cluster().usages[{"p1"}];
   usage.format = meta::kDropPruningFormat - 1;

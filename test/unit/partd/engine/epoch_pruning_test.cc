@@ -46,10 +46,13 @@ TEST_F(EpochPruning, waits_for_the_cluster_format) {
 TEST_F(EpochPruning, keeps_the_epochs_that_a_truncation_exposes) {
   s.engine->enable_epoch_pruning();
   add_epochs(5);
+  add_epochs(1, false);
   const auto committed = s.log().end;
   add_epochs(5, false);
+  ASSERT_TRUE(s.commit(committed.lsn.value));  // causes a flush, which prunes
+  s.settle();
   ASSERT_TRUE(s.truncate(committed));
-  EXPECT_EQ(s.log().epochs, (std::vector<model::EpochStart>{{{4}, {7}}, {{5}, {9}}}));
+  EXPECT_EQ(s.log().epochs, (std::vector<model::EpochStart>{{{4}, {7}}, {{5}, {9}}, {{6}, {11}}}));
 }
 
 TEST_F(EpochPruning, followers_and_watches_cannot_read_pruned_epochs) {

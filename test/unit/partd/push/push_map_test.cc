@@ -302,6 +302,7 @@ TEST(PushMap, a_dropped_table_is_freed_unless_a_write_refers_to_it) {
     r.install();
     r.hold_appends = writing;
     r.put("a");
+    for (const char* peer : {"p2", "p3"}) r.confirm(peer);
     r.install(model::ops::DropTable{true});
     EXPECT_EQ(r.server.remembered_tables().size(), 1U);
     r.feed(push::TableDropped{w.map->table, true});
