@@ -11,6 +11,8 @@ namespace {
 
 class QuorumAging : public QuorumScenario {
  protected:
+  QuorumAging() { world.engine.retention_bytes = 16 << 20; }  // the default would fill a simulated disk
+
   // Removes the leader from its record. After a resignation it would not stand again for five seconds.
   void hold_election() {
     const auto table = QuorumWorld::distribution(0);
@@ -35,7 +37,8 @@ class QuorumAging : public QuorumScenario {
     for (uint64_t i = 0; i < elections; i++) {
       ASSERT_NO_FATAL_FAILURE(hold_election());
       if (i % 100 != 99) continue;
-      ASSERT_TRUE(sent(*leader, put("k9", std::to_string(i))));
+      const auto written = sent(*leader, put("k9", std::to_string(i)));
+      ASSERT_TRUE(written) << "after election " << i << ": " << to_string(written.error());
       const size_t limit = world.engine.epochs_kept + 64;  // pruning lags by about a second
       ASSERT_LE(leader->node->replica(0)->log().epochs().size(), limit);
       ASSERT_LE(leader->node->engine().quorum_log(world.partition_id(0))->epochs.size(), limit);
