@@ -173,6 +173,16 @@ EOF
 }
 
 # bats test_tags=full
+@test "--zookeepers 1 starts a standalone ZooKeeper" {
+  [ -f /usr/share/java/zookeeper.jar ] || skip "no ZooKeeper (libzookeeper-java)"
+  run -64 cantle-local --dir "$DIR" up --zookeepers 1
+  run -64 cantle-local --dir "$DIR" up --coord zk --zookeepers 2
+  cantle-local --dir "$DIR" up --servers 1 --mdservers 1 --coord zk --zookeepers 1
+  run -0 cantle-local --dir "$DIR" status
+  assert_equal "$(grep -c '^zk' <<<"$output")" 1
+}
+
+# bats test_tags=full
 @test "the same on a private ZooKeeper ensemble, whose servers can be killed one at a time" {
   [ -f /usr/share/java/zookeeper.jar ] || skip "no ZooKeeper (libzookeeper-java)"
   cantle-local --dir "$DIR" up --servers 1 --mdservers 1 --coord zk
