@@ -106,7 +106,7 @@ endif
 SCRIPTS := $(notdir $(wildcard cmd/cantle-local/cantle-local))
 UNIT_DIRS := $(sort $(patsubst %/,%,$(dir $(filter test/unit/%,$(GROUPED)))))
 
-.PHONY: all programs deps demo-deps peers-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-mutants test-long bench bench-peers lint fmt install clean help
+.PHONY: all programs deps demo-deps peers-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-mutants test-long bench bench-aging bench-peers lint fmt install clean help
 all: ## build every binary
 	+@$(BUILD) programs
 programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS)) build/include
@@ -301,6 +301,9 @@ bench: peers-deps ## the figures, as ratios in one run
 	+@$(BUILD) programs $(B)/test/bench
 	@status=0; $(B)/test/bench || status=$$?; for script in beyond_memory recovery remote_storage overload; do \
 	  CANTLE_BIN=$(B)/bin test/bench/$$script.sh || status=$$?; done; exit $$status
+bench-aging: deps ## compare an aged cluster with a new one; takes SCALE, PARTS and AGING_DIR
+	+@$(BUILD) programs
+	@CANTLE_BIN=$(B)/bin test/bench/aging/run.py
 bench-peers: peers-deps ## compare with etcd and Redis, which it installs, and with Valkey and Kvrocks if they are on PATH
 	+@$(BUILD) programs $(B)/test/peers
 	@export CANTLE_BIN=$(B)/bin; status=0; test/peers/silent_host.sh || status=$$?; \
