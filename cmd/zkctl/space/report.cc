@@ -57,7 +57,8 @@ class HoldFinder {
     if (reason == "retention")
       check_retention();
     else if (reason == "checkpoint")
-      add({"journal", reason, "recent writes are kept until they are in the index and checkpointed", "wait"});
+      add({"journal", reason, "recent writes are kept for crash recovery until two checkpoints cover them",
+           "none needed; later writes release them"});
     else if (reason == "snapshot")
       add({"journal", reason, "a replica that is copying a snapshot needs the log after it", "wait for the copy"});
     else if (reason == "uncommitted")
@@ -102,7 +103,9 @@ class HoldFinder {
     if (grace_s == 0)
       return hold("disabled", "tombstone_grace is 0, so they are kept forever",
                   "run zkctl table set TABLE tombstone_grace SECONDS");
-    hold("grace", "the grace period is " + period_text(grace_s * 1000),
+    const bool may_be_shorter =
+        map->replication == model::Replication::quorum && !map->options.contains("tombstone_grace");
+    hold("grace", "the grace period is " + std::string(may_be_shorter ? "up to " : "") + period_text(grace_s * 1000),
          "wait, or run zkctl table set TABLE tombstone_grace SECONDS");
     if (map->replication != model::Replication::push) return;
     for (const auto& replica : table.partitions) {

@@ -17,7 +17,7 @@ shows() { zkctl node space p1 --json | jq -e "$1"; }
 held() { shows "any(.holds[]; .space == \"$1\" and .reason == \"$2\" and (${3:-true}))"; }
 released() { shows "all(.holds[]; .reason != \"$1\")"; }
 fill_segment() { partc bench put "$1" --records 4 --value-size 500000 --count 150; }
-disk_bytes() { du -sB1 "$CLUSTER_DIR/p1/$1" | cut -f1; }
+disk_bytes() { du -scB1 "$@" | tail -n 1 | cut -f1; }
 
 @test "space moves from records to the trash, to free pages and to the file system" {
   cluster_up --servers 1 --mdservers 1
@@ -25,8 +25,8 @@ disk_bytes() { du -sB1 "$CLUSTER_DIR/p1/$1" | cut -f1; }
   head -c 7500000 /dev/urandom | base64 -w 100000 | nl -n rz -w 3 | partc load t --format tsv
   partc delete t 001 002
   wait_for 30 shows '.records == 98 and .tombstones == 2 and .live_logical_bytes == 98 * 100003 and .exact'
-  shows ".index_bytes > 7000000 and (.index_bytes + .free_page_bytes - $(disk_bytes index) | fabs) < 500000"
-  shows "(.journal_bytes - $(disk_bytes journal) | fabs) < 500000"
+  shows ".index_bytes > 7000000 and (.index_bytes + .free_page_bytes - $(disk_bytes c/p1/index) | fabs) < 500000"
+  shows "(.journal_bytes - $(disk_bytes c/p1/journal/*.seg) | fabs) < 500000"
   held tombstones grace '.tables == ["t"]'
   run -0 zkctl node space
   assert_line "    records     98, 9.3 MiB logical"
@@ -56,7 +56,7 @@ disk_bytes() { du -sB1 "$CLUSTER_DIR/p1/$1" | cut -f1; }
   run -69 zkctl node space
   assert_output --partial "server p3: not registered"
   server start p3
-  wait_for 90 shows '.tombstones == 0 and all(.holds[]; .space != "journal")'
+  wait_for 90 shows '.tombstones == 0 and all(.holds[]; .space != "journal" or .reason == "checkpoint")'
 }
 
 @test "retention holds the journal of a quorum table" {

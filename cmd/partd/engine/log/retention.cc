@@ -55,6 +55,12 @@ uint64_t Retention::bytes_max() const {
 std::string_view Retention::hold() const {
   if (segments_.all().size() < 2) return "";
   const uint64_t oldest = segments_.all().begin()->first;
+  const auto& info = segments_.all().begin()->second;
+  // Retention comes first, because it outlasts the other reasons.
+  const bool within_limits =
+      segments_.all().size() * env_.config.segment_bytes <= bytes_max() && !health_.wants_space() &&
+      info.newest_ms + static_cast<uint64_t>(base::to_ms(env_.config.retention_time)) >= health_.expiry_ms();
+  if (within_limits && segments_.needed(oldest, info)) return "retention";
   const Root* older = superblock_.roots().older();
   if (older == nullptr ||
       oldest >= std::min({older->applied.segment, catalog_.index_applied().segment, checkpoints_.image_segment()}))
@@ -63,7 +69,7 @@ std::string_view Retention::hold() const {
       std::ranges::any_of(retained_, [&](const auto& retained) { return retained.second.segment <= oldest; }))
     return "snapshot";
   if (oldest >= pinned_segment()) return "uncommitted";
-  return segments_.all().begin()->second.held() ? "scan" : "retention";
+  return info.held() ? "scan" : "retention";
 }
 
 uint64_t Retention::pinned_segment() const {
