@@ -28,7 +28,7 @@ def catch_up(cluster, job, changes=None):
     if job != "watch":
         warnings = cluster.run("partc", *cluster.job_args(job), "--once").stderr.decode()
         if changes and "copied again" in warnings:
-            raise RuntimeError(f"it did not resume: {warnings}")
+            raise RuntimeError(f"it did not resume: {warnings.strip()}")
         return
     cursor = cluster.dir.parent / "cursor"
     start = ("--from", f"@{cursor}") if changes else ()
@@ -63,6 +63,7 @@ def measure_lag(cluster, report, lag, write):
         cluster.wait_for_replicas()
 
     cluster.up()
+    cluster.set_tombstone_grace("--default")  # a push table's cursors last only half of it
     for job in JOBS:
         with report.step(f"position of the {job}"):
             catch_up(cluster, job)
