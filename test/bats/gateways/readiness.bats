@@ -104,6 +104,7 @@ backends_are() { [ "$(nc -U admin.sock <<<'show stat' | grep -c ",db[123],.*,$1,
   done
   touch stop
   wait "$load"
+  assert_file_contains haproxy.log "respgate/db. is DOWN.*did not match"
   run -1 grep -E 'denied|hello-refused' c/run/p?.log
   server kill p1 p2 p3
   wait_for 60 backends_are DOWN
