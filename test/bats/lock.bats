@@ -208,6 +208,7 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
   holder_exits 75
   gone child
   assert_file_contains holder.log "could not be renewed"
+  server start p1 p2
 }
 
 @test "on a terminal, the command gets SIGINT once from Ctrl-C and once from kill" {
