@@ -20,6 +20,17 @@ constexpr uint64_t kBusyMemtableBytes = uint64_t{1} << 20;
 constexpr uint64_t kSlicePartRecords = 1024, kSlicePartBytes = uint64_t{512} << 10;
 constexpr base::Duration kSlicePartPause = std::chrono::milliseconds(4), kSlowStep = std::chrono::milliseconds(200);
 
+// LMDB reuses the pages that a transaction freed only after a later commit. In a full map, no slice may fit without
+// those pages, so a minimal transaction goes first.
+base::Result<bool> step_in_full_map(Index& index, ApplyJob& job, uint32_t parts) {
+  TRY_ASSIGN(auto txn, index.begin());
+  TRY_ASSIGN(const auto meta, read_meta(*txn));
+  if (meta) TRY(write_meta(*txn, *meta));
+  TRY(txn->commit());
+  txn.reset();
+  return job.step(parts);
+}
+
 }  // namespace
 
 void Applier::maybe_seal() {
@@ -93,8 +104,12 @@ void Applier::run_apply() {
   const uint32_t parts = slice_parts();
   parts_left_ = (parts_left_ == 0 ? parts : std::min(parts_left_, parts)) - 1;
   auto result = std::make_shared<base::Result<bool>>(false);
+  const auto full_index = health_.index_full() && health_.map_full() ? catalog_.index() : nullptr;
   env_.executor.run(
-      Lane::apply, [job = memtable_.job(), result, parts] { *result = job->step(parts); },
+      Lane::apply,
+      [job = memtable_.job(), result, parts, full_index] {
+        *result = full_index ? step_in_full_map(*full_index, *job, parts) : job->step(parts);
+      },
       env_.lifetime.guard([this, result, began = env_.clock.now()] {
         step_took_ = env_.clock.now() - began;
         applied_step(*result);
