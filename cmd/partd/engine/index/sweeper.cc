@@ -103,7 +103,8 @@ void Sweeper::select(const std::shared_ptr<Work>& work) {
 }
 
 const Sweeper::Erased* Sweeper::find_erased(const Log* log) const {
-  const auto found = log != nullptr ? erased_.find(log->row().partition) : erased_.end();
+  if (log == nullptr) return nullptr;
+  const auto found = erased_.find(log->row().partition);
   return found != erased_.end() && found->second.log_start == log->row().log_start ? &found->second : nullptr;
 }
 
