@@ -15,6 +15,8 @@ constexpr base::Duration kReaderNamed = std::chrono::seconds(5), kReaderReported
 constexpr base::Duration kReadersEvery = std::chrono::seconds(10);
 
 constexpr uint64_t kIndexGrowth = 2;  // bytes of index per byte of journal, with half-empty pages
+// The same for the smallest records. Only a restart adds room to the map, so a flush must always fit.
+constexpr uint64_t kIndexGrowthMax = 4;
 
 uint64_t saturating_sub(uint64_t a, uint64_t b) { return a - std::min(a, b); }
 uint64_t map_reserve(const IndexSpace& s) { return std::min(kMapReserve, s.map_bytes / 4); }
@@ -85,7 +87,7 @@ void Health::measure() {
   const uint64_t half = index_reserve() / 2, segment = shares_disk() ? env_.config.segment_bytes : 0;
   const uint64_t on_disk = std::max(half, saturating_sub(index_disk().free, half + segment));
   const uint64_t in_map = saturating_sub(map_room(index_space_), map_reserve(index_space_) / 2);
-  backlog_limit_ = std::min(on_disk / (kIndexGrowth + (shares_disk() ? 1 : 0)), in_map / kIndexGrowth);
+  backlog_limit_ = std::min(on_disk / (kIndexGrowth + (shares_disk() ? 1 : 0)), in_map / kIndexGrowthMax);
 }
 
 void Health::check_space(bool applying) {
