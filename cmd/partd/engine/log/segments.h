@@ -15,12 +15,13 @@ namespace cantle::store {
 
 // What retention asks of a segment.
 struct SegmentInfo {
-  bool known = false;    // `last` is complete
-  bool sampled = false;  // it was known; `last` now has only a few logs that are likely to keep it
+  bool known = false;                             // `last` is complete
   std::map<model::PartitionId, model::Lsn> last;  // highest LSN of each partition in it
-  uint64_t newest_ms = 0, oldest_ms = 0;
+  uint64_t newest_ms = 0;
   // As halves of the overlay may hold it that have values in it; a scan may go on with one after it was applied.
   std::vector<std::weak_ptr<File>> files;
+  uint64_t oldest_ms = 0;
+  bool sampled = false;  // it was known; `last` now has only a few logs that are likely to keep it
   bool held() const {
     return std::any_of(files.begin(), files.end(), [](const auto& f) { return !f.expired(); });
   }
