@@ -7,10 +7,10 @@
 namespace cantle::partd {
 namespace {
 
-constexpr base::Duration kExpiryTick = std::chrono::milliseconds(250);
+constexpr base::Duration kExpiryTick = std::chrono::milliseconds(750);
 constexpr base::Duration kExpiryTickPerReplica = std::chrono::milliseconds(1);
-constexpr base::Duration kExpiryPassPause = std::chrono::milliseconds(500);
 constexpr base::Duration kStandbyPausePerPage = std::chrono::milliseconds(20);
+constexpr size_t kExpiryBatchPages = 32, kSmallPageExpiries = 32;
 constexpr uint64_t kDelayPerReplicaMs = 3000;
 
 // Pages come from the index. Leaves out the rows of a push replica that its memtable has already replaced.
@@ -65,7 +65,7 @@ base::WallMs ExpirySweeper::cutoff(const Job& job) {
 }
 
 bool ExpirySweeper::may_start(const Job& job) const {
-  const auto pause = kExpiryPassPause + kStandbyPausePerPage * (job.standby ? job.pages : 0);
+  const auto pause = kStandbyPausePerPage * (job.standby ? job.pages : 0);
   return !job.running && loop_.now() >= job.finished + pause;
 }
 
@@ -96,26 +96,39 @@ void ExpirySweeper::enqueue(JobRef job) {
 
 void ExpirySweeper::read_next() {
   while (!queue_.empty() && queue_.front().expired()) queue_.pop_front();
-  if (queue_.empty()) return;
-  const auto swept = lifetime_.guard([this](base::Result<store::Engine::SweepPage> page) {
-    const auto job = queue_.front().lock();
-    queue_.pop_front();
-    if (!queue_.empty()) read_timer_.start(page_pause_());
-    if (!page) return page_done(job, base::fail(page.error()));
-    if (job) remove_expired(job, std::move(*page));
-  });
+  if (queue_.empty()) return remove_batch();
   const auto next = queue_.front().lock();
-  engine_.find_expired(next->partition, next->from, cutoff(*next), swept);
+  engine_.find_expired(
+      next->partition, next->from, cutoff(*next),
+      lifetime_.guard([this](base::Result<store::Engine::SweepPage> page) { page_read(std::move(page)); }));
 }
 
-void ExpirySweeper::remove_expired(const std::shared_ptr<Job>& job, store::Engine::SweepPage page) {
-  job->from = std::move(page.next);
-  job->pages++;
-  auto rows = job->standby ? Expiry::Rows() : std::move(page.rows);
-  if (job->push) rows = still_current(engine_, job->partition, std::move(rows));
-  if (rows.empty()) return page_done(job, base::ok());
-  expiry_.remove(job->table, model::Level::majority, rows,
-                 std::bind_front(&ExpirySweeper::page_done, this, JobRef(job)));
+void ExpirySweeper::page_read(base::Result<store::Engine::SweepPage> page) {
+  const auto job = queue_.front().lock();
+  queue_.pop_front();
+  const bool small = page && page->next.empty() && page->rows.size() <= kSmallPageExpiries;
+  if (!page) {
+    page_done(job, base::fail(page.error()));
+  } else if (job) {
+    job->from = std::move(page->next);
+    job->pages++;
+    batch_.emplace_back(job, job->standby ? Expiry::Rows() : std::move(page->rows));
+  }
+  if (small && batch_.size() < kExpiryBatchPages) return read_next();
+  if (!queue_.empty()) read_timer_.start(page_pause_());
+  remove_batch();
+}
+
+void ExpirySweeper::remove_batch() {
+  for (auto& [ref, rows] : std::exchange(batch_, {})) {
+    const auto job = ref.lock();
+    if (!job) continue;
+    if (job->push) rows = still_current(engine_, job->partition, std::move(rows));
+    if (rows.empty())
+      page_done(ref, base::ok());
+    else
+      expiry_.remove(job->table, model::Level::majority, rows, std::bind_front(&ExpirySweeper::page_done, this, ref));
+  }
 }
 
 void ExpirySweeper::page_done(const JobRef& ref, const base::Status& status) {

@@ -9,6 +9,8 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <utility>
+#include <vector>
 
 #include "cmd/partd/expiry/expiry.h"
 #include "lib/base/lifetime.h"
@@ -46,7 +48,8 @@ class ExpirySweeper {
   void tick();
   void enqueue(JobRef job);
   void read_next();
-  void remove_expired(const std::shared_ptr<Job>& job, store::Engine::SweepPage page);
+  void page_read(base::Result<store::Engine::SweepPage> page);
+  void remove_batch();
   void page_done(const JobRef& ref, const base::Status& status);
 
   io::Loop& loop_;
@@ -57,6 +60,8 @@ class ExpirySweeper {
   std::function<base::Duration()> page_pause_;
   std::map<model::PartitionId, std::shared_ptr<Job>> jobs_;
   std::deque<JobRef> queue_;  // each job at most once; the first is being read
+  // Small deletes of several partitions are written together, so that they share a journal sync.
+  std::vector<std::pair<JobRef, Expiry::Rows>> batch_;
   io::Timer tick_timer_{loop_, [this] { tick(); }};
   io::Timer read_timer_{loop_, [this] { read_next(); }};
   base::Lifetime lifetime_;
