@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <string>
 
 #include "lib/model/expiry.h"
 #include "lib/store/index/content.h"
@@ -11,6 +12,8 @@ namespace cantle::store {
 using base::Code;
 
 struct Sweeper::Work {
+  static constexpr size_t kRepackErasedMin = 32;
+
   model::PartitionId partition;
   Engine::Sweep step;
   Engine::Swept done;
@@ -21,6 +24,7 @@ struct Sweeper::Work {
   Engine::SweepPage page;
   ExtentRow extent;
   uint64_t lost_before_ms = 0;
+  size_t examined = 0;
 
   // In a push replica, TombstoneState::mark_ms is the time before which a watch may have missed an expiry whose
   // tombstone was erased. The delete is assumed to have arrived within the first half of the tombstone's life.
@@ -35,7 +39,6 @@ struct Sweeper::Work {
   }
 
   void select_rows() {
-    size_t examined = 0;
     status = each_row(*reader, part, false, [&](const RowAt& at) -> base::Result<bool> {
       if (examined++ == kSweepPageRows) {
         page.next = at.key;
@@ -58,11 +61,34 @@ struct Sweeper::Work {
       TRY_ASSIGN(const auto version, read_version(txn, keys, row.key));
       if (version == row.version) TRY(erase_record(txn, keys, row.key, piece->counts));
     }
+    if (page.rows.size() >= kRepackErasedMin && page.rows.size() * 4 >= examined) TRY(repack(txn));
     if (lost_before_ms != 0) {
       TRY_ASSIGN(auto replica, read_live(txn, partition));
       if (replica && mark(*replica)) TRY(write_tenure(txn, *replica));
     }
     return write_extent(txn, part.extent, extent);
+  }
+
+  // LMDB merges a leaf only when it is less than a quarter full, so the rows between the erased ones are reinserted.
+  // Ascending inserts leave leaves half full; adding every third row afterwards fills them to three quarters.
+  base::Status repack(WriteTxn& txn) const {
+    RecordKey keys(part.extent);
+    std::vector<std::string> survivors;
+    const Part erased{part.extent, {page.rows.front().key, page.rows.back().key}};
+    TRY(each_row(txn, erased, false, [&](const RowAt& at) -> base::Result<bool> {
+      survivors.emplace_back(keys.of(at.key));
+      return survivors.size() < kSweepPageRows;
+    }));
+    std::vector<std::pair<std::string, std::string>> rows;
+    for (auto& key : survivors) {
+      TRY_ASSIGN(const auto value, txn.get(Db::records, key));
+      if (value) rows.emplace_back(std::move(key), *value);
+    }
+    for (const auto& row : rows) TRY(txn.del(Db::records, row.first));
+    for (const bool thirds : {false, true})
+      for (size_t i = 0; i < rows.size(); i++)
+        if ((i % 3 == 2) == thirds) TRY(txn.put(Db::records, rows[i].first, rows[i].second));
+    return base::ok();
   }
 
   void finish() { status ? done(std::move(page)) : done(base::fail(status.error())); }

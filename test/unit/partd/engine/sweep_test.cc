@@ -1,3 +1,4 @@
+#include "lib/store/index/runs/run_list.h"
 #include "test/unit/partd/engine/engine_fixture.h"
 
 namespace cantle::store {
@@ -50,6 +51,28 @@ TEST_F(Sweeping, erased_rows_leave_the_counts_and_the_cache_and_do_not_return_af
   ASSERT_TRUE(open());
   EXPECT_EQ(get(1, "0"), "none");
   EXPECT_EQ(hash(1).hash, before);
+}
+
+TEST_F(Sweeping, records_between_many_erased_rows_stay_intact_in_the_tree_and_in_runs) {
+  identity.format = kRunsClusterFormat;
+  for (const uint64_t runs_from : {UINT64_MAX, uint64_t{0}}) {
+    config.runs_from = runs_from;
+    ASSERT_TRUE(open());
+    settle();
+    std::vector<model::Record> records;
+    const uint64_t at = runs_from == 0 ? 2 : 1;
+    for (size_t i = 0; i < 200; i++) {
+      const auto key = std::to_string(i);
+      records.push_back(i % 2 == 0 ? del(key, at) : put(key, std::string(i == 51 ? 9000 : i + at, 'x'), at));
+    }
+    ASSERT_TRUE(append(1, records));
+    run();
+    const auto before = all(1);
+    erase_where(1, is_tombstone);
+    ASSERT_TRUE(open());
+    EXPECT_EQ(all(1), before);
+    EXPECT_EQ(hash(1).hash.tombstone_count, 0U);
+  }
 }
 
 TEST_F(Sweeping, an_older_put_in_the_memtable_is_not_uncovered) {
