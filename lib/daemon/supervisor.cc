@@ -6,8 +6,11 @@
 #include <csignal>
 #include <cstdlib>
 #include <cstring>
+#include <ctime>
 #include <optional>
+#include <utility>
 
+#include "lib/base/heap.h"
 #include "lib/base/log.h"
 #include "lib/io/loop.h"
 #include "lib/io/signal.h"
@@ -46,7 +49,9 @@ struct Supervisor::Core {
         hangup(l, SIGHUP, [this] { reload(); }),
         status_timer(l, [this] { tell_status(); }),
         watchdog(l, [this] { feed_watchdog(); }),
-        drain_timer(l, [this] { drained(false); }) {
+        drain_timer(l, [this] { drained(false); }),
+        heap_timer(l, [this] { release_heap_if_idle(); }) {
+    if (base::can_release_heap()) heap_timer.start(base::kHeapIdleTime, base::kHeapIdleTime);
     if (life.status) status_timer.start(kStatusEvery, kStatusEvery);
     if (const auto every = watchdog_interval(); every > base::Duration::zero()) watchdog.start(every, every);
   }
@@ -57,15 +62,23 @@ struct Supervisor::Core {
   void reload();
   void tell_status();
   void feed_watchdog();
+  void release_heap_if_idle();
 
   io::Loop& loop;
   Life life;
   io::Signal term, interrupt, hangup;
-  io::Timer status_timer, watchdog, drain_timer;
+  io::Timer status_timer, watchdog, drain_timer, heap_timer;
+  std::clock_t cpu_time = 0;
   bool is_ready = false, stopping = false, ended = false;
   std::optional<base::Error> error;
   std::string last_status;
 };
+
+// A process that uses more than a tenth of a core would soon need the pages again.
+void Supervisor::Core::release_heap_if_idle() {
+  const auto before = std::exchange(cpu_time, std::clock());
+  if (cpu_time - before < base::kHeapIdleTime.count() * CLOCKS_PER_SEC / 10) base::release_heap();
+}
 
 void Supervisor::Core::ready() {
   if (is_ready || stopping) return;

@@ -2,12 +2,15 @@
 
 #include <semaphore.h>
 
+#include <algorithm>
 #include <chrono>
 #include <deque>
 #include <map>
 #include <mutex>
 #include <thread>
 #include <vector>
+
+#include "lib/base/heap.h"
 
 namespace cantle::store {
 namespace {
@@ -84,11 +87,16 @@ class Pool {
     std::unique_lock lock(mutex_);
     for (;;) {
       const auto due = [this] { return !later_.empty() && later_.begin()->first <= Clock::now(); };
+      auto release_at = Clock::now() + base::kHeapIdleTime;
       while (!stop_ && queue_.empty() && !due()) {
-        const auto deadline = later_.empty() ? Clock::time_point::max() : later_.begin()->first;
+        const auto deadline = later_.empty() ? release_at : std::min(release_at, later_.begin()->first);
         idle_.push_back(&wakeup);
         lock.unlock();
         wakeup.wait_until(deadline);
+        if (Clock::now() >= release_at) {
+          base::release_thread_cache();
+          release_at = Clock::time_point::max();
+        }
         lock.lock();
         std::erase(idle_, &wakeup);
       }
