@@ -97,6 +97,7 @@ DividedRows divide_rows(const TenureRow& parent, const DivideNote& note, model::
   if (rows.low && rows.high) {
     rows.parent.state = RowState::ended;
     rows.parent.parts.clear();
+    if (rows.parent.quorum) rows.parent.quorum->origins = std::vector<SeriesOrigin>();  // the children have them
   } else if (rows.low || rows.high) {
     rows.parent.interval = rows.low ? high : low;
     rows.parent.parts = clip(parent.parts, rows.parent.interval);

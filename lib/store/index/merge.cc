@@ -74,6 +74,7 @@ TenureRow ended_row(const TenureRow& parent, const MergeParent& end, const Merge
   if (row.quorum) {  // nothing of its log is waited for any more
     row.quorum->set_from({});
     row.quorum->set_cut({});
+    row.quorum->origins = std::vector<SeriesOrigin>();  // the target has them
   }
   return row;
 }

@@ -372,6 +372,19 @@ TEST(QuorumDivide, the_parents_series_are_both_childrens_and_those_childrens) {
   }
 }
 
+TEST(QuorumDivide, an_ended_parent_passes_on_its_list_of_ancestors) {
+  TenureRow parent;
+  parent.parts.resize(1);
+  parent.quorum.emplace().origins.push_back({tenure(9, 9).partition, {}, kSeriesExpiryMs});
+  DivideNote note;
+  note.point = "m";
+  note.low.assignment = tenure(2, 2).assignment;
+  note.high.assignment = tenure(3, 3).assignment;
+  const auto rows = divide_rows(parent, note, {});
+  EXPECT_TRUE(rows.parent.quorum->origins.empty());
+  EXPECT_EQ(rows.low->quorum->origins.size(), 2U);
+}
+
 TEST(QuorumDivide, the_parents_series_stay_until_no_child_needs_them) {
   DividedStore s;
   s.write_as(1, "a");
