@@ -101,8 +101,11 @@ def measure(cluster, report):
     cluster.stop_jobs()
     take(disk_usage, ["m1", "m2", "m3", *(f"{server}/push" for server in SERVERS)])
     take(scan, TABLES)
-    take(index_size, SERVERS)
     take(restart, (*FIRST_HOST, "p2"))
+    with report.step(f"{cluster.name}: deduplication"):
+        report.progress(f"{cluster.name}: {cluster.deduplication_rows('p1')} deduplication rows")
+        cluster.skip_deduplication_hour()
+    take(index_size, SERVERS)
     report.progress(cpu_summary(cluster, cluster.standby))
     return figures
 

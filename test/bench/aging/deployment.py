@@ -1,5 +1,8 @@
 """The cluster under test, with its tables, a standby cluster, a watch, an archive and a mirror."""
 import hashlib
+import re
+import subprocess
+from pathlib import Path
 
 from cluster import PATIENT, Cluster, wait_until
 
@@ -82,6 +85,26 @@ class Deployment(Cluster):
 
         self.wait_for_tables()
         wait_until("the replicas to catch up", lambda: all(map(caught_up, SERVERS)), pause=1)
+
+    def deduplication_rows(self, server):
+        stat = subprocess.check_output(["mdb_stat", "-s", "series", self.dir / server / "index"], text=True, timeout=60)
+        return int(re.search(r"Entries: (\d+)", stat)[1])
+
+    def skip_deduplication_hour(self):
+        """No setting shortens that period, so the servers run with a fast clock until the rows have expired."""
+        library = self.dir.parent / "fast_clock.so"
+        subprocess.run(["gcc", "-shared", "-fPIC", Path(__file__).with_name("fast_clock.c"), "-o", library], check=True)
+        self.stop(*SERVERS)
+        self.env["LD_PRELOAD"] = str(library)
+        try:
+            self.start(*SERVERS)
+            wait_until("deduplication rows to expire", seconds=1200, pause=5,
+                       condition=lambda: max(map(self.deduplication_rows, SERVERS)) <= 4 * BUCKETS)
+        finally:
+            del self.env["LD_PRELOAD"]
+            self.stop(*SERVERS)
+            self.up()
+        self.wait_for_tables()
 
     def backlog(self):
         """The nonzero amounts of background work that is left."""

@@ -8,6 +8,7 @@ namespace cantle::store {
 namespace {
 
 constexpr base::Duration kSweepEvery = std::chrono::minutes(10);
+constexpr size_t kOwnerSamples = std::chrono::milliseconds(model::kSeriesExpiryMs) / kSweepEvery;
 constexpr size_t kSweepRows = 500;  // looked at in one transaction
 
 // Whose windows are still needed, and the log time of the one among their tenures that has come least far: a divided
@@ -38,7 +39,14 @@ struct Swept {
   std::string next;
 };
 
-base::Result<Swept> look_over(Source& source, const std::string& from, std::shared_ptr<const Owners>& owners) {
+bool written_before(const Owners& sample, const SeriesKey& key, const model::SeriesWindow& window) {
+  const auto owner = sample.find({key.partition, key.extent});
+  return owner != sample.end() &&
+         std::ranges::all_of(window.view(), [&](const auto& entry) { return entry.time_ms < owner->second; });
+}
+
+base::Result<Swept> look_over(Source& source, const std::string& from, std::shared_ptr<const Owners>& owners,
+                              const Owners* an_hour_ago) {
   Swept swept;
   bool fresh = owners == nullptr;
   const auto look = [&]() -> base::Status {
@@ -59,7 +67,8 @@ base::Result<Swept> look_over(Source& source, const std::string& from, std::shar
     }
     const bool owned = owner != owners->end();
     if (owned) window.expire(owner->second);
-    if (!owned || window.empty()) swept.rows.emplace_back(at->key);
+    const bool outlived = an_hour_ago != nullptr && written_before(*an_hour_ago, key, window);
+    if (!owned || window.empty() || outlived) swept.rows.emplace_back(at->key);
     TRY_ASSIGN(at, cursor->next());
   }
   if (at) swept.next = at->key;
@@ -102,6 +111,12 @@ void Deduplication::sweep_series(std::function<void()> done) {
     last_series_sweep_ = env_.clock.now();
     series_sweep_wanted_ = false;
   }
+  const bool sample = series_swept_to_.empty() && last_series_sweep_ >= next_sample_;
+  if (sample) next_sample_ = last_series_sweep_ + kSweepEvery;
+  if (sample && owner_samples_.size() == kOwnerSamples) {
+    owners_an_hour_ago_ = std::move(owner_samples_.front());
+    owner_samples_.pop_front();
+  }
   struct Step {
     std::string from, next;
     std::shared_ptr<const Owners> owners;
@@ -110,14 +125,15 @@ void Deduplication::sweep_series(std::function<void()> done) {
   step->from = series_swept_to_;
   step->owners = std::static_pointer_cast<const Owners>(series_owners_);
   index_writer_.index_txn(
-      [step](WriteTxn& txn) -> base::Status {
-        TRY_ASSIGN(auto swept, look_over(txn, step->from, step->owners));
+      [step, an_hour_ago = std::static_pointer_cast<const Owners>(owners_an_hour_ago_)](WriteTxn& txn) -> base::Status {
+        TRY_ASSIGN(auto swept, look_over(txn, step->from, step->owners, an_hour_ago.get()));
         for (const auto& key : swept.rows) TRY(txn.del(Db::series, key));
         step->next = std::move(swept.next);
         return base::ok();
       },
-      [this, step, done = std::move(done)](const base::Status& s) {
+      [this, step, sample, done = std::move(done)](const base::Status& s) {
         done();
+        if (sample) owner_samples_.push_back(step->owners);
         series_swept_to_ = s ? std::move(step->next) : std::string();
         series_owners_ = series_swept_to_.empty() ? nullptr : step->owners;
         series_sweep_wanted_ = series_sweep_wanted_ || !s;

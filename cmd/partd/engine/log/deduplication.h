@@ -1,6 +1,7 @@
 // Deduplication: looks up and expires the sequence numbers (series) of quorum tables' clients.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <memory>
 
@@ -39,6 +40,11 @@ class Deduplication {
   base::Instant last_series_sweep_{};
   // A tenure with series is gone since the last sweep began, or may have gone in the life before.
   bool series_sweep_wanted_ = false;
+  // Log time stops while a partition is idle, so rows also expire if they precede the log time of an hour ago. The
+  // hour is counted in samples, so that one clock jump cannot end it.
+  std::deque<std::shared_ptr<const void>> owner_samples_;
+  std::shared_ptr<const void> owners_an_hour_ago_;
+  base::Instant next_sample_{};
 };
 
 }  // namespace cantle::store

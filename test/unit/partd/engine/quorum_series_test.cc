@@ -209,6 +209,25 @@ TEST(QuorumSeries, rows_go_when_all_of_them_has_expired_and_before_that_at_the_c
   EXPECT_TRUE(s.series(kClient).window.empty());
 }
 
+TEST(QuorumSeries, an_idle_partition_keeps_rows_for_an_hour_even_if_the_clock_jumps) {
+  SeriesStore s;
+  const auto rows_after = [&](int minutes) {
+    s.clock.at = s.clock.at + std::chrono::minutes(minutes);
+    for (int i = 0; i < 8; i++) s.settle();
+    return s.rows();
+  };
+  s.write_as(1);
+  s.age(1);
+  s.settle();
+  EXPECT_EQ(rows_after(10), 1U);
+  s.write_as(1, ResultKind::place, "5", kClient + 1);
+  s.age(1);
+  s.settle();
+  for (const int minutes : {600, 10, 10, 10, 10}) EXPECT_EQ(rows_after(minutes), 2U);
+  EXPECT_EQ(rows_after(10), 1U);
+  EXPECT_EQ(rows_after(10), 0U);
+}
+
 TEST(QuorumSeries, a_sweep_goes_on_over_many_rows) {
   SeriesStore s;
   for (uint64_t client = 1; client <= 1300; client++) {
