@@ -73,6 +73,9 @@ TEST_F(QuorumAging, a_replica_that_missed_every_election_completes_a_majority) {
   auto& absent = *followers().first;
   ASSERT_TRUE(sent(*leader, put("k9", "first")));
   ASSERT_TRUE(shows(absent, "k9", "first", 2s));
+  model::QuorumLend request;
+  request.end = absent.node->replica(0)->log().end();
+  request.epochs = absent.node->replica(0)->log().epochs();
   world.kill(absent);
   ASSERT_NO_FATAL_FAILURE(age(400));
   all([&](QuorumHost& host) {
@@ -80,6 +83,12 @@ TEST_F(QuorumAging, a_replica_that_missed_every_election_completes_a_majority) {
   });
   ASSERT_TRUE(world.wait([&] { return !elected(*leader); }, 5s));
   world.start(absent);
+  const auto refuses_to_lend = [&] {
+    request.promise = leader->node->replica(0)->election().promise();
+    const auto common = leader->node->replica(0)->may_lend(request);
+    return !common && common.error().code == base::Code::not_found;
+  };
+  EXPECT_TRUE(world.wait(refuses_to_lend, 15s));
   ASSERT_NE(any_leader(), nullptr);
   EXPECT_TRUE(shows(absent, "k9", "last", 5s));
 }

@@ -276,6 +276,18 @@ TEST_F(SimAgingTable, tombstones_go_after_30_seconds_once_they_are_dense) {
   EXPECT_EQ(collected_after(10s), 2U * 3);
 }
 
+TEST_F(SimAgingTable, a_repair_from_a_pruned_epoch_is_retried) {
+  create_table();
+  write(Kind::put, {"k"});
+  scheduler_.run_for(1s);
+  model::RepairRead request;  // its sender no longer knows the epoch of the LSN
+  request.partition = map()->find("k")->id;
+  request.lsn = {1};
+  const auto reply = await<model::RepairReadReply>(send(any_host(), "repair.read", wire::encode(request)));
+  ASSERT_FALSE(reply);
+  EXPECT_EQ(reply.error().code, base::Code::unavailable) << reply.error().text;
+}
+
 TEST_F(SimAgingTable, an_explicit_grace_period_is_kept) {
   create_table("86400");
   write(Kind::del, {"deleted"});
