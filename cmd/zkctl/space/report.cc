@@ -138,7 +138,7 @@ class HoldFinder {
     };
     if (!usage_.trash.empty() || has_files("log")) {
       add({"trash", "expiry", "dropped replicas and truncated log blocks are kept for partd's --trash-hours",
-           "see zkctl trash list; wait, or " + purge});
+           "see zkctl trash list; wait, or " + purge + ", which prevents zkctl table undrop"});
       check_clock("trash");
     }
     if (has_files("index"))
