@@ -1,8 +1,8 @@
 #include "test/drill/redis_list.h"
 
-#include "cmd/respgate/data/keys.h"
 #include "cmd/respgate/server/executor.h"
 #include "cmd/respgate/sweep/sweeper.h"
+#include "lib/redis/keys.h"
 #include "test/drill/runner.h"
 #include "test/support/redis_trees.h"
 

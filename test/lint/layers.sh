@@ -16,6 +16,7 @@ allowed() {
     store) echo "store wire model base" ;;
     proto) echo "proto model base" ;;
     route) echo "route model base" ;;
+    redis) echo "redis model base" ;;
     meta) echo "meta store coord wire io proto route model base" ;;
     host) echo "host store coord wire io model base" ;;
     daemon) echo "daemon coord rpc wire io model base" ;;
@@ -67,7 +68,7 @@ fi
 # Whatever decides is pure: no libuv, LMDB, ZooKeeper, MessagePack, file, socket, clock or thread.
 impure='<(uv|lmdb|zookeeper[^>]*|msgpack[^>]*|fcntl|unistd|sys/[a-z]+|netinet/[a-z]+|thread|mutex|condition_variable|future|fstream|iostream|filesystem|time|ctime|pthread)(\.h(pp)?)?>'
 mapfile -t logic < <(find cmd -type d -name logic)
-for room in lib/{model,proto,route} "${logic[@]}"; do
+for room in lib/{model,proto,redis,route} "${logic[@]}"; do
   if grep -nE "^#include $impure" -r "$room"; then
     echo "$room must be pure: the includes above are not"
     bad=1
@@ -78,8 +79,8 @@ for room in lib/{model,proto,route} "${logic[@]}"; do
   fi
 done
 
-if grep -rnP '^#include "(?!lib/(base|model|proto|route)/|cmd/.*/logic/)' "${logic[@]}"; then
-  echo "a logic folder may include only lib/base, lib/model, lib/proto, lib/route and other logic folders"
+if grep -rnP '^#include "(?!lib/(base|model|proto|redis|route)/|cmd/.*/logic/)' "${logic[@]}"; then
+  echo "a logic folder may include only lib/base, lib/model, lib/proto, lib/redis, lib/route and other logic folders"
   bad=1
 fi
 # partd's logic folders, and the others that each may include.

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "cmd/respgate/data/value.h"
-#include "cmd/respgate/tree/page_records.h"
+#include "lib/redis/page_records.h"
 
 namespace cantle::test {
 

@@ -4,38 +4,13 @@
 
 #include "cmd/respgate/tree/page_writer.h"
 #include "lib/base/bytes.h"
+#include "lib/redis/head.h"
 
 namespace cantle::respgate {
 
 namespace {
 
-constexpr size_t kHeadRootsMax = 8;
 constexpr size_t kHeadFramingMax = 64;  // the bytes of a head besides the metadata and the roots
-
-struct DecodedHead {
-  TreeId tree = 0;
-  std::string_view metadata{};
-  std::vector<Page> roots{};
-};
-
-std::optional<DecodedHead> decode_head_body(std::string_view body) {
-  if (body.size() < sizeof(TreeId)) return std::nullopt;
-  DecodedHead head{base::get_u64_be(body.data())};
-  body.remove_prefix(sizeof(TreeId));
-  const auto metadata = take_sized(body);
-  if (!metadata) return std::nullopt;
-  head.metadata = *metadata;
-  while (!body.empty()) {
-    const auto level = static_cast<uint8_t>(body[0]);
-    body.remove_prefix(1);
-    const auto encoding = take_sized(body);
-    if (!encoding || (level > 0 && head.tree == 0) || head.roots.size() == kHeadRootsMax) return std::nullopt;
-    auto root = Page::decode(level, *encoding);
-    if (!root) return std::nullopt;
-    head.roots.push_back(std::move(*root));
-  }
-  return head;
-}
 
 }  // namespace
 
@@ -58,14 +33,6 @@ bool Collection::open_head(std::string_view body, PageSource& source) {
   metadata_ = head->metadata;
   for (size_t i = 0; i < trees_.size(); ++i) trees_[i].open(std::move(head->roots[i]), tree_id_, source);
   return true;
-}
-
-TreeTop Collection::top_of_head(std::string_view body) {
-  const auto head = decode_head_body(body);
-  if (!head) return {};
-  TreeTop top{head->tree};
-  for (const auto& root : head->roots) add_children(top.children, root);
-  return top;
 }
 
 void Collection::copy_from(const Collection& other) {

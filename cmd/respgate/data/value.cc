@@ -10,11 +10,8 @@ namespace cantle::respgate {
 
 namespace {
 
-constexpr std::string_view kValueTag = "\xff\xfeRESP";
-constexpr size_t kValueHeader = kValueTag.size() + 1;
 // By index in Value.
 constexpr std::string_view kFlatLetters = "-shlez-s";
-constexpr std::string_view kHeadLetters = "--HLEZXS";
 
 // The flat format of these has two strings per element.
 template <class T>
@@ -159,21 +156,12 @@ Value copy_value(const Value& value) {
       value);
 }
 
-bool is_tagged(std::string_view record) { return record.starts_with(kValueTag); }
-
 Value decode_value(std::string_view record, PageSource& source) {
   if (record.size() >= kValueHeader && is_tagged(record)) {
     auto value = decode_tagged(record[kValueTag.size()], record.substr(kValueHeader), source);
     if (is_present(value)) return value;
   }
   return std::string(record);
-}
-
-TreeTop top_of_record(std::string_view record) {
-  if (record.size() < kValueHeader || !is_tagged(record)) return {};
-  const char letter = record[kValueTag.size()];
-  if (letter == '-' || kHeadLetters.find(letter) == std::string_view::npos) return {};
-  return Collection::top_of_head(record.substr(kValueHeader));
 }
 
 std::string encode_value(const Value& value) {

@@ -15,6 +15,7 @@
 #include "cmd/respgate/data/sorted_set.h"
 #include "cmd/respgate/data/stream.h"
 #include "cmd/respgate/tree/page_writer.h"
+#include "lib/redis/head.h"
 
 namespace cantle::respgate {
 
@@ -32,9 +33,6 @@ Value copy_value(const Value& value);
 
 // A record that is not a well-formed collection, head or escaped string is a string. Reads no pages.
 Value decode_value(std::string_view record, PageSource& source);
-// False if the record is certainly a string that is stored as it is.
-bool is_tagged(std::string_view record);
-TreeTop top_of_record(std::string_view record);  // the tree is 0 unless the record is a head with pages
 
 // The flat encoding, whatever its size. The value must be present and not a stream.
 std::string encode_value(const Value& value);

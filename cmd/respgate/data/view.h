@@ -13,12 +13,12 @@
 #include <vector>
 
 #include "cmd/respgate/blocking/wait.h"
-#include "cmd/respgate/data/keys.h"
 #include "cmd/respgate/data/value.h"
 #include "cmd/respgate/pubsub/message.h"
 #include "cmd/respgate/script/script_ref.h"
 #include "lib/base/random.h"
 #include "lib/model/messages/txn_messages.h"
+#include "lib/redis/keys.h"
 
 namespace cantle::respgate {
 

@@ -4,7 +4,6 @@
 #include <map>
 #include <utility>
 
-#include "cmd/respgate/data/keys.h"
 #include "cmd/respgate/sweep/tree_sweep.h"
 #include "lib/base/log.h"
 #include "lib/io/loop.h"
@@ -13,6 +12,7 @@
 #include "lib/model/map/redis_format.h"
 #include "lib/model/messages/limit_messages.h"
 #include "lib/model/restore_marker.h"
+#include "lib/redis/keys.h"
 
 namespace cantle::respgate {
 

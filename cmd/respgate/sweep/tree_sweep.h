@@ -16,10 +16,10 @@
 #include <vector>
 
 #include "cmd/respgate/sweep/logic/page_marks.h"
-#include "cmd/respgate/tree/page_records.h"
 #include "lib/client/client.h"
 #include "lib/client/txn/logic/contention.h"
 #include "lib/model/messages/txn_messages.h"
+#include "lib/redis/page_records.h"
 
 namespace cantle::respgate {
 

@@ -3,13 +3,13 @@
 
 #include <algorithm>
 
-#include "cmd/respgate/data/keys.h"
 #include "cmd/respgate/rdb/encoder.h"
 #include "cmd/respgate/transfer/gateway_reads.h"
 #include "cmd/respgate/transfer/reporter.h"
 #include "cmd/respgate/transfer/spool.h"
 #include "lib/daemon/descriptor.h"
 #include "lib/daemon/output_file.h"
+#include "lib/redis/keys.h"
 
 namespace cantle::respgate::transfer {
 

@@ -1,7 +1,6 @@
 // respgate import. Each step is one pass over the snapshot: check it, look for conflicts, write, compare.
 #include <algorithm>
 
-#include "cmd/respgate/data/keys.h"
 #include "cmd/respgate/transfer/download.h"
 #include "cmd/respgate/transfer/gateway_reads.h"
 #include "cmd/respgate/transfer/key_comparer.h"
@@ -9,6 +8,7 @@
 #include "lib/base/log.h"
 #include "lib/daemon/decompress.h"
 #include "lib/model/expiry.h"
+#include "lib/redis/keys.h"
 
 namespace cantle::respgate::transfer {
 

@@ -8,7 +8,7 @@
 #include <list>
 #include <unordered_map>
 
-#include "cmd/respgate/tree/page.h"
+#include "lib/redis/page.h"
 
 namespace cantle::respgate {
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "cmd/respgate/tree/page_records.h"
+#include "lib/redis/page_records.h"
 
 namespace cantle::respgate {
 

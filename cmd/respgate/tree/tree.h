@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "cmd/respgate/tree/page.h"
+#include "lib/redis/page.h"
 
 namespace cantle::respgate {
 

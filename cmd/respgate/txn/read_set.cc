@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "cmd/respgate/data/keys.h"
 #include "lib/client/txn/logic/read_stamp.h"
 #include "lib/model/messages/limit_messages.h"
+#include "lib/redis/keys.h"
 
 namespace cantle::respgate {
 

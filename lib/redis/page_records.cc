@@ -1,4 +1,4 @@
-#include "cmd/respgate/tree/page_records.h"
+#include "lib/redis/page_records.h"
 
 #include <algorithm>
 

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "cmd/respgate/tree/page.h"
+#include "lib/redis/page.h"
 
 namespace cantle::respgate {
 

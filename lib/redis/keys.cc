@@ -1,4 +1,4 @@
-#include "cmd/respgate/data/keys.h"
+#include "lib/redis/keys.h"
 
 #include "lib/base/bytes.h"
 #include "lib/model/record.h"

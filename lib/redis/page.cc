@@ -1,4 +1,4 @@
-#include "cmd/respgate/tree/page.h"
+#include "lib/redis/page.h"
 
 #include <algorithm>
 #include <array>

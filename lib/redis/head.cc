@@ -1,0 +1,41 @@
+#include "lib/redis/head.h"
+
+#include "lib/base/bytes.h"
+
+namespace cantle::respgate {
+
+constexpr size_t kHeadRootsMax = 8;
+
+std::optional<DecodedHead> decode_head_body(std::string_view body) {
+  if (body.size() < sizeof(TreeId)) return std::nullopt;
+  DecodedHead head{base::get_u64_be(body.data())};
+  body.remove_prefix(sizeof(TreeId));
+  const auto metadata = take_sized(body);
+  if (!metadata) return std::nullopt;
+  head.metadata = *metadata;
+  while (!body.empty()) {
+    const auto level = static_cast<uint8_t>(body[0]);
+    body.remove_prefix(1);
+    const auto encoding = take_sized(body);
+    if (!encoding || (level > 0 && head.tree == 0) || head.roots.size() == kHeadRootsMax) return std::nullopt;
+    auto root = Page::decode(level, *encoding);
+    if (!root) return std::nullopt;
+    head.roots.push_back(std::move(*root));
+  }
+  return head;
+}
+
+bool is_tagged(std::string_view record) { return record.starts_with(kValueTag); }
+
+TreeTop top_of_record(std::string_view record) {
+  if (record.size() < kValueHeader || !is_tagged(record)) return {};
+  const char letter = record[kValueTag.size()];
+  if (letter == '-' || kHeadLetters.find(letter) == std::string_view::npos) return {};
+  const auto head = decode_head_body(record.substr(kValueHeader));
+  if (!head) return {};
+  TreeTop top{head->tree};
+  for (const auto& root : head->roots) add_children(top.children, root);
+  return top;
+}
+
+}  // namespace cantle::respgate

@@ -1,0 +1,27 @@
+// Decodes heads, the records of Redis keys that can refer to pages. cantle-redis-format(5) specifies the format.
+#pragma once
+
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "lib/redis/page.h"
+
+namespace cantle::respgate {
+
+constexpr std::string_view kValueTag = "\xff\xfeRESP";
+constexpr size_t kValueHeader = kValueTag.size() + 1;
+constexpr std::string_view kHeadLetters = "--HLEZXS";  // by index in Value
+
+struct DecodedHead {
+  TreeId tree = 0;
+  std::string_view metadata{};
+  std::vector<Page> roots{};
+};
+
+std::optional<DecodedHead> decode_head_body(std::string_view body);
+// False if the record is certainly a string that is stored as it is.
+bool is_tagged(std::string_view record);
+TreeTop top_of_record(std::string_view record);  // the tree is 0 unless the record is a head with pages
+
+}  // namespace cantle::respgate
