@@ -6,6 +6,7 @@
 #include "lib/client/await.h"
 #include "lib/client/copy/roles.h"
 #include "lib/client/metadata/md_maps.h"
+#include "lib/coord/format_survey.h"
 #include "lib/model/map/operation.h"
 #include "lib/model/map/redis_format.h"
 
@@ -63,11 +64,21 @@ base::Status require_no_reserved_key(client::Client& client, const std::string& 
   return base::ok();
 }
 
+// A later refusal would leave the table marked as upgrading.
+base::Status require_small_writes(Tool& tool, base::Duration timeout) {
+  TRY_ASSIGN(auto* session, tool.coord());
+  const auto read = [&](const auto& done) { coord::read_format_survey(session->session(), tool.at(), done); };
+  TRY_ASSIGN(const auto survey, client::await<coord::FormatSurvey>(tool.loop(), timeout, read));
+  return coord::check_format(survey, model::kRedisSmallWritesClusterFormat);
+}
+
 }  // namespace
 
-base::Status prepare_redis_upgrade(Tool& tool, const std::string& table, base::Duration timeout) {
+base::Status prepare_redis_upgrade(Tool& tool, const std::string& table, const std::string& value,
+                                   base::Duration timeout) {
   TRY_ASSIGN(const auto before, tool.map(table, timeout));
   if (model::redis_format(before->options) == model::RedisFormat::paged) return base::ok();
+  if (value == model::kRedisSmallWritesValue) TRY(require_small_writes(tool, timeout));
   TRY_ASSIGN(auto* md, tool.md());
   TRY_ASSIGN(auto* servers, tool.servers());
   client::MdMaps maps(*md);

@@ -634,14 +634,15 @@ base::Result<int> table_set(Tool& tool, const TableSetFlags& flags) {
   if (flags.fallback && flags.option == model::kRestoringOption)
     TRY(undrop::accept_incomplete(tool, flags.name, timeout));
   const bool redis = flags.option == model::kRedisFormatOption;
-  if (redis && op.value == model::kRedisPagedValue) TRY(prepare_redis_upgrade(tool, flags.name, timeout));
+  if (redis && model::is_paged_redis_format(flags.value))
+    TRY(prepare_redis_upgrade(tool, flags.name, flags.value, timeout));
   TRY_ASSIGN(auto spec, option_change(tool, flags.name, op));
   TRY_ASSIGN(const auto reply, tool.change(std::move(spec), timeout));
   if (op.value && model::option_format(flags.option) == model::kLimitsFormat &&
       !(redis && op.value == model::kRedisPlainValue))
     base::log(base::Level::warn, "old-clients",
               {{"problem", "clients of release 0.5.0 and older cannot use the table while this option is set"}});
-  if (op.value && flags.option == model::kCompressionOption)
+  if (op.value && (flags.option == model::kCompressionOption || (redis && op.value == model::kRedisSmallWritesValue)))
     base::log(base::Level::warn, "old-clients",
               {{"problem", "clients without cluster format 7 cannot use the table while this option is set"}});
   daemon::print_object(tool.format(), {{"table", flags.name},

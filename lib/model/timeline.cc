@@ -6,6 +6,7 @@
 #include "lib/base/bytes.h"
 #include "lib/model/map/apply_parts.h"
 #include "lib/model/map/operation.h"
+#include "lib/model/map/redis_format.h"
 #include "lib/model/map/table_config.h"
 
 namespace cantle::model {
@@ -81,7 +82,8 @@ base::Status apply_system_setting(Metadata& map, const ops::SetOption& op) {
 }
 
 uint32_t server_format(const Metadata& map) {
-  return std::max(map.format, has_reserved_entry(map) ? kTimelineFormat : kFormatMin);
+  return std::max({map.format, has_reserved_entry(map) ? kTimelineFormat : kFormatMin,
+                   has_redis_small_writes(map.options) ? kRedisSmallWritesClusterFormat : kFormatMin});
 }
 
 bool is_reserved(const ChangeId& id) { return id.view().starts_with(kReservedTag); }

@@ -5,6 +5,7 @@
 #include "cmd/partc/bulk/pages.h"
 #include "lib/client/await.h"
 #include "lib/client/groups.h"
+#include "lib/coord/format_survey.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/route/goals.h"
 
@@ -173,8 +174,16 @@ base::Status prepare_target(partc::Tool& tool, const std::string& name, const Ma
                             const RestoreFlags& flags, base::Duration timeout, const TargetOptions& target) {
   TRY_ASSIGN(auto plan, plan_target(tool, name, manifest, flags, timeout, target));
   for (const auto& warning : plan.warnings) tool.report(warning.code, "warning: " + warning.text);
-  if (!plan.operations.empty())
-    TRY(client::Rebalancer(tool.coordination(), tool.metadata()).commit(name, std::move(plan.operations)));
+  if (plan.operations.empty()) return base::ok();
+  client::Rebalancer cluster(tool.coordination(), tool.metadata());
+  auto created = cluster.commit(name, plan.operations);
+  auto& options = std::get<model::ops::CreateTable>(plan.operations.front()).options;
+  if (!created && created.error().detail == coord::kFormatRefused && model::has_redis_small_writes(options)) {
+    tool.report(created.error().code, "warning: table " + name + " gets redis_format 2: " + created.error().text);
+    options[model::kRedisFormatOption] = model::kRedisPagedValue;
+    created = cluster.commit(name, std::move(plan.operations));
+  }
+  TRY(created);
   return base::ok();
 }
 

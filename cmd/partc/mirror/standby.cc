@@ -8,6 +8,7 @@
 #include "cmd/partc/mirror/table_sync.h"
 #include "lib/client/copy/batch_writer.h"
 #include "lib/client/rebalancer.h"
+#include "lib/coord/format_survey.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/model/restore_marker.h"
 
@@ -333,23 +334,38 @@ base::Status Standby::apply(const backup::SegmentTable& entry, const Changes& ch
   return applied;
 }
 
+static std::vector<model::Operation> option_changes(const model::Metadata& map,
+                                                    std::map<std::string, std::string> wanted) {
+  // Formats 2 and 3 cannot be unset, and also read the data of format 1.
+  if (model::redis_format(map.options) == model::RedisFormat::paged &&
+      model::redis_format(wanted) != model::RedisFormat::paged)
+    wanted[model::kRedisFormatOption] = model::option(map, model::kRedisFormatOption);
+  std::vector<model::Operation> operations;
+  for (const auto& [name, value] : wanted)
+    if (!is_site_option(name) && model::option(map, name) != value)
+      operations.emplace_back(model::ops::SetOption{name, value});
+  for (const auto& [name, value] : map.options)
+    if (!is_site_option(name) && !wanted.contains(name))
+      operations.emplace_back(model::ops::SetOption{name, std::nullopt});
+  return operations;
+}
+
 base::Status Standby::copy_options(const backup::SegmentTable& entry) {
   if (last_.cluster.none()) return base::ok();  // release 0.5 did not always store the options
   auto& map = targets_.at(entry.name).map;
-  std::vector<model::Operation> operations;
-  for (const auto& [name, value] : entry.options)
-    if (!is_site_option(name) && model::option(*map, name) != value)
-      operations.emplace_back(model::ops::SetOption{name, value});
-  for (const auto& [name, value] : map->options)
-    if (!is_site_option(name) && !entry.options.contains(name))
-      operations.emplace_back(model::ops::SetOption{name, std::nullopt});
-  // Format 2 cannot be unset, and also reads the data of format 1.
-  if (model::redis_format(map->options) == model::RedisFormat::paged)
-    std::erase_if(operations,
-                  [](const auto& op) { return std::get<model::ops::SetOption>(op).name == model::kRedisFormatOption; });
+  auto wanted = entry.options;
+  auto operations = option_changes(*map, wanted);
   if (operations.empty()) return base::ok();
   client::Rebalancer cluster(site_.tool().coordination(), site_.tool().metadata());
-  TRY(cluster.commit(entry.name, std::move(operations)));
+  auto changed = cluster.commit(entry.name, std::move(operations));
+  // Format 2 reads the same data, and serves until the standby's servers are upgraded.
+  if (!changed && changed.error().detail == coord::kFormatRefused && model::has_redis_small_writes(wanted)) {
+    wanted[model::kRedisFormatOption] = model::kRedisPagedValue;
+    operations = option_changes(*map, wanted);
+    if (operations.empty()) return base::ok();
+    changed = cluster.commit(entry.name, std::move(operations));
+  }
+  TRY(changed);
   TRY_ASSIGN(map, cluster.map(entry.name));
   return base::ok();
 }

@@ -9,6 +9,7 @@
 
 #include "cmd/zkctl/setup/ensemble.h"
 #include "lib/daemon/text_input.h"
+#include "lib/model/series.h"
 
 namespace cantle::deploy {
 namespace {
@@ -91,6 +92,10 @@ base::Result<ClusterState> read_cluster(const Remote& remote, const std::string&
   if (!format) return base::fail(format.error());
   for (const auto& line : *format)
     if (line[0].starts_with("cluster: ")) cluster.uuid = line[0].substr(line[0].find(' ') + 1);
+  cluster.has_format_7 = std::ranges::any_of(*format, [](const auto& line) {
+    return line[0].starts_with("format: ") &&
+           model::parse_number(line[0].substr(line[0].find(' ') + 1)).value_or(0) >= 7;
+  });
   TRY(read_servers(remote, cluster));
   TRY(read_tables(remote, cluster));
   return cluster;

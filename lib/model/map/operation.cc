@@ -49,13 +49,13 @@ static base::Status check_option_applies(Replication replication, std::string_vi
 static base::Status apply_redis_format(Metadata& file, const std::string& value) {
   if (file.replication != Replication::quorum || file.keyspace != Keyspace::hash)
     return refused("options", "redis_format needs a quorum table with a hash keyspace");
-  if (redis_format(file.options) == RedisFormat::paged && value != kRedisPagedValue)
-    return refused("options", "redis_format 2 cannot be changed or unset, because the stored data depends on it");
+  if (redis_format(file.options) == RedisFormat::paged && !is_paged_redis_format(value))
+    return refused("options", "redis_format cannot be changed or unset, except to 2 or 3: stored data depends on it");
   if (value == kRedisPlainValue)
     file.options.erase(kRedisFormatOption);
   else
     file.options[kRedisFormatOption] = value;
-  if (value == kRedisPagedValue) file.format = std::max(file.format, kRedisClusterFormat);
+  if (is_paged_redis_format(value)) file.format = std::max(file.format, kRedisClusterFormat);
   const auto before = file.partitions;
   for (auto partition : before) {
     partition.min_txnseq = file.txnseq;
@@ -187,7 +187,13 @@ static uint32_t format_with(const Operation& operation, uint32_t (*of_option)(st
   return std::holds_alternative<ops::SetGoals>(operation) || std::holds_alternative<ops::StartMove>(operation) ? 2 : 1;
 }
 
-uint32_t format_needed(const Operation& operation) { return format_with(operation, option_format); }
+uint32_t format_needed(const Operation& operation) {
+  const auto* set = std::get_if<ops::SetOption>(&operation);
+  const auto* create = std::get_if<ops::CreateTable>(&operation);
+  const bool small_writes = set != nullptr ? set->name == kRedisFormatOption && set->value == kRedisSmallWritesValue
+                                           : create != nullptr && has_redis_small_writes(create->options);
+  return std::max(format_with(operation, option_format), small_writes ? kRedisSmallWritesClusterFormat : kFormatMin);
+}
 
 base::Result<Metadata> apply(const Metadata* base, std::span<const Operation> operations, const ApplyContext& context) {
   TRY_ASSIGN(auto draft, detail::begin(base, operations, context));

@@ -15,18 +15,29 @@ constexpr const char* kRedisFormatOption = "redis_format";
 constexpr const char* kRedisPlainValue = "1";
 constexpr const char* kRedisUpgradingValue = "upgrading";
 constexpr const char* kRedisPagedValue = "2";
-constexpr uint32_t kRedisClusterFormat = 6;
+// The encodings of format 2, with pages for smaller values. A table can switch between the two at any time.
+constexpr const char* kRedisSmallWritesValue = "3";
+constexpr uint32_t kRedisClusterFormat = 6, kRedisSmallWritesClusterFormat = 7;
 
 enum class RedisFormat : uint8_t {
   plain,      // one record per key
   upgrading,  // gateways create no reserved keys or trees, but may find those of a gateway with a newer map
-  paged,      // permanent
+  paged,      // 2 or 3; permanent
 };
+
+inline bool is_paged_redis_format(std::string_view value) {
+  return value == kRedisPagedValue || value == kRedisSmallWritesValue;
+}
+
+inline bool has_redis_small_writes(const std::map<std::string, std::string>& options) {
+  const auto found = options.find(kRedisFormatOption);
+  return found != options.end() && found->second == kRedisSmallWritesValue;
+}
 
 inline RedisFormat redis_format(const std::map<std::string, std::string>& options) {
   const auto found = options.find(kRedisFormatOption);
   if (found == options.end() || found->second == kRedisPlainValue) return RedisFormat::plain;
-  return found->second == kRedisPagedValue ? RedisFormat::paged : RedisFormat::upgrading;
+  return is_paged_redis_format(found->second) ? RedisFormat::paged : RedisFormat::upgrading;
 }
 
 inline std::string redis_upgrade_command(std::string_view table) {

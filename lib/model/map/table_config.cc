@@ -163,7 +163,8 @@ constexpr std::array<std::string_view, 2> kPipelines = {"chain", "star"};
 constexpr std::array<std::string_view, 2> kReadLevels = {"one", "majority"};
 constexpr std::array<std::string_view, 2> kHashFunctions = {"murmur3", "xxhash"};
 constexpr std::array<std::string_view, 2> kPlacements = {"spread", "ring"};
-constexpr std::array<std::string_view, 3> kRedisFormats = {kRedisPlainValue, kRedisUpgradingValue, kRedisPagedValue};
+constexpr std::array<std::string_view, 4> kRedisFormats = {kRedisPlainValue, kRedisUpgradingValue, kRedisPagedValue,
+                                                           kRedisSmallWritesValue};
 constexpr std::array<std::string_view, 2> kCompressions = {kCompressionZstd, kCompressionNone};
 constexpr std::array kOptions = {
     OptionRule{"read_level", "majority", "default consistency level for reads", kReadLevels},

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "lib/model/map/operation.h"
+#include "lib/model/timeline.h"
 #include "test/support/random_table.h"
 
 namespace cantle::model {
@@ -58,6 +59,18 @@ TEST_F(RedisFormatOption, format_2_is_permanent) {
   EXPECT_FALSE(set("upgrading"));
   EXPECT_TRUE(set("2"));
   EXPECT_EQ(redis_format(map_.options), RedisFormat::paged);
+}
+
+TEST_F(RedisFormatOption, format_3_needs_cluster_format_7_and_can_return_only_to_2) {
+  create_.options[kRedisFormatOption] = "3";
+  EXPECT_EQ(format_needed(create_), 7U);
+  EXPECT_EQ(format_needed(ops::SetOption{kRedisFormatOption, "3"}), 7U);
+  ASSERT_TRUE(create());
+  EXPECT_EQ(server_format(map_), 7U);
+  EXPECT_EQ(redis_format(map_.options), RedisFormat::paged);
+  EXPECT_FALSE(set("1"));
+  ASSERT_TRUE(set("2"));
+  EXPECT_EQ(server_format(map_), 6U);
 }
 
 TEST_F(RedisFormatOption, needs_a_quorum_table) {

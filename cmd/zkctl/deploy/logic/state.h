@@ -55,6 +55,7 @@ struct ClusterState {
   std::set<std::string> known{}, live{}, retired{};
   std::set<size_t> ensemble{};  // the numbers of ZooKeeper's members
   std::vector<TableState> tables{};
+  bool has_format_7 = true;  // as a new cluster does
 };
 
 struct State {

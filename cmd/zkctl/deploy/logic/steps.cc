@@ -173,7 +173,8 @@ class Planner {
     if (!state_.resp_table.empty() && std::ranges::none_of(state_.hosts, serves_redis) &&
         std::ranges::count(cluster_.tables, state_.resp_table, &TableState::name) == 0)
       zkctl({"table", "create", state_.resp_table, "--if-not-exists", "--replication=quorum", "--keyspace=hash",
-             state_.hosts.size() < kCopies ? "--replicas=1" : "--replicas=3", "--option=redis_format=2"});
+             state_.hosts.size() < kCopies ? "--replicas=1" : "--replicas=3",
+             cluster_.has_format_7 ? "--option=redis_format=3" : "--option=redis_format=2"});
     for (const auto* hosts : {&state_.hosts, &state_.leaving})
       for (const auto& host : *hosts)
         for (const char* unit : {"partc-backup@daily.timer", "partc-archive@log"})
