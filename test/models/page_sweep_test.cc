@@ -4,7 +4,8 @@
 // Other clients delete or rename the key, or move leaves between the inner pages. The key can expire and reappear, and
 // a restore can bring back the first state, record by record. The writer and the sweepers can fail at every step.
 //
-// In every state, a head has its owner and all its leaves, and two undisturbed sweeps would leave no garbage.
+// In every state, a head has its owner and all its leaves, and two undisturbed sweeps would leave no garbage. If the
+// head is gone, they do so without a put, as on a full server.
 #include <gtest/gtest.h>
 
 #include <array>
@@ -29,10 +30,12 @@ enum class SweepRule : uint8_t {
   head_after_fence,
   walk_checks_tags,
   owner_delete_checks_owner,
+  owner_delete_checks_head,
   page_delete_checks_owner,
   delete_expired_head,
   closed_table_refuses_fence,
   sweep_ownerless_pages,
+  dead_trees_need_no_put,
   sweep_pageless_owners,
 };
 
@@ -96,16 +99,20 @@ struct SweepModel {
     for (size_t i = 0; i < sweepers; ++i) {
       act([&](auto& n) { return sweep(n, n.sweepers[i]); });
       act([&](auto& n) { return n.sweepers[i] = {}, "sweeper fails"; });
+      if (s.sweepers[i].at == Sweep::delete_owner && !s.sweepers[i].fenced)
+        act([&](auto& n) { return n.sweepers[i].at = Sweep::fence, "the key is too busy to check"; });
     }
-    for (int choice = 0; choice < 5; ++choice)
+    for (int choice = 0; choice < 6; ++choice)
       act([&](auto& n) { return n.closed ? fill(n, choice) : disturb(n, choice); });
   }
 
   bool leaks(SweepState s) const {
     s.sweepers = {};
     for (int pass = 0; pass < 2; ++pass) {
-      do sweep(s, s.sweepers[0]);
-      while (s.sweepers[0].at != Sweep::idle);
+      do {
+        if (s.visible() == 0 && s.sweepers[0].at == Sweep::fence) return true;
+        sweep(s, s.sweepers[0]);
+      } while (s.sweepers[0].at != Sweep::idle);
     }
     return s.visible() == 0 ? s.stored != 0 || s.owner != 0 : (s.stored & ~s.reachable()) != 0;
   }
@@ -159,6 +166,11 @@ struct SweepModel {
     if (choice == 1 && s.head != 0) return (s.expired = !s.expired) ? "key expires" : "key reappears";
     if (s.visible() == 0 || choice < 2) return nullptr;
     if (choice == 2) return s.write_head(0, s.inner), "DEL";
+    if (choice == 4) {
+      s.stored &= static_cast<uint8_t>(~s.reachable());
+      s.write_head(0, {});
+      return s.write_owner(0), "DEL frees the tree";
+    }
     if (choice == 3) return s.write_head(s.head, {s.inner[1], s.inner[0]}), "leaves move";
     s.write_head(s.head == 1 ? 2 : 1, s.inner);
     if (has(SweepRule::rename_rewrites_owner)) s.write_owner(s.head);
@@ -194,9 +206,10 @@ struct SweepModel {
         return "touch owner";
       case Sweep::read_head:
         if (!has(SweepRule::list_before_fence)) c.unmarked = s.stored;
-        // Unless the head has expired, the key may hold another value, which leaves nothing to check.
-        c.saw_absent = c.fenced && s.expired && s.head == c.key;
-        c.at = s.visible() == c.key ? Sweep::left : c.fenced ? Sweep::delete_owner : Sweep::fence;
+        // Unless the head has expired, the key may hold another value, which is not checked after a fence.
+        c.saw_absent = s.expired && s.head == c.key;
+        c.at = s.visible() == c.key ? Sweep::left : Sweep::delete_owner;
+        if (c.at == Sweep::delete_owner && !c.fenced && !has(SweepRule::dead_trees_need_no_put)) c.at = Sweep::fence;
         return "read head";
       case Sweep::left:
       case Sweep::right: return walk(s, c);
@@ -204,7 +217,10 @@ struct SweepModel {
         if (s.closed) return nullptr;
         if (c.owner_changed && has(SweepRule::owner_delete_checks_owner)) return restart();
         if (c.saw_absent && s.visible() == c.key) return restart();
-        if (c.saw_absent && s.head == c.key && has(SweepRule::delete_expired_head)) s.write_head(0, s.inner);
+        if (!c.fenced && s.visible() == c.key && has(SweepRule::owner_delete_checks_head)) return restart();
+        // An expired head passes only a check for absence.
+        if ((c.saw_absent || (!c.fenced && s.expired)) && s.head == c.key && has(SweepRule::delete_expired_head))
+          s.write_head(0, s.inner);
         s.write_owner(0);
         c = {Sweep::delete_pages, c.unmarked};
         return "delete owner";

@@ -10,7 +10,6 @@
 #include "lib/metrics/scrape.h"
 #include "lib/model/fence.h"
 #include "lib/model/map/redis_format.h"
-#include "lib/model/messages/limit_messages.h"
 #include "lib/model/restore_marker.h"
 #include "lib/redis/keys.h"
 
@@ -20,13 +19,14 @@ namespace {
 
 constexpr size_t kTreeSweepsMax = 16;  // at a time
 constexpr int kSweepRestFactor = 10;   // a pause lasts at least this many times as long as the listing
+constexpr base::Duration kSweepRestMin = std::chrono::seconds(2);  // before an early pass
 constexpr base::Duration kSweepLockMax = std::chrono::hours(24);
 
 }  // namespace
 
 class Sweeper::Pass {
  public:
-  Pass(Sweeper& sweeper, std::string_view token)
+  Pass(Sweeper& sweeper, std::string_view token, bool early)
       : sweeper_(sweeper),
         options_(sweeper.options_),
         session_(sweeper.loop_, sweeper.discovery_, token),
@@ -38,16 +38,19 @@ class Sweeper::Pass {
     scan_.level = model::Level::linearizable;
     scan_.keys_only = true;
     scan_.limit = static_cast<uint32_t>(std::min<size_t>(options_.listed_max, 1000));
-    session_.client().with_map(options_.table, {}, [this](const base::Result<client::MapPtr>& map) {
+    session_.client().with_map(options_.table, {}, [this, early](const base::Result<client::MapPtr>& map) {
       if (!map) return finish(base::fail(map.error()));
       const auto& settings = (*map)->options;
       if (model::redis_format(settings) != model::RedisFormat::paged || settings.contains(model::kRestoringOption))
         return finish(base::ok());
-      take_lock();
+      early ? list() : take_lock();
     });
   }
 
   base::Duration rest() const { return std::max(options_.interval, kSweepRestFactor * listing_time_); }
+  base::Duration least_rest() const {
+    return std::max({kSweepRestMin, kSweepRestFactor * listing_time_, sweeper_.loop_.now() - began_});
+  }
 
  private:
   // The lock expires shortly before this gateway's next pass.
@@ -58,9 +61,10 @@ class Sweeper::Pass {
     unlocked.absent = true;
     const auto taken = [this](const base::Result<model::WriteReply>& reply) {
       if (!reply && reply.error().code == base::Code::condition_failed) return finish(base::ok());
-      // A full table takes no lock, but needs the sweep most.
-      if (!reply && !model::is_table_full(reply.error())) return finish(base::fail(reply.error()));
-      renewal_.start(options_.interval / 2);
+      // A full table or server takes no lock, but needs the sweep most.
+      if (!reply && (reply.error().code != base::Code::read_only || reply.error().detail == model::kStandbyDetail))
+        return finish(base::fail(reply.error()));
+      if (reply) renewal_.start(options_.interval / 2);
       list();
     };
     session_.client().cas(options_.table, lock_key_, unlocked, std::string(),
@@ -126,6 +130,7 @@ class Sweeper::Pass {
   Sweeper& sweeper_;
   const SweepOptions& options_;
   const std::string lock_key_ = internal_key("sweeper");
+  const base::Instant began_ = sweeper_.loop_.now();
   gateway::Session session_;
   io::Timer renewal_;
   model::ScanRequest scan_;
@@ -140,20 +145,33 @@ Sweeper::Sweeper(io::Loop& loop, gateway::Discovery discovery, SweepOptions opti
     : loop_(loop),
       discovery_(std::move(discovery)),
       options_(std::move(options)),
+      regular_at_(loop.now() + options_.interval),
       timer_(loop, [this] { start_pass(); }) {
-  if (options_.interval.count() > 0) timer_.start(options_.interval);
+  schedule();
 }
 
 Sweeper::~Sweeper() = default;
 
+void Sweeper::hurry() {
+  if (!std::exchange(hurried_, true) && !pass_) schedule();
+}
+
+void Sweeper::schedule() {
+  const auto at = hurried_ ? std::min(early_at_, regular_at_) : regular_at_;
+  if (options_.interval.count() > 0) timer_.start(std::max(at, loop_.now()) - loop_.now());
+}
+
 void Sweeper::start_pass() {
+  const bool early = std::exchange(hurried_, false);
   if (!token_) return timer_.start(options_.interval);
-  pass_ = std::make_unique<Pass>(*this, *token_);
+  pass_ = std::make_unique<Pass>(*this, *token_, early);
 }
 
 void Sweeper::end_pass(const base::Status& status) {
-  timer_.start(pass_->rest());
+  regular_at_ = loop_.now() + pass_->rest();
+  early_at_ = loop_.now() + pass_->least_rest();
   pass_.reset();
+  schedule();
   if (status || status.error().detail == model::kStandbyDetail) return;
   if (status.error().code == base::Code::cancelled)
     return base::log(base::Level::info, "sweep-paused", {{"table", options_.table}, {"reason", status.error().text}});

@@ -1,7 +1,7 @@
 // Sweeper: periodically lists the table's pages and owners, and runs a TreeSweep for each tree.
 //
 // A gateway has no rights, so each pass opens a session with the token of the latest writer. A lock record with a TTL
-// keeps other gateways from repeating the work; safety does not depend on it.
+// keeps other gateways from repeating the work; safety does not depend on it. An early pass ignores the lock.
 #pragma once
 
 #include <memory>
@@ -34,6 +34,8 @@ class Sweeper {
   void offer(std::string_view token) {
     if (token_ != token) token_ = token;
   }
+  // Requests an early pass. It is rate-limited, and starts after any pass that is running.
+  void hurry();
   void collect(metrics::Scrape& scrape) const;
 
  private:
@@ -42,6 +44,7 @@ class Sweeper {
     uint64_t passes = 0, errors = 0, deleted = 0;
   };
 
+  void schedule();
   void start_pass();
   void end_pass(const base::Status& status);
 
@@ -50,6 +53,8 @@ class Sweeper {
   const SweepOptions options_;
   std::optional<std::string> token_;
   Counts counts_;
+  base::Instant regular_at_{}, early_at_{};  // when the next pass may start
+  bool hurried_ = false;
   io::Timer timer_;
   std::unique_ptr<Pass> pass_;
   base::Lifetime lifetime_;

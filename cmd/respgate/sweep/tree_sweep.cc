@@ -44,7 +44,7 @@ void TreeSweep::examine(const model::TxnValue& head) {
   const auto top = top_of_record(split_record(owner_.value, head.value).value_or(NamedRecord{}).value);
   if (top.tree != tree_) {
     release_head();
-    return fenced_ ? delete_owner(head.found) : fence();
+    return key_busy_ && !fenced_ ? fence() : delete_owner(head);
   }
   if (broken_head_ == head.version)
     return finish(base::fail(base::Code::corrupt, "a page is missing or damaged; restore the key or delete it"));
@@ -114,15 +114,15 @@ void TreeSweep::fence() {
                        lifetime_.guard(touched));
 }
 
-void TreeSweep::delete_owner(bool head_found) {
+void TreeSweep::delete_owner(const model::TxnValue& head) {
   auto ops = delete_checks();
   ops.push_back(operation(model::TxnOpKind::del, owner_key(tree_)));
   // An expired head could reappear under a leader with a slower clock.
-  if (!head_found) {
-    ops.push_back(check_absent(owner_.value));
-    ops.push_back(operation(model::TxnOpKind::del, owner_.value));
-  }
-  send(std::move(ops), [this](model::TxnReply& reply) {
+  if (!head.found) ops.push_back(operation(model::TxnOpKind::del, owner_.value));
+  const size_t head_check = ops.size();
+  if (!head.found || !fenced_) ops.push_back(client::check_of_read(target_.table, owner_.value, head));
+  send(std::move(ops), [this, head_check](model::TxnReply& reply) {
+    key_busy_ = key_busy_ || reply.failed == head_check;
     if (!reply.committed) return read_owner();
     owner_.found = false;
     delete_pages(marks_.unmarked().begin());

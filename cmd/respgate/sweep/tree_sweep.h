@@ -4,7 +4,9 @@
 //   * Only pages that were listed before it starts are deleted.
 //   * It gives the owner a new version before the read of the head that decides. That aborts every writer that has
 //     staged one of the listed pages, and fails on a table that a restore or mirror is filling.
-//   * Every delete checks that the owner still has that version, or is still absent.
+//   * A tree without a head needs no such write, which a full server would refuse. Deleting its owner has the same
+//     effects, provided that the delete checks the head.
+//   * Every delete checks that the owner is unchanged, or still absent.
 //
 // A load writes pages, owner and head in any order. So the owner is read, and records are deleted, only while no load
 // is in progress. A load that starts and ends in between has rewritten the owner.
@@ -44,7 +46,7 @@ class TreeSweep {
   void retry_walk();
   void release_head();
   void fence();
-  void delete_owner(bool head_found);
+  void delete_owner(const model::TxnValue& head);
   void delete_pages(PageMarks::Records::const_iterator from);
   void finish(const base::Status& status);
 
@@ -64,6 +66,7 @@ class TreeSweep {
   PageReads reads_;
   client::Contention contention_;
   size_t attempts_ = 0;
+  bool key_busy_ = false;  // another value at the head's key keeps changing, so the head cannot be checked
   bool fenced_ = false, reserved_ = false, complete_ = false;
   base::Lifetime lifetime_;
 };
