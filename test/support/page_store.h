@@ -37,8 +37,8 @@ class PageStore : public PageSource {
   PageTarget target(bool staged) {
     PageTarget out{*this, random, *mapping, "key", staged};
     out.begin = [this](TreeId tree, bool created) { CHECK(trees.insert(tree).second || !created); };
-    out.put = [this, staged](const std::string& key, std::string record) {
-      CHECK(record.size() <= kRecordMax && !deleted_.contains(key) && !(staged && records.contains(key)));
+    out.put = [this, staged](const std::string& key, std::string record, bool fresh) {
+      CHECK(record.size() <= kRecordMax && !deleted_.contains(key) && (fresh ? !records.contains(key) : !staged));
       ++written.records;
       written.bytes += key.size() + record.size();
       records[key] = std::move(record);
@@ -56,9 +56,9 @@ class PageStore : public PageSource {
 
   // Saves the value and decodes it again. Returns its record, which is empty if there is none.
   std::string commit(Value& value, bool staged = false) {
-    const auto bound = unsaved_totals(value, kRecordMax);
+    const auto bound = unsaved_totals(value, limits);
     written = {};
-    const auto saved = save_value(value, target(staged), kRecordMax);
+    const auto saved = save_value(value, target(staged), limits);
     auto record = saved.record.value_or("");
     CHECK(record.size() <= kRecordMax && written.records < bound.records &&
           written.bytes + record.size() <= bound.bytes);
@@ -86,6 +86,7 @@ class PageStore : public PageSource {
     return keys;
   }
 
+  SaveLimits limits{kRecordMax};
   base::SeededRandom random;
   const model::KeyMapping* mapping = &model::identity_mapping();
   std::map<std::string, std::string> records;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <variant>
 
+#include "cmd/respgate/txn/workspace.h"
+
 namespace cantle::respgate {
 
 base::Result<StringValue> StringValue::find(View& view, const std::string& key) {
@@ -45,7 +47,8 @@ base::Status StringValue::write(uint64_t offset, std::string_view bytes) {
     entry_ = view_->entry(*key_);
   }
   auto* flat = std::get_if<std::string>(&entry_->value);
-  if (flat != nullptr && end <= model::kValueMax) {
+  const size_t flat_max = view_->workspace.store.small_writes() ? kSmallStringMax : model::kValueMax;
+  if (flat != nullptr && std::max<uint64_t>(end, flat->size()) <= flat_max) {
     if (end > flat->size()) {
       view_->charge(end - flat->size());
       flat->resize(end);

@@ -1,4 +1,4 @@
-// LongString: a string that is too long for one record, in chunks ordered by position.
+// LongString: a large string, in chunks ordered by position.
 #pragma once
 
 #include <string>

@@ -12,7 +12,8 @@ namespace cantle::respgate {
 namespace {
 
 constexpr size_t kMemberHashBytes = sizeof(uint32_t);
-constexpr uint64_t kScanWholeMax = 512;  // the largest collection that Redis returns in one step by default
+constexpr uint64_t kScanWholeMax = 512;         // the largest collection that Redis returns in one step by default
+constexpr uint64_t kScanWholeBytes = 24 << 10;  // of pages; covers every collection that redis_format 2 stores flat
 
 }  // namespace
 
@@ -72,7 +73,7 @@ bool Members::visit_members(uint64_t begin, uint64_t end, Direction direction, P
 }
 
 uint64_t Members::scan_members(uint64_t cursor, uint64_t count, PairVisitor fn) const {
-  if (size() <= kScanWholeMax && !has_stored_pages()) {
+  if (size() <= kScanWholeMax && (!has_stored_pages() || trees_[0].estimated_bytes() <= kScanWholeBytes)) {
     cursor = 0;
     count = size();
   }

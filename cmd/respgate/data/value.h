@@ -37,17 +37,27 @@ Value decode_value(std::string_view record, PageSource& source);
 // The flat encoding, whatever its size. The value must be present and not a stream.
 std::string encode_value(const Value& value);
 
+// The sizes up to which values are stored flat. Readers accept any size in either form.
+constexpr size_t kFlatBytesMax = size_t{16} << 10;      // a collection
+constexpr size_t kSmallFlatBytesMax = size_t{4} << 10;  // a collection, with small writes
+constexpr size_t kSmallStringMax = size_t{32} << 10;    // a partially written string, with small writes
+
+struct SaveLimits {
+  size_t record_max = 0;      // 32 KiB or more
+  bool small_writes = false;  // redis_format 3
+};
+
 struct SavedValue {
   std::optional<std::string> record{};  // nothing: delete the key
   // Keys of pages that `record` no longer reaches. Delete any of them in or after its commit; the sweeper frees the
   // rest.
   std::vector<std::string> freed{};
 };
-// Encodes the value as a record of at most `record_max` bytes, which must be 32 KiB or more, and passes the changed
-// pages to `target` one by one. Afterwards the value holds only its roots in memory and reads the new pages from the
-// source. Repeated staged saves therefore build a value of any size in bounded memory.
-SavedValue save_value(Value& value, const PageTarget& target, size_t record_max);
+// Encodes the value as a record, and passes the changed pages to `target` one by one. Afterwards the value holds only
+// its roots in memory and reads the new pages from the source. Repeated staged saves therefore build a value of any
+// size in bounded memory.
+SavedValue save_value(Value& value, const PageTarget& target, SaveLimits limits);
 // What save_value() would produce, including the record but not its key or the owner record.
-PageTotals unsaved_totals(const Value& value, size_t record_max);
+PageTotals unsaved_totals(const Value& value, SaveLimits limits);
 
 }  // namespace cantle::respgate

@@ -7,7 +7,9 @@ namespace cantle::respgate {
 
 namespace {
 constexpr size_t kRunIdBytes = 20;
-}
+// For this long after a space error, any write may be the delete that makes room.
+constexpr std::chrono::minutes kSpaceShortage{1};
+}  // namespace
 
 GatewayState::GatewayState(io::Loop& event_loop, const gateway::Discovery& discovery, Options settings)
     : loop(event_loop),
@@ -29,7 +31,13 @@ void GatewayState::record(const Caller& caller, const Unit& unit, base::Duration
   if (slow_log.threshold.count() > 0 && took >= slow_log.threshold)
     slow_log.add({0, loop.wall_ms(), took, caller.token_id, caller.peer, caller.name}, unit);
   // A script can return any error, but that does not abort its unit.
-  if (unit.wrote || (unit.aborted && error == "OOM")) sweeper.offer(caller.token);
+  const bool full = unit.aborted &&
+                    (error == "OOM" || (error == "TRYAGAIN" && unit.reply.text.find("no space") != std::string::npos));
+  if (full) short_of_space_until = loop.now() + kSpaceShortage;
+  if (unit.wrote || full) {
+    sweeper.offer(caller.token);
+    if (unit.left_garbage || loop.now() < short_of_space_until) sweeper.hurry();
+  }
   if (unit.wrote || (unit.aborted && error == "READONLY")) standby = !unit.wrote;
 }
 

@@ -40,6 +40,7 @@ struct GatewayState {
   uint64_t last_client_id = 0;
   bool standby = false;  // as last seen
   std::optional<base::Instant> standby_checked;
+  base::Instant short_of_space_until{};
   Statistics statistics;
   SlowLog slow_log;
   uint64_t push_backs = 0, failed_push_backs = 0;

@@ -60,6 +60,7 @@ class Transaction {
     for (const auto& ran : ran_) {
       ran.unit->finished = true;
       ran.unit->wrote = workspace.write_uses > 0 || workspace.deleted_directly;
+      ran.unit->left_garbage = workspace.left_garbage || workspace.deleted_directly;
     }
     units_.clear();
   }

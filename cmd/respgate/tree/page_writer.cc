@@ -25,7 +25,8 @@ PageRef PageWriter::write(Page page, const PageRef& old) {
   if (old.id == 0 || target_.staged || parts != page_parts(old.bytes))
     ref.id = generate_id(page_key({tree_, 0, 0}), kPageKeyPrefix.size() + sizeof(TreeId));
   for (size_t part = 0; part < parts; ++part)
-    target_.put(page_key({tree_, ref.id, static_cast<uint16_t>(part)}), page_record(page, ref.tag, part));
+    target_.put(page_key({tree_, ref.id, static_cast<uint16_t>(part)}), page_record(page, ref.tag, part),
+                ref.id != old.id);
   page.shrink();
   source().page_cache().insert(tree_, ref, std::make_shared<const Page>(std::move(page)));
   return ref;

@@ -24,7 +24,8 @@ struct PageTarget {
   bool staged = false;
   // Called once before any put, unless the value needs no pages. A created tree has no owner record yet.
   std::function<void(TreeId tree, bool created)> begin{};
-  std::function<void(std::string key, std::string record)> put{};
+  // `fresh`: the page has a new ID, so no stored head reaches the record.
+  std::function<void(std::string key, std::string record, bool fresh)> put{};
 };
 
 // An upper bound for the page records that saving a value writes.

@@ -31,6 +31,8 @@ template <class... Parts>
 using Visitor = absl::FunctionRef<bool(Parts...)>;
 
 constexpr size_t kTreePageBytes = 2000;  // a larger page is split; not part of the format
+// Beyond this, erasing a range reads no more inner pages and leaves their subtrees to the sweeper.
+constexpr size_t kFreedPagesMax = 1000;
 
 // A page in memory.
 struct TreeNode {

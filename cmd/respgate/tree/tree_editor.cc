@@ -9,8 +9,6 @@ namespace cantle::respgate {
 
 namespace {
 
-// Beyond this, erasing a range reads no more inner pages and leaves their subtrees to the sweeper.
-constexpr size_t kFreedPagesMax = 1000;
 // A page with this many items or fewer may be this many times as large, so that long elements still share records.
 constexpr size_t kFewPageItems = 4;
 

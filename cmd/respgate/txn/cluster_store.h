@@ -38,6 +38,7 @@ class ClusterStore final : public Store {
 
   const std::string& table() const override { return table_.name(); }
   model::RedisFormat format() const override;
+  bool small_writes() const override;
   const model::KeyMapping& mapping() const override;
   PageCache& page_cache() override { return resources_.page_cache; }
   size_t staging_bytes() const override { return resources_.staging_bytes; }

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 
+#include "cmd/respgate/txn/displaced_trees.h"
 #include "cmd/respgate/txn/errors.h"
 #include "lib/client/txn/logic/read_stamp.h"
 #include "lib/model/expiry.h"
+#include "lib/model/messages/large_txn.h"
 
 namespace cantle::respgate {
 
@@ -12,6 +14,8 @@ namespace {
 
 constexpr size_t kStagedBatchBytes = size_t{1} << 20, kStagedBatchRecords = 1000;
 constexpr size_t kPageKeyBytesMax = 32;
+// Relative to Store::staging_bytes(): the pages that a large commit carries, and the smallest change that it stages.
+constexpr size_t kCarriedPagesFactor = 32, kStagedChangeDivisor = 8;
 
 // An upper bound for what model::check_txn() counts.
 struct CommitSize {
@@ -23,31 +27,47 @@ struct CommitSize {
     key_bytes += count * key_size;
     bytes += (count * key_size) + value_bytes;
   }
-  void add(const model::TxnOp& op) { add(1, op.key.size() + (op.stamp ? op.stamp->size() : 0), op.value.size()); }
   bool fits() const {
     return keys <= model::kTxnKeysMax && bytes <= model::kTxnBytesMax &&
            bytes + key_bytes + (keys * key_overhead) <= model::kBatchBytesMax;
   }
+  bool fits_large() const { return keys <= model::kLargeTxnKeysMax && bytes <= model::kLargeTxnBytesMax; }
 };
+
+enum class Staging : uint8_t { none, new_pages, all_pages };
 
 class CommitBuilder {
  public:
   explicit CommitBuilder(Workspace& workspace) : run_(workspace), store_(workspace.store) {}
 
   std::vector<model::TxnOp> build() {
-    for (auto& [key, value] : run_.records) rest_.push_back(value.empty() ? del(key) : put(key, std::move(value)));
-    run_.reads.add_checks(rest_);
-    rest_.insert(rest_.end(), run_.watch_checks.begin(), run_.watch_checks.end());
-    staged_ = run_.format == model::RedisFormat::paged && must_stage();
-    // A Redis key comes first, so that its partition, which normally has its pages too, coordinates the commit.
-    std::vector<model::TxnOp> ops;
-    ops.reserve(run_.slots.size() + rest_.size());
-    for (auto& [key, slot] : run_.slots)
-      if (slot.written) ops.push_back(write_of(key, slot));
+    const auto written =
+        static_cast<size_t>(std::ranges::count_if(run_.slots, [](const auto& slot) { return slot.second.written; }));
+    // Growing a huge vector would double its memory, while capacity that stays untouched takes none.
+    const size_t expected = written + run_.reads.size();
+    ops_.reserve(expected + (expected > model::kTxnKeysMax ? expected / 2 : 2));
+    // The Redis keys come first, so that the partition of one, which normally has its pages too, coordinates the
+    // commit.
+    ops_.resize(written);
+    for (auto& [key, value] : run_.records) ops_.push_back(value.empty() ? del(key) : put(key, std::move(value)));
+    run_.reads.add_checks(ops_);
+    ops_.insert(ops_.end(), run_.watch_checks.begin(), run_.watch_checks.end());
+    std::vector<DisplacedTree> displaced;
+    if (run_.format == model::RedisFormat::paged && written > 0) {
+      staging_ = choose_staging(written);
+      displaced = displaced_trees(run_);
+    }
+    size_t next = 0;
+    for (auto& [key, slot] : run_.slots) {
+      if (!slot.written) continue;
+      auto op = write_of(key, slot);
+      ops_[next++] = std::move(op);
+      slot.entry.value = {};
+      run_.check_time();
+    }
     flush_staged();
-    std::ranges::move(rest_, std::back_inserter(ops));
-    if (!freed_.empty()) delete_freed(ops);
-    return ops;
+    if ((!freed_.empty() || !displaced.empty()) && !delete_garbage(displaced)) run_.left_garbage = true;
+    return std::move(ops_);
   }
 
  private:
@@ -65,25 +85,52 @@ class CommitBuilder {
     return is_digest_key(key) ? name_header(slot.name) : std::string();
   }
 
-  CommitSize size_of_ops(const std::vector<model::TxnOp>& ops) const {
+  SaveLimits limits_after(const std::string& header) const { return {model::kValueMax - header.size(), small_writes_}; }
+
+  void add_ops(CommitSize& size, std::span<const model::TxnOp> ops) const {
+    for (const auto& op : ops) {
+      const size_t key_size = op.key.size() + (op.stamp ? op.stamp->size() : 0);
+      const auto slot = model::is_write(op.op) ? run_.slots.end() : run_.slots.find(op.key);
+      if (slot != run_.slots.end() && slot->second.written)
+        size.bytes += key_size;  // the check of a key that is counted with its write
+      else
+        size.add(1, key_size, op.value.size());
+    }
+  }
+
+  CommitSize size_of_ops(std::span<const model::TxnOp> ops) const {
     constexpr size_t kLockBytes = 128;
     const auto home = std::ranges::find_if(run_.slots, [](const auto& slot) { return slot.second.written; });
     CommitSize size{kLockBytes + store_.table().size() + (home == run_.slots.end() ? 0 : home->first.size())};
-    for (const auto& op : ops) size.add(op);
+    add_ops(size, ops);
     return size;
   }
 
-  bool must_stage() const {
-    if (run_.reads.has_ranges()) return false;  // staged pages would invalidate the run's own scans
-    auto size = size_of_ops(rest_);
+  Staging choose_staging(size_t written) {
+    auto size = size_of_ops(std::span(ops_).subspan(written));
+    size_t flat_bytes = 0, page_bytes = 0;
     for (const auto& [key, slot] : run_.slots) {
       if (!slot.written) continue;
-      const size_t header = header_of(key, slot).size();
-      const auto totals = unsaved_totals(slot.entry.value, model::kValueMax - header);
-      size.add(1, key.size(), header);
-      size.add(totals.records, kPageKeyBytesMax, totals.bytes + key.size());  // with the owner record
+      const auto header = header_of(key, slot);
+      const auto totals = unsaved_totals(slot.entry.value, limits_after(header));
+      const bool paged = totals.records > 1 || tree_of(slot.entry.value) != 0;
+      size.add(1, key.size(), header.size() + totals.bytes);
+      if (paged) size.add(totals.records, kPageKeyBytesMax, key.size());  // with the owner record
+      (paged ? page_bytes : flat_bytes) += totals.bytes;
+      run_.check_time();
     }
-    return !size.fits() || size.bytes > store_.staging_bytes();
+    // Either the cluster is known to accept large transactions, or no staging can avoid one.
+    may_be_large_ = small_writes_ || written > model::kTxnKeysMax || flat_bytes > model::kBatchBytesMax;
+    if (run_.reads.has_ranges()) return Staging::none;  // staged pages would invalidate the run's own scans
+    if (size.fits() && size.bytes <= store_.staging_bytes()) return Staging::none;
+    const bool carried =
+        may_be_large_ && size.fits_large() && page_bytes <= kCarriedPagesFactor * store_.staging_bytes();
+    return carried ? Staging::new_pages : Staging::all_pages;
+  }
+
+  bool is_staged(const Value& value, SaveLimits limits) const {
+    if (staging_ != Staging::new_pages) return staging_ == Staging::all_pages;
+    return unsaved_totals(value, limits).bytes > store_.staging_bytes() / kStagedChangeDivisor;
   }
 
   model::TxnOp write_of(const std::string& key, Workspace::Slot& slot) {
@@ -117,16 +164,23 @@ class CommitBuilder {
 
   std::optional<std::string> save_paged(const std::string& key, Workspace::Slot& slot) {
     const auto header = header_of(key, slot);
-    PageTarget target{run_, store_.random(), store_.mapping(), key, staged_};
+    const auto limits = limits_after(header);
+    const bool staged = is_staged(slot.entry.value, limits);
+    PageTarget target{run_, store_.random(), store_.mapping(), key, staging_ == Staging::all_pages};
     target.begin = [&](TreeId tree, bool created) {
-      if (staged_) check_owner(tree, created, key);
+      if (staged) check_owner(tree, created, key);
     };
-    target.put = [this](std::string page, std::string record) { put_page(std::move(page), std::move(record)); };
-    auto saved = save_value(slot.entry.value, target, model::kValueMax - header.size());
+    target.put = [this, staged](std::string page, std::string record, bool fresh) {
+      put_page(std::move(page), std::move(record), staged && fresh);
+    };
+    const auto old_tree = tree_of(slot.entry.value);
+    auto saved = save_value(slot.entry.value, target, limits);
+    if (saved.freed.size() > kFreedPagesMax) run_.left_garbage = true;
     std::ranges::move(saved.freed, std::back_inserter(freed_));
+    if (old_tree != 0 && tree_of(slot.entry.value) == 0) freed_.push_back(owner_key(old_tree));
     if (!saved.record) return std::nullopt;
     if (const auto tree = tree_of(slot.entry.value); tree != 0 && tree != slot.tree)
-      rest_.push_back(put(owner_key(tree), key));
+      ops_.push_back(put(owner_key(tree), key));
     saved.record->insert(0, header);
     return std::move(saved.record);
   }
@@ -142,13 +196,13 @@ class CommitBuilder {
       owner = read();
       if (!owner.found) run_.stop({});
     }
-    rest_.push_back(client::check_of_read(store_.table(), key, owner));
+    ops_.push_back(client::check_of_read(store_.table(), key, owner));
   }
 
-  void put_page(std::string key, std::string record) {
-    if (!staged_) run_.charge(record.size());
+  void put_page(std::string key, std::string record, bool staged) {
+    if (staging_ == Staging::none) run_.charge(record.size());
     run_.check_time();
-    if (!staged_) return rest_.push_back(put(std::move(key), std::move(record)));
+    if (!staged) return ops_.push_back(put(std::move(key), std::move(record)));
     batch_bytes_ += record.size();
     batch_.push_back({model::Op::put, std::move(key), std::move(record)});
     if (batch_bytes_ >= kStagedBatchBytes || batch_.size() >= kStagedBatchRecords) flush_staged();
@@ -162,20 +216,26 @@ class CommitBuilder {
     if (run_.reads.conflicts() <= client::kConflictsBeforeReserving) store_.extend_deadline();
   }
 
-  // The sweeper deletes those that do not fit.
-  void delete_freed(std::vector<model::TxnOp>& ops) {
-    auto size = size_of_ops(ops);
-    for (auto& key : freed_) {
-      size.add(1, key.size(), 0);
-      if (!size.fits()) return;
-      ops.push_back(del(std::move(key)));
-    }
+  // Deletes never turn an ordinary commit into a large one. False: some records are left to the sweeper.
+  bool delete_garbage(std::span<const DisplacedTree> displaced) {
+    auto size = size_of_ops(ops_);
+    const bool large = may_be_large_ && !size.fits();
+    const auto append = [&](std::vector<model::TxnOp> more) {
+      add_ops(size, more);
+      if (large ? !size.fits_large() || ops_.size() + more.size() > model::kLargeTxnOpsMax : !size.fits()) return false;
+      std::ranges::move(more, std::back_inserter(ops_));
+      return true;
+    };
+    return std::ranges::all_of(freed_, [&](const std::string& key) { return append({del(key)}); }) &&
+           free_trees(run_, displaced, append);
   }
 
   Workspace& run_;
   Store& store_;
-  bool staged_ = false;
-  std::vector<model::TxnOp> rest_;  // everything but the writes of Redis keys
+  const bool small_writes_ = store_.small_writes();
+  bool may_be_large_ = false;
+  Staging staging_ = Staging::none;
+  std::vector<model::TxnOp> ops_;
   std::vector<std::string> freed_;
   std::vector<model::BatchOp> batch_;
   size_t batch_bytes_ = 0;

@@ -73,6 +73,11 @@ const model::TxnValue* ReadSet::use(const std::string& key, bool whole) {
   return &known->second.state;
 }
 
+const model::TxnValue* ReadSet::peek(const std::string& key) const {
+  const auto known = keys_.find(key);
+  return known == keys_.end() ? nullptr : &known->second.state;
+}
+
 base::Result<model::ScanReply> ReadSet::scan(model::ScanRequest request) {
   request.with_stamp = true;
   request.reservation = reservation();

@@ -23,6 +23,7 @@ class ReadSet {
   // Reads the keys that it lacks. False: a key whose first bytes were used has changed.
   base::Result<bool> fetch(std::span<const KeyRead> keys);
   const model::TxnValue* use(const std::string& key, bool whole);  // null unless fetched
+  const model::TxnValue* peek(const std::string& key) const;       // likewise, but the commit does not check it
   base::Result<model::ScanReply> scan(model::ScanRequest request);
 
   bool empty() const { return keys_.empty(); }

@@ -27,7 +27,8 @@ class Store {
   virtual ~Store() = default;
 
   virtual const std::string& table() const = 0;
-  virtual model::RedisFormat format() const = 0;  // as of the last reply
+  virtual model::RedisFormat format() const = 0;       // as of the last reply
+  virtual bool small_writes() const { return false; }  // whether the table has redis_format 3
   virtual const model::KeyMapping& mapping() const = 0;
   virtual PageCache& page_cache() = 0;
   virtual size_t staging_bytes() const = 0;  // a larger transaction writes its pages before its commit

@@ -89,6 +89,7 @@ class Workspace final : public PageSource {
   size_t scanned = 0;                          // records
   size_t script_bytes = 0;                     // of the Lua heap
   bool deleted_directly = false;               // outside the commit, by a flush
+  bool left_garbage = false;                   // the commit does not delete all the pages that it frees
 
  private:
   void throw_if_stopped() const;

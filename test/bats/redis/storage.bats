@@ -11,6 +11,7 @@ teardown_file() { cluster_down; }
 setup() { cd "$BATS_TEST_TMPDIR" || return; }
 teardown() {
   resp_down
+  if [ -d small ]; then cantle-local --dir small down; fi
   if [ -d standby ]; then cantle-local --dir standby down; fi
   cluster_diagnose
 }
@@ -19,7 +20,7 @@ create() { zkctl table create "$1" --replication quorum --keyspace hash --bucket
 serve() {
   resp_down
   METRICS=127.0.0.1:$(free_port)
-  resp_up --table "$1" --sweep-interval 200ms --metrics-listen "$METRICS" "${@:2}"
+  resp_up --table "$1" --sweep-interval "${INTERVAL:-200ms}" --metrics-listen "$METRICS" "${@:2}"
   export URL=$RESP_URL
 }
 elements() { seq -f '%0500.0f' 400; }
@@ -71,14 +72,32 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
 }
 
 # bats test_tags=full
-@test "deleting a large collection makes room in a table that has reached max_bytes" {
-  create limited --option redis_format=2
-  serve limited
+@test "deleting or expiring a collection makes room in a table at max_bytes without a scheduled sweep" {
+  create limited --option redis_format=3 --option max_bytes=100K
+  INTERVAL=1h serve limited
+  partc put limited %FF%FERESPnsweeper 'another gateway'
   fill list
-  zkctl table set limited max_bytes 100K
   wait_for 90 answers OOM
   assert_equal "$(cli del list)" 1
+  has limited p 0
   wait_for 90 answers OK
+  cli eval "for i = 1, 400 do redis.call('rpush', 'list', ('x'):rep(500)) end redis.call('pexpire', 'list', 1)" 0
+  has_room() { answers OK && has limited p 0; }
+  wait_for 90 has_room
+}
+
+# bats test_tags=full
+@test "deleting the queue that filled a server makes it writable" {
+  cantle-local --dir small up --servers 1 --mdservers 1 --partd-arg=--index-map-mib=32
+  eval "$(cantle-local --dir small env)"
+  create queue --option redis_format=3 --option compression=none
+  INTERVAL=1h serve queue --timeout 3s
+  refused() { cli eval "for i = 1, 1000 do redis.call('rpush', 'list', ('x'):rep(1000)) end" 0 | grep 'no space'; }
+  full() { refused && refused; }
+  wait_for 120 full
+  assert_equal "$(cli del list)" 1
+  wait_for 60 has queue p 0
+  wait_for 60 answers OK
 }
 
 # bats test_tags=full

@@ -43,12 +43,13 @@ class RespWorld {
   }
 
   Verdict run() {
-    set_format(upgrades_ ? model::kRedisUpgradingValue : model::kRedisPagedValue);
+    const char* paged = random_.chance(0.5) ? model::kRedisPagedValue : model::kRedisSmallWritesValue;
+    set_format(upgrades_ ? model::kRedisUpgradingValue : paged);
     world_.set_up();
     start_gateways();
     for (size_t log = 0; log < workload_.logs(); ++log) complete([&] { return workload_.fill(log); });
     complete(RespWorkload::fill_queue);
-    if (upgrades_) world_.scheduler.after(up_to(world_.chaos().lasts), [this] { set_format(model::kRedisPagedValue); });
+    if (upgrades_) world_.scheduler.after(up_to(world_.chaos().lasts), [this, paged] { set_format(paged); });
     for (size_t i = 0; i < kClients; ++i) plan_request();
     plan_strike();
     world_.run_faults();

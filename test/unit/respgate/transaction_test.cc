@@ -156,6 +156,87 @@ TEST_F(RespTransaction, StagedPagesAreWrittenAgainAfterASweep) {
   EXPECT_EQ(run({"lpop", "list", "9999"}).items.size(), 2500U);
 }
 
+TEST_F(RespTransaction, ACommitFreesTheTreesThatItDisplaces) {
+  const std::vector<std::vector<Args>> ways{{{"del", "list"}},
+                                            {{"lpop", "list", "50"}, {"rpush", "list", "x"}, {"unlink", "list"}},
+                                            {{"set", "a", "1"}, {"rename", "a", "list"}},
+                                            {{"rename", "list", "a"}, {"del", "a"}},
+                                            {{"ltrim", "list", "0", "0"}, {"lset", "list", "0", "x"}},
+                                            {{"ltrim", "list", "1", "0"}}};
+  for (const auto& commands : ways) {
+    store_.records.clear();
+    run(push_kilobytes(600));
+    store_.clear_cache();
+    exec(commands);
+    EXPECT_EQ(erase_prefix(kReservedPrefix), 0U) << &commands - ways.data();
+  }
+}
+
+TEST_F(RespTransaction, ADeleteKeepsThePagesOfOtherKeys) {
+  run(push_kilobytes(100));
+  store_.put("twin", store_.records.at("list").value);
+  EXPECT_EQ(show({"del", "twin"}), "1");
+  exec({{"copy", "list", "copy"}, {"del", "list"}});
+  run({"rename", "copy", "list"});
+  run({"set", "a", "1"});
+  before(model::TxnOpKind::put, "list", 1, [&] { run({"rename", "list", "kept"}); });
+  EXPECT_EQ(show({"rename", "a", "list"}), "OK");
+  store_.clear_cache();
+  EXPECT_EQ(run({"lrange", "kept", "0", "-1"}).items.size(), 100U);
+}
+
+TEST_F(RespTransaction, LargeAndDamagedTreesAreLeftToTheSweeper) {
+  run(push_kilobytes(600));
+  EXPECT_FALSE(run_command({"del", "list"}).left_garbage);
+  run(push_kilobytes(4400));
+  EXPECT_TRUE(run_command({"del", "list"}).left_garbage);
+  run(push_kilobytes(600));
+  EXPECT_GT(erase_prefix(kPageKeyPrefix), 1100U);
+  store_.clear_cache();
+  EXPECT_TRUE(run_command({"del", "list"}).left_garbage);
+  EXPECT_FALSE(store_.records.contains("list"));
+}
+
+TEST_F(RespTransaction, OnlyFormat3MakesSmallChangesToMediumValuesSmall) {
+  Args counters{"hset", "hash"};
+  for (int i = 0; i < 1000; ++i) counters.push_back(std::to_string(1'000'000'000 + i));
+  const auto written = [this](const Args& args) {
+    run(args);
+    size_t bytes = 0;
+    for (const auto& op : store_.last_commit) bytes += op.value.size();
+    return bytes;
+  };
+  for (const bool small : {false, true}) {
+    store_.has_format_3 = small;
+    run(counters);
+    EXPECT_EQ(written({"hincrby", "hash", counters[2], "1"}) < 3000, small);
+    EXPECT_EQ(run({"hscan", "hash", "0"}).items.at(1).items.size(), 1000U);
+    EXPECT_EQ(written({"set", "bits", std::string(1'000'000, 'b')}), 1'000'000U);
+    run({"setbit", "bits", "7", "1"});
+    EXPECT_EQ(written({"setbit", "bits", "15", "1"}) < 20'000, small);
+    EXPECT_EQ(show({"getrange", "bits", "0", "2"}), "ccb");
+  }
+}
+
+TEST_F(RespTransaction, ALargeCommitRewritesPagesInPlaceAndCarriesSmallTrees) {
+  const auto fill = [&](const std::string& key, const char* letter) {
+    store_.batches = 0;
+    const auto script = "for i = 1, 3000 do redis.call('hset', " + key + ", i, ARGV[1]:rep(1000)) end";
+    EXPECT_EQ(show({"eval", script, "0", letter}), "nil");
+    return std::ranges::count(store_.last_commit, model::TxnOpKind::del, &model::TxnOp::op);
+  };
+  fill("'h'", "a");
+  EXPECT_GT(store_.batches, 0U);
+  EXPECT_EQ(fill("'h'", "b"), 0);
+  store_.clear_cache();
+  EXPECT_EQ(show({"hget", "h", "7"}), std::string(1000, 'b'));
+  fill("i % 300", "c");
+  EXPECT_EQ(store_.batches, 0U);
+  store_.has_format_3 = false;
+  EXPECT_GT(fill("'h'", "d"), 700);
+  EXPECT_TRUE(model::check_txn(store_.last_commit));
+}
+
 TEST_F(RespTransaction, APipelineReadsItsPagesTogether) {
   std::vector<Args> sets, gets;
   for (int i = 0; i < 200; ++i) {

@@ -91,6 +91,23 @@ TEST_F(StoredValue, a_list_moves_into_pages_and_back) {
   EXPECT_EQ(as<List>().at(0), std::string(99, 'f'));
 }
 
+TEST_F(StoredValue, small_writes_lower_the_thresholds) {
+  store_.limits.small_writes = true;
+  const auto refill = [&](int count) {
+    as<List>().erase_range(0, UINT64_MAX);
+    for (int i = 0; i < count; ++i) as<List>().push_back(std::string(99, 'e'));
+    return commit();
+  };
+  value_ = List();
+  std::string forms;
+  for (const int count : {40, 41, 21, 20, 40, 10}) forms += refill(count);
+  EXPECT_EQ(forms, "lLLlll");
+  as<List>().push_back(std::string(7000, 'e'));
+  EXPECT_EQ(commit(), 'l');
+  as<List>().push_back(std::string(200, 'e'));
+  EXPECT_EQ(commit(), 'L');
+}
+
 TEST_F(StoredValue, a_scan_returns_each_lasting_member_once_while_a_large_flat_set_converts_and_changes) {
   auto record = tag_ + "e";
   for (int i = 10000; i < 14000; ++i) put_sized(record, std::to_string(i));
@@ -216,7 +233,7 @@ TEST_F(StoredValue, building_and_copying_need_bounded_memory) {
     as<List>().push_back(std::to_string(i) + std::string(50, ' '));
     if (i % 500 != 0) continue;
     ASSERT_LT(memory_of(value_), 60000U);
-    store_.erase(save_value(value_, store_.target(true), PageStore::kRecordMax).freed);
+    store_.erase(save_value(value_, store_.target(true), store_.limits).freed);
   }
   commit();
   const auto contents = encode_value(value_);
