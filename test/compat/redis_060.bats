@@ -4,7 +4,7 @@ load ../lib/cluster
 load ../lib/resp
 
 old() { "$COMPAT_060_BIN/$1" "${@:2}"; }
-new_cli() { URL=$RESP_URL cli "$@"; }
+new_cli() { URL=$RESP_URL cli; }
 setup() {
   export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
   cd "$BATS_TEST_TMPDIR" || return
