@@ -5,7 +5,6 @@
 #include "lib/base/retryable.h"
 #include "lib/io/loop.h"
 #include "lib/model/fence.h"
-#include "lib/model/key_mapping.h"
 
 namespace cantle::respgate {
 
@@ -13,10 +12,7 @@ namespace {
 
 constexpr size_t kAwaitedKeysMax = 100'000;
 constexpr int64_t kLongestWaitMs = int64_t{1} << 42;  // 139 years, which still fits a Duration
-// Polling slows down to stay within 2,000 requests and 20,000 keys a second.
-constexpr base::Duration kKeyPollInterval = std::chrono::milliseconds(15);
-constexpr base::Duration kPausePerPoll = std::chrono::microseconds(500);
-constexpr base::Duration kPausePerPolledKey = std::chrono::microseconds(50);
+constexpr base::Duration kStandbyCheckDelay = std::chrono::milliseconds(15);
 constexpr base::Duration kStandbyCheckInterval = std::chrono::seconds(1);
 constexpr base::Duration kRefusedCheckInterval = std::chrono::minutes(1);
 
@@ -32,7 +28,8 @@ base::Result<Blocker::Ticket> Blocker::add(Waiter waiter, const Wait& wait) {
     entry.timer = std::make_unique<io::Timer>(loop_, [this, ticket] { interrupt(ticket, Reply::null_array()); });
     entry.timer->start(std::chrono::milliseconds(std::min(wait.timeout_ms, kLongestWaitMs)));
   }
-  if (!poll_timer_.active()) poll_timer_.start(kKeyPollInterval);
+  monitor_.awaited(wait.seen);
+  schedule_standby_check();
   return ticket;
 }
 
@@ -44,6 +41,7 @@ void Blocker::remove(Ticket ticket) {
 
 void Blocker::found_nothing(Ticket ticket, const KeyVersions& seen) {
   queue_.found_nothing(ticket, seen);
+  monitor_.awaited(seen);
   end_if_due(ticket);
   run_ready();
 }
@@ -83,51 +81,16 @@ void Blocker::run_ready() {
   starting_ = false;
 }
 
-void Blocker::poll() {
-  if (blocked_.empty()) return;
-  struct Poll {
-    const Table* table = nullptr;
-    std::vector<std::string> keys{};
-  };
-  std::vector<Poll> polls;
-  std::map<std::pair<const client::Client*, const model::Partition*>, size_t> open;
-  auto keys = queue_.keys();
-  for (auto& [key, ticket] : keys) {
-    if (!polling_.insert(key).second) continue;
-    const auto& table = blocked_.at(ticket).waiter.table;
-    const auto map = table.client().map_in_hand(table.name());
-    const auto [at, fresh] = open.try_emplace({&table.client(), map ? model::find_by_key(*map, key) : nullptr});
-    if (fresh || polls[at->second].keys.size() == model::kTxnBasicKeysMax) {
-      at->second = polls.size();
-      polls.push_back({&table});
-    }
-    polls[at->second].keys.push_back(std::move(key));
-  }
-  for (const auto& each : polls) poll_keys(*each.table, each.keys);
-  poll_timer_.start(
-      std::max({kKeyPollInterval, kPausePerPoll * std::ssize(polls), kPausePerPolledKey * std::ssize(keys)}));
-  if (loop_.now() >= standby_check_due_) check_standby();
-}
-
-// The callback holds the table, because its waiters may leave and its session would then be closed.
-void Blocker::poll_keys(const Table& table, const std::vector<std::string>& keys) {
-  table.read_stamps(keys, {.timeout = table.timeout()},
-                    lifetime_.guard([this, table, keys](const base::Result<Snapshot>& states) {
-                      for (const auto& key : keys) {
-                        polling_.erase(key);
-                        // Waiters outlast an outage. After any other error they run, and so get it themselves.
-                        if (!states && !base::is_retryable(states.error().code)) queue_.changed(key);
-                        if (!states) continue;
-                        const auto& state = states->at(key);
-                        queue_.polled(key, state.found ? std::optional(state.version) : std::nullopt);
-                      }
-                      run_ready();
-                    }));
+void Blocker::schedule_standby_check() {
+  if (!standby_timer_.active()) standby_timer_.start(std::max(standby_check_due_ - loop_.now(), kStandbyCheckDelay));
 }
 
 // After a switchover, workers must move to the new primary even if their queues are empty.
 void Blocker::check_standby() {
+  if (blocked_.empty()) return;
+  if (loop_.now() < standby_check_due_) return schedule_standby_check();
   standby_check_due_ = loop_.now() + kStandbyCheckInterval;
+  schedule_standby_check();
   const auto& newest = *blocked_.rbegin();
   read_access(newest.second.waiter.table,
               lifetime_.guard([this, last = newest.first](const base::Result<model::TableAccess>& access) {

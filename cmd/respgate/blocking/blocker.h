@@ -1,12 +1,11 @@
 // Blocker: holds the blocked commands of one gateway, and runs them again when their keys change.
 //
-// A commit of this gateway wakes waiters at once. Other writes are found by polling the keys' versions, with one
-// request per partition so that an outage delays only its own keys. A watch would carry every page of the table, or
-// need one feed per key.
+// A commit of this gateway wakes waiters at once. KeyMonitor finds the other writes.
 //
 // Invariant: a wait never ends while its command is running, because that run may be committing a pop.
 #pragma once
 
+#include "cmd/respgate/blocking/key_monitor.h"
 #include "cmd/respgate/blocking/logic/wait_queue.h"
 #include "cmd/respgate/protocol/reply.h"
 #include "cmd/respgate/server/access.h"
@@ -43,17 +42,17 @@ class Blocker {
 
   void end_if_due(Ticket ticket);
   void run_ready();
-  void poll();
-  void poll_keys(const Table& table, const std::vector<std::string>& keys);
+  void schedule_standby_check();
   void check_standby();
 
   io::Loop& loop_;
   WaitQueue queue_;
   std::map<Ticket, Blocked> blocked_;
-  std::set<std::string> polling_;
+  KeyMonitor monitor_{loop_, queue_, [this](Ticket ticket) -> const Table& { return blocked_.at(ticket).waiter.table; },
+                      [this] { run_ready(); }};
   base::Instant standby_check_due_;
   bool starting_ = false;
-  io::Timer poll_timer_{loop_, [this] { poll(); }};
+  io::Timer standby_timer_{loop_, [this] { check_standby(); }};
   base::Lifetime lifetime_;
 };
 

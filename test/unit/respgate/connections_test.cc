@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <functional>
 
+#include "cmd/respgate/blocking/logic/key_watch.h"
 #include "cmd/respgate/blocking/logic/wait_queue.h"
 #include "cmd/respgate/blocking/wait.h"
 #include "cmd/respgate/pubsub/subscriptions.h"
@@ -35,6 +36,52 @@ TEST(WaitQueue, runs_waiters_in_order_until_one_finds_nothing) {
   queue.changed("q");  // during the run
   queue.found_nothing(t[2], absent);
   EXPECT_EQ(queue.start_runs(), Tickets{t[2]});
+}
+
+model::WatchResult caught_up_result(size_t puts = 0) {
+  model::WatchResult result;
+  result.caught_up.emplace();
+  for (size_t i = 0; i < puts; ++i) result.changes.emplace_back().value = "v";
+  return result;
+}
+
+TEST(KeyWatch, ignores_reads_that_began_before_its_position_or_last_change) {
+  const auto now = base::Instant() + std::chrono::hours(1);
+  KeyWatch watch;
+  ASSERT_TRUE(watch.start_request(now));
+  const auto early = watch.generation();
+  watch.answered(caught_up_result(), now);
+  watch.was_read(early, std::nullopt);
+  EXPECT_EQ(watch.version(), nullptr);
+  const auto positioned = watch.generation();
+  watch.was_read(positioned, std::nullopt);
+  ASSERT_NE(watch.version(), nullptr);
+  EXPECT_FALSE(watch.version()->has_value());
+
+  ASSERT_TRUE(watch.start_request(now));
+  watch.answered(caught_up_result(1), now);
+  watch.was_read(positioned, std::nullopt);
+  EXPECT_TRUE(watch.version()->has_value());
+}
+
+TEST(KeyWatch, paces_a_busy_key_and_takes_a_new_position_after_a_pause_or_failure) {
+  auto now = base::Instant() + std::chrono::hours(1);
+  KeyWatch watch;
+  int requests = 0;
+  for (int i = 0; i < 1500; ++i, now = now + std::chrono::milliseconds(1))
+    for (; watch.start_request(now); ++requests) watch.answered(caught_up_result(1), now);
+  EXPECT_EQ(requests, 103);
+
+  now = now + std::chrono::seconds(1);
+  ASSERT_TRUE(watch.start_request(now));
+  EXPECT_FALSE(watch.position());
+  watch.answered(caught_up_result(1), now);
+  ASSERT_TRUE(watch.start_request(now));
+  EXPECT_TRUE(watch.position());
+  watch.failed(now);
+  EXPECT_EQ(watch.version(), nullptr);
+  EXPECT_EQ(watch.replica(), 1U);
+  EXPECT_FALSE(watch.start_request(now));
 }
 
 // Lists and their waiters. Runs and polls read at one time, and report at a later one.

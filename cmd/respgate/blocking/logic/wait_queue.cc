@@ -84,4 +84,16 @@ std::vector<std::pair<std::string, WaitQueue::Ticket>> WaitQueue::keys() const {
   return all;
 }
 
+WaitQueue::Ticket WaitQueue::sleeper(const std::string& key) const {
+  for (auto line = lines_.lower_bound({key, ""}); line != lines_.end() && line->first.first == key; ++line)
+    if (!line->second.ready) return *line->second.waiters.begin();
+  return 0;
+}
+
+bool WaitQueue::has_seen(const std::string& key, const KeyVersion& version) const {
+  for (auto line = lines_.lower_bound({key, ""}); line != lines_.end() && line->first.first == key; ++line)
+    if (!line->second.ready && line->second.version != version) return false;
+  return true;
+}
+
 }  // namespace cantle::respgate

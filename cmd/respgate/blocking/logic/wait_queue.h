@@ -37,7 +37,9 @@ class WaitQueue {
   std::set<Ticket> start_runs();
   bool running(Ticket ticket) const { return waiters_.at(ticket).started != 0; }
   std::vector<std::pair<std::string, Ticket>> keys() const;  // each with a waiter that is first in its line
-  size_t places() const { return places_; }                  // the keys of all waiters, added up
+  Ticket sleeper(const std::string& key) const;              // the first waiter of a line that is not ready, or 0
+  bool has_seen(const std::string& key, const KeyVersion& version) const;  // whether all such lines are at it
+  size_t places() const { return places_; }                                // the keys of all waiters, added up
 
  private:
   using LineId = std::pair<std::string, std::string>;  // key and group
