@@ -22,14 +22,16 @@ base::Result<Blocker::Ticket> Blocker::add(Waiter waiter, const Wait& wait) {
   if (queue_.places() + wait.seen.size() > kAwaitedKeysMax)
     return base::fail(base::Code::overloaded,
                       "TRYAGAIN the blocked clients of a gateway can wait for 100000 keys in total; add a gateway");
-  const auto ticket = queue_.add(wait.seen, wait.group);
-  auto& entry = blocked_.emplace(ticket, Blocked{std::move(waiter)}).first->second;
+  const auto ticket = wait.yielded.empty() ? queue_.add(wait.seen, wait.group)
+                                           : queue_.add_yielded(wait.seen, wait.group, wait.yielded, wait.once);
+  auto& entry = blocked_.emplace(ticket, Blocked{std::move(waiter), wait.once}).first->second;
   if (wait.timeout_ms > 0) {
     entry.timer = std::make_unique<io::Timer>(loop_, [this, ticket] { interrupt(ticket, Reply::null_array()); });
     entry.timer->start(std::chrono::milliseconds(std::min(wait.timeout_ms, kLongestWaitMs)));
   }
   monitor_.awaited(wait.seen);
   schedule_standby_check();
+  if (!wait.yielded.empty()) loop_.defer(lifetime_.guard([this] { run_ready(); }));
   return ticket;
 }
 
@@ -39,9 +41,9 @@ void Blocker::remove(Ticket ticket) {
   run_ready();
 }
 
-void Blocker::found_nothing(Ticket ticket, const KeyVersions& seen) {
-  queue_.found_nothing(ticket, seen);
-  monitor_.awaited(seen);
+void Blocker::found_nothing(Ticket ticket, const Wait& wait) {
+  wait.yielded.empty() ? queue_.found_nothing(ticket, wait.seen) : queue_.yielded(ticket, wait.yielded);
+  monitor_.awaited(wait.seen);
   end_if_due(ticket);
   run_ready();
 }
@@ -55,6 +57,7 @@ void Blocker::end_if_due(Ticket ticket) {
   const auto found = blocked_.find(ticket);
   if (found == blocked_.end() || queue_.running(ticket)) return;
   if (auto reply = found->second.ending) {
+    if (queue_.claim_run(ticket)) return run_ready();  // a timeout would claim that the keys were empty
     const auto end = found->second.waiter.end;
     queue_.remove(ticket);
     blocked_.erase(found);
@@ -76,6 +79,7 @@ void Blocker::run_ready() {
     for (const auto ticket : tickets)
       if (const auto found = blocked_.find(ticket); found != blocked_.end()) {
         const auto retry = found->second.waiter.retry;
+        if (found->second.once) remove(ticket);
         retry();
       }
   starting_ = false;

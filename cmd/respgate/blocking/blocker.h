@@ -25,17 +25,20 @@ class Blocker {
 
   explicit Blocker(io::Loop& loop) : loop_(loop) {}
 
+  // With Wait::once, the waiter is removed before its only retry().
   base::Result<Ticket> add(Waiter waiter, const Wait& wait);  // the error is a reply
   void remove(Ticket ticket);
-  void found_nothing(Ticket ticket, const KeyVersions& seen);
+  void found_nothing(Ticket ticket, const Wait& wait);
   // Ends the wait with this reply, from the loop, unless a run in progress finds something.
   void interrupt(Ticket ticket, Reply reply);
   void written(const std::string& key);
+  WaitQueue::Turn turn(Ticket ticket) const { return queue_.turn(ticket); }
   size_t size() const { return blocked_.size(); }
 
  private:
   struct Blocked {
     Waiter waiter;
+    bool once = false;
     std::unique_ptr<io::Timer> timer{};
     std::optional<Reply> ending{};
   };

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/respgate/blocking/logic/wait_queue.h"
 #include "cmd/respgate/protocol/parser.h"
 #include "lib/model/messages/client_messages.h"
 
@@ -23,7 +24,9 @@ struct Wait {
   // Waiters of a key with the same group compete for its elements: if one finds nothing, so would the others.
   // "list", "zset", or "group:" and a consumer group's name. Empty: every waiter runs, as for XREAD.
   std::string group{};
-  KeyVersions seen{};  // set by the view: the keys as they were fetched
+  KeyVersions seen{};     // set by the view: the keys as they were fetched
+  std::string yielded{};  // likewise: the stored key whose elements it left to earlier waiters, if any
+  bool once = false;      // the command does not block, and waits only for its turn
 };
 
 // Parse a timeout, with the error replies of Redis. Both return milliseconds.

@@ -105,17 +105,22 @@ Reply store_result(const Call& call, T result) {
   return store_result(call.view, call.key(), std::move(result));
 }
 
+template <class T>
+constexpr const char* kWaitGroup = std::is_same_v<T, List> ? "list" : "zset";
+
 // Returns take(key, collection) for the first key that exists. If none does, a request with a timeout waits for them.
 template <class T, class Take>
 Outcome pop_first(View& view, const MultiPop& request, const Take& take) {
   for (const auto& key : request.keys) {
     TRY_ASSIGN(auto* collection, view.find<T>(key));
-    if (collection != nullptr) return take(key, *collection);
+    if (collection == nullptr) continue;
+    if (view.yield_to_waiters(key, kWaitGroup<T>)) break;
+    return take(key, *collection);
   }
   if (request.timeout_ms)
     view.block({.keys = {request.keys.begin(), request.keys.end()},
                 .timeout_ms = *request.timeout_ms,
-                .group = std::is_same_v<T, List> ? "list" : "zset"});
+                .group = kWaitGroup<T>});
   return Reply::null_array();
 }
 

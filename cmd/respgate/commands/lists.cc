@@ -48,7 +48,8 @@ Outcome pop(const Call& call) {
   const bool counted = call.args.size() == 3;
   TRY_ASSIGN(const auto count, counted ? count_arg(call.args[2]) : 1);
   TRY_ASSIGN(auto* list, call.view.find<List>(call.key()));
-  if (list == nullptr) return counted ? Reply::null_array() : Reply::null();
+  if (list == nullptr || call.view.yield_to_waiters(call.key(), kWaitGroup<List>))
+    return counted ? Reply::null_array() : Reply::null();
   auto out = pop_elements(call.view, call.key(), *list, {.from_front = call.command.name[0] == 'l', .count = count});
   if (counted) return out;
   return only_item(std::move(out));

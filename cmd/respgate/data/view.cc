@@ -83,13 +83,25 @@ base::Status View::publish(const Message& message) {
 
 void View::block(Wait awaited) {
   if (!standalone) return;
+  if (wait) awaited.yielded = wait->yielded;
   for (const auto& key : awaited.keys) {
     const auto stored = workspace.locate(db, key);
     const auto* state = workspace.reads.use(stored, false);
     if (!stored.empty())
       awaited.seen[stored] = state != nullptr && state->found ? std::optional(state->version) : std::nullopt;
+    if (awaited.yielded.empty()) workspace.awaited.emplace(stored, awaited.group);
   }
   wait = std::move(awaited);
+}
+
+bool View::yield_to_waiters(const std::string& key, const std::string& group) {
+  constexpr int64_t kTurnWaitMaxMs = 1000;
+  if (!standalone || turn.queue == nullptr) return false;
+  const auto stored = workspace.locate(db, key);
+  const bool blocked_in_run = turn.ticket == 0 && workspace.awaited.contains({stored, group});
+  if (!blocked_in_run && !turn.queue->must_yield(turn, stored, group)) return false;
+  block({.keys = {key}, .timeout_ms = kTurnWaitMaxMs, .group = group, .yielded = stored, .once = true});
+  return true;
 }
 
 void View::check_time() { workspace.check_time(); }

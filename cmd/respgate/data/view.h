@@ -78,6 +78,9 @@ class View {
   base::Status publish(const Message& message);
 
   void block(Wait awaited);
+  // Call it before a pop. True: earlier waiters of this Wait::group come first, so act as if nothing had been found.
+  // The command then runs again after them.
+  bool yield_to_waiters(const std::string& key, const std::string& group);
   void undo_with(Args command) { undo = std::move(command); }
 
   // Call it in long loops. It lets other clients run, and stops a run that has exceeded a limit.
@@ -96,6 +99,7 @@ class View {
   const Subscriptions* subscriptions = nullptr;  // may be null
   uint64_t script_instructions = 0;              // of all scripts so far
   uint32_t hits = 0, misses = 0;                 // keys that read commands found or did not find
+  WaitQueue::Turn turn;
   std::optional<Wait> wait;
   Args undo;
   ScriptRef script{};  // of the current step

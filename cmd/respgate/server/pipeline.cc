@@ -135,6 +135,7 @@ void Pipeline::submit(size_t count) {
   for (auto& request : batch_) {
     if (units.size() == count || (request.unit.finished && request.unit.wait)) break;
     request.unit.expects_large_reply = large_replies_;
+    request.unit.turn = request.unit.had_turn ? WaitQueue::Turn() : caller_.gateway.blocker.turn(caller_.ticket);
     if (!request.unit.finished) units.push_back(&request.unit);
   }
   if (units.empty() || !caller_.table) return batch_ran();
@@ -177,6 +178,10 @@ void Pipeline::send_replies() {
 // False: it cannot wait, and has an error reply instead.
 bool Pipeline::block(Unit& unit) {
   auto wait = std::exchange(unit.wait, std::nullopt).value_or(Wait());
+  if (wait.once) {
+    await_turn(unit, wait);
+    return true;
+  }
   unit.abandoned = draining_;
   if (unit.abandoned) return true;
   if (!wait.retry.empty()) unit.steps[0].args = std::move(wait.retry);
@@ -199,6 +204,14 @@ bool Pipeline::block(Unit& unit) {
   return blocked();
 }
 
+// The client is busy rather than blocked. If the blocker is full, the command runs again at once.
+void Pipeline::await_turn(Unit& unit, const Wait& wait) {
+  unit.finished = false;
+  unit.had_turn = true;
+  const auto resume = [self = shared_from_this()](const auto&...) { self->batch_ran(); };
+  busy_ = caller_.gateway.blocker.add({*caller_.table, false, resume, resume}, wait).has_value();
+}
+
 // Handles the result of a retry.
 bool Pipeline::still_blocked() {
   auto& unit = batch_.front().unit;
@@ -216,7 +229,7 @@ bool Pipeline::still_blocked() {
     return false;
   }
   busy_ = false;
-  caller_.gateway.blocker.found_nothing(caller_.ticket, std::exchange(unit.wait, std::nullopt).value_or(Wait()).seen);
+  caller_.gateway.blocker.found_nothing(caller_.ticket, std::exchange(unit.wait, std::nullopt).value_or(Wait()));
   return true;
 }
 

@@ -53,6 +53,7 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
   void send_replies();
 
   bool block(Unit& unit);
+  void await_turn(Unit& unit, const Wait& wait);
   bool still_blocked();
   void discard_batch();
 

@@ -66,6 +66,7 @@ void prefetch_units(std::span<Unit* const> units, Workspace& workspace) {
 void run_unit(Unit& unit, Workspace& workspace) {
   View view(workspace);
   view.standalone = !unit.exec && !unit.steps[0].ready && !unit.steps[0].command->has(Command::script);
+  view.turn = unit.turn;
   view.subscriptions = unit.subscriptions;
   unit.aborted = false;
   unit.reply = unit.exec ? run_exec(unit, view) : run_step(unit.steps[0], view, unit.resp3);

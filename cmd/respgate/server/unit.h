@@ -26,6 +26,8 @@ struct Unit {
 
   uint64_t client = 0;  // once a unit has a `wait`, its client's later units are left unfinished
   const Subscriptions* subscriptions = nullptr;
+  WaitQueue::Turn turn{};
+  bool had_turn = false;   // it has waited for its turn, and does not yield again
   bool abandoned = false;  // may be set at any time: the unit has no effect unless its commit was already sent
   bool expects_large_reply = false;
 

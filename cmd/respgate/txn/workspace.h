@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <span>
 
 #include "cmd/respgate/data/view.h"
@@ -90,6 +91,9 @@ class Workspace final : public PageSource {
   size_t script_bytes = 0;                     // of the Lua heap
   bool deleted_directly = false;               // outside the commit, by a flush
   bool left_garbage = false;                   // the commit does not delete all the pages that it frees
+
+  // The keys and groups on which commands have blocked in this run.
+  std::set<std::pair<std::string, std::string>> awaited;
 
  private:
   void throw_if_stopped() const;

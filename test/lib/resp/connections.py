@@ -121,6 +121,35 @@ class AsInRedis(Case):
                 for n in batch:
                     self.expect(waiters[n], ["q", str(n)])
 
+    def test_a_later_pop_does_not_overtake_a_waiter(self):
+        self.b("xgroup create s g $ mkstream")
+        read = "xreadgroup group g c {} streams s >".format
+        for block, push, pops in [
+                ("blpop q 0", "rpush q v", ["blpop x q 0.01", "lpop q", "rpoplpush q r", "lmpop 1 q left"]),
+                ("bzpopmin z 0", "zadd z 1 v", ["bzpopmax z 0.01", "zpopmin z"]),
+                (read("block 0"), "xadd s * f v", [read("block 10"), read("")])]:
+            for pop in pops:
+                waiter = self.blocked(block)
+                self.assertFalse(self.b.many(push, pop)[1], pop)
+                self.assertIn("'v'", str(waiter.take(1)))
+
+    def test_a_later_pop_gets_what_the_waiters_leave(self):
+        waiters = [self.blocked("blpop q 0") for _ in range(4)]
+        self.assertEqual(self.b.many("rpush q 0 1 2 3 4 5", "lpop q", "blpop q 0"), [6, "4", ["q", "5"]])
+        for n, waiter in enumerate(waiters):
+            self.expect(waiter, ["q", str(n)])
+        for _ in range(4):
+            self.blocked("blpop q 0")
+        self.assertEqual(self.b.many("rpush q v v v v v", "blpop q 0.001"), [5, ["q", "v"]])
+
+    def test_a_semaphore_is_passed_round_in_order(self):
+        ring = [self.b] + [self.blocked("blpop q 0") for _ in range(4)]
+        for n in range(20):
+            holder = ring[n % 5]
+            holder.send(f"rpush q {n}", "blpop q 0")
+            self.expect(holder, 1)
+            self.expect(ring[(n + 1) % 5], ["q", str(n)])
+
     def test_every_reader_and_one_consumer_per_group_gets_an_entry(self):
         self.a.many("xgroup create s g $ mkstream", "xgroup create s h $")
         first, second, other = (self.blocked(f"xreadgroup group {g} c block 0 streams s >") for g in "ggh")

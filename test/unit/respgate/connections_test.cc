@@ -38,6 +38,40 @@ TEST(WaitQueue, runs_waiters_in_order_until_one_finds_nothing) {
   EXPECT_EQ(queue.start_runs(), Tickets{t[2]});
 }
 
+TEST(WaitQueue, a_pop_yields_to_waiters_that_found_the_key_empty) {
+  WaitQueue queue;
+  const WaitQueue::Versions absent{{"q", std::nullopt}};
+  const auto first = queue.add(absent, "list");
+  const auto early = queue.turn(0);
+  EXPECT_TRUE(queue.must_yield(early, "q", "list"));
+  EXPECT_FALSE(queue.must_yield(early, "q", "zset"));
+  const auto second = queue.add_yielded(absent, "list", "q", false);
+  EXPECT_EQ(queue.start_runs(), Tickets{first});
+  EXPECT_TRUE(queue.must_yield(early, "q", "list"));
+  EXPECT_FALSE(queue.must_yield(queue.turn(first), "q", "list"));
+  EXPECT_FALSE(queue.must_yield(queue.turn(0), "q", "list"));  // there may be a backlog
+  queue.remove(first);
+  EXPECT_EQ(queue.start_runs(), Tickets{second});
+  queue.found_nothing(second, absent);
+  EXPECT_TRUE(queue.must_yield(queue.turn(0), "q", "list"));
+}
+
+TEST(WaitQueue, a_command_that_yielded_does_not_end_without_a_run) {
+  WaitQueue queue;
+  const WaitQueue::Versions absent{{"q", std::nullopt}};
+  const auto first = queue.add(absent, "list");
+  const auto timed = queue.add_yielded(absent, "list", "q", false);
+  const auto once = queue.add_yielded(absent, "list", "q", true);
+  EXPECT_FALSE(queue.claim_run(first));
+  EXPECT_EQ(queue.start_runs(), Tickets{first});
+  EXPECT_TRUE(queue.claim_run(timed));
+  EXPECT_EQ(queue.start_runs(), Tickets{timed});
+  EXPECT_EQ(queue.turn(timed).queue, nullptr);
+  queue.found_nothing(timed, absent);
+  EXPECT_FALSE(queue.claim_run(timed));
+  EXPECT_EQ(queue.start_runs(), Tickets{once});
+}
+
 model::WatchResult caught_up_result(size_t puts = 0) {
   model::WatchResult result;
   result.caught_up.emplace();

@@ -63,6 +63,10 @@ void add_stream_result(Reply& out, const std::string& key, Reply entries) {
 
 bool has_stream_results(const Reply& reply) { return !reply.items.empty() || reply.oversized(); }
 
+std::string wait_group_of(const StreamRead& request) {
+  return request.group != nullptr ? "group:" + *request.group : "";
+}
+
 // Blocks if the request says so. Later runs use the arguments `retry`.
 Reply await_entries(View& view, const StreamRead& request, Args retry) {
   if (!request.block_ms) return Reply::null_array();
@@ -71,7 +75,7 @@ Reply await_entries(View& view, const StreamRead& request, Args retry) {
   view.block({.keys = {request.keys.begin(), request.keys.end()},
               .timeout_ms = *request.block_ms,
               .retry = std::move(retry),
-              .group = request.group != nullptr ? "group:" + *request.group : ""});
+              .group = wait_group_of(request)});
   return Reply::null_array();
 }
 
@@ -152,11 +156,20 @@ base::Result<std::optional<StreamId>> group_read_position(const std::string& arg
 Outcome xreadgroup(const Call& call) {
   TRY_ASSIGN(const auto request, stream_read_args(call.args));
   if (request.group == nullptr) return refuse("Missing GROUP option for XREADGROUP");
+  std::vector<std::string> with_entries;
+  bool reads_history = false;
   // An error must come before the first delivery.
   for (size_t i = 0; i < request.keys.size(); ++i) {
-    TRY(find_stream_group(call.view, request.keys[i], *request.group, " in XREADGROUP with GROUP option"));
-    TRY(group_read_position(request.ids[i]));
+    TRY_ASSIGN(const auto target,
+               find_stream_group(call.view, request.keys[i], *request.group, " in XREADGROUP with GROUP option"));
+    TRY_ASSIGN(const auto after, group_read_position(request.ids[i]));
+    reads_history = reads_history || after;
+    if (!after && target.group.last_delivered < target.stream.counters().last_id)
+      with_entries.push_back(request.keys[i]);
   }
+  for (const auto& key : with_entries)
+    if (call.view.yield_to_waiters(key, wait_group_of(request)))
+      return reads_history ? Reply::null_array() : await_entries(call.view, request, call.args);
   auto out = call.resp3 ? Reply::map() : Reply::array();
   for (size_t i = 0; i < request.keys.size() && !out.oversized(); ++i) {
     TRY_ASSIGN(auto target, find_stream_group(call.view, request.keys[i], *request.group));
