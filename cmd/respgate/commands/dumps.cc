@@ -98,7 +98,8 @@ Outcome dump_part(const Call& call) {
   });
   if (!complete)
     for (const auto number : {cursor.rank, cursor.pending_id.ms, cursor.pending_id.seq}) rdb::put_length(next, number);
-  auto reply = Reply::array({Reply::bulk(next), Reply::integer(entry->expiry.at_ms)});
+  auto reply =
+      Reply::array({Reply::bulk(next), Reply::integer(call.view.workspace.server_time(call.key(), entry->expiry))});
   reply.add(Reply::bulk(std::move(part)));
   return reply;
 }

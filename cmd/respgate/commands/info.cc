@@ -41,6 +41,14 @@ struct InfoText {
   std::string out{};
 };
 
+// Corrects a reading of the gateway's clock by the last sample of the servers'.
+base::WallMs to_server_time(const GatewayState& state, base::WallMs local_ms) {
+  const auto& resources = state.executor.resources;
+  if (!resources.clock_wrong) return local_ms;
+  return local_ms + resources.clock.server_ms + base::to_ms(state.loop.now() - resources.clock.received) -
+         state.loop.wall_ms();
+}
+
 void server_section(const GatewayState& state, InfoText& info) {
   info.text("redis_version", kRedisVersion);
   info.text("redis_mode", "standalone");
@@ -52,7 +60,7 @@ void server_section(const GatewayState& state, InfoText& info) {
   info.number("process_id", ::getpid());
   info.text("run_id", state.run_id);
   info.number("tcp_port", state.tcp_port);
-  info.number("server_time_usec", state.loop.wall_ms() * 1000);
+  info.number("server_time_usec", to_server_time(state, state.loop.wall_ms()) * 1000);
   const auto uptime = state.loop.now() - state.started;
   info.number("uptime_in_seconds", uptime / std::chrono::seconds(1));
   info.number("uptime_in_days", uptime / std::chrono::hours(24));
@@ -146,7 +154,7 @@ void errors_section(const GatewayState& state, InfoText& info) {
 void cluster_section(const GatewayState&, InfoText& info) { info.number("cluster_enabled", 0); }
 
 void keyspace_section(const GatewayState& state, InfoText& info) {
-  for (const auto& [db, counts] : state.key_counter.sample().counts(state.loop.wall_ms()))
+  for (const auto& [db, counts] : state.key_counter.sample().counts(to_server_time(state, state.loop.wall_ms())))
     info.text("db" + std::to_string(db), "keys=" + std::to_string(counts.keys) +
                                              ",expires=" + std::to_string(counts.expires) +
                                              ",avg_ttl=" + std::to_string(counts.mean_ttl_ms));
@@ -178,9 +186,10 @@ Outcome slowlog_get(Caller& caller, const Args& args) {
     if (!caller.manages(entry.token) || std::ssize(out.items) == count) continue;
     // An operator need not be allowed to read the keys.
     const auto words = std::span(entry.words).first(entry.token == caller.token_id ? entry.words.size() : 1);
-    out.add(Reply::array({Reply::integer(entry.id), Reply::integer(entry.time_ms / 1000),
-                          Reply::integer(whole_microseconds(entry.took)), Reply::bulks(words), Reply::bulk(entry.peer),
-                          Reply::bulk(entry.client_name)}));
+    out.add(
+        Reply::array({Reply::integer(entry.id), Reply::integer(to_server_time(caller.gateway, entry.time_ms) / 1000),
+                      Reply::integer(whole_microseconds(entry.took)), Reply::bulks(words), Reply::bulk(entry.peer),
+                      Reply::bulk(entry.client_name)}));
   }
   return out;
 }
@@ -206,7 +215,7 @@ Outcome latency_latest(Caller& caller, const Args&) {
   auto out = Reply::array();
   if (!entries.empty())
     out.add(Reply::array(
-        {Reply::bulk("command"), Reply::integer(entries[0].time_ms / 1000),
+        {Reply::bulk("command"), Reply::integer(to_server_time(caller.gateway, entries[0].time_ms) / 1000),
          Reply::integer(base::to_ms(entries[0].took)),
          Reply::integer(base::to_ms(std::ranges::max_element(entries, {}, &SlowLog::Entry::took)->took))}));
   return out;

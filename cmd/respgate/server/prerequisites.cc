@@ -10,12 +10,22 @@ namespace {
 
 void await_earlier_requests(const CallerPtr&, const std::function<void()>& done) { done(); }
 
-void refresh_access_and_keys(const CallerPtr& caller, const std::function<void()>& done) {
-  const auto both = [pending = std::make_shared<int>(2), done] {
+void refresh_key_counts(const CallerPtr& caller, const std::function<void()>& done) {
+  caller->gateway.key_counter.refresh(*caller->table, done);
+}
+
+// TIME samples the servers' clock if the last sample is old.
+void refresh_clock(const CallerPtr& caller, const std::function<void()>& done) {
+  const auto unit = std::make_shared<Unit>(Unit{.steps = {{.command = find_command("time"), .args = {"time"}}}});
+  caller->gateway.executor.submit(*caller->table, {unit.get()}, [unit, done] { done(); });
+}
+
+template <Prerequisite... kEach>
+void in_parallel(const CallerPtr& caller, const std::function<void()>& done) {
+  const auto one_done = [pending = std::make_shared<size_t>(sizeof...(kEach)), done] {
     if (--*pending == 0) done();
   };
-  refresh_access(caller, both);
-  caller->gateway.key_counter.refresh(*caller->table, both);
+  (kEach(caller, one_done), ...);
 }
 
 }  // namespace
@@ -28,11 +38,15 @@ Prerequisite prerequisite_of(const Caller& caller, const Command* command, const
     return name == first && is_word(args[1], second);
   };
   if (name == "select") return args[1] == "0" || (caller.table && caller.table->upgraded()) ? nullptr : refresh_format;
-  if (name == "info" && wants_info_section(args, "keyspace")) return refresh_access_and_keys;
-  if (name == "info") return wants_info_section(args, "replication") ? refresh_access : await_earlier_requests;
+  if (name == "info" && wants_info_section(args, "keyspace"))
+    return in_parallel<refresh_access, refresh_key_counts, refresh_clock>;
+  if (name == "slowlog" || (name == "info" && wants_info_section(args, "replication")))
+    return in_parallel<refresh_access, refresh_clock>;
+  if (name == "info") return wants_info_section(args, "server") ? refresh_clock : await_earlier_requests;
+  if (is("latency", "latest")) return refresh_clock;
   if (name == "reset") return await_earlier_requests;  // they still need the token
-  if (name == "role" || name == "slowlog" || is("config", "resetstat") || is("client", "list") ||
-      is("client", "kill") || is("client", "unblock"))
+  if (name == "role" || is("config", "resetstat") || is("client", "list") || is("client", "kill") ||
+      is("client", "unblock"))
     return refresh_access;
   return name == "wait" ? await_earlier_requests : nullptr;
 }

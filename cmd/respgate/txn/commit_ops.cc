@@ -142,8 +142,8 @@ class CommitBuilder {
     op.ttl_ms = at == 0 ? 0 : at - static_cast<uint64_t>(run_.now_ms);
     if (at != 0 && (!slot.entry.expiry.relative || op.ttl_ms > model::kTtlMaxMs)) {
       op.ttl_ms.reset();
-      op.expires_ms = at;
-      op.keep_ttl = at == slot.expires_ms;  // the same result, in a form that a compare-and-swap can express
+      op.expires_ms = run_.server_time(key, slot.entry.expiry);
+      op.keep_ttl = op.expires_ms == slot.expires_ms;  // the same result, in a form that a compare-and-swap can express
     }
     return op;
   }

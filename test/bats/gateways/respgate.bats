@@ -101,6 +101,7 @@ session() { printf '%s\n' "$@" | cli | grep . | cut -d' ' -f1-3 | paste -sd';'; 
 @test "a gateway whose clock is wrong stores and reports the right TTL" {
   need_faketime
   with_clock -2d resp_up --timeout 120s
+  (($(URL=$RESP_URL cli info server | grep -oP 'server_time_usec:\K\d+') / 1000000 > EPOCHSECONDS - 600))
   URL=$RESP_URL cli set lease x nx ex 36000
   (($(cli ttl lease) > 30000))
   (($(URL=$RESP_URL cli ttl lease) < 36060))

@@ -98,6 +98,8 @@ TEST_F(RespLimits, RepliesUseTheServersClock) {
     EXPECT_EQ(show({"time"}), "[1700000000, 0]");
     EXPECT_EQ(show_reply(exec({{"setex", "k", "60", "v"}, {"ttl", "k"}, {"expiretime", "k"}})), "[OK, 60, 1700000060]");
     EXPECT_EQ(show_reply(exec({{"ttl", "k"}, {"expiretime", "k"}})), "[60, 1700000060]");
+    run({"expire", "k", "1000000000"});
+    EXPECT_EQ(show({"expiretime", "k"}), "2700000000");
   }
 }
 

@@ -27,6 +27,22 @@ TEST_F(RespStream, a_clock_that_steps_back_gives_ascending_ids_and_no_negative_i
   EXPECT_EQ(show({"xclaim", "s", "g", "d", "100", now, "justid"}), "[" + now + "-0]");
 }
 
+TEST_F(RespStream, ids_and_idle_times_use_the_servers_clock) {
+  add_entries(0);
+  const auto id = std::to_string(store_.time_ms) + "-0";
+  store_.clock_error_ms = -3'600'000;
+  EXPECT_EQ(run({"xadd", "s", "*", "a", "b"}).text, id);
+  run({"xreadgroup", "group", "g", "c", "streams", "s", ">"});
+  run({"xgroup", "createconsumer", "s", "g", "d"});
+  store_.clock_error_ms = 3'600'000;
+  store_.time_ms += 7;
+  EXPECT_EQ(show({"xinfo", "consumers", "s", "g"}), "[[name, c, pending, 1, idle, 7], [name, d, pending, 0, idle, 7]]");
+  EXPECT_EQ(show({"xclaim", "s", "g", "d", "8", id, "justid"}), "[]");
+  EXPECT_EQ(show({"xautoclaim", "s", "g", "d", "7", "0", "justid"}), "[0-0, [" + id + "], []]");
+  store_.time_ms += 2;
+  EXPECT_EQ(show({"xpending", "s", "g", "-", "+", "9"}), "[[" + id + ", d, 2, 1]]");
+}
+
 // Redis 7.0 also refuses it, but with an unrelated message.
 TEST_F(RespStream, a_generated_sequence_number_does_not_overflow) {
   run({"xadd", "s", "1-18446744073709551615", "a", "b"});

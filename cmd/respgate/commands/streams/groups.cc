@@ -75,7 +75,7 @@ Outcome xgroup_createconsumer(const Call& call) {
   TRY_ASSIGN(auto* stream, xgroup_stream(call));
   TRY_ASSIGN(const auto group, subcommand_group(call, *stream));
   if (stream->has_consumer(group.name, call.args[4])) return Reply::integer(0);
-  stream->put_consumer(group.name, {call.args[4], call.view.now_ms});
+  stream->put_consumer(group.name, {call.args[4], stream_now_ms(call.view, call.args[2])});
   call.view.changed(call.args[2]);
   return Reply::integer(1);
 }

@@ -32,7 +32,7 @@ Outcome xinfo_consumers(const Call& call) {
   for (const auto& consumer : stream->consumers(group.name)) {
     auto row = named_xinfo(consumer.name);
     add_xinfo(row, "pending", Reply::integer(stream->pending_count(group.name, consumer.name)));
-    add_xinfo(row, "idle", Reply::integer(stream_idle_ms(call.view, consumer.seen_ms)));
+    add_xinfo(row, "idle", Reply::integer(stream_idle_ms(stream_now_ms(call.view, call.args[2]), consumer.seen_ms)));
     if (!out.add(std::move(row))) break;
   }
   return out;

@@ -60,8 +60,9 @@ Outcome xpending(const Call& call) {
   TRY_ASSIGN(const auto target, find_stream_group(call.view, call.key(), call.args[2]));
   auto out = Reply::array();
   if (count <= 0) return out;
+  const auto now_ms = stream_now_ms(call.view, call.key());
   const auto add = [&](const Stream::Pending& pending) {
-    if (const auto idle = stream_idle_ms(call.view, pending.delivered_ms); idle >= min_idle)
+    if (const auto idle = stream_idle_ms(now_ms, pending.delivered_ms); idle >= min_idle)
       out.add(Reply::array({stream_id_reply(pending.id), Reply::bulk(pending.consumer), Reply::integer(idle),
                             Reply::integer(pending.deliveries)}));
     return std::ssize(out.items) < count && !out.oversized();
@@ -89,13 +90,13 @@ ClaimResult claim_entry(const Call& call, const StreamGroup& target, const Claim
     if (target.stream.erase_pending(target.group.name, id)) call.view.changed(call.key());
     return ClaimResult::deleted;
   }
-  if (old ? stream_idle_ms(call.view, old->delivered_ms) < options.min_idle : !options.force)
-    return ClaimResult::skipped;
+  const auto now_ms = stream_now_ms(call.view, call.key());
+  if (old ? stream_idle_ms(now_ms, old->delivered_ms) < options.min_idle : !options.force) return ClaimResult::skipped;
   Stream::Pending pending{id, call.args[3], options.delivered_ms, old ? old->deliveries : 1};
   if (!options.ids_only) ++pending.deliveries;
   if (options.deliveries >= 0) pending.deliveries = options.deliveries;
   record_delivery(call.view, target, pending);
-  if (out.items.empty()) target.stream.put_consumer(target.group.name, {pending.consumer, call.view.now_ms});
+  if (out.items.empty()) target.stream.put_consumer(target.group.name, {pending.consumer, now_ms});
   call.view.changed(call.key());
   out.add(options.ids_only ? stream_id_reply(id) : stream_entry_reply(id, std::move(*fields)));
   return ClaimResult::claimed;
@@ -136,7 +137,7 @@ Outcome xclaim(const Call& call) {
     if (!id) break;
     ids.push_back(*id);
   }
-  TRY_ASSIGN(const auto options, xclaim_options(call.args, 5 + ids.size(), call.view.now_ms));
+  TRY_ASSIGN(const auto options, xclaim_options(call.args, 5 + ids.size(), stream_now_ms(call.view, call.key())));
   if (options.last_id > target.group.last_delivered) {
     target.group.last_delivered = options.last_id;
     target.stream.put_group(target.group);
@@ -170,7 +171,7 @@ Reply claim_idle_entries(const Call& call, const StreamGroup& target, const Clai
 }
 
 Outcome xautoclaim(const Call& call) {
-  ClaimOptions options{.delivered_ms = call.view.now_ms};
+  ClaimOptions options{.delivered_ms = stream_now_ms(call.view, call.key())};
   TRY_ASSIGN(options.min_idle, integer_arg(call.args[4], INT64_MIN, "Invalid min-idle-time argument for XAUTOCLAIM"));
   TRY_ASSIGN(const auto range, stream_range_args(call.args[5], "+"));
   int64_t count = 100;

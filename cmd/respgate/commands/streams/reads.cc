@@ -115,7 +115,8 @@ Reply deliver_new_entries(View& view, const StreamRead& request, StreamGroup& ta
   const StreamProgress progress(target.stream);
   for (const auto id : ids) {
     progress.advance(target.group, id);
-    if (!request.acknowledged) record_delivery(view, target, {id, *request.consumer, view.now_ms});
+    if (!request.acknowledged)
+      record_delivery(view, target, {id, *request.consumer, stream_now_ms(view, request.keys[0])});
   }
   target.stream.put_group(target.group);
   return out;
@@ -134,7 +135,7 @@ Reply redeliver_entries(View& view, const StreamRead& request, const StreamGroup
         continue;
       }
       if (!out.add(stream_entry_reply(pending.id, std::move(*fields)))) break;
-      pending.delivered_ms = view.now_ms;
+      pending.delivered_ms = stream_now_ms(view, request.keys[0]);
       ++pending.deliveries;
       record_delivery(view, target, pending);
     }
@@ -177,7 +178,7 @@ Outcome xreadgroup(const Call& call) {
     auto entries =
         after ? redeliver_entries(call.view, request, target, *after) : deliver_new_entries(call.view, request, target);
     if (!after && !has_stream_results(entries)) continue;
-    target.stream.put_consumer(*request.group, {*request.consumer, call.view.now_ms});
+    target.stream.put_consumer(*request.group, {*request.consumer, stream_now_ms(call.view, request.keys[0])});
     call.view.changed(request.keys[i]);
     add_stream_result(out, request.keys[i], std::move(entries));
   }

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "cmd/respgate/commands/collections.h"
+#include "cmd/respgate/txn/workspace.h"
 
 namespace cantle::respgate {
 
@@ -76,8 +77,8 @@ size_t trim_stream(Stream& stream, const StreamTrim& trim) {
 }
 
 // XADD takes the lowest ID of this range that is above the stream's last ID.
-base::Result<Stream::Range> new_id_range(std::string_view arg, int64_t now_ms) {
-  if (arg == "*") return Stream::Range{.first = {static_cast<uint64_t>(now_ms), 0}};
+base::Result<Stream::Range> new_id_range(std::string_view arg, const Call& call) {
+  if (arg == "*") return Stream::Range{.first = {static_cast<uint64_t>(stream_now_ms(call.view, call.key())), 0}};
   const bool any_seq = arg.ends_with("-*") && arg.find('-') == arg.size() - 2;
   TRY_ASSIGN(const auto id, stream_id_arg(any_seq ? arg.substr(0, arg.size() - 2) : arg));
   return Stream::Range{id, {id.ms, any_seq ? UINT64_MAX : id.seq}};
@@ -86,7 +87,7 @@ base::Result<Stream::Range> new_id_range(std::string_view arg, int64_t now_ms) {
 Outcome xadd(const Call& call) {
   TRY_ASSIGN(const auto trim, stream_trim_args(call.args, true));
   const auto rest = std::span(call.args).subspan(trim.end);
-  TRY_ASSIGN(const auto allowed, rest.empty() ? Stream::Range() : new_id_range(rest[0], call.view.now_ms));
+  TRY_ASSIGN(const auto allowed, rest.empty() ? Stream::Range() : new_id_range(rest[0], call));
   TRY(check_stream_trim(trim, false));
   if (rest.size() < 3 || rest.size() % 2 == 0) return arity_error("xadd");
   if (allowed.last == StreamId{}) return refuse("The ID specified in XADD must be greater than 0-0");
@@ -184,6 +185,10 @@ base::Result<StreamId> stream_bound_arg(std::string_view arg, bool is_start) {
 }
 
 }  // namespace
+
+int64_t stream_now_ms(View& view, const std::string& key) {
+  return view.now_ms + view.workspace.clock_offset_ms(view.workspace.locate(view.db, key));
+}
 
 base::Result<StreamId> stream_id_arg(std::string_view arg, uint64_t default_seq) {
   const auto dash = arg.find('-');

@@ -23,9 +23,11 @@ Reply named_reply(std::string name, Reply content);
 Reply stream_entry_reply(StreamId id, Stream::Fields fields);
 Reply stream_range_reply(const Stream& stream, Stream::Range range, size_t limit, bool reverse = false);
 
-// Never negative: another gateway's clock may have set `since_ms`.
-inline int64_t stream_idle_ms(const View& view, int64_t since_ms) {
-  return since_ms < view.now_ms ? view.now_ms - (since_ms > 0 ? since_ms : 0) : 0;
+// The time as TIME reports it. The server of `key` is asked if necessary, since the command needs that one anyway.
+int64_t stream_now_ms(View& view, const std::string& key);
+// Never negative: clocks differ slightly, and can step back.
+inline int64_t stream_idle_ms(int64_t now_ms, int64_t since_ms) {
+  return since_ms < now_ms ? now_ms - (since_ms > 0 ? since_ms : 0) : 0;
 }
 
 // Counts how many entries a group has read, and how many it has left. Deleted entries can make both unknown.
