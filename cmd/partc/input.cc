@@ -8,6 +8,7 @@
 #include "lib/daemon/duration.h"
 #include "lib/daemon/text_input.h"
 #include "lib/model/expiry.h"
+#include "lib/model/map/redis_format.h"
 #include "lib/wire/client_request.h"
 
 namespace cantle::partc {
@@ -20,6 +21,7 @@ base::Status prepare_input(Tool& tool, const CommonFlags& flags, InputFlags* inp
   TRY_ASSIGN(input->dimensions, table_dimensions(tool, flags));
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto map, tool.map(flags.table, timeout));
+  input->far_expiry = model::redis_format(map->options) != model::RedisFormat::plain;
   // Without a default TTL the records are permanent anyway, and older servers would refuse an expiry time.
   input->exports_are_permanent = !flags.ttl && model::default_ttl_ms(*map) != 0;
   input->warn = [&tool](const std::string& text) { tool.report(base::Code::invalid, "warning: " + text); };
@@ -38,6 +40,7 @@ base::Result<client::ParserOptions> parser_options(const InputFlags& flags) {
   options.records = flags.records;
   options.ttl_field = flags.ttl_field;
   options.decimal_comma = flags.decimal_comma;
+  options.far_expiry = flags.far_expiry;
   options.exports_are_permanent = flags.exports_are_permanent;
   if (!flags.check_only) options.warn = flags.warn;
   for (const auto& part : flags.base64) {

@@ -22,6 +22,7 @@ struct InputFlags {
   size_t dimensions = 0;
   bool exports_are_permanent = false;
   std::function<void(const std::string&)> warn{};
+  bool far_expiry = false;
 };
 
 // Completes `input` with what the parser must know about the table, and with a way to warn.

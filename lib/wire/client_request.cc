@@ -9,6 +9,7 @@
 #include "lib/wire/block.h"
 #include "lib/wire/fast_head.h"
 #include "lib/wire/msgpack.h"
+#include "lib/model/far_expiry.h"
 #include "lib/wire/series_check.h"
 
 namespace cantle::wire {
@@ -171,9 +172,9 @@ base::Status check_op(const WriteOp& op) {
   if (op.op != model::Op::put && op.op != model::Op::del)
     return base::fail(Code::invalid, "op must be 1 (put) or 2 (delete)");
   if (op.op == model::Op::del && !op.value.empty()) return base::fail(Code::invalid, "a delete must not have a value");
-  if (op.expires_ms.value_or(0) > model::kExpiresMaxMs)
+  if (op.expires_ms.value_or(0) > model::kFarExpiresMaxMs)
     return base::fail(Code::invalid, "expires_ms must be a Unix time in milliseconds, at most " +
-                                         std::to_string(model::kExpiresMaxMs));
+                                         std::to_string(model::kFarExpiresMaxMs));
   if (op.value.size() > model::kValueMax)
     return base::fail(Code::too_large, "value has " + std::to_string(op.value.size()) + " bytes; the limit is " +
                                            std::to_string(model::kValueMax));

@@ -5,6 +5,7 @@
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
 #include "lib/model/expiry.h"
+#include "lib/model/far_expiry.h"
 #include "lib/wire/msgpack.h"
 
 namespace cantle::backup {
@@ -92,7 +93,7 @@ base::Status DataReader::decode() {
   uint32_t fields = 0;
   if (!in.array(&fields) || fields < 2 || !in.text(&record.key) || !(in.nil() || in.text(&record.value.emplace())))
     return damaged("invalid record");
-  if (fields > 2 && (!in.uint(&record.expires_ms) || record.expires_ms > model::kExpiresMaxMs))
+  if (fields > 2 && (!in.uint(&record.expires_ms) || record.expires_ms > model::kFarExpiresMaxMs))
     return damaged("invalid expiry time");
   // A field that must not be ignored is announced in the manifest.
   for (uint32_t field = 3; field < fields; field++) {

@@ -11,6 +11,7 @@
 #include "lib/daemon/json.h"
 #include "lib/daemon/text_input.h"
 #include "lib/model/expiry.h"
+#include "lib/model/far_expiry.h"
 #include "lib/model/series.h"
 #include "lib/model/space/point.h"
 
@@ -35,10 +36,11 @@ std::optional<uint64_t> Entry::expiry(uint64_t now_ms) const {
   return expires_ms || !ttl_ms ? expires_ms : model::expiry_after(*ttl_ms, now_ms);
 }
 
+constexpr const char* kBadExpiryField = "field 'expires_ms' must be a Unix time in milliseconds, or 0 for never";
+
 base::Result<uint64_t> parse_expiry(std::string_view text) {
   const auto ms = model::parse_number(text).value_or(-1);
-  if (ms != 0 && (ms < model::kExpiresInputMinMs || static_cast<uint64_t>(ms) > model::kExpiresMaxMs))
-    return base::fail(base::Code::invalid, "field 'expires_ms' must be a Unix time in milliseconds, or 0 for never");
+  if (ms != 0 && ms < model::kExpiresInputMinMs) return base::fail(base::Code::invalid, kBadExpiryField);
   return static_cast<uint64_t>(ms);
 }
 
@@ -130,6 +132,8 @@ void Parser::emit(Entry&& entry) {
   if (entry.value.size() > model::kValueMax)
     return reject(entry.line, "the value has " + std::to_string(entry.value.size()) + " bytes; the limit is " +
                                   std::to_string(model::kValueMax));
+  if (model::is_far_expiry(entry.expires_ms.value_or(0)) && !options_.far_expiry)
+    return reject(entry.line, kBadExpiryField);
   at_start_ = false;
   emitted_ = true;
   saw_ttl_ = saw_ttl_ || entry.ttl_ms;

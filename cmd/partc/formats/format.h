@@ -87,6 +87,7 @@ struct ParserOptions {
   bool decimal_comma = false;                      // a comma in a coordinate never separates thousands
   bool exports_are_permanent = false;              // a record exported without an expiry time gets the expiry time 0
   std::function<void(const std::string&)> warn{};  // told about input that is not stored and not rejected
+  bool far_expiry = false;                         // accept expiry times after the year 9999
 };
 
 // The text of an expires_ms field.

@@ -5,6 +5,7 @@
 
 #include "cmd/partc/formats/format.h"
 #include "lib/base/bytes.h"
+#include "lib/model/far_expiry.h"
 #include "lib/model/series.h"
 #include "lib/model/version.h"
 
@@ -30,8 +31,11 @@ std::optional<ScanRow> parse_scan_row(std::string_view line, bool spatial) {
   if (tabs == version) return row;
   const auto is_number = [](std::string_view cell) { return model::parse_number(cell).value_or(-1) >= 0; };
   const auto expiry = cells[tabs - 1], ttl = cells[tabs];
-  // An LSN is far smaller than a Unix time in milliseconds.
-  if (const auto ms = parse_expiry(expiry); ms && *ms != 0 && is_number(ttl)) row.expires_ms = *ms;
+  // An LSN is far smaller than a Unix time in milliseconds, and a far expiry time has a TTL to match.
+  if (const auto ms = parse_expiry(expiry);
+      ms && *ms != 0 && is_number(ttl) &&
+      *ms <= model::kExpiresMaxMs + static_cast<uint64_t>(model::parse_number(ttl).value_or(0)))
+    row.expires_ms = *ms;
   row.shows_expiry = row.expires_ms || (expiry.empty() && ttl.empty());
   const bool aged = is_number(cells[version + 1]) && is_number(cells[version + 2]);
   const bool valid = tabs == version + 2 ? row.shows_expiry || aged : row.shows_expiry && aged;

@@ -8,6 +8,7 @@
 #include "cmd/partd/requests/format_check.h"
 #include "lib/base/backoff.h"
 #include "lib/model/expiry.h"
+#include "lib/model/far_expiry.h"
 #include "lib/model/space/point.h"
 #include "lib/model/txn_failure.h"
 #include "lib/wire/codec.h"
@@ -36,6 +37,8 @@ base::Status check_request(const model::TxnRequest& request, uint32_t format) {
   const auto is_get = [](const model::TxnOp& op) { return op.op == model::TxnOpKind::get; };
   if (request.partial == true && (request.reservation || !std::ranges::all_of(request.ops, is_get)))
     return base::fail(Code::invalid, "a partial read takes only gets, and no reservation");
+  if (std::ranges::any_of(request.ops, [](const auto& op) { return model::is_far_expiry(op.expires_ms.value_or(0)); }))
+    TRY(require_format(format, model::kFarExpiryFormat, model::kFarExpiryFeature));
   if (format >= model::kTxnExtendedFormat) return base::ok();
   if (const auto* feature = model::extended_txn_feature(request.ops))
     return require_format(format, model::kTxnExtendedFormat, feature);

@@ -6,6 +6,7 @@
 #include "cmd/respgate/txn/errors.h"
 #include "lib/client/txn/logic/read_stamp.h"
 #include "lib/model/expiry.h"
+#include "lib/model/far_expiry.h"
 #include "lib/model/messages/large_txn.h"
 
 namespace cantle::respgate {
@@ -138,7 +139,8 @@ class CommitBuilder {
     if (!record) return del(key);
     auto op = put(key, std::move(*record));
     const auto at = static_cast<uint64_t>(slot.entry.expiry.at_ms);
-    if (at > model::kExpiresMaxMs) run_.refuse("invalid expire time: it is after the year 9999");
+    if (model::is_far_expiry(at) && !run_.is_upgraded())
+      run_.refuse("invalid expire time: " + upgrade_advice(model::kFarExpiryFeature, store_.table()));
     op.ttl_ms = at == 0 ? 0 : at - static_cast<uint64_t>(run_.now_ms);
     if (at != 0 && (!slot.entry.expiry.relative || op.ttl_ms > model::kTtlMaxMs)) {
       op.ttl_ms.reset();

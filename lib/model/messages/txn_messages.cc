@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "lib/model/expiry.h"
+#include "lib/model/far_expiry.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/read_stamp.h"
 
@@ -61,7 +62,7 @@ base::Status check_txn_op(const TxnOp& op) {
     return base::fail(Code::invalid, "only put and append take a value");
   if ((op.ttl_ms || op.expires_ms) && (!is_write(op.op) || op.op == TxnOpKind::del))
     return base::fail(Code::invalid, "only put, incr and append take a TTL");
-  if (op.ttl_ms.value_or(0) > kTtlMaxMs || op.expires_ms.value_or(0) > kExpiresMaxMs)
+  if (op.ttl_ms.value_or(0) > kTtlMaxMs || op.expires_ms.value_or(0) > kFarExpiresMaxMs)
     return base::fail(Code::invalid, "the TTL or expiry time is too large; use 0 for a record that never expires");
   if (op.keep_ttl && op.op != TxnOpKind::put) return base::fail(Code::invalid, "only put takes keep_ttl");
   if (op.op != TxnOpKind::check)

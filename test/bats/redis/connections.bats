@@ -72,6 +72,28 @@ start_listeners() {
 }
 
 # bats test_tags=full
+@test "far expiry times survive dumps and backups of a Redis table, and other tables refuse them" {
+  local far=9223372036854775807 format
+  zkctl table create far --replication quorum --replicas 1 --keyspace hash --buckets 1 --option redis_format=2
+  zkctl table create near --replication quorum --replicas 1
+  resp_up --table far --timeout 120s
+  URL=$RESP_URL
+  cli -e set k v pxat $far
+  for format in jsonl csv; do
+    partc dump far --format $format >"far.$format"
+    cli -e del k
+    partc load far "far.$format"
+    assert_equal "$(cli pexpiretime k)" $far
+    run -1 partc load near "far.$format"
+    assert_output --partial 'Unix time in milliseconds'
+  done
+  partc backup far saved
+  partc restore saved --as again
+  run -0 partc dump again
+  assert_output --partial $far
+}
+
+# bats test_tags=full
 @test "a standby's gateway is a read-only replica, and a switchover sends blocked workers away" {
   local east=$CANTLE_COORD east_url west_url
   zkctl table create jobs --replication quorum --replicas 1 --keyspace hash --buckets 2 --option redis_format=2

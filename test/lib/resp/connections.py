@@ -205,6 +205,14 @@ class AsInRedis(Case):
         self.a("rpush r v")
         self.expect(client, ["r", "v"])
 
+    def test_far_expiry_times_read_back_exactly(self):
+        self.a.many(f"set a 1 px {2**53 - 1}", f"set b 1 pxat {2**63 - 1}", "incr b", "rename b c",
+                    "multi", "hset h f v", "expireat h 1800000000000", "exec")
+        self.assertAlmostEqual(self.b("pttl a"), 2**53, delta=300_000)
+        self.assertEqual(self.b.many("pexpiretime c", "expiretime h", "expireat h 1800000000001 gt"),
+                         [2**63 - 1, 1800000000000, 1])
+        self.assertRegex(self.b(f"pexpire a {2**63 - 1}"), "invalid expire time")
+
     def test_client_reply(self):
         self.b.send("client reply skip", "incr n", "incr n", "client reply off", "incr n", "client reply on", "incr n")
         self.expect(self.b, 2, "OK", 4)

@@ -18,17 +18,19 @@ void KeySample::advance(uint64_t next_hash) {
 
 std::map<uint8_t, KeySample::Counts> KeySample::counts(uint64_t now_ms) const {
   std::map<uint8_t, Counts> all;
+  std::map<uint8_t, double> ttl_sums;  // far expiry times would overflow an integer
   for (const auto& key : keys_) {
     auto& db = all[key.db];
     ++db.keys;
     if (key.expires_ms != 0) ++db.expires;
-    db.mean_ttl_ms += std::max(key.expires_ms, now_ms) - now_ms;
+    ttl_sums[key.db] += static_cast<double>(std::max(key.expires_ms, now_ms) - now_ms);
   }
   const auto scaled = [this](uint64_t n) {
     return static_cast<uint64_t>(std::round(static_cast<double>(n) / coverage()));
   };
   for (auto& [number, db] : all)
-    db = {scaled(db.keys), scaled(db.expires), db.mean_ttl_ms / std::max<uint64_t>(db.expires, 1)};
+    db = {scaled(db.keys), scaled(db.expires),
+          static_cast<uint64_t>(ttl_sums[number] / std::max(static_cast<double>(db.expires), 1.0))};
   return all;
 }
 
