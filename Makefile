@@ -161,7 +161,8 @@ endef
 $(foreach d,$(MODULES) $(BINARIES:%=cmd/%) test/support test/drill,$(eval $(call archive_rules,$(call archive,$(d)),$(d))))
 # The released archives, $(B)/libMODULE.a, also hold the programs that some of the module's headers have moved to.
 moved_from = $(sort $(shell sed -nE 's,^$(1)/\S+ (cmd/[a-z]+)/.*,\1,p' .build/moved-headers))
-$(foreach d,$(MODULES) lib/api $(BINARIES:%=cmd/%),$(eval $(call archive_rules,$(B)/lib$(notdir $(d)).a,$(d) $(call moved_from,$(d)))))
+with_redis = $(1) $(if $(filter cmd/partc cmd/respgate cmd/zkctl,$(1)),lib/redis)
+$(foreach d,$(MODULES) lib/api $(BINARIES:%=cmd/%),$(eval $(call archive_rules,$(B)/lib$(notdir $(d)).a,$(call with_redis,$(d) $(call moved_from,$(d))))))
 programs: $(MODULES:lib/%=$(B)/lib%.a) $(B)/libapi.a
 
 # main.o comes last, so that the linker keeps the optimised copy of each inline function.

@@ -1,6 +1,8 @@
 #include "lib/redis/head.h"
 
 #include "lib/base/bytes.h"
+#include "lib/redis/keys.h"
+#include "lib/redis/page_records.h"
 
 namespace cantle::respgate {
 
@@ -36,6 +38,22 @@ TreeTop top_of_record(std::string_view record) {
   TreeTop top{head->tree};
   for (const auto& root : head->roots) add_children(top.children, root);
   return top;
+}
+
+TreeTop top_of_stored(std::string_view key, std::string_view value) {
+  return top_of_record(split_record(key, value).value_or(NamedRecord{}).value);
+}
+
+TreeId tree_of_stored(std::string_view key, std::string_view value) {
+  if (const auto page = parse_page_key(key)) return page->tree;
+  if (const auto tree = parse_owner_key(key)) return *tree;
+  return top_of_stored(key, value).tree;
+}
+
+std::string describe_stored(std::string_view key, std::string_view value) {
+  auto text = std::string("'").append(base::escape(split_record(key, value).value_or(NamedRecord{key}).name)) + "'";
+  if (const int db = database_of(key).value_or(0); db != 0) text += " in database " + std::to_string(db);
+  return text;
 }
 
 }  // namespace cantle::respgate

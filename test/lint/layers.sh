@@ -21,7 +21,7 @@ allowed() {
     host) echo "host store coord wire io model base" ;;
     daemon) echo "daemon coord rpc wire io model base" ;;
     metrics) echo "metrics http daemon rpc io model base" ;;
-    client) echo "client daemon coord rpc wire io proto route model base" ;;
+    client) echo "client daemon coord rpc wire io proto redis route model base" ;;
     api) echo "api client coord rpc io model base" ;;
     *) echo "" ;;
   esac

@@ -7,6 +7,7 @@
 #include "cmd/respgate/transfer/gateway_reads.h"
 #include "cmd/respgate/transfer/reporter.h"
 #include "cmd/respgate/transfer/spool.h"
+#include "lib/base/bytes.h"
 #include "lib/daemon/descriptor.h"
 #include "lib/daemon/output_file.h"
 #include "lib/redis/keys.h"
@@ -41,7 +42,7 @@ class Exporter {
     return flush();
   }
 
-  uint64_t keys = 0, libraries = 0, bytes = 0;
+  uint64_t keys = 0, libraries = 0, bytes = 0, damaged = 0;
 
  private:
   base::Status write_database(unsigned db) {
@@ -51,6 +52,7 @@ class Exporter {
         .add = [this](const rdb::Item& item) { return add(item); },
         .end = [&](size_t i,
                    std::optional<int64_t> expiry) { return expiry ? write_key(db, names[i], *expiry) : base::ok(); },
+        .damaged = [&](size_t i) { skip_damaged(db, names[i]); },
     };
     std::string cursor = "0";
     do {
@@ -63,6 +65,13 @@ class Exporter {
       show();
     } while (cursor != "0");
     return base::ok();
+  }
+
+  void skip_damaged(unsigned db, const std::string& name) {
+    ++damaged;
+    reporter_.problem(base::Code::corrupt,
+                      "key '" + base::escape(name) + "' in database " + std::to_string(db) +
+                          " is damaged and was not exported; restore it from a backup, or delete it");
   }
 
   void begin_value() {
@@ -149,9 +158,11 @@ base::Result<int> run_export(const daemon::GlobalFlags& global, const Flags& fla
   reporter.hide();
   TRY(file->commit());
   if (!to_stdout)
-    daemon::print_object(global.format,
-                         {{"keys", exporter.keys}, {"libraries", exporter.libraries}, {"bytes", exporter.bytes}});
-  return daemon::kExitDone;
+    daemon::print_object(global.format, {{"keys", exporter.keys},
+                                         {"libraries", exporter.libraries},
+                                         {"bytes", exporter.bytes},
+                                         {"damaged", exporter.damaged}});
+  return exporter.damaged != 0 ? daemon::kExitFindings : daemon::kExitDone;
 }
 
 }  // namespace cantle::respgate::transfer

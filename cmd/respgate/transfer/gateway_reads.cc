@@ -13,6 +13,12 @@ constexpr int kValueReadAttempts = 3;
 // For replies to DUMPPART, which are null or hold the next cursor, the expiry time and the items.
 bool has_next_part(const Reply& part) { return !part.items.empty() && !part.items[0].text.empty(); }
 
+// The gateway's errors for these keys have no prefix of their own.
+bool reports_damage(const base::Error& error) {
+  return error.code == base::Code::invalid && (error.text.find(" damaged; restore ") != std::string::npos ||
+                                               error.text.find(" shares its pages ") != std::string::npos);
+}
+
 base::Result<std::optional<int64_t>> deliver(RedisClient& gateway, const Reply& part, const ValueReceiver& receiver) {
   TRY(gateway.check(part));
   if (part.kind == Reply::Kind::null) return std::nullopt;
@@ -81,6 +87,11 @@ base::Status read_values(RedisClient& gateway, std::span<const std::string> keys
     for (const auto& part : parts) {
       receiver.begin();
       auto expiry = has_next_part(part) ? read_large(gateway, keys[index], receiver) : deliver(gateway, part, receiver);
+      if (!expiry && receiver.damaged && reports_damage(expiry.error())) {
+        TRY(gateway.call({"unwatch"}));
+        receiver.damaged(index++);
+        continue;
+      }
       if (!expiry) return base::fail(std::move(expiry).error().wrap("key " + base::excerpt(keys[index])));
       TRY(receiver.end(index++, *expiry));
     }

@@ -25,6 +25,8 @@ struct ValueReceiver {
   rdb::ItemSink add{};
   // `expiry_ms` is 0 for no expiry, and nothing for an absent key.
   std::function<base::Status(size_t index, std::optional<int64_t> expiry_ms)> end{};
+  // Called instead of `end` for a damaged key. Without it, such a key is an error.
+  std::function<void(size_t index)> damaged{};
 };
 // Reads one consistent state of each key, in order.
 base::Status read_values(RedisClient& gateway, std::span<const std::string> keys, const ValueReceiver& receiver);

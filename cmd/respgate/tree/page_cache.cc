@@ -35,6 +35,11 @@ void PageCache::lend(size_t lent) {
   while (current_.bytes > current_limit()) current_.take(current_.entries.front().id);
 }
 
+void PageCache::clear() {
+  for (auto* queue : {&current_, &retired_}) *queue = Queue{queue->key};
+  damaged.clear();
+}
+
 size_t PageCache::current_limit() const { return capacity_ - capacity_ / kRetiredShare - lent_; }
 
 PagePtr PageCache::Queue::find(const Cached& wanted) {

@@ -8,6 +8,7 @@
 #include <list>
 #include <unordered_map>
 
+#include "lib/redis/damage_list.h"
 #include "lib/redis/page.h"
 
 namespace cantle::respgate {
@@ -27,6 +28,9 @@ class PageCache {
   void lend(size_t lent);
   size_t bytes() const { return current_.bytes + retired_.bytes; }
   size_t capacity() const { return capacity_; }
+  void clear();
+
+  DamageList damaged;  // keys that lack a stored page, whatever is cached
 
  private:
   struct Cached {

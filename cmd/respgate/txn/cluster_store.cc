@@ -68,6 +68,7 @@ base::Result<T> ClusterStore::await(const Start& start) {
   resumed_ = loop_.refresh_now();
   if (!fiber_.cancelled())
     if (auto map = table_.client().map_in_hand(table())) map_ = std::move(map);
+  if (!fiber_.cancelled() && map_) resources_.damage.update(table_.client(), *map_, page_cache());
   return result;
 }
 

@@ -6,6 +6,7 @@
 #include <list>
 
 #include "cmd/respgate/server/table.h"
+#include "cmd/respgate/tree/damage_watch.h"
 #include "cmd/respgate/tree/page_cache.h"
 #include "cmd/respgate/txn/fibers.h"
 #include "cmd/respgate/txn/logic/memory_budget.h"
@@ -29,6 +30,7 @@ struct TxnResources {
   } clock{};
   base::Instant clock_retry_at{};  // for callers that can do without a new sample
   bool clock_wrong = false;
+  DamageWatch damage{};
 };
 
 class ClusterStore final : public Store {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cmd/respgate/tree/page_cache.h"
 #include "cmd/respgate/txn/displaced_trees.h"
 #include "cmd/respgate/txn/errors.h"
 #include "lib/client/txn/logic/read_stamp.h"
@@ -165,6 +166,7 @@ class CommitBuilder {
   }
 
   std::optional<std::string> save_paged(const std::string& key, Workspace::Slot& slot) {
+    refuse_damaged(slot.entry.value);
     const auto header = header_of(key, slot);
     const auto limits = limits_after(header);
     const bool staged = is_staged(slot.entry.value, limits);
@@ -185,6 +187,13 @@ class CommitBuilder {
       ops_.push_back(put(owner_key(tree), key));
     saved.record->insert(0, header);
     return std::move(saved.record);
+  }
+
+  void refuse_damaged(const Value& value) {
+    const auto tree = tree_of(value);
+    const auto* head = run_.head_of(tree);
+    if (head != nullptr && is_present(value) && store_.page_cache().damaged.contains({*head, tree}))
+      static_cast<PageSource&>(run_).bad_page(tree);
   }
 
   void check_owner(TreeId tree, bool created, const std::string& head_key) {

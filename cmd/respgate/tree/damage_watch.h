@@ -1,0 +1,40 @@
+// DamageWatch: keeps the page cache from hiding lost pages. It empties the cache when a recovery starts a timeline,
+// and gives it the table's list of damaged keys. It polls in the background, so that no command waits for the list.
+#pragma once
+
+#include "cmd/respgate/tree/page_cache.h"
+#include "lib/client/client.h"
+#include "lib/io/loop.h"
+#include "lib/model/timeline.h"
+
+namespace cantle::respgate {
+
+class DamageWatch {
+ public:
+  // Call it after each reply, with the client's current map. `cache` must outlive this object.
+  void update(client::Client& client, const model::Metadata& map, PageCache& cache) {
+    if (const auto timeline = model::timeline_of(map); timeline > timeline_) {
+      timeline_ = timeline;
+      cache.clear();
+    }
+    if ((cache.bytes() == 0 && cache.damaged.empty()) || client.loop().now() < next_poll_) return;
+    next_poll_ = client.loop().now() + kPollInterval;
+    client.refresh_in_background(map.name, kMapAgeMax);
+    client.get(map.name, std::string(kDamageListKey), {.level = model::Level::linearizable, .timeout = kMapAgeMax},
+               lifetime_.guard([&cache](const base::Result<model::GetReply>& list) {
+                 if (list)
+                   cache.damaged = decode_damage_list(list->value);
+                 else if (list.error().code == base::Code::not_found)
+                   cache.damaged.clear();
+               }));
+  }
+
+ private:
+  static constexpr std::chrono::seconds kPollInterval{1}, kMapAgeMax{5};
+
+  model::Timeline timeline_{};
+  base::Instant next_poll_{};
+  base::Lifetime lifetime_;
+};
+
+}  // namespace cantle::respgate
