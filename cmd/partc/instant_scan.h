@@ -19,6 +19,7 @@ class InstantScan {
   InstantScan& operator=(const InstantScan&) = delete;
 
   base::Result<model::ScanReply> page(const model::ScanRequest& request);
+  bool standby() const { return scan_->standby(); }
 
  private:
   void release();

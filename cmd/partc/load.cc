@@ -11,6 +11,7 @@
 #include "cmd/partc/bulk/sweep_pause.h"
 #include "cmd/partc/duplicates.h"
 #include "cmd/partc/gap_log.h"
+#include "cmd/partc/redis/load_guard.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/ttl.h"
 #include "cmd/partc/verbs.h"
@@ -64,8 +65,9 @@ void print_figures(const daemon::GlobalFlags& flags, const client::LoadFigures& 
 
 // Parses a regular file once without storing it, so that an ambiguous or truncated file stores nothing. A pipe cannot
 // be read twice. If the input starts with invalid records only, the loader will refuse it and say why.
-base::Status check_file(LoadFlags flags) {
-  flags.check_only = true;
+base::Status check_file(LoadFlags flags, std::optional<LoadGuard>& guard) {
+  flags.check_only = !guard;
+  flags.warn = nullptr;
   struct stat file {};
   const bool from_stdin = flags.file == "-";
   const int found = from_stdin ? ::fstat(STDIN_FILENO, &file) : ::stat(flags.file.c_str(), &file);
@@ -74,13 +76,24 @@ base::Status check_file(LoadFlags flags) {
   uint64_t valid = 0, rejected = 0;
   Progress progress(flags.progress);
   progress.due(base::SystemClock().now());  // a short check shows nothing
-  const auto status = read_records(
+  std::vector<client::Entry> entries;
+  const auto add = [&](client::Entry&& entry) {
+    ++valid;
+    if (guard) entries.push_back(std::move(entry));
+  };
+  const auto check_entries = [&] {
+    auto checked = guard ? guard->check(entries) : base::ok();
+    entries.clear();
+    return checked;
+  };
+  auto status = read_records(
       flags.file, flags,
-      {.entry = [&](client::Entry&&) { ++valid; }, .rejected = [&](client::Rejected&&) { ++rejected; }},
+      {.entry = add, .rejected = [&](client::Rejected&&) { ++rejected; }},
       [&] {
         if (progress.due(base::SystemClock().now())) progress.show("load: checking the file");
-        return valid == 0 && rejected >= client::kHopeless ? base::fail(base::Code::cancelled, "") : base::ok();
+        return valid == 0 && rejected >= client::kHopeless ? base::fail(base::Code::cancelled, "") : check_entries();
       });
+  if (status) status = check_entries();
   progress.end();
   if (from_stdin) ::lseek(STDIN_FILENO, position, SEEK_SET);
   return status || status.error().code == base::Code::cancelled ? base::ok() : status;
@@ -104,10 +117,13 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
   TRY(prepare_input(tool, flags, &input));
   TRY_ASSIGN(auto input_options, parser_options(input));
   input_options.check_format = !flags.keep_going;
-  TRY(check_file(input));
+  TRY_ASSIGN(auto* c, tool.client({.deadline = options.timeout}));
+  TRY_ASSIGN(const auto map, tool.map(flags.table, options.timeout));
+  std::optional<LoadGuard> guard;
+  if (client::has_redis_pages(*map)) TRY(guard.emplace(client::RedisTable{*c, flags.table, options.timeout}).start());
+  TRY(check_file(input, guard));
   tool.loop().refresh_now();  // the check may have taken long
   TRY_ASSIGN(auto gap_log, GapLog::open(flags.gap_log, tool.loop()));
-  TRY_ASSIGN(auto* c, tool.client({.deadline = options.timeout}));
   auto& loop = tool.loop();
 
   std::unique_ptr<client::InputFeed> feed;
@@ -124,29 +140,42 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
     progress.end();
     tool.report(base::Code::invalid, "line " + std::to_string(r.line) + " rejected: " + r.why);
   };
-  client::Loader loader(*c, options, std::move(hooks));
+  client::Loader loader(*c, options, hooks);
   SweepPause sweep_pause(*c, options, loader);
+  std::optional<client::InputFeed::Portion> unchecked;  // the guard cannot run in a callback
   const auto add = [&](client::InputFeed::Portion&& portion) {
     parsed += portion.entries.size();
     for (const auto& entry : portion.entries) duplicates.add(entry);
-    sweep_pause.add(std::move(portion));
+    if (guard)
+      unchecked = std::move(portion);
+    else
+      loader.add(std::move(portion));
   };
   TRY_ASSIGN(feed, client::InputFeed::open(loop, flags.file, format, input_options, add));
   // Ctrl-C: what is under way is waited for, so that the figures are true.
   io::Signal interrupted(loop, SIGINT, [&] {
+    if (guard) guard->cancel();
     loader.stop({base::Code::cancelled, "interrupted; the acknowledged records are stored"});
   });
   daemon::set_interrupt_note("run the load again to complete it");
   loader.start();
-  while (!loop.run_for(std::chrono::milliseconds(200), [&] { return result.has_value(); })) {
+  while (!result) {
+    loop.run_for(std::chrono::milliseconds(200), [&] { return result || unchecked; });
+    if (result) break;
+    if (auto portion = std::exchange(unchecked, std::nullopt)) {
+      const auto admitted = guard->admit(portion->entries);
+      admitted ? sweep_pause.add(std::move(*portion)) : loader.stop(admitted.error());
+    }
     daemon::set_interrupt_progress("stored at least " + std::to_string(loader.figures().acknowledged) + " records");
     if (const auto now = loop.now(); progress.due(now))
       progress.show(progress_line(loader.figures(), *c, feed->size(), parsed, now));
   }
   progress.end();
+  auto f = loader.figures();
+  if (*result && guard && guard->has_heads()) result = sweep_pause.start();
+  if (*result && guard) result = guard->finish(options.ttl_ms, f, hooks.rejected);
   if (*result) result = sweep_pause.confirm();
 
-  const auto& f = loader.figures();
   if (loader.hopeless())
     return base::fail(
         result->error().code,

@@ -336,7 +336,7 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
   verify->add_option("--against", f.verify.against,
                      "Check that the table holds exactly the records in this file; - for stdin");
   add_input(verify, f.verify);
-  verify->add_flag("--deep", f.verify.deep, "Read and compare every record instead of the stored hashes");
+  verify->add_flag("--deep", f.verify.deep, "Compare every record instead of the stored hashes, and check Redis keys");
   verify->add_option("--show-differences", f.verify.show_differences, "Maximum number of differences to report")
       ->capture_default_str();
   verify->add_flag("--progress", f.verify.progress, "Show progress even if stderr is not a terminal");

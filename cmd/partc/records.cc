@@ -3,6 +3,7 @@
 #include "cmd/partc/pipeline.h"
 #include "cmd/partc/points.h"
 #include "cmd/partc/record_counter.h"
+#include "cmd/partc/redis/load_guard.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/ttl.h"
 #include "cmd/partc/verbs.h"
@@ -188,6 +189,7 @@ base::Result<int> put(Tool& tool, const PutFlags& flags) {
   TRY_ASSIGN(auto value, parse_value(flags.value));
   TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, {&key, 1}));
   TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
+  TRY(refuse_tree_record({*c, flags.table, common.timeout}, key, value));
   TRY_ASSIGN(
       const auto reply,
       client::await<model::WriteReply>(tool.loop(), common.timeout + kSlack, [&](client::Done<model::WriteReply> done) {
@@ -230,6 +232,7 @@ base::Result<int> batch(Tool& tool, const BatchFlags& flags) {
   TRY_ASSIGN(auto ops, read_batch(tool, flags));
   tool.loop().refresh_now();  // the input may have been slow
   TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
+  for (const auto& op : ops) TRY(refuse_tree_record({*c, flags.table, common.timeout}, op.key, op.value));
   const size_t count = ops.size();
   TRY_ASSIGN(const auto reply, client::await<model::WriteReply>(tool.loop(), common.timeout + kSlack,
                                                                 [&](client::Done<model::WriteReply> done) {

@@ -2,6 +2,7 @@
 
 #include "cmd/partc/stream.h"
 #include "lib/client/await.h"
+#include "lib/client/copy/redis_table.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/output.h"
 #include "lib/wire/codec.h"
@@ -146,6 +147,8 @@ base::Result<int> repair(Tool& tool, const RepairFlags& flags) {
   TRY_ASSIGN(auto* c, tool.client({.deadline = timeout}));
   const auto mode = flags.accept_loss ? model::RepairMode::accept_loss : model::RepairMode::repair;
   TRY_ASSIGN(const auto t, check_table(*c, {flags.table, mode, timeout, flags.progress, warn}));
+  if (const auto map = c->map_in_hand(flags.table); t.lost > 0 && map && client::has_redis_pages(*map))
+    warn(client::RedisTable{*c, flags.table, timeout}.mark_unchecked());
   const char* verdict = t.differing > 0 ? "different" : t.not_compared > 0 ? "incomplete" : "same";
   daemon::print_object(tool.flags().format, {{"table", flags.table},
                                              {"partitions", t.partitions},

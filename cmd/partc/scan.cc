@@ -8,6 +8,7 @@
 #include "cmd/partc/instant_scan.h"
 #include "cmd/partc/points.h"
 #include "cmd/partc/record_counter.h"
+#include "cmd/partc/redis/tree_walk.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/ttl.h"
 #include "cmd/partc/verbs.h"
@@ -197,15 +198,31 @@ base::Status check_stanza(const model::ScanRecord& record) {
                                              "could not be loaded; use --format jsonl");
 }
 
+bool selects_redis_pages(const model::ScanRequest& range) {
+  return range.begin < client::after_prefix(model::kRedisPagePrefix) &&
+         (range.end.empty() || range.end > model::kRedisOwnerPrefix);
+}
+
 // A large Redis value spans records, which must all be from one instant.
-ScanFlags dump_selection(const ScanFlags& flags, const model::Metadata& map) {
-  auto selection = flags;
-  if (model::redis_format(map.options) != model::RedisFormat::paged) return selection;
-  if (flags.limit == 0 && (flags.prefix + flags.begin + flags.end + flags.after + flags.direct).empty())
-    selection.consistent = true;
-  else
-    warn("warning: a partial dump lacks the elements of large Redis values; dump the whole table, or use DUMP");
-  return selection;
+base::Status walk_redis_keys(Tool& tool, ScanFlags flags, base::Duration timeout, const client::EachRecord& each) {
+  TRY_ASSIGN(const auto range, request_of(flags));
+  if (!flags.direct.empty() || model::is_redis_tree_key(range.begin)) {
+    warn("warning: a partial dump of pages, or one with --direct, may lack parts of large Redis values");
+    return walk(tool, flags, each);
+  }
+  if (flags.limit == 0 && (range.begin + range.end + flags.after).empty()) {
+    flags.consistent = true;
+    return walk(tool, flags, each);
+  }
+  TRY_ASSIGN(auto* c, tool.client());
+  const client::RedisTable table{*c, flags.table, timeout};
+  const uint64_t limit = std::exchange(flags.limit, 0);
+  uint64_t keys = 0;
+  return walk(tool, flags, [&](const model::ScanRecord& record) -> base::Result<bool> {
+    if (model::is_redis_tree_key(record.key)) return true;
+    TRY_ASSIGN(const bool more, read_whole_key(table, record, flags.consistent, each));
+    return more && ++keys != limit;
+  });
 }
 
 void print_count(Tool& tool, const char* name, uint64_t count) {
@@ -259,6 +276,10 @@ base::Result<int> remove_prefix(Tool& tool, const DeleteFlags& flags) {
   TRY_ASSIGN(options.timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(auto* c, tool.client({.deadline = options.timeout}));
   TRY(key_columns(tool, keys));
+  TRY_ASSIGN(const auto map, tool.map(flags.table, options.timeout));
+  if (!flags.dry_run && client::has_redis_pages(*map) && selects_redis_pages(range))
+    return base::fail(base::Code::conflict,
+                      "the prefix selects pages of large Redis values; delete their keys, and a gateway frees the pages");
   RecordCounter counter(flags.progress, flags.dry_run ? "counted" : "deleted");
   options.progress = [&](uint64_t records) {
     counter.set(records);
@@ -306,7 +327,7 @@ base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
     return !out.gone();
   };
   if (format == client::Format::csv) TRY(out.write(client::csv_dump_header(columns.dimensions != 0)));
-  TRY(walk(tool, dump_selection(flags, *map), each));
+  TRY(client::has_redis_pages(*map) ? walk_redis_keys(tool, flags, timeout, each) : walk(tool, flags, each));
   TRY(out.flush());
   progress.end();
   const bool keeps_expiry = format == client::Format::jsonl || format == client::Format::csv;

@@ -1,5 +1,6 @@
 // cas, touch, append, incr: writes that depend on what is there, once each.
 #include "cmd/partc/points.h"
+#include "cmd/partc/redis/load_guard.h"
 #include "cmd/partc/ttl.h"
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
@@ -104,6 +105,7 @@ base::Result<int> cas(Tool& tool, const CasFlags& flags) {
     TRY_ASSIGN(value, parse_value(flags.value));
   }
   TRY_ASSIGN(const auto u, Update::of(tool, flags, flags.key, flags.keep_ttl));
+  if (value) TRY(refuse_tree_record({u.client, flags.table, u.options.timeout}, u.key, *value));
   const auto send = [&](auto done) { u.client.cas(flags.table, u.key, expect, value, u.options, std::move(done)); };
   return report(u, flags.table, true, u.await(send));
 }
@@ -120,6 +122,7 @@ base::Result<int> put_existing(Tool& tool, const PutFlags& flags) {
   TRY_ASSIGN(const auto u, Update::of(tool, flags, flags.key, flags.keep_ttl));
   model::Expect expect;
   expect.present = true;
+  TRY(refuse_tree_record({u.client, flags.table, u.options.timeout}, u.key, value));
   const auto send = [&](auto done) { u.client.cas(flags.table, u.key, expect, value, u.options, std::move(done)); };
   return report(u, flags.table, false, u.await(send));
 }

@@ -5,6 +5,7 @@
 
 #include "cmd/partc/bulk/pages.h"
 #include "cmd/partc/points.h"
+#include "cmd/partc/redis/verify_keys.h"
 #include "cmd/partc/repair.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/verbs.h"
@@ -25,14 +26,17 @@ struct Findings {
   uint64_t records = 0, expected = 0, rejected = 0;
   uint64_t missing = 0, extra = 0, differing = 0, other_expiries = 0;
   uint64_t shown = 0, show = 20;
+  std::optional<uint64_t> damaged_keys;  // if Redis keys were checked
+  bool keys_unread = false;
 
-  uint64_t all() const { return disagreeing + missing + extra + differing + other_expiries; }
+  uint64_t all() const { return disagreeing + missing + extra + differing + other_expiries + damaged_keys.value_or(0); }
+  bool incomplete() const { return not_compared > 0 || keys_unread; }
   void say(const std::string& text) {
     if (++shown <= show) warn(text);
   }
-  const char* verdict() const { return all() > 0 ? "different" : not_compared > 0 ? "incomplete" : "same"; }
+  const char* verdict() const { return all() > 0 ? "different" : incomplete() ? "incomplete" : "same"; }
   int exit() const {
-    return all() > 0 ? daemon::kExitFindings : not_compared > 0 ? daemon::kExitTemporary : daemon::kExitDone;
+    return all() > 0 ? daemon::kExitFindings : incomplete() ? daemon::kExitTemporary : daemon::kExitDone;
   }
 };
 
@@ -118,6 +122,20 @@ base::Status check_records(client::Client& client, const VerifyFlags& flags, bas
   return base::ok();
 }
 
+void check_redis_keys(Tool& tool, const client::RedisTable& table, bool progress, Findings* findings) {
+  const auto map = table.client.map_in_hand(table.name);
+  if (!map || !client::has_redis_pages(*map)) return;
+  const auto damaged = verify_redis_keys(table, map, progress);
+  if (!damaged) {
+    const auto code = damaged.error().code;
+    // Comparing replicas needs no reader role, and works on a standby.
+    findings->keys_unread = code != Code::denied && code != Code::read_only;
+    return tool.report(code, "warning: the Redis keys were not checked: " + damaged.error().text);
+  }
+  findings->damaged_keys = damaged->size();
+  for (const auto& key : *damaged) tool.report(Code::corrupt, key.text);
+}
+
 base::Status read_expected(const VerifyFlags& flags, client::Expected* expected, Findings* findings) {
   client::Rejected first;
   const auto reject = [&](client::Rejected&& r) {
@@ -180,6 +198,7 @@ base::Result<int> verify(Tool& tool, const VerifyFlags& flags) {
     input.exports_are_permanent = true;
     TRY(check_values(*c, input, timeout, &findings));
   }
+  if (flags.deep) check_redis_keys(tool, {*c, flags.table, timeout}, flags.progress, &findings);
   if (findings.shown > findings.show)
     std::fprintf(stderr, "partc: … and %llu more\n", static_cast<unsigned long long>(findings.shown - findings.show));
   std::vector<std::pair<std::string, daemon::Cell>> members = {{"table", flags.table},
@@ -195,6 +214,7 @@ base::Result<int> verify(Tool& tool, const VerifyFlags& flags) {
                                    {"other_values", findings.differing},
                                    {"other_expiries", findings.other_expiries}});
   }
+  if (findings.damaged_keys) members.emplace_back("damaged_keys", *findings.damaged_keys);
   members.emplace_back("verdict", findings.verdict());
   daemon::print_object(tool.flags().format, members);
   return findings.exit();

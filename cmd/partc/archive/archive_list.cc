@@ -2,8 +2,11 @@
 
 #include <algorithm>
 
+#include "cmd/partc/archive/table_state.h"
 #include "cmd/partc/backup/table_backup.h"
 #include "cmd/partc/backup/time_text.h"
+#include "cmd/partc/redis/key_audit.h"
+#include "lib/model/map/redis_format.h"
 
 namespace cantle::backup {
 namespace {
@@ -25,6 +28,8 @@ class ArchiveSurvey {
   base::Status run() {
     TRY_ASSIGN(const auto numbers, choose_segments());
     TRY(archive_.for_each_segment(numbers, std::bind_front(&ArchiveSurvey::visit, this)));
+    for (const auto& table : previous_.tables)
+      if (const auto checked = check_redis_keys(table); !checked) findings.push_back(checked.error());
     for (const auto& saved : archive_.final_backups()) add_final(saved);
     for (auto& [table, list] : periods) std::ranges::stable_sort(list, {}, &Period::first_number);
     for (const auto& [table, reason] : previous_.omitted)
@@ -88,14 +93,35 @@ class ArchiveSurvey {
     return known->second.has_value();
   }
 
+  // Checks the newest instant, unless it is a backup that has been checked.
+  base::Status check_redis_keys(const SegmentTable& table) {
+    const auto listed = periods.find(table.name);
+    if (!read_data_ || model::redis_format(table.options) != model::RedisFormat::paged || listed == periods.end() ||
+        listed->second.back().last_number != previous_.number)
+      return base::ok();
+    TRY_ASSIGN(const auto states, load_tables(archive_, previous_, {table}, ""));
+    if (states.front().changes.empty() && states.front().manifest.instant_ms != 0) return base::ok();
+    partc::KeyAudit audit(states.front().manifest.table);
+    TRY(states.front().for_each([&](const Record& record) { return audit.add(record); }));
+    TRY_ASSIGN(const auto keys, audit.finish());
+    for (const auto& key : keys)
+      findings.emplace_back(base::Code::corrupt, "newest instant of table " + table.name + ": " + key.text);
+    return base::ok();
+  }
+
   // Empty if the backup is unusable.
   std::optional<model::Replication> check(const base::Result<Archive::Base>& backup) {
-    const auto status = backup.and_then([&](const Archive::Base& found) {
-      return read_data_ ? verify_backup(found.directory, found.manifest, false) : require_chain(found);
-    });
+    const auto status = backup.and_then(
+        [&](const Archive::Base& found) { return read_data_ ? read_backup(found) : require_chain(found); });
     if (status) return backup->manifest.table.replication;
     findings.push_back(status.error());
     return std::nullopt;
+  }
+
+  base::Status read_backup(const Archive::Base& backup) {
+    TRY_ASSIGN(const auto keys, audit_backup(backup.directory, backup.manifest, false));
+    for (const auto& key : keys) findings.emplace_back(base::Code::corrupt, key.text);
+    return base::ok();
   }
 
   base::Status require_chain(const Archive::Base& backup) {

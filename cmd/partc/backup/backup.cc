@@ -35,15 +35,20 @@ base::Result<int> verify_directory(partc::Tool& tool, const BackupFlags& flags) 
   for (const auto number : directory.backups()) {
     const auto m = directory.manifest(number);
     const auto status =
-        m.and_then([&](const Manifest& found) { return verify_backup(directory, found, flags.progress); });
+        m.and_then([&](const Manifest& found) { return audit_backup(directory, found, flags.progress); });
     if (!status) {
       tool.report(status.error().code, "backup " + std::to_string(number) + ": " + status.error().text);
-      intact = false;
+    } else {
+      for (const auto& key : *status) tool.report(base::Code::corrupt, key.text);
     }
+    intact = intact && status && status->empty();
     const daemon::Missing none;
     if (m)
       out.row({number, m->table.name, kind_of(*m), utc_text(m->started_ms), m->records, m->data.bytes,
-               status ? "ok" : "unusable", instant_cell(*m)});
+               !status           ? "unusable"
+               : status->empty() ? "ok"
+                                 : "damaged-keys",
+               instant_cell(*m)});
     else
       out.row({number, none, none, none, none, none, "unusable", none});
   }
@@ -95,10 +100,16 @@ class BackupRun {
     for (const auto& [name, backup] : backups_) TRY(backup->commit(flags_.verify));
     if (archive_) TRY(append_set(*archive_, cut.segment));
     report_backups(tool_, backups_, flags_.all);
+    for (const auto& [name, backup] : backups_) {
+      for (const auto& key : backup->damaged_keys()) tool_.report(base::Code::corrupt, key.text);
+      has_damaged_keys_ = has_damaged_keys_ || !backup->damaged_keys().empty();
+    }
     backups_.clear();
     job.reached(cut.segment.time_ms, tool_.loop().refresh_now() - cut.taken);
     return base::ok();
   }
+
+  bool has_damaged_keys() const { return has_damaged_keys_; }
 
   base::Status remove_older(base::Duration keep) {
     if (!archive_) return base::ok();
@@ -212,9 +223,10 @@ class BackupRun {
   base::Duration timeout_;
   std::optional<Archive> archive_;
   TableBackups backups_;
+  bool has_damaged_keys_ = false;
 };
 
-base::Status take_backup(partc::Tool& tool, const BackupFlags& flags, partc::Job& job) {
+base::Result<int> take_backup(partc::Tool& tool, const BackupFlags& flags, partc::Job& job) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto keep, flags.keep.empty() ? base::Duration{} : daemon::parse_duration(flags.keep));
   TRY_ASSIGN(const auto folder, open_storage(tool, flags.all ? flags.table : flags.directory, flags.timeout));
@@ -222,7 +234,9 @@ base::Status take_backup(partc::Tool& tool, const BackupFlags& flags, partc::Job
   TRY_ASSIGN(auto* client, tool.client());
   BackupRun run(tool, *client, flags, folder, timeout);
   TRY(run.take(job));
-  return flags.keep.empty() ? base::ok() : run.remove_older(keep);
+  if (run.has_damaged_keys()) return daemon::kExitFindings;  // older backups may have their only intact copies
+  if (!flags.keep.empty()) TRY(run.remove_older(keep));
+  return daemon::kExitDone;
 }
 
 }  // namespace
@@ -234,8 +248,9 @@ base::Result<int> run_backup(partc::Tool& tool, const BackupFlags& flags) {
     return base::fail(base::Code::usage,
                       "use partc backup TABLE DIR, partc backup --all DIR, or partc backup --verify DIR");
   TRY_ASSIGN(auto job, partc::Job::open(flags.job, "backup"));
-  TRY(job.finish(tool, take_backup(tool, flags, job)));
-  return daemon::kExitDone;
+  auto status = take_backup(tool, flags, job);
+  TRY(job.finish(tool, status ? base::ok() : base::fail(status.error())));
+  return status;
 }
 
 }  // namespace cantle::backup

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <list>
@@ -10,6 +11,8 @@
 #include "cmd/partc/backup/time_text.h"
 #include "cmd/partc/bulk/pages.h"
 #include "cmd/partc/catalog.h"
+#include "cmd/partc/redis/key_audit.h"
+#include "lib/client/copy/redis_table.h"
 #include "lib/client/copy/table_fill.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
@@ -99,11 +102,13 @@ class TableRestore {
     Meter meter(flags_.progress, "checked", source_.changes.empty() ? source_.manifest.records : 0);
     client::FillCounts counts;
     const auto now = tool_.loop().wall_ms();
-    const auto status = source_.for_each([&](const Record& record) {
+    partc::KeyAudit audit(source_.manifest.table);
+    auto status = source_.for_each([&](const Record& record) {
       meter.count();
       counts.add(record, now);
-      return base::ok();
+      return audit.add(record);
     });
+    if (status) status = report_damage(audit);
     total_ = counts.records + counts.expired;
     if (status) return counts;
     return base::fail(status.error().code,
@@ -143,7 +148,18 @@ class TableRestore {
                           {"verified", flags_.verify ? daemon::Cell(verified_) : daemon::Missing{}}});
   }
 
+  bool has_damaged_keys() const { return has_damaged_keys_; }
+  const std::string& name() const { return table_; }
+
  private:
+  base::Status report_damage(const partc::KeyAudit& audit) {
+    TRY_ASSIGN(const auto damaged, audit.finish());
+    for (const auto& key : damaged)
+      tool_.report(base::Code::corrupt, "table " + source_.manifest.table.name + ": " + key.text);
+    has_damaged_keys_ = !damaged.empty();
+    return base::ok();
+  }
+
   base::Status read(const RecordSink& sink, base::WallMs now) {
     const auto& mapping = model::key_mapping(source_.manifest.table);
     Meter meter(flags_.progress, "restored", total_);
@@ -173,7 +189,7 @@ class TableRestore {
   base::Duration timeout_;
   std::string table_;
   uint64_t total_ = 0, verified_ = 0;
-  bool compared_ = false;
+  bool compared_ = false, has_damaged_keys_ = false;
   Digest expected_{0};
 };
 
@@ -186,7 +202,11 @@ base::Result<std::vector<client::FillCounts>> fill_tables(partc::Tool& tool, std
   std::vector<client::FillSource> sources;
   sources.reserve(tables.size());
   for (auto& table : tables) sources.push_back(table.fill_source(fill));
-  return fill.run(std::move(sources));
+  TRY_ASSIGN(auto counts, fill.run(std::move(sources)));
+  for (const auto& table : tables)
+    if (table.has_damaged_keys())
+      tool.report(base::Code::corrupt, client::RedisTable{*client, table.name(), timeout}.mark_unchecked());
+  return counts;
 }
 
 }  // namespace
@@ -215,7 +235,8 @@ base::Result<int> run_restore(partc::Tool& tool, const RestoreFlags& flags) {
   }
   auto count = counts->begin();
   for (const auto& table : tables) table.print(*count++);
-  return daemon::kExitDone;
+  const bool damaged = std::ranges::any_of(tables, &TableRestore::has_damaged_keys);
+  return damaged && (flags.check || flags.verify) ? daemon::kExitFindings : daemon::kExitDone;
 }
 
 }  // namespace cantle::backup

@@ -19,6 +19,20 @@ base::Status verify_backup(const Directory& directory, const Manifest& manifest,
   });
 }
 
+base::Result<partc::DamagedKeys> audit_backup(const Directory& directory, const Manifest& manifest, bool progress) {
+  Meter meter(progress, "checked", manifest.records);
+  partc::KeyAudit audit(manifest.table);
+  TRY(directory.verify(manifest, [&](const Record& record) {
+    meter.count();
+    // The base of an archive is not from one instant until the later changes are applied.
+    return manifest.instant_ms != 0 ? audit.add(record) : base::ok();
+  }));
+  TRY_ASSIGN(auto damaged, audit.finish());
+  for (auto& key : damaged)
+    key.text.insert(0, "backup " + std::to_string(manifest.number) + " of table " + manifest.table.name + ": ");
+  return damaged;
+}
+
 base::Result<std::unique_ptr<TableBackup>> TableBackup::open(client::MapPtr map, const StoragePtr& folder,
                                                              const Options& options) {
   TRY_ASSIGN(auto directory, Directory::open_for_writing(folder));
@@ -148,7 +162,9 @@ base::Status TableBackup::commit(bool verify) {
   orphan_ = true;
   TRY(upload_->commit(manifest_.data.bytes));
   upload_.reset();
-  if (verify) TRY(verify_backup(directory_, manifest_, options_.progress));
+  if (verify) {
+    TRY_ASSIGN(damaged_keys_, audit_backup(directory_, manifest_, options_.progress));
+  }
   orphan_ = false;  // the manifest may be in place even after an error
   return directory_.commit(manifest_);
 }

@@ -3,6 +3,7 @@
 
 #include "cmd/partc/backup/change_set.h"
 #include "cmd/partc/backup/directory.h"
+#include "cmd/partc/redis/key_audit.h"
 #include "cmd/partc/tool.h"
 
 namespace cantle::backup {
@@ -34,6 +35,7 @@ class TableBackup {
   base::Status commit(bool verify);
 
   const Manifest& manifest() const { return manifest_; }
+  const partc::DamagedKeys& damaged_keys() const { return damaged_keys_; }  // found by commit()
   // Of the newest earlier backup; 0 if unknown.
   uint64_t previous_instant_ms() const { return previous_instant_ms_; }
 
@@ -51,11 +53,14 @@ class TableBackup {
   std::optional<Manifest> base_;
   uint64_t previous_instant_ms_ = 0;
   std::unique_ptr<storage::Upload> upload_;
+  partc::DamagedKeys damaged_keys_;
   bool orphan_ = false;  // the data file may be stored, and the manifest is not
 };
 
 // True if the backup is of this table on its current timeline.
 bool is_same_history(const Manifest& manifest, const model::Metadata& map);
 base::Status verify_backup(const Directory& directory, const Manifest& manifest, bool progress);
+// Also checks its Redis keys. Damaged keys do not keep the others from being restored.
+base::Result<partc::DamagedKeys> audit_backup(const Directory& directory, const Manifest& manifest, bool progress);
 
 }  // namespace cantle::backup

@@ -12,6 +12,7 @@ namespace {
 
 constexpr uint64_t kSweepPauseMs = 3'600'000;
 constexpr std::chrono::minutes kSweepPauseRenewal{5};
+constexpr std::chrono::minutes kSweepPauseSlack{1};  // a request ends at its own deadline
 
 }  // namespace
 
@@ -27,19 +28,32 @@ void SweepPause::add(client::InputFeed::Portion&& portion) {
   std::erase_if(portion.entries, [](const client::Entry& entry) { return entry.key == model::kRedisLoadingKey; });
   if (started_ || std::ranges::none_of(portion.entries, model::is_redis_tree_key, &client::Entry::key))
     return loader_.add(std::move(portion));
-  started_ = true;
   waiting_ = std::move(portion);
+  create([this](const base::Status& status) {
+    if (status) loader_.add(std::exchange(waiting_, {}));
+  });
+}
+
+void SweepPause::create(const client::Done<base::Nothing>& done) {
+  started_ = true;
   client_.put(options_.table, std::string(model::kRedisLoadingKey), "",
               {.timeout = options_.timeout, .ttl_ms = kSweepPauseMs},
-              lifetime_.guard([this](const base::Result<model::WriteReply>& reply) {
-                keep(reply ? base::ok() : base::fail(reply.error()));
-                if (reply) loader_.add(std::exchange(waiting_, {}));
+              lifetime_.guard([this, done](const base::Result<model::WriteReply>& reply) {
+                const base::Status status = reply ? base::ok() : base::fail(reply.error());
+                keep(status);
+                done(status);
               }));
+}
+
+base::Status SweepPause::start() {
+  if (started_) return base::ok();
+  return client::await<base::Nothing>(client_.loop(), options_.timeout + kSweepPauseSlack,
+                                      [this](const auto& done) { create(done); });
 }
 
 base::Status SweepPause::confirm() {
   if (!started_) return base::ok();
-  const auto limit = options_.timeout + std::chrono::minutes(1);  // the request ends at its own deadline
+  const auto limit = options_.timeout + kSweepPauseSlack;
   return client::await<base::Nothing>(client_.loop(), limit, [this](const auto& done) { renew(done); });
 }
 

@@ -18,10 +18,13 @@ class SweepPause {
 
   // Passes the portion to the loader, after starting the pause if it needs one. A failure stops the loader.
   void add(client::InputFeed::Portion&& portion);
+  // Starts the pause unless it has started. Runs the loop.
+  base::Status start();
   // Checks that a pause, if there is one, has lasted until now. Runs the loop.
   base::Status confirm();
 
  private:
+  void create(const client::Done<base::Nothing>& done);
   void renew(const client::Done<base::Nothing>& done);
   void keep(const base::Status& status);
 

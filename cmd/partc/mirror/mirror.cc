@@ -3,6 +3,7 @@
 #include "cmd/partc/mirror/steps.h"
 #include "cmd/partc/storage/location.h"
 #include "lib/base/ownership.h"
+#include "lib/client/copy/redis_table.h"
 #include "lib/client/copy/roles.h"
 #include "lib/client/rebalancer.h"
 #include "lib/daemon/duration.h"
@@ -121,7 +122,11 @@ base::Status open_tables(partc::Tool& tool, const MirrorFlags& flags, base::Dura
     for (int i = 0; i < kTimelinesSkipped; i++) above = model::next_timeline(above, mark.time_ms, 0);
     TRY_ASSIGN(map, timelines.start(*map, above));
   }
-  return timelines.open(*client, maps);
+  TRY(timelines.open(*client, maps));
+  for (const auto& map : maps)
+    if (client::has_redis_pages(*map))
+      tool.report(base::Code::conflict, client::RedisTable{*client, map->name, timeout}.mark_unchecked());
+  return base::ok();
 }
 
 }  // namespace

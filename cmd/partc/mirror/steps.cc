@@ -7,6 +7,7 @@
 #include "cmd/partc/backup/time_text.h"
 #include "cmd/partc/mirror/coverage.h"
 #include "cmd/partc/mirror/table_sync.h"
+#include "lib/client/copy/redis_table.h"
 #include "lib/model/fence.h"
 #include "lib/model/restore_marker.h"
 
@@ -408,8 +409,25 @@ base::Status Steps::rejoin() {
     if (records != 0)
       tool_.report(Code::diverged, "saved " + std::to_string(records) + " records that the failover lost in " + path);
     state.lost_records += records;
+    if (known && client::has_redis_pages(*map)) TRY(save_lost_deletes(*old, *map));
   }
   return directory_.save(std::move(state));
+}
+
+base::Status Steps::save_lost_deletes(ClusterSite& old, const model::Metadata& map) {
+  const auto& state = directory_.state();
+  TRY_ASSIGN(auto* primary, site(state.primary()));
+  TRY_ASSIGN(const auto reverse, directory_.segment(state.primary()));
+  TRY_ASSIGN(const auto promoted, primary->find(map.name));
+  const auto* entry = reverse ? reverse->segment().find(map.name) : nullptr;
+  if (entry == nullptr || !promoted || entry->uuid != promoted->table) return base::ok();
+  const auto path = directory_.path() + "/deleted-" + std::to_string(state.roles.generation) + "-" + map.name + ".txt";
+  TRY_ASSIGN(const auto keys,
+             export_deleted(old.client(), primary->client(), map, entry->cursor, path, times_.timeout));
+  if (keys != 0)
+    tool_.report(Code::diverged,
+                 "listed " + std::to_string(keys) + " Redis keys whose deletion the failover lost in " + path);
+  return base::ok();
 }
 
 }  // namespace cantle::mirror

@@ -41,6 +41,7 @@ class Steps {
   base::Status fence_old_primary(base::Duration timeout);
   base::Status isolate();
   base::Status rejoin();
+  base::Status save_lost_deletes(ClusterSite& old, const model::Metadata& map);
 
   partc::Tool& tool_;
   const MirrorFlags& flags_;

@@ -1,14 +1,19 @@
 #include "cmd/partc/mirror/table_sync.h"
 
 #include <algorithm>
+#include <set>
 
 #include "cmd/partc/backup/files.h"
 #include "cmd/partc/backup/logic/positions.h"
 #include "cmd/partc/bulk/pages.h"
 #include "cmd/partc/formats/format.h"
+#include "lib/base/bytes.h"
+#include "lib/client/copy/redis_table.h"
 #include "lib/daemon/output_file.h"
 #include "lib/io/loop.h"
 #include "lib/model/key_mapping.h"
+#include "lib/redis/head.h"
+#include "lib/redis/keys.h"
 
 namespace cantle::mirror {
 namespace {
@@ -35,6 +40,13 @@ class TableRows {
     key_ = mapping_.routing_key(row().key);
     record_ = {key_, row().value, row().expires_ms.value_or(0)};
     return base::ok();
+  }
+  base::Status for_each(const std::function<base::Status(const TableRows&)>& visit) {
+    for (;;) {
+      TRY(next());
+      if (done()) return base::ok();
+      TRY(visit(*this));
+    }
   }
   bool done() const { return position_ >= rows_.size(); }
   const model::ScanRecord& row() const { return rows_[position_]; }
@@ -99,21 +111,51 @@ base::Result<uint64_t> export_changed(client::Client& client, const model::Metad
   TRY_ASSIGN(const auto file, daemon::OutputFile::open(path, backup::kBackupFileMode));
   const auto write = backup::file_writer(file->fd(), path);
   uint64_t records = 0, bytes = 0;
-  TableRows rows(client, map, timeout);
-  for (;;) {
-    TRY(rows.next());
-    if (rows.done()) break;
-    const auto& row = rows.row();
-    if (known && was_mirrored(*mark, rows.record()->key, row.version)) continue;
+  const auto changed = [&](const TableRows& at) {
+    return !known || !was_mirrored(*mark, at.record()->key, at.row().version);
+  };
+  std::set<respgate::TreeId> trees;
+  const auto note_tree = [&](const TableRows& at) {
+    if (const auto tree = respgate::top_of_stored(at.row().key, at.row().value).tree; tree != 0 && changed(at))
+      trees.insert(tree);
+    return base::ok();
+  };
+  if (known && client::has_redis_pages(map)) TRY(TableRows(client, map, timeout).for_each(note_tree));
+  const auto save = [&](const TableRows& at) -> base::Status {
+    const auto& row = at.row();
+    if (!changed(at) && !trees.contains(respgate::tree_of_stored(row.key, row.value))) return base::ok();
     std::string line;
     client::write_entry(client::Format::jsonl, row.key, row.value, &line, model::dimensions(map.keyspace),
                         row.expires_ms.value_or(0));
-    TRY(write(bytes, line));
-    bytes += line.size();
     records++;
-  }
+    return write(std::exchange(bytes, bytes + line.size()), line);
+  };
+  TRY(TableRows(client, map, timeout).for_each(save));
   if (records != 0) TRY(file->commit());
   return records;
+}
+
+base::Result<uint64_t> export_deleted(client::Client& old, client::Client& promoted, const model::Metadata& map,
+                                      const std::string& promotion, const std::string& path, base::Duration timeout) {
+  TRY_ASSIGN(const auto mark, proto::watch::parse_cursor(promotion));
+  TRY_ASSIGN(const auto file, daemon::OutputFile::open(path, backup::kBackupFileMode));
+  const auto write = backup::file_writer(file->fd(), path);
+  uint64_t keys = 0, bytes = 0;
+  TableRows kept(old, map, timeout);
+  TRY(kept.next());
+  const auto save = [&](const TableRows& at) -> base::Status {
+    const auto key = at.record()->key;
+    while (!kept.done() && kept.record()->key < key) TRY(kept.next());
+    if ((!kept.done() && kept.record()->key == key) || !respgate::database_of(at.row().key) ||
+        !was_mirrored(mark, key, at.row().version))
+      return base::ok();
+    const auto line = base::escape(at.row().key) + "\n";
+    keys++;
+    return write(std::exchange(bytes, bytes + line.size()), line);
+  };
+  TRY(TableRows(promoted, map, timeout).for_each(save));
+  if (keys != 0) TRY(file->commit());
+  return keys;
 }
 
 }  // namespace cantle::mirror

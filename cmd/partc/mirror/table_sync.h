@@ -17,7 +17,11 @@ base::Status find_differences(client::Client& source, client::Client& target, co
                               const backup::RecordSink& sink, base::Duration timeout, const backup::Tick& tick);
 
 // Writes the records that changed after `cursor` as JSON lines, and returns their number. With none, it writes no file.
+// A changed Redis key is written with its owner and all its pages. The table must be fenced.
 base::Result<uint64_t> export_changed(client::Client& client, const model::Metadata& map, const std::string& cursor,
                                       const std::string& path, base::Duration timeout);
+// Likewise lists the Redis keys that `old` lacks, and that `promoted` has not written since its cursor `promotion`.
+base::Result<uint64_t> export_deleted(client::Client& old, client::Client& promoted, const model::Metadata& map,
+                                      const std::string& promotion, const std::string& path, base::Duration timeout);
 
 }  // namespace cantle::mirror

@@ -1,0 +1,50 @@
+#include "cmd/partc/redis/verify_keys.h"
+
+#include "cmd/partc/instant_scan.h"
+#include "cmd/partc/record_counter.h"
+#include "cmd/partc/tool.h"
+
+namespace cantle::partc {
+namespace {
+
+// `notes` has the values of the two shared records as they were scanned.
+base::Status store_findings(const client::RedisTable& table, const DamagedKeys& damaged,
+                            std::map<std::string_view, std::string> notes) {
+  const auto store = [&](std::string_view key, const std::string& value) {
+    return notes[key] == value ? base::ok() : table.set(key, value);
+  };
+  respgate::DamageList list;
+  for (const auto& key : damaged) list.emplace(key.stored_key, key.tree);
+  TRY(store(respgate::kDamageListKey, respgate::encode_damage_list(list)));
+  return store(respgate::kUncheckedKey, list.size() > respgate::kDamageListMax ? "1" : "");
+}
+
+}  // namespace
+
+base::Result<DamagedKeys> verify_redis_keys(const client::RedisTable& table, const client::MapPtr& map, bool progress) {
+  model::ScanRequest request;
+  request.table = table.name;
+  request.level = model::Level::linearizable;
+  request.consistent = true;
+  TRY_ASSIGN(auto scan, InstantScan::open(table.client, map, request, table.timeout));
+  if (!scan) return base::fail(base::Code::invalid, "a server is too old to be read at one instant; upgrade it");
+  if (scan->standby()) return base::fail(base::Code::read_only, "the table is a standby; verify the primary");
+  KeyAudit audit(*map);
+  RecordCounter counter(progress, "checked");
+  std::map<std::string_view, std::string> notes{{respgate::kDamageListKey, ""}, {respgate::kUncheckedKey, ""}};
+  const auto each = [&](const model::ScanRecord& record) -> base::Result<bool> {
+    counter.add();
+    if (const auto note = notes.find(record.key); note != notes.end()) note->second = record.value;
+    TRY(audit.add(record.key, record.value));
+    return true;
+  };
+  TRY(client::walk(std::bind_front(&InstantScan::page, scan.get()), request, 0, each));
+  scan.reset();
+  counter.hide();
+  TRY_ASSIGN(auto damaged, audit.finish());
+  if (const auto stored = store_findings(table, damaged, std::move(notes)); !stored)
+    warn("warning: cannot store the result for zkctl status and the gateways: " + stored.error().text);
+  return damaged;
+}
+
+}  // namespace cantle::partc

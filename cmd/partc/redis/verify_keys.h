@@ -1,0 +1,13 @@
+// Checks the Redis keys of a live table.
+#pragma once
+
+#include "cmd/partc/redis/key_audit.h"
+#include "lib/client/copy/redis_table.h"
+
+namespace cantle::partc {
+
+// Reads the table at one instant, and stores the findings in it if they have changed and the caller may write.
+// read_only: the table is a standby, which can be between two instants.
+base::Result<DamagedKeys> verify_redis_keys(const client::RedisTable& table, const client::MapPtr& map, bool progress);
+
+}  // namespace cantle::partc
