@@ -15,6 +15,7 @@
 
 #include "cmd/zkctl/recover/copies.h"
 #include "cmd/zkctl/recover/plan.h"
+#include "cmd/zkctl/recover/redis_keys.h"
 #include "cmd/zkctl/ruling.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/base/bytes.h"
@@ -423,6 +424,8 @@ base::Result<int> recover_apply(Tool& tool, const RecoverApplyFlags& flags) {
     TRY(write_government(tool, plan, seen, timeline));
   }
   TRY_ASSIGN(const auto now, wait_for_leader(tool, plan, timeout));
+  if (plan.loss.kind != model::LossKind::none)
+    if (const auto map = tool.map(plan.table, kTimelineTimeout)) mark_redis_unchecked(tool, **map);
   return print_recovered(tool, plan, now, before);
 }
 

@@ -1,5 +1,9 @@
 #include "cmd/zkctl/stale.h"
 
+#include <cstdio>
+
+#include "lib/client/copy/redis_table.h"
+
 namespace cantle::zkctl {
 
 using base::Code;
@@ -59,6 +63,11 @@ base::Result<int> node_accept(Tool& tool, const NodeAcceptFlags& flags) {
                        "--accept-loss"));
   TRY_ASSIGN(auto* session, tool.coord());
   TRY(session->multi(std::move(ops)));
+  // The tables cannot be marked, because their servers have yet to start.
+  for (const auto& table : tool.tables().value_or(std::vector<TableEntry>()))
+    if (table.config && !table.config->dropped &&
+        model::redis_format(table.config->options) == model::RedisFormat::paged)
+      std::fprintf(stderr, "warning: %s\n", client::redis_check_advice(table.name).c_str());
   daemon::Printer out(tool.format(), {"id", "directory"});
   for (const auto& id : waiting) out.row({id.name, "accepted"});
   return daemon::kExitDone;

@@ -10,6 +10,7 @@
 #include "cmd/zkctl/page/status_page.h"
 #include "cmd/zkctl/poll.h"
 #include "cmd/zkctl/problems.h"
+#include "cmd/zkctl/recover/redis_keys.h"
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
 #include "lib/base/printable.h"
@@ -347,7 +348,8 @@ const char* server_state(const Overview& o, const NodeEntry& node) {
 
 base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
-  TRY_ASSIGN(const auto o, look_until_steady(tool, timeout, flags.html));
+  TRY_ASSIGN(auto o, look_until_steady(tool, timeout, flags.html));
+  find_redis_problems(tool, o, timeout);
   const auto concerns_data = [](const auto& c) {
     return c.problem.kind != "connections-full" && c.problem.kind != "merges-behind" &&
            c.problem.kind != "blocking-reads" &&
@@ -355,7 +357,8 @@ base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   };
   const bool findings =
       flags.problems_only ? !o.problems.empty() : std::any_of(o.conditions.begin(), o.conditions.end(), concerns_data);
-  const int exit = findings ? daemon::kExitFindings : daemon::kExitDone;
+  const bool damaged_keys = std::ranges::any_of(o.problems, [](const auto& p) { return p.kind == kRedisDamagedKind; });
+  const int exit = findings || damaged_keys ? daemon::kExitFindings : daemon::kExitDone;
   if (flags.html) return daemon::print_line(status_page(o, tool.flags().cluster, o.now)), exit;
   if (tool.format() == daemon::Format::json) return print_json(o, tool.flags().cluster), exit;
   const bool several_hosts = summarize_hosts(o).size() > 1;

@@ -17,6 +17,7 @@
 #include "cmd/zkctl/recover/copies.h"
 #include "cmd/zkctl/recover/map_servers.h"
 #include "cmd/zkctl/recover/plan.h"
+#include "cmd/zkctl/recover/redis_keys.h"
 #include "cmd/zkctl/recover/survey.h"
 #include "cmd/zkctl/stale.h"
 #include "cmd/zkctl/verbs.h"
@@ -77,7 +78,9 @@ class Recovery {
     }
     for (const auto& id : lost_) TRY(zkctl::mark_dead(tool_, id));
     apply_ = true;
-    TRY(cluster_.wait_until([&] { return advance(); }, deadline, flags_.progress).map_error([](base::Error e) {
+    const auto recovered = cluster_.wait_until([&] { return advance(); }, deadline, flags_.progress);
+    for (const auto& [name, map] : rolled_back_) zkctl::mark_redis_unchecked(tool_, map);
+    TRY(recovered.map_error([](base::Error e) {
       if (e.code == Code::cancelled) e.text += "; run this command again to finish the recovery";
       return e;
     }));
@@ -259,6 +262,7 @@ class Recovery {
   // lost servers may have taken writes on the timeline of an interrupted one.
   base::Result<model::Timeline> record_rollback(const model::Metadata& map, const std::vector<Finding>& found) {
     if (std::ranges::none_of(found, &Finding::rolls_back)) return timeline_of(map);
+    rolled_back_.try_emplace(map.name, map);
     if (map.replication == model::Replication::push) TRY(end_push_watches(map));
     model::Epoch highest;
     for (const auto& f : found)
@@ -364,6 +368,7 @@ class Recovery {
   std::map<ServerId, zkctl::NodeEntry> nodes_;
   std::vector<ServerId> lost_;
   Servers servers_;
+  std::map<std::string, model::Metadata> rolled_back_;
   std::vector<Finding> findings_;  // of the last round
 };
 

@@ -8,6 +8,7 @@
 #include "cmd/zkctl/undrop/trash.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/base/printable.h"
+#include "lib/client/copy/redis_table.h"
 #include "lib/client/copy/roles.h"
 #include "lib/client/copy/table_fill.h"
 #include "lib/client/metadata/md_maps.h"
@@ -208,6 +209,8 @@ base::Result<int> table_undrop(Tool& tool, const UndropFlags& flags) {
     auto source = describe_source(tool, dropped, create, flags.accept_loss);
     source.read = [&](const client::RecordSink& sink) { return read_records(copier, ranges, unfinished, sink); };
     TRY_ASSIGN(const auto counts, fill.run({source}));
+    if (flags.accept_loss && client::has_redis_pages(dropped))
+      std::fprintf(stderr, "zkctl: %s\n", client::RedisTable{client, create.name, timeout}.mark_unchecked().c_str());
     daemon::print_object(tool.format(), {{"table", create.name},
                                          {"from", to_string(trashed.uuid)},
                                          {"records", counts.front().records},

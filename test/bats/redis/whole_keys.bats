@@ -1,0 +1,174 @@
+#!/usr/bin/env bats
+# Tools copy large Redis keys whole or refuse, and checks name the damaged ones.
+# bats file_tags=full
+load ../../lib/cluster
+load ../../lib/resp
+
+setup_file() {
+  export BATS_NO_PARALLELIZE_WITHIN_FILE=true
+  cluster_up --servers 1 --mdservers 1
+}
+teardown_file() { cluster_down; }
+setup() { cd "$BATS_TEST_TMPDIR" || return; }
+teardown() {
+  resp_down
+  if [ -d other ]; then cantle-local --dir other down; fi
+  cluster_diagnose
+}
+
+create() { zkctl table create "$1" --replication quorum --keyspace hash --buckets 4 --replicas 1 --option redis_format=2; }
+# Starts a gateway with an empty cache.
+serve() {
+  resp_down
+  resp_up --table "$@"
+  export URL=$RESP_URL
+}
+elements() { seq -f '%0500.0f' 400; }
+fill() { elements | xargs -s 500000 redis-cli -e -u "$URL" rpush "$1"; }
+intact() { cli lrange "$1" 0 -1 | cmp - <(elements); }
+refuses() { [[ $(cli "$@") == *'missing or damaged'* ]]; }
+without_pages() { grep -v '"//5SRVNQc' "$1"; }
+other_up() {
+  cantle-local --dir other up --mdservers 1 --servers "$1" 3>&-
+  OTHER=file://$PWD/other/coord
+}
+
+@test "partial dumps hold whole keys, and loads never damage a key" {
+  create source
+  create target
+  serve source
+  fill list
+  fill other
+  cli set little old
+  partc dump source some.jsonl --prefix li
+  partc load source some.jsonl
+  cli lpop list
+  cli set little new
+  run -4 partc load source some.jsonl
+  assert_output --partial "would damage Redis key 'list'"
+  assert_equal "$(cli get little)" new
+  run -4 partc load source - --format jsonl < <(cat some.jsonl)
+  run -4 partc batch source some.jsonl --per-partition
+  run -4 partc put source twin - < <(partc get source list --raw)
+  run -4 partc delete source --prefix %FF
+  partc verify source --deep
+  cli del list
+  partc load source some.jsonl
+  serve source
+  intact list
+
+  serve target
+  cli set list kept
+  run -1 partc load target - --format jsonl < <(without_pages some.jsonl)
+  assert_output --partial "'list' lacks pages"
+  assert_equal "$(cli get list)" kept
+  partc load target some.jsonl --ttl 1h
+  intact list
+  assert_equal "$(cli exists other)" 0
+  [ "$(cli ttl list)" -gt 0 ]
+  partc scan target --prefix %FF%FERESPp --show-ttl --json | jq -es 'all(.expires_ms == null)'
+}
+
+@test "a key that keeps changing is dumped whole and is not called damaged" {
+  create busy
+  create copied
+  serve busy
+  fill list
+  spawn writer.log redis-cli -u "$URL" -r -1 lmove list list left right
+  wait_for 30 test -s writer.log
+  partc dump busy list.jsonl --prefix list
+  partc verify busy --deep
+  kill "$SPAWN_PID"
+  partc load copied list.jsonl
+  serve copied
+  cli lrange list 0 -1 | sort | cmp - <(elements)
+}
+
+@test "every check names a damaged key, gateways stop changing it, and it can be deleted" {
+  create broken
+  serve broken
+  fill bad
+  partc archive archive broken --once
+  partc delete broken "$(partc scan broken --prefix %FF%FERESPp --limit 1 -o name)"
+  fill good
+  partc archive archive broken --once
+  local check
+  for check in 'verify broken --deep' 'backup broken backup --verify' 'backup --verify backup' \
+    'restore backup --check' 'archive archive --verify'; do
+    # shellcheck disable=SC2086
+    run -2 partc $check
+    assert_output --partial "Redis key 'bad' is damaged"
+    refute_output --partial good
+  done
+  run -2 zkctl status
+  assert_output --partial "table broken has damaged Redis keys: 'bad'"
+  run ! partc dump broken bad.jsonl --prefix bad
+  assert_output --partial "'bad' lacks a page"
+  wait_for 20 refuses expire bad 10000
+
+  serve broken
+  run -2 respgate export all.rdb --gateway "$URL"
+  assert_output --partial "key 'bad' in database 0 is damaged"
+  assert_equal "$(cli del bad good)" 2
+  zkctl status -x
+  respgate import all.rdb --gateway "$URL"
+  intact good
+  partc verify broken --deep
+  run -3 partc get broken %FF%FERESPndamaged
+}
+
+@test "after a forced recovery, status asks for a check and a warm gateway drops its cache" {
+  other_up 2
+  export CANTLE_COORD=$OTHER
+  create lossy
+  serve lossy
+  local key damaged=0
+  # RENAME leaves the pages where they are.
+  for key in k{1..16}; do
+    fill "draft-$key"
+    cli rename "draft-$key" "$key"
+  done
+  cantle-local --dir other kill p1
+  wait_for 60 zkctl recover --lost p1 --accept-loss
+  run -2 zkctl status -x
+  assert_output --partial 'partc verify lossy --deep'
+  run -2 partc verify lossy --deep
+  for key in $(cli keys '*'); do
+    if [[ $output == *"'$key'"* ]]; then
+      refuses lindex "$key" 0
+      damaged=$((damaged + 1))
+    else
+      intact "$key"
+    fi
+  done
+  [ "$damaged" -gt 0 ]
+  run -2 zkctl status -x
+  refute_output --partial unchecked
+}
+
+@test "a failback saves whole keys and lists lost deletes" {
+  create mirrored
+  create scratch
+  serve mirrored
+  fill list
+  cli rpush list extra
+  cli mset gone 1 kept 1
+  other_up 1
+  partc mirror run mirror mirrored --from "$CANTLE_COORD" --coord "$OTHER" --once
+  cli rpop list
+  cli del gone
+  partc mirror failover mirror --coord "$OTHER"
+  serve mirrored --coord "$OTHER"
+  cli lpop list
+  cli set added 1
+  partc mirror failback mirror --coord "$OTHER"
+  assert_equal "$(cat mirror/deleted-*-mirrored.txt)" gone
+  run -4 partc load mirrored mirror/lost-*-mirrored.jsonl
+  partc verify mirrored --deep
+  partc load scratch mirror/lost-*-mirrored.jsonl
+  serve scratch
+  respgate export lost.rdb --gateway "$URL"
+  serve mirrored
+  respgate import lost.rdb --gateway "$URL" --existing replace
+  intact list
+}
