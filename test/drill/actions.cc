@@ -19,6 +19,7 @@
 
 #include "cmd/partc/backup/time_text.h"
 #include "lib/model/timeline.h"
+#include "lib/redis/head.h"
 #include "test/drill/drill.h"
 #include "test/drill/runner.h"
 
@@ -190,6 +191,11 @@ bool limit(Drill& d) {
         return d.shell.run({site, "zkctl status"}, {0, kExitFindings}).status != 0;
       },
       "zkctl status does not report that " + table + " is full");
+  if (table == kRedisTable) {
+    d.read_collections(table);
+    const auto deleted = d.clients(site).redis().run_cold(table, {"del", kRedisList + "-copy"});
+    require(deleted.kind == respgate::Reply::Kind::integer, "DEL fails in a full table: " + deleted.text);
+  }
   set("max_bytes --default");
   await([&] { return d.clients(site).takes_writes(table); }, table + " stays full without a limit");
   if (mirrored) d.shell.start_service("mirror", mirror_command(d));
@@ -354,6 +360,8 @@ bool recover(Drill& d) {
     if (output.says("applied in part")) lose_other_parts(d, site, row["table"], began, killed);
     d.model.disturb(site, row["table"], began, d.now());
   }
+  if (output.says("partc verify " + kRedisTable))
+    d.shell.run({site, "partc verify --deep " + kRedisTable}, {0, kExitFindings});
   return true;
 }
 
@@ -621,11 +629,65 @@ bool failover(Drill& d) {
   return true;
 }
 
-std::vector<WriteId> saved_writes(const Row& record) {
-  if (!record.has("key_b64") && !is_redis_record(record["key"])) return write_ids(record["value"]);
+// --- Files of records
+
+std::string saved_value(const Row& record) {
   auto value = record.has("value") ? record["value"] : std::string();
   require(!record.has("value_b64") || absl::Base64Unescape(record["value_b64"], &value), "invalid base64");
-  return redis_write_ids(value);
+  return value;
+}
+
+std::vector<WriteId> saved_writes(const Row& record) {
+  if (!record.has("key_b64") && !is_redis_record(record["key"])) return write_ids(record["value"]);
+  return redis_write_ids(saved_value(record));
+}
+
+// Loads a file of the Redis table into a table that no job copies, and reads its collections.
+std::optional<WriteIds> load_into_scratch(Drill& d, const std::string& file) {
+  const Site site = d.primary();
+  const bool mirrored = d.shell.stop_service("mirror"), archived = d.shell.stop_service(archive_job(site));
+  const auto table = "scratch" + std::to_string(d.shell.commands());
+  d.shell.run({site, "zkctl table create " + table +
+                         " --if-not-exists --replication quorum --keyspace hash --buckets 2 --option redis_format=2"});
+  d.shell.perform({site, "partc load " + table + " " + file});
+  auto writes = d.read_collections(table);
+  d.shell.run({site, "zkctl table drop " + table + " --accept-loss"}, {0, kExitNotThere});
+  if (mirrored) d.shell.start_service("mirror", mirror_command(d));
+  if (archived) d.shell.start_service(archive_job(site), archive_command(site));
+  return writes;
+}
+
+// Dumps the Redis keys while they change, and loads them into a new table and over the originals.
+bool dump_and_load(Drill& d) {
+  const Site site = d.primary();
+  if (!d.sites[site].tables.contains(kRedisTable) || !d.clients(site).takes_writes(kRedisTable)) return false;
+  const auto before = d.read_collections(kRedisTable);
+  if (!before) return false;
+  const bool partial = d.random.chance(0.7);
+  d.shell.run({site, "partc dump " + kRedisTable + " dump.jsonl" + (partial ? " --prefix " + kRedisList : "")});
+  d.model.check_has("the loaded dump", load_into_scratch(d, "dump.jsonl").value_or(WriteIds()), *before);
+  // A flat record would be replaced, with the loss of its later writes.
+  const auto is_paged_list = [](const Row& record) {
+    return record.has("key") && record["key"] == kRedisList && respgate::top_of_record(saved_value(record)).tree != 0;
+  };
+  if (partial && std::ranges::any_of(parse_rows(file_text("dump.jsonl")), is_paged_list))
+    d.shell.run({site, "partc load " + kRedisTable + " dump.jsonl"}, {0, kExitConflict});
+  require(d.read_collections(kRedisTable).has_value(), "the load has damaged a key");
+  return true;
+}
+
+// Only a recovery of the old primary can have damaged the keys that the failback saved.
+void load_lost_writes(Drill& d, const Output& failback) {
+  std::set<std::string> files;
+  for (const auto& file : std::filesystem::directory_iterator("store/mirror"))
+    if (const auto name = file.path().filename().string();
+        name.ends_with(kRedisTable + ".jsonl") && failback.says(name))
+      files.insert(file.path());
+  for (const auto& file : files) {
+    require(load_into_scratch(d, file) || d.model.disturbed_since(d.primary(), kRedisTable, 0),
+            file + " has a damaged key");
+    count("checked: lost-write files");
+  }
 }
 
 // The old primary is overwritten. Its writes that the failover did not carry over must be in the saved files.
@@ -643,6 +705,7 @@ bool failback(Drill& d) {
     if (!d.failed_over()) d.model.lose(old, table, began, [&](WriteId id) { return saved.contains(id); });
     if (output.status != 0 && output.says(table, "drop")) drop_table(d, old, table);
   }
+  if (output.status == 0 && d.world.has_real_files()) load_lost_writes(d, output);
   return output.status == 0;
 }
 
@@ -663,19 +726,33 @@ struct Action {
 };
 
 const std::vector<Action> kActions{
-    {"create", 6, create},         {"drop", 3, drop},
-    {"undrop", 2, undrop},         {"recreate", 2, recreate},
-    {"alter", 2, alter},           {"split", 3, split},
-    {"limit", 2, limit},           {"move", 2, move_replicas},
-    {"recover", 3, recover},       {"accept", 2, accept_rollback},
-    {"rebuild", 2, rebuild, true}, {"backup", 2, back_up},
-    {"archive", 3, archive},       {"prune", 2, prune},
-    {"restore", 4, restore},       {"mirror", 2, mirror_once},
-    {"open", 2, open_table},       {"resync", 3, resync},
-    {"switchover", 4, switchover}, {"failover", 3, failover},
-    {"failback", 10, failback},    {"restart", 3, restart_service},
-    {"status", 4, read_status},    {"tune", 3, tune},
-    {"slow", 5, slow_down},        {"silence", 5, silence_host},
+    {"create", 6, create},
+    {"drop", 3, drop},
+    {"undrop", 2, undrop},
+    {"recreate", 2, recreate},
+    {"alter", 2, alter},
+    {"split", 3, split},
+    {"limit", 2, limit},
+    {"move", 2, move_replicas},
+    {"recover", 3, recover},
+    {"accept", 2, accept_rollback},
+    {"rebuild", 2, rebuild, true},
+    {"backup", 2, back_up},
+    {"archive", 3, archive},
+    {"prune", 2, prune},
+    {"restore", 4, restore},
+    {"mirror", 2, mirror_once},
+    {"open", 2, open_table},
+    {"resync", 3, resync},
+    {"switchover", 4, switchover},
+    {"failover", 3, failover},
+    {"failback", 10, failback},
+    {"restart", 3, restart_service},
+    {"status", 4, read_status},
+    {"tune", 3, tune},
+    {"slow", 5, slow_down},
+    {"silence", 5, silence_host},
+    {"load", 4, dump_and_load, true},
 };
 
 bool step(Drill& d, const std::string& name) {

@@ -1,5 +1,7 @@
 #include "test/drill/drill.h"
 
+#include <algorithm>
+
 #include "cmd/partc/backup/time_text.h"
 #include "lib/model/timeline.h"
 #include "test/drill/runner.h"
@@ -8,7 +10,7 @@ namespace cantle::drill {
 
 Drill::Drill(World& sites_world, uint64_t seed) : world(sites_world), random(seed), shell(world, random.u64()) {
   for (const char* name : {"writes in tables", "writes in backups", "writes in promoted tables", "all is well",
-                           "ok jobs", "tolerated host losses"})
+                           "ok jobs", "cold collections", "tolerated host losses"})
     count(std::string("checked: ") + name, 0);
 }
 
@@ -45,7 +47,29 @@ void Drill::check_tables() {
       // The mirror may discard a copy that it has not finished.
       if (site == primary() || mirror.list("promotable").contains(name)) model.keep(site, name, tables[name], now());
     }
+    const auto is_served = [](const auto& map) { return map->name == kRedisTable && !starts_closed(*map); };
+    if (site != primary() || std::ranges::none_of(clients(site).maps(), is_served)) continue;
+    auto listed = tables[kRedisTable].writes;
+    std::erase_if(listed, [&](WriteId id) { return model.write(id).key != kRedisList; });
+    model.check_has("a cold gateway", read_collections(kRedisTable).value_or(listed), listed);
   }
+}
+
+std::optional<WriteIds> Drill::read_collections(const std::string& table) {
+  WriteIds writes;
+  for (const auto& key : {kRedisList, kRedisList + "-copy"}) {
+    const auto reply = clients(primary()).redis().run_cold(table, {"lrange", key, "0", "-1"});
+    if (reply.kind != respgate::Reply::Kind::array) {
+      const auto verified = shell.run({primary(), "partc verify --deep " + table}, {0, daemon::kExitFindings});
+      require(verified.says(key + "'", "is damaged"), key + " is unreadable, but not named: " + reply.text);
+      return std::nullopt;
+    }
+    count("checked: cold collections", reply.items.empty() ? 0 : 1);
+    if (key != kRedisList) continue;
+    for (const auto& element : reply.items)
+      for (const auto id : redis_write_ids(element.text)) writes.insert(id);
+  }
+  return writes;
 }
 
 void Drill::check_restored(const std::string& directory, const Output& restore, Tables tables) {

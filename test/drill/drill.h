@@ -46,6 +46,9 @@ struct Drill {
 
   // No table lacks a write whose loss was not reported.
   void check_tables();
+  // Reads every collection of a table of the primary through a cold gateway, and returns the writes in the main list.
+  // A key may be unreadable only if partc verify names it; the result is then nothing.
+  std::optional<WriteIds> read_collections(const std::string& table);
   // The directory restores the time `at`, by default its newest instant, and that instant is not before `oldest`.
   void check_backup(const std::string& directory, std::optional<WallMs> at, WallMs oldest);
   // Compares the tables with the instant that partc restore printed.

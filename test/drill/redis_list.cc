@@ -2,6 +2,7 @@
 
 #include "cmd/respgate/server/executor.h"
 #include "cmd/respgate/sweep/sweeper.h"
+#include "lib/client/await.h"
 #include "lib/redis/keys.h"
 #include "test/drill/runner.h"
 #include "test/support/redis_trees.h"
@@ -36,18 +37,23 @@ struct RedisList::Gateway {
 
   void run(const respgate::Args& args, base::Duration timeout,
            const std::function<void(const respgate::Reply&)>& done) {
+    run_on(executor, kRedisTable, args, timeout, done);
+  }
+
+  void run_on(respgate::Executor& runner, const std::string& name, const respgate::Args& args, base::Duration timeout,
+              const std::function<void(const respgate::Reply&)>& done) {
     const auto unit = std::make_shared<respgate::Unit>();
     unit->steps.push_back({respgate::find_command(args.front()), args});
-    const respgate::Table table(session, kRedisTable, timeout);
-    table.verify([=, this](const base::Status& verified) {
+    const respgate::Table table(session, name, timeout);
+    table.verify([=, &runner](const base::Status& verified) {
       if (!verified) return done(respgate::Reply::null());
-      executor.submit(table, {unit.get()}, [=] { done(unit->finished ? unit->reply : respgate::Reply::null()); });
+      runner.submit(table, {unit.get()}, [=] { done(unit->finished ? unit->reply : respgate::Reply::null()); });
     });
   }
 
   gateway::Session session;
   respgate::Sweeper sweeper;
-  respgate::Executor executor;
+  respgate::Executor executor, cold;
 };
 
 RedisList::RedisList(io::Loop& loop, const gateway::Discovery& discovery, const std::string& token)
@@ -56,6 +62,14 @@ RedisList::RedisList(io::Loop& loop, const gateway::Discovery& discovery, const 
 }
 
 RedisList::~RedisList() = default;
+
+respgate::Reply RedisList::run_cold(const std::string& table, const std::vector<std::string>& command) {
+  gateway_->cold.resources.page_cache.clear();
+  const auto begin = [&](const auto& done) { gateway_->run_on(gateway_->cold, table, command, 30s, done); };
+  const auto reply = client::await<respgate::Reply>(gateway_->session.client().loop(), 120s, begin);
+  if (!reply) throw Violation(command.front() + " outlasts its deadline");
+  return *reply;
+}
 
 void RedisList::append(WriteId last, base::Duration timeout, const client::Done<bool>& done) {
   constexpr int64_t kPaddingElements = 20;

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/respgate/protocol/reply.h"
 #include "lib/client/gateway/sessions.h"
 #include "test/drill/model.h"
 
@@ -28,6 +29,8 @@ class RedisList {
 
   // Appends the two writes of a transaction, and reports whether it committed.
   void append(WriteId last, base::Duration timeout, const client::Done<bool>& done);
+  // Runs a command through a second executor, with an empty cache, and waits for the reply.
+  respgate::Reply run_cold(const std::string& table, const std::vector<std::string>& command);
 
  private:
   struct Gateway;

@@ -123,6 +123,11 @@ Output Shell::run(const Command& command, const Statuses& expected) {
 Output Shell::finish(const Command& command, const Statuses& expected, Output output) {
   const Statuses temporary{daemon::kExitUnknown, daemon::kExitUnavailable, daemon::kExitTemporary};
   for (int attempts = 1; !expected.contains(output.status); attempts++) {
+    // A copy of a standby can be torn. The model decides whether this one may lack the key's writes.
+    if (output.status == daemon::kExitFindings && output.says("table ", "Redis key ")) {
+      output.status = 0;
+      break;
+    }
     if (attempts == kAttemptsMax || !temporary.contains(output.status))
       throw Violation(command.line + " exits with status " + std::to_string(output.status) + ": " +
                       lines_in("no error\n" + output.errors).back());

@@ -21,6 +21,7 @@ class Workload {
   void expect_sync_time(base::Duration time) { extra_time_ = 8 * time; }
   // Waits for the transactions that have been sent.
   void settle();
+  RedisList& redis() { return redis_; }
   bool takes_writes(const std::string& table);
 
   std::vector<client::MapPtr> maps();
