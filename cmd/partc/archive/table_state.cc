@@ -1,14 +1,16 @@
 #include "cmd/partc/archive/table_state.h"
 
 #include <algorithm>
+#include <set>
 
 #include "cmd/partc/archive/archive.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/map/redis_format.h"
+#include "lib/redis/head.h"
 
 namespace cantle::backup {
 
-// Any page may belong to a selected Redis key. respgate's sweeper deletes the others.
+// Any page may belong to a selected Redis key, until the heads are known.
 static bool selects_key(const TableState& state, std::string_view key) {
   return key.starts_with(state.prefix) ||
          (model::is_redis_tree_key(key) &&
@@ -17,12 +19,24 @@ static bool selects_key(const TableState& state, std::string_view key) {
 
 base::Status TableState::for_each(const RecordSink& sink) const {
   const auto& mapping = model::key_mapping(manifest.table);
-  const auto select = [&](const Record& record) {
-    return selects_key(*this, mapping.user_key(record.key)) ? sink(record) : base::ok();
+  const auto read = [this](const RecordSink& each) -> base::Status {
+    if (changes.empty()) return directory.verify(manifest, each);
+    TRY_ASSIGN(auto chain, directory.read(manifest, changes));
+    return chain.for_each(each);
   };
-  if (changes.empty()) return directory.verify(manifest, select);
-  TRY_ASSIGN(auto chain, directory.read(manifest, changes));
-  return chain.for_each(select);
+  if (prefix.empty()) return read(sink);
+  std::set<respgate::TreeId> trees;
+  const auto note_tree = [&](const Record& record) {
+    if (const auto key = mapping.user_key(record.key); key.starts_with(prefix))
+      trees.insert(respgate::top_of_stored(key, record.value.value_or("")).tree);
+    return base::ok();
+  };
+  if (model::redis_format(manifest.table.options) == model::RedisFormat::paged) TRY(read(note_tree));
+  trees.erase(0);
+  return read([&](const Record& record) {
+    const auto key = mapping.user_key(record.key);
+    return key.starts_with(prefix) || trees.contains(respgate::tree_of_stored(key, "")) ? sink(record) : base::ok();
+  });
 }
 
 base::Result<std::vector<TableState>> load_tables(const Archive& archive, const Segment& segment,

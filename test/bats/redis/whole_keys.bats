@@ -28,6 +28,7 @@ fill() { elements | xargs -s 500000 redis-cli -e -u "$URL" rpush "$1"; }
 intact() { cli lrange "$1" 0 -1 | cmp - <(elements); }
 refuses() { [[ $(cli "$@") == *'missing or damaged'* ]]; }
 without_pages() { grep -v '"//5SRVNQc' "$1"; }
+use_other() { export CANTLE_COORD=$OTHER; }
 other_up() {
   cantle-local --dir other up --mdservers 1 --servers "$1" 3>&-
   OTHER=file://$PWD/other/coord
@@ -56,6 +57,15 @@ other_up() {
   partc load source some.jsonl
   serve source
   intact list
+
+  partc backup source backup
+  cli del list
+  cli lpop other
+  partc restore backup --prefix list --as undo
+  partc dump undo | partc load source
+  serve source
+  intact list
+  assert_equal "$(cli lrange other 0 -1 | wc -l)" 399
 
   serve target
   cli set list kept
@@ -119,7 +129,7 @@ other_up() {
 
 @test "after a forced recovery, status asks for a check and a warm gateway drops its cache" {
   other_up 2
-  export CANTLE_COORD=$OTHER
+  use_other
   create lossy
   serve lossy
   local key damaged=0
