@@ -257,6 +257,9 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
   txn->add_flag("--keep-space", f.txn.keep_space, "Keep white space in JSON values when the input is an array")
       ->envname("CANTLE_KEEP_SPACE");
   add_timeout(txn, f.txn, "10s");
+  txn->get_option("--timeout")
+      ->description("Time limit, including retries; 60s by default for a large transaction")
+      ->each([&f](const std::string&) { f.txn.has_timeout = true; });
   txn->footer(
       "The operations are check, put, delete, incr, append, get, scan and stamp; see cantle-txn(7).\n"
       "Exits with status 4 and applies nothing if a check fails.\n"

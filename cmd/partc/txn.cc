@@ -1,6 +1,7 @@
 #include "cmd/partc/txn.h"
 
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -10,21 +11,21 @@
 #include "lib/daemon/duration.h"
 #include "lib/daemon/text_input.h"
 #include "lib/io/loop.h"
+#include "lib/model/messages/large_txn.h"
 
 namespace cantle::partc {
 
 namespace {
 
-// JSON may need six characters for one byte.
-constexpr size_t kTxnInputMax = 8 * model::kTxnBytesMax;
+constexpr size_t kTxnInputMax = 2 * model::kLargeTxnBytesMax;
 
 base::Result<client::TxnInput> read_txn(const std::string& path, bool keep_space) {
   auto text = daemon::read_text(path, kTxnInputMax);
   // Exit status 3 is for a missing table.
   if (!text && text.error().code == base::Code::not_found) text.error().code = base::Code::io_error;
   if (!text) return base::fail(text.error());
-  auto input = client::parse_txn_json(*text, "start each JSON object on a new line, or write a JSON array",
-                                      keep_space ? client::ArraySpace::keep : client::ArraySpace::drop);
+  auto input = client::parse_large_txn_json(*text, "start each JSON object on a new line, or write a JSON array",
+                                            keep_space ? client::ArraySpace::keep : client::ArraySpace::drop);
   if (!input) return base::fail(std::move(input).error().wrap(daemon::input_name(path)));
   return input;
 }
@@ -63,15 +64,17 @@ void print_txn_reads(daemon::Format format, const client::TxnInput& input, const
 
 base::Result<int> run_txn(Tool& tool, const TxnFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
-  TRY_ASSIGN(const auto input, read_txn(flags.file, flags.keep_space));
+  const auto txn = std::make_shared<client::TxnInput>();
+  auto& input = *txn;
+  TRY_ASSIGN(input, read_txn(flags.file, flags.keep_space));
   const auto format = tool.flags().format;
   if (input.wants_stamp && format != daemon::Format::json)
     return base::fail(base::Code::usage, "the operation stamp needs --json");
   tool.loop().refresh_now();  // the input may have been slow
   TRY_ASSIGN(auto* connection, tool.client({.deadline = timeout}));
-  const client::TxnBuilder& txn = input;
   std::optional<base::Result<client::TxnOutcome>> answer;
-  client::execute_txn(*connection, txn, {.timeout = timeout}, [&](auto result) { answer = std::move(result); });
+  client::execute_shared_txn(*connection, txn, {.timeout = timeout, .timeout_is_default = !flags.has_timeout},
+                             [&](auto result) { answer = std::move(result); });
   while (!answer) tool.loop().run_for(kSlack, [&] { return answer.has_value(); });  // each request has a deadline
   TRY_ASSIGN(const auto outcome, std::move(*answer));
   if (format == daemon::Format::json)

@@ -112,7 +112,7 @@ std::string LockNames::describe(const model::TxnKey& lock) {
   const bool known = map && map->table == lock.table_uuid;
   return (known ? "key '" + base::escape(model::key_mapping(*map).user_key(lock.key))
                 : "routing key '" + base::escape(lock.key)) +
-         "' of table " + base::printable(lock.table);
+         "' of table " + base::printable(lock.table) + (model::is_span(lock) ? " and keys after it" : "");
 }
 
 }  // namespace cantle::zkctl

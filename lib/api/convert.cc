@@ -211,6 +211,7 @@ base::Result<model::ScanRequest> make_scan(const ScanOptions& options, const mod
 
 base::Result<client::TxnBuilder> make_txn(const std::vector<TxnOp>& ops) {
   client::TxnBuilder txn;
+  txn.ops.reserve(ops.size());
   for (const auto& op : ops)
     if (auto added = add_txn_op(txn, op); !added)
       return base::fail(std::move(added).error().wrap("operation " + std::to_string(txn.items + 1)));

@@ -304,9 +304,10 @@ void Session::txn(std::vector<TxnOp> ops, const TxnOptions& options, const Callb
 void Session::execute(const TxnRequest& request, const TxnOptions& options, const Callback<TxnResponse>& done) {
   auto built = make_txn_request(request);
   if (!built) return done(to_public(built.error()));
-  const auto sent = std::make_shared<const client::TxnBuilder>(std::move(*built));
-  client::execute_txn(
-      client_, *sent, {.timeout = to_internal(options.timeout.value_or(timeout_))},
+  const auto sent = std::make_shared<client::TxnBuilder>(std::move(*built));
+  client::execute_shared_txn(
+      client_, sent,
+      {.timeout = to_internal(options.timeout.value_or(timeout_)), .timeout_is_default = !options.timeout},
       converting(done, [sent](client::TxnOutcome outcome) { return make_txn_response(*sent, std::move(outcome)); }));
 }
 

@@ -56,6 +56,7 @@ struct Transaction::Impl {
   Result<T> call(const std::function<void(const client::Done<T>&)>& begin) {
     const auto task = [this, begin](api::Session& session, const Callback<T>& done) {
       if (!reads) reads = std::make_shared<client::TxnReads>(session.internal(), timeout);
+      reads->set_timeout_is_default(timeout_is_default);
       const auto alive = reads;  // the caller continues as soon as `done` has run
       begin(with_public_error(done));
     };
@@ -116,7 +117,7 @@ struct Transaction::Impl {
   Result<bool> finish(bool commit) {
     auto ops = commit ? std::move(checks) : std::vector<TxnOp>();
     if (commit) buffer.take(ops);
-    auto built = api::make_txn(ops);
+    auto built = api::make_txn(std::exchange(ops, {}));
     if (!built) fail(built.error());
     const auto txn = std::make_shared<const client::TxnBuilder>(std::move(built).value_or(client::TxnBuilder{}));
     const auto verdict = call<client::TxnReads::Verdict>([this, txn](const auto& done) { reads->commit(*txn, done); });
@@ -134,6 +135,7 @@ struct Transaction::Impl {
   api::IoThread& thread;
   std::shared_ptr<client::TxnReads>& reads;  // shared by all runs; used only on the client's thread
   base::Duration timeout;
+  bool timeout_is_default;
   api::WriteBuffer buffer{};
   std::vector<TxnOp> checks{};
   std::optional<Error> failure{};  // the first; it prevents the commit even if the callback ignores it
@@ -195,7 +197,7 @@ Status Client::transact(const std::function<Status(Transaction&)>& body, const T
   std::shared_ptr<client::TxnReads> reads;
   for (uint64_t runs = 1;; ++runs) {
     const auto started = Clock::now();
-    Transaction::Impl state{*impl_->thread, reads, time_limit};
+    Transaction::Impl state{*impl_->thread, reads, time_limit, !options.timeout};
     Transaction transaction(state);
     Status outcome = std::monostate();
     std::exception_ptr thrown;

@@ -107,6 +107,11 @@ struct TxnOptions {
   std::optional<model::Reservation> reservation{};  // see lib/client/txn/logic/contention.h
   bool fail_fast = false;  // do not wait for an unavailable partition, unless the writes may have been applied
   bool partial = false;    // see model::TxnRequest
+  bool drain = false;      // likewise
+  bool renew = false;      // likewise
+  size_t piece_ops = 0;    // if not 0, writes with more operations go as a large transaction, in pieces of this size
+  bool timeout_is_default = false;  // the user did not choose it, so a large transaction may take longer
+  std::shared_ptr<std::vector<model::TxnOp>> returned_ops{};  // gets the operations back with a reply, to save a copy
 };
 struct Removed {
   bool existed = false;
@@ -159,6 +164,8 @@ class Client {
   // Runs a transaction on quorum tables (lib/model/messages/txn_messages.h). A failed check is a reply with `committed` false,
   // not an error. Retries apply it at most once. unavailable: nothing was applied, for example because of lock
   // conflicts until the deadline. A transaction without writes never fails with outcome_unknown.
+  // A large transaction (lib/model/messages/large_txn.h) is sent in pieces, and its default timeout is at least
+  // kLargeTxnTimeout. Before cluster format 7, it fails with the error of model::check_txn().
   void txn(std::vector<model::TxnOp> ops, const TxnOptions& options, Done<model::TxnReply> done);
   // One page; go on with its cursor until that is empty.
   void scan(model::ScanRequest request, base::Duration timeout, Done<model::ScanReply> done);

@@ -11,6 +11,7 @@
 #include "lib/base/bytes.h"
 #include "lib/client/numbered_flow.h"
 #include "lib/client/txn/logic/contention.h"
+#include "lib/client/txn/logic/piece_plan.h"
 #include "lib/coord/format_survey.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/map/table_config.h"
@@ -20,10 +21,12 @@
 
 namespace cantle::client {
 
-class TxnFlow final : public NumberedFlow {
+class TxnFlow : public NumberedFlow {
  public:
   TxnFlow(Client& client, std::vector<model::TxnOp> ops, const TxnOptions& options, Done<model::TxnReply> done)
-      : NumberedFlow(client, model::txn_home(ops).table, options.timeout, options.sequence), done_(std::move(done)) {
+      : NumberedFlow(client, model::txn_home(ops).table, options.timeout, options.sequence),
+        returned_ops_(options.returned_ops),
+        done_(std::move(done)) {
     request_.ops = std::move(ops);
     request_.hop = false;
     request_.reservation = options.reservation;
@@ -38,6 +41,8 @@ class TxnFlow final : public NumberedFlow {
       increments_ += op.op == model::TxnOpKind::incr;
     }
     if (options.partial) request_.partial = true;
+    if (options.drain) request_.drain = true;
+    if (options.renew) request_.renew = true;
     if (options.fail_fast) {
       request_.fail_fast = true;
       attempts_.fail_fast(writes_);
@@ -47,7 +52,7 @@ class TxnFlow final : public NumberedFlow {
     extend_attempts(kTimePerOperation * static_cast<int64_t>(request_.ops.size()));
   }
 
- private:
+ protected:
   static constexpr base::Duration kTimePerOperation = std::chrono::microseconds(750);
 
   // False if the previous operation has the same table.
@@ -68,15 +73,23 @@ class TxnFlow final : public NumberedFlow {
         return nullptr;
       }
     }
-    // One wrong UUID fails the whole request, so it need not be repeated.
+    if (const auto bound = bind_tables(); !bound) {
+      give_up(bound.error());
+      return nullptr;
+    }
+    const auto* partition = map.find(model::txn_routing_key(map, model::txn_home(request_.ops)));
+    if (!partition) give_up({base::Code::corrupt, "the map has no partition for the key"});
+    return partition;
+  }
+
+  // One wrong UUID fails the whole request, so it need not be repeated.
+  virtual base::Status bind_tables() {
     const auto& home = model::txn_home(request_.ops);
     for (auto& op : request_.ops) {
       op.table_uuid.reset();
       if (&op == &home || begins_table(op)) op.table_uuid = client_.map_in_hand(op.table)->table;
     }
-    const auto* partition = map.find(model::txn_routing_key(map, home));
-    if (!partition) give_up({base::Code::corrupt, "the map has no partition for the key"});
-    return partition;
+    return base::ok();
   }
 
   base::Status check_table(const std::string& table, const model::Metadata& map,
@@ -112,14 +125,19 @@ class TxnFlow final : public NumberedFlow {
   base::Status succeeded(std::string_view result) override {
     auto reply = wire::decode<model::TxnReply>(result);
     if (!reply) return base::fail(base::Code::outcome_unknown, "unreadable reply: " + reply.error().text);
-    if ((reply->committed && !writes_ && reply->values.size() != gets_) ||
-        reply->failed.value_or(0) >= request_.ops.size())
+    return replied(std::move(*reply));
+  }
+
+  virtual base::Status replied(model::TxnReply&& reply) {
+    if ((reply.committed && !writes_ && reply.values.size() != gets_) ||
+        reply.failed.value_or(0) >= request_.ops.size())
       return base::fail(base::Code::outcome_unknown, "the reply does not match the transaction's operations");
-    if (reply->committed) complete_results(*reply);
-    for (const auto& value : reply->values) client_.saw(value.version);
+    if (reply.committed) complete_results(reply);
+    for (const auto& value : reply.values) client_.saw(value.version);
     open_session_gaps();
     end_number();
-    done_(std::move(*reply));
+    if (returned_ops_) *returned_ops_ = std::move(request_.ops);
+    done_(std::move(reply));
     return base::ok();
   }
 
@@ -184,13 +202,88 @@ class TxnFlow final : public NumberedFlow {
   std::map<std::string, std::optional<size_t>> dimensions_;  // for every table of the transaction
   bool writes_ = false, sent_once_ = false;
   size_t gets_ = 0, increments_ = 0;
+  std::shared_ptr<std::vector<model::TxnOp>> returned_ops_;
   Done<model::TxnReply> done_;
 };
 
+namespace {
+
+// Sends one piece at a time, as the server asks for them.
+class LargeTxnFlow final : public TxnFlow {
+ public:
+  LargeTxnFlow(Client& client, std::vector<model::TxnOp> ops, const TxnOptions& options, Done<model::TxnReply> done)
+      : TxnFlow(client, std::move(ops), options, std::move(done)),
+        piece_ops_(options.piece_ops != 0 ? options.piece_ops : PiecePlan::kPieceOps) {
+    constexpr size_t kBytesPerMs = 1000;
+    size_t bytes = 0;
+    for (const auto& op : request_.ops) bytes += op.value.size();
+    extend_attempts(std::chrono::milliseconds(bytes / kBytesPerMs));
+  }
+
+ private:
+  std::string_view method() const override { return model::kTxnAdd; }
+  bool has_effect() const override { return request_.piece->index + 1 == request_.piece->count; }
+
+  base::Status bind_tables() override {
+    PiecePlan::Maps maps;
+    for (const auto& [table, dimensions] : dimensions_) maps[table] = client_.map_in_hand(table);
+    if (plan_ && plan_->fits(maps)) return base::ok();
+    TRY_ASSIGN(plan_, PiecePlan::make(request_.ops, std::move(maps), piece_ops_));
+    request_.piece = {model::AttemptId::draw(client_.loop().random()), 0, plan_->count()};
+    client_.loop().refresh_now();
+    return base::ok();
+  }
+
+  std::string encode(model::TxnSeq txnseq, uint32_t deadline_ms) override {
+    auto all = std::exchange(request_.ops, plan_->piece(request_.ops, request_.piece->index));
+    auto bytes = TxnFlow::encode(txnseq, deadline_ms);
+    request_.ops = std::move(all);
+    return bytes;
+  }
+
+  base::Status replied(model::TxnReply&& reply) override {
+    if (!reply.next_piece) {
+      plan_->restore_order(request_.ops, reply);
+      return TxnFlow::replied(std::move(reply));
+    }
+    if (*reply.next_piece >= plan_->count())
+      return base::fail(base::Code::malformed, "the server asked for a piece that the transaction does not have");
+    if (client_.loop().now() >= attempts_.deadline())
+      return base::fail(base::Code::unavailable, "timed out sending the transaction; raise the timeout or divide it");
+    request_.piece->index = *reply.next_piece;
+    find_map();
+    return base::ok();
+  }
+
+  void failed(const base::Error& error) override {
+    end_number();
+    auto reported = error;
+    if (plan_) plan_->restore_order(reported);
+    // With roles, a release that lacks the method denies it.
+    if (model::is_unknown_method(error) || error.detail == coord::kFormatRefused ||
+        (error.code == base::Code::denied && error.text.find("no role may call") != std::string::npos))
+      if (const auto fits = model::check_txn(request_.ops); !fits) reported = fits.error();
+    done_(base::fail(std::move(reported)));
+  }
+
+  const size_t piece_ops_;
+  std::optional<PiecePlan> plan_;
+};
+
+}  // namespace
+
 void Client::txn(std::vector<model::TxnOp> ops, const TxnOptions& options, Done<model::TxnReply> done) {
-  if (auto valid = model::check_txn(ops); !valid)
-    return loop_.defer([done = std::move(done), error = valid.error()] { done(base::fail(error)); });
-  std::make_shared<TxnFlow>(*this, std::move(ops), options, std::move(done))->begin();
+  auto valid = model::check_txn(ops);
+  const bool exceeds =
+      valid ? options.piece_ops != 0 && ops.size() > options.piece_ops : valid.error().code == base::Code::too_large;
+  const bool large = exceeds && std::ranges::any_of(ops, model::is_write, &model::TxnOp::op);
+  if (large) valid = model::check_large_txn(ops);
+  if (!valid) return loop_.defer([done = std::move(done), error = valid.error()] { done(base::fail(error)); });
+  if (!large) return std::make_shared<TxnFlow>(*this, std::move(ops), options, std::move(done))->begin();
+  auto longer = options;
+  if (options.timeout.count() == 0 || options.timeout_is_default)
+    longer.timeout = std::max({options.timeout, default_timeout(), model::kLargeTxnTimeout});
+  std::make_shared<LargeTxnFlow>(*this, std::move(ops), longer, std::move(done))->begin();
 }
 
 }  // namespace cantle::client

@@ -29,7 +29,7 @@ model::ServerId likely_leader(const model::Partition& partition) {
 }
 
 // Others may be waiting for a transaction, and scans limit themselves.
-bool has_send_window(std::string_view method) { return method != "txn" && method != "scan"; }
+bool has_send_window(std::string_view method) { return !method.starts_with("txn") && method != "scan"; }
 
 void move_to_front(std::span<model::ServerId> servers, const model::ServerId& server) {
   if (const auto at = std::ranges::find(servers, server); at != servers.end()) std::rotate(servers.begin(), at, at + 1);
@@ -192,9 +192,10 @@ void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others)
           // The snapshot is busy with another page, on an older server perhaps of another partition.
           if (!self->snapshot_server_.name.empty() && result.error().code == Code::conflict)
             result.error().code = Code::overloaded;
+          if (result.error().code == Code::outcome_unknown && !self->has_effect()) result.error().code = Code::unavailable;
           if (took >= limit)
             self->attempt_timed_out(bytes);
-          else if (self->method() == "txn" && took >= limit * 3 / 4)  // a coordinator gives up before the limit
+          else if (self->method().starts_with("txn") && took >= limit * 3 / 4)  // a coordinator gives up before the limit
             self->extend_attempts(2 * limit);
           return self->attempt_failed(server, result.error(), others);
         }

@@ -1,7 +1,7 @@
 // Flow: one request on its way: map, partition, server, answer, and again. Internal to lib/client.
 //
 // Invariants
-//   * Exactly one of succeeded() and failed() is called, once.
+//   * Exactly one of succeeded() and failed() is called, once, unless succeeded() goes on with find_map().
 // Ownership: kept alive by the callback it waits for; ends with the client.
 #pragma once
 
@@ -34,6 +34,8 @@ class Flow : public std::enable_shared_from_this<Flow> {
   // Of a quorum table: any replica may answer, however stale.
   virtual bool prefers_near() const { return false; }
   virtual bool large_reply() const { return false; }
+  // False if the last request that was encoded changes nothing, whatever becomes of it.
+  virtual bool has_effect() const { return true; }
   // Requests that share one of these stay in order.
   virtual KeyHashes key_hashes() const { return {spread()}; }
   virtual std::string_view method() const = 0;
@@ -63,6 +65,7 @@ class Flow : public std::enable_shared_from_this<Flow> {
         requested == model::Level::unspecified ? model::default_read_level(*map_, push_default) : requested;
     return level == model::Level::session && gap_ != 0 ? model::Level::linearizable : level;
   }
+  void find_map();
   void attempt(const MapPtr& map);
   // For locate(): starts the attempt again once the client has a map of `table`.
   void wait_for_map(const std::string& table);
@@ -73,7 +76,6 @@ class Flow : public std::enable_shared_from_this<Flow> {
   Attempts attempts_;
 
  private:
-  void find_map();
   void map_failed(base::Error error);
   void wait_for_turn(const model::Partition& partition);
   void route(const model::Partition& partition);

@@ -10,8 +10,11 @@ namespace cantle::model {
 namespace {
 
 constexpr size_t kEntryIdBytes = 1 + 16;
+constexpr uint8_t kLargeLockFlag = 1;
 
-size_t entry_key_bytes(const TxnKey& key) { return 4 + key.table.size() + 16 + 4 + key.key.size() + 20; }
+size_t entry_key_bytes(const TxnKey& key) {
+  return 4 + key.table.size() + 16 + 4 + key.key.size() + 20 + (is_span(key) ? 4 + 4 + key.end.size() : 0);
+}
 
 // Fills a record whose value has exactly `bytes` after the entry's ID.
 class EntryWriter {
@@ -36,7 +39,9 @@ class EntryWriter {
   void key(const TxnKey& value) {
     text(value.table);
     raw(value.table_uuid.view());
+    if (is_span(value)) text("");
     text(value.key);
+    if (is_span(value)) text(value.end);
     raw(value.version.view());
   }
 
@@ -66,10 +71,15 @@ class EntryReader {
   void key(TxnKey* out) {
     const auto table = text();
     const auto uuid = bytes<16>();
-    const auto routing_key = text();
+    std::string_view routing_key = text(), end;
+    if (routing_key.empty()) {
+      routing_key = text();
+      end = text();
+      good_ = good_ && routing_key < end && end.size() <= kRoutingKeyMax + 1;
+    }
     const auto version = bytes<20>();
     good_ = good_ && !routing_key.empty() && routing_key.size() <= kRoutingKeyMax;
-    if (out != nullptr) *out = {std::string(table), {uuid}, std::string(routing_key), {version}};
+    if (out != nullptr) *out = {std::string(table), {uuid}, std::string(routing_key), {version}, std::string(end)};
   }
 
  private:
@@ -109,12 +119,18 @@ base::Status read_txn_entry(const RecordView& record, TxnEntry* out) {
     if (out != nullptr) out->started_ms = started_ms;
     in.key(out != nullptr ? &out->home : nullptr);
     if (kind == TxnEntryKind::write_lock) valid = read_pending_write(in, out);
+    if (out != nullptr) out->large = in.more();
+    if (in.more()) valid = in.bytes<1>()[0] == kLargeLockFlag && valid;
   }
   if (valid && in.good() && !in.more()) return base::ok();
   return base::fail(base::Code::malformed, "record is not a valid transaction lock or decision");
 }
 
 }  // namespace
+
+bool span_covers(const TxnKey& span, std::string_view key, const Version& version) {
+  return key >= span.key && key < span.end && version <= span.version;
+}
 
 Record txn_del_record(std::string_view key, TxnEntryKind kind, const AttemptId& attempt) {
   Record record{Op::txn_del, std::string(key), {}, {}};
@@ -133,13 +149,17 @@ Record txn_put_record(std::string_view key, const TxnEntry& entry) {
     return record;
   }
   const bool writes = entry.kind != TxnEntryKind::shared_lock;
-  EntryWriter out(record, id, 8 + entry_key_bytes(entry.home) + (writes ? 1 + 8 + 4 + entry.value.size() : 0));
+  EntryWriter out(
+      record, id,
+      8 + entry_key_bytes(entry.home) + (writes ? 1 + 8 + 4 + entry.value.size() : 0) + (entry.large ? 1 : 0));
   out.number<uint64_t>(entry.started_ms);
   out.key(entry.home);
-  if (!writes) return record;
-  out.number(static_cast<uint8_t>(entry.op));
-  out.number<uint64_t>(entry.expires_ms);
-  out.text(entry.value);
+  if (writes) {
+    out.number(static_cast<uint8_t>(entry.op));
+    out.number<uint64_t>(entry.expires_ms);
+    out.text(entry.value);
+  }
+  if (entry.large) out.number(kLargeLockFlag);
   return record;
 }
 

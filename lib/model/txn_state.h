@@ -26,9 +26,14 @@ struct TxnKey {
   TableUuid table_uuid{};
   std::string key{};  // a routing key
   Version version{};  // of the lock on it, if that is meant
-  CANTLE_FIELDS(table, table_uuid, key, version)
+  // If set, this is a span: it stands for an attempt's locks on the keys in [key, end), up to `version`. Only a
+  // repeated prepare takes later ones. Large transactions use only spans, and others none.
+  std::string end{};
+  CANTLE_FIELDS(table, table_uuid, key, version, end)
   friend bool operator==(const TxnKey&, const TxnKey&) = default;
 };
+inline bool is_span(const TxnKey& lock) { return !lock.end.empty(); }
+bool span_covers(const TxnKey& span, std::string_view key, const Version& version);
 
 enum class TxnEntryKind : uint8_t { shared_lock = 1, write_lock = 2, decision = 3 };
 
@@ -45,6 +50,7 @@ struct TxnEntry {
   base::WallMs expires_ms = 0;
   // Decisions: the locks to resolve.
   std::vector<TxnKey> locks{};
+  bool large = false;  // a lock of a large transaction
   friend bool operator==(const TxnEntry&, const TxnEntry&) = default;
 };
 

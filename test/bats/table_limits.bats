@@ -123,3 +123,22 @@ http_put() { curl -si --noproxy '*' -X PUT -d v "$CANTLE_HTTP/v1/tables/$1/recor
   partc restore backup --as leaderless --replication push
   zkctl table set options leader_racks --default
 }
+
+# bats test_tags=full
+@test "a draining transaction may exceed max_bytes, but only by a margin" {
+  drain() {
+    "$RPC" "$CLUSTER_DIR/run/p1.sock" txn \
+      '{"drain": '"$1"', "ops": [{"op": 2, "table": "queue", "key": "taken", "value": "v"}]}'
+  }
+  zkctl table create queue --replication quorum --replicas 1 --servers p1
+  fill queue
+  zkctl table set queue max_bytes 10K
+  await_full queue
+  fails_with 'table queue is full' drain false
+  drain true | jq -e .committed
+  zkctl table set queue max_bytes 1G
+  wait_for 30 drain false
+  head -c 15000000 /dev/urandom | base64 -w 500000 | nl -w1 | partc load queue - --format tsv
+  zkctl table set queue max_bytes 10K
+  wait_for 30 fails_with 'table queue is full' drain true
+}

@@ -186,12 +186,12 @@ assert_absent() { run -3 partc get "$@"; }
   run -1 txn ''
   assert_output --partial 'no operations'
   run -1 partc txn no-such-file
-  seq -f '{"incr": {"table": "h", "key": "many/%.0f"}}' 10000 >many
-  run -1 txn "$write" "$(<many)"
-  assert_output --partial '10001 keys; the limit is 10000'
+  seq -f '{"incr": {"table": "h", "key": "many/%.0f"}}' 10001 >many
+  run -1 txn "$write" "$(sed s/incr/get/ many)"
+  assert_output --partial '10001 gets; the limit is 10000'
   assert_absent a refused
   partc txn many --timeout 60s
-  assert_equal "$(partc count h --prefix many/)" 10000
+  assert_equal "$(partc count h --prefix many/)" 10001
 }
 
 # bats test_tags=full

@@ -18,7 +18,7 @@ ALLOWED = {
     "anonymous reader writer other operator server": "gateway.ready",
     "reader writer server": "get scan watch",
     "writer server": "put delete batch cas append incr update touch put.ttl batch.ttl cas.ttl append.ttl incr.ttl",
-    "server writer": "txn",
+    "server writer": "txn txn.add",
     "reader writer operator server": "route hash md.get md.fetch md.find table.access",
     "reader writer other operator server": "servers tables gateway.report",
     "operator server": """status access.status partition.load sample storage.usage quorum.report repair.check
@@ -88,7 +88,7 @@ def walk(*addresses):
                 params = {"table": "orders"} if "writer" in RULES[method] else 0
                 if method == "job.report":  # its handler refuses a reader of only some tables
                     params = {}
-                if method == "txn":
+                if method in ("txn", "txn.add"):
                     params = {"ops": [{"op": 2, "table": "orders", "key": "k", "value": "v"}]}
                 assert client.denial(method, params) == (None if who in RULES[method] else refusal), (who, method)
             assert client.denial("no.such", {}) == (None if who in ("operator", "server") else refusal), who

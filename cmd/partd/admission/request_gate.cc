@@ -47,7 +47,7 @@ void RequestGate::start() {
     for (const auto& method : {name, name + std::string(model::kTtlMethodSuffix)}) {
       const auto* handler = server_.handler(method);
       if (handler == nullptr) continue;
-      routes_.push_back({kind, decode, method == "txn", method, *handler});
+      routes_.push_back({kind, decode, method.starts_with("txn"), method, *handler});
       server_.handle(method, [this, route = &routes_.back()](const rpc::Call& call, rpc::Responder&& responder) {
         serve(*route, call, std::move(responder));
       });
@@ -56,6 +56,7 @@ void RequestGate::start() {
   wrap("get", RequestKind::get, nullptr);
   wrap("scan", RequestKind::scan, nullptr);
   wrap("txn", RequestKind::write, nullptr);
+  wrap("txn.add", RequestKind::write, nullptr);
   wrap("put", RequestKind::write, wire::decode_put);
   wrap("delete", RequestKind::write, wire::decode_delete);
   wrap("cas", RequestKind::write, wire::decode_cas);
@@ -80,6 +81,8 @@ void RequestGate::serve(const Route& route, const rpc::Call& call, rpc::Responde
                                      : limits_.admit(call.params, route.decode, route.kind == RequestKind::scan);
       if (!allowed) return responder.fail(allowed.error());
     }
+    // Large transactions have their own budget, and their duration says nothing about the server's load.
+    if (route.txn && route.method == "txn.add") return route.handler(call, std::move(responder));
     if (route.kind == RequestKind::scan || route.kind == RequestKind::batch) return schedule(route, call, responder);
     // A load sends a group of one record as a put, and must not pace itself.
     if (batch_table_.empty() || route.decode == nullptr || wire::peek_table(call.params) != batch_table_)

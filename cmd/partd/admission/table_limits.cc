@@ -20,6 +20,9 @@ std::string raise_limit(const std::string& table, const std::string& setting) {
   return "raise the limit with zkctl table set " + table + " " + setting;
 }
 
+// Consumers of a queue have to write in order to empty it.
+uint64_t drain_margin(uint64_t max_bytes) { return std::max(max_bytes / 10, uint64_t{16} << 20); }
+
 // Whether a transaction writes fewer bytes to the table than it replaces. Only a check of a value proves its size.
 bool shrinks_table(const std::vector<model::TxnOp>& ops, const std::string& table) {
   std::map<std::string_view, size_t> checked;
@@ -90,9 +93,14 @@ base::Status TableLimits::admit_txn(std::string_view params) {
   const auto request = wire::decode<model::TxnRequest>(params);
   if (!request) return base::ok();
   std::set<Limited*> named;
-  for (const auto& op : request->ops)
-    if (const auto found = limited_.find(op.table); found != limited_.end() && named.insert(found->second.get()).second)
-      TRY(check(*found->second, found->second->full() && !shrinks_table(request->ops, op.table)));
+  for (const auto& op : request->ops) {
+    const auto found = limited_.find(op.table);
+    if (found == limited_.end() || !named.insert(found->second.get()).second) continue;
+    const auto& table = *found->second;
+    const bool full =
+        table.full() && !(request->drain == true && table.bytes - table.max_bytes < drain_margin(table.max_bytes));
+    TRY(check(table, full && !shrinks_table(request->ops, op.table)));
+  }
   for (auto* table : named) charge(*table);
   return base::ok();
 }

@@ -16,6 +16,17 @@ constexpr base::Duration kLongAttempt = std::chrono::milliseconds(model::kMarkLa
 constexpr uint32_t kMarkRetryMs = 10;
 constexpr size_t kFenceRecordBytes = 64;  // without its key
 
+namespace {
+
+// The delay tells the coordinator that a leader has refused, as opposed to a connection.
+base::Status refuse(std::string text) {
+  base::Error error(Code::overloaded, std::move(text));
+  error.retry_after_ms = kMarkRetryMs;
+  return base::fail(std::move(error));
+}
+
+}  // namespace
+
 void Holder::step(const model::MarkStepRequest& request, Done done) {
   const auto it = attempts_.find(request.id);
   if (it == attempts_.end()) {
@@ -50,6 +61,8 @@ void Holder::open(const model::MarkStepRequest& request, Done done) {
   // Waiting for a stuck lock would only pause other transactions. A fence is raised all the same.
   const auto unlocked = check_stuck_locks(partitions, ranges);
   if (!unlocked && request.mark.fence == 0) return done(base::fail(unlocked.error()));
+  if (const auto free = check_large_locks(partitions, ranges); !free && request.mark.fence == 0)
+    return done(base::fail(free.error()));
   if (const auto admitted = admit(request.mark); !admitted)
     return done(base::fail(unlocked ? model::with_needed_lapse(admitted.error(), needed_lapse_ms(partitions))
                                     : unlocked.error()));
@@ -72,13 +85,19 @@ base::Status Holder::check_stuck_locks(const std::vector<model::PartitionId>& pa
   return base::ok();
 }
 
+base::Status Holder::check_large_locks(const std::vector<model::PartitionId>& partitions,
+                                       const std::vector<model::MarkRange>& ranges) {
+  bool blocked = false;
+  for (size_t i = 0; i < partitions.size() && !blocked; i++)
+    blocked = transactions_.has_large_locks(partitions[i], ranges[i].keys);
+  const auto now_ms = quorum_.hooks.expiry_time();
+  for (size_t i = 0; i < ranges.size(); i++)
+    if (i == 0 || ranges[i].table != ranges[i - 1].table)
+      transactions_.waiting_marks().tried(ranges[i].table, blocked, loop_.now(), now_ms);
+  return blocked ? refuse("a large transaction is in progress; retry, or raise the timeout") : base::ok();
+}
+
 base::Status Holder::admit(const model::MarkRequest& request) {
-  // The delay tells the coordinator that a leader has refused, as opposed to a connection.
-  const auto refuse = [](std::string text) {
-    base::Error error(Code::overloaded, std::move(text));
-    error.retry_after_ms = kMarkRetryMs;
-    return base::fail(std::move(error));
-  };
   for (const auto& [id, attempt] : attempts_)
     for (const auto& busy : attempt.request.tables)
       for (const auto& table : request.tables)
@@ -146,6 +165,7 @@ void Holder::check(uint64_t id) {
   if (!*ready) return;
   model::Mark mark{loop_.wall_ms(), attempt.hold.ranges()};
   if (attempt.hold.step() != MarkStep::release) return std::exchange(attempt.waiting, nullptr)(std::move(mark));
+  for (const auto& table : attempt.request.tables) transactions_.waiting_marks().taken(table.uuid);
   if (attempt.request.snapshots)
     if (const auto kept = keep_snapshots(attempt, mark); !kept) return close(id, base::fail(kept.error()));
   close(id, std::move(mark));

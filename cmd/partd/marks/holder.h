@@ -48,6 +48,8 @@ class Holder {
                                                         const model::Interval& keys) const;
   base::Status check_stuck_locks(const std::vector<model::PartitionId>& partitions,
                                  const std::vector<model::MarkRange>& ranges) const;
+  base::Status check_large_locks(const std::vector<model::PartitionId>& partitions,
+                                 const std::vector<model::MarkRange>& ranges);
   uint32_t needed_lapse_ms(const std::vector<model::PartitionId>& partitions) const;
   void raise_fence(const model::PartitionId& partition, const std::string& key, const Attempt& attempt);
   void pause(const Attempt& attempt, base::Instant quiet_until, bool hold);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cmd/partd/engine/log/txn_entries.h"
+#include "cmd/partd/quorum/write_locks.h"
 #include "lib/model/default_levels.h"
 #include "lib/wire/codec.h"
 
@@ -123,13 +124,7 @@ bool Reads::waits_for_lock(const Replica& r, const wire::GetView& request, std::
 
 std::vector<proto::quorum::Blocker> Reads::write_locks(const model::PartitionId& partition,
                                                        const proto::quorum::KeyRange& range) const {
-  std::vector<proto::quorum::Blocker> locks;
-  engine_.txn_entries().each_lock(partition, range.routing_keys,
-                                  [&](const std::string& key, const model::TxnEntry& lock) {
-                                    if (lock.kind == model::TxnEntryKind::write_lock && range.contains(key))
-                                      locks.push_back({key, lock.attempt});
-                                  });
-  return locks;
+  return find_write_locks(engine_.txn_entries(), partition, range).locks;
 }
 
 std::optional<LockWait> Reads::reserve(const Replica& r, const model::Reservation& reservation,
@@ -156,9 +151,11 @@ std::optional<LockWait> Reads::lock_in_page(const model::ScanRequest& request, c
   const auto& entries = engine_.txn_entries();
   if (entries.empty() || (!model::is_linearizable(request.level) && request.level != model::Level::session))
     return std::nullopt;
-  if (!wait.locks) {
-    wait.locks = write_locks(wait.partition, range);
-    wait.cut_at = loop_.now() + std::min(kPatience, (wait.deadline - loop_.now()) / 2);
+  if (!wait.locks) wait.cut_at = loop_.now() + std::min(kPatience, (wait.deadline - loop_.now()) / 2);
+  if (!wait.locks || !wait.has_all_locks) {
+    auto found = find_write_locks(entries, wait.partition, range, request.reverse);
+    wait.locks = std::move(found.locks);
+    wait.has_all_locks = found.complete;
   }
   std::erase_if(*wait.locks, [&](const proto::quorum::Blocker& lock) {
     return std::ranges::count(entries.locks(wait.partition, lock.key), lock.attempt, &model::TxnEntry::attempt) == 0;

@@ -49,12 +49,13 @@ class Reads {
     std::optional<proto::quorum::Priority> priority{};
     bool reserved = false;
     std::optional<std::vector<proto::quorum::Blocker>> locks{};  // found on arrival; it does not wait for later ones
+    bool has_all_locks = true;
   };
   // `range` is what is left of the scan.
   void scan(const model::ScanRequest& request, const proto::quorum::KeyRange& range, std::string_view params,
             rpc::Responder responder, const std::function<void(const ScanPlace&, rpc::Responder)>& here,
             std::optional<ScanWait> wait = std::nullopt);
-  // The committed write locks in the range, in key order.
+  // The committed write locks in the range, in key order, up to the first of a large transaction.
   std::vector<proto::quorum::Blocker> write_locks(const model::PartitionId& partition,
                                                   const proto::quorum::KeyRange& range) const;
   base::Status may_read(const Replica& r, base::Instant now) const;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "cmd/partd/requests/format_check.h"
+#include "cmd/partd/txn/chunk_sender.h"
 #include "lib/base/backoff.h"
 #include "lib/model/expiry.h"
 #include "lib/model/far_expiry.h"
@@ -22,6 +23,7 @@ using proto::txn::Step;
 namespace {
 
 constexpr uint32_t kTxnRetryMs = 20;
+constexpr base::Duration kResolvePoll = std::chrono::milliseconds(5);
 constexpr size_t kWaitedForAll = SIZE_MAX;  // for the tables, and for the map version of the client
 
 bool takes_reservation(const model::TxnRequest& request) {
@@ -43,6 +45,15 @@ base::Status check_request(const model::TxnRequest& request, uint32_t format) {
   if (const auto* feature = model::extended_txn_feature(request.ops))
     return require_format(format, model::kTxnExtendedFormat, feature);
   return require_format(format, model::kTxnFormat, "a transaction");
+}
+
+base::Status check_piece(const model::TxnRequest& request, uint32_t format) {
+  TRY(require_format(format, model::kLargeTxnFormat, "a large transaction"));
+  if (request.piece->upload.none() || request.piece->index >= request.piece->count)
+    return base::fail(Code::invalid, "a piece needs an upload ID, and an index below its count");
+  if (takes_reservation(request) || request.partial == true)
+    return base::fail(Code::invalid, "a large transaction takes neither partial nor a reservation's hold_ms");
+  return check_request(request, format);
 }
 
 // An older participant would return no stamp and could not end a reservation.
@@ -70,14 +81,10 @@ base::Status bind_table(const model::Metadata& map, std::span<model::TxnOp> ops)
   return base::ok();
 }
 
-bool has_relative_ttl(const model::TxnOp& op) {
-  return op.op != model::TxnOpKind::del && !op.expires_ms && op.ttl_ms.value_or(0) != 0;
-}
-
 // The time from which all TTLs of an attempt count.
-base::Result<base::WallMs> ttl_base(const model::TxnRequest& request, const QuorumHooks& hooks) {
-  const auto op = std::ranges::find_if(request.ops, has_relative_ttl);
-  if (op == request.ops.end()) return 0;
+base::Result<base::WallMs> ttl_base(const std::vector<model::TxnOp>& ops, const QuorumHooks& hooks) {
+  const auto op = std::ranges::find_if(ops, has_relative_ttl);
+  if (op == ops.end()) return 0;
   wire::WriteRequest write;
   write.ops.push_back({model::Op::put, op->key, {}});
   write.ttl_ms = op->ttl_ms;
@@ -104,30 +111,6 @@ bool may_last_long(const base::Error& error) {
          (error.code == Code::not_leader && error.detail.empty());
 }
 
-// The client knows only the home partition, so an error from another one has to say where it arose.
-void locate_error(base::Error& error, const model::TxnOp& op, const QuorumRequests& quorum) {
-  constexpr Code kLocated[] = {Code::not_leader, Code::unavailable, Code::outcome_unknown, Code::no_quorum,
-                               Code::read_only};
-  const auto map = quorum.tables.installed(op.table);
-  const auto* partition = map ? map->find(model::routed_key(op)) : nullptr;
-  if (partition == nullptr || std::ranges::count(kLocated, error.code) == 0) return;
-  size_t voters = 0, live = 0;
-  std::string down;
-  for (const auto& a : partition->assignments) {
-    if (!model::answers_reads(a.state)) continue;
-    voters++;
-    if (quorum.hooks.live(a.server))
-      live++;
-    else
-      down += (down.empty() ? "" : ", ") + a.server.name;
-  }
-  const auto region = "region " + to_string(partition->region) + " of table " + op.table;
-  if (down.empty() || live > voters / 2)
-    error.text = region + ": " + error.text;
-  else
-    error = {Code::no_quorum, region + " has no majority (down: " + down + ")"};
-}
-
 }  // namespace
 
 struct Coordinators::Request {
@@ -149,6 +132,8 @@ struct Coordinators::Request {
   base::Instant deadline{};
   base::WallMs started_ms = 0;
   uint32_t conflicts = 0;
+  std::shared_ptr<Upload> upload;  // of a large transaction; `txn` then has only the operations on its home key
+  size_t releases = 0;             // of a large transaction's locks, in progress
 };
 
 struct Coordinators::Attempt {
@@ -168,9 +153,12 @@ struct Coordinators::Attempt {
     part.ops.push_back({.op = op.op, .key = op.key, .stamp = op.stamp});
     return part;
   }
-  model::TxnPartRequest request_for(const proto::txn::Send& step) const {
+  // Without a table and operations.
+  model::TxnPartRequest common_for(const proto::txn::Send& step) const {
     const auto& ops = request->txn.ops;
-    model::TxnPartRequest part{first_op(step.part).table, *first_op(step.part).table_uuid};
+    model::TxnPartRequest part;
+    part.large = request->upload != nullptr;
+    part.renew = request->txn.renew == true && takes_reservation(request->txn);
     part.attempt = id;
     part.started_ms = request->started_ms;
     part.holds_locks = step.holds_locks;
@@ -181,16 +169,16 @@ struct Coordinators::Attempt {
     part.queues = machine.queues();
     if (const auto& op = model::txn_home(ops); step.step == Step::prepare || step.step == Step::prepare_home)
       part.home = {op.table, *op.table_uuid, op.key};
+    return part;
+  }
+  model::TxnPartRequest request_for(const proto::txn::Send& step) const {
+    auto part = common_for(step);
+    part.table = first_op(step.part).table;
+    part.table_uuid = *first_op(step.part).table_uuid;
     std::span<const uint32_t> indexes = machine.part(step.part);
     if (step.since) indexes = indexes.first(1);
     part.ops.reserve(indexes.size());
-    for (const auto index : indexes) {
-      auto& op = part.ops.emplace_back(ops[index]);
-      op.table.clear();
-      op.table_uuid.reset();
-      if (has_relative_ttl(op)) op.expires_ms = model::expiry_after(*op.ttl_ms, ttl_from);
-      op.ttl_ms.reset();
-    }
+    for (const auto index : indexes) adapt_to_part(part.ops.emplace_back(request->txn.ops[index]), ttl_from);
     return part;
   }
 };
@@ -205,7 +193,9 @@ bool Coordinators::waits_for_map(const model::TxnRequest& request, std::string_v
                                  const rpc::Responder& responder, size_t waited) {
   const auto deadline = parts_.loop.now() + timeout_of(request);
   const auto again = [&](size_t next) {
-    return [this, kept = std::string(params), responder, next] { serve(kept, responder, next); };
+    return [this, kept = std::string(params), responder, next, is_piece = request.piece.has_value()] {
+      receive(kept, responder, next, is_piece);
+    };
   };
   for (size_t i = waited; i < request.ops.size(); i++) {
     const auto& op = request.ops[i];
@@ -216,6 +206,7 @@ bool Coordinators::waits_for_map(const model::TxnRequest& request, std::string_v
     });
     return true;
   }
+  if (request.piece && request.piece->index != 0) return false;
   const auto& first = model::txn_home(request.ops);
   const auto map = parts_.tables.installed(first.table);
   if (!map || request.txnseq <= map->txnseq || first.table_uuid.value_or(map->table) != map->table) return false;
@@ -238,10 +229,14 @@ base::Status Coordinators::bind_tables(model::TxnRequest& request) const {
   return base::ok();
 }
 
-void Coordinators::serve(std::string_view params, const rpc::Responder& responder, size_t waited) {
+void Coordinators::receive(std::string_view params, const rpc::Responder& responder, size_t waited, bool is_piece) {
   auto txn = wire::decode<model::TxnRequest>(params);
   if (!txn) return responder.fail(txn.error());
-  if (const auto valid = check_request(*txn, parts_.identity.format); !valid) return responder.fail(valid.error());
+  if (txn->piece.has_value() != is_piece)
+    return responder.fail(
+        {Code::invalid, "the field 'piece' is required by the method txn.add, and not allowed in txn"});
+  if (const auto valid = (is_piece ? check_piece : check_request)(*txn, parts_.identity.format); !valid)
+    return responder.fail(valid.error());
   if (waited != kWaitedForAll && waits_for_map(*txn, params, responder, waited)) return;
   if (const auto bound = bind_tables(*txn); !bound) return responder.fail(bound.error());
   if (load_->requests >= kTxnsMax || load_->bytes + params.size() > kTxnsBytesMax) {
@@ -250,7 +245,11 @@ void Coordinators::serve(std::string_view params, const rpc::Responder& responde
     full.retry_after_ms = kTxnRetryMs;
     return responder.fail(full);
   }
-  const auto request = std::make_shared<Request>(load_, params);
+  auto upload = is_piece ? add_piece(*txn, params, responder) : nullptr;
+  if (is_piece && !upload) return;
+  // Without its parameters, a request is neither forwarded nor held for a leader.
+  const auto request = std::make_shared<Request>(load_, is_piece ? std::string_view() : params);
+  request->upload = std::move(upload);
   request->responder = responder;
   // A little early, so that a server that forwarded the request still gets the answer.
   request->deadline = parts_.loop.now() + timeout_of(*txn) * 9 / 10;
@@ -260,6 +259,39 @@ void Coordinators::serve(std::string_view params, const rpc::Responder& responde
   if (txn->reservation) request->started_ms = proto::quorum::priority_of(*txn->reservation, now_ms).started_ms;
   request->txn = std::move(*txn);
   begin_attempt(request);
+}
+
+std::shared_ptr<Upload> Coordinators::add_piece(model::TxnRequest& txn, std::string_view params,
+                                                const rpc::Responder& responder) {
+  txn.hop = false;
+  if (txn.piece->index == 0 && route_to_home(txn, params, responder) == nullptr) return nullptr;
+  const auto added = uploads_.add(*txn.piece, std::exchange(txn.ops, {}), parts_.loop.now());
+  if (added && added->upload) renew_reservation(txn, *added->upload);
+  if (!added || added->next != txn.piece->count) {
+    added ? responder.ok(wire::encode(model::TxnReply{.next_piece = added->next})) : responder.fail(added.error());
+    return nullptr;
+  }
+  txn.ops = std::move(added->upload->home);
+  txn.txnseq = {};
+  return added->upload;
+}
+
+const quorum::Replica* Coordinators::route_to_home(model::TxnRequest& txn, std::string_view params,
+                                                   const rpc::Responder& responder) {
+  const auto& quorum = parts_.quorum;
+  const auto& home = model::txn_home(txn.ops);
+  // Only the first attempt needs the client's map to be current.
+  const auto where = quorum.tables.where(home.table, model::routed_key(home), std::exchange(txn.txnseq, {}));
+  const quorum::ClientCall call{txn.piece ? model::kTxnAdd : "txn", params, where.txnseq, txn.hop, timeout_of(txn)};
+  const auto* r = quorum.router.route(where, call, responder);
+  if (r == nullptr) return nullptr;
+  if (quorum.router.draining())
+    responder.fail({Code::unavailable, "the server is shutting down"});
+  else if (const auto may = r->machine->may_write(); !may)
+    quorum.router.not_leader(r->partition, may.error(), call, responder);
+  else
+    return r;
+  return nullptr;
 }
 
 base::Result<std::vector<std::vector<uint32_t>>> Coordinators::divide(const model::TxnRequest& request) const {
@@ -291,31 +323,22 @@ void Coordinators::begin_attempt(const RequestPtr& request) {
   const auto& responder = request->responder;
   auto parts = divide(txn);
   if (!parts) return responder.fail(parts.error());
-  const auto& quorum = parts_.quorum;
-  const auto& home = model::txn_home(txn.ops);
-  // Only the first attempt needs the client's map to be current.
-  const auto where = quorum.tables.where(home.table, model::routed_key(home), std::exchange(txn.txnseq, {}));
-  const quorum::ClientCall call{"txn", request->params, where.txnseq, txn.hop, timeout_of(txn)};
-  const auto* r = quorum.router.route(where, call, responder);
+  const auto* r = route_to_home(txn, request->params, responder);
   if (r == nullptr) return;
-  if (quorum.router.draining()) return responder.fail({Code::unavailable, "the server is shutting down"});
-  if (const auto may = r->machine->may_write(); !may)
-    return quorum.router.not_leader(r->partition, may.error(), call, responder);
+  const auto& upload = request->upload;
   responder.set_partition(r->partition);
-  const auto ttl_from = ttl_base(txn, quorum.hooks);
+  const auto ttl_from = ttl_base(upload ? upload->with_ttl : txn.ops, parts_.quorum.hooks);
   if (!ttl_from) return retry(request, ttl_from.error());
   // A reserving read needs no locks to get through.
   const proto::txn::Coordinator::Options options{
       txn.client.value_or(0) != 0 && txn.age_ms.value_or(0) > 0, takes_reservation(txn) ? 0 : request->conflicts,
       parts_.identity.format >= model::kTxnExtendedFormat && !txn.reservation, txn.partial == true};
   const auto part_limit = part_time_limit(txn, request->params.size(), r->machine->commit_allowance(parts_.loop.now()));
-  const auto attempt = std::make_shared<Attempt>(Attempt{request,
-                                                         next_attempt(request->started_ms),
-                                                         r->assignment,
+  auto machine = upload ? proto::txn::Coordinator(upload->kinds, txn.ops.size(), upload->range_checks, options)
+                        : proto::txn::Coordinator(txn.ops, std::move(*parts), options);
+  const auto attempt = std::make_shared<Attempt>(Attempt{request, next_attempt(request->started_ms), r->assignment,
                                                          r->machine->election().leads().value_or(model::Epoch{}),
-                                                         *ttl_from,
-                                                         part_limit,
-                                                         {txn.ops, std::move(*parts), options}});
+                                                         *ttl_from, part_limit, std::move(machine)});
   if (attempt->machine.part_count() > 1) {
     auto& on_yield = parts_.attempts[attempt->id];
     if (attempt->machine.queues()) on_yield = [this, attempt] { stop_queueing(*attempt); };
@@ -334,13 +357,59 @@ model::AttemptId Coordinators::next_attempt(base::WallMs started_ms) {
 
 void Coordinators::perform(const AttemptPtr& attempt, proto::txn::Next next) {
   if (!next.resolve.empty()) parts_.resolver.begin(attempt->id, std::move(next.resolve));
-  // One try is enough: the holder of a lock that stays asks for the attempt's status.
-  if (!next.release.empty()) parts_.calls.resolve(attempt->id, std::move(next.release), false, nullptr);
+  release_locks(*attempt, std::move(next.release));
   if (!next.sends.empty()) send(attempt, next.sends);
   if (!next.answer) return;
   parts_.attempts.erase(attempt->id);
   release_reservation(*attempt, next);
+  if (*next.answer && std::exchange(attempt->request->upload, nullptr))
+    return answer_when_resolved(attempt->request, attempt->id, std::move(**next.answer));
   next.retry ? retry(attempt->request, next.answer->error()) : answer(*attempt->request, *next.answer);
+}
+
+// One try is enough: the holder of a lock that stays asks for the attempt's status.
+void Coordinators::release_locks(const Attempt& attempt, std::vector<model::TxnKey> locks) {
+  if (locks.empty()) return;
+  if (!attempt.request->upload) return parts_.calls.resolve(attempt.id, std::move(locks), false, nullptr);
+  attempt.request->releases++;
+  parts_.calls.resolve(attempt.id, std::move(locks), false,
+                       [request = attempt.request](const auto&) { request->releases--; });
+}
+
+// Resolving a large transaction takes seconds, in which the client's next request could time out on its locks.
+void Coordinators::answer_when_resolved(const RequestPtr& request, const model::AttemptId& attempt,
+                                        model::TxnReply reply) {
+  if ((request->releases == 0 && !parts_.resolver.is_busy(attempt)) ||
+      parts_.loop.now() + kResolvePoll >= request->deadline)
+    return answer(*request, std::move(reply));
+  timers_.after(kResolvePoll, [this, request, attempt, kept = std::move(reply)]() mutable {
+    answer_when_resolved(request, attempt, std::move(kept));
+  });
+}
+
+// A large transaction reaches its last keys long after it has read them.
+void Coordinators::renew_reservation(const model::TxnRequest& txn, Upload& upload) {
+  constexpr base::Duration kEvery = std::chrono::milliseconds(500);
+  if (!txn.reservation || parts_.loop.now() < upload.renew_at) return;
+  upload.renew_at = parts_.loop.now() + kEvery;
+  model::TxnPartRequest renewal{.reservation = txn.reservation, .release = true, .renew = true};
+  renewal.reservation->hold_ms = model::kReservationMaxMs;
+  tell_all_partitions(upload, renewal);
+}
+
+void Coordinators::tell_all_partitions(const Upload& upload, const model::TxnPartRequest& common) {
+  std::vector<PartCall> calls;
+  for (const auto& [table, uuid] : upload.tables) {
+    const auto map = parts_.quorum.tables.installed(table);
+    if (!map) continue;
+    for (const auto& partition : map->partitions) {
+      auto& part = calls.emplace_back(PartCall{common}).request;
+      part.table = table;
+      part.table_uuid = uuid;
+      part.ops.push_back({.key = std::max(partition.interval.begin, std::string(1, '\0'))});
+    }
+  }
+  parts_.calls.call_all(kRead, std::move(calls), kPeerCallMost);
 }
 
 // One try is enough, because a reservation lapses.
@@ -350,6 +419,8 @@ void Coordinators::release_reservation(const Attempt& attempt, const proto::txn:
   const auto& outcome = *ended.answer;
   const bool goes_on = outcome ? takes_reservation(txn) : ended.retry && outcome.error().detail != model::kStuckLock;
   if (goes_on) return;
+  if (const auto& upload = attempt.request->upload)
+    return tell_all_partitions(*upload, {.reservation = txn.reservation, .release = true});
   std::vector<PartCall> calls;
   for (size_t index = 0; index < attempt.machine.part_count(); index++) {
     auto& part = calls.emplace_back(PartCall{attempt.address(index)}).request;
@@ -367,6 +438,7 @@ void Coordinators::stop_queueing(Attempt& attempt) {
 }
 
 void Coordinators::send(const AttemptPtr& attempt, const std::vector<proto::txn::Send>& sends) {
+  if (attempt->request->upload && sends.front().part != 0) return send_chunks(attempt, sends.front());
   std::vector<PartCall> calls;
   for (const auto& each : sends) {
     if (proto::txn::at_home(each.step)) {
@@ -382,6 +454,20 @@ void Coordinators::send(const AttemptPtr& attempt, const std::vector<proto::txn:
   }
   const auto timeout = std::min(attempt->request->deadline - parts_.loop.now(), attempt->part_limit);
   parts_.calls.call_all(sends.back().step == Step::prepare ? kPrepare : kRead, std::move(calls), timeout);
+}
+
+void Coordinators::send_chunks(const AttemptPtr& attempt, const proto::txn::Send& step) {
+  const auto& request = attempt->request;
+  ChunkSender::Task task{request->upload, step.step == Step::prepare, attempt->common_for(step), attempt->ttl_from};
+  task.deadline = request->deadline - timeout_of(request->txn) / 20;  // leaves time for the decision
+  task.call_limit = attempt->part_limit;
+  task.progressed = [this, request] { renew_reservation(request->txn, *request->upload); };
+  task.done = [this, attempt, index = step.part](base::Result<model::TxnPartReply> reply,
+                                                 std::vector<model::TxnKey> locks) {
+    release_locks(*attempt, std::move(locks));
+    perform(attempt, attempt->machine.replied(index, std::move(reply)));
+  };
+  std::make_shared<ChunkSender>(parts_.loop, timers_, parts_.quorum, parts_.calls, std::move(task))->start();
 }
 
 void Coordinators::run_at_home(const AttemptPtr& attempt, const proto::txn::Send& step) {
@@ -415,6 +501,10 @@ void Coordinators::retry(const RequestPtr& request, const base::Error& reason) {
   if (request->txn.fail_fast == true && may_last_long(reason))
     return request->responder.fail(reason.code == Code::not_leader ? base::Error(Code::unavailable, reason.text)
                                                                    : reason);
+  if (request->upload) renew_reservation(request->txn, *request->upload);
+  // The next attempt would conflict with the locks of the last one.
+  if (request->releases != 0 && parts_.loop.now() + kResolvePoll < request->deadline)
+    return timers_.after(kResolvePoll, [this, request, reason] { retry(request, reason); });
   uint64_t most_ms = std::max(reason.retry_after_ms, kTxnRetryMs);
   if (reason.code == Code::conflict) {
     conflicts_++;

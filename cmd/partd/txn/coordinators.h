@@ -1,11 +1,12 @@
-// Coordinators: serves `txn`. It routes each request to the leader of its home partition, and there runs attempts
-// (cmd/partd/txn/logic/coordinator.h) until one gives an answer or the deadline passes.
+// Coordinators: serves `txn` and `txn.add`. It routes each request to the leader of its home partition, and there runs
+// attempts (cmd/partd/txn/logic/coordinator.h) until one gives an answer or the deadline passes.
 #pragma once
 
 #include <memory>
 
 #include "cmd/partd/txn/logic/coordinator.h"
 #include "cmd/partd/txn/resolver.h"
+#include "cmd/partd/txn/uploads.h"
 #include "lib/base/lifetime.h"
 #include "lib/coord/timers.h"
 
@@ -31,7 +32,11 @@ class Coordinators {
   explicit Coordinators(const CoordinatorParts& parts) : parts_(parts), timers_(parts.loop) {}
 
   // `waited`: how many of the operations have already waited for their table's map.
-  void serve(std::string_view params, const rpc::Responder& responder, size_t waited = 0);
+  void serve(std::string_view params, const rpc::Responder& responder, size_t waited = 0) {
+    receive(params, responder, waited, false);
+  }
+  void serve_piece(std::string_view params, const rpc::Responder& responder) { receive(params, responder, 0, true); }
+  void tick() { uploads_.expire(parts_.loop.now()); }
   void report(model::StatusReply& reply) const;
 
  private:
@@ -39,6 +44,11 @@ class Coordinators {
   struct Attempt;
   using RequestPtr = std::shared_ptr<Request>;
   using AttemptPtr = std::shared_ptr<Attempt>;
+  void receive(std::string_view params, const rpc::Responder& responder, size_t waited, bool is_piece);
+  // These two answer or forward the request if they return null.
+  std::shared_ptr<Upload> add_piece(model::TxnRequest& txn, std::string_view params, const rpc::Responder& responder);
+  const quorum::Replica* route_to_home(model::TxnRequest& txn, std::string_view params,
+                                       const rpc::Responder& responder);
   bool waits_for_map(const model::TxnRequest& request, std::string_view params, const rpc::Responder& responder,
                      size_t waited);
   base::Status bind_tables(model::TxnRequest& request) const;
@@ -47,14 +57,20 @@ class Coordinators {
   void perform(const AttemptPtr& attempt, proto::txn::Next next);
   model::AttemptId next_attempt(base::WallMs started_ms);
   void send(const AttemptPtr& attempt, const std::vector<proto::txn::Send>& sends);
+  void send_chunks(const AttemptPtr& attempt, const proto::txn::Send& step);
+  void release_locks(const Attempt& attempt, std::vector<model::TxnKey> locks);
   void run_at_home(const AttemptPtr& attempt, const proto::txn::Send& step);
   void stop_queueing(Attempt& attempt);
   void release_reservation(const Attempt& attempt, const proto::txn::Next& ended);
+  void renew_reservation(const model::TxnRequest& txn, Upload& upload);
+  void tell_all_partitions(const Upload& upload, const model::TxnPartRequest& common);
+  void answer_when_resolved(const RequestPtr& request, const model::AttemptId& attempt, model::TxnReply reply);
   void retry(const RequestPtr& request, const base::Error& reason);
   void answer(const Request& request, const base::Result<model::TxnReply>& reply);
 
   CoordinatorParts parts_;
   coord::LoopTimers timers_;
+  Uploads uploads_;
   struct Load {
     size_t requests = 0, bytes = 0;
   };

@@ -23,17 +23,27 @@ class LockChecker {
   void report(model::StatusReply& reply) const;
 
  private:
-  // The locks of one attempt on one partition.
+  // The locks of one attempt on one partition. Those of a large transaction are all under the zero ID.
   using Id = std::pair<model::PartitionId, model::AttemptId>;
   struct Watched {
     base::Instant since{}, check_at{};
     std::string table{};
     model::TxnKey home{};
+    model::PartitionId partition{};
     bool busy = false;
+    bool releasing = false;   // its spans
     bool unanswered = false;  // the last status request failed
     uint64_t seen = 0;        // the last tick that found it
   };
-  void check(const Id& id, Watched& watched, const std::vector<model::TxnKey>& locks);
+  struct Due {
+    void add(const quorum::Replica& r, const std::string& key, const model::TxnEntry& lock);
+
+    std::vector<model::TxnKey> locks;
+    size_t count = 0;
+    model::PartitionId partition;  // of the last lock
+  };
+  std::map<Id, Due> find_due();
+  void check(const Id& id, Watched& watched, const Due& due);
 
   io::Loop& loop_;
   store::Engine& engine_;
@@ -41,6 +51,7 @@ class LockChecker {
   PeerCalls& calls_;
   std::map<Id, Watched> watched_;
   uint64_t ticks_ = 0;
+  base::Instant search_at_{};
 };
 
 }  // namespace cantle::partd::txn

@@ -26,6 +26,8 @@ bool all_keys(std::string_view method, const model::TxnPartRequest& request, con
 
 // A partition may confirm or deny only what is in its own range.
 bool has_all_keys(const model::Partition& partition, std::string_view method, const model::TxnPartRequest& request) {
+  for (const auto& lock : request.locks)
+    if (model::is_span(lock) && !partition.interval.contains(model::Interval{lock.key, lock.end})) return false;
   return all_keys(method, request, [&](std::string_view key) { return partition.interval.contains(key); });
 }
 
@@ -172,8 +174,11 @@ void PartServer::run(std::string_view method, const quorum::Replica& led, model:
     return done(model::TxnPartReply{.pending = true});
   }
   if (method == kStatus) return done(status(led, request));
+  if (const auto& held = request.reservation; held && request.renew)
+    quorum_.waits.reservations().extend(
+        partition, held->id, loop_.now() + proto::quorum::hold_time(*held, led.machine->commit_allowance(loop_.now())));
   if (request.release == true && request.reservation) {
-    quorum_.waits.reservations().release(partition, request.reservation->id);
+    if (!request.renew) quorum_.waits.reservations().release(partition, request.reservation->id);
     quorum_.waits.wake(partition, loop_.now());
     return done(model::TxnPartReply{});
   }

@@ -6,6 +6,8 @@
 
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/quorum/space_check.h"
+#include "cmd/partd/txn/logic/slice_queue.h"
+#include "lib/model/messages/large_txn.h"
 
 namespace cantle::partd::txn {
 
@@ -21,7 +23,8 @@ size_t log_bytes(const Job& job) {
   for (const auto& op : job.request.ops)
     bytes += 2 * op.key.size() + op.value.size() + job.request.home.key.size() + job.request.home.table.size() +
              kRecordOverhead;
-  for (const auto& lock : job.request.locks) bytes += lock.key.size() + lock.table.size() + kRecordOverhead;
+  for (const auto& lock : job.request.locks)
+    bytes += lock.key.size() + lock.end.size() + lock.table.size() + kRecordOverhead;
   for (const auto& decision : job.decisions) bytes += decision.key.size() + kRecordOverhead;
   return bytes;
 }
@@ -95,11 +98,16 @@ struct Participant::Running {
 
 bool Participant::has_write_locks(const model::PartitionId& partition, const model::Interval& keys) const {
   const auto* r = quorum_.replicas.find(partition);
-  bool found = r != nullptr && quorum_.writes.judge(*r).uncommitted_txns().has_write_lock();
-  engine_.txn_entries().each_lock(partition, keys, [&](const std::string&, const model::TxnEntry& lock) {
-    found = found || lock.kind == model::TxnEntryKind::write_lock;
-  });
-  return found;
+  return (r != nullptr && quorum_.writes.judge(*r).uncommitted_txns().has_write_lock()) ||
+         engine_.txn_entries().any_lock(partition, keys, [](const std::string&, const model::TxnEntry& lock) {
+           return lock.kind == model::TxnEntryKind::write_lock;
+         });
+}
+
+bool Participant::has_large_locks(const model::PartitionId& partition, const model::Interval& keys) const {
+  const auto& entries = engine_.txn_entries();
+  return entries.has_large_locks() &&
+         entries.any_lock(partition, keys, [](const std::string&, const model::TxnEntry& lock) { return lock.large; });
 }
 
 void Participant::refuse_prepares(const model::PartitionId& partition, base::Instant until) {
@@ -138,7 +146,9 @@ void Participant::run(Job&& job) {
 base::Status Participant::admit(const quorum::Replica& r, const Job& job) const {
   if (job.action != Action::prepare && job.action != Action::decide) return base::ok();
   if (quorum_.router.draining()) return base::fail(Code::unavailable, "the server is shutting down");
-  if (engine_.txn_entries().live_bytes_exceed(kTxnEntryBytesMax, loop_.now()) && adds_entries(job))
+  if (job.request.large && job.action == Action::prepare) TRY(admit_large(job.request));
+  if (!job.request.large && engine_.txn_entries().live_bytes_exceed(kTxnEntryBytesMax, loop_.now()) &&
+      adds_entries(job))
     return base::fail(Code::overloaded, "unfinished transactions take more than " +
                                             std::to_string(kTxnEntryBytesMax >> 20) +
                                             " MiB on the server; retry later");
@@ -154,6 +164,23 @@ base::Status Participant::admit(const quorum::Replica& r, const Job& job) const 
   const auto where = quorum_.tables.where(r.name, writes.ops.front().key, {});
   return where.partition != nullptr ? quorum::check_space(engine_, quorum_.hooks, *where.partition, writes)
                                     : base::ok();
+}
+
+base::Status Participant::admit_large(const model::TxnPartRequest& prepare) const {
+  const auto refuse = [](std::string text, bool must_release) {
+    base::Error error(Code::overloaded, std::move(text));
+    if (must_release) error.detail = proto::txn::kMustRelease;
+    error.retry_after_ms = 100;
+    return base::fail(std::move(error));
+  };
+  if (waiting_marks_.refuses(prepare, loop_.now()))
+    return refuse("large transactions are paused for a consistent backup", true);
+  const auto& entries = engine_.txn_entries();
+  if (!entries.live_large_bytes_exceed(model::kLargeTxnLockBytesMax, loop_.now())) return base::ok();
+  // The oldest keeps its locks, or none might ever finish.
+  return refuse("unfinished large transactions take more than " + std::to_string(model::kLargeTxnLockBytesMax >> 20) +
+                    " MiB on the server; retry later",
+                prepare.started_ms > entries.oldest_large_ms());
 }
 
 void Participant::step(const RunningPtr& running) {
@@ -191,7 +218,7 @@ proto::txn::Evaluation Participant::evaluate(const Running& running, const proto
     return blocked;
   }
   if (job.action == Action::decide) return proto::txn::decide(slot, job.request, job.sequence, job.cause);
-  if (job.action == Action::resolve) return proto::txn::resolve(slot, job.request);
+  if (job.action == Action::resolve) return resolve(running, slot);
   if (job.action == Action::forget) return proto::txn::forget(slot, job.decisions);
   if (refuses_prepares(running.partition)) return {base::fail(paused_for_mark())};
   if (job.request.queues) {
@@ -202,6 +229,24 @@ proto::txn::Evaluation Participant::evaluate(const Running& running, const proto
     return (!exclusive && quorum_.waits.has_write(running.partition, key)) ||
            older_waiter(running, key, exclusive) != nullptr;
   });
+}
+
+proto::txn::Evaluation Participant::resolve(const Running& running, const proto::txn::Slot& slot) const {
+  const auto& request = running.job.request;
+  if (std::ranges::none_of(request.locks, model::is_span)) return proto::txn::resolve(slot, request);
+  model::TxnPartRequest listed{.attempt = request.attempt, .commit = request.commit};
+  for (const auto& span : request.locks) {
+    // The store can show a lock a little later than its prepare was answered.
+    if (const auto lsn = model::quorum_lsn(span.version);
+        slot.judge.shown() < lsn && lsn <= slot.judge.last_uncommitted())
+      return {base::fail(Code::overloaded, "the store has not applied the transaction's locks yet; retry")};
+    const auto list = [&](const std::string& key, const model::TxnEntry& lock) {
+      if (lock.attempt == request.attempt && model::span_covers(span, key, lock.version))
+        listed.locks.push_back({.key = key, .version = lock.version});
+    };
+    engine_.txn_entries().each_lock(running.partition, {span.key, span.end}, list);
+  }
+  return proto::txn::resolve(slot, listed);
 }
 
 // A step needs all its keys unlocked at once. With many keys that might never happen, so while it waits, younger

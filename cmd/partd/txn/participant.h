@@ -14,6 +14,7 @@
 
 #include "cmd/partd/quorum.h"
 #include "cmd/partd/txn/logic/evaluate.h"
+#include "cmd/partd/txn/logic/waiting_marks.h"
 #include "lib/base/lifetime.h"
 
 namespace cantle::partd::txn {
@@ -58,6 +59,8 @@ class Participant {
 
   // Committed ones in `keys`, or any uncommitted one.
   bool has_write_locks(const model::PartitionId& partition, const model::Interval& keys) const;
+  bool has_large_locks(const model::PartitionId& partition, const model::Interval& keys) const;
+  proto::txn::WaitingMarks& waiting_marks() { return waiting_marks_; }
   void refuse_prepares(const model::PartitionId& partition, base::Instant until);
   // Adds no lock or decision to the table for model::kTxnDrainTime.
   void drain(const model::TableUuid& table);
@@ -67,6 +70,8 @@ class Participant {
   using RunningPtr = std::shared_ptr<Running>;
   void step(const RunningPtr& running);
   base::Status admit(const quorum::Replica& r, const Job& job) const;
+  base::Status admit_large(const model::TxnPartRequest& prepare) const;
+  proto::txn::Evaluation resolve(const Running& running, const proto::txn::Slot& slot) const;
   bool refuses_prepares(const model::PartitionId& partition) const;
   bool is_drained(const model::TableUuid& table) const;
   proto::txn::Evaluation evaluate(const Running& running, const proto::txn::Slot& slot) const;
@@ -87,6 +92,7 @@ class Participant {
   std::unordered_map<model::PartitionId, base::Instant> quiet_until_;
   std::map<model::TableUuid, base::Instant> drained_until_;
   std::unordered_map<model::PartitionId, std::vector<std::weak_ptr<Running>>> reservers_;
+  proto::txn::WaitingMarks waiting_marks_;
   base::Lifetime lifetime_;
 };
 

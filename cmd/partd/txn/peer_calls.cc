@@ -1,11 +1,15 @@
 #include "cmd/partd/txn/peer_calls.h"
 
 #include <algorithm>
+#include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
+#include "cmd/partd/txn/logic/slice_queue.h"
+#include "lib/model/messages/large_txn.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/frame.h"
 
@@ -24,8 +28,7 @@ std::optional<size_t> batched_bytes(std::string_view method, const model::TxnPar
   size_t bytes = 0;
   for (const auto& op : request.ops) {
     if (op.op == model::TxnOpKind::get && method == kPrepare) return std::nullopt;
-    bytes += kItemBytes + op.key.size() + op.value.size() + (op.stamp ? op.stamp->size() : 0) +
-             (op.expect && op.expect->value ? op.expect->value->size() : 0);
+    bytes += kItemBytes + model::txn_op_bytes(op);
   }
   for (const auto& lock : request.locks) bytes += kItemBytes + lock.key.size();
   return bytes;
@@ -55,6 +58,16 @@ struct PeerCalls::Batch {
   model::TableUuid table;
   std::vector<CallPtr> calls{};
   size_t bytes = 0;
+};
+
+struct PeerCalls::SpanRound {
+  model::AttemptId attempt;
+  bool commit;
+  std::deque<model::TxnKey> unsent;
+  std::function<void(std::vector<model::TxnKey>)> done;
+  size_t awaited = 0;
+  std::vector<model::TxnKey> left{};
+  std::set<model::PartitionId> failed{};  // skipped, so that they do not delay the others
 };
 
 void PeerCalls::call(std::string_view method, model::TxnPartRequest request, base::Duration timeout, PartDone done) {
@@ -170,6 +183,9 @@ void PeerCalls::check_dropped(const model::TxnPartRequest& request, PartDone don
 
 void PeerCalls::resolve(const model::AttemptId& attempt, std::vector<model::TxnKey> locks, bool commit,
                         std::function<void(std::vector<model::TxnKey>)> done) {
+  if (!locks.empty() && model::is_span(locks.front()))
+    return resolve_spans(
+        std::make_shared<SpanRound>(SpanRound{attempt, commit, {locks.begin(), locks.end()}, std::move(done)}));
   struct Round {
     std::function<void(std::vector<model::TxnKey>)> done;
     std::map<std::pair<model::TableUuid, model::PartitionId>, std::vector<model::TxnKey>> parts{};
@@ -203,6 +219,37 @@ void PeerCalls::resolve(const model::AttemptId& attempt, std::vector<model::TxnK
     };
   }
   call_all(kResolve, std::move(calls), kPeerCallMost);
+}
+
+void PeerCalls::resolve_spans(const std::shared_ptr<SpanRound>& round) {
+  while (round->awaited < proto::txn::kSlicesAtOnce && !round->unsent.empty()) {
+    auto span = round->unsent.front();
+    const auto map = quorum_.tables.installed(span.table);
+    const auto* partition = map && !map->dropped ? map->find(span.key) : nullptr;
+    if (partition != nullptr && !partition->interval.contains(model::Interval{span.key, span.end}))
+      round->unsent.front().key = span.end = partition->interval.end;
+    else
+      round->unsent.pop_front();
+    const auto id = partition != nullptr ? partition->id : model::PartitionId{};
+    if (round->failed.contains(id)) {
+      round->left.push_back(std::move(span));
+      continue;
+    }
+    round->awaited++;
+    const auto replied = [this, round, span, id](const base::Result<model::TxnPartReply>& reply) {
+      round->awaited--;
+      if (!reply && reply.error().code != Code::no_such_table) {
+        round->left.push_back(span);
+        if (reply.error().code != Code::overloaded) round->failed.insert(id);
+      }
+      resolve_spans(round);
+    };
+    model::TxnPartRequest request{.table = span.table, .table_uuid = span.table_uuid, .attempt = round->attempt};
+    request.locks.push_back(std::move(span));
+    request.commit = round->commit;
+    call(kResolve, std::move(request), kPeerCallMost, replied);
+  }
+  if (round->awaited == 0 && round->done) round->done(std::move(round->left));
 }
 
 // One try is enough, because every wait for a lock has a deadline.

@@ -32,6 +32,7 @@ class PeerCalls {
   void call_all(std::string_view method, std::vector<PartCall> parts, base::Duration timeout);
   void call(std::string_view method, model::TxnPartRequest request, base::Duration timeout, PartDone done);
   // Sends txn.resolve to each partition that has some of the locks. `done` gets those that were not confirmed.
+  // Spans are resolved in order, a few at a time.
   void resolve(const model::AttemptId& attempt, std::vector<model::TxnKey> locks, bool commit,
                std::function<void(std::vector<model::TxnKey>)> done);
   // Makes the attempt that holds the lock stop queueing. May be called from inside the write path.
@@ -41,6 +42,8 @@ class PeerCalls {
   struct Call;
   using CallPtr = std::shared_ptr<Call>;
   struct Batch;
+  struct SpanRound;
+  void resolve_spans(const std::shared_ptr<SpanRound>& round);
   // Starts the call, or adds it to one of `batches` if that is not null.
   void route(const CallPtr& pending, std::vector<Batch>* batches);
   void send_batch(Batch batch);

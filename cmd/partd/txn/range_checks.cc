@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "cmd/partd/engine/log/txn_entries.h"
+#include "cmd/partd/quorum/write_locks.h"
 #include "lib/model/expiry.h"
 #include "lib/model/read_stamp.h"
 
@@ -17,7 +18,7 @@ struct RangeChecks::Work {
     uint32_t op = 0;
     model::ReadStamp stamp;
     proto::quorum::KeyRange rest;  // not read yet
-    std::optional<std::vector<proto::quorum::Blocker>> locks{};
+    quorum::WriteLocks found{.complete = false};
   };
 
   base::Status parse(const model::Metadata& map) {
@@ -87,12 +88,13 @@ bool RangeChecks::waits_for_lock(const WorkPtr& work) {
   const auto& request = work->job.request;
   auto& check = work->checks[work->next];
   const auto& partition = check.stamp.partition;
-  if (!check.locks) check.locks = quorum_.reads.write_locks(partition, check.rest);
+  if (!check.found.complete)
+    check.found = quorum::find_write_locks(engine_.txn_entries(), partition, check.rest, false, request.attempt);
   const proto::quorum::Blocker* blocker = nullptr;
   bool gives_way = false;
-  for (const auto& found : *check.locks)
+  for (const auto& found : check.found.locks)
     for (const auto& lock : engine_.txn_entries().locks(partition, found.key)) {
-      if (gives_way || lock.attempt != found.attempt || lock.attempt == request.attempt) continue;
+      if (gives_way || lock.attempt != found.attempt) continue;
       blocker = &found;
       gives_way = proto::txn::must_give_way(request, lock);
     }

@@ -17,6 +17,10 @@ class Resolver {
 
   // For a decision that has just been committed.
   void begin(const model::AttemptId& attempt, std::vector<model::TxnKey> locks);
+  bool is_busy(const model::AttemptId& attempt) const {
+    const auto found = work_.find(attempt);
+    return found != work_.end() && found->second.busy;
+  }
   // Takes over the decisions of earlier leaders, retries, and deletes finished decisions in batches.
   void tick();
 

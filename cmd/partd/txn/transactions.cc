@@ -39,7 +39,8 @@ Transactions::Transactions(io::Loop& loop, Storage& storage, MapTracker& maps, c
       coordinators_({loop, storage.identity(), tables, parked, quorum_, participant_, calls_, resolver_, attempts_}) {}
 
 void Transactions::add_handlers(rpc::Server& server) {
-  for (const auto method : {std::string_view("txn"), txn::kPrepare, txn::kResolve, txn::kRead, txn::kStatus})
+  for (const auto method :
+       {std::string_view("txn"), model::kTxnAdd, txn::kPrepare, txn::kResolve, txn::kRead, txn::kStatus})
     server.handle(std::string(method), [this, method](const rpc::Call& call, const rpc::Responder& responder) {
       serve(method, call.params, responder);
     });
@@ -47,6 +48,7 @@ void Transactions::add_handlers(rpc::Server& server) {
 }
 
 void Transactions::serve(std::string_view method, std::string_view params, const rpc::Responder& responder) {
+  if (method == model::kTxnAdd) return coordinators_.serve_piece(params, responder);
   method == "txn" ? coordinators_.serve(params, responder) : server_.serve(method, params, responder);
 }
 
@@ -74,6 +76,7 @@ void Transactions::tick() {
   tick_at_ = loop_.now() + kEvery;
   resolver_.tick();
   checker_.tick();
+  coordinators_.tick();
 }
 
 std::pair<uint64_t, uint64_t> Transactions::count_entries(const model::TableUuid& table) const {

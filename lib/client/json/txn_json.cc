@@ -9,6 +9,7 @@
 #include "lib/base/printable.h"
 #include "lib/client/json/fields.h"
 #include "lib/model/expiry.h"
+#include "lib/model/messages/large_txn.h"
 #include "lib/model/prefix.h"
 #include "lib/wire/client_request.h"
 
@@ -242,6 +243,24 @@ void add_txn_results(daemon::Json& json, const TxnInput& input, const model::Txn
   json.end();
 }
 
+base::Result<TxnInput> parse_txn_items(std::string_view text, std::string_view syntax_hint, ArraySpace space,
+                                       bool large) {
+  const size_t ops_max = large ? model::kLargeTxnOpsMax : model::kTxnOpsMax;
+  TxnInput input;
+  TRY(for_each_json_item(text, syntax_hint, [&](const JsonItem& item) -> base::Status {
+    if (std::max(input.ops.size(), input.items) >= ops_max)
+      return base::fail(base::Code::too_large,
+                        "the transaction exceeds the limit of " + std::to_string(ops_max) + " operations; divide it");
+    auto added = item.in_array && space == ArraySpace::drop ? add_txn_item(without_json_space(item.text), input)
+                                                            : add_txn_item(item.text, input);
+    input.places.resize(input.ops.size(), item.place());
+    return added;
+  }));
+  if (!input.ops.empty() || input.items == 0)
+    TRY(large ? model::check_large_txn(input.ops) : model::check_txn(input.ops));
+  return input;
+}
+
 }  // namespace
 
 base::Result<TxnInput> parse_txn_json(std::string_view text, std::string_view syntax_hint) {
@@ -249,18 +268,11 @@ base::Result<TxnInput> parse_txn_json(std::string_view text, std::string_view sy
 }
 
 base::Result<TxnInput> parse_txn_json(std::string_view text, std::string_view syntax_hint, ArraySpace space) {
-  TxnInput input;
-  TRY(for_each_json_item(text, syntax_hint, [&](const JsonItem& item) -> base::Status {
-    if (std::max(input.ops.size(), input.items) >= model::kTxnOpsMax)
-      return base::fail(base::Code::too_large, "the transaction exceeds the limit of " +
-                                                   std::to_string(model::kTxnOpsMax) + " operations; divide it");
-    auto added = item.in_array && space == ArraySpace::drop ? add_txn_item(without_json_space(item.text), input)
-                                                            : add_txn_item(item.text, input);
-    input.places.resize(input.ops.size(), item.place());
-    return added;
-  }));
-  if (!input.ops.empty() || input.items == 0) TRY(model::check_txn(input.ops));
-  return input;
+  return parse_txn_items(text, syntax_hint, space, false);
+}
+
+base::Result<TxnInput> parse_large_txn_json(std::string_view text, std::string_view syntax_hint, ArraySpace space) {
+  return parse_txn_items(text, syntax_hint, space, true);
 }
 
 base::Error failed_check_error(const TxnInput& input, const model::TxnReply& reply) {

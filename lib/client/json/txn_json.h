@@ -18,6 +18,8 @@ base::Result<TxnInput> parse_txn_json(std::string_view text, std::string_view sy
 // Whether the elements of an array keep the white space between their tokens. partc load drops it.
 enum class ArraySpace : uint8_t { keep, drop };
 base::Result<TxnInput> parse_txn_json(std::string_view text, std::string_view syntax_hint, ArraySpace space);
+// The same with the limits of a large transaction.
+base::Result<TxnInput> parse_large_txn_json(std::string_view text, std::string_view syntax_hint, ArraySpace space);
 
 // For a reply that is not committed: condition_failed, with the check's place and its key's state.
 base::Error failed_check_error(const TxnInput& input, const model::TxnReply& reply);

@@ -128,4 +128,14 @@ void execute_txn(Client& client, TxnBuilder txn, TxnOptions options, const Done<
              });
 }
 
+void execute_shared_txn(Client& client, const std::shared_ptr<TxnBuilder>& txn, TxnOptions options,
+                        const Done<TxnOutcome>& done) {
+  if (!txn->scans.empty() || txn->wants_stamp) return execute_txn(client, *txn, std::move(options), done);
+  auto ops = std::exchange(txn->ops, {});
+  auto sent = *txn;
+  sent.ops = std::move(ops);
+  options.returned_ops = {txn, &txn->ops};
+  execute_txn(client, std::move(sent), std::move(options), done);
+}
+
 }  // namespace cantle::client

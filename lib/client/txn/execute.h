@@ -9,5 +9,8 @@ namespace cantle::client {
 // Scans are repeated until they are confirmed together with the gets. `options.timeout` is positive and applies to each
 // request; nothing is repeated after it has passed. `done` may be called from inside the call.
 void execute_txn(Client& client, TxnBuilder txn, TxnOptions options, const Done<TxnOutcome>& done);
+// The same without copying the operations. `txn` lacks them until there is an outcome.
+void execute_shared_txn(Client& client, const std::shared_ptr<TxnBuilder>& txn, TxnOptions options,
+                        const Done<TxnOutcome>& done);
 
 }  // namespace cantle::client

@@ -49,12 +49,13 @@ void TxnReads::fetch(const TxnBuilder& gets, bool must_reserve, const Done<base:
 }
 
 // Reserving needs the writer role; a reader goes on without.
-void TxnReads::send(const TxnBuilder& txn, bool hold, const Done<model::TxnReply>& done) {
+void TxnReads::send(TxnBuilder txn, bool hold, const Done<model::TxnReply>& done) {
   const auto now = client_.loop().wall_ms();
   const TxnOptions options{.timeout = timeout_,
                            .dimensions = txn.dimensions,
-                           .reservation = hold ? contention_.for_read(now) : contention_.for_commit(now)};
-  if (!hold || !options.reservation) return client_.txn(txn.ops, options, done);
+                           .reservation = hold ? contention_.for_read(now) : contention_.for_commit(now),
+                           .timeout_is_default = timeout_is_default_};
+  if (!hold || !options.reservation) return client_.txn(std::move(txn.ops), options, done);
   client_.txn(txn.ops, options, [self = shared_from_this(), txn, done](base::Result<model::TxnReply> reply) {
     if (reply || reply.error().code != base::Code::denied) return done(std::move(reply));
     self->client_.txn(txn.ops, {.timeout = self->timeout_, .dimensions = txn.dimensions}, done);
@@ -134,7 +135,7 @@ void TxnReads::finish(const TxnBuilder& txn, bool hold, const Done<Verdict>& don
   if (all.ops.empty() || (txn.ops.empty() && requests_ <= 1 && ranges_.empty() && (hold || !contention_.reserves())))
     return done(Verdict(model::TxnReply{.committed = true}));
   auto held = hold && contention_.reserves() ? all.ops : std::vector<model::TxnOp>();
-  send(all, hold,
+  send(std::move(all), hold,
        [self = shared_from_this(), own = txn.ops.size(), hold, held, done](base::Result<model::TxnReply> reply) {
          if (!hold || !reply || !reply->committed) self->release(held);
          reply ? self->conclude(std::move(*reply), own, done) : done(base::fail(reply.error()));

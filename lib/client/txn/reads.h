@@ -32,6 +32,8 @@ class TxnReads : public std::enable_shared_from_this<TxnReads> {
            size_t scan_bytes_max = kTxnScanBytesMax)
       : client_(client), timeout_(timeout), scan_bytes_max_(scan_bytes_max), contention_(earlier) {}
 
+  void set_timeout_is_default(bool is_default) { timeout_is_default_ = is_default; }  // see TxnOptions
+
   // Repeatable within a run.
   void get(const TxnBuilder& gets, const Done<std::vector<model::TxnValue>>& done);
   // Reads all pages, up to `limit` records if that is not 0.
@@ -54,7 +56,7 @@ class TxnReads : public std::enable_shared_from_this<TxnReads> {
   };
 
   void fetch(const TxnBuilder& gets, bool must_reserve, const Done<base::Nothing>& done);
-  void send(const TxnBuilder& txn, bool hold, const Done<model::TxnReply>& done);
+  void send(TxnBuilder txn, bool hold, const Done<model::TxnReply>& done);
   void scan_pages(const model::ScanRequest& request, const std::shared_ptr<TxnScanResult>& result,
                   const Done<TxnScanResult>& done);
   base::Status add_page(const model::ScanRequest& request, model::ScanReply page, TxnScanResult& result);
@@ -66,6 +68,7 @@ class TxnReads : public std::enable_shared_from_this<TxnReads> {
   Client& client_;
   const base::Duration timeout_;
   const size_t scan_bytes_max_;
+  bool timeout_is_default_ = false;
   Contention contention_;
   std::map<Name, Read> keys_;
   std::vector<model::TxnOp> ranges_;    // a check for each page

@@ -14,7 +14,7 @@ std::unordered_map<std::string_view, Rule> make_rules() {
   add({kReader | kServer}, {"get", "scan", "watch"});
   add({kWriter | kServer}, {"put", "delete", "batch", "cas", "append", "incr", "update", "touch"});
   add({kWriter | kServer}, {"put.ttl", "batch.ttl", "cas.ttl", "append.ttl", "incr.ttl"});
-  add({kWriter | kServer}, {"txn"});  // checks and gets need only the reader role, on their own tables
+  add({kWriter | kServer}, {"txn", "txn.add"});  // checks and gets need only the reader role, on their own tables
   add({kServer}, {"txn.prepare", "txn.resolve", "txn.read", "txn.status"});
   add({kOperator}, {"txn.drain"});
   add({kReader}, {"scan.keep"});

@@ -8,7 +8,9 @@
 #include "lib/model/expiry.h"
 #include "lib/model/far_expiry.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/messages/large_txn.h"
 #include "lib/model/read_stamp.h"
+#include "lib/model/txn_state.h"
 
 namespace cantle::model {
 
@@ -73,25 +75,72 @@ base::Status check_txn_op(const TxnOp& op) {
   return base::ok();
 }
 
+base::Status check_numbered_op(const std::vector<TxnOp>& ops, const TxnOp& op) {
+  const auto valid = check_txn_op(op);
+  if (valid) return base::ok();
+  return base::fail(valid.error().code,
+                    "operation " + std::to_string(&op - ops.data() + 1) + ": " + valid.error().text);
+}
+
+base::Status over_txn_limit(size_t count, const char* what, size_t limit) {
+  return base::fail(base::Code::too_large, "the transaction has " + std::to_string(count) + " " + what +
+                                               "; the limit is " + std::to_string(limit) + "; divide it");
+}
+
+base::Status stamps_with_writes() {
+  return base::fail(base::Code::invalid, "a transaction with writes returns no stamps; read in a separate transaction");
+}
+
 }  // namespace
+
+void LargeTxnSize::add(const TxnOp& op) {
+  ops++;
+  bytes += txn_op_bytes(op);
+  lock_bytes += op.value.size();
+  gets += op.op == TxnOpKind::get;
+  increments += op.op == TxnOpKind::incr;
+  writes = writes || is_write(op.op);
+  stamps = stamps || op.with_stamp == true;
+}
+
+void LargeTxnSize::add_key(std::string_view key, std::string_view home) {
+  constexpr size_t kLockBytes = 280;
+  static_assert(sizeof(TxnEntry) + 2 * (kRoutingKeyMax - kKeyMax) <= kLockBytes);
+  keys++;
+  lock_bytes += kLockBytes + key.size() + home.size();
+}
+
+base::Status LargeTxnSize::check() const {
+  if (ops > kLargeTxnOpsMax) return over_txn_limit(ops, "operations", kLargeTxnOpsMax);
+  if (keys > kLargeTxnKeysMax) return over_txn_limit(keys, "keys", kLargeTxnKeysMax);
+  if (bytes > kLargeTxnBytesMax) return over_txn_limit(bytes, "bytes of keys and values", kLargeTxnBytesMax);
+  if (lock_bytes > kLargeTxnLockBytesMax)
+    return over_txn_limit(lock_bytes, "bytes of locks and values", kLargeTxnLockBytesMax);
+  if (gets > kTxnKeysMax) return over_txn_limit(gets, "gets", kTxnKeysMax);
+  if (increments > kLargeTxnIncrementsMax) return over_txn_limit(increments, "increments", kLargeTxnIncrementsMax);
+  return stamps ? stamps_with_writes() : base::ok();
+}
+
+base::Status check_large_txn(const std::vector<TxnOp>& ops) {
+  if (std::ranges::none_of(ops, is_write, &TxnOp::op)) return check_txn(ops);
+  LargeTxnSize size;
+  for (const auto& op : ops) {
+    TRY(check_numbered_op(ops, op));
+    size.add(op);
+  }
+  return size.check();
+}
 
 base::Status check_txn(const std::vector<TxnOp>& ops) {
   using base::Code;
-  const auto over = [](size_t count, const char* what, size_t limit) {
-    return base::fail(Code::too_large, "the transaction has " + std::to_string(count) + " " + what + "; the limit is " +
-                                           std::to_string(limit) + "; divide it");
-  };
   if (ops.empty()) return base::fail(Code::invalid, "the transaction has no operations");
-  if (ops.size() > kTxnOpsMax) return over(ops.size(), "operations", kTxnOpsMax);
+  if (ops.size() > kTxnOpsMax) return over_txn_limit(ops.size(), "operations", kTxnOpsMax);
   size_t bytes = 0, log_bytes = 0, gets = 0;
   bool writes = false, stamps = false;
   for (const auto& op : ops) {
-    if (auto valid = check_txn_op(op); !valid)
-      return base::fail(valid.error().code,
-                        "operation " + std::to_string(&op - ops.data() + 1) + ": " + valid.error().text);
-    if (op.stamp) bytes += op.stamp->size();
+    TRY(check_numbered_op(ops, op));
     log_bytes += op.value.size();
-    bytes += op.key.size() + op.value.size() + (op.expect && op.expect->value ? op.expect->value->size() : 0);
+    bytes += txn_op_bytes(op);
     writes = writes || is_write(op.op);
     stamps = stamps || op.with_stamp == true;
     gets += op.op == TxnOpKind::get;
@@ -105,13 +154,12 @@ base::Status check_txn(const std::vector<TxnOp>& ops) {
   size_t with_repeats = log_bytes;
   for (const auto& op : ops) with_repeats += lock_bytes(op.table, counted_key(op));
   const auto keys = ops.size() > kTxnKeysMax || with_repeats > kBatchBytesMax ? distinct_txn_keys(ops) : TxnKeys();
-  if (keys.size() > kTxnKeysMax) return over(keys.size(), "keys", kTxnKeysMax);
-  if (bytes > kTxnBytesMax) return over(bytes, "bytes of keys and values", kTxnBytesMax);
-  if (gets > kTxnKeysMax) return over(gets, "gets", kTxnKeysMax);
-  if (writes && stamps)
-    return base::fail(Code::invalid, "a transaction with writes returns no stamps; read in a separate transaction");
+  if (keys.size() > kTxnKeysMax) return over_txn_limit(keys.size(), "keys", kTxnKeysMax);
+  if (bytes > kTxnBytesMax) return over_txn_limit(bytes, "bytes of keys and values", kTxnBytesMax);
+  if (gets > kTxnKeysMax) return over_txn_limit(gets, "gets", kTxnKeysMax);
+  if (writes && stamps) return stamps_with_writes();
   for (const auto& [table, key] : keys) log_bytes += lock_bytes(table, key);
-  if (log_bytes > kBatchBytesMax) return over(log_bytes, "bytes of locks and values", kBatchBytesMax);
+  if (log_bytes > kBatchBytesMax) return over_txn_limit(log_bytes, "bytes of locks and values", kBatchBytesMax);
   return base::ok();
 }
 

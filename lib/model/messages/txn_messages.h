@@ -60,6 +60,13 @@ inline bool is_blind_write(const TxnOp& op) {
   return op.op == TxnOpKind::del || (op.op == TxnOpKind::put && !op.keep_ttl);
 }
 
+// The place of a txn.add request in a large transaction (large_txn.h).
+struct TxnPiece {
+  AttemptId upload{};  // random
+  uint32_t index = 0, count = 0;
+  CANTLE_FIELDS(upload, index, count)
+};
+
 struct TxnRequest {
   std::vector<TxnOp> ops;
   TxnSeq txnseq;  // of the caller's map of txn_home()'s table
@@ -67,10 +74,14 @@ struct TxnRequest {
   uint32_t deadline_ms = 0;
   std::optional<uint64_t> client{}, series{}, series_low{}, age_ms{};  // as in PutRequest; ignored without writes
   std::optional<Reservation> reservation{};  // with hold_ms, only in a transaction without writes
-  // An older server ignores these two.
+  // An older server ignores these four.
   std::optional<bool> fail_fast{};  // return UNAVAILABLE and NO_QUORUM instead of retrying
   std::optional<bool> partial{};    // gets only: skip the keys that are being written instead of waiting or retrying
-  CANTLE_FIELDS(ops, txnseq, hop, deadline_ms, client, series, series_low, age_ms, reservation, fail_fast, partial)
+  std::optional<bool> drain{};      // it helps to empty its tables, so it may exceed their max_bytes by a margin
+  std::optional<bool> renew{};      // the reservation's hold_ms counts from now, even if it is already held
+  std::optional<TxnPiece> piece{};  // txn.add only
+  CANTLE_FIELDS(ops, txnseq, hop, deadline_ms, client, series, series_low, age_ms, reservation, fail_fast, partial,
+                drain, renew, piece)
 };
 
 // The state of a key.
@@ -96,7 +107,8 @@ struct TxnReply {
   std::optional<std::vector<int64_t>> results{};  // the new value after each incr, in order
   // true: it committed, but `values` and `results` are missing, because this is a repeat or a server is older.
   std::optional<bool> results_lost{};
-  CANTLE_FIELDS(committed, failed, current, values, repeat, results, results_lost)
+  std::optional<uint32_t> next_piece{};  // txn.add: there is no outcome yet; send this piece
+  CANTLE_FIELDS(committed, failed, current, values, repeat, results, results_lost, next_piece)
 };
 
 // invalid or too_large, naming the operation: the list breaks a limit or a rule above.

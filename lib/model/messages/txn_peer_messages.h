@@ -61,8 +61,10 @@ struct TxnPartRequest {
   bool queues = false;                          // txn.prepare: also wait for older transactions
   bool yield = false;                           // txn.status and txn.read: only make the attempt stop queueing
   std::optional<std::vector<TxnPart>> parts{};  // makes this a batch, which is answered with a TxnBatchReply
+  bool large = false;                           // txn.prepare: return the locks as a span. Needs kLargeTxnFormat
+  bool renew = false;  // txn.read: extend the reservation; with `release`, instead of ending it
   CANTLE_FIELDS(table, table_uuid, txnseq, hop, deadline_ms, attempt, ops, started_ms, holds_locks, stamps_only, home,
-                locks, commit, reservation, release, read_bytes, partial, since, queues, yield, parts)
+                locks, commit, reservation, release, read_bytes, partial, since, queues, yield, parts, large, renew)
 };
 
 // Locates an operation whose key is already a routing key.

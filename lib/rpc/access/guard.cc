@@ -46,7 +46,7 @@ std::string objection(const access::Principal& who, const Call& call, bool regis
   // During a rolling upgrade, servers and tools rely on the "unknown method" error.
   if (!registered && (who.is_server || who.is_operator)) return {};
   if (rule.roles == 0) return "no role may call " + base::excerpt(call.method);
-  if (call.method == "txn") return txn_objection(who, call.params);
+  if (call.method == "txn" || call.method == "txn.add") return txn_objection(who, call.params);
   std::string scope;
   if ((rule.roles & (access::kReader | access::kWriter)) != 0) {
     const auto table = table_field(call.params);

@@ -3,6 +3,7 @@
 
 #include "lib/model/messages/txn_messages.h"
 #include "test/sim/quorum/quorum_world.h"
+#include "test/sim/txn/pieces.h"
 
 namespace cantle::sim {
 
@@ -30,6 +31,18 @@ inline model::TxnRequest draw_transfer(base::Random& random, uint64_t client, ui
                            .key = "k" + std::to_string(random.below(kBankAccounts)),
                            .by = by});
   return request;
+}
+
+// Sends some transfers as large transactions, with two more transfers in them.
+inline void send_transfer(QuorumWorld& world, Process& from, base::Random& random, model::TxnRequest request,
+                          Network::Reply done) {
+  if (random.chance(0.7)) {
+    const auto& server = world.hosts[random.below(world.hosts.size())]->id.name;
+    world.network.call(from, server + "/partd", Rpc{"txn", wire::encode(request)}, 400ms, std::move(done));
+    return;
+  }
+  for (int i = 0; i < 2; i++) std::ranges::move(draw_transfer(random, 0, 0).ops, std::back_inserter(request.ops));
+  PieceSender::send(world, from, request, 1 + random.below(4), std::move(done));
 }
 
 }  // namespace cantle::sim

@@ -72,7 +72,8 @@ class BankCluster {
     if (!writing) return;
     auto request = draw_transfer(random_, client, series);
     request.ops.push_back(counter(client, model::TxnOpKind::incr));
-    send(request, [=, this](const base::Result<model::TxnReply>& reply) {
+    send_transfer(world, clients_, random_, request, [=, this](const Network::Answer& answer) {
+      const auto reply = decode_answer<model::TxnReply>(answer);
       acknowledged += reply && reply->committed ? 1 : 0;
       clients_.after(world.scheduler.between(1ms, 100ms), [=, this] { transfer(client, series + 1); });
     });

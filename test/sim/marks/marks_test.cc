@@ -62,7 +62,7 @@ class MarkWorld {
   void transfer(uint64_t client) {
     if (!writing_) return;
     const auto request = draw_transfer(random_, client, ++series_[client]);
-    call({"txn", wire::encode(request)}, 400ms, [this, client](const Network::Answer& answer) {
+    send_transfer(world_, process_, random_, request, [this, client](const Network::Answer& answer) {
       transfers += answer ? 1 : 0;
       refused += !answer && answer.error().detail == model::kStandbyDetail ? 1 : 0;
       soon(30ms, [this, client] { transfer(client); });

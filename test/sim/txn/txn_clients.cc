@@ -8,6 +8,7 @@
 #include "cmd/partd/serving.h"
 #include "lib/model/key_mapping.h"
 #include "test/sim/daemons.h"
+#include "test/sim/txn/pieces.h"
 
 namespace cantle::sim {
 namespace {
@@ -91,7 +92,7 @@ TxnClients::TxnClients(QuorumWorld& world, uint64_t seed)
   // A repeated client request must say so in `age_ms`, which the network's duplicates would not.
   world_.network.never_double([](const std::any& request) {
     const auto& method = std::any_cast<const Rpc&>(request).method;
-    return method == "txn" || method == "append";
+    return method == "txn" || method == "txn.add" || method == "append";
   });
 }
 
@@ -208,7 +209,12 @@ void TxnClients::act(Client& client) {
   client.busy = true;
   client.server.clear();
   client.reservation.reset();
-  if (random_.chance(0.68)) return append(client, draw_cold_pair(), false);
+  if (uses_pieces_ && random_.chance(0.4)) {
+    std::vector<Key> keys;
+    for (int pair = 0; pair < 4; ++pair) std::ranges::move(draw_cold_pair(), std::back_inserter(keys));
+    return append(client, keys, false);
+  }
+  if (random_.chance(uses_pieces_ ? 0.2 : 0.68)) return append(client, draw_cold_pair(), false);
   const auto dice = random_.below(100);
   if (dice < 7) return get(client, draw_keys(1).front());
   if (dice < 10) return scan(client, key_at(0, random_.below(slots_)));
@@ -472,13 +478,29 @@ void TxnClients::send(Client& client) {
   const auto age_ms = static_cast<uint64_t>(base::to_ms(world_.scheduler.now() - write.began));
   write.request.age_ms = std::exchange(write.sent, true) ? std::max<uint64_t>(age_ms, 1) : 0;
   const auto& home = model::txn_home(write.request.ops);
-  call(client, {home.table, home.key}, encode_write(write),
-       [this, &client](const Network::Answer& answer) { answered(client, answer); });
+  if (uses_pieces_ && !write.plain && std::ranges::any_of(write.request.ops, model::is_write, &TxnOp::op) &&
+      random_.chance(0.8))
+    send_pieces(client);
+  else
+    call(client, {home.table, home.key}, encode_write(write),
+         [this, &client](const Network::Answer& answer) { answered(client, answer); });
   if (!random_.chance(0.1)) return;
   write.maybe = true;
   client.process.after(up_to(random_.chance(0.7) ? 5ms : 2000ms), [this, &client, copy = encode_write(write)] {
     if (running_) world_.network.call(client.process, any_server() + "/partd", copy, kCallTimeout, [](const auto&) {});
   });
+}
+
+void TxnClients::send_pieces(Client& client) {
+  auto request = client.write.request;
+  request.deadline_ms = random_.chance(0.9) ? 150 : 900;
+  PieceSender::send(world_, client.process, request, 1 + random_.below(4),
+                    [this, &client](const Network::Answer& answer) {
+                      const auto reply = decode_answer<model::TxnReply>(answer);
+                      if (!reply) client.last_error = to_string(reply.error());
+                      if (reply && reply->committed) ++counts_.large;
+                      if (running_ || client.persistent) answered(client, answer);
+                    });
 }
 
 void TxnClients::answered(Client& client, const Network::Answer& answer) {

@@ -38,14 +38,15 @@ class TxnClients {
   struct Counts {
     uint64_t commits = 0, checked_commits = 0, reads = 0, refusals = 0, repeats = 0, abandoned = 0;
     // Of successful transactions, by what they used.
-    uint64_t ranges = 0, stamps = 0, compares = 0, results = 0, reserved = 0;
+    uint64_t ranges = 0, stamps = 0, compares = 0, results = 0, reserved = 0, large = 0;
   };
   static std::vector<std::string> split_keys() { return {"k1", "k2", "k3", "k4"}; }
 
   TxnClients(QuorumWorld& world, uint64_t seed);
 
-  void start(uint64_t commits_per_second);  // across partitions
-  void stop() { running_ = false; }         // like a crash of all clients
+  void start(uint64_t commits_per_second);    // across partitions
+  void stop() { running_ = false; }           // like a crash of all clients
+  void use_pieces() { uses_pieces_ = true; }  // send most writes as large transactions
   // Runs the world until a transaction on every partition of the range table and on the hash table has committed.
   void commit_everywhere(Duration limit);
   // Reads every key and checks the history. The faults must have ended.
@@ -119,6 +120,7 @@ class TxnClients {
   void begin_write(Client& client, std::vector<model::TxnOp> ops, serializable::Transaction entry, bool plain);
   Rpc encode_write(const Write& write);
   void send(Client& client);
+  void send_pieces(Client& client);
   void answered(Client& client, const Network::Answer& answer);
   void committed(Client& client, const model::TxnReply& reply);
   void check_results(const Write& write, const model::TxnReply& reply);
@@ -131,7 +133,7 @@ class TxnClients {
   size_t slots_;  // keys in use at a time, in each table
   std::deque<Client> clients_;
   Client closer_;
-  bool running_ = false;
+  bool running_ = false, uses_pieces_ = false;
   uint64_t commits_per_second_ = 0;
   Instant started_{};
   bool burst_planned_ = false;

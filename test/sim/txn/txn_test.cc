@@ -26,10 +26,11 @@ class TxnWorld {
   TxnWorld(uint64_t seed, Faults faults)
       : faults_(faults), random_((seed * 67) + 11), world_(seed, draw_chaos()), clients_(world_, seed) {}
 
-  Verdict run() {
+  Verdict run(bool large = false) {
     world_.network.faults().late_max = kLateMax;
     world_.set_up();
-    clients_.start(faults_ == Faults::all_kinds ? 40 : 24);
+    if (large) clients_.use_pieces();
+    clients_.start(large ? 6 : faults_ == Faults::all_kinds ? 40 : 24);
     if (faults_ == Faults::half_working) world_.scheduler.after(500ms, [this] { begin_half_working(); });
     world_.run_faults();
     // Membership changes come with crashes and cuts of their own, so they can leave a partition without a majority.
@@ -108,6 +109,22 @@ class TxnWorld {
 Verdict run_txn(uint64_t seed) { return TxnWorld(seed, TxnWorld::Faults::all_kinds).run(); }
 Verdict run_txn_health(uint64_t seed) { return TxnWorld(seed, TxnWorld::Faults::half_working).run(); }
 const Simulation txn_simulation("txn", run_txn), txn_health_simulation("txn_health", run_txn_health);
+Verdict run_txn_large(uint64_t seed) { return TxnWorld(seed, TxnWorld::Faults::all_kinds).run(true); }
+const Simulation txn_large_simulation("txn_large", run_txn_large);
+
+TEST(SimTxn, large_transactions_are_strictly_serializable_under_every_fault) {
+  run_seeds("txn_large", 40, run_txn_large);
+}
+
+TEST(SimTxn, large_transactions_commit_while_the_faults_last) {
+  uint64_t commits = 0;
+  for (uint64_t seed = 1; seed <= 6; ++seed) {
+    TxnWorld world(seed, TxnWorld::Faults::all_kinds);
+    ASSERT_EQ(world.run(true).violation, "") << "seed " << seed;
+    commits += world.under_faults().large;
+  }
+  EXPECT_GT(commits, 60U);
+}
 
 TEST(SimTxn, transactions_are_strictly_serializable_under_every_fault) {
   struct Totals {

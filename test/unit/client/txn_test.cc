@@ -2,6 +2,7 @@
 #include <vector>
 
 #include "lib/client/client.h"
+#include "lib/client/txn/logic/piece_plan.h"
 #include "lib/model/messages/txn_messages.h"
 #include "test/unit/client/fake_cluster.h"
 
@@ -62,6 +63,43 @@ class ClientTxnTest : public testing::Test {
   Client client{loop, cluster, cluster, {.identity = {}, .retry = {.deadline = 30s}, .attempt = 20s}};
   std::vector<model::TxnRequest> requests;
 };
+
+TEST_F(ClientTxnTest, a_server_without_large_transactions_keeps_its_limits) {
+  std::vector<model::TxnOp> ops(model::kTxnKeysMax + 1, {Kind::put, "t"});
+  for (auto& op : ops) op.key = std::to_string(&op - ops.data());
+  const auto reply = txn(ops);
+  ASSERT_FALSE(reply);
+  EXPECT_EQ(reply.error().code, base::Code::too_large);
+  EXPECT_EQ(reply.error().text, "the transaction has 10001 keys; the limit is 10000; divide it");
+  EXPECT_TRUE(requests.empty());
+}
+
+TEST_F(ClientTxnTest, nothing_is_sent_beyond_the_limits_of_a_large_transaction) {
+  const auto refusal = [&](size_t count, const model::TxnOp& op) {
+    const auto reply = txn(std::vector(count, op));
+    return reply ? "" : reply.error().text;
+  };
+  EXPECT_EQ(refusal(100001, {Kind::incr, "t", "k"}),
+            "the transaction has 100001 increments; the limit is 100000; divide it");
+  EXPECT_TRUE(refusal(3, {Kind::put, "t", "k", std::string(model::kValueMax, 'v')}).starts_with("on key "));
+  EXPECT_EQ(client.counts().attempts, 0U);
+  EXPECT_FALSE(model::LargeTxnSize{.keys = model::kLargeTxnKeysMax + 1}.check());
+  EXPECT_FALSE(model::LargeTxnSize{.bytes = model::kLargeTxnBytesMax + 1}.check());
+}
+
+TEST_F(ClientTxnTest, every_piece_fits_in_a_request) {
+  std::vector<model::TxnOp> ops{{Kind::del, "t", "home"}, {Kind::del, "t", std::string(model::kKeyMax, '!')}};
+  for (int i = 0; i < 20000; i++)
+    ops.push_back({Kind::put, "t", std::to_string(i), std::string(i / 4 == 2000 ? model::kValueMax : 1, 'v')});
+  const auto plan = PiecePlan::make(ops, {{"t", cluster.maps.front()}}, PiecePlan::kPieceOps).value();
+  size_t sent = 0;
+  for (uint32_t index = 0; index < plan.count(); index++) {
+    const auto piece = plan.piece(ops, index);
+    EXPECT_TRUE(model::check_txn(piece)) << index;
+    sent += piece.size();
+  }
+  EXPECT_EQ(sent, ops.size());
+}
 
 TEST_F(ClientTxnTest, a_lost_reply_is_retried_with_the_same_sequence_number) {
   cluster.lost = [&](const std::string&) -> std::optional<base::Error> {

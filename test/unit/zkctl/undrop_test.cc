@@ -72,6 +72,17 @@ TEST(Undrop, unapplied_blocks_matter_only_on_a_majority) {
   EXPECT_TRUE(choose_sources(table, trash).front().unapplied);
 }
 
+TEST(Undrop, a_span_restores_the_locks_within_its_keys_and_version) {
+  using Kind = model::TxnEntryKind;
+  const auto result =
+      resolve_entries({}, {{"b", {.kind = Kind::write_lock}},
+                           {"c", {.kind = Kind::write_lock, .version = model::quorum_version({1}, {1})}},
+                           {"d", {.kind = Kind::write_lock}},
+                           {"home", {.kind = Kind::decision, .locks = {{"t", {}, "a", {}, "d"}}}}});
+  EXPECT_TRUE(result.committed.contains("b"));
+  EXPECT_EQ(result.unresolved.size(), 2U);
+}
+
 TEST(Undrop, a_write_lock_is_restored_only_with_its_decision) {
   using Kind = model::TxnEntryKind;
   model::TableUuid own, other;

@@ -1,6 +1,7 @@
 #include "cmd/partd/engine/log/txn_entries.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "cmd/partd/engine/catalog.h"
 #include "cmd/partd/engine/index/txn_rows.h"
@@ -13,7 +14,7 @@ namespace {
 
 uint64_t txn_entry_bytes(std::string_view key, const model::TxnEntry& entry) {
   uint64_t bytes = sizeof entry + key.size() + entry.home.key.size() + entry.value.size();
-  for (const auto& lock : entry.locks) bytes += sizeof lock + lock.key.size();
+  for (const auto& lock : entry.locks) bytes += sizeof lock + lock.key.size() + lock.end.size();
   return bytes;
 }
 
@@ -68,24 +69,57 @@ void TxnEntries::each_decision(const model::PartitionId& partition, const Each& 
   });
 }
 
-bool TxnEntries::live_bytes_exceed(uint64_t limit, base::Instant now) const {
-  if (bytes_ > limit && now >= recount_at_) {
-    uint64_t live = 0;
-    const Each add = [&](const std::string& key, const model::TxnEntry& entry) { live += txn_entry_bytes(key, entry); };
-    for (const auto& [partition, log] : catalog_.live()) {
-      each_lock(partition, {}, add);
-      each_decision(partition, add);
-    }
-    removed_bytes_ = bytes_ - std::min(live, bytes_);
-    recount_at_ = now + std::chrono::seconds(1);
+bool TxnEntries::any_lock(const model::PartitionId& partition, const model::Interval& keys, const Test& test,
+                          bool reverse) const {
+  std::vector<std::pair<model::Interval, const OfExtent*>> ranges;
+  each_part(partition, [&](const OfExtent& of, const model::Interval& held) {
+    if (auto range = held.intersect(keys); !range.empty()) ranges.emplace_back(std::move(range), &of);
+  });
+  std::ranges::sort(ranges,
+                    [&](const auto& a, const auto& b) { return reverse ? b.first < a.first : a.first < b.first; });
+  const auto test_key = [&](const auto& entry) {
+    return std::ranges::any_of(entry.second.held, [&](const model::TxnEntry& lock) { return test(entry.first, lock); });
+  };
+  return std::ranges::any_of(ranges, [&](const auto& entry) {
+    const auto& [range, of] = entry;
+    const auto first = of->locks.lower_bound(range.begin);
+    const auto end = range.end.empty() ? of->locks.end() : of->locks.lower_bound(range.end);
+    return reverse ? std::any_of(std::make_reverse_iterator(end), std::make_reverse_iterator(first), test_key)
+                   : std::any_of(first, end, test_key);
+  });
+}
+
+void TxnEntries::recount(base::Instant now) const {
+  if (now < recount_at_) return;
+  recount_at_ = now + std::chrono::seconds(1);
+  removed_bytes_ = bytes_ - large_bytes_;
+  removed_large_bytes_ = large_bytes_;
+  oldest_large_ms_ = UINT64_MAX;
+  const Each subtract = [&](const std::string& key, const model::TxnEntry& entry) {
+    auto& removed = entry.large ? removed_large_bytes_ : removed_bytes_;
+    removed -= std::min(removed, txn_entry_bytes(key, entry));
+    if (entry.large) oldest_large_ms_ = std::min(oldest_large_ms_, entry.started_ms);
+  };
+  for (const auto& [partition, log] : catalog_.live()) {
+    each_lock(partition, {}, subtract);
+    each_decision(partition, subtract);
   }
-  return bytes_ > limit + removed_bytes_;
+}
+
+bool TxnEntries::live_bytes_exceed(uint64_t limit, base::Instant now) const {
+  if (bytes_ - large_bytes_ > limit) recount(now);
+  return bytes_ - large_bytes_ > limit + removed_bytes_;
+}
+
+bool TxnEntries::live_large_bytes_exceed(uint64_t limit, base::Instant now) const {
+  if (large_bytes_ > limit) recount(now);
+  return large_bytes_ > limit + removed_large_bytes_;
 }
 
 base::Status TxnEntries::load(Source& index) {
   extents_.clear();
   stale_rows_.clear();
-  bytes_ = 0;
+  bytes_ = large_bytes_ = 0;
   return each_txn_row(index, "", [this](std::string_view, model::ExtentId extent, const model::RecordView& record) {
     apply(extent, record);
     return true;
@@ -102,12 +136,14 @@ TxnEntries::Previous TxnEntries::change_lock(OfExtent& of, const model::RecordVi
     previous = old - key.held.begin() < key.indexed ? Previous::indexed : Previous::logged;
     if (previous == Previous::indexed) key.indexed--;
     bytes_ -= txn_entry_bytes(record.key, *old);
+    if (old->large) large_bytes_ -= txn_entry_bytes(record.key, *old);
     key.held.erase(old);
   }
   if (record.op == model::Op::txn_put) {
     auto entry = model::decode_txn_entry(record);
     CHECK(entry);
     bytes_ += txn_entry_bytes(record.key, *entry);
+    if (entry->large) large_bytes_ += txn_entry_bytes(record.key, *entry);
     key.held.insert(indexed ? key.held.begin() + key.indexed++ : key.held.end(), std::move(*entry));
   }
   if (key.held.empty()) of.locks.erase(it);

@@ -31,13 +31,21 @@ class TxnEntries {
   uint64_t bytes() const { return bytes_; }
   // Leaves out the entries of removed replicas, which cannot be resolved and stay until the trash is freed. Those are
   // counted at most once a second.
+  // The locks of large transactions count only in the second.
   bool live_bytes_exceed(uint64_t limit, base::Instant now) const;
+  bool live_large_bytes_exceed(uint64_t limit, base::Instant now) const;
+  base::WallMs oldest_large_ms() const { return oldest_large_ms_; }  // its start, while that limit is exceeded
+  bool has_large_locks() const { return large_bytes_ != 0; }
   std::span<const model::TxnEntry> locks(const model::PartitionId& partition, std::string_view key) const;
   const model::TxnEntry* decision(const model::PartitionId& partition, std::string_view key,
                                   const model::AttemptId& attempt) const;
   using Each = std::function<void(const std::string& key, const model::TxnEntry& entry)>;
   void each_lock(const model::PartitionId& partition, const model::Interval& keys, const Each& each) const;
   void each_decision(const model::PartitionId& partition, const Each& each) const;
+  // Visits the locks in key order until `test` returns true.
+  using Test = std::function<bool(const std::string& key, const model::TxnEntry& lock)>;
+  bool any_lock(const model::PartitionId& partition, const model::Interval& keys, const Test& test,
+                bool reverse = false) const;
 
   // For the engine.
   base::Status load(Source& index);
@@ -67,6 +75,7 @@ class TxnEntries {
   const OfExtent* find(const model::PartitionId& partition, std::string_view key) const;
   void each_part(const model::PartitionId& partition,
                  const std::function<void(const OfExtent&, const model::Interval&)>& each) const;
+  void recount(base::Instant now) const;
   Previous change(model::ExtentId extent, const model::RecordView& record, bool indexed);
   Previous change_lock(OfExtent& of, const model::RecordView& record, const model::AttemptId& attempt, bool indexed);
   Previous change_decision(OfExtent& of, const model::RecordView& record, const model::AttemptId& attempt,
@@ -75,8 +84,9 @@ class TxnEntries {
   const Catalog& catalog_;
   std::map<model::ExtentId, OfExtent> extents_;  // none is empty
   std::vector<std::string> stale_rows_;          // of indexed entries that the log has removed or replaced
-  uint64_t bytes_ = 0;
-  mutable uint64_t removed_bytes_ = 0;
+  uint64_t bytes_ = 0, large_bytes_ = 0;         // the first includes the second
+  mutable uint64_t removed_bytes_ = 0, removed_large_bytes_ = 0;
+  mutable base::WallMs oldest_large_ms_ = 0;
   mutable base::Instant recount_at_{};
 };
 

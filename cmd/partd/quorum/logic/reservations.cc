@@ -78,6 +78,12 @@ std::optional<Blocker> Reservations::take(const Claim& claim, const KeyRange& ra
   return std::nullopt;
 }
 
+void Reservations::extend(const model::PartitionId& partition, uint64_t id, base::Instant until) {
+  if (const auto found = partitions_.find(partition); found != partitions_.end())
+    for (auto& e : found->second)
+      if (e.priority.reservation == id) e.until = std::max(e.until, until);
+}
+
 void Reservations::release(const model::PartitionId& partition, uint64_t id) {
   const auto found = partitions_.find(partition);
   if (found == partitions_.end()) return;

@@ -49,6 +49,7 @@ class Reservations {
   // Reserves nothing if an older reservation is in the way, and returns that.
   std::optional<Blocker> take(const Claim& claim, std::span<const std::string_view> keys);
   std::optional<Blocker> take(const Claim& claim, const KeyRange& range);
+  void extend(const model::PartitionId& partition, uint64_t id, base::Instant until);  // if it is still held
   void release(const model::PartitionId& partition, uint64_t id);
   void expire(base::Instant now);
 

@@ -1,6 +1,7 @@
 #include "cmd/partd/txn/logic/coordinator.h"
 
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
 #include "lib/base/check.h"
@@ -38,6 +39,19 @@ Coordinator::Coordinator(const std::vector<model::TxnOp>& ops, std::vector<std::
   for (const auto& indexes : parts_) key_parts_ += !model::is_range_check(ops[indexes.front()]);
 }
 
+Coordinator::Coordinator(std::vector<model::TxnOpKind> kinds, size_t home_ops, size_t range_checks, Options options)
+    : kinds_(std::move(kinds)), options_(options), writes_(true), large_(true) {
+  uint32_t first = 0;
+  for (const size_t count : {home_ops, kinds_.size() - home_ops - range_checks, range_checks}) {
+    if (count == 0) continue;
+    auto& indexes = parts_.emplace_back(count);
+    std::iota(indexes.begin(), indexes.end(), first);
+    first = indexes.back() + 1;
+  }
+  key_parts_ = parts_.size() - (range_checks != 0 ? 1 : 0);
+  replies_.resize(parts_.size());
+}
+
 Next Coordinator::send(Step step, size_t first, size_t end, bool holds_locks) {
   CHECK(awaited_ == 0 && first < end && end <= parts_.size());
   CHECK(!at_home(step) || end == 1);
@@ -61,6 +75,13 @@ Next Coordinator::start() {
 
 Next Coordinator::prepare_or_commit() {
   if (parts_.size() == 1) return send(Step::commit, 0, 1, false);
+  if (large_) {
+    // Without other locks it may wait for any transaction, so those with the same home key take turns.
+    prepares_rest_ = key_parts_ > 1;
+    auto home = send(Step::prepare, 0, 1, false);
+    home.sends.front().step = Step::prepare_home;
+    return home;
+  }
   // Without locks at their homes, two transactions could each insert into the other's range.
   const size_t first = (writes_ && has_ranges()) || (queues_ && key_parts_ >= kPrepareHomeParts) ? 0 : 1;
   auto next = send(Step::prepare, first, key_parts_, key_parts_ - first > 1);
@@ -137,6 +158,7 @@ Next Coordinator::replied(size_t part, base::Result<model::TxnPartReply> reply) 
 Next Coordinator::round_ended() {
   // A failed check stands on its own. Any other failure counts only if all checks hold.
   if (error_ && (!failure_ || !*failure_)) return end(base::fail(*error_));
+  if (std::exchange(prepares_rest_, false) && (!failure_ || !*failure_)) return send(Step::prepare, 1, 2, true);
   if (!failure_ && step_ == Step::prepare && !writes_) return send(Step::read_locked, 0, 1, true);
   if (!failure_ && step_ == Step::read && key_parts_ > 1) return send(Step::read_again, 0, key_parts_, false);
   if (has_ranges() && step_ != Step::check_ranges && step_ != Step::commit && (!failure_ || !*failure_))
@@ -190,6 +212,7 @@ Next Coordinator::end(base::Result<model::TxnReply> answer) {
 }
 
 std::vector<model::TxnKey> Coordinator::take_locks() {
+  if (large_) locks_.swap(home_locks_);  // the home goes first, because a refusal waits for its key
   std::ranges::move(home_locks_, std::back_inserter(locks_));
   home_locks_.clear();
   return std::exchange(locks_, {});

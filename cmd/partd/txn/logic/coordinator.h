@@ -3,6 +3,7 @@
 //   with writes   [look_up]  prepare the other parts  decide at the home  (then resolve the locks)
 //   with writes and range checks
 //                 [look_up]  prepare all parts  check the ranges  decide at the home  (then resolve the locks)
+//   large         [look_up]  prepare the home key  prepare the others  [check the ranges]  decide at the home
 //   read-only     read all parts  compare their positions, or else read them again and compare the stamps
 //   read-only, after kOptimisticReads conflicts
 //                 prepare the other parts, with shared locks  read the home  (then release the locks)
@@ -74,6 +75,8 @@ class Coordinator {
   // `parts`: the indexes in `ops` for each partition, ascending. The first part is the home. Range checks are in
   // parts of their own, after all others.
   Coordinator(const std::vector<model::TxnOp>& ops, std::vector<std::vector<uint32_t>> parts, Options options);
+  // A large transaction has up to three parts: its home key, all other keys, and its range checks.
+  Coordinator(std::vector<model::TxnOpKind> kinds, size_t home_ops, size_t range_checks, Options options);
 
   Next start();
   Next replied(size_t part, base::Result<model::TxnPartReply> reply);
@@ -103,7 +106,8 @@ class Coordinator {
   std::vector<model::TxnOpKind> kinds_;
   std::vector<std::vector<uint32_t>> parts_;
   Options options_;
-  bool writes_ = false, queues_ = false;
+  bool writes_ = false, queues_ = false, large_ = false;
+  bool prepares_rest_ = false;  // after the home
   Step step_ = Step::read;
   size_t awaited_ = 0, key_parts_ = 0, read_bytes_ = 0;
   std::vector<model::TxnPartReply> replies_;  // by part

@@ -462,6 +462,7 @@ Evaluation prepare(const Slot& slot, const model::TxnPartRequest& request,
   std::vector<model::Record> records;
   records.reserve(part.keys().size());
   model::TxnEntry lock{TxnEntryKind::shared_lock, request.attempt, {}, request.started_ms, request.home};
+  lock.large = request.large;
   for (const auto& wanted : part.keys()) {
     lock.kind = wanted.exclusive ? TxnEntryKind::write_lock : TxnEntryKind::shared_lock;
     if (wanted.exclusive) {
@@ -475,6 +476,11 @@ Evaluation prepare(const Slot& slot, const model::TxnPartRequest& request,
   auto out = part.finish(std::move(records));
   if (!out.reply) return out;
   add_stamps(request, {slot.judge.store().partition, slot.epoch, slot.judge.last_uncommitted()}, out.reply->result);
+  if (request.large) {
+    out.reply->locks.push_back({request.table, request.table_uuid, std::string(part.keys().front().key),
+                                out.records.back().version, std::string(part.keys().back().key) + '\0'});
+    return out;
+  }
   out.reply->locks.reserve(out.records.size());
   for (const auto& record : out.records)
     if (record.op == Op::txn_put)
@@ -568,6 +574,8 @@ Evaluation read(const quorum::Judge& judge, model::Epoch epoch, const model::Txn
 model::TxnPartReply status(const quorum::Judge& judge, const model::TxnPartRequest& request, bool running,
                            const model::TxnEntry* decision) {
   model::TxnPartReply reply;
+  // Only the home's resolver commits spans, and it deletes the decision afterwards.
+  if (decision != nullptr && std::ranges::any_of(decision->locks, model::is_span)) return {.pending = true};
   if (decision != nullptr) {
     reply.locks = split_locks(request.locks, decision->locks).first;
     return reply;

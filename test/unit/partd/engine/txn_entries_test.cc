@@ -84,6 +84,30 @@ TEST(TxnEntries, a_lock_is_shown_once_it_is_committed_and_is_no_record) {
   EXPECT_EQ(s.all(1), Rows{});
 }
 
+TEST(TxnEntries, large_locks_and_spans_survive_a_restart_and_have_their_own_budget) {
+  TxnStore s;
+  s.lead();
+  const std::vector<model::TxnKey> spans{{"t", {}, "a", model::quorum_version({1}, {2}), "b"}};
+  s.add(model::txn_put_record("a", {TxnEntryKind::write_lock,
+                                    s.attempt,
+                                    {},
+                                    7,
+                                    {"t", {}, "home"},
+                                    model::Op::put,
+                                    std::string(5000, 'v'),
+                                    0,
+                                    {},
+                                    true}));
+  s.add(model::txn_put_record("home", {.kind = TxnEntryKind::decision, .attempt = s.attempt, .locks = spans}));
+  s.flush();
+  s.lose_power();
+  const auto& entries = s.engine->txn_entries();
+  EXPECT_EQ(entries.decision(partition(1), "home", s.attempt)->locks, spans);
+  EXPECT_FALSE(entries.live_bytes_exceed(4000, {}));
+  EXPECT_TRUE(entries.live_large_bytes_exceed(4000, {}));
+  EXPECT_EQ(entries.oldest_large_ms(), 7U);
+}
+
 TEST(TxnEntries, memory_and_index_agree_with_a_model_through_flushes_and_power_failures) {
   for (uint64_t seed = 1; seed <= 20; seed++) {
     base::SeededRandom random(seed);

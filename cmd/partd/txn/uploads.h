@@ -1,0 +1,73 @@
+// Uploads: the large transactions (lib/model/messages/large_txn.h) that this server is receiving or coordinating.
+//
+// They are kept encoded and only in memory. A client whose upload was lost is told to start again.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "lib/model/messages/large_txn.h"
+
+namespace cantle::partd::txn {
+
+constexpr size_t kUploadsMax = 1024;
+constexpr size_t kUploadsBytesMax = size_t{512} << 20;
+constexpr base::Duration kUploadIdleMax = std::chrono::seconds(30);
+constexpr size_t kChunkKeys = 2048;
+
+inline bool has_relative_ttl(const model::TxnOp& op) {
+  return op.op != model::TxnOpKind::del && !op.expires_ms && op.ttl_ms.value_or(0) != 0;
+}
+
+// Consecutive operations on one table: as many as a leader evaluates at once.
+struct Chunk {
+  std::string table;
+  uint32_t count = 0;
+  std::string ops{};  // an encoded list; they do not name their table
+};
+
+struct Upload {
+  std::vector<model::TxnOp> home{};  // the first piece
+  std::vector<Chunk> keys{}, ranges{};
+  std::vector<model::TxnOpKind> kinds{};  // of all operations
+  size_t range_checks = 0;
+  std::map<std::string, model::TableUuid> tables{};
+  std::vector<model::TxnOp> with_ttl{};  // the first operation with a relative TTL, if any
+  size_t bytes = 0;
+  base::Instant renew_at{};  // of its reservation
+};
+
+class Uploads {
+ public:
+  struct Added {
+    std::shared_ptr<Upload> upload{};  // null if it is unknown
+    uint32_t next = 0;                 // the piece count once the upload is complete, which is reported only once
+  };
+  // `ops` are valid, and have routing keys and table UUIDs. An error discards the upload.
+  base::Result<Added> add(const model::TxnPiece& piece, std::vector<model::TxnOp> ops, base::Instant now);
+  void expire(base::Instant now);
+
+ private:
+  struct Partial {
+    base::Status add(std::vector<model::TxnOp> ops);
+    base::Status note(const model::TxnOp& op, bool begins_piece);
+    void add_chunk(std::span<model::TxnOp> ops) const;
+
+    std::shared_ptr<Upload> upload{};
+    uint32_t count = 0, next = 0;
+    base::Instant used{};
+    model::LargeTxnSize size{};
+    std::pair<std::string, std::string> last{};  // table and key
+  };
+  base::Status check_budget();
+
+  std::map<model::AttemptId, Partial> partial_;
+  std::vector<std::weak_ptr<const Upload>> all_;
+};
+
+}  // namespace cantle::partd::txn
