@@ -284,24 +284,78 @@ void open_library(lua_State* lua, lua_CFunction open, int results = 0) {
   lua_call(lua, 0, results);
 }
 
-void open_json(lua_State* lua) {
-  open_library(lua, luaopen_cjson, 1);
-  for (const char* name : {"new", "encode_sparse_array"}) {  // these would bypass guard_encode
-    lua_pushnil(lua);
-    lua_setfield(lua, -2, name);
+struct OptionalLibrary {
+  const char* name;
+  lua_CFunction open;
+};
+constexpr OptionalLibrary kOptionalLibraries[] = {
+    {"bit", luaopen_bit}, {"cjson", luaopen_cjson}, {"cmsgpack", open_cmsgpack}, {"struct", open_struct}};
+
+// The argument is an index in kOptionalLibraries.
+int open_guarded(lua_State* lua) {
+  const auto& library = kOptionalLibraries[lua_tointeger(lua, 1)];
+  open_library(lua, library.open, 1);
+  lua_pushvalue(lua, -1);
+  lua_setglobal(lua, library.name);
+  if (library.open == luaopen_bit) guard(lua, "bit", "tohex", guard_tohex);
+  if (library.open == luaopen_cjson) {
+    for (const char* name : {"new", "encode_sparse_array"}) {  // these would bypass guard_encode
+      lua_pushnil(lua);
+      lua_setfield(lua, -2, name);
+    }
+    guard(lua, "cjson", "encode", guard_encode);
+    guard(lua, "cjson", "decode", guard_decode);
   }
-  lua_setglobal(lua, "cjson");
-  guard(lua, "cjson", "encode", guard_encode);
-  guard(lua, "cjson", "decode", guard_decode);
+  make_read_only(lua);
+  return 1;
+}
+
+// A script can intercept assignments to the global table. So the library is opened in another one, and only once.
+void push_optional_library(lua_State* lua, const OptionalLibrary& library) {
+  lua_getfield(lua, LUA_REGISTRYINDEX, library.name);
+  if (!lua_isnil(lua, -1)) return;
+  lua_pushvalue(lua, LUA_GLOBALSINDEX);
+  lua_pushcfunction(lua, open_guarded);
+  lua_pushinteger(lua, &library - kOptionalLibraries);
+  lua_newtable(lua);
+  lua_replace(lua, LUA_GLOBALSINDEX);
+  const bool ok = lua_pcall(lua, 1, 1, 0) == 0;
+  lua_insert(lua, -2);
+  lua_replace(lua, LUA_GLOBALSINDEX);
+  if (!ok) lua_error(lua);
+  lua_pushvalue(lua, -1);
+  lua_setfield(lua, LUA_REGISTRYINDEX, library.name);
+}
+
+int refuse_unknown_name(lua_State* lua) {
+  return luaL_error(lua, "Script attempted to access nonexistent global variable '%s'", luaL_checkstring(lua, 2));
+}
+
+// The __index function of the global table.
+int open_on_first_use(lua_State* lua) {
+  luaL_checktype(lua, 1, LUA_TTABLE);
+  for (const auto& library : kOptionalLibraries) {
+    if (text_at(lua, 2) != library.name) continue;
+    push_optional_library(lua, library);
+    lua_pushvalue(lua, 2);
+    lua_pushvalue(lua, -2);
+    lua_rawset(lua, 1);
+    return 1;
+  }
+  return refuse_unknown_name(lua);
+}
+
+// Applies to the table on top of the stack.
+void handle_unknown_names(lua_State* lua, lua_CFunction handler) {
+  lua_pushcfunction(lua, handler);
+  wrap_in_table(lua, "__index");
+  lua_setmetatable(lua, -2);
 }
 
 }  // namespace
 
 void open_sandbox(lua_State* lua, uint32_t random_seed) {
-  for (const auto open :
-       {luaopen_base, luaopen_table, luaopen_string, luaopen_math, luaopen_bit, open_cmsgpack, open_struct})
-    open_library(lua, open);
-  open_json(lua);
+  for (const auto open : {luaopen_base, luaopen_table, luaopen_string, luaopen_math}) open_library(lua, open);
   open_random(lua, random_seed);
   for (const char* name : {"coroutine", "dofile", "load", "loadfile", "newproxy", "print"}) {
     lua_pushnil(lua);
@@ -312,7 +366,6 @@ void open_sandbox(lua_State* lua, uint32_t random_seed) {
   guard(lua, "_G", "unpack", guard_unpack);
   guard(lua, "_G", "setmetatable", guard_setmetatable);
   guard(lua, "_G", "loadstring", guard_loadstring);
-  guard(lua, "bit", "tohex", guard_tohex);
   guard(lua, "table", "insert", guard_insert);
   guard(lua, "table", "sort", guard_sort);
   guard(lua, "string", "rep", guard_rep);
@@ -320,25 +373,22 @@ void open_sandbox(lua_State* lua, uint32_t random_seed) {
   guard(lua, "string", "match", guard_match);
   guard(lua, "string", "gsub", guard_gsub);
   for (const char* name : {"gmatch", "gfind"}) guard(lua, "string", name, guard_gmatch);
+  lua_pushvalue(lua, LUA_GLOBALSINDEX);
+  handle_unknown_names(lua, open_on_first_use);
+  lua_pop(lua, 1);
 }
 
 void make_strict(lua_State* lua) {
-  lua_pushcfunction(lua, [](lua_State* l) {
-    return luaL_error(l, "Script attempted to access nonexistent global variable '%s'", luaL_checkstring(l, 2));
-  });
-  wrap_in_table(lua, "__index");
-  lua_setmetatable(lua, -2);
+  handle_unknown_names(lua, refuse_unknown_name);
   make_read_only(lua);
 }
 
 void push_environment(lua_State* lua) {
-  for (const char* name : {"redis", "cjson", "cmsgpack", "struct", "bit"}) {
-    lua_getglobal(lua, name);
-    make_read_only(lua);
-    lua_setglobal(lua, name);
-  }
+  lua_getglobal(lua, "redis");
+  make_read_only(lua);
+  lua_setglobal(lua, "redis");
   lua_pushvalue(lua, LUA_GLOBALSINDEX);
-  make_strict(lua);
+  make_read_only(lua);
   lua_pushvalue(lua, -1);
   lua_setglobal(lua, "_G");
 }

@@ -10,6 +10,7 @@ namespace cantle::respgate {
 
 constexpr size_t kScriptEncodedMax = size_t{16} << 20;  // of one value in JSON or MessagePack
 
+// bit, cjson, cmsgpack and struct are opened when a script first names them.
 void open_sandbox(lua_State* lua, uint32_t random_seed);
 int open_cmsgpack(lua_State* lua);
 int open_struct(lua_State* lua);
