@@ -280,3 +280,11 @@ groups:
         annotations:
           summary: "Table {{ $labels.table }} refuses writes, and no mirror job keeps it current"
           description: "This may be an old primary or an unfinished restore; zkctl status shows the fix."
+
+      - alert: CantleRedisRefusals
+        expr: increase(cantle_redis_refusals_total[5m]) > 0
+        for: 6m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps refusing Redis commands"
+          description: "A queue may have stopped. Search the gateway's log for command_refused."

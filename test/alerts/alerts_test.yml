@@ -488,3 +488,16 @@ tests:
             exp_annotations:
               summary: Table bad refuses writes, and no mirror job keeps it current
               description: This may be an old primary or an unfinished restore; zkctl status shows the fix.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_redis_refusals_total{instance="bad"}', values: 0+1x20}
+      - {series: 'cantle_redis_refusals_total{instance="once"}', values: 0x5 9x15}
+    alert_rule_test:
+      - alertname: CantleRedisRefusals
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {instance: bad, severity: warning}
+            exp_annotations:
+              summary: bad keeps refusing Redis commands
+              description: A queue may have stopped. Search the gateway's log for command_refused.

@@ -52,7 +52,13 @@ Outcome run_handler(const Call& call) {
     prefetch.add(command, call.args, call.view.db);
     prefetch.run();
   }
+  const auto write_uses = call.view.workspace.write_uses;
   auto outcome = std::get<DataHandler>(command.handler)(call);
+  if (call.view.workspace.write_uses != write_uses && (command.has(Command::write) || command.name == "function")) {
+    const bool found = outcome && outcome->kind > Reply::Kind::null_array &&
+                       (outcome->kind != Reply::Kind::integer || outcome->number != 0);
+    call.view.drain.note(command.name, call.args, found);
+  }
   if (outcome && outcome->oversized()) call.view.exceed("the reply size is out of range: the limit is 64 MiB");
   if (outcome && command.has(Command::read) && !command.has(Command::script))
     for (const auto at : positions) ++(call.view.exists(call.args[at]) ? call.view.hits : call.view.misses);

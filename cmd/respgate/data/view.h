@@ -16,6 +16,7 @@
 #include "cmd/respgate/data/value.h"
 #include "cmd/respgate/pubsub/message.h"
 #include "cmd/respgate/script/script_ref.h"
+#include "cmd/respgate/txn/logic/drain_rule.h"
 #include "lib/base/random.h"
 #include "lib/model/messages/txn_messages.h"
 #include "lib/redis/keys.h"
@@ -102,6 +103,7 @@ class View {
   WaitQueue::Turn turn;
   std::optional<Wait> wait;
   Args undo;
+  DrainRule drain;
   ScriptRef script{};  // of the current step
 
  private:

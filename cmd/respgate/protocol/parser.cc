@@ -132,7 +132,8 @@ base::Result<bool> Parser::read_argument() {
     const auto length = parse_integer(line->substr(1));
     if (!length || *length < 0) return protocol_error("invalid bulk length");
     if (args_bytes_ + kArgumentOverhead + static_cast<size_t>(*length) > kRequestBytesMax)
-      return protocol_error("invalid bulk length: a request is limited to 16 MiB");
+      return base::fail(base::Code::too_large,
+                        "ERR Protocol error: invalid bulk length: a request is limited to 16 MiB");
     length_ = *length;
   }
   if (input_.size() - position_ < *length_ + 2) return false;

@@ -49,6 +49,7 @@ class Interpreter {
   Outcome run_script(const Call& call, const Script& script) {
     TRY_ASSIGN(const auto input, script_input(call.args));
     api_.read_only = call.command.has(Command::read) || (script.flags.value_or(0) & kScriptNoWrites) != 0;
+    if ((script.flags.value_or(0) & kScriptAllowOom) != 0) view_.drain.allow();
     execute([&](lua_State* lua) {
       push_strings(lua, input.keys);
       lua_setglobal(lua, "KEYS");
@@ -86,6 +87,7 @@ class Interpreter {
     api_.read_only = (function.flags & kScriptNoWrites) != 0;
     if (call.command.has(Command::read) && !api_.read_only)
       return refuse("Can not execute a script with write flag using *_ro command.");
+    if ((function.flags & kScriptAllowOom) != 0) view_.drain.allow();
     execute([&](lua_State* lua) {
       lua_rawgeti(lua, LUA_REGISTRYINDEX, function.callback);
       push_strings(lua, input.keys);

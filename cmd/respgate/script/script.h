@@ -11,10 +11,10 @@
 
 namespace cantle::respgate {
 
-// Bit i of a set of flags is name i. Only no-writes means anything on a gateway.
+// Bit i of a set of flags is name i. Only the first two mean anything on a gateway.
 constexpr std::array<std::string_view, 5> kScriptFlags{"no-writes", "allow-oom", "allow-stale", "no-cluster",
                                                        "allow-cross-slot-keys"};
-constexpr unsigned kScriptNoWrites = 1;
+constexpr unsigned kScriptNoWrites = 1, kScriptAllowOom = 2;
 unsigned script_flag(std::string_view name);  // 0 if unknown
 
 struct Script {

@@ -9,6 +9,12 @@ namespace cantle::respgate {
 namespace {
 
 constexpr size_t kQuotedMax = 128;  // bytes of a request that an error repeats
+constexpr size_t kMultiBytesMax = size_t{192} << 20;
+
+// The client gets an error before the limit on buffers would close its connection.
+size_t multi_limit(const Caller& caller) {
+  return std::clamp(caller.gateway.options.buffered_bytes_max / 4 * 3, kRequestBytesMax, kMultiBytesMax);
+}
 
 // In RESP2, other replies could not be told from messages.
 bool only_receives(const Caller& caller) { return !caller.resp3 && caller.subscribed(); }
@@ -30,8 +36,9 @@ base::Status check_request(const Caller& caller, const Command* command, const A
   if (!caller.db && command->uses_data()) return no_database_error();
   if (!caller.multi || command->has(Command::unqueued)) return base::ok();
   if (std::holds_alternative<AsyncHandler>(command->handler)) return refuse("Command not allowed inside a transaction");
-  if (caller.multi->bytes + size_of(args) > kRequestBytesMax)
-    return refuse("a transaction is limited to 16 MiB of commands");
+  if (caller.multi->bytes + size_of(args) > multi_limit(caller))
+    return base::fail(base::Code::too_large, "ERR a transaction is limited to " +
+                                                 std::to_string(multi_limit(caller) >> 20) + " MiB of commands");
   return base::ok();
 }
 
@@ -74,8 +81,8 @@ base::Status start_exec(Caller& caller, Unit& unit) {
   auto db = caller.db;  // the block may yet be aborted
   for (auto& step : multi.steps) {
     prepare(caller, db, step);
-    bytes += size_of(step.args) + (step.ready ? step.ready->bytes() : 0);
-    if (bytes > kReplyBytesMax) return refuse("the transaction needs more than 64 MiB for its commands and replies");
+    bytes += step.ready ? step.ready->bytes() : 0;
+    if (bytes > kReplyBytesMax) return refuse("the transaction needs more than 64 MiB for its replies");
   }
   unit.exec = true;
   unit.steps = std::move(multi.steps);
@@ -100,8 +107,9 @@ base::Status fill_unit(Caller& caller, Step&& step, Unit& unit) {
   return base::ok();
 }
 
-void reject_request(Caller& caller, Step step, const std::string& error, Unit& unit) {
-  fail_unit(unit, error);
+void reject_request(Caller& caller, Step step, const base::Error& error, Unit& unit) {
+  fail_unit(unit, error.text);
+  unit.refused = error.code == base::Code::too_large && caller.multi && !caller.multi->failed;
   step.ready = unit.reply;
   track_select(caller.db, step);
   if (caller.multi) caller.multi->failed = true;
@@ -109,7 +117,7 @@ void reject_request(Caller& caller, Step step, const std::string& error, Unit& u
   if (unit.name != "exec" || !caller.table) return;
   caller.multi.reset();
   caller.unwatch();
-  unit.reply.text = "EXECABORT Transaction discarded because of: " + error.substr(4);
+  unit.reply.text = "EXECABORT Transaction discarded because of: " + error.text.substr(4);
 }
 
 }  // namespace
@@ -118,7 +126,7 @@ Unit admit(Caller& caller, const Command* command, Args args, const base::Status
   Unit unit{.client = caller.id, .subscriptions = &caller.gateway.broker.subscriptions};
   if (command != nullptr) caller.last_command = unit.name = command->name;
   if (const auto valid = allowed ? check_request(caller, command, args) : allowed; !valid || command == nullptr)
-    reject_request(caller, {command, std::move(args)}, valid.error().text, unit);
+    reject_request(caller, {command, std::move(args)}, valid.error(), unit);
   else if (const auto filled = fill_unit(caller, {command, std::move(args)}, unit); !filled)
     unit.reply = Reply::error(filled.error().text);
   unit.resp3 = caller.resp3;

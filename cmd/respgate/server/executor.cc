@@ -13,6 +13,8 @@ namespace {
 
 constexpr int kDeadlineLossDivisor = 10;
 constexpr int kQueueGraceDivisor = 4;
+constexpr std::chrono::seconds kContendedTime{5};
+constexpr size_t kContendedKeysMax = 65536, kContendedKeysPerJob = 64;
 
 bool only_overwrites(const Unit* unit) {
   return !unit->exec && !unit->steps[0].ready && is_blind_write(*unit->steps[0].command, unit->steps[0].args);
@@ -146,29 +148,56 @@ void Executor::run_next(const std::shared_ptr<Queue>& queue) {
   std::vector<Unit*> units;
   do {
     queue->running.splice(queue->running.end(), waiting, waiting.begin());
-    const auto& [job, keys] = queue->running.back();
+    const auto& [job, keys, extended] = queue->running.back();
     units.insert(units.end(), job.units.begin(), job.units.end());
     for (const auto& key : keys) holders_.try_emplace(key, queue);
   } while (!waiting.empty() && units.size() + waiting.front().job.units.size() <= kUnitsPerTransaction &&
            waiting.front().job.deadline - deadline < table.timeout() / kDeadlineLossDivisor);
   auto done = [this, queue = queue, &loop] {
+    learn(*queue, loop.now());
     for (auto& writer : queue->running) std::exchange(writer.job.done, nullptr)();
     if (queue->waiting.empty()) return run_next(queue);
     loop.defer(lifetime_.guard([this, queue] { run_next(queue); }));
   };
-  start({table, std::move(units), deadline, std::move(done)});
+  queue->traits = {.contended = is_contended(*queue, loop.now())};
+  start({table, std::move(units), deadline, std::move(done)}, &queue->traits);
 }
 
-void Executor::start(UnitJob job) {
+// For a single key, repeating a compare-and-swap costs less than a reservation.
+bool Executor::is_contended(const Queue& queue, base::Instant now) const {
+  if (contended_until_.empty()) return false;
+  bool several = false, contended = false;
+  for (const auto& writer : queue.running)
+    for (const auto& key : writer.keys) {
+      several = several || key != queue.running.front().keys.front();
+      const auto found = contended_until_.find(key);
+      contended = contended || (found != contended_until_.end() && now < found->second);
+    }
+  return several && contended;
+}
+
+void Executor::learn(Queue& queue, base::Instant now) {
+  if (queue.traits.large)
+    for (auto& writer : queue.waiting)
+      if (!std::exchange(writer.extended, true)) writer.job.deadline = now + writer.job.table.timeout();
+  if (!queue.traits.conflicted) return;
+  if (contended_until_.size() > kContendedKeysMax) contended_until_.clear();
+  for (const auto& writer : queue.running)
+    for (size_t i = 0; i < std::min(writer.keys.size(), kContendedKeysPerJob); ++i)
+      contended_until_[writer.keys[i]] = now + kContendedTime;
+}
+
+void Executor::start(UnitJob job, TxnTraits* traits) {
   struct Run {
     UnitJob work;
     std::vector<std::string> written{};
   };
   const auto run = std::make_shared<Run>(Run{std::move(job)});
   const auto started = fibers_.start(
-      [this, &state = *run](Fiber& fiber) {
+      [this, traits, &state = *run](Fiber& fiber) {
         ClusterStore store(state.work.table, fiber, resources, state.work.deadline);
-        state.written = run_transaction(store, std::move(state.work.units));
+        TxnTraits unused;
+        state.written = run_transaction(store, std::move(state.work.units), traits != nullptr ? *traits : unused);
       },
       [this, run] {
         // First, so that blocked clients are served before the writer's next command.

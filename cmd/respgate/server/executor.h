@@ -4,6 +4,9 @@
 // it, and the jobs that waited then commit together as one transaction. This affects only speed: the version checks
 // keep every order correct. A job never waits for a second transaction's keys.
 //
+// Other gateways are not part of this queue. After a conflict, the keys count as contended for a while. Their
+// transactions then reserve them, so the gateways take turns.
+//
 // Readers never wait for a transaction. Those of one key that arrive in the same loop iteration share one.
 //
 // Plain requests bypass all this: a single one is sent directly, and a pipeline of them goes to GroupCommit.
@@ -16,6 +19,7 @@
 
 #include "cmd/respgate/server/group_commit.h"
 #include "cmd/respgate/server/table.h"
+#include "cmd/respgate/server/transaction.h"
 #include "cmd/respgate/server/unit.h"
 #include "cmd/respgate/txn/cluster_store.h"
 #include "lib/base/lifetime.h"
@@ -39,9 +43,11 @@ class Executor {
   struct Writer {
     UnitJob job;
     absl::InlinedVector<Key, 2> keys{};  // named by commands that may write
+    bool extended = false;               // its deadline, after a large transaction
   };
   struct Queue {
     std::list<Writer> running, waiting;
+    TxnTraits traits;  // of the running jobs
   };
   struct ReadBatch {
     UnitJob job;
@@ -56,11 +62,14 @@ class Executor {
   void start_reads();
   void queue_or_start(UnitJob job);
   void run_next(const std::shared_ptr<Queue>& queue);
-  void start(UnitJob job);
+  bool is_contended(const Queue& queue, base::Instant now) const;
+  void learn(Queue& queue, base::Instant now);
+  void start(UnitJob job, TxnTraits* traits = nullptr);
 
   absl::flat_hash_map<Key, std::shared_ptr<Queue>> holders_;  // the keys of running jobs
-  std::vector<ReadBatch> reads_;                              // not yet started
-  absl::flat_hash_map<Key, size_t> open_reads_;               // indexes in reads_
+  absl::flat_hash_map<Key, base::Instant> contended_until_;
+  std::vector<ReadBatch> reads_;                 // not yet started
+  absl::flat_hash_map<Key, size_t> open_reads_;  // indexes in reads_
   GroupCommit groups_{[this](UnitJob job) { queue_or_start(std::move(job)); }, on_written};
   Fibers fibers_ = Fibers();
   base::Lifetime lifetime_;

@@ -28,6 +28,7 @@ void GatewayState::record(const Caller& caller, const Unit& unit, base::Duration
   const auto error = error_label(unit.reply);
   if (options.observe) options.observe(unit.name, error, took);
   statistics.record(unit, took, loop.now());
+  if (unit.refused) refusals.add(unit, caller.peer, loop.now());
   if (slow_log.threshold.count() > 0 && took >= slow_log.threshold)
     slow_log.add({0, loop.wall_ms(), took, caller.token_id, caller.peer, caller.name}, unit);
   // A script can return any error, but that does not abort its unit.

@@ -43,6 +43,7 @@ struct GatewayState {
   base::Instant short_of_space_until{};
   Statistics statistics;
   SlowLog slow_log;
+  RefusalLog refusals;
   uint64_t push_backs = 0, failed_push_backs = 0;
 
   ScriptCache scripts;

@@ -51,10 +51,12 @@ bool Pipeline::read_request() {
   if (!request_.empty()) return true;
   auto next = parser_.next();
   if (next && *next && is_http(**next)) next = refuse("Protocol error: this is a Redis server, not an HTTP server");
-  if (next)
+  if (next) {
     request_ = std::move(*next).value_or(Args());
-  else
+  } else {
     end_with(next.error().text);
+    batch_.back().unit.refused = next.error().code == base::Code::too_large;
+  }
   return !request_.empty();
 }
 

@@ -60,7 +60,7 @@ void Table::read_each(model::TxnOp get, std::vector<std::string> keys, const cli
 void Table::transact(std::vector<model::TxnOp> ops, const client::TxnOptions& options,
                      client::Done<model::TxnReply> done) const {
   auto& op = ops.front();
-  const bool plain = ops.size() == 1 && !options.reservation && !op.expires_ms && !op.head;
+  const bool plain = ops.size() == 1 && !options.reservation && !options.drain && !op.expires_ms && !op.head;
   if (plain && op.op == model::TxnOpKind::get)
     return client().get(name_, std::move(op.key), {model::Level::linearizable, options.timeout},
                         [done = std::move(done)](base::Result<model::GetReply> reply) {

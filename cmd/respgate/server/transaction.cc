@@ -5,6 +5,8 @@
 
 #include "cmd/respgate/txn/commit_ops.h"
 #include "cmd/respgate/txn/errors.h"
+#include "lib/model/messages/large_txn.h"
+#include "lib/model/messages/limit_messages.h"
 
 namespace cantle::respgate {
 
@@ -15,10 +17,29 @@ constexpr size_t kGroupMemory = size_t{16} << 20;
 constexpr std::chrono::milliseconds kGroupTime{500};
 
 constexpr uint8_t kUnitTimeoutsMax = 3;
+constexpr uint64_t kReservedConflictsMax = 6;  // servers may ignore reservations
+
+bool exceeds_one_request(const std::vector<model::TxnOp>& ops) {
+  size_t bytes = 0;
+  for (const auto& op : ops) bytes += model::txn_op_bytes(op);
+  return ops.size() > model::kTxnKeysMax || bytes > model::kTxnBytesMax;
+}
+
+bool only_deletes_keys(const Unit& unit) {
+  return std::ranges::all_of(unit.steps, [](const Step& step) {
+    return step.ready || step.command->has(Command::read) || step.command->name == "del" ||
+           step.command->name == "unlink";
+  });
+}
 
 class Transaction {
  public:
-  Transaction(Store& store, std::vector<Unit*> units) : store_(store), reads_(store), units_(std::move(units)) {}
+  Transaction(Store& store, std::vector<Unit*> units, TxnTraits& traits)
+      : store_(store), traits_(traits), reads_(store), units_(std::move(units)) {
+    reads_.allow_trials();
+    if (std::ranges::any_of(units_, [](const Unit* unit) { return may_write(*unit); }))
+      reads_.reserver.expect_writes(traits.contended);
+  }
 
   std::vector<std::string> run() {
     for (drop_abandoned(); !units_.empty(); drop_abandoned()) attempt();
@@ -31,8 +52,15 @@ class Transaction {
     Unit* unit = nullptr;
     bool needs_commit = false;  // it wrote, or read a write of the group
   };
+  struct RunResult {
+    std::vector<model::TxnOp> ops{};
+    std::vector<std::string> written{};
+    std::optional<Stop> stop{};
+    bool wrote = false, left_garbage = false;
+  };
   struct Check {
-    std::string key{};                   // empty for a write or a range
+    size_t index = 0;                    // in the commit
+    std::string key{};                   // empty if unknown
     std::optional<std::string> stamp{};  // of a watched key that was absent
   };
 
@@ -43,26 +71,36 @@ class Transaction {
   }
 
   void attempt() {
-    Workspace workspace(store_, reads_, units_.size() == 1);
-    std::vector<model::TxnOp> ops;
-    std::optional<Stop> stop;
-    try {
-      run_units(workspace);
-      ops = commit_ops(workspace);
-    } catch (const RunStopped&) {
-      stop = workspace.stopped().value_or(Stop());
-    }
-    if (stop) return stopped(*stop);
+    auto result = run_once();
+    if (reads_.is_trial() && (!result.stop || result.stop->cause == Stop::Cause::refused)) return reads_.end_trial();
+    if (result.stop) return stopped(*result.stop);
     if (std::ranges::any_of(units_, &Unit::abandoned)) return reads_.refresh();
-    if (!ops.empty() && !commit(std::move(ops))) return;
-    for (const auto& [key, slot] : workspace.slots)
-      if (slot.written) written_.push_back(key);
+    if (!result.ops.empty() && !commit(std::move(result.ops))) return;
+    written_ = std::move(result.written);
     for (const auto& ran : ran_) {
       ran.unit->finished = true;
-      ran.unit->wrote = workspace.write_uses > 0 || workspace.deleted_directly;
-      ran.unit->left_garbage = workspace.left_garbage || workspace.deleted_directly;
+      ran.unit->wrote = result.wrote;
+      ran.unit->left_garbage = result.left_garbage;
     }
     units_.clear();
+  }
+
+  // The workspace is freed before the commit, which needs memory of its own.
+  RunResult run_once() {
+    Workspace workspace(store_, reads_, units_.size() == 1);
+    RunResult result;
+    try {
+      run_units(workspace);
+      if (!reads_.is_trial()) result.ops = commit_ops(workspace);
+      for (const auto& [key, slot] : workspace.slots)
+        if (slot.written) result.written.push_back(key);
+    } catch (const RunStopped&) {
+      result.stop = workspace.stopped().value_or(Stop());
+    }
+    result.wrote = workspace.write_uses > 0 || workspace.deleted_directly;
+    result.left_garbage = workspace.left_garbage || workspace.deleted_directly;
+    traits_.large = traits_.large || workspace.is_large();
+    return result;
   }
 
   void run_units(Workspace& workspace) {
@@ -88,14 +126,19 @@ class Transaction {
 
   // False: it has either failed some units or prepared the next run.
   bool commit(std::vector<model::TxnOp> ops) {
-    std::vector<Check> checks(ops.size());
+    const bool large = exceeds_one_request(ops);
+    if (large) store_.use_large_deadline();
+    traits_.large = traits_.large || large;
+    std::vector<Check> checks;
     for (size_t i = 0; i < ops.size(); ++i)
-      if (!model::is_write(ops[i].op) && !model::is_range_check(ops[i])) checks[i] = {ops[i].key, ops[i].stamp};
+      if (!model::is_write(ops[i].op) && !model::is_range_check(ops[i]) && (!large || ops[i].stamp))
+        checks.push_back({i, ops[i].key, ops[i].stamp});
     const bool writes = std::ranges::any_of(ops, model::is_write, &model::TxnOp::op);
-    auto reply = reads_.commit(std::move(ops));
+    auto reply = reads_.commit(std::move(ops), first_producer() == ran_.end());
     if (reply && reply->committed) return true;
+    const auto failed = std::ranges::find_if(checks, [&](const Check& c) { return reply && reply->failed == c.index; });
     if (reply)
-      conflicted(reply->failed ? checks.at(*reply->failed) : Check(), std::move(reply->current));
+      conflicted(failed != checks.end() ? *failed : Check(), std::move(reply->current));
     else if (writes && reply.error().code == base::Code::outcome_unknown)
       unknown_outcome(reply.error());
     else
@@ -106,13 +149,17 @@ class Transaction {
   // There is no backoff: a conflict means that another writer succeeded, and waiting would let it win again.
   void conflicted(const Check& check, std::optional<model::TxnValue> current) {
     if (check.stamp) return break_watches(check);
+    traits_.conflicted = true;
+    reads_.allow_trials();
+    // A smaller group helps only if this one took too long for its reservation.
+    const auto tolerated = reads_.reserver.covers_run() ? kReservedConflictsMax : client::kConflictsBeforeReserving;
     current ? reads_.conflict(check.key, std::move(*current)) : reads_.conflict();
     // Reads and writes share a commit only until that causes a conflict.
     const auto other_kind = std::ranges::find_if(
         units_, [writes = may_write(*units_[0])](const Unit* unit) { return may_write(*unit) != writes; });
     if (other_kind != units_.end())
       keep_first(static_cast<size_t>(other_kind - units_.begin()));
-    else if (reads_.conflicts() > client::kConflictsBeforeReserving && units_.size() > 1)
+    else if (reads_.conflicts() > tolerated && units_.size() > 1)
       keep_first(units_.size() / 2);
   }
 
@@ -134,7 +181,8 @@ class Transaction {
   void refused(const base::Error& error) {
     if (units_.size() > 1) return keep_first(std::max<size_t>(running_.value_or(units_.size() / 2), 1));
     std::vector<model::TxnOp> checks;
-    if (!reads_.is_snapshot()) reads_.add_checks(checks);
+    if (!reads_.is_snapshot() && !reads_.is_trial() && reads_.used_keys() <= model::kTxnKeysMax)
+      reads_.add_checks(checks);
     if (!checks.empty())
       if (const auto reply = reads_.commit(std::move(checks)); reply && !reply->committed) return conflicted({}, {});
     fail(*units_[0], error);
@@ -143,10 +191,14 @@ class Transaction {
 
   // After a timeout, halving the group would take another timeout per step, so it probes each unit's keys instead.
   void request_failed(const base::Error& error) {
+    if (model::is_table_full(error)) return table_full(error);
     if (!is_try_again(error)) return refused(error);
     const auto none_failed = [this] { return std::ranges::none_of(units_, &Unit::finished); };
     if (units_.size() > 1) fail_unreachable();
     if (none_failed() && running_) fail(*units_[*running_], error);
+    if (none_failed() && error.code == base::Code::read_only)  // a full disk still accepts deletes
+      for (const auto& ran : ran_)
+        if (ran.needs_commit && !only_deletes_keys(*ran.unit)) fail(*ran.unit, error);
     if (none_failed())
       for (const auto& ran : ran_)
         if (ran.needs_commit) fail(*ran.unit, error);
@@ -155,6 +207,18 @@ class Transaction {
     for (auto* unit : units_)
       if (!unit->finished && ++unit->timeouts >= kUnitTimeoutsMax) fail(*unit, error);
     units_.clear();
+  }
+
+  std::vector<Ran>::const_iterator first_producer() const {
+    return std::ranges::find_if(ran_, [](const Ran& ran) { return !ran.unit->drains; });
+  }
+
+  // Consumers may exceed the limit, so they must commit without producers.
+  void table_full(const base::Error& error) {
+    const auto producer = first_producer();
+    if (producer != ran_.end() && units_.size() > 1)
+      return keep_first(std::max<size_t>(std::ranges::find(units_, producer->unit) - units_.begin(), 1));
+    reads_.retry_when_full(error, producer == ran_.end()) ? reads_.refresh() : refused(error);
   }
 
   void fail_unreachable() {
@@ -176,15 +240,20 @@ class Transaction {
     units_.clear();
   }
 
-  static void fail(Unit& unit, const base::Error& error) { fail_unit(unit, resp_error(error, false).text); }
+  void fail(Unit& unit, const base::Error& error) const {
+    fail_unit(unit, resp_error(error, false).text);
+    unit.refused = error.code == base::Code::too_large || (traits_.large && is_try_again(error));
+  }
 
   void keep_first(size_t count) {
     units_.resize(count);
     reads_.clear();
+    reads_.allow_trials();
     store_.renew_deadline();
   }
 
   Store& store_;
+  TxnTraits& traits_;
   ReadSet reads_;
   std::vector<Unit*> units_;       // of the next run
   std::vector<Ran> ran_;           // in the last run
@@ -200,7 +269,12 @@ void trim_to_group(std::vector<Unit*>& units) {
 }
 
 std::vector<std::string> run_transaction(Store& store, std::vector<Unit*> units) {
-  return Transaction(store, std::move(units)).run();
+  TxnTraits traits;
+  return run_transaction(store, std::move(units), traits);
+}
+
+std::vector<std::string> run_transaction(Store& store, std::vector<Unit*> units, TxnTraits& traits) {
+  return Transaction(store, std::move(units), traits).run();
 }
 
 }  // namespace cantle::respgate

@@ -73,6 +73,7 @@ void run_unit(Unit& unit, Workspace& workspace) {
   if (unit.reply.oversized()) workspace.refuse("the reply size is out of range: the limit is 64 MiB");
   unit.wait = std::move(view.wait);
   unit.undo = view.standalone ? std::move(view.undo) : Args();
+  unit.drains = view.drain.drains(!view.standalone);
   unit.hits = view.hits;
   unit.misses = view.misses;
 }

@@ -36,6 +36,8 @@ struct Unit {
   bool aborted = false;        // it failed as a whole, was abandoned, or a watched key had changed
   bool wrote = false;          // its transaction wrote something
   bool left_garbage = false;   // its transaction may have left many pages to the sweeper
+  bool drains = false;         // see DrainRule
+  bool refused = false;        // by a limit, so it is likely to fail again
   uint32_t hits = 0, misses = 0;
   uint8_t timeouts = 0;  // of the groups that it was in
 };

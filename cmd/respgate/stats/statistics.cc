@@ -2,11 +2,15 @@
 
 #include <algorithm>
 
+#include "cmd/respgate/script/script.h"
+#include "lib/base/log.h"
+
 namespace cantle::respgate {
 
 namespace {
 constexpr size_t kSlowLogKeysMax = 30, kSlowLogKeyBytes = 128;
-}
+constexpr std::chrono::seconds kRefusalLogInterval{10};
+}  // namespace
 
 std::string_view error_label(const Reply& reply) {
   if (reply.kind != Reply::Kind::error) return {};
@@ -37,6 +41,17 @@ uint64_t Statistics::commands_per_second(base::Instant now) const {
   const auto number = base::to_ms(now.since_boot) / 1000 - 1;
   const auto& second = seconds[number & 1];
   return second.number == number ? second.commands : 0;
+}
+
+void RefusalLog::add(const Unit& unit, const std::string& peer, base::Instant now) {
+  ++total;
+  if (now < quiet_until) return;
+  quiet_until = now + kRefusalLogInterval;
+  std::string command(unit.name);
+  if (!unit.exec && !unit.steps.empty() && unit.steps[0].script.script)
+    command += " " + unit.steps[0].script.script->digest;
+  base::log(base::Level::warn, "command_refused",
+            {{"command", command}, {"peer", peer}, {"error", unit.reply.text}, {"total", total}});
 }
 
 void SlowLog::add(Entry entry, const Unit& unit) {

@@ -35,6 +35,14 @@ struct Statistics {
   std::array<Second, 2> seconds{};
 };
 
+// Counts and logs refused commands. Libraries tend to repeat them forever without telling anyone.
+struct RefusalLog {
+  void add(const Unit& unit, const std::string& peer, base::Instant now);
+
+  uint64_t total = 0;
+  base::Instant quiet_until{};
+};
+
 struct SlowLog {
   static constexpr size_t kEntriesMax = 128;
   struct Entry {

@@ -22,6 +22,7 @@ constexpr size_t kMemoryPollsMax = 256;  // per kHeavyPoll, of all transactions
 constexpr size_t kHeavyRunsMax = 4;
 // A commit gets at least this part of the timeout. With less, it would risk an unknown outcome.
 constexpr int kCommitMarginDivisor = 4;
+constexpr int kLargeRunTimeouts = 6;
 constexpr int kProbeDivisor = 4, kOptionalClockDivisor = 10;
 constexpr std::chrono::seconds kClockSampleLife{10}, kClockTolerance{1};
 
@@ -54,6 +55,10 @@ bool ClusterStore::small_writes() const { return map_ && model::has_redis_small_
 const model::KeyMapping& ClusterStore::mapping() const {
   return map_ ? model::key_mapping(*map_) : model::identity_mapping();
 }
+model::PartitionId ClusterStore::partition_of(const std::string& key) const {
+  const auto* partition = map_ ? model::find_by_key(*map_, key) : nullptr;
+  return partition != nullptr ? partition->id : model::PartitionId();
+}
 base::Random& ClusterStore::random() { return loop_.random(); }
 base::WallMs ClusterStore::wall_ms() { return loop_.wall_ms(); }
 base::Instant ClusterStore::now() { return loop_.now(); }
@@ -81,12 +86,27 @@ base::Result<base::Duration> ClusterStore::time_left() {
 }
 
 base::Result<model::TxnReply> ClusterStore::transact(std::vector<model::TxnOp> ops, const Reserve& reservation) {
+  return commit(std::move(ops), reservation, false);
+}
+
+base::Result<model::TxnReply> ClusterStore::commit(std::vector<model::TxnOp> ops, const Reserve& reservation,
+                                                   bool drain) {
   TRY_ASSIGN(auto timeout, time_left());
   if (ops[0].op != model::TxnOpKind::get) timeout = std::max(timeout, table_.timeout() / kCommitMarginDivisor);
-  if (!reservation && is_single_swap(ops)) return compare_and_swap(ops[0], ops[1], timeout);
-  return await<model::TxnReply>([&](auto done) {
-    table_.transact(std::move(ops), {.timeout = timeout, .reservation = reservation}, std::move(done));
-  });
+  if (!reservation && !drain && is_single_swap(ops)) return compare_and_swap(ops[0], ops[1], timeout);
+  const client::TxnOptions options{
+      .timeout = timeout, .reservation = reservation, .drain = drain, .piece_ops = resources_.piece_ops};
+  return await<model::TxnReply>([&](auto done) { table_.transact(std::move(ops), options, std::move(done)); });
+}
+
+void ClusterStore::renew(const std::vector<model::TxnOp>& reads, const model::Reservation& reservation) {
+  const auto left = time_left();
+  if (!left) return;
+  const client::TxnOptions options{
+      .timeout = std::min(*left, table_.timeout() / kProbeDivisor), .reservation = reservation, .renew = true};
+  if (const auto renewed = await<model::TxnReply>([&](auto done) { table_.transact(reads, options, std::move(done)); });
+      !renewed)
+    base::log(base::Level::debug, "reservation_not_renewed", {{"error", renewed.error().text}});
 }
 
 base::Result<model::TxnReply> ClusterStore::compare_and_swap(model::TxnOp& change, model::TxnOp& check,
@@ -184,10 +204,15 @@ base::Result<int64_t> ClusterStore::clock_offset_ms(const std::string& key, bool
   return wrong ? offset.count() : 0;
 }
 
-void ClusterStore::extend_deadline() { deadline_ = now() + table_.timeout(); }
+void ClusterStore::extend_deadline() { deadline_ = std::max(deadline_, now() + table_.timeout()); }
+
+void ClusterStore::use_large_deadline() {
+  if (!std::exchange(large_, true)) deadline_ = deadline_ + (kLargeRunTimeouts - 1) * table_.timeout();
+}
 
 void ClusterStore::renew_deadline() {
-  extend_deadline();
+  deadline_ = now() + table_.timeout();
+  large_ = false;
   running_ = {};
   if (std::exchange(heavy_, false)) resources_.heavy.remove(this);
 }

@@ -22,6 +22,7 @@ namespace cantle::respgate {
 struct TxnResources {
   PageCache page_cache = PageCache();
   size_t staging_bytes = model::kTxnBytesMax;
+  size_t piece_ops = 0;  // see client::TxnOptions
   std::list<const Store*> heavy{};
   MemoryBudget memory = MemoryBudget();
   struct ClockSample {
@@ -42,6 +43,7 @@ class ClusterStore final : public Store {
   model::RedisFormat format() const override;
   bool small_writes() const override;
   const model::KeyMapping& mapping() const override;
+  model::PartitionId partition_of(const std::string& key) const override;
   PageCache& page_cache() override { return resources_.page_cache; }
   size_t staging_bytes() const override { return resources_.staging_bytes; }
   base::Random& random() override;
@@ -49,11 +51,14 @@ class ClusterStore final : public Store {
   base::Instant now() override;
 
   base::Result<model::TxnReply> transact(std::vector<model::TxnOp> ops, const Reserve& reservation) override;
+  base::Result<model::TxnReply> commit(std::vector<model::TxnOp> ops, const Reserve& reservation, bool drain) override;
+  void renew(const std::vector<model::TxnOp>& reads, const model::Reservation& reservation) override;
   base::Result<model::ScanReply> scan(model::ScanRequest request) override;
   base::Status write(std::vector<model::BatchOp> ops) override;
   base::Result<int64_t> clock_offset_ms(const std::string& key, bool required) override;
   void extend_deadline() override;
   void renew_deadline() override;
+  void use_large_deadline() override;
   bool may_be_standby() override;
   void release(std::vector<model::TxnOp> reads, const model::Reservation& reservation) override;
   std::vector<base::Status> probe(const std::vector<std::vector<std::string>>& key_sets) override;
@@ -80,7 +85,7 @@ class ClusterStore final : public Store {
   base::Duration running_{0};  // until resumed_
   MemoryBudget::Share memory_{resources_.memory};
   size_t reserved_bytes_ = 0;  // for the runs after a refusal
-  bool heavy_ = false, sent_ = false;
+  bool large_ = false, heavy_ = false, sent_ = false;
   std::unique_ptr<client::ReadAhead> pages_;
 };
 

@@ -124,6 +124,7 @@ class CommitBuilder {
     // Either the cluster is known to accept large transactions, or no staging can avoid one.
     may_be_large_ = small_writes_ || written > model::kTxnKeysMax || flat_bytes > model::kBatchBytesMax;
     if (run_.reads.has_ranges()) return Staging::none;  // staged pages would invalidate the run's own scans
+    if (run_.reads.table_full()) return Staging::none;  // only a commit may exceed max_bytes
     if (size.fits() && size.bytes <= store_.staging_bytes()) return Staging::none;
     const bool carried =
         may_be_large_ && size.fits_large() && page_bytes <= kCarriedPagesFactor * store_.staging_bytes();

@@ -6,6 +6,10 @@
 
 namespace cantle::respgate {
 
+namespace {
+constexpr size_t kPrefetchCommandsPerCheck = 1024;
+}
+
 bool is_blind_write(const Command& command, const Args& args) {
   if (command.name != "set") return command.has(Command::blind);
   return std::none_of(args.begin() + 3, args.end(), [](const std::string& option) {
@@ -14,6 +18,7 @@ bool is_blind_write(const Command& command, const Args& args) {
 }
 
 void Prefetch::add(const Command& command, const Args& args, uint8_t db) {
+  if (++commands_ % kPrefetchCommandsPerCheck == 0) workspace_.check_time();
   const bool blind = is_blind_write(command, args);
   bool is_destination = command.has(Command::stores);
   for (const auto at : command.key_positions(args)) {

@@ -14,7 +14,7 @@ class Prefetch {
  public:
   explicit Prefetch(Workspace& workspace) : workspace_(workspace) {}
 
-  void add(const Command& command, const Args& args, uint8_t db);
+  void add(const Command& command, const Args& args, uint8_t db);  // throws RunStopped
   void add_watched(const std::string& key) { keys_.push_back({key, false}); }
   void run();  // throws RunStopped
 
@@ -26,6 +26,7 @@ class Prefetch {
   void add_member(const std::string& key, std::string_view command, const Args& args);
 
   Workspace& workspace_;
+  size_t commands_ = 0;
   std::vector<KeyRead> keys_;
   std::set<std::string> overwritten_;
   std::map<std::string, Wanted> members_;

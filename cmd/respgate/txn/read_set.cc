@@ -1,13 +1,28 @@
 #include "cmd/respgate/txn/read_set.h"
 
+#include <absl/container/flat_hash_map.h>
+
 #include <algorithm>
 #include <utility>
 
+#include "cmd/respgate/txn/validation.h"
 #include "lib/client/txn/logic/read_stamp.h"
-#include "lib/model/messages/limit_messages.h"
 #include "lib/redis/keys.h"
 
 namespace cantle::respgate {
+
+namespace {
+
+constexpr size_t kReadEntryBytes = 96;
+constexpr size_t kSmallRequestKeys = 32;
+constexpr size_t kReadAheadRequestKeys = 1000;
+constexpr size_t kUnusedReadBytesMax = size_t{256} << 20;
+
+// Wrong guesses can send a script into an endless loop, so a trial run has limits of its own.
+constexpr size_t kGuessesPerKey = 64, kStepsPerGuessMax = 20000;
+constexpr size_t kUsefulTrialKeys = 16, kUselessTrialBackoff = 16;
+
+}  // namespace
 
 model::TxnOp get_op(const std::string& table, const KeyRead& read) {
   constexpr size_t kTypeBytes = 16;
@@ -16,107 +31,175 @@ model::TxnOp get_op(const std::string& table, const KeyRead& read) {
   return op;
 }
 
-Store::Reserve ReadSet::reservation() {
-  return may_reserve_ && contention_.reserves() ? contention_.for_read(store_.wall_ms()) : std::nullopt;
+const model::TxnValue& ReadSet::Read::state() const {
+  static const model::TxnValue absent;
+  return found ? *found : absent;
 }
 
-// A reader continues without reservations.
-bool ReadSet::lacks_writer_role(const base::Error& error) {
-  return error.code == base::Code::denied && contention_.reserves() && std::exchange(may_reserve_, false);
+bool ReadSet::lacks(const KeyRead& read) const {
+  const auto known = keys_.find(read.key);
+  return known == keys_.end() || (read.whole && !known->second.whole);
 }
 
-base::Result<bool> ReadSet::fetch(std::span<const KeyRead> keys) {
-  const auto lacks = [this](const KeyRead& read) {
-    const auto known = keys_.find(read.key);
-    return known == keys_.end() || (read.whole && !known->second.whole);
-  };
-  if (keys.size() == 1 && expected_.empty() && lacks(keys[0])) return fetch_distinct(keys);
-  for (const auto& read : keys)
-    if (lacks(read)) expected_[read.key] |= read.whole;
-  if (expected_.empty()) return true;
+base::Result<bool> ReadSet::fetch(std::span<const KeyRead> keys, bool may_divide) {
+  if (std::ranges::none_of(keys, [this](const KeyRead& read) { return lacks(read); })) return true;
+  if (run_.trial || starts_trial()) {
+    for (const auto& read : keys) guess(read);
+    return true;
+  }
+  if (bytes_ > run_.used_bytes + kUnusedReadBytesMax) expected_.clear();
+  if (keys.size() == 1 && expected_.empty()) return fetch_distinct(keys);
+  may_divide = may_divide || !expected_.empty();
+  expected_.insert(expected_.begin(), keys.begin(), keys.end());
+  while (true) {
+    const auto wanted = take_expected(request_keys_);
+    const size_t before = bytes_;
+    auto repeatable = fetch_distinct(wanted);
+    // Short requests delay a server's other clients less.
+    if (repeatable && !expected_.empty())
+      request_keys_ =
+          std::min(kReadAheadRequestKeys, request_keys_ * (bytes_ < before + (model::kTxnReadBytesMax / 3) ? 2 : 1));
+    if (repeatable || repeatable.error().code != base::Code::too_large || !may_divide || wanted.size() == 1)
+      return repeatable;
+    expected_.insert(expected_.begin(), wanted.begin(), wanted.end());
+    request_keys_ = std::min(kReadAheadRequestKeys, wanted.size() / 2);
+  }
+}
+
+// Distinct keys that it lacks.
+std::vector<KeyRead> ReadSet::take_expected(size_t count) {
   std::vector<KeyRead> wanted;
-  wanted.reserve(expected_.size());
-  for (const auto& [key, whole] : std::exchange(expected_, {})) wanted.push_back({key, whole});
-  return fetch_distinct(wanted);
+  wanted.reserve(std::min(count, expected_.size()));
+  absl::flat_hash_map<std::string_view, KeyRead*> by_key;
+  for (; !expected_.empty() && wanted.size() < count; expected_.pop_front()) {
+    auto& next = expected_.front();
+    if (const auto taken = by_key.find(next.key); taken != by_key.end()) {
+      taken->second->whole |= next.whole;
+    } else if (lacks(next)) {
+      auto& added = wanted.emplace_back(std::move(next));
+      by_key.emplace(added.key, &added);
+    }
+  }
+  return wanted;
 }
 
 base::Result<bool> ReadSet::fetch_distinct(std::span<const KeyRead> wanted) {
-  const auto send = [&] {
-    std::vector<model::TxnOp> gets;
-    gets.reserve(wanted.size());
-    for (const auto& read : wanted) gets.push_back(get_op(store_.table(), read));
-    return store_.transact(std::move(gets), reservation());
-  };
-  auto reply = send();
-  if (!reply && lacks_writer_role(reply.error())) reply = send();
-  if (reservation())
-    for (const auto& entry : wanted) reserved_.insert(entry.key);
-  if (!reply) return base::fail(reply.error());
-
+  TRY_ASSIGN(auto reply, reserver.read(wanted));
   ++instants_;
+  run_.small_requests += wanted.size() < std::min(kSmallRequestKeys, request_keys_);
   bool repeatable = true;
-  auto value = reply->values.begin();
+  auto value = reply.values.begin();
   for (const auto& [key, whole] : wanted) {
-    auto& read = keys_[key];
-    if (read.used && (!value->found || value->version != read.state.version)) repeatable = false;
-    bytes_ += key.size() + value->value.size();
+    const auto [entry, is_new] = keys_.try_emplace(key);
+    auto& read = entry->second;
+    if (is_new) bytes_ += kReadEntryBytes + key.size();
+    if (read.used != 0) {
+      repeatable = repeatable && value->found && value->version == read.state().version;
+      run_.used_bytes += value->value.size();
+      ++run_.completions;
+    }
     read.whole = whole || value->length.value_or(0) <= value->value.size();
-    read.state = std::move(*value++);
+    set_state(read, std::move(*value++));
   }
   return repeatable;
+}
+
+void ReadSet::set_state(Read& read, model::TxnValue state) {
+  if (!read.found && !state.found) return;
+  if (!read.found) read.found = std::make_unique<model::TxnValue>();
+  bytes_ += sizeof(state) + state.value.size();
+  *read.found = std::move(state);
+}
+
+bool ReadSet::starts_trial() {
+  if (trials_left_ == 0 || run_.small_requests < reads_before_trial_) return false;
+  run_.guesses_left = kGuessesPerKey * keys_.size();
+  return run_.trial = true;
+}
+
+void ReadSet::guess(const KeyRead& read) {
+  const auto [entry, is_new] = keys_.try_emplace(read.key);
+  auto& known = entry->second;
+  if (is_new) {
+    known.guessed = true;
+    bytes_ += kReadEntryBytes + read.key.size();
+    run_.guesses_left -= run_.guesses_left > 0;
+    run_.steps_since_guess = 0;
+  }
+  if (known.guessed)
+    known.whole |= read.whole;
+  else if (read.whole && !known.whole)
+    run_.guesses_left = 0;  // a command may already rely on the key's existence
+}
+
+bool ReadSet::trial_is_over() {
+  return run_.trial && (run_.guesses_left == 0 || ++run_.steps_since_guess > kStepsPerGuessMax);
+}
+
+void ReadSet::note_large_run() {
+  if (run_.trial || !reserver.expect_long_run() || keys_.empty()) return;
+  run_.trial = run_.unreserved = true;
 }
 
 const model::TxnValue* ReadSet::use(const std::string& key, bool whole) {
   const auto known = keys_.find(key);
   if (known == keys_.end() || (whole && !known->second.whole)) return nullptr;
-  known->second.used = true;
-  return &known->second.state;
+  auto& read = known->second;
+  if (read.used == 0) {
+    read.used = static_cast<uint32_t>(++run_.used_keys);
+    run_.used_bytes += key.size() + read.state().value.size();
+  }
+  return &read.state();
 }
 
 const model::TxnValue* ReadSet::peek(const std::string& key) const {
   const auto known = keys_.find(key);
-  return known == keys_.end() ? nullptr : &known->second.state;
+  return known == keys_.end() ? nullptr : &known->second.state();
 }
 
 base::Result<model::ScanReply> ReadSet::scan(model::ScanRequest request) {
   request.with_stamp = true;
-  request.reservation = reservation();
-  auto page = store_.scan(request);
-  if (!page) return lacks_writer_role(page.error()) ? scan(std::move(request)) : page;
-  if (!page->stamp)
+  TRY_ASSIGN(auto page, reserver.scan(std::move(request)));
+  if (!page.stamp)
     return base::fail(
         base::Code::invalid,
         "a scan in MULTI or a script needs cluster format 6; upgrade all servers, then run zkctl upgrade");
-  ranges_.push_back({.op = model::TxnOpKind::unchanged, .table = store_.table(), .stamp = page->stamp});
-  ranges_reserved_ = request.reservation.has_value();
+  ranges_.push_back({.op = model::TxnOpKind::unchanged, .table = store_.table(), .stamp = page.stamp});
   return page;
 }
 
 void ReadSet::add_checks(std::vector<model::TxnOp>& ops) const {
+  ops.reserve(ops.size() + run_.used_keys + ranges_.size());
   for (const auto& [key, read] : keys_)
-    if (read.used) ops.push_back(client::check_of_read(store_.table(), key, read.state));
+    if (read.used != 0) ops.push_back(client::check_of_read(store_.table(), key, read.state()));
   ops.insert(ops.end(), ranges_.begin(), ranges_.end());
 }
 
-// A full table accepts a transaction whose checks prove that it frees space, such as a pop. The first refusal therefore
-// counts as a conflict, and later runs add those checks.
-base::Result<model::TxnReply> ReadSet::commit(std::vector<model::TxnOp> ops) {
-  if (!table_full_) {
-    auto reply = send_commit(std::move(ops));
-    if (reply || keys_.empty() || !model::is_table_full(reply.error())) return reply;
-    table_full_ = reply.error();
-    return model::TxnReply{};
+base::Result<model::TxnReply> ReadSet::commit(std::vector<model::TxnOp> ops, bool drains) {
+  if (std::ranges::none_of(ops, model::is_write, &model::TxnOp::op)) {
+    const bool fits = ops.size() <= model::kTxnBasicKeysMax || model::check_txn(ops);
+    return fits ? reserver.commit(std::move(ops), false) : validate_in_pieces(store_, std::move(ops));
   }
+  // A write of one key normally goes in a cheaper request, which has no such flag.
+  const bool drain = drains && (table_full_ || ops.size() > 2);
+  if (!table_full_) return reserver.commit(std::move(ops), drain);
   const size_t given = ops.size();
-  if (const auto added = add_value_checks(ops); !added)
-    return base::fail(added.error().code == base::Code::too_large ? *table_full_ : added.error());
-  auto reply = send_commit(std::move(ops));
+  const auto added = checks_values_ ? add_value_checks(ops) : base::ok();
+  auto reply = added ? reserver.commit(std::move(ops), drain) : base::fail(added.error());
+  if (!reply && reply.error().code == base::Code::too_large) return base::fail(*table_full_);
   if (reply && reply->failed >= given) return model::TxnReply{};
   return reply;
 }
 
+// Beyond the margin for draining, a table still accepts a transaction whose checks prove that it frees space.
+bool ReadSet::retry_when_full(const base::Error& error, bool drains) {
+  if (!std::exchange(table_full_, error) && drains) return true;
+  return !keys_.empty() && !std::exchange(checks_values_, true);
+}
+
 base::Status ReadSet::add_value_checks(std::vector<model::TxnOp>& ops) {
   if (std::ranges::count(ops, model::TxnOpKind::put, &model::TxnOp::op) == 0) return base::ok();
+  TRY(model::check_txn(ops));
   std::vector<model::TxnOp> gets;
   for (const auto& op : ops)
     if (model::is_write(op.op)) gets.push_back(get_op(store_.table(), {op.key}));
@@ -130,49 +213,66 @@ base::Status ReadSet::add_value_checks(std::vector<model::TxnOp>& ops) {
   return model::check_txn(ops);
 }
 
-base::Result<model::TxnReply> ReadSet::send_commit(std::vector<model::TxnOp> ops) {
-  if (!reservation()) return store_.transact(std::move(ops), {});
-  auto unnamed = reserved_;
-  for (const auto& op : ops) unnamed.erase(op.key);
-  auto reply = store_.transact(std::move(ops), contention_.for_commit(store_.wall_ms()));
-  if (reply) {
-    reserved_ = std::move(unnamed);
-    ranges_reserved_ = false;
-  }
-  return reply;
-}
-
 void ReadSet::clear() {
-  auto held = std::exchange(ranges_, {});
-  if (!std::exchange(ranges_reserved_, false)) held.clear();
-  for (const auto& key : std::exchange(reserved_, {})) held.push_back({.table = store_.table(), .key = key, .head = 0});
-  if (contention_.reserves()) {
-    if (const auto ending = contention_.for_commit(store_.wall_ms()); ending && !held.empty())
-      store_.release(std::move(held), *ending);
-    contention_.run_id = store_.random().u64() | 1;
-  }
+  reserver.end_run();
   keys_.clear();
+  ranges_.clear();
   expected_.clear();
   instants_ = bytes_ = 0;
+  run_ = {};
+}
+
+std::list<KeyRead> ReadSet::used_in_order() const {
+  std::vector<KeyRead> used(run_.used_keys);
+  for (const auto& [key, read] : keys_)
+    if (read.used != 0) used[read.used - 1] = {key, read.whole};
+  return {std::move_iterator(used.begin()), std::move_iterator(used.end())};
+}
+
+void ReadSet::keep_for_next_run() {
+  for (auto& entry : keys_) entry.second.used = 0;
+  ranges_.clear();
+  run_ = {};
+}
+
+void ReadSet::end_trial() {
+  if (run_.unreserved) return refresh();
+  auto needed = used_in_order();
+  // A script that tests for each key before it reads it has shown only the tests.
+  if (run_.completions >= kUsefulTrialKeys) {
+    for (auto& read : needed) read.whole = true;
+    for (const auto& [key, read] : keys_)
+      if (read.used == 0 && !read.whole) needed.push_back({key});
+  }
+  const size_t guessed = std::erase_if(keys_, [this](const auto& entry) {
+    if (entry.second.guessed) bytes_ -= kReadEntryBytes + entry.first.size();
+    return entry.second.guessed;
+  });
+  if (guessed < kUsefulTrialKeys) reads_before_trial_ *= kUselessTrialBackoff;
+  --trials_left_;
+  reserver.expect_long_run() ? clear() : keep_for_next_run();
+  expected_ = std::move(needed);
+  request_keys_ = std::min(request_keys_, kReadAheadRequestKeys / 4);  // the sizes of the values are unknown
 }
 
 void ReadSet::refresh() {
-  const auto last_run = std::exchange(keys_, {});
+  auto used = used_in_order();
   clear();
-  for (const auto& [key, read] : last_run)
-    if (read.used) expected_.emplace(key, read.whole);
+  expected_ = std::move(used);
 }
 
 void ReadSet::conflict() {
   refresh();
-  contention_.conflict(store_.wall_ms(), store_.random());
+  reserver.conflict();
 }
 
 void ReadSet::conflict(const std::string& key, model::TxnValue current) {
-  if (conflicts() > 0 || has_ranges() || !keys_.contains(key)) return conflict();
-  contention_.conflict(store_.wall_ms(), store_.random());
-  keys_[key] = {std::move(current), true};
-  for (auto& entry : keys_) entry.second.used = false;
+  if (conflicts() > 0 || reserver.active() || has_ranges() || !keys_.contains(key)) return conflict();
+  reserver.conflict();
+  auto& read = keys_[key];
+  read.whole = true;
+  set_state(read, std::move(current));
+  keep_for_next_run();
   instants_ = keys_.size();
 }
 

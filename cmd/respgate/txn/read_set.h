@@ -1,16 +1,22 @@
-// ReadSet: what a transaction has read, the checks that it is still current, and the reservations that keep it so.
+// ReadSet: what a transaction has read, and the checks that it is still current.
+//
+// Keys that the run is expected to need wait in a queue, and each request takes as many of them as fit. A run that
+// keeps reading keys one by one becomes a trial run, which fills that queue: it sees every unread key as absent.
 //
 // Invariants
 //   * Within a run, a key keeps the version that the run first used.
-//   * Only used keys are checked, so prefetching too much causes no conflict.
+//   * Only used keys are checked or count towards a limit, so reading too much causes no conflict or refusal.
+//   * Nothing from a trial run is committed or returned.
 #pragma once
 
+#include <list>
 #include <map>
+#include <memory>
 #include <set>
 #include <span>
 
+#include "cmd/respgate/txn/reserver.h"
 #include "cmd/respgate/txn/store.h"
-#include "lib/client/txn/logic/contention.h"
 
 namespace cantle::respgate {
 
@@ -18,57 +24,93 @@ model::TxnOp get_op(const std::string& table, const KeyRead& read);
 
 class ReadSet {
  public:
-  explicit ReadSet(Store& store) : store_(store) {}
+  explicit ReadSet(Store& store) : reserver(store), store_(store) {}
 
-  // Reads the keys that it lacks. False: a key whose first bytes were used has changed.
-  base::Result<bool> fetch(std::span<const KeyRead> keys);
+  // Reads the first of the keys that it lacks, and queues those that do not fit in the request. Without `may_divide`,
+  // too many bytes are an error instead. False: a key whose first bytes were used has changed.
+  base::Result<bool> fetch(std::span<const KeyRead> keys, bool may_divide);
   const model::TxnValue* use(const std::string& key, bool whole);  // null unless fetched
   const model::TxnValue* peek(const std::string& key) const;       // likewise, but the commit does not check it
   base::Result<model::ScanReply> scan(model::ScanRequest request);
 
   bool empty() const { return keys_.empty(); }
   size_t size() const { return keys_.size(); }
-  size_t bytes() const { return bytes_; }
+  size_t bytes() const { return bytes_; }  // in memory
+  size_t used_keys() const { return run_.used_keys; }
+  size_t used_bytes() const { return run_.used_bytes; }  // of their names and values
   bool has_ranges() const { return !ranges_.empty(); }
   // Whether everything was read at one instant, so that a run without writes needs no checks.
   bool is_snapshot() const { return instants_ <= 1 && ranges_.empty(); }
   void add_checks(std::vector<model::TxnOp>& ops) const;
-  base::Result<model::TxnReply> commit(std::vector<model::TxnOp> ops);
+  // `drains`: see DrainRule.
+  base::Result<model::TxnReply> commit(std::vector<model::TxnOp> ops, bool drains = false);
+
+  // The table has refused a write because it is full. True: another run may get through.
+  bool retry_when_full(const base::Error& error, bool drains);
+  bool table_full() const { return table_full_.has_value(); }
+
+  void allow_trials() { trials_left_ = kTrialsMax; }
+  bool is_trial() const { return run_.trial; }
+  // Counts a step of the run. True: it is a trial run that should end.
+  bool trial_is_over();
+  // The run has proved large. If its keys should have been reserved, it becomes a trial run that is over.
+  void note_large_run();
 
   // Each of these ends a run.
   void clear();
-  void refresh();   // the next fetch also reads the keys that this run used
+  void end_trial();
+  void refresh();   // queues the keys that this run used
   void conflict();  // likewise, and after repeated conflicts it reserves them
   // Keeps the other keys the first time. That saves a read, so the loser of a conflict can commit next.
   void conflict(const std::string& key, model::TxnValue current);
-  uint64_t conflicts() const { return contention_.conflicts; }
+  uint64_t conflicts() const { return reserver.conflicts(); }
   // Notes that this version of a head has a bad page. True if an earlier run noted the same.
   bool confirm_damage(const std::string& key, const model::Version& version) {
     return !suspects_.emplace(key, version).second;
   }
 
+  Reserver reserver;
+
  private:
+  static constexpr size_t kTrialsMax = 6, kReadsBeforeTrial = 64;
+
   struct Read {
-    model::TxnValue state{};
-    bool whole = false, used = false;
+    std::unique_ptr<model::TxnValue> found{};
+    uint32_t used = 0;  // its position in the order of first use, from 1
+    bool whole = false, guessed = false;
+
+    const model::TxnValue& state() const;
+  };
+  struct Run {
+    size_t used_keys = 0, used_bytes = 0;
+    size_t small_requests = 0;
+    size_t completions = 0;  // of values whose first bytes had been read
+    bool trial = false;
+    bool unreserved = false;  // it is a trial run only for that reason
+    size_t guesses_left = 0, steps_since_guess = 0;
   };
 
+  bool lacks(const KeyRead& read) const;
+  bool starts_trial();
+  void guess(const KeyRead& read);
+  std::vector<KeyRead> take_expected(size_t count);
   base::Result<bool> fetch_distinct(std::span<const KeyRead> wanted);
-  base::Result<model::TxnReply> send_commit(std::vector<model::TxnOp> ops);
+  void set_state(Read& read, model::TxnValue state);
+  std::list<KeyRead> used_in_order() const;
+  void keep_for_next_run();
   base::Status add_value_checks(std::vector<model::TxnOp>& ops);
-  Store::Reserve reservation();
-  bool lacks_writer_role(const base::Error& error);
 
   Store& store_;
   std::map<std::string, Read> keys_;
   std::vector<model::TxnOp> ranges_;
-  std::map<std::string, bool> expected_;  // the value is KeyRead::whole
+  std::list<KeyRead> expected_;
   size_t instants_ = 0, bytes_ = 0;
-  client::Contention contention_;
-  std::set<std::string> reserved_;  // and not yet released by a commit
+  size_t request_keys_ = model::kTxnKeysMax;
+  Run run_;
+  size_t trials_left_ = 0, reads_before_trial_ = kReadsBeforeTrial;
   std::set<std::pair<std::string, model::Version>> suspects_;
-  std::optional<base::Error> table_full_;  // from an earlier commit
-  bool ranges_reserved_ = false, may_reserve_ = true;
+  std::optional<base::Error> table_full_;
+  bool checks_values_ = false;
 };
 
 }  // namespace cantle::respgate

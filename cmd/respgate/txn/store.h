@@ -30,6 +30,7 @@ class Store {
   virtual model::RedisFormat format() const = 0;       // as of the last reply
   virtual bool small_writes() const { return false; }  // whether the table has redis_format 3
   virtual const model::KeyMapping& mapping() const = 0;
+  virtual model::PartitionId partition_of(const std::string& /*key*/) const { return {}; }
   virtual PageCache& page_cache() = 0;
   virtual size_t staging_bytes() const = 0;  // a larger transaction writes its pages before its commit
   virtual base::Random& random() = 0;
@@ -38,13 +39,20 @@ class Store {
 
   // Requests fail after the transaction's deadline.
   virtual base::Result<model::TxnReply> transact(std::vector<model::TxnOp> ops, const Reserve& reservation) = 0;
+  // `drain`: the table's max_bytes may be exceeded by a margin.
+  virtual base::Result<model::TxnReply> commit(std::vector<model::TxnOp> ops, const Reserve& reservation,
+                                               bool /*drain*/) {
+    return transact(std::move(ops), reservation);
+  }
+  virtual void renew(const std::vector<model::TxnOp>& /*reads*/, const model::Reservation&) {}
   virtual base::Result<model::ScanReply> scan(model::ScanRequest request) = 0;
   virtual base::Status write(std::vector<model::BatchOp> ops) = 0;  // not atomic
   // The servers' clock minus the gateway's, or 0 if that is small. May ask the partition of `key`. Unless the answer is
   // `required`, it waits only briefly, and then returns the last known offset.
   virtual base::Result<int64_t> clock_offset_ms(const std::string& key, bool required) = 0;
-  virtual void extend_deadline() = 0;  // to one timeout from now
-  virtual void renew_deadline() = 0;   // likewise, for new work: the running time also starts again
+  virtual void extend_deadline() = 0;   // to at least one timeout from now
+  virtual void renew_deadline() = 0;    // likewise, for new work: the running time also starts again
+  virtual void use_large_deadline() {}  // several timeouts from the start of the work
   // These ignore the deadline.
   virtual bool may_be_standby() = 0;                                                                 // asks the servers
   virtual void release(std::vector<model::TxnOp> reads, const model::Reservation& reservation) = 0;  // does not wait

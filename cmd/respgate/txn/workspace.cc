@@ -6,6 +6,7 @@
 #include "cmd/respgate/txn/errors.h"
 #include "lib/base/bytes.h"
 #include "lib/client/txn/logic/read_stamp.h"
+#include "lib/model/messages/large_txn.h"
 
 namespace cantle::respgate {
 
@@ -14,8 +15,9 @@ using model::RedisFormat;
 
 namespace {
 
-constexpr size_t kRunMemoryMax = size_t{128} << 20;
-constexpr std::chrono::seconds kRunTimeMax{10};
+constexpr size_t kRunMemoryMax = size_t{512} << 20, kCopiedPageBytesMax = size_t{128} << 20;
+constexpr size_t kLargeRunMemory = size_t{16} << 20;
+constexpr std::chrono::seconds kRunTimeMax{10}, kLargeRunTimeMax{30};
 
 }  // namespace
 
@@ -50,21 +52,8 @@ void Workspace::prefetch(std::vector<KeyRead> keys) {
 
 void Workspace::fetch(std::span<const KeyRead> keys) {
   throw_if_stopped();
-  auto repeatable = reads.fetch(keys);
-  if (!repeatable && repeatable.error().code == Code::too_large && may_divide_reads_ &&
-      keys.size() <= model::kTxnKeysMax) {
-    const auto middle = keys.begin() + std::ssize(keys) / 2;
-    if (keys.size() > 1) {
-      fetch({keys.begin(), middle});
-      return fetch({middle, keys.end()});
-    }
-    repeatable = reads.fetch(keys);  // without the previous run's keys
-  }
-  if (!require(std::move(repeatable))) stop({});
+  if (!require(reads.fetch(keys, may_divide_reads_))) stop({});
   check_format();
-  // Up to half of them were prefetched for the previous run.
-  if (reads.size() > 2 * model::kTxnKeysMax) refuse("the transaction reads more than 10000 keys; divide it");
-  charge(0);
   check_time();
 }
 
@@ -163,18 +152,33 @@ void Workspace::check_format() {
 }
 
 void Workspace::check_time() {
+  check_size();
   throw_if_stopped();
-  // Each value is held both as read and as decoded.
-  if (!store.use_memory(memory() + reads.bytes() + script_bytes + Reply::built_bytes)) stop({});
+  if (reads.trial_is_over()) refuse("the trial run has ended");
+  if (!store.use_memory(memory() + reads.used_bytes() + script_bytes + Reply::built_bytes)) stop({});
   const auto running = require(store.pause());
   if (!started_) started_ = running;
-  if (running - *started_ > kRunTimeMax) refuse("the transaction ran for more than 10 seconds");
+  if (const auto limit = large_ ? kLargeRunTimeMax : kRunTimeMax; running - *started_ > limit)
+    refuse("the transaction ran for more than " + std::to_string(limit.count()) + " seconds");
+  reads.reserver.renew_if_due();
+}
+
+void Workspace::check_size() {
+  charge(0);
+  const size_t keys = std::max(reads.used_keys(), slots.size());
+  if (keys > model::kLargeTxnKeysMax)
+    refuse("the transaction uses more than " + std::to_string(model::kLargeTxnKeysMax) + " keys; divide it");
+  if (large_ || (keys <= model::kTxnKeysMax && memory() <= kLargeRunMemory)) return;
+  large_ = true;
+  store.use_large_deadline();
+  reads.note_large_run();
 }
 
 void Workspace::charge(size_t bytes) {
   charged_ += bytes;
-  if (memory() > kRunMemoryMax)
-    set_stop({Stop::Cause::refused, {Code::too_large, "the transaction needs more than 128 MiB of memory"}});
+  // Each value is held both as read and as decoded.
+  if (charged_ + (2 * reads.used_bytes()) > kRunMemoryMax)
+    set_stop({Stop::Cause::refused, {Code::too_large, "the transaction needs more than 512 MiB of memory; divide it"}});
 }
 
 void Workspace::set_stop(Stop reason) {
@@ -220,6 +224,8 @@ void Workspace::bad_page(TreeId tree) {
 }
 
 void Workspace::page_used(size_t copied) {
+  copied_ += copied;
+  if (copied_ > kCopiedPageBytesMax) refuse("the transaction changes more than 128 MiB of stored pages; divide it");
   charge(copied);
   check_time();
 }

@@ -64,6 +64,7 @@ class Workspace final : public PageSource {
   void charge(size_t bytes);
   void release(size_t bytes) { charged_ -= std::min(charged_, bytes); }
   size_t memory() const { return charged_ + reads.bytes(); }
+  bool is_large() const { return large_; }  // it has more time
 
   void set_stop(Stop reason);  // the first one counts
   [[noreturn]] void stop(Stop reason);
@@ -97,11 +98,13 @@ class Workspace final : public PageSource {
 
  private:
   void throw_if_stopped() const;
+  void check_size();
   void fetch(std::span<const KeyRead> keys);
 
   const bool may_divide_reads_;
   std::map<TreeId, std::string> heads_;
-  size_t charged_ = 0;
+  size_t charged_ = 0, copied_ = 0;
+  bool large_ = false;
   std::optional<base::Duration> started_;  // the transaction's running time before this run
   std::optional<int64_t> clock_offset_ms_;
   std::optional<Stop> stop_;

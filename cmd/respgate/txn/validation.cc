@@ -1,0 +1,56 @@
+#include "cmd/respgate/txn/validation.h"
+
+#include <algorithm>
+#include <span>
+
+#include "lib/client/txn/logic/read_stamp.h"
+
+namespace cantle::respgate {
+
+namespace {
+
+constexpr size_t kValidatedKeys = 2000;  // fit in a request, even with the longest keys
+
+std::span<model::TxnOp> validation_piece(std::vector<model::TxnOp>& checks, size_t first) {
+  return std::span(checks).subspan(first, std::min(kValidatedKeys, checks.size() - first));
+}
+
+// False: one of them is no longer absent.
+base::Result<bool> stamp_absent_keys(Store& store, std::span<model::TxnOp> checks) {
+  std::vector<model::TxnOp*> absent;
+  std::vector<model::TxnOp> gets;
+  for (auto& check : checks) {
+    if (!check.expect || !check.expect->absent) continue;
+    absent.push_back(&check);
+    gets.push_back({.table = check.table, .key = check.key, .head = 0, .with_stamp = true});
+  }
+  if (gets.empty()) return true;
+  TRY_ASSIGN(const auto reply, store.transact(std::move(gets), {}));
+  for (size_t i = 0; i < absent.size(); ++i) {
+    const auto& state = reply.values[i];
+    if (state.found) return false;
+    if (!state.stamp)
+      return base::fail(base::Code::too_large,
+                        "reading this many keys needs cluster format 6; upgrade all servers, then run zkctl upgrade");
+    *absent[i] = client::check_of_read(store.table(), absent[i]->key, state);
+  }
+  return true;
+}
+
+}  // namespace
+
+base::Result<model::TxnReply> validate_in_pieces(Store& store, std::vector<model::TxnOp> checks) {
+  for (size_t first = 0; first < checks.size(); first += kValidatedKeys) {
+    TRY_ASSIGN(const bool still_absent, stamp_absent_keys(store, validation_piece(checks, first)));
+    if (!still_absent) return model::TxnReply{};
+  }
+  for (size_t first = 0; first < checks.size(); first += kValidatedKeys) {
+    const auto piece = validation_piece(checks, first);
+    TRY_ASSIGN(auto reply, store.transact({std::move_iterator(piece.begin()), std::move_iterator(piece.end())}, {}));
+    if (reply.failed) *reply.failed += static_cast<uint32_t>(first);
+    if (!reply.committed) return reply;
+  }
+  return model::TxnReply{.committed = true};
+}
+
+}  // namespace cantle::respgate

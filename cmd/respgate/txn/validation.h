@@ -1,0 +1,15 @@
+// Validates the reads of a run without writes in several requests, without locks.
+//
+// A version or stamp that is still current has been current since it was read. So if all were read before the first
+// check, all held at that instant. Absence proves no such thing, so absent keys are first read again with stamps.
+#pragma once
+
+#include <vector>
+
+#include "cmd/respgate/txn/store.h"
+
+namespace cantle::respgate {
+
+base::Result<model::TxnReply> validate_in_pieces(Store& store, std::vector<model::TxnOp> checks);
+
+}  // namespace cantle::respgate
