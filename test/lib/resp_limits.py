@@ -39,9 +39,9 @@ class Limits(unittest.TestCase):
         replies = self.c.pipeline([
             ["set", "a", 1], ["set", "", 1], ["mset", "a", 2, "k" * 481, 1], ["incr", "a"],
             ["rpush", "list", "x" * (MIB // 2)], ["rpush", "list", "x" * (MIB // 2)], ["llen", "list"],
-            ["mget", *range(10001)], ["pexpireat", "a", 2**62], ["ttl", "a"]])
+            ["eval", "while true do end", 0], ["pexpireat", "a", 2**62], ["ttl", "a"]])
         self.assertEqual([replies[i] for i in (0, 3, 4, 6, 9)], [OK] + [(":", n) for n in b"2 1 1 -1".split()])
-        errors = {1: b"key has 0", 2: b"key has 481", 5: b"limit is 1048576", 7: b"10001 keys", 8: b"9999"}
+        errors = {1: b"key has 0", 2: b"key has 481", 5: b"limit is 1048576", 7: b" ran ", 8: b"9999"}
         for i, text in errors.items():
             self.assert_error(replies[i], text)
 

@@ -50,7 +50,8 @@ class RespGateway {
   }
   ~RespGateway() { process.kill(); }
 
-  void start(const respgate::Options& options, const respgate::MemoryBudget& memory = respgate::MemoryBudget()) {
+  void start(const respgate::Options& options, const respgate::MemoryBudget& memory = respgate::MemoryBudget(),
+             size_t piece_ops = 0) {
     if (process.alive()) return;
     node_.reset();
     process.restart();
@@ -61,6 +62,7 @@ class RespGateway {
     node_->direct.emplace(node_->loop, discovery, "");
     CHECK(node_->server.emplace(node_->loop, discovery, options).connections().listen({}, nullptr));
     node_->server->state().executor.resources.memory = memory;
+    node_->server->state().executor.resources.piece_ops = piece_ops;
   }
 
   // The client disconnects after `patience`.

@@ -5,7 +5,7 @@
 //
 // The first workload uses paged collections, staged writes, scripts, MULTI and blocking moves. It checks strict
 // serializability and that no job is lost. The second checks that readers see each merged pipeline in order. 60% of the
-// seeds have all faults, and the rest have splits and merges.
+// seeds have all faults, and the rest have splits and merges. Some gateways send their commits as large transactions.
 #include <gtest/gtest.h>
 
 #include <deque>
@@ -117,7 +117,9 @@ class RespWorld {
     for (auto& gateway : gateways_) {
       options_.staging_bytes = std::array<size_t, 3>{0, 12000, model::kTxnBytesMax}[random_.below(3)];
       gateway.process.arm_crash(0);
-      gateway.start(options_, random_.chance(0.3) ? respgate::MemoryBudget(64 << 10) : respgate::MemoryBudget());
+      const size_t piece_ops = random_.chance(0.3) ? 2 + random_.below(10) : 0;
+      gateway.start(options_, random_.chance(0.3) ? respgate::MemoryBudget(64 << 10) : respgate::MemoryBudget(),
+                    piece_ops);
     }
   }
 

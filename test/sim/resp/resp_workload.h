@@ -2,6 +2,7 @@
 //
 //   * A list, a hash, a sorted set and a stream are append-only logs, whose history must be strictly serializable.
 //     They are also replaced by their copies. The hash and the sorted set are renamed, so scripts look for them.
+//   * Another log has a key for each element. A script reads so many of them that it makes a trial run.
 //   * Blocking moves pass a ring of jobs between two queues. No job may be lost, repeated or overtaken.
 //   * Scratch keys are filled, trimmed, renamed, overwritten, deleted and expired, which leaves garbage.
 #pragma once
@@ -92,7 +93,7 @@ class RespWorkload {
   struct Moves {
     size_t certain = 0, possible = 0;
   };
-  static constexpr std::array kLogs{"list", "hash", "zset", "stream"};
+  static constexpr std::array kLogs{"list", "hash", "zset", "keys", "stream"};
   static constexpr size_t kElements = 36, kElementBytes = 500;
   static_assert(kElements * kElementBytes > respgate::kFlatBytesMax);
 
@@ -114,13 +115,18 @@ class RespWorkload {
   }
   static Command read(const std::string& log) {
     if (log == "list") return {"LRANGE", log, "0", "-1"};
+    if (log == "keys")
+      return script(log,
+                    "local all = {} for i = 1, redis.call('GET', k) or 0 do "
+                    "all[i] = redis.call('GET', 'absent' .. i) or redis.call('GET', 'key' .. i) or '' end return all");
     if (log == "stream") return {"XRANGE", log, "-", "+"};
     return script(log, log == "hash" ? "return redis.call('HVALS', k)" : "return redis.call('ZRANGE', k, 0, -1)");
   }
   static Command append(const std::string& log, uint64_t number) {
-    const auto element = test::numbered_element(number, log == "zset" ? 20 : kElementBytes);
+    const auto element = test::numbered_element(number, log == "zset" || log == "keys" ? 20 : kElementBytes);
     if (log == "list") return {"RPUSH", log, element};
     if (log == "stream") return {"XADD", log, "*", "field", element};
+    if (log == "keys") return script(log, "redis.call('SET', 'key' .. redis.call('INCR', k), ARGV[1])", element);
     if (log == "hash") return script(log, "redis.call('HSET', k, 10000 + redis.call('HLEN', k), ARGV[1])", element);
     // Equal scores and a long common prefix make long separators, and so a deep tree.
     return script(log, "redis.call('ZADD', k, 0, ('.'):rep(480) .. 10000 + redis.call('ZCARD', k) .. ARGV[1])",

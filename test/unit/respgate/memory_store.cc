@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "lib/model/fence.h"
+#include "lib/model/map/table_config.h"
+#include "lib/model/messages/large_txn.h"
 #include "lib/model/read_stamp.h"
 
 namespace cantle::respgate {
@@ -41,7 +43,18 @@ void MemoryStore::apply(const model::TxnOp& op) {
 }
 
 base::Result<model::TxnReply> MemoryStore::transact(Ops ops, const Reserve& reservation) {
-  TRY(model::check_txn(ops));
+  return commit(std::move(ops), reservation, false);
+}
+
+base::Status MemoryStore::check_space() const {
+  if (!full) return base::ok();
+  base::Error error(base::Code::read_only, "full");
+  error.detail = model::kMaxBytesOption;
+  return base::fail(error);
+}
+
+base::Result<model::TxnReply> MemoryStore::commit(Ops ops, const Reserve& reservation, bool drain) {
+  TRY(model::check_large_txn(ops));
   if (before_request && !std::exchange(in_hook_, true)) {
     const auto allowed = before_request(ops);
     in_hook_ = false;
@@ -49,6 +62,7 @@ base::Result<model::TxnReply> MemoryStore::transact(Ops ops, const Reserve& rese
   }
   const bool writes = std::ranges::any_of(ops, model::is_write, &model::TxnOp::op);
   if (writes && standby) return base::fail(model::fence_error(0));
+  if (writes && !drain) TRY(check_space());
   reads += !writes;
   reserving_reads += reservation && reservation->hold_ms > 0;
   model::TxnReply reply{.committed = true};
@@ -58,6 +72,7 @@ base::Result<model::TxnReply> MemoryStore::transact(Ops ops, const Reserve& rese
       return model::TxnReply{false, static_cast<uint32_t>(&op - ops.data()), state_of(op.key)};
     if (op.op != model::TxnOpKind::get) continue;
     auto& state = reply.values.emplace_back(state_of(op.key));
+    if (op.with_stamp) state.stamp = model::encode_stamp({.lsn = {lsn_}});
     if (op.head && state.found) {
       state.length = state.value.size();
       state.value.resize(std::min<size_t>(state.value.size(), *op.head));
@@ -92,6 +107,7 @@ base::Result<model::ScanReply> MemoryStore::scan(model::ScanRequest request) {
 }
 
 base::Status MemoryStore::write(std::vector<model::BatchOp> batch) {
+  TRY(check_space());
   ++batches;
   for (auto& op : batch)
     apply(

@@ -25,8 +25,11 @@ class MemoryStore final : public Store {
   size_t staging_bytes() const override { return model::kTxnBytesMax; }
   base::Random& random() override { return random_; }
   base::WallMs wall_ms() override { return static_cast<base::WallMs>(time_ms + clock_error_ms); }
-  base::Instant now() override { return {}; }
+  base::Instant now() override { return steady_time; }
   base::Result<model::TxnReply> transact(Ops ops, const Reserve& reservation) override;
+  base::Result<model::TxnReply> commit(Ops ops, const Reserve& reservation, bool drain) override;
+  void renew(const Ops&, const model::Reservation&) override { ++renewals; }
+  void use_large_deadline() override { has_large_deadline = true; }
   base::Result<model::ScanReply> scan(model::ScanRequest request) override;
   base::Status write(std::vector<model::BatchOp> batch) override;
   base::Result<int64_t> clock_offset_ms(const std::string&, bool) override { return -clock_error_ms; }
@@ -43,7 +46,9 @@ class MemoryStore final : public Store {
   int64_t time_ms = 1'700'000'000'000;
   int64_t clock_error_ms = 0;                                       // of the gateway
   size_t reads = 0, commits = 0, batches = 0, reserving_reads = 0;  // requests
-  size_t bytes_read = 0;
+  size_t bytes_read = 0, renewals = 0;
+  bool full = false, has_large_deadline = false;
+  base::Instant steady_time{};
   Ops last_commit;
   // Called before each transaction, except those that it runs itself. Its error fails the request.
   std::function<base::Status(const Ops&)> before_request;
@@ -52,6 +57,7 @@ class MemoryStore final : public Store {
  private:
   model::TxnValue state_of(const std::string& key) const;
   bool holds(const model::TxnOp& check) const;
+  base::Status check_space() const;
   void apply(const model::TxnOp& op);
 
   const std::string table_ = "t";

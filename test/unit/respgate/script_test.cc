@@ -45,7 +45,7 @@ TEST_F(RespScripts, AScriptCannotEscapeItsSandboxOrItsLimits) {
   std::vector<std::pair<std::string, std::string>> cases{
       {"while true do xpcall(function() while true do end end, function() while true do end end) end", " ran "},
       {"pcall(string.rep, 'x', 1e9) return 1", "64 MiB of memory"},
-      {"local s = ('x'):rep(1e6) while true do redis.call('set', 'k', s) end", "128 MiB of memory"},
+      {"local s = ('x'):rep(1e6) while true do redis.call('set', 'k', s) end", "512 MiB of memory"},
       {"local t = {('x'):rep(1e6)} for i = 1, 40 do t = {t, t} end return t", "the limit is 64 MiB"},
       {"local t = {('x'):rep(1e6)} for i = 1, 40 do t = {t, t} end return cjson.encode(t)", "larger than 16 MiB"},
       {"return ('a'):rep(3e5):find(('a?'):rep(3e5))", "pattern too complex"},
@@ -62,6 +62,15 @@ TEST_F(RespScripts, AScriptCannotEscapeItsSandboxOrItsLimits) {
        {"os", "io", "debug", "package", "require", "dofile", "loadfile", "load", "newproxy", "print", "coroutine"})
     cases.emplace_back("return " + name, "nonexistent global variable");
   for (const auto& [source, error] : cases) EXPECT_NE(eval(source).find(error), std::string::npos) << source;
+}
+
+TEST_F(RespScripts, ALibraryOpensOnceAndIsNeverVisibleUnguarded) {
+  EXPECT_EQ(eval("local g = getfenv(0) return {type(rawget(g, 'bit')), bit.tohex(1, 2), type(rawget(g, 'bit'))}"),
+            "[nil, 01, table]");
+  EXPECT_EQ(eval("local meta, seen = getmetatable(getfenv(0)), 0 meta.__newindex = function() seen = 1 end "
+                 "return {cjson == meta.__index({}, 'cjson'), type(cjson.new), seen}"),
+            "[1, nil, 0]");
+  EXPECT_PRED_FORMAT2(IsSubstring, "readonly table", eval("struct.pack = 1"));
 }
 
 TEST_F(RespScripts, LibraryCallsCountTowardsTheInstructionLimit) {

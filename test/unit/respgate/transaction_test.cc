@@ -52,8 +52,8 @@ class RespTransaction : public RespHarness {
 
 TEST_F(RespTransaction, AScriptReadsEachComputedKeyOnceAndRereadsThemTogether) {
   before(model::TxnOpKind::put, "out", 2, [&] { store_.put("7", "v"); });
-  EXPECT_EQ(show({"eval", "for i = 1, 100 do redis.call('get', i) end return redis.call('set', 'out', 1)", "0"}), "OK");
-  EXPECT_EQ(store_.reads, 101U);
+  EXPECT_EQ(show({"eval", "for i = 1, 50 do redis.call('get', i) end return redis.call('set', 'out', 1)", "0"}), "OK");
+  EXPECT_EQ(store_.reads, 51U);
   EXPECT_EQ(store_.reserving_reads, 1U);
 }
 
