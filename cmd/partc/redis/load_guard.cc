@@ -115,7 +115,10 @@ base::Result<bool> LoadGuard::may_write(const client::Entry& head) {
   TRY_ASSIGN(const auto owner, table_.get(respgate::owner_key(top.tree)));
   if (owner && owner->value != head.key) return false;
   TRY_ASSIGN(const bool intact, TreeWalk(table_).read(top));
-  if (owner && intact) return true;
+  if (owner && intact) {
+    listed_.erase({head.key, top.tree});
+    return true;
+  }
   TRY_ASSIGN(const auto stored, table_.get(head.key));
   if (!may_be_divided_ || (stored && stored->value != head.value)) return false;
   if (++incomplete_ == 1) {
@@ -129,6 +132,10 @@ base::Result<bool> LoadGuard::may_write(const client::Entry& head) {
 base::Status LoadGuard::finish(std::optional<uint64_t> ttl_ms, client::LoadFigures& figures,
                                const std::function<void(const client::Rejected&)>& reject) {
   figures.acknowledged += skipped_;
+  if (heads_.empty()) return base::ok();
+  TRY_ASSIGN(const auto list, table_.get(respgate::kDamageListKey));
+  if (list) listed_ = respgate::decode_damage_list(list->value);
+  const size_t listed_before = listed_.size();
   std::vector<model::BatchOp> ops;
   size_t bytes = 0;
   const auto flush = [&]() -> base::Status {
@@ -153,7 +160,9 @@ base::Status LoadGuard::finish(std::optional<uint64_t> ttl_ms, client::LoadFigur
     bytes += key.size() + head.value.size();
     if (ops.size() == kHeadBatchRecords || bytes >= kHeadBatchBytes) TRY(flush());
   }
-  return flush();
+  TRY(flush());
+  if (listed_.size() == listed_before) return base::ok();
+  return table_.set(respgate::kDamageListKey, respgate::encode_damage_list(listed_));
 }
 
 base::Status refuse_tree_record(const client::RedisTable& table, std::string_view key, std::string_view value) {

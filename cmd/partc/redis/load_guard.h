@@ -38,6 +38,7 @@ class LoadGuard {
   const client::RedisTable table_;
   std::map<respgate::TreeId, std::string> users_;  // the name of each tree's key; empty if it has none
   std::map<std::string, client::Entry> heads_;
+  respgate::DamageList listed_;  // a restored key has its old tree ID, so it must leave the list
   uint64_t skipped_ = 0, incomplete_ = 0;
   bool may_be_divided_ = false, cancelled_ = false;
 };

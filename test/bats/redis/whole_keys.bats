@@ -98,6 +98,7 @@ other_up() {
   create broken
   serve broken
   fill bad
+  partc dump broken before.jsonl
   partc archive archive broken --once
   partc delete broken "$(partc scan broken --prefix %FF%FERESPp --limit 1 -o name)"
   fill good
@@ -123,8 +124,10 @@ other_up() {
   zkctl status -x
   respgate import all.rdb --gateway "$URL"
   intact good
+  partc load broken before.jsonl
+  intact bad
+  zkctl status -x
   partc verify broken --deep
-  run -3 partc get broken %FF%FERESPndamaged
 }
 
 @test "after a forced recovery, status asks for a check and a warm gateway drops its cache" {
