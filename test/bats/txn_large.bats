@@ -60,6 +60,6 @@ print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)' >peak_kib 3>&- &
   done
   wait "$TXN"
   assert_equal "$(partc count bulk --prefix k --timeout 60s)" 500000
-  for name in p1 p2 p3; do awk '/VmHWM/ { print $2 }' "/proc/$(pid_of "$name")/status"; done >>peak_kib
+  for name in p1 p2 p3; do awk '/VmHWM/ { print $2 }' "/proc/$(cut -d" " -f1 "$CLUSTER_DIR/run/$name.pid")/status"; done >>peak_kib
   assert_equal "$(awk '$1 < 1024 * 1024' peak_kib | wc -l)" 4
 }
