@@ -32,6 +32,9 @@ ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
 DEB_DEPS := build-essential debhelper
 DEB_TEST_DEPS := lintian debootstrap systemd-container
 PEERS_DEPS := etcd-server etcd-client time libnghttp2-dev wrk fio rocksdb-tools rclone
+# Other builds of Node.js include npm and conflict with Debian's package.
+QUEUE_DEPS = ruby-sidekiq $(if $(shell command -v npm),,npm)
+NODE_DEPS := bullmq@6.9.0 ioredis@6.2.0
 
 # --- kinds of build ----------------------------------------------------------------------------
 SAN ?=
@@ -106,7 +109,7 @@ endif
 SCRIPTS := $(notdir $(wildcard cmd/cantle-local/cantle-local))
 UNIT_DIRS := $(sort $(patsubst %/,%,$(dir $(filter test/unit/%,$(GROUPED)))))
 
-.PHONY: all programs deps demo-deps peers-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-mutants test-long bench bench-aging bench-peers lint fmt install clean help
+.PHONY: all programs deps demo-deps peers-deps queue-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-queues test-mutants test-long bench bench-aging bench-peers lint fmt install clean help
 all: ## build every binary
 	+@$(BUILD) programs
 programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS)) build/include
@@ -137,6 +140,10 @@ policy := /usr/sbin/policy-rc.d
 forbid_start = if [ ! -e $(policy) ]; then trap "$$sudo rm -f $(policy)" EXIT; printf '\043!/bin/sh\nexit 101\n' | $$sudo tee $(policy) >/dev/null; $$sudo chmod 755 $(policy); fi;
 peers-deps: deps
 	$(call install,$(PEERS_DEPS),$(forbid_start))
+queue-deps: deps
+	$(call install,$(QUEUE_DEPS),$(forbid_start))
+	@for p in $(NODE_DEPS); do npm ls --prefix build/node $$p >/dev/null 2>&1 || \
+	  npm install --prefix build/node --save-exact --ignore-scripts --no-audit --no-fund $(NODE_DEPS); done
 
 # --- compiling. Outputs are written aside and renamed, so that two makes at once do no harm; the lock has the
 # second wait for the first, whose result it then finds in the compiler's cache.
@@ -275,12 +282,15 @@ test-compat: deps ## rolling upgrades from every release
 test-drill: deps ## random operator actions on two real sites (SEEDS=30, DRILL_JOBS=n at a time)
 	+@$(BUILD) programs $(B)/test/drill
 	@SEEDS=$(or $(SEEDS),30) $(B)/test/drill
+test-queues: queue-deps ## a backlog in BullMQ, Sidekiq, Celery and RQ, which it installs (BACKLOG_JOBS=50000)
+	+@$(BUILD) programs
+	@SUITE_TIMEOUT=14400 test/run.sh $(B) faults:queues
 # The patched copy of the tree, and the programs that test/sim/mutants.cc names.
 build_mutants = test/mutants/tree.sh apply && $(BUILD) -C build/mutants $(addprefix $(B)/test/,sim $(sort $(shell grep -oE '\bunit_[a-z]+:' test/sim/mutants.cc | tr -d :)))
 test-mutants: deps ## check that the tests catch every deliberate bug in test/mutants
 	+@$(build_mutants)
 	@SUITE_TIMEOUT=14400 test/run.sh build/mutants/$(B) mutants
-test-long: deps ## the long tests: many seeds, mutants, sanitizers, faults
+test-long: queue-deps ## the long tests: many seeds, mutants, sanitizers, faults
 	+@$(BUILD) test-build
 	+@$(BUILD) TESTING=1 programs
 	+@$(build_mutants)
