@@ -315,9 +315,9 @@ bench: peers-deps ## the figures, as ratios in one run
 bench-aging: deps ## compare an aged cluster with a new one; takes SCALE, PARTS and AGING_DIR
 	+@$(BUILD) programs
 	@CANTLE_BIN=$(B)/bin test/bench/aging/run.py
-bench-peers: peers-deps ## compare with etcd and Redis, which it installs, and with Valkey and Kvrocks if they are on PATH
+bench-peers: peers-deps queue-deps ## compare with etcd and Redis, which it installs, and with Valkey and Kvrocks if they are on PATH
 	+@$(BUILD) programs $(B)/test/peers
-	@export CANTLE_BIN=$(B)/bin; status=0; test/peers/silent_host.sh || status=$$?; \
+	@export CANTLE_BIN=$(B)/bin; status=0; for script in silent_host jobs; do test/peers/$$script.sh || status=$$?; done; \
 	  test/bench/costs/counted.sh test/bench/resp.sh && test/bench/costs/counted.sh $(B)/test/peers && exit $$status
 
 # --- fuzzers: one a decoder (test/fuzz/fuzz_*.cc), with its corpus beside it. FUZZ_SECONDS=300 each. --
