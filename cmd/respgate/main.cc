@@ -158,13 +158,16 @@ void add_transfer_flags(CLI::App& sub, transfer::Flags& f) {
 }
 
 void add_import_command(CLI::App& app, transfer::Flags& f) {
-  auto& sub = *app.add_subcommand("import", "Copy an RDB file or a running Redis server into a gateway's table");
-  sub.add_option("source", f.path, "RDB file, - for stdin, or the URL of a Redis server")->required();
+  auto& sub = *app.add_subcommand("import", "Copy the files of Redis or a running Redis server into a gateway's table");
+  sub.add_option("source", f.path,
+                 "Data directory, RDB file, AOF, AOF manifest, - for stdin, or the URL of a Redis server")
+      ->required();
   add_transfer_flags(sub, f);
   auto* existing = sub.add_option("--existing", f.existing, "What to do with keys that already exist and differ")
                        ->check(CLI::IsMember({"refuse", "keep", "replace"}))
                        ->capture_default_str();
   sub.add_flag("--skip-unsupported", f.skip_unsupported, "List the records that cannot be stored, and import the rest");
+  sub.add_flag("--ignore-aof", f.ignore_aof, "Import only the named file, even if other AOF files have later writes");
   auto* dry_run = sub.add_flag("--dry-run", f.dry_run, "Only check the source; needs no gateway");
   sub.add_flag("--compare-only", f.compare_only, "Compare the source with the table and write nothing")
       ->excludes(dry_run, existing);

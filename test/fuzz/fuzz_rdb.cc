@@ -1,7 +1,9 @@
-// Data from Redis: RDB files, DUMP payloads, parts, HyperLogLog strings and replies. Each decoder gets every input.
+// Data from Redis: RDB files, append-only files and their manifests, DUMP payloads, parts, HyperLogLog strings and
+// replies. Each decoder gets every input.
 #include <cstdint>
 
 #include "cmd/respgate/data/hyperloglog.h"
+#include "cmd/respgate/rdb/aof.h"
 #include "cmd/respgate/rdb/file_reader.h"
 #include "cmd/respgate/rdb/payload.h"
 #include "cmd/respgate/transfer/reply_reader.h"
@@ -38,15 +40,28 @@ void check_round_trip(const std::string& part) {
   CHECK(encoded && (has_groups || (decoded && before == after)));
 }
 
+std::string read_commands(rdb::Input& in) {
+  rdb::CommandReader log(in);
+  for (std::string all;;) {
+    const auto command = log.next();
+    if (!command) return all + command.error().text;
+    CHECK(log.complete_bytes() <= in.offset());
+    if (!*command) return all + std::to_string(log.complete_bytes());
+    CHECK(!(*command)->empty());
+    for (const auto& arg : **command) rdb::put_text(all, arg);
+  }
+}
+
 std::string read_file(std::string_view input, size_t piece) {
   rdb::FileReader file([&] {
     std::string bytes(input.substr(0, piece));
     input.remove_prefix(bytes.size());
     return bytes;
   });
+  if (rdb::at_commands(file.input())) return read_commands(file.input());
   for (std::string all;;) {
     const auto more = file.next();
-    if (!more || !*more) return more ? all : all + more.error().text;
+    if (!more || !*more) return all + (more ? read_commands(file.input()) : more.error().text);
     std::string part;
     if (const auto status = file.read_value(into_part(part)); !status) return all + status.error().text;
     if (!part.empty() && file.record().unsupported.empty()) check_round_trip(part);
@@ -59,6 +74,9 @@ std::string read_file(std::string_view input, size_t piece) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   CHECK(read_file(input, size) == read_file(input, size % 7 + 1));
+
+  if (const auto names = rdb::parse_manifest(input))
+    for (const auto& name : *names) CHECK(!name.empty() && name.find('/') == std::string::npos);
 
   std::string payload(input), part;
   rdb::put_little(payload, rdb::kRedisVersionMax, 2);

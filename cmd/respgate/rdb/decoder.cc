@@ -45,9 +45,7 @@ std::string module_type_name(uint64_t id) {
 
 void Decoder::value(Tag tag, const ItemSink& sink) {
   sink_ = &sink;
-  const auto unknown = [&] { in_.fail("unknown value type " + std::to_string(static_cast<int>(tag))); };
-  // Redis and Valkey assign the later numbers independently.
-  if (tag > Tag::stream_v3 && (tag == Tag::valkey_hash_ttls) != (version_ == kValkeyVersion)) return unknown();
+  if (version_ >= kValkeyVersion && tag > Tag::valkey_hash_ttls) return unknown("value", tag);
   if (tag == Tag::redis_hash_ttls || tag == Tag::redis_hash_listpack_ttls) in_.bytes(8);  // the earliest expiry
   switch (tag) {
     case Tag::string: pieces([&](std::string_view piece) { emit(Chunk{std::string(piece)}); }); break;
@@ -58,23 +56,38 @@ void Decoder::value(Tag tag, const ItemSink& sink) {
     case Tag::zset:
     case Tag::zset_text_scores:
     case Tag::hash:
-    case Tag::valkey_hash_ttls:
     case Tag::redis_hash_ttls: repeat([&] { element(tag); }); break;
+    case Tag::redis_rc_hash_ttls:
+      repeat([&] { element(version_ >= kValkeyVersion ? Tag::valkey_hash_ttls : Tag::redis_hash_ttls); });
+      break;
+    case Tag::hash_zipmap: zipmap(); break;
     case Tag::list_ziplist: packed(Packing::ziplist, Tag::list); break;
     case Tag::zset_ziplist: packed(Packing::ziplist, Tag::zset); break;
     case Tag::hash_ziplist: packed(Packing::ziplist, Tag::hash); break;
     case Tag::set_listpack: packed(Packing::listpack, Tag::set); break;
     case Tag::zset_listpack: packed(Packing::listpack, Tag::zset); break;
     case Tag::hash_listpack: packed(Packing::listpack, Tag::hash); break;
+    case Tag::redis_rc_hash_listpack_ttls:
     case Tag::redis_hash_listpack_ttls: packed(Packing::listpack, Tag::redis_hash_ttls); break;
     case Tag::intset: intset(); break;
     case Tag::stream_v1:
     case Tag::stream_v2:
-    case Tag::stream_v3: stream(tag); break;
+    case Tag::stream_v3:
+    case Tag::stream_v4:
+    case Tag::stream_v5: stream(tag); break;
+    case Tag::array: skip_array(); break;
     case Tag::module_value: module_data(); break;
-    default: unknown();
+    default: unknown("value", tag);
   }
   if (!emitted_ && unsupported_.empty()) unsupported_ = "the collection is empty";
+}
+
+void Decoder::unknown(const char* kind, Tag tag) {
+  auto problem = std::string("unknown ") + kind + " type " + std::to_string(static_cast<int>(tag));
+  if (!is_known_version(version_))
+    problem += " of RDB version " + std::to_string(version_) +
+               "; this release reads the types of Redis 8.8 and Valkey 9.1, so remove newer ones on the source";
+  in_.check(base::fail(base::Code::invalid, problem));
 }
 
 void Decoder::element(Tag tag) {
@@ -124,9 +137,61 @@ void Decoder::intset() {
   while (in_.ok() && !numbers.at_end()) emit(SetMember{std::to_string(numbers.signed_little(width))});
 }
 
+// The small hashes of Redis 2.4: a count, the fields and an end marker. Unused bytes can follow each value.
+void Decoder::zipmap() {
+  constexpr uint8_t kLarge = 254, kEnd = 255;
+  const auto node = text();
+  if (!unsupported_.empty()) return;
+  Input map(node);
+  const auto size = [&]() -> uint64_t {
+    const auto first = map.byte();
+    in_.require(first != kEnd, "invalid zipmap");
+    return first == kLarge ? map.little(4) : first;
+  };
+  const auto announced = map.byte();
+  uint64_t count = 0;
+  for (; map.peek() != kEnd && map.ok(); ++count) {
+    HashField field{std::string(map.bytes(size()))};
+    const uint64_t used = size(), unused = map.byte();
+    field.value = map.bytes(used + unused).substr(0, used);
+    if (map.ok()) emit(field);
+  }
+  in_.require(map.ok() && map.offset() + 1 == node.size() && (announced == count || announced == kLarge),
+              "invalid zipmap");
+}
+
+void Decoder::skip_array() {
+  enum Element : uint8_t { string, integer, float64, short_string };
+  auto left = in_.length();
+  if (in_.length() != 0) in_.length();  // the position of ARINSERT
+  for (; left > 0 && in_.ok(); --left) {
+    in_.length();  // the index
+    switch (in_.length()) {
+      case integer:
+      case float64: in_.bytes(8); break;
+      case string:
+      case short_string: text(); break;
+      default: in_.fail("invalid array element");
+    }
+  }
+  unsupported_ = "arrays are not supported";
+}
+
 void Decoder::module_data() {
-  enum Field : uint8_t { end, signed_integer, unsigned_integer, float32, float64, string };
   unsupported_ = "module type " + module_type_name(in_.length()) + " is not supported";
+  skip_module_fields();
+}
+
+void Decoder::key_metadata() {
+  unsupported_ = "module metadata is not supported";
+  repeat([&] {
+    in_.bytes(4);  // its class
+    skip_module_fields();
+  });
+}
+
+void Decoder::skip_module_fields() {
+  enum Field : uint8_t { end, signed_integer, unsigned_integer, float32, float64, string };
   for (auto field = in_.length(); field != end && in_.ok(); field = in_.length()) {
     switch (field) {
       case signed_integer:

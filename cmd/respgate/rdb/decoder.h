@@ -25,6 +25,8 @@ class Decoder {
   std::string text();
   void value(Tag tag, const ItemSink& sink);
   void module_data();
+  void key_metadata();
+  void unknown(const char* kind, Tag tag);  // fails, because the size of the data is unknown too
   // Why well-formed data cannot be stored, or empty. Such data is read to its end, but its items are incomplete.
   const std::string& unsupported() const { return unsupported_; }
 
@@ -42,6 +44,9 @@ class Decoder {
   void element(Tag tag);
   void packed(Packing packing, Tag type);
   void intset();
+  void zipmap();
+  void skip_array();
+  void skip_module_fields();
   void field_ttl(bool present);
   double checked_score(double score);
   double parse_score(const std::string& digits);
@@ -51,6 +56,7 @@ class Decoder {
   void stream_node(StreamBounds& bounds);
   void stream_group(Tag tag, const StreamBounds& bounds, StreamId last_id);
   void group_members(Tag tag, const std::string& group);
+  void skip_producers();
 
   Input& in_;
   unsigned version_;

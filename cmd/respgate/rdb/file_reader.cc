@@ -1,14 +1,17 @@
 #include "cmd/respgate/rdb/file_reader.h"
 
+#include <algorithm>
 #include <charconv>
 
+#include "cmd/respgate/protocol/numbers.h"
+#include "cmd/respgate/rdb/aof.h"
 #include "cmd/respgate/rdb/decoder.h"
 #include "lib/base/printable.h"
 
 namespace cantle::respgate::rdb {
 
 std::string Record::describe() const {
-  const auto place = " at offset " + std::to_string(offset);
+  const auto place = offset == 0 ? "" : " at offset " + std::to_string(offset);
   if (kind == Kind::module_data) return "module data" + place;
   if (kind == Kind::library) return "function library " + base::excerpt(text.substr(0, text.find('\n'))) + place;
   return "key " + base::excerpt(text) + " of database " + std::to_string(db) + place;
@@ -32,7 +35,7 @@ base::Result<bool> FileReader::next() {
     next_.text = decoder.text();
   }
   if (!in_.ok()) return damage("after");
-  next_.unsupported = decoder.unsupported();
+  if (next_.unsupported.empty()) next_.unsupported = decoder.unsupported();
   record_ = std::exchange(next_, Record{.index = next_.index + 1, .db = next_.db});
   if (record_.kind == Record::Kind::key) unread_ = tag;
   return true;
@@ -56,14 +59,12 @@ base::Status FileReader::read_header() {
   TRY(in_.status());
   const size_t magic = header.starts_with("REDIS") ? 5 : header.starts_with("VALKEY") ? 6 : 0;
   const char* end = header.c_str() + header.size();
-  if (magic == 0 || header.size() < kHeaderBytes || std::from_chars(header.c_str() + magic, end, version_).ptr != end)
+  if (magic == 0 || header.size() < kHeaderBytes || std::from_chars(header.c_str() + magic, end, version_).ptr != end ||
+      version_ == 0)
     return base::fail(
         base::Code::invalid,
         "not an RDB file: " + (header.empty() ? "it is empty" : "it starts with " + base::excerpt(header)) +
-            "; expected a file written by SAVE, optionally compressed with gzip or zstd");
-  if (version_ == 0 || !is_known_version(version_))
-    return base::fail(base::Code::invalid, "RDB version " + std::to_string(version_) +
-                                               " is not supported; the newest are 12 (Redis 7.4) and 80 (Valkey 9)");
+            "; expected a snapshot or append-only file, optionally compressed with gzip or zstd, or a .manifest file");
   return base::ok();
 }
 
@@ -81,19 +82,32 @@ bool FileReader::read_annotation(Tag tag) {
     case Tag::idle_time: skip_lengths(1); break;
     case Tag::table_sizes: skip_lengths(2); break;
     case Tag::slot_info: skip_lengths(3); break;
-    case Tag::property:
-      for (int i = 0; i < 2; ++i) Decoder(in_, version_).text();
+    case Tag::property: read_property(); break;
+    case Tag::key_metadata: {  // or valkey_slot_import
+      if (version_ >= kValkeyVersion)
+        in_.check(base::fail(base::Code::invalid,
+                             "the file holds an unfinished slot migration; save it again after the migration"));
+      Decoder decoder(in_, version_);
+      decoder.key_metadata();
+      next_.unsupported = decoder.unsupported();
       break;
+    }
     case Tag::function:
     case Tag::module_data:
     case Tag::end: return false;
     default:
-      in_.require(tag != Tag::valkey_slot_import || version_ != kValkeyVersion,
-                  "the file holds an unfinished slot migration; save it again after the migration");
-      if (tag >= kControlTagMin) in_.fail("unknown record type " + std::to_string(static_cast<int>(tag)));
+      if (tag >= kControlTagMin) Decoder(in_, version_).unknown("record", tag);
       return false;
   }
   return true;
+}
+
+void FileReader::read_property() {
+  Decoder decoder(in_, version_);
+  const auto name = decoder.text();
+  const auto number = parse_integer(decoder.text()).value_or(0);
+  if (name == "aof-base") properties_.aof_base = number != 0;
+  if (name == "ctime") properties_.created_ms = std::clamp<int64_t>(number, 0, UINT32_MAX) * 1000;
 }
 
 base::Result<bool> FileReader::read_footer() {
@@ -103,9 +117,29 @@ base::Result<bool> FileReader::read_footer() {
   if (has_checksum_ && stored != computed)
     return base::fail(base::Code::corrupt, "the checksum at offset " + std::to_string(in_.offset() - 8) +
                                                " does not match, so any key may be damaged; use another copy");
-  in_.require(in_.at_end(), "data follows the end of the snapshot; load an append-only file into Redis and run SAVE");
+  if (version_ < kFirstVersionWithChecksum) in_.require(in_.at_end(), "data follows the end of the snapshot");
+  if (!at_commands(in_)) skip_trailer();
   if (!in_.ok()) return damage("after");
   return false;
+}
+
+// Redis ignores whatever follows a snapshot, such as the marker that `redis-cli --rdb -` leaves. That is safe only if
+// those bytes hold no keys.
+void FileReader::skip_trailer() {
+  constexpr size_t kMarkerBytes = 40;
+  const auto start = in_.offset();
+  std::string recent;
+  const auto has = [&](const char* text) { return recent.find(text) != std::string::npos; };
+  while (!in_.at_end()) {
+    if (recent.size() == kMarkerBytes) recent.erase(0, 1);
+    recent += in_.bytes(1);
+    in_.require(!has("\r\n$"), "the first command after the snapshot is damaged; check the file with redis-check-aof");
+    if (has("REDIS0") || has("VALKEY0"))
+      in_.check(base::fail(base::Code::invalid, "a second snapshot follows the first; import them separately"));
+  }
+  const auto size = in_.offset() - start;
+  if (size != kMarkerBytes || recent.find_first_not_of("0123456789abcdef") != std::string::npos)
+    properties_.ignored_bytes = size;
 }
 
 tl::unexpected<base::Error> FileReader::damage(const char* relation) const {

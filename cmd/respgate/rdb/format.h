@@ -10,12 +10,12 @@
 namespace cantle::respgate::rdb {
 
 constexpr unsigned kWrittenVersion = 10;   // Redis 7.0
-constexpr unsigned kRedisVersionMax = 12;  // Redis 7.4
+constexpr unsigned kRedisVersionMax = 14;  // Redis 8.8
 constexpr unsigned kValkeyVersion = 80;    // Valkey 9
 
 constexpr bool is_known_version(uint64_t version) { return version <= kRedisVersionMax || version == kValkeyVersion; }
 
-// The first byte of a record.
+// The first byte of a record. Redis and Valkey assign the numbers from 22 to 243 independently.
 enum class Tag : uint8_t {
   string = 0,
   list = 1,
@@ -24,6 +24,7 @@ enum class Tag : uint8_t {
   hash = 4,
   zset = 5,
   module_value = 7,
+  hash_zipmap = 9,
   list_ziplist = 10,
   intset = 11,
   zset_ziplist = 12,
@@ -37,8 +38,14 @@ enum class Tag : uint8_t {
   set_listpack = 20,
   stream_v3 = 21,
   valkey_hash_ttls = 22,
+  redis_rc_hash_ttls = 22,  // release candidates of Redis 7.4
+  redis_rc_hash_listpack_ttls = 23,
   redis_hash_ttls = 24,
   redis_hash_listpack_ttls = 25,
+  stream_v4 = 26,
+  stream_v5 = 27,
+  array = 28,
+  key_metadata = 243,
   valkey_slot_import = 243,
   slot_info = 244,
   function = 245,

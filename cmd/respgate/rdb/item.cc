@@ -119,6 +119,13 @@ base::Status read_part(std::string_view part, const ItemSink& sink) {
   return in.status();
 }
 
+std::string Digest::bytes() const {
+  auto out = base::to_hex(sum_);
+  put_little(out, position_, 8);
+  put_little(out, string_checksum_, 8);
+  return out;
+}
+
 void Digest::add(const Item& item) {
   if (const auto* chunk = std::get_if<Chunk>(&item)) {
     string_checksum_ = crc64(chunk->bytes, string_checksum_);

@@ -68,6 +68,7 @@ base::Status read_part(std::string_view part, const ItemSink& sink);
 class Digest {
  public:
   void add(const Item& item);
+  std::string bytes() const;
   bool operator==(const Digest&) const = default;
 
  private:

@@ -46,6 +46,20 @@ void Decoder::stream(Tag tag) {
               "the stream's length or last ID does not match its entries");
   emit(counters);
   repeat([&] { stream_group(tag, bounds, counters.last_id); });
+  if (tag >= Tag::stream_v4) skip_producers();
+}
+
+// The state of XADD's IDMP option, which the gateway does not have.
+void Decoder::skip_producers() {
+  for (int setting = 0; setting < 2; ++setting) in_.length();
+  repeat([&] {
+    text();
+    repeat([&] {
+      text();
+      length_id(in_);
+    });
+  });
+  for (int counter = 0; counter < 2; ++counter) in_.length();
 }
 
 // A node starts with its entry counts and with field names that its entries can share. IDs are relative to its key.
@@ -107,18 +121,25 @@ void Decoder::group_members(Tag tag, const std::string& group) {
     deliveries.push_back({id, in_.signed_little(8), in_.length(), kNoOwner});
   });
   std::vector<std::string> consumers;
+  const auto read_owned_id = [&] {
+    const auto id = raw_id(in_);
+    const auto found = std::ranges::lower_bound(deliveries, id, {}, &Delivery::id);
+    if (found == deliveries.end() || found->id != id || found->owner != kNoOwner)
+      return in_.fail("a consumer's pending entries do not match those of its group");
+    found->owner = consumers.size() - 1;
+  };
   repeat([&] {
     consumers.push_back(text());
     emit(GroupConsumer{group, {consumers.back(), in_.signed_little(8)}});
-    if (tag == Tag::stream_v3) in_.bytes(8);  // time of the last successful read, which Redis 7.0 does not have
-    repeat([&] {
-      const auto id = raw_id(in_);
-      const auto found = std::ranges::lower_bound(deliveries, id, {}, &Delivery::id);
-      if (found == deliveries.end() || found->id != id || found->owner != kNoOwner)
-        return in_.fail("a consumer's pending entries do not match those of its group");
-      found->owner = consumers.size() - 1;
-    });
+    if (tag >= Tag::stream_v3) in_.bytes(8);  // time of the last successful read, which Redis 7.0 does not have
+    repeat(read_owned_id);
   });
+  // Entries that XNACK has released have no owner. They go to the consumer "", under which XPENDING lists them.
+  if (tag >= Tag::stream_v5) {
+    if (in_.peek() != 0 && std::ranges::count(consumers, "") == 0) emit(GroupConsumer{group});
+    consumers.emplace_back();
+    repeat(read_owned_id);
+  }
   for (const auto& delivery : deliveries) {
     in_.require(delivery.owner != kNoOwner, "a pending entry has no consumer");
     if (!in_.ok() || !unsupported_.empty()) return;

@@ -1,12 +1,11 @@
 // respgate import. Each step is one pass over the snapshot: check it, look for conflicts, write, compare.
 #include <algorithm>
 
-#include "cmd/respgate/transfer/download.h"
+#include "cmd/respgate/transfer/dataset.h"
 #include "cmd/respgate/transfer/gateway_reads.h"
 #include "cmd/respgate/transfer/key_comparer.h"
 #include "cmd/respgate/transfer/key_writer.h"
-#include "lib/base/log.h"
-#include "lib/daemon/decompress.h"
+#include "cmd/respgate/transfer/source.h"
 #include "lib/model/expiry.h"
 #include "lib/redis/keys.h"
 
@@ -21,7 +20,7 @@ constexpr uint64_t kRecordsPerProgress = 1024;
 constexpr int64_t kClockMarginMs = 1000;  // between the gateway and the servers, which expire the keys
 
 // Reads the current value, and returns why it cannot be stored, or "".
-base::Result<std::string> find_obstacle(rdb::FileReader& file) {
+base::Result<std::string> find_obstacle(rdb::RecordReader& file) {
   uint64_t largest = 0, string_bytes = 0;
   TRY(file.read_value([&](const rdb::Item& item) {
     largest = std::max<uint64_t>(largest, rdb::bytes_of(item));
@@ -33,8 +32,6 @@ base::Result<std::string> find_obstacle(rdb::FileReader& file) {
   if (record.kind == RecordKind::library) return record.text.size() > kItemBytesMax ? "its code exceeds 15 MiB" : "";
   if (record.db >= kDatabases) return "only databases 0 to 15 exist; MOVE the key on the source";
   if (record.text.size() > kKeyNameMax) return "its name exceeds 64 KiB";
-  if (std::cmp_greater(record.expiry_ms.value_or(0), model::kExpiresMaxMs))
-    return "it expires after the year 9999; PERSIST the key on the source";
   if (string_bytes > rdb::kStringBytesMax) return "the string exceeds 512 MiB";
   return largest > kItemBytesMax ? "an element exceeds 15 MiB" : "";
 }
@@ -65,7 +62,7 @@ class Importer {
  private:
   base::Status run_steps() {
     if (!flags_.dry_run) TRY(connect_gateway(global_, flags_));  // fails before the slow steps
-    TRY_ASSIGN(snapshot_, is_url(flags_.path) ? download(flags_, reporter_) : Spool::open(flags_.path));
+    TRY_ASSIGN(snapshot_, open_source(flags_, reporter_));
     TRY(check_snapshot());
     if (flags_.dry_run) return base::ok();
     TRY(connect());
@@ -96,34 +93,25 @@ class Importer {
   }
 
   // Visits the records that no earlier pass has excluded.
-  base::Status pass(const char* step, const std::function<base::Status(rdb::FileReader&)>& visit) {
-    rdb::FileReader file(daemon::decompressed(snapshot_->read()));
+  base::Status pass(const char* step, const Dataset::Visit& visit) {
     step_ = step;
-    show(true);
-    while (true) {
-      TRY_ASSIGN(const bool more, file.next());
-      if (!more) break;
+    return snapshot_->each([&](rdb::RecordReader& file) {
       const auto index = file.record().index;
+      if (index % kRecordsPerProgress == 0) show(index == 0);
       if (index == excluded_.size()) excluded_.push_back(false);
-      if (!excluded_[index]) TRY(visit(file));
-      if (index % kRecordsPerProgress == 0) show();
-    }
-    has_checksum_ = file.has_checksum();
-    return base::ok();
+      return excluded_[index] ? base::ok() : visit(file);
+    });
   }
 
   base::Status check_snapshot() {
-    auto status = pass("checking the snapshot", [&](rdb::FileReader& file) -> base::Status {
+    const auto check = [&](rdb::RecordReader& file) -> base::Status {
       TRY_ASSIGN(const auto obstacle, find_obstacle(file));
       if (!obstacle.empty()) skip(file.record(), obstacle);
       if (file.record().kind == RecordKind::key) ++keys_;
       if (file.record().kind == RecordKind::library) ++libraries_;
       return base::ok();
-    });
-    if (!status) return base::fail(std::move(status).error().wrap(daemon::input_name(flags_.path)));
-    reporter_.hide();
-    if (!has_checksum_)
-      base::log(base::Level::warn, "import", {{"warning", "the snapshot has no checksum, so damage can go unnoticed"}});
+    };
+    TRY(pass("checking the snapshot", check));
     return check_skipped();
   }
 
@@ -144,7 +132,7 @@ class Importer {
     KeyComparer comparer(*gateway_, [&](const rdb::Record& key, Match match) {
       if (match != Match::equal && match != Match::absent && !has_expired(key)) report_difference(key, match);
     });
-    TRY(pass("checking existing keys", [&](rdb::FileReader& file) {
+    TRY(pass("checking existing keys", [&](rdb::RecordReader& file) {
       return file.record().kind == RecordKind::key ? comparer.compare(file) : base::ok();
     }));
     TRY(comparer.flush());
@@ -160,15 +148,26 @@ class Importer {
     const auto done = [this](const rdb::Record& key, bool written) { count_write(key, written); };
     KeyWriter writer(*gateway_, flags_.existing == "replace", done, [this] { show(); });
     TRY_ASSIGN(const auto loaded, read_libraries(*gateway_));
-    TRY(pass("writing", [&](rdb::FileReader& file) {
+    TRY(pass("writing", [&](rdb::RecordReader& file) {
       const auto& record = file.record();
       if (record.kind == RecordKind::library) return write_library(record, loaded);
+      if (std::cmp_greater(record.expiry_ms.value_or(0), model::kExpiresMaxMs)) return write_far_expiry(writer, file);
       if (!has_expired(record)) return writer.write(file);
       excluded_[record.index] = true;
       ++expired_;
       return base::ok();
     }));
     return writer.flush();
+  }
+
+  // Only the reply shows whether the cluster can store such an expiry time.
+  base::Status write_far_expiry(KeyWriter& writer, rdb::RecordReader& file) {
+    TRY(writer.flush());
+    auto status = writer.write(file);
+    if (status) status = writer.flush();
+    if (status || status.error().text.find("year 9999") == std::string::npos) return status;
+    skip(file.record(), "it expires after the year 9999; upgrade the cluster and the table, or PERSIST the key");
+    return check_skipped();
   }
 
   base::Status write_library(const rdb::Record& library, const std::vector<std::string>& loaded) {
@@ -209,7 +208,7 @@ class Importer {
     };
     KeyComparer comparer(*gateway_, done);
     TRY_ASSIGN(const auto loaded, read_libraries(*gateway_));
-    TRY(pass("comparing", [&](rdb::FileReader& file) {
+    TRY(pass("comparing", [&](rdb::RecordReader& file) {
       const auto& record = file.record();
       if (record.kind == RecordKind::key) return comparer.compare(file);
       done(record, std::ranges::count(loaded, record.text) != 0 ? Match::equal : Match::absent);
@@ -238,13 +237,13 @@ class Importer {
   const daemon::GlobalFlags& global_;
   const Flags& flags_;
   Reporter reporter_;
-  std::unique_ptr<Spool> snapshot_;
+  std::unique_ptr<Dataset> snapshot_;
   std::unique_ptr<RedisClient> gateway_;
   base::Instant connected_at_;
   int64_t server_ms_ = 0;       // the servers' time at connected_at_; this host's clock does not decide what expires
   std::vector<bool> excluded_;  // by record index
   std::string step_;
-  bool writing_ = false, has_checksum_ = false;
+  bool writing_ = false;
   uint64_t keys_ = 0, libraries_ = 0, imported_ = 0, existing_ = 0, expired_ = 0, skipped_ = 0, verified_ = 0,
            different_ = 0;
 };

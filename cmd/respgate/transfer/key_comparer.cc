@@ -15,7 +15,7 @@ rdb::ItemSink into_digest(rdb::Digest& digest) {
 
 }  // namespace
 
-base::Status KeyComparer::compare(rdb::FileReader& file) {
+base::Status KeyComparer::compare(rdb::RecordReader& file) {
   if (!batch_.empty() && (batch_.size() == kBatchKeys || batch_[0].key.db != file.record().db)) TRY(flush());
   batch_.push_back({file.record()});
   return file.read_value(into_digest(batch_.back().digest));

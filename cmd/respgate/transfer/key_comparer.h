@@ -17,7 +17,7 @@ class KeyComparer {
   using Done = std::function<void(const rdb::Record&, Match)>;
   KeyComparer(RedisClient& gateway, Done done) : gateway_(gateway), done_(std::move(done)) {}
 
-  base::Status compare(rdb::FileReader& file);  // its current key
+  base::Status compare(rdb::RecordReader& file);  // its current key
   base::Status flush();
 
  private:

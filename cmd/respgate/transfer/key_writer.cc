@@ -29,7 +29,7 @@ base::Status about(const rdb::Record& key, base::Status status) {
 
 }  // namespace
 
-base::Status KeyWriter::write(rdb::FileReader& file) {
+base::Status KeyWriter::write(rdb::RecordReader& file) {
   const auto& key = file.record();
   if (!keys_.empty() && keys_[0].db != key.db) TRY(flush());
   TRY(about(key, gateway_.select(key.db)));

@@ -22,7 +22,7 @@ class KeyWriter {
   KeyWriter(RedisClient& gateway, bool replace, Done done, std::function<void()> on_progress)
       : gateway_(gateway), replace_(replace), done_(std::move(done)), on_progress_(std::move(on_progress)) {}
 
-  base::Status write(rdb::FileReader& file);  // its current key
+  base::Status write(rdb::RecordReader& file);  // its current key
   base::Status flush();
 
  private:

@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "lib/base/log.h"
 #include "lib/daemon/app.h"
 #include "lib/daemon/interrupt.h"
 #include "lib/daemon/progress.h"
@@ -30,6 +31,10 @@ class Reporter {
   void problem(base::Code code, const std::string& text) {
     hide();
     daemon::print_error("respgate", {code, text}, format_);
+  }
+  void warn(const std::string& text) {
+    hide();
+    base::log(base::Level::warn, "import", {{"warning", text}});
   }
   void hide() { line_.end(); }
 

@@ -8,7 +8,7 @@
 namespace cantle::respgate::transfer {
 
 struct Flags {
-  std::string path;  // a file, "-", or for import the URL of a server
+  std::string path;  // a file, "-", or for import a directory or the URL of a server
   std::string gateway;
   std::string timeout = "2m";
   bool progress = false;
@@ -20,6 +20,7 @@ struct Flags {
   bool skip_unsupported = false, dry_run = false, compare_only = false;
   std::string source_user, source_password_file;
   io::TlsSettings source_tls;
+  bool ignore_aof = false;
 };
 
 // These return the exit status.

@@ -74,6 +74,76 @@ round_trip() {
   done
 }
 
+rewritten() { old info persistence | grep -q aof_rewrite_in_progress:0; }
+rewrite() { old bgrewriteaof && wait_for 60 rewritten; }
+
+# bats test_tags=full
+@test "replaying an append-only file gives the data that Redis loads from it" {
+  local seed=0 preamble
+  redis_up old --appendonly yes --appendfsync no --aof-timestamp-enabled yes
+  dataset small "$OLD"
+  for preamble in yes no; do
+    old config set aof-use-rdb-preamble "$preamble"
+    dataset random "$OLD" 500 $((++seed))
+    rewrite
+    dataset random "$OLD" 2000 $((++seed))
+    old debug loadaof
+    flush
+    imports '.keys > 30 and .verified == .imported' .
+    dataset compare "$OLD" "$CANTLE_RESP" seen-time sketch
+    # The single file of Redis 6 and earlier.
+    cat appendonlydir/*.base.* appendonlydir/*.incr.aof | gzip | imports '.imported == 0 and .verified > 30' -
+  done
+}
+
+# bats test_tags=full
+@test "the append-only files of Redis 8 and Valkey 9 give the same data as their snapshots" {
+  for name in redis8 valkey9; do
+    flush
+    imports '.verified > 50' "$SNAPSHOTS/$name-replayed.rdb" --skip-unsupported
+    mv summary expected
+    respgate export "$name.rdb"
+    redis_up "$name"
+    flush
+    imports '.skipped > 0' "$SNAPSHOTS/$name.aof.gz" --skip-unsupported
+    cmp summary expected
+    dataset compare "unix://$PWD/$name.sock" "$CANTLE_RESP" seen-time
+  done
+}
+
+@test "a stale snapshot or append-only file is not taken for the current data" {
+  redis_up old --appendonly yes --dbfilename dump.rdb
+  old mset balance 100 revoked 1
+  old save
+  touch -d '1 minute ago' dump.rdb
+  rewrite
+  printf '%s\n' 'decrby balance 95' 'del revoked' | old
+  for source in . appendonlydir appendonlydir/*; do imports '.keys == 1 and .verified == 1' "$source"; done
+  assert_equal "$(cli get balance)" 5
+  run -1 respgate import dump.rdb
+  assert_output --partial 'later writes of the append-only file'
+  mkdir copy
+  cp appendonlydir/*.{rdb,aof} copy
+  for source in copy copy/*; do
+    run -1 respgate import "$source"
+    assert_output --partial 'only one part of an append-only file'
+  done
+  for source in dump.rdb copy/*.rdb; do imports '.keys == 2' "$source" --ignore-aof --dry-run; done
+
+  old save
+  for source in . dump.rdb; do imports '.verified == 1' "$source"; done
+  printf '%s\n' 'config set appendonly no' 'set balance 6' save | old
+  run -1 respgate import .
+  assert_output --partial 'the snapshot differs from the append-only file'
+  rm appendonlydir/*.incr.aof
+  run ! respgate import appendonlydir
+  assert_output --partial incr.aof
+  rm -r appendonlydir
+  imports '.verified == 1' . --existing replace
+  assert_equal "$(cli get balance)" 6
+  old --rdb - | imports '.existing == 1 and .verified == 1' -
+}
+
 @test "MIGRATE copies every type from Redis" {
   local db keys
   redis_up old
@@ -114,9 +184,9 @@ round_trip() {
   LC_ALL=C sed s/visitors/visitorz/ "$SNAPSHOTS/redis6.rdb" >changed.rdb
   run -1 respgate import changed.rdb
   assert_output --regexp 'checksum at offset [0-9]+ does not match'
-  cat "$SNAPSHOTS/redis6.rdb" - <<<'*1' >appendonly.aof
+  cat "$SNAPSHOTS/redis6.rdb" - <<<'*x' >appendonly.aof
   run -1 respgate import appendonly.aof
-  assert_output --partial 'append-only file'
+  assert_output --regexp 'appendonly.aof: command at offset [0-9]+: invalid length'
   CANTLE_RESP='' imports '.keys == 25 and .imported == 0' "$SNAPSHOTS/redis6.rdb" --dry-run
   assert_equal "$(cli dbsize)" 0
 }
@@ -130,11 +200,10 @@ round_trip() {
   redis_up old --databases 17 --rdbchecksum no
   printf '%s\n' 'debug set-active-expire 0' 'set gone 1 px 1' 'set far 1 exat 300000000000' 'set kept 1' 'select 16' \
     'set high 1' 'debug sleep 0.01' save | old
-  run -0 imports '.skipped == 2 and .expired == 1 and .verified == 1' old.rdb --skip-unsupported
+  run -0 imports '.skipped == 1 and .expired == 1 and .verified == 2' old.rdb --skip-unsupported
   assert_line --regexp "'high' of database 16 at offset"
-  assert_line --regexp "'far' .* year 9999"
   assert_line --partial 'no checksum'
-  assert_equal "$(cli keys '*')" kept
+  assert_equal "$(cli keys '*' | sort | xargs)" 'far kept'
 }
 
 @test "a source's password comes from a file" {

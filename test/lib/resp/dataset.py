@@ -3,11 +3,15 @@
   dataset.py small URL           a few kilobytes in every encoding; needs a real Redis or Valkey server
   dataset.py sizes URL           elements at the size boundaries of the encodings, and unusual keys
   dataset.py large URL COUNT PAD each type with COUNT elements of about PAD bytes
-  dataset.py compare URL URL [FIELD...]   ignores the named fields of XINFO STREAM
+  dataset.py random URL COUNT SEED   the commands of the differential test
+  dataset.py newer URL COUNT SEED    the commands and options that Redis 8 and Valkey have added
+  dataset.py compare URL URL [FIELD...]   ignores the named fields of XINFO STREAM; with "sketch",
+                                          it compares HyperLogLogs by their counts
 """
 import random
 import sys
 
+import differential
 from resp import Connection
 
 LIBRARY = "#!lua name=greetings\nredis.register_function('greet', function(_, args) return 'hello ' .. args[1] end)"
@@ -86,6 +90,39 @@ def large(_, count, pad):
     yield "pexpireat", "big-hash", FUTURE_MS
 
 
+def random_commands(_, count, seed):
+    modules = [module for name, module in differential.MODULES.items() if name != "connections"]
+    run = differential.Run([], modules, "large" if seed % 2 else "small", seed)
+    for i in range(count):
+        if i % differential.FILL_EVERY == 0:
+            yield "select", run.word("DB")
+            for module in modules:
+                if run.large and hasattr(module, "fill"):
+                    yield from module.fill(run)
+        yield from (command for command in run.group() if not str(command[0]).startswith("flush"))
+
+
+def newer(_, count, seed):
+    """Each round has its own keys, so that later commands do not hide a wrong result."""
+    rng = random.Random(seed)
+    for n in range(count):
+        policy = ("keepref", "delref", "acked")[n % 3]
+        script = [f"xadd x{n} {i} f v" for i in range(1, 10)] + f"""
+            mset a{n} 1 b{n} text c{n} 1 d{n} 1; set a{n} 2 ifeq 1; set a{n} 37 ifne 1
+            delex c{n}; delifeq d{n} 1; increx e{n} byint 5; msetex 2 f{n} one g{n} 2 nx pxat {FUTURE_MS}
+            bitop {("diff", "diff1", "andor", "one")[n % 4]} bits{n} a{n} b{n} f{n}
+            hsetex h{n} fnx fields 2 ex 1 b 2; hincrbyfloat h{n} ex 0.5; hgetdel h{n} fields 1 b
+            xgroup create x{n} g 0; xreadgroup group g ann count 6 streams x{n} >
+            xgroup create x{n} h 3|5; xreadgroup group h bob count 2 streams x{n} >
+            xackdel x{n} g {policy} ids 3 2|3 4|6 9; xdelex x{n} {policy} ids 2 4|5 7|8; xack x{n} g 2|3
+            xnack x{n} g silent|fail|fatal ids 2 5 6; xnack x{n} h silent|fail|fatal ids 1 7|9 force
+            xclaim x{n} g bob 0 5|6; xtrim x{n} maxlen|minid 4|6 {policy}
+            xcfgset x{n} idmp-duration 80000; xadd x{n} {policy} idmp p i maxlen ~|= 5|7 * f v
+            """.strip().replace("\n", ";").split(";")
+        for line in script:
+            yield [rng.choice(word.split("|")) for word in line.split()]
+
+
 def plain(reply, ignored=()):
     kind, content = reply
     assert kind != "-", content
@@ -110,6 +147,8 @@ def contents(url, ignored):
             read = {b"string": ["get", key], b"list": ["lrange", key, 0, -1], b"set": ["smembers", key],
                     b"hash": ["hgetall", key], b"zset": ["zrange", key, 0, -1, "withscores"],
                     b"stream": ["xinfo", "stream", key, "full", "count", 0]}[kind]
+            if b"sketch" in ignored and server.call("pfcount", key)[0] == ":":
+                read = ["pfcount", key]
             yield key, (kind, plain(server.call(*read), ignored))
 
 
@@ -120,10 +159,11 @@ def main(action, url, *rest):
             assert left == right, f"difference in {name}:\n{left!s:.3000}\n{right!s:.3000}"
         return
     server = Connection(url)
-    commands = {"small": small, "sizes": sizes, "large": large}[action](server, *map(int, rest))
+    actions = {"small": small, "sizes": sizes, "large": large, "random": random_commands, "newer": newer}
+    commands = actions[action](server, *map(int, rest))
     while batch := [command for _, command in zip(range(500), commands)]:
         for reply in server.pipeline(batch):
-            assert reply[0] != "-", reply
+            assert reply[0] != "-" or action in ("random", "newer"), reply
 
 
 if __name__ == "__main__":

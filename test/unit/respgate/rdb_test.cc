@@ -67,7 +67,33 @@ TEST_F(Rdb, errors_name_the_key_and_the_offset) {
             "error: offset 15, after key 'k' of database 0 at offset 9: unknown record type 241");
   EXPECT_EQ(survey("REDIS0009\1\1k\x81" + std::string(8, '\x7f')),
             "error: offset 21, in key 'k' of database 0 at offset 9: the data is truncated");
-  EXPECT_TRUE(survey("REDIS0013").starts_with("error: RDB version 13 is not supported"));
+}
+
+TEST_F(Rdb, a_newer_file_is_refused_only_for_an_unknown_type) {
+  for (const std::string header : {"REDIS0020", "VALKEY081"}) {
+    EXPECT_EQ(survey(with_checksum(header + "\0\1k\1v\xff"s)), "k()");
+    EXPECT_NE(survey(header + "\x30\1k").find("unknown value type 48 of RDB version"), std::string::npos);
+  }
+}
+
+TEST_F(Rdb, trailing_bytes_are_ignored_unless_they_can_hold_keys) {
+  const auto file = file_of("\0\1k\1v"s);
+  for (const auto& trailer : {std::string(40, 'a'), std::string(512, '\0'), "\n"s})
+    EXPECT_EQ(survey(file + trailer), "k()");
+  for (const auto& trailer : {std::string(40, 'a') + file, "+2\r\n$3\r\nDEL\r\n$1\r\nk\r\n"s})
+    EXPECT_TRUE(survey(file + trailer).starts_with("error"));
+}
+
+TEST_F(Rdb, a_zipmap_can_have_unused_bytes_and_long_values) {
+  std::string body = "\x09", large(256, 'x');
+  put_text(body, "\2\1f\1\2v..\1g\xfe\0\1\0\0\0"s + large + "\xff");
+  EXPECT_EQ(show({"restore", "h", "0", payload_of(body)}), "OK");
+  EXPECT_EQ(show({"hmget", "h", "f", "g"}), "[v, " + large + "]");
+  EXPECT_TRUE(survey(file_of("\x09\1h\7\1\1f\2\0v\xff"s)).ends_with("invalid zipmap"));
+}
+
+TEST_F(Rdb, key_metadata_affects_only_its_key) {
+  EXPECT_EQ(survey(file_of("\xf3\1name\2\7\0\0\1j\1v\0\1k\1v"s)), "j(module metadata is no)k()");
 }
 
 TEST_F(Rdb, module_data_is_reported_and_reading_continues) {

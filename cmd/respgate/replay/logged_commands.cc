@@ -1,0 +1,130 @@
+#include "cmd/respgate/replay/logged_commands.h"
+
+#include <algorithm>
+#include <unordered_map>
+
+#include "cmd/respgate/commands/collections.h"
+#include "cmd/respgate/commands/string_value.h"
+
+namespace cantle::respgate::replay {
+
+namespace {
+
+Outcome replay_array(const Call&) { return refuse("arrays are not supported"); }
+Outcome replay_module(const Call&) { return refuse("module data is not supported"); }
+Outcome replay_field_ttl(const Call&) {
+  return refuse("hash fields with TTLs are not supported; remove the TTLs with HPERSIST");
+}
+
+Outcome replay_delete(const Call& call) { return run_gateway_command(call.view, {"del", call.key()}); }
+
+Outcome replay_set(const Call& call) {
+  for (size_t i = 3; i + 1 < call.args.size(); ++i) {
+    const auto option = lower(call.args[i]);
+    if (option != "ifeq" && option != "ifne" && option != "ifdeq" && option != "ifdne") continue;
+    auto args = call.args;
+    args.erase(args.begin() + i, args.begin() + i + 2);
+    return run_gateway_command(call.view, args);
+  }
+  return run_gateway_command(call.view, call.args);
+}
+
+std::vector<size_t> msetex_keys(const Args& args) {
+  std::vector<size_t> positions;
+  const auto count = parse_integer(args[1]).value_or(0);
+  for (size_t i = 2; std::ssize(positions) < count && i + 1 < args.size(); i += 2) positions.push_back(i);
+  return positions;
+}
+
+// MSETEX count key value... [NX|XX] [expiry]
+Outcome replay_msetex(const Call& call) {
+  const auto positions = msetex_keys(call.args);
+  for (const auto at : positions) {
+    Args args{"set", call.args[at], call.args[at + 1]};
+    for (const auto& option : std::span(call.args).subspan(positions.back() + 2))
+      if (!is_word(option, "nx") && !is_word(option, "xx")) args.push_back(option);
+    TRY(run_gateway_command(call.view, args));
+  }
+  return Reply::ok();
+}
+
+// HSETEX and HGETDEL: key, then options and FIELDS count field... in any order.
+Outcome replay_fields(const Call& call) {
+  const size_t width = call.command.name == "hsetex" ? 2 : 1;
+  Args args{width == 2 ? "hset" : "hdel", call.key()};
+  for (auto rest = std::span(call.args).subspan(2); !rest.empty(); rest = rest.subspan(1)) {
+    const auto word = lower(rest[0]);
+    if (word.starts_with("ex") || word.starts_with("px")) return replay_field_ttl(call);
+    if (word == "keepttl" || word.ends_with("nx") || word.ends_with("xx")) continue;
+    if (word != "fields" || rest.size() < 2) return syntax_error();
+    TRY_ASSIGN(const size_t count, count_arg(rest[1]));
+    if (count > (rest.size() - 2) / width) return syntax_error();
+    args.insert(args.end(), rest.begin() + 2, rest.begin() + 2 + count * width);
+    rest = rest.subspan(1 + count * width);
+  }
+  return run_gateway_command(call.view, args);
+}
+
+Outcome replay_bitop(const Call& call) {
+  const auto how = lower(call.args[1]);
+  const bool one = how == "one", diff = how == "diff", diff1 = how == "diff1";
+  if (!one && !diff && !diff1 && how != "andor") return run_gateway_command(call.view, call.args);
+  std::vector<std::string> sources;
+  std::string result;
+  for (const auto& key : std::span(call.args).subspan(3)) {
+    TRY_ASSIGN(const auto source, StringValue::find(call.view, key));
+    result.resize(std::max(result.size(), sources.emplace_back(source.read(0, source.size())).size()));
+  }
+  for (size_t i = 0; i < result.size(); ++i) {
+    const auto bits = [i](const std::string& text) { return i < text.size() ? static_cast<uint8_t>(text[i]) : 0U; };
+    unsigned first = bits(sources[0]), others = 0, repeated = 0;
+    for (const auto& source : std::span(sources).subspan(1)) {
+      repeated |= (first | others) & bits(source);
+      others |= bits(source);
+    }
+    result[i] =
+        static_cast<char>(one ? (first | others) & ~repeated : (diff1 ? ~first : first) & (diff ? ~others : others));
+  }
+  return store_result(call.view, call.args[2], std::move(result));
+}
+
+Commands newer_commands() {
+  Commands all{
+      {"bitop", -4, kStore, {2, -1, 1}, replay_bitop}, {"delex", -2, kWrite, kOneKey, replay_delete},
+      {"delifeq", 3, kWrite, kOneKey, replay_delete},  {"hgetdel", -5, kWrite, kOneKey, replay_fields},
+      {"hsetex", -6, kWrite, kOneKey, replay_fields},  {"msetex", -4, kWrite, {.find = msetex_keys}, replay_msetex},
+      {"set", -3, kWrite, kOneKey, replay_set},
+  };
+  for (const auto& command : logged_stream_commands()) all.push_back(command);
+  for (const char* name : {"hexpire", "hexpireat", "hpexpire", "hpexpireat"})
+    all.push_back({name, -2, kWrite, kOneKey, replay_field_ttl});
+  for (const char* name : {"ardel", "ardelrange", "arinsert", "armset", "arring", "arseek", "arset"})
+    all.push_back({name, -2, kWrite, kOneKey, replay_array});
+  for (const char* name : {"vadd", "vrem", "vsetattr"}) all.push_back({name, -2, kWrite, kOneKey, replay_module});
+  // These change nothing that is imported.
+  for (const char* name : {"hpersist", "pfdebug", "ping", "publish", "replconf", "spublish", "xcfgset", "xidmprecord"})
+    all.push_back({name, -1, kRead});
+  return all;
+}
+
+}  // namespace
+
+const Command* find_logged_command(std::string_view name) {
+  static const auto newer = [] {
+    std::unordered_map<std::string_view, Command> index;
+    for (const auto& command : newer_commands()) index.emplace(command.name, command);
+    return index;
+  }();
+  // By convention, a module's command has a name like JSON.SET, and its first argument is the key.
+  static const Command of_module{"module", -2, kWrite, kOneKey, replay_module};
+  if (const auto found = newer.find(name); found != newer.end()) return &found->second;
+  return name.find('.') != std::string_view::npos ? &of_module : find_command(name);
+}
+
+Outcome run_gateway_command(View& view, const Args& args) {
+  const auto& command = *find_command(args[0]);
+  if (!command.accepts(args.size())) return arity_error(command.name);
+  return std::get<DataHandler>(command.handler)({command, args, view});
+}
+
+}  // namespace cantle::respgate::replay
