@@ -39,7 +39,8 @@ base::Status KeyComparer::flush() {
     done_(batch[i].key, match(batch[i], expiry_ms));
     return base::ok();
   };
-  return read_values(gateway_, names, {[&] { found = rdb::Digest(); }, into_digest(found), end});
+  const auto damaged = [&](size_t i) { done_(batch[i].key, Match::other_value); };
+  return read_values(gateway_, names, {[&] { found = rdb::Digest(); }, into_digest(found), end, damaged});
 }
 
 }  // namespace cantle::respgate::transfer
