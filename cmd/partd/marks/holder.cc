@@ -94,7 +94,7 @@ base::Status Holder::check_large_locks(const std::vector<model::PartitionId>& pa
   for (size_t i = 0; i < ranges.size(); i++)
     if (i == 0 || ranges[i].table != ranges[i - 1].table)
       transactions_.waiting_marks().tried(ranges[i].table, blocked, loop_.now(), now_ms);
-  return blocked ? refuse("a large transaction is in progress; retry, or raise the timeout") : base::ok();
+  return blocked ? refuse("a large transaction is in progress") : base::ok();
 }
 
 base::Status Holder::admit(const model::MarkRequest& request) {

@@ -160,6 +160,9 @@ base::Status Participant::admit(const quorum::Replica& r, const Job& job) const 
     if (!op.expires_ms) writes.ttl_ms = std::max(writes.ttl_ms, op.ttl_ms);
   }
   TRY(quorum_.hooks.check_ttl(writes));
+  // Even for deletes, the locks of a large transaction could use up the reserve of a full disk.
+  if (job.request.large && job.action == Action::prepare)
+    writes.ops.push_back({model::Op::put, job.request.ops.front().key, {}});
   if (writes.ops.empty()) return base::ok();
   const auto where = quorum_.tables.where(r.name, writes.ops.front().key, {});
   return where.partition != nullptr ? quorum::check_space(engine_, quorum_.hooks, *where.partition, writes)
