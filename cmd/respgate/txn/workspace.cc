@@ -165,7 +165,8 @@ void Workspace::check_time() {
 
 void Workspace::check_size() {
   charge(0);
-  const size_t keys = std::max(reads.used_keys(), slots.size());
+  // A replay lends the slots of a whole database, which do not count.
+  const size_t keys = std::max(reads.used_keys(), std::min<size_t>(slots.size(), write_uses));
   if (keys > model::kLargeTxnKeysMax)
     refuse("the transaction uses more than " + std::to_string(model::kLargeTxnKeysMax) + " keys; divide it");
   if (large_ || (keys <= model::kTxnKeysMax && memory() <= kLargeRunMemory)) return;
