@@ -74,6 +74,53 @@ as() { printf '%s\n' "auth $(<"$1")" "${@:2}" | tls_cli | grep .; }
 }
 
 # bats test_tags=full
+@test "a writer's blocked pop is watched instead of polled, also after a split, a silent leader and a crash" {
+  cluster_up --servers 3 --mdservers 1 --resp --tls --respgate-arg --timeout=120s \
+    --partd-arg --metrics-listen=127.0.0.1:0
+  zkctl token create writer --writer resp >writer.token
+  server reload
+  local live='p1 p2 p3' leader
+  # total SERIES SERVER...
+  total() {
+    for name in "${@:2}"; do
+      curl -sSf --noproxy '*' --cacert "$CANTLE_TLS_CA" --cert "$CANTLE_TLS_CERT" --key "$CANTLE_TLS_KEY" \
+        "https://$(grep -oP 'metrics address=\K\S+' "$CLUSTER_DIR/run/$name.log" | tail -n 1)/metrics"
+    done | awk -v series="$1" '$1 ~ series { sum += $2 } END { print sum + 0 }'
+  }
+  find_watch() {
+    for leader in $live; do (($(total ^cantle_watches_waiting "$leader") == 0)) || return 0; done
+    return 1
+  }
+  watched() {
+    local requests='^cantle_request_duration_seconds_count.method="(txn|watch)"' before
+    find_watch || return
+    before=$(total "$requests" "$leader")
+    sleep 1
+    ((before > 0 && $(total "$requests" "$leader") - before < 6))
+  }
+  as writer.token 'blpop q 0' >popped 3>&- &
+  wait_for 60 watched
+  splitter split resp key:q
+  wait_for 60 watched
+  server kill "$leader" --signal STOP
+  local stopped=$leader
+  live=${live/$leader/}
+  run wait_for 15 watched # before the watch request times out
+  server kill "$stopped" --signal CONT
+  assert_success
+  wait_for 60 watched
+  server kill "$leader"
+  live="${live/$leader/} $stopped"
+  wait_for 60 watched
+  as writer.token 'rpush q job'
+  wait_for 60 grep job popped
+  (($(total ^cantle_watch_events_total "$leader") > 0))
+  unwatched() { ! find_watch; }
+  as writer.token 'blpop other 1'
+  wait_for 10 unwatched
+}
+
+# bats test_tags=full
 @test "a writer's token and the unit's system calls suffice for imports, scripts, messages and sweeps" {
   command -v systemd-analyze >/dev/null || skip "no systemd-analyze"
   cluster_up --servers 1 --mdservers 1 --resp --tls --respgate-arg --timeout=120s --respgate-arg --sweep-interval=200ms
