@@ -11,6 +11,7 @@ teardown() {
   resp_down
   cluster_diagnose
   cluster_down
+  rm -rf "$CLUSTER_DIR"
 }
 
 # write_and_delete script|multi KEYS
