@@ -266,7 +266,10 @@ std::shared_ptr<Upload> Coordinators::add_piece(model::TxnRequest& txn, std::str
   txn.hop = false;
   if (txn.piece->index == 0 && route_to_home(txn, params, responder) == nullptr) return nullptr;
   const auto added = uploads_.add(*txn.piece, std::exchange(txn.ops, {}), parts_.loop.now());
-  if (added && added->upload) renew_reservation(txn, *added->upload);
+  if (added && added->upload) {
+    if (added->next == txn.piece->count) added->upload->renew_at = {};  // only now are all its tables known
+    renew_reservation(txn, *added->upload);
+  }
   if (!added || added->next != txn.piece->count) {
     added ? responder.ok(wire::encode(model::TxnReply{.next_piece = added->next})) : responder.fail(added.error());
     return nullptr;

@@ -54,7 +54,12 @@ TEST_F(SimTxnLarge, results_and_failures_refer_to_the_callers_order) {
   EXPECT_EQ(value_of("q0", "n"), "6");
 }
 
-TEST_F(SimTxnLarge, appends_may_exceed_a_block) {
+class SimTxnLargeValues : public SimTxnLarge {
+ protected:
+  SimTxnLargeValues() { world.engine.segment_bytes = world.engine.overlay_bytes = 8 << 20; }
+};
+
+TEST_F(SimTxnLargeValues, appends_may_exceed_a_block) {
   Ops ops{{Kind::put, "q0", "a", "1"}};
   for (const char* key : {"b", "c", "d"}) {
     ASSERT_TRUE(commits({{Kind::put, "q1", key, std::string(800000, 'x')}}));
@@ -62,6 +67,8 @@ TEST_F(SimTxnLarge, appends_may_exceed_a_block) {
   }
   EXPECT_TRUE(run(ops, 3).value().committed);
   EXPECT_EQ(value_of("q1", "d").size(), 800001U);
+  // The final comparison of the replicas reads only one page.
+  EXPECT_TRUE(commits({{Kind::del, "q1", "b"}, {Kind::del, "q1", "c"}}));
 }
 
 TEST_F(SimTxnLarge, nothing_runs_until_every_piece_has_arrived) {
@@ -120,6 +127,7 @@ TEST_F(SimTxnLarge, a_span_excludes_the_locks_of_other_attempts) {
 }
 
 TEST_F(SimTxnLarge, a_span_is_resolved_after_a_split_and_a_change_of_coordinator) {
+  pass(5s);  // a server that resigned during the set-up may lead again
   hold_requests({"txn.resolve"});
   send_large(numbered(three_appends()));
   ASSERT_TRUE(something_held());
