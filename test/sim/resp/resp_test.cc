@@ -5,7 +5,7 @@
 //
 // The first workload uses paged collections, staged writes, scripts, MULTI and blocking moves. It checks strict
 // serializability and that no job is lost. The second checks that readers see each merged pipeline in order. 60% of the
-// seeds have all faults, and the rest have splits and merges. Some gateways send their commits as large transactions.
+// seeds have all faults, and the rest have splits and merges.
 #include <gtest/gtest.h>
 
 #include <deque>
@@ -22,11 +22,12 @@ namespace {
 
 class RespWorld {
  public:
-  explicit RespWorld(uint64_t seed)
+  explicit RespWorld(uint64_t seed, bool large = false)
       : random_((seed * 71) + 5),
         upgrades_(random_.chance(0.2)),
+        large_(large),
         world_(seed, draw_chaos()),
-        workload_(world_, random_, !upgrades_) {
+        workload_(world_, random_, !upgrades_, large) {
     options_.table = QuorumWorld::table_name(0);
     options_.timeout = 1s;
     options_.sweep_interval = random_.chance(0.5) ? 30ms : 300ms;
@@ -117,7 +118,7 @@ class RespWorld {
     for (auto& gateway : gateways_) {
       options_.staging_bytes = std::array<size_t, 3>{0, 12000, model::kTxnBytesMax}[random_.below(3)];
       gateway.process.arm_crash(0);
-      const size_t piece_ops = random_.chance(0.3) ? 2 + random_.below(10) : 0;
+      const size_t piece_ops = large_ && random_.chance(0.5) ? 2 + random_.below(10) : 0;
       gateway.start(options_, random_.chance(0.3) ? respgate::MemoryBudget(64 << 10) : respgate::MemoryBudget(),
                     piece_ops);
     }
@@ -248,6 +249,7 @@ class RespWorld {
 
   base::SeededRandom random_;
   const bool upgrades_;  // the table gets redis_format 2 only during the faults
+  const bool large_;     // with trial runs and commits in pieces, which leave time for fewer commands
   QuorumWorld world_;
   RespWorkload workload_;
   respgate::Options options_;
@@ -260,6 +262,11 @@ Verdict run_resp_world(uint64_t seed) { return RespWorld(seed).run(); }
 const Simulation resp_simulation("resp", run_resp_world);
 
 TEST(SimResp, commands_are_serializable_and_no_page_is_lost_or_leaked) { run_seeds("resp", 100, run_resp_world); }
+
+Verdict run_resp_large(uint64_t seed) { return RespWorld(seed, true).run(); }
+const Simulation resp_large_simulation("resp_large", run_resp_large);
+
+TEST(SimResp, large_runs_are_serializable) { run_seeds("resp_large", 100, run_resp_large); }
 
 TEST(SimResp, the_workload_makes_progress_under_the_faults) {
   RespWorkload::Counts sum;

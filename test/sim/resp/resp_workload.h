@@ -30,8 +30,10 @@ class RespWorkload {
     size_t appends = 0, reads = 0, moves = 0, unknown = 0;
   };
 
-  RespWorkload(QuorumWorld& world, base::Random& random, bool with_stream)
-      : world_(world), random_(random), logs_(kLogs.begin(), kLogs.end() - (with_stream ? 0 : 1)) {}
+  RespWorkload(QuorumWorld& world, base::Random& random, bool with_stream, bool with_keys)
+      : world_(world), random_(random), logs_(kLogs.begin(), kLogs.end() - (with_stream ? 0 : 1)) {
+    if (!with_keys) std::erase(logs_, "keys");
+  }
 
   Request fill(size_t log) { return transaction({}, {logs_[log]}, kElements); }
   size_t logs() const { return logs_.size(); }
@@ -191,7 +193,7 @@ class RespWorkload {
     if (has("-TRYAGAIN") || (world_.chaos().refuse_block && has("commit LSN is past the end of the log"))) return true;
     if (has("does not fit in a journal segment")) return true;  // simulated segments are small
     if (has("-EXECABORT")) return request.commands.front().front() == "WATCH";
-    const bool before_upgrade = logs_.size() < kLogs.size() && (has("redis_format") || has("SELECT"));
+    const bool before_upgrade = logs_.back() != "stream" && (has("redis_format") || has("SELECT"));
     return request.scratch && (has("-WRONGTYPE") || has("no such key") || before_upgrade);
   }
 
@@ -215,7 +217,7 @@ class RespWorkload {
 
   QuorumWorld& world_;
   base::Random& random_;
-  const Logs logs_;
+  Logs logs_;
   std::vector<serializable::Transaction> history_;
   uint64_t elements_ = 0;
   std::array<Moves, 2> moves_{};      // by source queue
