@@ -109,7 +109,7 @@ Outcome zpop(const Call& call) {
   MultiPop request{.from_front = call.command.name == "zpopmin"};
   TRY_ASSIGN(request.count, counted ? count_arg(call.args[2]) : 1);
   TRY_ASSIGN(auto* members, call.view.open<SortedSet>(call.key()));
-  if (members->size() > 0 && call.view.yield_to_waiters(call.key(), kWaitGroup<SortedSet>)) return Reply::array();
+  if (!members->empty() && call.view.yield_to_waiters(call.key(), kWaitGroup<SortedSet>)) return Reply::array();
   return pop_scored(call.view, call.key(), *members, request, counted && call.resp3);
 }
 
