@@ -378,6 +378,7 @@ TEST(QuorumDivide, an_ended_parent_passes_on_its_list_of_ancestors) {
   parent.quorum.emplace().origins.push_back({tenure(9, 9).partition, {}, kSeriesExpiryMs});
   DivideNote note;
   note.point = "m";
+  note.log.emplace();
   note.low.assignment = tenure(2, 2).assignment;
   note.high.assignment = tenure(3, 3).assignment;
   const auto rows = divide_rows(parent, note, {});

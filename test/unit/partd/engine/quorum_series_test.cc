@@ -213,7 +213,7 @@ TEST(QuorumSeries, an_idle_partition_keeps_rows_for_an_hour_even_if_the_clock_ju
   SeriesStore s;
   const auto rows_after = [&](int minutes) {
     s.clock.at = s.clock.at + std::chrono::minutes(minutes);
-    for (int i = 0; i < 8; i++) s.settle();
+    for (int i = 0; i < 8; i++) s.pass(std::chrono::seconds(2));
     return s.rows();
   };
   s.write_as(1);
