@@ -1,6 +1,5 @@
 #!/usr/bin/env bats
 # Scripts and MULTI blocks that exceed one request to the cluster.
-# bats file_tags=timed
 load ../../lib/cluster
 load ../../lib/resp
 
@@ -28,7 +27,7 @@ write_and_delete() {
   done
 }
 
-# bats test_tags=full
+# bats test_tags=full,timed
 @test "a large MULTI block commits, and refusals apply nothing and are reported" {
   write_and_delete multi 50000
   for _ in 1 2 3; do
