@@ -207,6 +207,23 @@ under_faults() {
 }
 
 # bats test_tags=full
+@test "a push cursor made just after a collection survives a restart" {
+  single
+  create t push --option tombstone_grace=1
+  partc put t brief v --ttl 1s
+  gone() { [ -z "$(catch_up t --initial | changes)" ]; }
+  no_tombstones() { "$TEST_LIB/rpc.py" "$CLUSTER_DIR/run/p1.sock" storage.usage | jq -e 'all(.tables[]; .tombstones + .records == 0)'; }
+  wait_for 60 gone
+  wait_for 60 no_tombstones
+  zkctl table set t tombstone_grace 86400
+  catch_up t | last_cursor >cursor
+  partc put t k v
+  server stop p1
+  server start p1
+  assert_equal "$(catch_up t --from @cursor | changes)" put:k:v
+}
+
+# bats test_tags=full
 @test "the cursor of an idle quorum table outlives the journal, across a restart" {
   single --partd-arg --retention-mib=1
   for table in quiet busy; do create $table quorum; done

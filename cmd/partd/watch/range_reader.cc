@@ -190,12 +190,14 @@ void RangeReader::start(const Page& page, WatchPosition& position, const Span& t
 void RangeReader::mark_synced(const Page& page, WatchPosition& position, const model::PartitionId& log) {
   auto& source = *position.source;
   source.generation = changes_.generation();
-  source.horizon.raise(engine_.tombstone_state(log).horizon, position.keys);
+  const auto& tombstones = engine_.tombstone_state(log);
+  source.horizon.raise(tombstones.horizon, position.keys);
   const auto time = cluster_clock_.time(now());
   if (!time) return;
-  // Rounded down, so that the cursor of an idle watch rarely changes.
+  // Rounded down, so that the cursor of an idle watch rarely changes. Just after a shorter grace period, that could
+  // date the cursor before a collection that it has seen, here or on another replica.
   const auto step = grace_ms(page) == 0 ? kSyncedStepMaxMs : std::min(kSyncedStepMaxMs, grace_ms(page) / 16);
-  source.synced_ms = *time / step * step;
+  source.synced_ms = *time < tombstones.mark_ms + 2 * step ? *time : *time / step * step;
   source.grace_ms = grace_ms(page);
 }
 
