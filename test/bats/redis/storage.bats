@@ -173,6 +173,21 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
   wait_for 90 answers OK
 }
 
+# bats test_tags=full
+@test "a Celery worker starts and drains a table that has reached max_bytes" {
+  create tasks --option redis_format=3
+  serve tasks
+  export REDIS_URL=$RESP_URL
+  local app=(/usr/bin/python3 -B "$TEST_LIB/resp/backlog/celery_jobs.py")
+  "${app[@]}" fill 2 20 # none of these fails
+  zkctl table set tasks max_bytes 1K
+  wait_for 90 answers OOM
+  spawn worker.log timeout 60 "${app[@]}" work
+  all_done() { sort -n ./done | cmp - <(seq 2 19); }
+  wait_for 50 all_done
+  kill "$SPAWN_PID"
+}
+
 @test "the sweeper keeps loaded pages until their owner and head arrive" {
   create dumped --option redis_format=2
   create loaded --option redis_format=2

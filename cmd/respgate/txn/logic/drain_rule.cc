@@ -37,6 +37,13 @@ WriteKind write_kind(std::string_view name) {
   return found == kinds.end() ? WriteKind::adds : found->second;
 }
 
+// A Celery worker records a job in a separate transaction after popping it, and loses the job if that is refused. It
+// also binds its queues when it starts.
+bool is_celery_bookkeeping(std::string_view key) {
+  return key.ends_with("unacked") || key.ends_with("unacked_index") || key.ends_with("unacked_mutex") ||
+         key.find("_kombu.binding.") != std::string_view::npos;
+}
+
 bool is_ttl_option(const std::string& arg) {
   return absl::StartsWithIgnoreCase(arg, "ex") || absl::StartsWithIgnoreCase(arg, "px");
 }
@@ -46,6 +53,7 @@ bool is_ttl_option(const std::string& arg) {
 void DrainRule::note(std::string_view name, std::span<const std::string> args, bool found) {
   if (name == "xgroup" && !absl::StartsWithIgnoreCase(args[1], "create")) return;
   const auto kind = write_kind(name);
+  if (kind == WriteKind::adds && args.size() > 1 && is_celery_bookkeeping(args[1])) return;
   consumes_ = consumes_ || (kind == WriteKind::consumes && found);
   appends_ = appends_ || kind == WriteKind::appends;
   sets_ttl_ = sets_ttl_ || kind == WriteKind::expires || name.ends_with("setex") ||
