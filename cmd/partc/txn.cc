@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "cmd/partc/redis/load_guard.h"
 #include "lib/client/json/txn_json.h"
 #include "lib/client/txn/execute.h"
 #include "lib/daemon/duration.h"
@@ -72,6 +73,8 @@ base::Result<int> run_txn(Tool& tool, const TxnFlags& flags) {
     return base::fail(base::Code::usage, "the operation stamp needs --json");
   tool.loop().refresh_now();  // the input may have been slow
   TRY_ASSIGN(auto* connection, tool.client({.deadline = timeout}));
+  for (const auto& op : input.ops)
+    if (model::is_write(op.op)) TRY(refuse_tree_record({*connection, op.table, timeout}, op.key, op.value));
   std::optional<base::Result<client::TxnOutcome>> answer;
   client::execute_shared_txn(*connection, txn, {.timeout = timeout, .timeout_is_default = !flags.has_timeout},
                              [&](auto result) { answer = std::move(result); });

@@ -113,6 +113,7 @@ base::Result<int> cas(Tool& tool, const CasFlags& flags) {
 base::Result<int> touch(Tool& tool, const CasFlags& flags) {
   TRY_ASSIGN(const auto expect, parse_expect(flags));
   TRY_ASSIGN(const auto u, Update::of(tool, flags, flags.key));
+  TRY(refuse_tree_record({u.client, flags.table, u.options.timeout}, u.key, ""));
   const auto send = [&](auto done) { u.client.touch(flags.table, u.key, expect, u.options, std::move(done)); };
   return report(u, flags.table, expect.version || expect.value, u.await(send));
 }
@@ -130,6 +131,7 @@ base::Result<int> put_existing(Tool& tool, const PutFlags& flags) {
 base::Result<int> append(Tool& tool, const AppendFlags& flags) {
   TRY_ASSIGN(const auto value, parse_value(flags.value));
   TRY_ASSIGN(const auto u, Update::of(tool, flags, flags.key));
+  TRY(refuse_tree_record({u.client, flags.table, u.options.timeout}, u.key, value));
   TRY_ASSIGN(const auto reply,
              u.await([&](auto done) { u.client.append(flags.table, u.key, value, u.options, std::move(done)); }));
   print(u, reply);

@@ -249,7 +249,11 @@ base::Result<int> run_backup(partc::Tool& tool, const BackupFlags& flags) {
                       "use partc backup TABLE DIR, partc backup --all DIR, or partc backup --verify DIR");
   TRY_ASSIGN(auto job, partc::Job::open(flags.job, "backup"));
   auto status = take_backup(tool, flags, job);
-  TRY(job.finish(tool, status ? base::ok() : base::fail(status.error())));
+  if (status && *status == daemon::kExitFindings)
+    (void)job.finish(tool,
+                     base::fail(base::Code::corrupt, "the backup has damaged Redis keys; run partc verify --deep"));
+  else
+    TRY(job.finish(tool, status ? base::ok() : base::fail(status.error())));
   return status;
 }
 

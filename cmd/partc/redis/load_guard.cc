@@ -5,6 +5,7 @@
 #include "cmd/partc/redis/tree_walk.h"
 #include "cmd/partc/tool.h"
 #include "lib/base/bytes.h"
+#include "lib/daemon/memory_check.h"
 #include "lib/redis/head.h"
 #include "lib/redis/keys.h"
 
@@ -107,7 +108,9 @@ base::Status LoadGuard::admit(std::vector<client::Entry>& entries) {
         respgate::top_of_stored(entry.key, entry.value).tree != 0 ? heads_[entry.key] : entries.emplace_back();
     place = std::move(entry);
   }
-  return base::ok();
+  if (heads_.empty()) return base::ok();
+  return daemon::check_memory_use(
+      "it has too many large Redis keys, so use partc backup and restore, or a larger host");
 }
 
 base::Result<bool> LoadGuard::may_write(const client::Entry& head) {

@@ -4,6 +4,7 @@
 #include "cmd/respgate/replay/replayer.h"
 #include "lib/base/printable.h"
 #include "lib/daemon/decompress.h"
+#include "lib/daemon/memory_check.h"
 
 namespace cantle::respgate::transfer {
 
@@ -74,9 +75,16 @@ base::Status Dataset::check(File& file) {
 
 base::Status Dataset::replay_file(const File& file) {
   rdb::FileReader snapshot(daemon::decompressed(file.bytes->read()));
+  auto check_memory = [&snapshot, next = uint64_t{0}]() mutable -> base::Status {
+    constexpr uint64_t kBytesPerCheck = uint64_t{1} << 20;
+    if (snapshot.input().offset() < next) return base::ok();
+    next = snapshot.input().offset() + kBytesPerCheck;
+    return daemon::check_memory_use("run BGREWRITEAOF first, or import from the server's URL");
+  };
   if (file.has_snapshot) {
-    TRY(each_in_snapshot(snapshot, [&](rdb::RecordReader& record) {
+    TRY(each_in_snapshot(snapshot, [&](rdb::RecordReader& record) -> base::Status {
       show("loading", file);
+      TRY(check_memory());
       return replayer_->load(record);
     }));
   }
@@ -89,6 +97,7 @@ base::Status Dataset::replay_file(const File& file) {
                                                  std::to_string(log.offset()) + ": " + status.error().text +
                                                  "; start Redis on these files and import from its URL");
     show("replaying", file);
+    TRY(check_memory());
   }
 }
 

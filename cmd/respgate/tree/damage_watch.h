@@ -2,6 +2,8 @@
 // and gives it the table's list of damaged keys. It polls in the background, so that no command waits for the list.
 #pragma once
 
+#include <utility>
+
 #include "cmd/respgate/tree/page_cache.h"
 #include "lib/client/client.h"
 #include "lib/io/loop.h"
@@ -17,6 +19,8 @@ class DamageWatch {
       timeline_ = timeline;
       cache.clear();
     }
+    // An idle gateway has not polled, so it may have missed a loss.
+    if (const auto now = client.loop().now(); now - std::exchange(last_reply_, now) > kMapAgeMax) cache.clear();
     if ((cache.bytes() == 0 && cache.damaged.empty()) || client.loop().now() < next_poll_) return;
     next_poll_ = client.loop().now() + kPollInterval;
     client.refresh_in_background(map.name, kMapAgeMax);
@@ -33,7 +37,7 @@ class DamageWatch {
   static constexpr std::chrono::seconds kPollInterval{1}, kMapAgeMax{5};
 
   model::Timeline timeline_{};
-  base::Instant next_poll_{};
+  base::Instant next_poll_{}, last_reply_{};
   base::Lifetime lifetime_;
 };
 

@@ -3,6 +3,7 @@
 #include <cstdio>
 
 #include "lib/base/printable.h"
+#include "lib/base/retryable.h"
 #include "lib/client/copy/redis_table.h"
 #include "lib/client/metadata/md_maps.h"
 #include "lib/redis/head.h"
@@ -58,10 +59,18 @@ void mark_redis_unchecked(Tool& tool, const model::Metadata& map) {
 
 // An operator need not be a reader, and other problems explain an unavailable table.
 void find_redis_problems(Tool& tool, Overview& o, base::Duration timeout) {
-  for (const auto& t : o.tables)
-    if (t.map && client::has_redis_pages(*t.map) && t.short_of_majority == 0 && !t.fenced)
-      (void)with_redis_table(tool, t.map->name, timeout,
-                             [&](const auto& table) { return add_redis_problems(o, table); });
+  const bool explained = !o.problems.empty();
+  for (const auto& t : o.tables) {
+    if (!t.map || !client::has_redis_pages(*t.map) || t.short_of_majority != 0 || t.fenced) continue;
+    const auto& name = t.map->name;
+    const auto read =
+        with_redis_table(tool, name, timeout, [&](const auto& table) { return add_redis_problems(o, table); });
+    if (read || read.error().code == base::Code::denied || read.error().code == base::Code::no_such_table) continue;
+    if (!explained || !base::is_retryable(read.error().code))
+      o.problems.push_back({"redis-unchecked", "", name,
+                            "cannot read the damaged Redis keys of table " + name + ": " + read.error().text,
+                            "run partc verify " + name + " --deep"});
+  }
 }
 
 }  // namespace cantle::zkctl

@@ -120,6 +120,8 @@ rewrite() { old bgrewriteaof && wait_for 60 rewritten; }
   printf '%s\n' 'decrby balance 95' 'del revoked' | old
   for source in . appendonlydir appendonlydir/*; do imports '.keys == 1 and .verified == 1' "$source"; done
   assert_equal "$(cli get balance)" 5
+  run ! prlimit --rss=1048576 respgate import .
+  assert_output --partial 'more than 1 MiB of memory; run BGREWRITEAOF'
   run -1 respgate import dump.rdb
   assert_output --partial 'later writes of the append-only file'
   mkdir copy

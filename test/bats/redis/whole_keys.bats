@@ -52,6 +52,13 @@ other_up() {
   run -4 partc batch source some.jsonl --per-partition
   run -4 partc put source twin - < <(partc get source list --raw)
   run -4 partc delete source --prefix %FF
+  page=$(partc scan source --prefix %FF%FERESPp --limit 1 -o name)
+  run -4 partc append source "$page" x
+  run -4 partc touch source "$page" --ttl 1s
+  run -4 partc txn - < <(grep -m1 '"//5SRVNQc' some.jsonl | jq -c '{op: "put", table: "source", key_b64, value: "x"}')
+  assert_output --partial 'only part of a large Redis value'
+  run ! prlimit --rss=1048576 partc load target some.jsonl
+  assert_output --partial 'more than 1 MiB of memory'
   partc verify source --deep
   cli del list
   partc load source some.jsonl
@@ -111,6 +118,10 @@ other_up() {
     assert_output --partial "Redis key 'bad' is damaged"
     refute_output --partial good
   done
+  run -2 partc backup broken backup --verify --job nightly
+  run zkctl jobs
+  assert_output --partial failing
+  zkctl jobs --remove nightly
   run -2 zkctl status
   assert_output --partial "table broken has damaged Redis keys: 'bad'"
   run ! partc dump broken bad.jsonl --prefix bad
@@ -128,6 +139,25 @@ other_up() {
   intact bad
   zkctl status -x
   partc verify broken --deep
+}
+
+@test "status says so if it cannot read the damaged keys" {
+  create unreadable
+  head -c 9 /dev/zero | partc put unreadable %FF%FERESPndamaged - # names the empty key
+  run -2 zkctl status -x
+  assert_output --partial 'cannot read the damaged Redis keys of table unreadable'
+  partc verify unreadable --deep
+  zkctl status -x
+}
+
+@test "a gateway that was idle does not write to a page that only its cache has" {
+  create idle
+  serve idle
+  fill list
+  partc scan idle --prefix %FF%FERESPp -o name | xargs -d '\n' -n1 partc delete idle
+  sleep 6
+  refuses rpush list x
+  cli del list
 }
 
 @test "after a forced recovery, status asks for a check and a warm gateway drops its cache" {
