@@ -11,5 +11,8 @@ namespace cantle::zkctl {
 // reserved prefix. If that fails, it removes the mark.
 base::Status prepare_redis_upgrade(Tool& tool, const std::string& table, const std::string& value,
                                    base::Duration timeout);
+inline base::Status prepare_redis_upgrade(Tool& tool, const std::string& table, base::Duration timeout) {
+  return prepare_redis_upgrade(tool, table, "2", timeout);
+}
 
 }  // namespace cantle::zkctl

@@ -1,7 +1,9 @@
 #!/usr/bin/python3
-"""Writes a C++ program that uses the public declarations in the lib headers of the given commits.
+"""Writes a C++ program that uses the public declarations in the headers of the given commits.
 
-Usage: header_uses.py COMMIT... >uses.cc
+Usage: header_uses.py COMMIT[+cmd]... >uses.cc
+
+It reads the headers in lib, and with +cmd also those of the programs.
 
 Each use is one line that ends with "// COMMIT NAME": the first commit with that form of the declaration, and its name
 within namespace cantle. The program
@@ -25,6 +27,7 @@ CLASSES = (CursorKind.CLASS_DECL, CursorKind.STRUCT_DECL, CursorKind.UNION_DECL)
 TYPES = CLASSES + (CursorKind.ENUM_DECL, CursorKind.TYPE_ALIAS_DECL, CursorKind.TYPEDEF_DECL)
 TEMPLATES = (CursorKind.CLASS_TEMPLATE, CursorKind.TYPE_ALIAS_TEMPLATE_DECL, CursorKind.FUNCTION_TEMPLATE)
 FUNCTIONS = (CursorKind.FUNCTION_DECL, CursorKind.CXX_METHOD, CursorKind.CONSTRUCTOR, CursorKind.CONVERSION_FUNCTION)
+IMMOVABLE = re.compile(r'atomic|(io::Loop|PageCache)$')
 
 
 def children(cursor, *kinds):
@@ -114,7 +117,7 @@ class Scope:
                 f'{" const" * m.is_const_method()} override;' for m in virtual)
             yield f'struct @ : {self.name} {{ {methods} }}; static_assert(!std::is_abstract_v<@>);'
         elif not any(children(self.cursor, CursorKind.CONSTRUCTOR)) and all(map(public, fields)):
-            copyable = all('atomic' not in f.type.spelling and f.type.kind != TypeKind.CONSTANTARRAY for f in fields)
+            copyable = not any(IMMOVABLE.search(f.type.spelling) or f.type.kind == TypeKind.CONSTANTARRAY for f in fields)
             if fields and copyable:
                 parameters, values = self.arguments(fields)
                 yield f'auto @({", ".join(parameters)}) -> decltype(void({self.name}{{{values}}}));'
@@ -159,13 +162,13 @@ class Scope:
                 yield from Scope(member, self).uses()
 
 
-def read_release(commit):
+def read_release(commit, folders):
     """Returns the #include lines and the uses."""
     with tempfile.TemporaryDirectory() as tree:
-        archive = subprocess.check_output(['git', 'archive', commit, 'lib'])
+        archive = subprocess.check_output(['git', 'archive', commit, 'lib', *folders])
         subprocess.run(['tar', '-xC', tree], input=archive, check=True)
         includes = sorted(f'#include "{path.relative_to(tree)}"' for path in pathlib.Path(tree).rglob('*.h'))
-        flags = ['-std=c++20', '-DMSGPACK_NO_BOOST', f'-I{tree}', f'-I{tree}/lib/api']
+        flags = ['-std=c++20', '-DMSGPACK_NO_BOOST', f'-I{tree}', f'-I{tree}/lib/api', '-I/usr/include/lua5.1']
         unit = Index.create().parse(f'{tree}/all.cc', flags, [(f'{tree}/all.cc', '\n'.join(includes))])
         errors = [str(d) for d in unit.diagnostics if d.severity >= Diagnostic.Error]
         if errors:
@@ -176,8 +179,8 @@ def read_release(commit):
 
 def main():
     includes, uses = set(), {}
-    for commit in sys.argv[1:]:
-        headers, found = read_release(commit)
+    for commit, *folders in (argument.split('+') for argument in sys.argv[1:]):
+        headers, found = read_release(commit, folders)
         includes.update(headers)
         for code, name in found:
             uses.setdefault(code, f'{commit} {name}')

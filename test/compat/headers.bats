@@ -26,6 +26,12 @@ compile() { g++ -std=c++20 -DMSGPACK_NO_BOOST -I. -Ibuild/include -Ilib/api "$@"
   compile -fuse-ld=lld -o "$program" "$program.cc" "${archives[@]}" "${libraries[@]}"
 }
 
+@test "uses of the declarations in the last release's programs compile" {
+  test/compat/header_uses.py "$RELEASE_060+cmd" >"$program.cc"
+  grep -q ' respgate::save_value$' "$program.cc"
+  compile -I/usr/include/lua5.1 -fsyntax-only "$program.cc"
+}
+
 @test "each exception covers a use that does not compile" {
   {
     grep -v '^namespace ' "$all"

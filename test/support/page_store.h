@@ -37,12 +37,14 @@ class PageStore : public PageSource {
   PageTarget target(bool staged) {
     PageTarget out{*this, random, *mapping, "key", staged};
     out.begin = [this](TreeId tree, bool created) { CHECK(trees.insert(tree).second || !created); };
-    out.put = [this, staged](const std::string& key, std::string record, bool fresh) {
+    const auto put = [this, staged](bool fresh, const std::string& key, std::string record) {
       CHECK(record.size() <= kRecordMax && !deleted_.contains(key) && (fresh ? !records.contains(key) : !staged));
       ++written.records;
       written.bytes += key.size() + record.size();
       records[key] = std::move(record);
     };
+    out.put = std::bind_front(put, false);
+    out.put_fresh = std::bind_front(put, true);
     return out;
   }
 

@@ -41,9 +41,9 @@ void Blocker::remove(Ticket ticket) {
   run_ready();
 }
 
-void Blocker::found_nothing(Ticket ticket, const Wait& wait) {
-  wait.yielded.empty() ? queue_.found_nothing(ticket, wait.seen) : queue_.yielded(ticket, wait.yielded);
-  monitor_.awaited(wait.seen);
+void Blocker::found_nothing(Ticket ticket, const KeyVersions& seen, const std::string& yielded) {
+  yielded.empty() ? queue_.found_nothing(ticket, seen) : queue_.yielded(ticket, yielded);
+  monitor_.awaited(seen);
   end_if_due(ticket);
   run_ready();
 }

@@ -28,7 +28,7 @@ class Blocker {
   // With Wait::once, the waiter is removed before its only retry().
   base::Result<Ticket> add(Waiter waiter, const Wait& wait);  // the error is a reply
   void remove(Ticket ticket);
-  void found_nothing(Ticket ticket, const Wait& wait);
+  void found_nothing(Ticket ticket, const KeyVersions& seen, const std::string& yielded = {});  // see Wait
   // Ends the wait with this reply, from the loop, unless a run in progress finds something.
   void interrupt(Ticket ticket, Reply reply);
   void written(const std::string& key);

@@ -15,6 +15,9 @@ namespace cantle::respgate {
 
 struct PageTarget;
 
+// A collection up to this size is stored as one record, in the flat format.
+constexpr size_t kFlatBytesMax = size_t{16} << 10;
+
 class Collection {
  public:
   Collection(Collection&&) = default;
@@ -26,6 +29,7 @@ class Collection {
 
   // The rest serves value.h.
   [[nodiscard]] bool open_head(std::string_view body, PageSource& source);
+  static TreeTop top_of_head(std::string_view body);
   void copy_from(const Collection& other);
   bool has_stored_pages() const;
   void add_unsaved(PageTotals& totals) const;

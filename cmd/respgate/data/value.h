@@ -37,10 +37,9 @@ Value decode_value(std::string_view record, PageSource& source);
 // The flat encoding, whatever its size. The value must be present and not a stream.
 std::string encode_value(const Value& value);
 
-// The sizes up to which values are stored flat. Readers accept any size in either form.
-constexpr size_t kFlatBytesMax = size_t{16} << 10;      // a collection
-constexpr size_t kSmallFlatBytesMax = size_t{4} << 10;  // a collection, with small writes
-constexpr size_t kSmallStringMax = size_t{32} << 10;    // a partially written string, with small writes
+// The sizes up to which values are stored flat with small writes. Readers accept any size in either form.
+constexpr size_t kSmallFlatBytesMax = size_t{4} << 10;  // a collection
+constexpr size_t kSmallStringMax = size_t{32} << 10;    // a partially written string
 
 struct SaveLimits {
   size_t record_max = 0;      // 32 KiB or more
@@ -59,5 +58,13 @@ struct SavedValue {
 SavedValue save_value(Value& value, const PageTarget& target, SaveLimits limits);
 // What save_value() would produce, including the record but not its key or the owner record.
 PageTotals unsaved_totals(const Value& value, SaveLimits limits);
+
+// The same without small writes.
+inline SavedValue save_value(Value& value, const PageTarget& target, size_t record_max) {
+  return save_value(value, target, SaveLimits{record_max});
+}
+inline PageTotals unsaved_totals(const Value& value, size_t record_max) {
+  return unsaved_totals(value, SaveLimits{record_max});
+}
 
 }  // namespace cantle::respgate

@@ -231,7 +231,8 @@ bool Pipeline::still_blocked() {
     return false;
   }
   busy_ = false;
-  caller_.gateway.blocker.found_nothing(caller_.ticket, std::exchange(unit.wait, std::nullopt).value_or(Wait()));
+  const auto wait = std::exchange(unit.wait, std::nullopt).value_or(Wait());
+  caller_.gateway.blocker.found_nothing(caller_.ticket, wait.seen, wait.yielded);
   return true;
 }
 

@@ -26,8 +26,6 @@ struct Unit {
 
   uint64_t client = 0;  // once a unit has a `wait`, its client's later units are left unfinished
   const Subscriptions* subscriptions = nullptr;
-  WaitQueue::Turn turn{};
-  bool had_turn = false;   // it has waited for its turn, and does not yield again
   bool abandoned = false;  // may be set at any time: the unit has no effect unless its commit was already sent
   bool expects_large_reply = false;
 
@@ -35,11 +33,14 @@ struct Unit {
   Args undo{};                 // likewise
   bool aborted = false;        // it failed as a whole, was abandoned, or a watched key had changed
   bool wrote = false;          // its transaction wrote something
-  bool left_garbage = false;   // its transaction may have left many pages to the sweeper
-  bool drains = false;         // see DrainRule
-  bool refused = false;        // by a limit, so it is likely to fail again
   uint32_t hits = 0, misses = 0;
-  uint8_t timeouts = 0;  // of the groups that it was in
+  uint8_t timeouts = 0;       // of the groups that it was in
+  bool left_garbage = false;  // its transaction may have left many pages to the sweeper
+  bool drains = false;        // see DrainRule
+  bool refused = false;       // by a limit, so it is likely to fail again
+
+  WaitQueue::Turn turn{};
+  bool had_turn = false;  // it has waited for its turn, and does not yield again
 };
 
 bool may_write(const Unit& unit);

@@ -24,9 +24,9 @@ PageRef PageWriter::write(Page page, const PageRef& old) {
   // A page keeps its number of records. Otherwise the sweeper could delete a record that has come back into use.
   if (old.id == 0 || target_.staged || parts != page_parts(old.bytes))
     ref.id = generate_id(page_key({tree_, 0, 0}), kPageKeyPrefix.size() + sizeof(TreeId));
+  const auto& put = ref.id != old.id && target_.put_fresh ? target_.put_fresh : target_.put;
   for (size_t part = 0; part < parts; ++part)
-    target_.put(page_key({tree_, ref.id, static_cast<uint16_t>(part)}), page_record(page, ref.tag, part),
-                ref.id != old.id);
+    put(page_key({tree_, ref.id, static_cast<uint16_t>(part)}), page_record(page, ref.tag, part));
   page.shrink();
   source().page_cache().insert(tree_, ref, std::make_shared<const Page>(std::move(page)));
   return ref;

@@ -24,8 +24,9 @@ struct PageTarget {
   bool staged = false;
   // Called once before any put, unless the value needs no pages. A created tree has no owner record yet.
   std::function<void(TreeId tree, bool created)> begin{};
-  // `fresh`: the page has a new ID, so no stored head reaches the record.
-  std::function<void(std::string key, std::string record, bool fresh)> put{};
+  std::function<void(std::string key, std::string record)> put{};
+  // If set, it replaces put for pages with a new ID, which no stored head reaches.
+  std::function<void(std::string key, std::string record)> put_fresh{};
 };
 
 // An upper bound for the page records that saving a value writes.

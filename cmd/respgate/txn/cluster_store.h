@@ -22,7 +22,6 @@ namespace cantle::respgate {
 struct TxnResources {
   PageCache page_cache = PageCache();
   size_t staging_bytes = model::kTxnBytesMax;
-  size_t piece_ops = 0;  // see client::TxnOptions
   std::list<const Store*> heavy{};
   MemoryBudget memory = MemoryBudget();
   struct ClockSample {
@@ -32,6 +31,7 @@ struct TxnResources {
   base::Instant clock_retry_at{};  // for callers that can do without a new sample
   bool clock_wrong = false;
   DamageWatch damage{};
+  size_t piece_ops = 0;  // see client::TxnOptions
 };
 
 class ClusterStore final : public Store {

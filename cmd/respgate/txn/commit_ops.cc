@@ -175,8 +175,9 @@ class CommitBuilder {
     target.begin = [&](TreeId tree, bool created) {
       if (staged) check_owner(tree, created, key);
     };
-    target.put = [this, staged](std::string page, std::string record, bool fresh) {
-      put_page(std::move(page), std::move(record), staged && fresh);
+    target.put = [this](std::string page, std::string record) { put_page(std::move(page), std::move(record), false); };
+    target.put_fresh = [this, staged](std::string page, std::string record) {
+      put_page(std::move(page), std::move(record), staged);
     };
     const auto old_tree = tree_of(slot.entry.value);
     auto saved = save_value(slot.entry.value, target, limits);

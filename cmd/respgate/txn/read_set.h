@@ -28,7 +28,7 @@ class ReadSet {
 
   // Reads the first of the keys that it lacks, and queues those that do not fit in the request. Without `may_divide`,
   // too many bytes are an error instead. False: a key whose first bytes were used has changed.
-  base::Result<bool> fetch(std::span<const KeyRead> keys, bool may_divide);
+  base::Result<bool> fetch(std::span<const KeyRead> keys, bool may_divide = false);
   const model::TxnValue* use(const std::string& key, bool whole);  // null unless fetched
   const model::TxnValue* peek(const std::string& key) const;       // likewise, but the commit does not check it
   base::Result<model::ScanReply> scan(model::ScanRequest request);

@@ -29,6 +29,7 @@ int64_t stream_now_ms(View& view, const std::string& key);
 inline int64_t stream_idle_ms(int64_t now_ms, int64_t since_ms) {
   return since_ms < now_ms ? now_ms - (since_ms > 0 ? since_ms : 0) : 0;
 }
+inline int64_t stream_idle_ms(const View& view, int64_t since_ms) { return stream_idle_ms(view.now_ms, since_ms); }
 
 // Counts how many entries a group has read, and how many it has left. Deleted entries can make both unknown.
 class StreamProgress {
