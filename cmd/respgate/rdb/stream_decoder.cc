@@ -14,13 +14,6 @@ constexpr const char* kBadNode = "invalid stream node";
 StreamId raw_id(Input& in) { return {in.big(8), in.big(8)}; }
 StreamId length_id(Input& in) { return {in.length(), in.length()}; }
 
-Stream::Fields read_strings(PackedReader& node, uint64_t pairs, size_t per_pair, Input& in) {
-  in.require(pairs > 0 && pairs <= kEntryStringsMax / 2, "a stream entry must have 1 to 500000 fields");
-  Stream::Fields strings;
-  while (in.ok() && strings.size() < pairs * per_pair) strings.push_back(node.text());
-  return strings;
-}
-
 Stream::Fields interleave(const Stream::Fields& names, Stream::Fields& values) {
   Stream::Fields fields;
   for (size_t i = 0; i < values.size(); ++i) {
@@ -70,14 +63,23 @@ void Decoder::stream_node(StreamBounds& bounds) {
   Input key_input(key);
   const auto origin = raw_id(key_input);
   PackedReader node(Packing::listpack, bytes, in_);
+  const auto read_strings = [&](uint64_t pairs, size_t per_pair) {
+    in_.require(pairs > 0 && pairs <= bytes.size(), kBadNode);
+    if (pairs > kEntryStringsMax / 2) unsupported_ = "a stream entry has more than 500000 fields";
+    Stream::Fields strings;
+    while (in_.ok() && unsupported_.empty() && strings.size() < pairs * per_pair) strings.push_back(node.text());
+    return strings;
+  };
   uint64_t live = node.integer(), deleted = node.integer();
-  const auto names = read_strings(node, node.integer(), 1, in_);
+  const auto names = read_strings(node.integer(), 1);
+  if (!unsupported_.empty()) return;
   in_.require(node.integer() == 0, kBadNode);
   while (node.more()) {
     const auto flags = node.integer();
     const StreamId id{origin.ms + node.integer(), origin.seq + node.integer()};
     const bool shared = (flags & kEntrySameFields) != 0;
-    auto strings = shared ? read_strings(node, names.size(), 1, in_) : read_strings(node, node.integer(), 2, in_);
+    auto strings = shared ? read_strings(names.size(), 1) : read_strings(node.integer(), 2);
+    if (!unsupported_.empty()) return;
     in_.require(std::cmp_equal(node.integer(), strings.size() + (shared ? 3 : 4)), kBadNode);
     if ((flags & kEntryDeleted) != 0) {
       --deleted;

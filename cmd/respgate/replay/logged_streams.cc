@@ -26,6 +26,7 @@ struct LoggedTrim {
   std::optional<size_t> max_length{};
   StreamId min_id{};
   bool create = true;
+  bool idempotent = false;
   size_t end = 2;  // the first argument that is not an option
 };
 
@@ -45,6 +46,8 @@ base::Result<LoggedTrim> logged_trim_args(const Args& args) {
       TRY_ASSIGN(trim.min_id, stream_id_arg(args[i]));
     } else if (word == "nomkstream") {
       trim.create = false;
+    } else if (word == "idmp" || word == "idmpauto") {
+      trim.idempotent = true;
     } else if (is_delete_policy(word)) {
       trim.policy = word;
     } else if (values == 0) {
@@ -74,6 +77,8 @@ void trim_by_policy(Stream& stream, const LoggedTrim& trim) {
 Outcome replay_trim(const Call& call) {
   TRY_ASSIGN(const auto trim, logged_trim_args(call.args));
   if (call.command.name == "xtrim" && trim.end < call.args.size()) return syntax_error();
+  // Redis logs an added entry with its ID. It logs a duplicate, which neither adds nor trims, with the original "*".
+  if (trim.idempotent && trim.end < call.args.size() && call.args[trim.end] == "*") return Reply::ok();
   if (call.command.name == "xadd" && (trim.create || call.view.exists(call.key()))) {
     Args args{"xadd", call.key()};
     args.insert(args.end(), call.args.begin() + trim.end, call.args.end());

@@ -154,7 +154,8 @@ base::Status check_aof_is_current(const FilePath& aof, Dataset& replayed, const 
                                   Reporter& reporter) {
   TRY_ASSIGN(const auto files, data_files(aof));
   if (snapshot_time_ms(snapshot) < last_write_ms(files)) {
-    reporter.warn("ignoring " + snapshot.string() + ", which is older than " + aof.string());
+    reporter.warn("ignoring " + snapshot.string() + ", which seems older than " + aof.string() +
+                  "; if Redis ran with appendonly no, import the snapshot with --ignore-aof instead");
     return base::ok();
   }
   TRY_ASSIGN(const bool same, has_same_data(replayed, snapshot, reporter));
@@ -196,9 +197,12 @@ base::Result<FilePath> find_whole_source(const FilePath& file, Reporter& reporte
       reporter.warn(file.string() + " is part of an append-only file; importing all of " + aof.string());
       return aof;
     }
-    // A file with another name is a backup, and an AOF with another name belongs to another server.
-    if (!has_default_name || !aof.filename().string().starts_with("appendonly")) continue;
     if (last_write_ms(parts) < snapshot_time_ms(file) - kTimeResolutionMs) continue;
+    // A file with another name may be a backup, and an AOF with another name may belong to another server.
+    if (!has_default_name || !aof.filename().string().starts_with("appendonly")) {
+      reporter.warn("ignoring " + aof.string() + "; if it is from the same server, it may have later writes");
+      continue;
+    }
     TRY_ASSIGN(const auto named, load_files(file, reporter, true));
     if (!has_same_data(*named, aof, reporter).value_or(false))
       return base::fail(base::Code::invalid, file.string() + " may lack later writes of the append-only file; import " +

@@ -146,6 +146,47 @@ rewrite() { old bgrewriteaof && wait_for 60 rewritten; }
   old --rdb - | imports '.existing == 1 and .verified == 1' -
 }
 
+# aof_command WORD...: prints a command in the format of an append-only file.
+aof_command() {
+  local word
+  printf '*%d\r\n' $#
+  for word; do printf '$%d\r\n%s\r\n' "${#word}" "$word"; done
+}
+
+@test "a logged duplicate of an idempotent XADD changes nothing" {
+  {
+    aof_command xadd s idmp p i 1-0 f v
+    aof_command xadd s idmp p i maxlen 0 '*' f v
+    aof_command xadd s idmpauto p 2-0 f w
+    aof_command xadd s idmpauto p '*' f w
+  } >appendonly.aof
+  imports '.verified == 1' appendonly.aof
+  assert_equal "$(cli xrange s - + | xargs)" '1-0 f v 2-0 f w'
+}
+
+# bats test_tags=full
+@test "a stream entry with too many fields is unsupported, not corrupt" {
+  redis_up old
+  awk 'BEGIN {
+    printf "*1000005\r\n$4\r\nxadd\r\n$4\r\nwide\r\n$3\r\n1-1\r\n"
+    for (i = 0; i < 1000002; i++) printf "$1\r\na\r\n"
+  }' | old --pipe
+  printf '%s\n' 'xgroup create wide g 0' 'set kept 1' save | old
+  run -0 imports '.skipped == 1 and .verified == 1' old.rdb --skip-unsupported
+  assert_line --regexp "'wide'.*more than 500000 fields"
+}
+
+@test "an ignored snapshot or append-only file gets a warning" {
+  cp "$SNAPSHOTS/redis6.rdb" dump.rdb
+  touch -d '1 minute ago' dump.rdb
+  aof_command set a 1 >appendonly.aof
+  run -0 imports '.keys == 1' . --dry-run
+  assert_line --regexp 'ignoring .*dump.rdb.*--ignore-aof'
+  mv dump.rdb dump-6379.rdb
+  run -0 imports '.keys > 1' dump-6379.rdb --dry-run
+  assert_line --regexp 'ignoring .*appendonly.aof.*later writes'
+}
+
 @test "MIGRATE copies every type from Redis" {
   local db keys
   redis_up old
