@@ -82,10 +82,10 @@ base::Status Dataset::replay_file(const File& file) {
     return daemon::check_memory_use("run BGREWRITEAOF first, or import from the server's URL");
   };
   if (file.has_snapshot) {
-    TRY(each_in_snapshot(snapshot, [&](rdb::RecordReader& record) -> base::Status {
+    TRY(each_in_snapshot(snapshot, [&](rdb::RecordReader& record) {
       show("loading", file);
-      TRY(check_memory());
-      return replayer_->load(record);
+      const auto fits = check_memory();
+      return fits ? replayer_->load(record) : fits;
     }));
   }
   replayer_->begin_file(properties_.created_ms);
