@@ -106,7 +106,7 @@ base::Result<std::vector<Candidate>> candidates(Tool& tool, base::Duration timeo
     if (!node.info) continue;  // removed, but still running
     const auto& info = *node.info;
     if (info.dead || info.drain || info.reserve) continue;
-    const auto status = tool.status_of(id, "", std::chrono::seconds(2));
+    const auto status = tool.status_of(id, "", std::max<base::Duration>(std::chrono::seconds(2), timeout / 15));
     if (!status && status.error().code == Code::denied) return fail(status.error());
     if (!status) {  // registered, but it does not answer
       base::log(base::Level::warn, "server-skipped", {{"server", id.name}, {"error", to_string(status.error())}});

@@ -52,6 +52,15 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
 }
 
 # bats test_tags=full
+@test "a longer timeout makes table create wait longer for a slow server" {
+  server kill p1 --signal STOP
+  (sleep 2.8 && server kill p1 --signal CONT) 3>&- &
+  run zkctl table create wide --replicas 4 --timeout 5m --dry-run
+  wait $!
+  assert_success
+}
+
+# bats test_tags=full
 @test "unused servers come first, then the least loaded, on different racks" {
   new_table one --replicas 1
   new_table two --replicas 1
