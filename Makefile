@@ -202,6 +202,7 @@ $(B)/test/unit_$(notdir $(1)): $(call objects,$(1)) $(ALL_ARCHIVES) $(call archi
 endef
 $(foreach d,$(UNIT_DIRS),$(eval $(call unit_rules,$(d))))
 UNIT_TESTS := $(addprefix $(B)/test/unit_,$(notdir $(UNIT_DIRS)))
+$(B)/test/unit_base: private LDLIBS += $(ALLOCATOR)
 
 # The simulator runs the real daemons, with test/sim/io in place of lib/io and lib/coord/open.cc.
 $(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc lib/io/certificate.cc lib/io/resolver.cc lib/io/tls.cc) \

@@ -1,5 +1,6 @@
 #include "lib/daemon/supervisor.h"
 
+#include <sys/prctl.h>
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
 
@@ -77,7 +78,13 @@ struct Supervisor::Core {
 // A process that uses more than a tenth of a core would soon need the pages again.
 void Supervisor::Core::release_heap_if_idle() {
   const auto before = std::exchange(cpu_time, std::clock());
-  if (cpu_time - before < base::kHeapIdleTime.count() * CLOCKS_PER_SEC / 10) base::release_heap();
+  const bool idle = cpu_time - before < base::kHeapIdleTime.count() * CLOCKS_PER_SEC / 10;
+  // The kernel would refill the released parts of huge pages. In a small heap, their speed is worth that.
+  constexpr size_t kSmallHeapBytes = size_t{128} << 20;
+  static const bool had_huge_pages = ::prctl(PR_GET_THP_DISABLE, 0L, 0L, 0L, 0L) == 0;
+  if (had_huge_pages && base::heap_property("generic.heap_size") > kSmallHeapBytes)
+    ::prctl(PR_SET_THP_DISABLE, idle ? 1L : 0L, 0L, 0L, 0L);
+  if (idle) base::release_heap();
 }
 
 void Supervisor::Core::ready() {
