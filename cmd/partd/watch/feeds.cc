@@ -1,5 +1,7 @@
 #include "cmd/partd/watch/feeds.h"
 
+#include <utility>
+
 #include "lib/model/map/buckets.h"
 #include "lib/model/space/point.h"
 #include "lib/wire/block.h"
@@ -96,7 +98,8 @@ void Feeds::check(base::Instant now, const std::function<bool(const model::Parti
       if (!current(entry->first, feed)) wake_all(feed);
     }
     const bool unused = now - feed.used > kLinger;
-    if (unused) evict(feed, feed.blocks.size());
+    if (std::exchange(feed.checked_end, feed.end) != feed.end) feed.changed = now;
+    if (unused || now - feed.changed > 3 * kLinger) evict(feed, feed.blocks.size());
     entry = unused ? feeds_.erase(entry) : std::next(entry);
   }
 }

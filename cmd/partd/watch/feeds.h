@@ -32,6 +32,8 @@ struct Feed {
   std::deque<model::Block> blocks;
   // By prefix length, then by prefix.
   std::map<size_t, std::map<std::string, std::set<uint64_t>, std::less<>>> waiters;
+  model::Lsn checked_end{};
+  base::Instant changed{};  // when check() last found a new end
 
   void add_waiter(const std::string& prefix, uint64_t waiter) { waiters[prefix.size()][prefix].insert(waiter); }
   void remove_waiter(const std::string& prefix, uint64_t waiter);
@@ -50,7 +52,7 @@ class Feeds {
              model::Lsn end, base::Instant now);
   Feed* find(const model::PartitionId& partition);
   void publish(const model::BlockHeader& header, std::string_view payload);
-  // Closes unused feeds and wakes the waiters of those that `current` rejects.
+  // Closes unused feeds, empties those without recent writes, and wakes the waiters of those that `current` rejects.
   void check(base::Instant now, const std::function<bool(const model::PartitionId&, const Feed&)>& current);
   size_t bytes() const { return bytes_; }
 
