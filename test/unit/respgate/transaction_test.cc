@@ -176,6 +176,7 @@ TEST_F(RespTransaction, ADeleteKeepsThePagesOfOtherKeys) {
   run(push_kilobytes(100));
   store_.put("twin", store_.records.at("list").value);
   EXPECT_EQ(show({"del", "twin"}), "1");
+  store_.clear_cache();
   exec({{"copy", "list", "copy"}, {"del", "list"}});
   run({"rename", "copy", "list"});
   run({"set", "a", "1"});

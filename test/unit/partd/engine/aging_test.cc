@@ -249,7 +249,7 @@ TEST(BlockIndex, stays_within_its_budget) {
 
 TEST(Retention, keeps_a_segment_for_a_log_outside_its_sample) {
   AgedStore s(LogMode::push, 250);
-  for (int round = 0; round < 140; round++) {
+  for (int round = 0; round < 300; round++) {
     for (uint8_t p = 1; p <= 250; p++) ASSERT_TRUE(s.append(p, {put("k", "v", s.ms++)}));
     s.pass(std::chrono::seconds(1));
   }
