@@ -18,6 +18,7 @@ create() { zkctl table create "$1" --replication "$2" --replicas 1 "${@:3}"; }
 catch_up() { partc watch "$@" --until-synced --json; }
 last_cursor() { tail -n 1 | jq -er .cursor; }
 changes() { jq -r 'select(.key) | [.type, .key, .value // empty] | join(":")' | paste -sd' '; }
+gone() { [ -z "$(catch_up t --initial | changes)" ]; }
 follow() {
   spawn "$1" partc watch "${@:2}" --json --timeout 120s
   wait_for 60 grep -q '"synced"' "$1"
@@ -197,7 +198,6 @@ under_faults() {
   zkctl table set t tombstone_grace 86400
   catch_up t --initial | last_cursor >cursor
   zkctl table set t tombstone_grace 1
-  gone() { [ -z "$(catch_up t --initial | changes)" ]; }
   wait_for 60 gone
   zkctl table set t tombstone_grace 0
   server stop p1
@@ -211,7 +211,6 @@ under_faults() {
   single
   create t push --option tombstone_grace=1
   partc put t brief v --ttl 1s
-  gone() { [ -z "$(catch_up t --initial | changes)" ]; }
   no_tombstones() { "$TEST_LIB/rpc.py" "$CLUSTER_DIR/run/p1.sock" storage.usage | jq -e 'all(.tables[]; .tombstones + .records == 0)'; }
   wait_for 60 gone
   wait_for 60 no_tombstones

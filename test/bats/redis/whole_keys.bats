@@ -55,7 +55,7 @@ other_up() {
   page=$(partc scan source --prefix %FF%FERESPp --limit 1 -o name)
   run -4 partc append source "$page" x
   run -4 partc touch source "$page" --ttl 1s
-  run -4 partc txn - < <(grep -m1 '"//5SRVNQc' some.jsonl | jq -c '{op: "put", table: "source", key_b64, value: "x"}')
+  run -4 partc txn - < <(grep -m1 '"//5SRVNQc' some.jsonl | jq -c '{put: {table: "source", key_b64, value: "x"}}')
   assert_output --partial 'only part of a large Redis value'
   run ! prlimit --rss=1048576 partc load target some.jsonl
   assert_output --partial 'more than 1 MiB of memory'
