@@ -117,7 +117,8 @@ class Scope:
                 f'{" const" * m.is_const_method()} override;' for m in virtual)
             yield f'struct @ : {self.name} {{ {methods} }}; static_assert(!std::is_abstract_v<@>);'
         elif not any(children(self.cursor, CursorKind.CONSTRUCTOR)) and all(map(public, fields)):
-            copyable = not any(IMMOVABLE.search(f.type.spelling) or f.type.kind == TypeKind.CONSTANTARRAY for f in fields)
+            copyable = not any(IMMOVABLE.search(f.type.spelling) or f.type.kind == TypeKind.CONSTANTARRAY
+                               for f in fields)
             if fields and copyable:
                 parameters, values = self.arguments(fields)
                 yield f'auto @({", ".join(parameters)}) -> decltype(void({self.name}{{{values}}}));'
