@@ -41,6 +41,8 @@ base::Status check_request(const model::TxnRequest& request, uint32_t format) {
     return base::fail(Code::invalid, "a partial read takes only gets, and no reservation");
   if (std::ranges::any_of(request.ops, [](const auto& op) { return model::is_far_expiry(op.expires_ms.value_or(0)); }))
     TRY(require_format(format, model::kFarExpiryFormat, model::kFarExpiryFeature));
+  if (std::ranges::any_of(request.ops, [](const auto& op) { return model::is_check(op.op) && op.expires_ms; }))
+    TRY(require_format(format, model::kExpiryCheckFormat, "a check of an expiry time"));
   if (format >= model::kTxnExtendedFormat) return base::ok();
   if (const auto* feature = model::extended_txn_feature(request.ops))
     return require_format(format, model::kTxnExtendedFormat, feature);
@@ -365,6 +367,8 @@ void Coordinators::perform(const AttemptPtr& attempt, proto::txn::Next next) {
   if (!next.answer) return;
   parts_.attempts.erase(attempt->id);
   release_reservation(*attempt, next);
+  if (auto& reply = *next.answer; reply && reply->committed && !reply->repeat && attempt->ttl_from != 0)
+    reply->ttl_from_ms = attempt->ttl_from;
   if (*next.answer && std::exchange(attempt->request->upload, nullptr))
     return answer_when_resolved(attempt->request, attempt->id, std::move(**next.answer));
   next.retry ? retry(attempt->request, next.answer->error()) : answer(*attempt->request, *next.answer);

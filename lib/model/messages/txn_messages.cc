@@ -62,7 +62,8 @@ base::Status check_txn_op(const TxnOp& op) {
                                            std::to_string(kValueMax));
   if (!op.value.empty() && op.op != TxnOpKind::put && op.op != TxnOpKind::append)
     return base::fail(Code::invalid, "only put and append take a value");
-  if ((op.ttl_ms || op.expires_ms) && (!is_write(op.op) || op.op == TxnOpKind::del))
+  const bool checks_value = op.op == TxnOpKind::check && op.expect && op.expect->value;
+  if ((op.ttl_ms || (op.expires_ms && !checks_value)) && (!is_write(op.op) || op.op == TxnOpKind::del))
     return base::fail(Code::invalid, "only put, incr and append take a TTL");
   if (op.ttl_ms.value_or(0) > kTtlMaxMs || op.expires_ms.value_or(0) > kFarExpiresMaxMs)
     return base::fail(Code::invalid, "the TTL or expiry time is too large; use 0 for a record that never expires");

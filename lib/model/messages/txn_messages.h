@@ -15,6 +15,7 @@ namespace cantle::model {
 
 constexpr uint32_t kTxnFormat = 5;
 constexpr uint32_t kTxnExtendedFormat = 6;                         // see extended_txn_feature()
+constexpr uint32_t kExpiryCheckFormat = 7;                         // a check with expires_ms
 constexpr size_t kTxnKeysMax = 10000;                              // distinct keys, and ranges
 constexpr size_t kTxnOpsMax = 40000;                               // operations
 constexpr size_t kTxnBasicKeysMax = 1000, kTxnBasicOpsMax = 4000;  // before kTxnExtendedFormat
@@ -44,7 +45,8 @@ struct TxnOp {
   int64_t by = 1;                  // incr
   // put; incr and append if they create the record. Absent: the table's default; 0: never expires.
   std::optional<uint64_t> ttl_ms{};
-  std::optional<uint64_t> expires_ms{};   // Unix time; overrides ttl_ms. 0: never expires
+  // Unix time; overrides ttl_ms. 0: never expires. In a check of a value, the expiry time that the record must have.
+  std::optional<uint64_t> expires_ms{};
   bool keep_ttl = false;                  // put: an existing record keeps its expiry time
   std::optional<TableUuid> table_uuid{};  // STALE_ROUTE with txnseq 0 if the table has been recreated
   std::optional<int64_t> min{}, max{};    // compare: inclusive; at least one
@@ -107,8 +109,9 @@ struct TxnReply {
   std::optional<std::vector<int64_t>> results{};  // the new value after each incr, in order
   // true: it committed, but `values` and `results` are missing, because this is a repeat or a server is older.
   std::optional<bool> results_lost{};
-  std::optional<uint32_t> next_piece{};  // txn.add: there is no outcome yet; send this piece
-  CANTLE_FIELDS(committed, failed, current, values, repeat, results, results_lost, next_piece)
+  std::optional<uint32_t> next_piece{};   // txn.add: there is no outcome yet; send this piece
+  std::optional<uint64_t> ttl_from_ms{};  // the Unix time from which its TTLs count. Absent in a repeat
+  CANTLE_FIELDS(committed, failed, current, values, repeat, results, results_lost, next_piece, ttl_from_ms)
 };
 
 // invalid or too_large, naming the operation: the list breaks a limit or a rule above.

@@ -93,8 +93,11 @@ base::Status check_block_size(const std::vector<model::Record>& records, const m
   return base::fail(std::move(error));
 }
 
-bool check_holds(const model::Expect& e, const Held& held) {
+bool check_holds(const model::TxnOp& op, const Held& held) {
+  if (!op.expect) return held.has_value();
+  const auto& e = *op.expect;
   if (!held) return e.absent;
+  if (op.expires_ms && *op.expires_ms != held->expires_ms) return false;
   return !e.absent && (!e.version || *e.version == held->version) && (!e.value || *e.value == held->value);
 }
 
@@ -116,7 +119,7 @@ base::Result<model::TxnReply> checks_and_gets(const model::TxnPartRequest& reque
       bytes += reply.values.back().value.size();
       if (bytes > model::kTxnReadBytesMax) error = model::txn_reply_too_large(i);
     } else if (op.op == TxnOpKind::check) {
-      holds = check_holds(op.expect.value_or(model::Expect{}), held);
+      holds = check_holds(op, held);
     } else if (op.op == TxnOpKind::unchanged) {
       TRY_ASSIGN(holds, unchanged(op));
     } else if (const auto number = stored_number(held.has_value(), held ? held->value : "")) {

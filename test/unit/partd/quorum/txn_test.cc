@@ -62,6 +62,19 @@ TEST(TxnSteps, writes_to_one_key_apply_in_order_and_checks_see_the_state_before)
   EXPECT_EQ(e.records[0].value, "42");
 }
 
+TEST(TxnSteps, a_check_of_a_value_can_include_its_expiry_time) {
+  TxnPartition p;
+  const auto holds = [&](base::WallMs stored, std::optional<uint64_t> expected) {
+    p.stored["k"] = {{}, "v", stored};
+    TxnOp check{TxnOpKind::check, "t", "k", {}, model::Expect{{}, "v"}};
+    check.expires_ms = expected;
+    EXPECT_TRUE(model::check_txn({check}));
+    return decide(p.slot(), p.request(1, {check}), {}).reply.value().result.committed;
+  };
+  EXPECT_TRUE(holds(2000, std::nullopt) && holds(2000, 2000) && holds(0, 0));
+  EXPECT_FALSE(holds(2000, 0) || holds(0, 2000) || holds(2000, 2001));
+}
+
 TEST(TxnSteps, a_holder_of_locks_waits_only_for_younger_transactions) {
   TxnPartition p;
   ASSERT_EQ(p.lock(p.request(5, {txn_put("k", "v")})).reply->locks.size(), 1U);
