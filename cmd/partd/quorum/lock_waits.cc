@@ -42,6 +42,7 @@ void LockWaits::add(const model::PartitionId& partition, LockWait wait) {
   auto& waits = waits_[partition];
   const auto at = std::ranges::upper_bound(waits, wait.rank, {}, &LockWait::rank);
   waits.insert(at, std::move(wait));
+  on_wait_();
 }
 
 void LockWaits::wake(const model::PartitionId& partition, base::Instant now) {

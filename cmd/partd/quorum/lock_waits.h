@@ -39,6 +39,7 @@ class LockWaits {
       : loop_(loop), still_blocked_(std::move(still_blocked)), name_key_(std::move(name_key)) {}
 
   void add(const model::PartitionId& partition, LockWait wait);
+  void on_wait(std::function<void()> fn) { on_wait_ = std::move(fn); }  // called by add()
   void wake(const model::PartitionId& partition, base::Instant now);
   void wake_all(base::Instant now);
   // Lets the steps of `owner` try again, although they may still be blocked.
@@ -62,6 +63,7 @@ class LockWaits {
   io::Loop& loop_;
   StillBlocked still_blocked_;
   NameKey name_key_;
+  std::function<void()> on_wait_ = [] {};
   proto::quorum::Reservations reservations_;
   std::set<model::AttemptId> stuck_;
   std::unordered_map<model::PartitionId, std::vector<LockWait>> waits_;  // by rank, then by arrival

@@ -127,7 +127,13 @@ void Writes::submit(Replica& r, LogStep step) {
   const auto id = requests_.add(std::make_unique<Request>());
   const auto kept = requests_.find(id)->step = std::make_shared<LogStep>(std::move(step));
   const auto partition = r.partition;
-  flush_soon(r);
+  if (kept->background && waits_.size() == 0) {
+    if (!std::exchange(batching(r).delayed, true)) delayed_.push_back(r.handle);
+    on_batch_delayed_();
+  } else {
+    flush_soon(r);
+    flush_delayed();
+  }
   replicas_.run(r, [&](Out& out) {
     const auto now = loop_.now();
     update_throttle(r);
@@ -301,6 +307,16 @@ void Writes::flush_soon(Replica& r) {
   to_wake_.push_back(r.partition);
   to_admit_.push_back(r.handle);
   plan_flush();
+}
+
+// The unlocks of one transaction share a block with the locks of the next, unless a request or a tick comes first.
+void Writes::flush_delayed() {
+  drain_list(delayed_, [this](ReplicaHandle handle) {
+    auto* r = replicas_.find(handle);
+    if (r == nullptr) return;
+    batching(*r).delayed = false;
+    if (r->machine->has_batch()) flush_soon(*r);
+  });
 }
 
 void Writes::plan_flush() {

@@ -41,6 +41,7 @@ struct LogStep {
   // ok: the result is final. outcome_unknown: the records may still commit. Any other error: they never will.
   // Must not call Writes.
   std::function<void(base::Status)> done{};
+  bool background = false;  // no client waits for it, so its block may wait for other writes
 };
 
 class Writes {
@@ -56,6 +57,7 @@ class Writes {
         router_(router),
         waits_(waits) {
     log_.on_synced([this] { close_batches(); });
+    waits_.on_wait([this] { flush_delayed(); });
   }
 
   void write(wire::WriteRequest& request, std::string_view method, rpc::Responder responder, bool loaded = false);
@@ -104,7 +106,7 @@ class Writes {
   struct Batching {
     explicit Batching(proto::quorum::CommittedState state) : judge(std::move(state)) {}
     std::vector<Batch> batches;  // not built yet, oldest first
-    bool flush_planned = false, close_planned = false, held = false;
+    bool flush_planned = false, close_planned = false, held = false, delayed = false;
     proto::quorum::Judge judge;
   };
 
@@ -119,6 +121,7 @@ class Writes {
                                      std::span<const model::RecordView> records);
   proto::quorum::Judged gather(const Replica& r, const wire::WriteRequest& write, const proto::quorum::WriteSlot& slot);
   void flush_soon(Replica& r);
+  void flush_delayed();
   void plan_flush();
   void flush();
   void close_batches();
@@ -137,6 +140,7 @@ class Writes {
   // The work of the next flush().
   std::vector<model::PartitionId> to_wake_;
   std::vector<ReplicaHandle> to_admit_, to_close_;
+  std::vector<ReplicaHandle> delayed_;  // with background steps in their open batches
   bool flush_planned_ = false;
   std::function<void()> on_batch_delayed_ = [] {};
   std::string answer_;
