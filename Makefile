@@ -335,7 +335,7 @@ FUZZ_SOURCES += $(wildcard lib/client/txn/logic/*.cc) lib/client/scan/logic/inst
 FUZZ_SOURCES += lib/http/message.cc lib/http/parser.cc lib/daemon/duration.cc $(addprefix cmd/httpgate/,admission.cc command.cc json_lines.cc)
 FUZZ_SOURCES += $(wildcard cmd/respgate/protocol/*.cc) cmd/respgate/pubsub/message.cc
 FUZZ_SOURCES += $(wildcard lib/redis/*.cc cmd/respgate/tree/*.cc) $(addprefix cmd/respgate/data/,value.cc collection.cc members.cc sorted_set.cc long_string.cc stream.cc)
-FUZZ_SOURCES += $(addprefix cmd/respgate/script/,lua_state.cc sandbox.cc pattern_search.cc cmsgpack.cc struct.cc library_index.cc)
+FUZZ_SOURCES += $(addprefix cmd/respgate/script/,lua_image.cc lua_state.cc sandbox.cc pattern_search.cc cmsgpack.cc struct.cc library_index.cc)
 FUZZ_SOURCES += $(wildcard cmd/respgate/rdb/*.cc) $(addprefix cmd/respgate/,data/hyperloglog.cc transfer/reply_reader.cc)
 ifneq ($(findstring fuzz,$(MAKECMDGOALS)),)
 FUZZ_UNITS := $(shell awk -v out=build/fuzz/unity -v limit=$(UNITY) -v alone='$(ALONE)' -f .build/unity.awk $(sort $(FUZZ_SOURCES)) | cut -d' ' -f3)

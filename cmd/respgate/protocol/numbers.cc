@@ -43,6 +43,8 @@ std::optional<long double> parse_long_double(const std::string& text) {
 }
 
 std::string format_double(double value) {
+  if (std::abs(value) < 1e15 && value == std::trunc(value) && (value != 0 || !std::signbit(value)))
+    return std::to_string(static_cast<int64_t>(value));
   std::array<char, 32> text{};
   return {text.data(), static_cast<size_t>(std::snprintf(text.data(), text.size(), "%.17g", value))};
 }

@@ -10,6 +10,8 @@ namespace cantle::respgate {
 
 namespace {
 
+constexpr const char* kMainFunction = "main";  // in the registry
+
 struct ScriptInput {
   std::span<const std::string> keys{}, values{};
 };
@@ -39,11 +41,16 @@ void add_valkey_alias(lua_State* lua, int globals) {
 // Its members hold everything that must survive a Lua error.
 class Interpreter {
  public:
-  explicit Interpreter(View& view)
+  Interpreter(View& view, const Script& script, RedisApi::Use use)
       : view_(view),
-        state_(view.script.cache != nullptr ? view.script.cache->memory_in_use : own_memory_, view.script_instructions,
-               [this] { return may_continue(); }),
-        api_(state_.get(), view) {}
+        state_(
+            view.script.cache != nullptr ? view.script.cache->memory_in_use : own_memory_, view.script_instructions,
+            [this] { return may_continue(); },
+            view.script.cache != nullptr ? view.script.cache->images.acquire(script, use != RedisApi::Use::script)
+                                         : nullptr),
+        api_(state_.get(), view) {
+    loaded_ = state_.prepare([&](lua_State* lua) { load(lua, script, use); });
+  }
   ~Interpreter() { view_.workspace.script_bytes = 0; }
 
   Outcome run_script(const Call& call, const Script& script) {
@@ -55,16 +62,16 @@ class Interpreter {
       lua_setglobal(lua, "KEYS");
       push_strings(lua, input.values);
       lua_setglobal(lua, "ARGV");
-      load(lua, script, RedisApi::Use::script);
+      push_main(lua);
       invoke(lua, 0);
     });
     return outcome(script.digest, "@user_script");
   }
 
-  base::Result<ScriptFunctions> load_library(const Script& library) {
+  base::Result<ScriptFunctions> load_library() {
     api_.loading = true;
     execute([&](lua_State* lua) {
-      load(lua, library, RedisApi::Use::function);
+      push_main(lua);
       // The top level sees no other global variable, so it registers the same functions on every run.
       api_.push_table(RedisApi::Use::library);
       make_strict(lua);
@@ -108,10 +115,10 @@ class Interpreter {
     return !view_.stopped();
   }
 
-  // Pushes the environment and the main function.
+  // The result may be saved in an image, so it must not depend on the run.
   void load(lua_State* lua, const Script& script, RedisApi::Use use) {
     lua_gc(lua, LUA_GCSTOP, 0);  // this makes almost no garbage
-    open_sandbox(lua, static_cast<uint32_t>(view_.random.u64()));
+    open_sandbox(lua, 0);
     api_.push_table(use);
     lua_setglobal(lua, "redis");
     push_environment(lua);
@@ -119,7 +126,19 @@ class Interpreter {
     if (luaL_loadbuffer(lua, script.bytecode.data(), script.bytecode.size(), "script") != 0) lua_error(lua);
     lua_pushvalue(lua, -2);
     lua_setfenv(lua, -2);
-    lua_gc(lua, LUA_GCRESTART, 0);
+    lua_setfield(lua, LUA_REGISTRYINDEX, kMainFunction);
+    lua_gc(lua, LUA_GCCOLLECT, 0);  // restarts the collector, which then waits until the heap has doubled
+  }
+
+  // Pushes the environment and the main function.
+  void push_main(lua_State* lua) {
+    lua_getglobal(lua, "math");
+    lua_getfield(lua, -1, "randomseed");
+    lua_pushinteger(lua, static_cast<uint32_t>(view_.random.u64()));
+    lua_call(lua, 1, 0);
+    lua_getfield(lua, LUA_REGISTRYINDEX, kMainFunction);
+    lua_getfenv(lua, -1);
+    lua_replace(lua, -3);
   }
 
   // Calls the function below the arguments, and converts its result or error to reply_.
@@ -145,7 +164,7 @@ class Interpreter {
 
   void execute(const std::function<void(lua_State*)>& body) {
     reply_ = {};
-    if (!state_.protect(body)) failed_ = true;
+    if (!loaded_ || !state_.protect(body)) failed_ = true;
     if (failed_ && reply_.kind != Reply::Kind::error) reply_ = Reply::error("ERR unknown error");
     switch (state_.stopped()) {
       case LuaState::Stop::none: return;
@@ -172,24 +191,26 @@ class Interpreter {
   LuaState state_;
   RedisApi api_;
   Reply reply_;
-  bool failed_ = false;
+  bool loaded_ = false, failed_ = false;
   int error_line_ = 0;
 };
 
 }  // namespace
 
-Outcome run_script(const Call& call, const Script& script) { return Interpreter(call.view).run_script(call, script); }
+Outcome run_script(const Call& call, const Script& script) {
+  return Interpreter(call.view, script, RedisApi::Use::script).run_script(call, script);
+}
 
 Outcome run_function(const Call& call, const Script& library) {
-  Interpreter interpreter(call.view);
-  TRY_ASSIGN(const auto functions, interpreter.load_library(library));
+  Interpreter interpreter(call.view, library, RedisApi::Use::function);
+  TRY_ASSIGN(const auto functions, interpreter.load_library());
   const auto found = functions.find(lower(call.args[1]));
   if (found == functions.end()) return refuse("Function not found");
   return interpreter.run_function(call, found->second);
 }
 
 base::Result<ScriptFunctions> functions_of(View& view, const Script& library) {
-  return Interpreter(view).load_library(library);
+  return Interpreter(view, library, RedisApi::Use::function).load_library();
 }
 
 }  // namespace cantle::respgate

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <cstring>
 #include <utility>
 
 #include "lib/base/check.h"
@@ -19,7 +20,21 @@ constexpr size_t kUncheckedBytesMax = size_t{1} << 20;
 }  // namespace
 
 LuaState::LuaState(size_t& total_memory, uint64_t& instructions, std::function<bool()> may_continue)
-    : total_memory_(total_memory), instructions_(instructions), may_continue_(std::move(may_continue)) {
+    : LuaState(total_memory, instructions, std::move(may_continue), nullptr) {}
+
+LuaState::LuaState(size_t& total_memory, uint64_t& instructions, std::function<bool()> may_continue,
+                   std::shared_ptr<LuaImage> image)
+    : total_memory_(total_memory),
+      instructions_(instructions),
+      may_continue_(std::move(may_continue)),
+      image_(std::move(image)) {
+  lua_ = image_ ? image_->restore() : nullptr;
+  restored_ = lua_ != nullptr;
+  if (restored_) {
+    lua_setallocf(lua_, allocate, this);
+    total_memory_ += memory_ = image_->memory();
+    return;
+  }
   lua_ = lua_newstate(allocate, this);
   CHECK(lua_ != nullptr);
   // Run a whole collection whenever the heap has doubled. Incremental steps cannot keep up with large strings.
@@ -54,6 +69,13 @@ bool LuaState::protect(const std::function<void(lua_State*)>& body) {
   return ok;
 }
 
+bool LuaState::prepare(const std::function<void(lua_State*)>& setup) {
+  if (restored_) return true;
+  if (!protect(setup) || stopped_ != Stop::none) return false;
+  if (image_) image_->save(lua_, memory_);
+  return true;
+}
+
 void LuaState::check() {
   check_at_ = instructions_ + kHookInterval;
   if (instructions_ > kScriptInstructionsMax) stop(Stop::instructions);
@@ -84,12 +106,19 @@ void* LuaState::allocate(void* self, void* block, size_t old_size, size_t size) 
   if (size > old_size && state.lua_ != nullptr && !state.may_grow(size - old_size) && state.may_raise_) return nullptr;
   state.memory_ += size - old_size;
   state.total_memory_ += size - old_size;
+  return state.resize(block, old_size, size);
+}
+
+void* LuaState::resize(void* block, size_t old_size, size_t size) {
+  const bool on_heap = block != nullptr && !(image_ && image_->contains(block));
   if (size == 0) {
-    std::free(block);
+    if (on_heap) std::free(block);
     return nullptr;
   }
-  void* moved = std::realloc(block, size);
+  void* moved = on_heap ? std::realloc(block, size) : image_ ? image_->allocate(size) : nullptr;
+  if (!on_heap && moved == nullptr) moved = std::malloc(size);
   CHECK(moved != nullptr);
+  if (!on_heap && block != nullptr) std::memcpy(moved, block, std::min(old_size, size));
   return moved;
 }
 

@@ -7,6 +7,7 @@
 #include <span>
 
 #include "cmd/respgate/script/lua.h"
+#include "cmd/respgate/script/lua_image.h"
 
 namespace cantle::respgate {
 
@@ -20,6 +21,9 @@ class LuaState {
 
   // The counters are shared with other states. `may_continue` is called regularly; it may suspend but must not throw.
   LuaState(size_t& total_memory, uint64_t& instructions, std::function<bool()> may_continue);
+  // Restores the image if it is saved, and otherwise builds the interpreter in it. It may be null.
+  LuaState(size_t& total_memory, uint64_t& instructions, std::function<bool()> may_continue,
+           std::shared_ptr<LuaImage> image);
   ~LuaState();
   LuaState(const LuaState&) = delete;
   LuaState& operator=(const LuaState&) = delete;
@@ -28,8 +32,12 @@ class LuaState {
   lua_State* get() const { return lua_; }
   // Runs `body` on an empty stack, under the limits. False: it raised the error that is now on top of the stack.
   bool protect(const std::function<void(lua_State*)>& body);
+  // Runs `setup` like protect() and saves the image, unless the image already has its result.
+  bool prepare(const std::function<void(lua_State*)>& setup);
   size_t memory() const { return memory_ + buffer_; }
   Stop stopped() const { return stopped_; }
+
+  void* api = nullptr;  // the run's RedisApi, to which an image must not point
 
   // For library functions. These two raise an error if the script must stop.
   void check();
@@ -52,6 +60,7 @@ class LuaState {
  private:
   static void* allocate(void* self, void* block, size_t old_size, size_t size);
   static void hook(lua_State* lua, lua_Debug* info);
+  void* resize(void* block, size_t old_size, size_t size);
   bool may_grow(size_t bytes);
   void collect_garbage();
   void stop(Stop reason);
@@ -59,6 +68,8 @@ class LuaState {
   size_t& total_memory_;
   uint64_t& instructions_;
   std::function<bool()> may_continue_;
+  std::shared_ptr<LuaImage> image_;
+  bool restored_ = false;
   size_t memory_ = 0, buffer_ = 0, collect_at_ = kScriptMemoryMax;
   size_t unchecked_bytes_ = 0;
   uint64_t check_at_ = 0;  // instructions

@@ -16,6 +16,7 @@ constexpr size_t kScriptLogBytesMax = 1024;
 
 base::Result<Args> command_arguments(lua_State* lua, View& view) {
   Args args;
+  args.reserve(lua_gettop(lua));
   size_t bytes = 0;
   for (int i = 1; i <= lua_gettop(lua); ++i) {
     if (lua_isstring(lua, i) == 0) return refuse("Lua redis lib command arguments must be strings or integers");
@@ -92,17 +93,18 @@ void set_constants(lua_State* lua, std::initializer_list<std::pair<const char*, 
 
 }  // namespace
 
-RedisApi::RedisApi(lua_State* lua, View& view) : lua_(lua), view_(view), callers_db_(view.db) {}
+RedisApi::RedisApi(lua_State* lua, View& view) : lua_(lua), view_(view), callers_db_(view.db) {
+  LuaState::of(lua).api = this;
+}
 
 RedisApi::~RedisApi() { view_.db = callers_db_; }
 
 template <RedisApi::Method kMethod, RedisApi::Returns kReturns>
 void RedisApi::define(const char* name) {
   const auto function = [](lua_State* lua) {
-    return static_cast<RedisApi*>(lua_touserdata(lua, lua_upvalueindex(1)))->dispatch(kMethod, kReturns);
+    return static_cast<RedisApi*>(LuaState::of(lua).api)->dispatch(kMethod, kReturns);
   };
-  lua_pushlightuserdata(lua_, this);
-  lua_pushcclosure(lua_, function, 1);
+  lua_pushcfunction(lua_, function);
   lua_setfield(lua_, -2, name);
 }
 

@@ -6,6 +6,7 @@
 #include <string>
 #include <unordered_map>
 
+#include "cmd/respgate/script/lua_image.h"
 #include "cmd/respgate/script/script.h"
 #include "cmd/respgate/script/script_ref.h"
 
@@ -38,6 +39,7 @@ class ScriptCache : public ScriptLru {
 
   ScriptLru libraries{size_t{16} << 20};
   size_t memory_in_use = 0;  // by the scripts that are running or suspended
+  LuaImages images;
 };
 
 }  // namespace cantle::respgate

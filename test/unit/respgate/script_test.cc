@@ -64,6 +64,44 @@ TEST_F(RespScripts, AScriptCannotEscapeItsSandboxOrItsLimits) {
   for (const auto& [source, error] : cases) EXPECT_NE(eval(source).find(error), std::string::npos) << source;
 }
 
+TEST_F(RespScripts, ARunSeesNothingOfEarlierRunsOfItsScript) {
+  const std::string source =
+      "local g = getfenv(0) "
+      "local seen = {type(rawget(g, 'x1')), type(string.x), type(rawget(_G, 'x')), ('a'):upper(), cjson.encode(1.25)} "
+      "for i = 1, 2000 do rawset(g, 'x' .. i, {}) end "
+      "string.x, string.upper, g.math = 1, nil, nil rawset(_G, 'x', 1) cjson.encode_number_precision(1) "
+      "collectgarbage() collectgarbage('stop') return seen";
+  for (int i = 0; i < 3; ++i) EXPECT_EQ(eval(source), "[nil, nil, nil, A, 1.25]");
+  EXPECT_NE(cache_.images.acquire(*cache_.find(script_digest(source)), false)->restore(), nullptr);
+  const auto first = eval("return math.random(1e9)");
+  EXPECT_NE(eval("return math.random(1e9)"), first);
+  EXPECT_EQ(cache_.memory_in_use, 0U);
+}
+
+TEST_F(RespScripts, OverlappingRunsOfAScriptHaveTheirOwnInterpreters) {
+  const auto with = [this](const char* tag) {
+    return cached({"eval", "string.x = ARGV[1] redis.call('get', 'a') return string.x", "0", tag});
+  };
+  EXPECT_EQ(with("first"), "first");
+  store_.before_request = [&](const auto&) {
+    EXPECT_EQ(with("inner"), "inner");
+    return base::ok();
+  };
+  EXPECT_EQ(with("outer"), "outer");
+}
+
+TEST_F(RespScripts, AScriptRunsEvenIfItDoesNotFitItsImage) {
+  std::string source = "return #{";
+  for (int i = 0; i < 6000; ++i) source += "'" + std::to_string(i) + "',";
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(eval(source + "}"), "6000");
+  const auto image = std::make_shared<LuaImage>(8192);
+  uint64_t instructions = 0;
+  LuaState(
+      cache_.memory_in_use, instructions, [] { return true; }, image)
+      .prepare([](lua_State* lua) { lua_newuserdata(lua, 8192); });
+  EXPECT_EQ(image->restore(), nullptr);
+}
+
 TEST_F(RespScripts, ALibraryOpensOnceAndIsNeverVisibleUnguarded) {
   EXPECT_EQ(eval("local g = getfenv(0) return {type(rawget(g, 'bit')), bit.tohex(1, 2), type(rawget(g, 'bit'))}"),
             "[nil, 01, table]");
