@@ -73,7 +73,7 @@ void create_table(Drill& d, Site site, const std::string& table) {
   auto line = "zkctl table create " + table + " --if-not-exists --replication quorum";
   if (d.random.chance(0.3)) line += " --replicas 1";
   if (d.random.chance(0.3) || table == kRedisTable) line += " --keyspace hash --buckets 2";
-  if (table == kRedisTable) line += " --option redis_format=2";
+  if (table == kRedisTable) line += " --option redis_format=3";
   d.shell.perform({site, line});
 }
 
@@ -648,7 +648,7 @@ std::optional<WriteIds> load_into_scratch(Drill& d, const std::string& file) {
   const bool mirrored = d.shell.stop_service("mirror"), archived = d.shell.stop_service(archive_job(site));
   const auto table = "scratch" + std::to_string(d.shell.commands());
   d.shell.run({site, "zkctl table create " + table +
-                         " --if-not-exists --replication quorum --keyspace hash --buckets 2 --option redis_format=2"});
+                         " --if-not-exists --replication quorum --keyspace hash --buckets 2 --option redis_format=3"});
   d.shell.perform({site, "partc load " + table + " " + file});
   auto writes = d.read_collections(table);
   d.shell.run({site, "zkctl table drop " + table + " --accept-loss"}, {0, kExitNotThere});
