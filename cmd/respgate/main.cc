@@ -67,6 +67,8 @@ void collect_gateway(const GatewayState& state, metrics::Scrape& scrape) {
   scrape.add("cantle_gateway_subscribers_dropped_total", state.broker.counts.dropped_subscribers);
   scrape.add("cantle_gateway_messages_total", state.broker.counts.delivered);
   scrape.add("cantle_gateway_page_cache_bytes", state.executor.resources.page_cache.bytes());
+  scrape.add("cantle_gateway_predictions_total", state.executor.resources.predictor.right_runs);
+  scrape.add("cantle_gateway_mispredictions_total", state.executor.resources.predictor.wrong_runs);
   scrape.add("cantle_redis_refusals_total", state.refusals.total);
   state.sweeper.collect(scrape);
 }

@@ -128,7 +128,9 @@ void Executor::queue_or_start(UnitJob job) {
   if (!wait && (keys.empty() || std::ranges::all_of(job.units, only_overwrites))) return start(std::move(job));
   const auto queue = wait ? holders_[*held] : std::make_shared<Queue>();
   queue->waiting.push_back({std::move(job), std::move(keys)});
-  if (!wait) run_next(queue);
+  if (!wait) return run_next(queue);
+  if (queue->delay.arrived(queue->waiting.size()))
+    queue->waiting.front().job.table.client().loop().defer(lifetime_.guard([this, queue] { run_next(queue); }));
 }
 
 void Executor::run_next(const std::shared_ptr<Queue>& queue) {
@@ -153,14 +155,23 @@ void Executor::run_next(const std::shared_ptr<Queue>& queue) {
     for (const auto& key : keys) holders_.try_emplace(key, queue);
   } while (!waiting.empty() && units.size() + waiting.front().job.units.size() <= kUnitsPerTransaction &&
            waiting.front().job.deadline - deadline < table.timeout() / kDeadlineLossDivisor);
-  auto done = [this, queue = queue, &loop] {
-    learn(*queue, loop.now());
-    for (auto& writer : queue->running) std::exchange(writer.job.done, nullptr)();
-    if (queue->waiting.empty()) return run_next(queue);
-    loop.defer(lifetime_.guard([this, queue] { run_next(queue); }));
-  };
   queue->traits = {.contended = is_contended(*queue, loop.now())};
-  start({table, std::move(units), deadline, std::move(done)}, &queue->traits);
+  start({table, std::move(units), deadline, [this, queue] { finish(queue); }}, &queue->traits);
+}
+
+void Executor::finish(const std::shared_ptr<Queue>& queue) {
+  auto& client = queue->running.front().job.table.client();
+  learn(*queue, client.loop().now());
+  for (auto& writer : queue->running) std::exchange(writer.job.done, nullptr)();
+  const bool costly = std::ranges::any_of(queue->running, [](const Writer& writer) {
+    return std::ranges::adjacent_find(writer.keys, std::not_equal_to()) != writer.keys.end();
+  });
+  if (costly && queue->delay.begin(queue->running.size(), queue->waiting.size()))
+    return client.after(CommitDelay::kMax, lifetime_.guard([this, queue, round = queue->delay.round()] {
+      if (queue->delay.timed_out(round)) run_next(queue);
+    }));
+  if (queue->waiting.empty()) return run_next(queue);
+  client.loop().defer(lifetime_.guard([this, queue] { run_next(queue); }));
 }
 
 // For a single key, repeating a compare-and-swap costs less than a reservation.

@@ -18,6 +18,7 @@
 #include <list>
 
 #include "cmd/respgate/server/group_commit.h"
+#include "cmd/respgate/server/logic/commit_delay.h"
 #include "cmd/respgate/server/table.h"
 #include "cmd/respgate/server/transaction.h"
 #include "cmd/respgate/server/unit.h"
@@ -48,6 +49,7 @@ class Executor {
   struct Queue {
     std::list<Writer> running, waiting;
     TxnTraits traits;  // of the running jobs
+    CommitDelay delay;
   };
   struct ReadBatch {
     UnitJob job;
@@ -62,6 +64,7 @@ class Executor {
   void start_reads();
   void queue_or_start(UnitJob job);
   void run_next(const std::shared_ptr<Queue>& queue);
+  void finish(const std::shared_ptr<Queue>& queue);
   bool is_contended(const Queue& queue, base::Instant now) const;
   void learn(Queue& queue, base::Instant now);
   void start(UnitJob job, TxnTraits* traits = nullptr);

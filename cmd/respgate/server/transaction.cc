@@ -5,6 +5,7 @@
 
 #include "cmd/respgate/txn/commit_ops.h"
 #include "cmd/respgate/txn/errors.h"
+#include "cmd/respgate/txn/logic/value_predictor.h"
 #include "lib/model/messages/large_txn.h"
 #include "lib/model/messages/limit_messages.h"
 
@@ -32,13 +33,21 @@ bool only_deletes_keys(const Unit& unit) {
   });
 }
 
+// Any other error may be the result of a wrong prediction.
+bool is_outage(const base::Error& error) {
+  return error.code == base::Code::outcome_unknown || (is_try_again(error) && error.code != base::Code::read_only);
+}
+
 class Transaction {
  public:
   Transaction(Store& store, std::vector<Unit*> units, TxnTraits& traits)
       : store_(store), traits_(traits), reads_(store), units_(std::move(units)) {
     reads_.allow_trials();
-    if (std::ranges::any_of(units_, [](const Unit* unit) { return may_write(*unit); }))
-      reads_.reserver.expect_writes(traits.contended);
+    if (std::ranges::none_of(units_, [](const Unit* unit) { return may_write(*unit); })) return;
+    reads_.reserver.expect_writes(traits.contended);
+    // WATCH compares versions.
+    if (std::ranges::all_of(units_, [](const Unit* unit) { return unit->watched.empty(); }))
+      reads_.use_predictor(store.predictor());
   }
 
   std::vector<std::string> run() {
@@ -73,9 +82,11 @@ class Transaction {
   void attempt() {
     auto result = run_once();
     if (reads_.is_trial() && (!result.stop || result.stop->cause == Stop::Cause::refused)) return reads_.end_trial();
+    if (reads_.used_prediction() && (result.stop ? !is_outage(result.stop->error) : waits_on_prediction()))
+      return mispredicted();
     if (result.stop) return stopped(*result.stop);
     if (std::ranges::any_of(units_, &Unit::abandoned)) return reads_.refresh();
-    if (!result.ops.empty() && !commit(std::move(result.ops))) return;
+    if (!result.ops.empty() && !commit(std::move(result.ops), result.written.size())) return;
     written_ = std::move(result.written);
     for (const auto& ran : ran_) {
       ran.unit->finished = true;
@@ -125,7 +136,7 @@ class Transaction {
   }
 
   // False: it has either failed some units or prepared the next run.
-  bool commit(std::vector<model::TxnOp> ops) {
+  bool commit(std::vector<model::TxnOp> ops, size_t redis_keys) {
     const bool large = exceeds_one_request(ops);
     if (large) store_.use_large_deadline();
     traits_.large = traits_.large || large;
@@ -134,16 +145,38 @@ class Transaction {
       if (!model::is_write(ops[i].op) && !model::is_range_check(ops[i]) && (!large || ops[i].stamp))
         checks.push_back({i, ops[i].key, ops[i].stamp});
     const bool writes = std::ranges::any_of(ops, model::is_write, &model::TxnOp::op);
+    auto* predictor = store_.predictor();
+    auto changes = ValuePredictor::changes_of(std::span(ops).first(predictor != nullptr ? redis_keys : 0));
     auto reply = reads_.commit(std::move(ops), first_producer() == ran_.end());
-    if (reply && reply->committed) return true;
+    if (reply && reply->committed) {
+      if (predictor == nullptr) return true;
+      predictor->note_commit(std::move(changes), reply->ttl_from_ms);
+      predictor->right_runs += reads_.used_prediction();
+      return true;
+    }
     const auto failed = std::ranges::find_if(checks, [&](const Check& c) { return reply && reply->failed == c.index; });
-    if (reply)
+    if (reads_.used_prediction() && (reply || !is_outage(reply.error())))
+      mispredicted();
+    else if (reply)
       conflicted(failed != checks.end() ? *failed : Check(), std::move(reply->current));
     else if (writes && reply.error().code == base::Code::outcome_unknown)
       unknown_outcome(reply.error());
     else
       request_failed(reply.error());
     return false;
+  }
+
+  // A blocked client needs the versions of the keys that exist.
+  bool waits_on_prediction() const {
+    const auto predicted = [](const auto& seen) { return seen.second && seen.second->none(); };
+    return std::ranges::any_of(
+        ran_, [&](const Ran& ran) { return ran.unit->wait && std::ranges::any_of(ran.unit->wait->seen, predicted); });
+  }
+
+  // The next run reads its keys.
+  void mispredicted() {
+    if (auto* predictor = store_.predictor()) ++predictor->wrong_runs;
+    reads_.refresh();
   }
 
   // There is no backoff: a conflict means that another writer succeeded, and waiting would let it win again.

@@ -32,6 +32,8 @@ class DamageWatch {
                    cache.damaged.clear();
                }));
   }
+  // If not, a run must get a reply before it relies on cached pages.
+  bool is_current(base::Instant now) const { return now - last_reply_ <= kMapAgeMax; }
 
  private:
   static constexpr std::chrono::seconds kPollInterval{1}, kMapAgeMax{5};

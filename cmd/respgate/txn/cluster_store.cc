@@ -28,7 +28,8 @@ constexpr std::chrono::seconds kClockSampleLife{10}, kClockTolerance{1};
 
 // Whether the operations are a write and a check of one key, which a compare-and-swap does at a lower cost.
 bool is_single_swap(const std::vector<model::TxnOp>& ops) {
-  if (ops.size() != 2 || ops[1].op != model::TxnOpKind::check || ops[0].key != ops[1].key) return false;
+  if (ops.size() != 2 || ops[1].op != model::TxnOpKind::check || ops[0].key != ops[1].key || ops[1].expires_ms)
+    return false;
   return ops[0].op == model::TxnOpKind::del ||
          (ops[0].op == model::TxnOpKind::put && (!ops[0].expires_ms || ops[0].keep_ttl));
 }
@@ -58,6 +59,9 @@ const model::KeyMapping& ClusterStore::mapping() const {
 model::PartitionId ClusterStore::partition_of(const std::string& key) const {
   const auto* partition = map_ ? model::find_by_key(*map_, key) : nullptr;
   return partition != nullptr ? partition->id : model::PartitionId();
+}
+ValuePredictor* ClusterStore::predictor() {
+  return small_writes() && resources_.damage.is_current(now()) ? &resources_.predictor : nullptr;
 }
 base::Random& ClusterStore::random() { return loop_.random(); }
 base::WallMs ClusterStore::wall_ms() { return loop_.wall_ms(); }

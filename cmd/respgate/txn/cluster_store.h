@@ -10,6 +10,7 @@
 #include "cmd/respgate/tree/page_cache.h"
 #include "cmd/respgate/txn/fibers.h"
 #include "cmd/respgate/txn/logic/memory_budget.h"
+#include "cmd/respgate/txn/logic/value_predictor.h"
 #include "cmd/respgate/txn/store.h"
 
 namespace cantle::client {
@@ -32,6 +33,7 @@ struct TxnResources {
   bool clock_wrong = false;
   DamageWatch damage{};
   size_t piece_ops = 0;  // see client::TxnOptions
+  ValuePredictor predictor{};
 };
 
 class ClusterStore final : public Store {
@@ -45,6 +47,7 @@ class ClusterStore final : public Store {
   const model::KeyMapping& mapping() const override;
   model::PartitionId partition_of(const std::string& key) const override;
   PageCache& page_cache() override { return resources_.page_cache; }
+  ValuePredictor* predictor() override;
   size_t staging_bytes() const override { return resources_.staging_bytes; }
   base::Random& random() override;
   base::WallMs wall_ms() override;

@@ -92,6 +92,7 @@ class CommitBuilder {
   void add_ops(CommitSize& size, std::span<const model::TxnOp> ops) const {
     for (const auto& op : ops) {
       const size_t key_size = op.key.size() + (op.stamp ? op.stamp->size() : 0);
+      if (op.expect && op.expect->value) size.bytes += op.expect->value->size();
       const auto slot = model::is_write(op.op) ? run_.slots.end() : run_.slots.find(op.key);
       if (slot != run_.slots.end() && slot->second.written)
         size.bytes += key_size;  // the check of a key that is counted with its write

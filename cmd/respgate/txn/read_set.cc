@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cmd/respgate/txn/logic/value_predictor.h"
 #include "cmd/respgate/txn/validation.h"
 #include "lib/client/txn/logic/read_stamp.h"
 #include "lib/redis/keys.h"
@@ -41,8 +42,24 @@ bool ReadSet::lacks(const KeyRead& read) const {
   return known == keys_.end() || (read.whole && !known->second.whole);
 }
 
+// A contended run must read its first keys, because that reserves them.
+void ReadSet::predict(std::span<const KeyRead> keys) {
+  if (predictor_ == nullptr || !first_run_ || (reserver.active() && keys_.empty())) return;
+  const auto now = store_.wall_ms();
+  for (const auto& wanted : keys) {
+    if (bytes_ > kPredictedBytesMax) return;
+    auto state = keys_.contains(wanted.key) ? std::nullopt : predictor_->predict(wanted.key, now);
+    if (!state) continue;
+    bytes_ += kReadEntryBytes + wanted.key.size();
+    set_state(keys_[wanted.key] = {.whole = true, .predicted = true}, std::move(*state));
+  }
+}
+
 base::Result<bool> ReadSet::fetch(std::span<const KeyRead> keys, bool may_divide) {
-  if (std::ranges::none_of(keys, [this](const KeyRead& read) { return lacks(read); })) return true;
+  const auto complete = [&] { return std::ranges::none_of(keys, [this](const KeyRead& read) { return lacks(read); }); };
+  if (complete()) return true;
+  predict(keys);
+  if (complete()) return true;
   if (run_.trial || starts_trial()) {
     for (const auto& read : keys) guess(read);
     return true;
@@ -99,6 +116,9 @@ base::Result<bool> ReadSet::fetch_distinct(std::span<const KeyRead> wanted) {
       ++run_.completions;
     }
     read.whole = whole || value->length.value_or(0) <= value->value.size();
+    // The bulk of a large run would only evict other keys.
+    if (predictor_ != nullptr && keys_.size() <= model::kTxnKeysMax)
+      predictor_->note_read(key, *value, store_.wall_ms());
     set_state(read, std::move(*value++));
   }
   return repeatable;
@@ -148,6 +168,7 @@ const model::TxnValue* ReadSet::use(const std::string& key, bool whole) {
   if (read.used == 0) {
     read.used = static_cast<uint32_t>(++run_.used_keys);
     run_.used_bytes += key.size() + read.state().value.size();
+    run_.used_prediction |= read.predicted;
   }
   return &read.state();
 }
@@ -170,14 +191,20 @@ base::Result<model::ScanReply> ReadSet::scan(model::ScanRequest request) {
 
 void ReadSet::add_checks(std::vector<model::TxnOp>& ops) const {
   ops.reserve(ops.size() + run_.used_keys + ranges_.size());
-  for (const auto& [key, read] : keys_)
-    if (read.used != 0) ops.push_back(client::check_of_read(store_.table(), key, read.state()));
+  for (const auto& [key, read] : keys_) {
+    if (read.used == 0) continue;
+    auto& check = ops.emplace_back(client::check_of_read(store_.table(), key, read.state()));
+    if (!read.predicted || !read.found) continue;
+    check.expect.emplace().value = read.found->value;
+    check.expires_ms = read.found->expires_ms.value_or(0);
+  }
   ops.insert(ops.end(), ranges_.begin(), ranges_.end());
 }
 
 base::Result<model::TxnReply> ReadSet::commit(std::vector<model::TxnOp> ops, bool drains) {
   if (std::ranges::none_of(ops, model::is_write, &model::TxnOp::op)) {
     const bool fits = ops.size() <= model::kTxnBasicKeysMax || model::check_txn(ops);
+    if (!fits && run_.used_prediction) return model::TxnReply{};  // a value can change and change back between pieces
     return fits ? reserver.commit(std::move(ops), false) : validate_in_pieces(store_, std::move(ops));
   }
   // A write of one key normally goes in a cheaper request, which has no such flag.
@@ -219,6 +246,7 @@ void ReadSet::clear() {
   ranges_.clear();
   expected_.clear();
   instants_ = bytes_ = 0;
+  first_run_ = false;
   run_ = {};
 }
 
@@ -232,6 +260,7 @@ std::list<KeyRead> ReadSet::used_in_order() const {
 void ReadSet::keep_for_next_run() {
   for (auto& entry : keys_) entry.second.used = 0;
   ranges_.clear();
+  first_run_ = false;
   run_ = {};
 }
 

@@ -6,6 +6,7 @@
 // Invariants
 //   * Within a run, a key keeps the version that the run first used.
 //   * Only used keys are checked or count towards a limit, so reading too much causes no conflict or refusal.
+//   * A predicted state has no version, so the commit checks its value and expiry time.
 //   * Nothing from a trial run is committed or returned.
 #pragma once
 
@@ -40,7 +41,7 @@ class ReadSet {
   size_t used_bytes() const { return run_.used_bytes; }  // of their names and values
   bool has_ranges() const { return !ranges_.empty(); }
   // Whether everything was read at one instant, so that a run without writes needs no checks.
-  bool is_snapshot() const { return instants_ <= 1 && ranges_.empty(); }
+  bool is_snapshot() const { return instants_ <= 1 && ranges_.empty() && !run_.used_prediction; }
   void add_checks(std::vector<model::TxnOp>& ops) const;
   // `drains`: see DrainRule.
   base::Result<model::TxnReply> commit(std::vector<model::TxnOp> ops, bool drains = false);
@@ -48,6 +49,10 @@ class ReadSet {
   // The table has refused a write because it is full. True: another run may get through.
   bool retry_when_full(const base::Error& error, bool drains);
   bool table_full() const { return table_full_.has_value(); }
+
+  // Lets the first run take predictions instead of reading, and trains the predictor with every read.
+  void use_predictor(ValuePredictor* predictor) { predictor_ = predictor; }
+  bool used_prediction() const { return run_.used_prediction; }
 
   void allow_trials() { trials_left_ = kTrialsMax; }
   bool is_trial() const { return run_.trial; }
@@ -73,11 +78,12 @@ class ReadSet {
 
  private:
   static constexpr size_t kTrialsMax = 6, kReadsBeforeTrial = 64;
+  static constexpr size_t kPredictedBytesMax = size_t{256} << 10;
 
   struct Read {
     std::unique_ptr<model::TxnValue> found{};
     uint32_t used = 0;  // its position in the order of first use, from 1
-    bool whole = false, guessed = false;
+    bool whole = false, guessed = false, predicted = false;
 
     const model::TxnValue& state() const;
   };
@@ -85,12 +91,13 @@ class ReadSet {
     size_t used_keys = 0, used_bytes = 0;
     size_t small_requests = 0;
     size_t completions = 0;  // of values whose first bytes had been read
-    bool trial = false;
+    bool trial = false, used_prediction = false;
     bool unreserved = false;  // it is a trial run only for that reason
     size_t guesses_left = 0, steps_since_guess = 0;
   };
 
   bool lacks(const KeyRead& read) const;
+  void predict(std::span<const KeyRead> keys);
   bool starts_trial();
   void guess(const KeyRead& read);
   std::vector<KeyRead> take_expected(size_t count);
@@ -107,6 +114,8 @@ class ReadSet {
   size_t instants_ = 0, bytes_ = 0;
   size_t request_keys_ = model::kTxnKeysMax;
   Run run_;
+  ValuePredictor* predictor_ = nullptr;
+  bool first_run_ = true;
   size_t trials_left_ = 0, reads_before_trial_ = kReadsBeforeTrial;
   std::set<std::pair<std::string, model::Version>> suspects_;
   std::optional<base::Error> table_full_;

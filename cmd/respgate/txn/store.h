@@ -14,6 +14,7 @@
 namespace cantle::respgate {
 
 class PageCache;
+class ValuePredictor;
 
 struct KeyRead {
   std::string key{};
@@ -32,7 +33,8 @@ class Store {
   virtual const model::KeyMapping& mapping() const = 0;
   virtual model::PartitionId partition_of(const std::string& /*key*/) const { return {}; }
   virtual PageCache& page_cache() = 0;
-  virtual size_t staging_bytes() const = 0;  // a larger transaction writes its pages before its commit
+  virtual ValuePredictor* predictor() { return nullptr; }  // null if predictions cannot be used
+  virtual size_t staging_bytes() const = 0;                // a larger transaction writes its pages before its commit
   virtual base::Random& random() = 0;
   virtual base::WallMs wall_ms() = 0;
   virtual base::Instant now() = 0;

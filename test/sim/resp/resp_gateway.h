@@ -63,6 +63,7 @@ class RespGateway {
     CHECK(node_->server.emplace(node_->loop, discovery, options).connections().listen({}, nullptr));
     node_->server->state().executor.resources.memory = memory;
     node_->server->state().executor.resources.piece_ops = piece_ops;
+    node_->server->state().executor.resources.predictor.matches_needed = process.random().chance(0.5) ? 0 : 2;
   }
 
   // The client disconnects after `patience`.

@@ -33,6 +33,8 @@ model::TxnValue MemoryStore::state_of(const std::string& key) const {
 bool MemoryStore::holds(const model::TxnOp& check) const {
   if (check.stamp) return model::decode_stamp(*check.stamp).value().lsn.value == lsn_;
   const auto state = state_of(check.key);
+  if (check.expires_ms && check.expires_ms != state.expires_ms.value_or(0)) return false;
+  if (check.expect && check.expect->value) return state.found && check.expect->value == state.value;
   return !check.expect || (state.found ? check.expect->version == state.version : check.expect->absent);
 }
 
@@ -65,7 +67,7 @@ base::Result<model::TxnReply> MemoryStore::commit(Ops ops, const Reserve& reserv
   if (writes && !drain) TRY(check_space());
   reads += !writes;
   reserving_reads += reservation && reservation->hold_ms > 0;
-  model::TxnReply reply{.committed = true};
+  model::TxnReply reply{.committed = true, .ttl_from_ms = time_ms};
   size_t bytes = 0;
   for (const auto& op : ops) {
     if (model::is_check(op.op) && !holds(op))

@@ -5,6 +5,7 @@
 
 #include "cmd/respgate/data/view.h"
 #include "cmd/respgate/tree/page_cache.h"
+#include "cmd/respgate/txn/logic/value_predictor.h"
 #include "cmd/respgate/txn/store.h"
 
 namespace cantle::respgate {
@@ -22,6 +23,7 @@ class MemoryStore final : public Store {
   bool may_be_standby() override { return standby; }
   const model::KeyMapping& mapping() const override;
   PageCache& page_cache() override { return cache_ ? *cache_ : cache_.emplace(); }
+  ValuePredictor* predictor() override { return values; }
   size_t staging_bytes() const override { return model::kTxnBytesMax; }
   base::Random& random() override { return random_; }
   base::WallMs wall_ms() override { return static_cast<base::WallMs>(time_ms + clock_error_ms); }
@@ -42,6 +44,7 @@ class MemoryStore final : public Store {
   base::Status wait_for_memory() override { return base::ok(); }
 
   Snapshot records;
+  ValuePredictor* values = nullptr;
   bool is_upgraded = true, has_format_3 = true, standby = false;
   int64_t time_ms = 1'700'000'000'000;
   int64_t clock_error_ms = 0;                                       // of the gateway
