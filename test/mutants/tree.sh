@@ -36,7 +36,7 @@ case ${1:-} in
     files=$(mutated_files "$copy") || fail "$copy has no mutants; run $0 apply first"
     rm -f test/mutants/*.patch
     for file in $files; do
-      folder=$(dirname "${file#*/}")
+      folder=$(dirname "${file#*/}" | sed 's|/logic.*||')
       grep -vxF "$include" "$copy/$file" | diff -U1 --label "a/$file" --label "b/$file" "$file" - \
         >>"test/mutants/${folder//\//_}.patch" || [ $? = 1 ]
     done
