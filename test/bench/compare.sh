@@ -13,6 +13,8 @@
 # * `json` and `random` put and get such 2,048-byte values in a quorum table, with the last build's partc. Its 50,000
 #   keys exceed the record cache. They also print the size of one compacted index, relative to its records.
 # * The Redis commands are those of `resp.sh`, on one bucket and on 16.
+# * Two tests run only if named, both on 16 buckets. `jobs` runs the 2,000 BullMQ jobs of ../peers/jobs.sh, with 1 and 8
+#   workers, and needs `make queue-deps`. `64x1` runs puts without pipelining.
 # * Cold gets run at 16x4 on 5 million records, on one restarted server with `--cache-mib=16`. A second client reads
 #   1,000 cached records throughout, and its costs count as theirs. The clients and the kernel take most of the CPU.
 #   With five rounds the ratio varies by about 0.1, so use ROUNDS=21.
@@ -59,6 +61,25 @@ compare_resp() {
   down
 }
 
+run_jobs() {
+  NODE_PATH=${NODE_PATH:-$here/../../build/node/node_modules} node "$here/../peers/jobs.js" 2000 "$1" "$CANTLE_RESP" |
+    jq -c '[2000, .]'
+}
+
+compare_jobs() {
+  local workers
+  up_resp 16
+  for workers in 1 8; do measure "jobs, $workers workers" run_jobs $workers; done
+  down
+}
+
+compare_unpipelined() {
+  up --tcp-only
+  fill t 100000 --keyspace hash --buckets 16 >/dev/null
+  measure 'quorum:16 put 64x1' load put t --connections 64 --in-flight 1
+  down
+}
+
 # All builds read the same files, which the baseline writes. partd drops its index from the page cache when it starts.
 compare_cold() {
   if [ -d "$work/cold" ]; then
@@ -89,6 +110,8 @@ for test in ${TESTS:-quorum push quorum:16 quorum:256 resp:1 resp:16 cold json r
       [ -z "${OWN_CLIENT:-}" ] || client=$(command -v partc)
       case $test in
         cold) compare_cold ;;
+        jobs) compare_jobs ;;
+        64x1) compare_unpipelined ;;
         json | random) compare_values "$test" ;;
         resp:*) compare_resp "$test" ;;
         *) compare_table "$test" ;;
