@@ -53,6 +53,7 @@ constexpr Mutant kMutants[] = {
     {"prediction_repeats_unknown", "unit_respgate:RespPredictions.AnUnknownOutcome*", "a commit is applied twice"},
     {"prediction_returns_error", "unit_respgate:RespPredictions.AnErrorThat*", "a wrong prediction fails the command"},
     {"prediction_with_watch", "unit_respgate:RespPredictions.WatchAnd*", "EXEC fails although no watched key changed"},
+    {"rename_trusts_stale_target", "unit_respgate:RespPredictions.ARenameKeeps*", "RENAME deletes the pages that it moves"},
     {"lua_image_shared", "unit_respgate:RespScripts.OverlappingRuns*", "two runs of a script use the same memory"},
     {"key_watch_trusts_old_read", "unit_respgate:KeyWatch.ignores_reads_that_began_before_its_position_or_last_change", "a write between a poll and the start of a watch wakes nobody"},
     {"pop_overtakes_waiter", "unit_respgate:WaitQueue.a_pop_yields_to_waiters_that_found_the_key_empty", "a later pop takes the element of a blocked client"},

@@ -74,17 +74,17 @@ std::vector<model::TxnOp> deletes_of_tree(Workspace& run, const DisplacedTree& d
 
 std::vector<DisplacedTree> displaced_trees(const Workspace& run) {
   std::vector<DisplacedTree> trees;
-  std::set<TreeId> moved;
+  std::set<TreeId> kept;
   for (const auto& [key, slot] : run.slots) {
     if (!slot.written) continue;
     const auto* state = slot.tree == 0 ? run.reads.peek(key) : nullptr;
     const auto before = state != nullptr ? claimed_tree(value_in_record(key, *state)) : slot.tree;
     const auto after = tree_of(slot.entry.value);
-    if (before == after) continue;
-    if (before != 0) trees.push_back({&key, before});
-    if (after != 0) moved.insert(after);
+    if (before != 0 && before != after) trees.push_back({&key, before});
+    // `before` can be stale, so the tree may have moved here even if it is the same.
+    if (after != 0) kept.insert(after);
   }
-  std::erase_if(trees, [&](const DisplacedTree& displaced) { return moved.contains(displaced.tree); });
+  std::erase_if(trees, [&](const DisplacedTree& displaced) { return kept.contains(displaced.tree); });
   return trees;
 }
 

@@ -63,6 +63,17 @@ TEST_F(RespPredictions, RepliesAndDataAreThoseOfAGatewayThatAlwaysReads) {
   EXPECT_GT(predictor_.wrong_runs, 100U);
 }
 
+TEST_F(RespPredictions, ARenameKeepsThePagesThatItsTargetOnceHad) {
+  predictor_.matches_needed = 0;
+  Args push{"rpush", "b"};
+  push.resize(42, std::string(1000, 'x'));
+  run(push);
+  predictor_.note_read("a", store_.records["b"], 0);
+  EXPECT_EQ(show({"eval", "return redis.call('rename', 'b', 'a')", "2", "b", "a"}), "OK");
+  store_.clear_cache();
+  EXPECT_EQ(run({"lrange", "a", "0", "-1"}).items.size(), 40U);
+}
+
 TEST_F(RespPredictions, AnErrorThatOnlyThePredictionCausesIsNotReturned) {
   predictor_.matches_needed = 0;
   elsewhere({"set", "a", "1"});
