@@ -14,6 +14,7 @@ namespace {
 constexpr int kDeadlineLossDivisor = 10;
 constexpr int kQueueGraceDivisor = 4;
 constexpr std::chrono::seconds kContendedTime{5};
+constexpr std::chrono::milliseconds kCommitDelay{2}, kContendedCommitDelay{8};
 constexpr size_t kContendedKeysMax = 65536, kContendedKeysPerJob = 64;
 
 bool only_overwrites(const Unit* unit) {
@@ -166,10 +167,12 @@ void Executor::finish(const std::shared_ptr<Queue>& queue) {
   const bool costly = std::ranges::any_of(queue->running, [](const Writer& writer) {
     return std::ranges::adjacent_find(writer.keys, std::not_equal_to()) != writer.keys.end();
   });
-  if (costly && queue->delay.begin(queue->running.size(), queue->waiting.size()))
-    return client.after(CommitDelay::kMax, lifetime_.guard([this, queue, round = queue->delay.round()] {
-      if (queue->delay.timed_out(round)) run_next(queue);
-    }));
+  const bool contended = queue->traits.contended;
+  if (costly && queue->delay.begin(queue->running.size(), queue->waiting.size(), contended))
+    return client.after(contended ? kContendedCommitDelay : kCommitDelay,
+                        lifetime_.guard([this, queue, round = queue->delay.round()] {
+                          if (queue->delay.timed_out(round)) run_next(queue);
+                        }));
   if (queue->waiting.empty()) return run_next(queue);
   client.loop().defer(lifetime_.guard([this, queue] { run_next(queue); }));
 }

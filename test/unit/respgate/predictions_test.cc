@@ -136,5 +136,16 @@ TEST(CommitDelay, waits_only_on_busy_keys_and_pauses_after_a_useless_wait) {
   EXPECT_FALSE(delay.begin(1, 1));
 }
 
+TEST(CommitDelay, waits_for_all_clients_of_contended_keys_while_some_return) {
+  CommitDelay delay;
+  for (int i = 0; i < 3; ++i) EXPECT_FALSE(delay.begin(1, 0, true));
+  ASSERT_TRUE(delay.begin(4, 4, true));
+  EXPECT_FALSE(delay.arrived(7));
+  EXPECT_TRUE(delay.timed_out(delay.round()));
+  ASSERT_TRUE(delay.begin(7, 1, true));
+  EXPECT_TRUE(delay.timed_out(delay.round()));
+  EXPECT_FALSE(delay.begin(1, 1, true));
+}
+
 }  // namespace
 }  // namespace cantle::respgate
