@@ -82,6 +82,12 @@ TEST_F(RespPredictions, AnErrorThatOnlyThePredictionCausesIsNotReturned) {
   EXPECT_EQ(show({"setnx", "a", "2"}), "0");
   store_.standby = true;
   EXPECT_EQ(show({"setnx", "b", "2"}), "0");
+  store_.put("c", "1");
+  store_.before_request = [](const auto& ops) -> base::Status {
+    if (model::is_write(ops[0].op)) return base::fail(base::Code::read_only, "the disk is full");
+    return base::ok();
+  };
+  EXPECT_EQ(show({"setnx", "c", "2"}), "0");
 }
 
 TEST_F(RespPredictions, AnUnknownOutcomeIsNotRepeated) {
