@@ -9,12 +9,14 @@ constexpr uint64_t kCatchUpRateMin = uint64_t{16} << 20, kCatchUpRateMax = uint6
 constexpr uint64_t kCatchUpPerByteWritten = 4;
 constexpr base::Duration kCatchUpWindow = std::chrono::milliseconds(100);
 constexpr base::Duration kCatchUpEndsAfter = std::chrono::seconds(1);
+constexpr base::Duration kCatchUpStallMax = std::chrono::seconds(5);
 }  // namespace
 
 CatchUpRate::CatchUpRate() : rate_(kCatchUpRateMin) {}
 
 void CatchUpRate::wrote(base::Instant now, size_t bytes) {
-  writing_until_ = now + kCatchUpWindow;
+  // Clients that wait for a stalled write send no more, so only its acknowledgement can start an idle period.
+  writing_until_ = now + kCatchUpStallMax;
   written_ += bytes;
   if (now < window_start_ + kCatchUpWindow) return;
   write_rate_ = written_ * 1000 / static_cast<uint64_t>(base::to_ms(now - window_start_));
@@ -27,14 +29,14 @@ void CatchUpRate::wrote(base::Instant now, size_t bytes) {
 }
 
 void CatchUpRate::replicated(base::Instant now, base::Duration latency) {
-  if (usual_latency_ == base::Duration{}) usual_latency_ = latency;
-  if (now < catching_up_until_) {
-    ++(latency > usual_latency_ * 7 / 5 ? slow_ : fast_);
-    return;
-  }
+  if (now < writing_until_) writing_until_ = now + kCatchUpWindow;
+  if (median_latency_ == base::Duration{}) median_latency_ = usual_latency_ = latency;
   // Steps of the same size in both directions converge on the median.
-  const auto step = usual_latency_ / 128;
-  usual_latency_ += latency > usual_latency_ ? step : -step;
+  const auto step = median_latency_ / 128;
+  median_latency_ += latency > median_latency_ ? step : -step;
+  // The load that made a follower lag may have ended, and its latency would hide the effect of the catch-up.
+  if (now >= catching_up_until_ || median_latency_ < usual_latency_) usual_latency_ = median_latency_;
+  if (now < catching_up_until_) ++(latency > usual_latency_ * 7 / 5 ? slow_ : fast_);
 }
 
 uint64_t CatchUpRate::limit(base::Instant now) {

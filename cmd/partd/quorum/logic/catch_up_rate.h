@@ -1,6 +1,6 @@
 // CatchUpRate: how many bytes per second all leaders of a server may send to lagging voters while it takes writes.
 //
-// It learns the median replication latency while no voter is catching up. During a catch-up, the rate falls if most
+// The usual replication latency is the median before the catch-up, or the lowest median since. The rate falls if most
 // blocks take clearly longer than that, and rises otherwise. A minimum and a multiple of the write rate are always
 // allowed, so that every catch-up ends.
 #pragma once
@@ -22,7 +22,7 @@ class CatchUpRate {
 
  private:
   base::Instant writing_until_{}, catching_up_until_{}, window_start_{};
-  base::Duration usual_latency_{};
+  base::Duration median_latency_{}, usual_latency_{};
   uint64_t rate_, write_rate_ = 0;
   uint64_t written_ = 0, slow_ = 0, fast_ = 0;  // in this window
 };

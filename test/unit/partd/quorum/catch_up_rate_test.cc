@@ -49,6 +49,19 @@ TEST(CatchUpRate, gains_on_the_writes_however_slow_they_are) {
   EXPECT_GE(rig.settled_mib(0), 4000U);
 }
 
+TEST(CatchUpRate, does_not_take_an_earlier_bulk_load_as_the_usual_latency) {
+  CatchUpRateRig rig(1);
+  for (int i = 0; i < 2000; ++i) rig.write(20);
+  EXPECT_LE(rig.settled_mib(100), 150U);
+}
+
+TEST(CatchUpRate, keeps_the_limit_while_a_write_is_stalled) {
+  CatchUpRateRig rig(1);
+  rig.rate.wrote(rig.now, 100);
+  EXPECT_NE(rig.rate.limit(rig.now + 1s), 0U);
+  EXPECT_EQ(rig.rate.limit(rig.now + 5s), 0U);
+}
+
 TEST(CatchUpRate, sets_no_limit_without_writes) {
   CatchUpRateRig rig(1);
   EXPECT_NE(rig.rate.limit(rig.now), 0U);
