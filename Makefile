@@ -49,7 +49,7 @@ export CCACHE_DEPEND := 1
 export CCACHE_SLOPPINESS := pch_defines,time_macros,include_file_mtime,include_file_ctime
 CXX := g++
 VERSION := 0.7.0
-OPT := $(if $(DEBUG),-O0,$(if $(SAN),-O1 -g1,-O2 -g1))
+OPT := $(if $(DEBUG),-O0,$(if $(SAN),-Og,-O2) -g1)
 CXXFLAGS := -std=c++20 -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion -Werror \
   -Wno-subobject-linkage -pipe -fno-omit-frame-pointer -fstack-protector-strong -pthread -fPIC -fno-semantic-interposition \
   -ffunction-sections
@@ -66,7 +66,8 @@ ifneq ($(TESTING),)
 CPPFLAGS += -DCANTLE_TESTING
 endif
 ifneq ($(SAN),)
-CXXFLAGS += -fsanitize=$(SAN) -fno-sanitize-recover=all
+# Sanitizers cause false warnings in g++; the other builds report the real ones.
+CXXFLAGS += -fsanitize=$(SAN) -fno-sanitize-recover=all -w
 # Linked in: as shared libraries the two do not share their settings, and what `undefined` finds goes to stderr only.
 LDFLAGS += -fsanitize=$(SAN) $(if $(findstring undefined,$(SAN)),-static-libasan -static-libubsan)
 endif

@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # Compressed values in the index.
-# bats file_tags=full
+# bats file_tags=full,san
 load ../lib/cluster
 
 setup() {

@@ -20,6 +20,7 @@ inserts() {
 }
 has_lines() { (($(grep -c "$1" "$2") == $3)); }
 
+# bats test_tags=san
 @test "scans, backups and watches see all of a large transaction or none" {
   zkctl table create jobs --replication quorum --keyspace hash --buckets 4
   inserts jobs 30000 >input

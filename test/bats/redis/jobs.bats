@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # Job queues on two sites, east and west, each with two gateways. QUEUE_JOBS sets the number of jobs per queue.
-# bats file_tags=full,early
+# bats file_tags=full,early,san
 load ../../lib/cluster
 load ../../lib/recovery
 load ../../lib/resp

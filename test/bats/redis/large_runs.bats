@@ -27,7 +27,7 @@ write_and_delete() {
   done
 }
 
-# bats test_tags=full,timed
+# bats test_tags=full,timed,san
 @test "a large MULTI block commits, and refusals apply nothing and are reported" {
   write_and_delete multi 50000
   for _ in 1 2 3; do
