@@ -327,11 +327,11 @@ FUZZERS := $(patsubst test/fuzz/%.cc,%,$(wildcard test/fuzz/fuzz_*.cc))
 FUZZ_SECONDS ?= 300
 FUZZ_SOURCES := $(wildcard lib/base/*.cc lib/model/*.cc lib/model/*/*.cc lib/wire/*.cc lib/store/*/*.cc lib/store/*/*/*.cc lib/io/*.cc lib/rpc/*.cc)
 FUZZ_SOURCES += $(wildcard lib/rpc/access/*.cc) lib/daemon/access/roles_file.cc
-FUZZ_SOURCES += cmd/splitter/split_plan.cc $(wildcard cmd/partc/formats/*.cc lib/client/json/*.cc) $(addprefix lib/daemon/,json.cc text_input.cc config_syntax.cc)
-FUZZ_SOURCES += $(wildcard lib/coord/layout*.cc) lib/coord/recovery_text.cc cmd/zkctl/recover/logic/quorum_recovery.cc lib/proto/quorum/quorum_log.cc
+FUZZ_SOURCES += cmd/splitter/split_plan.cc $(wildcard cmd/partc/formats/*.cc lib/client/json/*.cc) $(addprefix lib/daemon/,json.cc text_input.cc config_syntax.cc output_file.cc descriptor.cc)
+FUZZ_SOURCES += $(wildcard lib/coord/layout*.cc) lib/coord/ring.cc lib/coord/recovery_text.cc cmd/zkctl/recover/logic/quorum_recovery.cc lib/proto/quorum/quorum_log.cc
 FUZZ_SOURCES += lib/proto/watch/cursor.cc $(wildcard cmd/partd/engine/*.cc cmd/partd/engine/*/*.cc)
 FUZZ_SOURCES += $(addprefix cmd/partc/backup/,manifest.cc data_file.cc chain.cc segment.cc time_text.cc) cmd/partc/mirror/state.cc cmd/partc/mirror/logic/plan.cc
-FUZZ_SOURCES += $(addprefix cmd/partc/storage/,location.cc rclone_log.cc)
+FUZZ_SOURCES += $(addprefix cmd/partc/storage/,local_files.cc location.cc rclone_log.cc rclone_process.cc)
 FUZZ_SOURCES += $(wildcard lib/client/txn/logic/*.cc) lib/client/scan/logic/instant_cursor.cc
 FUZZ_SOURCES += lib/http/message.cc lib/http/parser.cc lib/daemon/duration.cc $(addprefix cmd/httpgate/,admission.cc command.cc json_lines.cc)
 FUZZ_SOURCES += $(wildcard cmd/respgate/protocol/*.cc) cmd/respgate/pubsub/message.cc
@@ -346,7 +346,8 @@ FUZZ_OBJ := build/fuzz/obj
 $(FUZZ_OBJ)/%.o: %.cc
 	@mkdir -p $(@D)
 	@echo "  FUZZ  $<"
-	@$(CCACHE) clang++ $(CPPFLAGS) -std=c++20 -O1 -g1 -pthread -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -MMD -MP -c $< -o $@.$$$$.o -MF $(@:.o=.d) -MT $@ && mv $@.$$$$.o $@
+	@$(CCACHE) clang++ $(CPPFLAGS) -std=c++20 -O1 -g1 -pthread -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all \
+	  -fsanitize-ignorelist=test/fuzz/ignorelist -MMD -MP -c $< -o $@.$$$$.o -MF $(@:.o=.d) -MT $@ && mv $@.$$$$.o $@
 build/fuzz/bin/%: $(FUZZ_OBJ)/test/fuzz/%.o $(patsubst %.cc,$(FUZZ_OBJ)/%.o,$(FUZZ_UNITS))
 	@mkdir -p $(@D)
 	@clang++ -fuse-ld=lld -fsanitize=fuzzer,address,undefined -pthread $^ $(LDLIBS) -llua5.1-cjson -llua5.1-bitop -llua5.1 -llzf -o $@
