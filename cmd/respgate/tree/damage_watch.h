@@ -7,6 +7,7 @@
 #include "cmd/respgate/tree/page_cache.h"
 #include "lib/client/client.h"
 #include "lib/io/loop.h"
+#include "lib/model/map/redis_format.h"
 #include "lib/model/timeline.h"
 
 namespace cantle::respgate {
@@ -21,7 +22,8 @@ class DamageWatch {
     }
     // An idle gateway has not polled, so it may have missed a loss.
     if (const auto now = client.loop().now(); now - std::exchange(last_reply_, now) > kMapAgeMax) cache.clear();
-    if ((cache.bytes() == 0 && cache.damaged.empty()) || client.loop().now() < next_poll_) return;
+    // Even an empty cache needs the list, because some writes read no page.
+    if (client.loop().now() < next_poll_ || model::redis_format(map.options) != model::RedisFormat::paged) return;
     next_poll_ = client.loop().now() + kPollInterval;
     client.refresh_in_background(map.name, kMapAgeMax);
     client.get(map.name, std::string(kDamageListKey), {.level = model::Level::linearizable, .timeout = kMapAgeMax},

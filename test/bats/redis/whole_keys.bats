@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # Tools copy large Redis keys whole or refuse, and checks name the damaged ones.
-# bats file_tags=full
+# bats file_tags=full,san
 load ../../lib/cluster
 load ../../lib/resp
 
@@ -129,6 +129,7 @@ other_up() {
   wait_for 20 refuses expire bad 10000
 
   serve broken
+  wait_for 20 refuses expire bad 10000
   run -2 respgate export all.rdb --gateway "$URL"
   assert_output --partial "key 'bad' in database 0 is damaged"
   assert_equal "$(cli del bad good)" 2
