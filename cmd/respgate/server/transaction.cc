@@ -38,6 +38,18 @@ bool is_outage(const base::Error& error) {
   return error.code == base::Code::outcome_unknown || (is_try_again(error) && error.code != base::Code::read_only);
 }
 
+// If a lone command neither reads nor sets its key's TTL, its commit can keep the TTL instead of checking the predicted
+// one. That makes it a compare-and-swap, which costs less than a transaction.
+void skip_expiry_check(const Unit& unit, std::vector<model::TxnOp>& ops) {
+  static const std::set<std::string_view> ignores_ttl{"append", "decr", "decrby", "hdel", "hincrby", "hmset",
+                                                      "hset",   "incr", "incrby", "lpop", "lpush",   "rpop",
+                                                      "rpush",  "sadd", "srem",   "zadd", "zincrby", "zrem"};
+  if (ops.size() != 2 || ops[1].op != model::TxnOpKind::check || !ops[1].expires_ms || ops[0].key != ops[1].key) return;
+  if (unit.exec || unit.steps.size() != 1 || !ignores_ttl.contains(unit.steps[0].command->name)) return;
+  ops[0].keep_ttl = ops[0].op == model::TxnOpKind::put;
+  ops[1].expires_ms.reset();
+}
+
 class Transaction {
  public:
   Transaction(Store& store, std::vector<Unit*> units, TxnTraits& traits)
@@ -137,6 +149,7 @@ class Transaction {
 
   // False: it has either failed some units or prepared the next run.
   bool commit(std::vector<model::TxnOp> ops, size_t redis_keys) {
+    if (units_.size() == 1) skip_expiry_check(*units_[0], ops);
     const bool large = exceeds_one_request(ops);
     if (large) store_.use_large_deadline();
     traits_.large = traits_.large || large;

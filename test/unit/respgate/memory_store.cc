@@ -40,7 +40,9 @@ bool MemoryStore::holds(const model::TxnOp& check) const {
 
 void MemoryStore::apply(const model::TxnOp& op) {
   const auto ttl = op.ttl_ms.value_or(0);
-  if (op.op == model::TxnOpKind::put) put(op.key, op.value, ttl != 0 ? std::optional(time_ms + ttl) : op.expires_ms);
+  auto expires_ms = ttl != 0 ? std::optional(time_ms + ttl) : op.expires_ms;
+  if (op.keep_ttl && state_of(op.key).found) expires_ms = state_of(op.key).expires_ms;
+  if (op.op == model::TxnOpKind::put) put(op.key, op.value, expires_ms);
   if (op.op == model::TxnOpKind::del) lsn_ += records.erase(op.key);
 }
 

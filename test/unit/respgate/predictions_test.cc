@@ -63,6 +63,17 @@ TEST_F(RespPredictions, RepliesAndDataAreThoseOfAGatewayThatAlwaysReads) {
   EXPECT_GT(predictor_.wrong_runs, 100U);
 }
 
+TEST_F(RespPredictions, ACommandThatIgnoresTheTtlKeepsItWithoutACheck) {
+  predictor_.matches_needed = 0;
+  run({"hset", "h", "a", "1"});
+  elsewhere({"pexpire", "h", "5000"});
+  EXPECT_EQ(show({"hset", "h", "a", "2"}), "0");
+  EXPECT_EQ(predictor_.wrong_runs, 0U);
+  EXPECT_EQ(show({"pttl", "h"}), "5000");
+  EXPECT_EQ(show_reply(exec({{"hdel", "h", "a"}, {"hset", "h", "a", "2"}})), "[1, 1]");
+  EXPECT_EQ(show({"pttl", "h"}), "-1");
+}
+
 TEST_F(RespPredictions, ARenameKeepsThePagesThatItsTargetOnceHad) {
   predictor_.matches_needed = 0;
   Args push{"rpush", "b"};
