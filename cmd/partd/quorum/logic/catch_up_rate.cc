@@ -35,7 +35,8 @@ void CatchUpRate::replicated(base::Instant now, base::Duration latency) {
   const auto step = median_latency_ / 128;
   median_latency_ += latency > median_latency_ ? step : -step;
   // The load that made a follower lag may have ended, and its latency would hide the effect of the catch-up.
-  if (now >= catching_up_until_ || median_latency_ < usual_latency_) usual_latency_ = median_latency_;
+  // The factor keeps a brief dip in latency from holding the rate at its minimum.
+  usual_latency_ = now < catching_up_until_ ? std::min(usual_latency_, median_latency_ * 4 / 3) : median_latency_;
   if (now < catching_up_until_) ++(latency > usual_latency_ * 7 / 5 ? slow_ : fast_);
 }
 
