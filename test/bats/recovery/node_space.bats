@@ -16,7 +16,8 @@ shows() { zkctl node space p1 --json | jq -e "$1"; }
 # held SPACE REASON [CONDITION]
 held() { shows "any(.holds[]; .space == \"$1\" and .reason == \"$2\" and (${3:-true}))"; }
 released() { shows "all(.holds[]; .reason != \"$1\")"; }
-fill_segment() { partc bench put "$1" --records 4 --value-size 500000 --count 150; }
+# A push table spreads its keys over the replicas, and p1 must accept some of the writes.
+fill_segment() { partc bench put "$1" --records 40 --value-size 500000 --count 150; }
 disk_bytes() { du -scB1 "$@" | tail -n 1 | cut -f1; }
 
 @test "space moves from records to the trash, to free pages and to the file system" {
