@@ -20,8 +20,8 @@ struct CatchUpRateRig {
     rate.wrote(now, block_bytes);
     rate.replicated(now, std::chrono::microseconds(800 + random.below(400)) * slowdown);
   }
-  uint64_t settled_mib(uint64_t spare_mib, int slowdown = 2) {
-    for (int i = 0; i < 5000; ++i) write((rate.limit(now) >> 20) > spare_mib ? slowdown : 1);
+  uint64_t settled_mib(uint64_t spare_mib) {
+    for (int i = 0; i < 5000; ++i) write((rate.limit(now) >> 20) > spare_mib ? 2 : 1);
     return rate.limit(now) >> 20;
   }
 
@@ -52,7 +52,7 @@ TEST(CatchUpRate, gains_on_the_writes_however_slow_they_are) {
 TEST(CatchUpRate, does_not_take_an_earlier_bulk_load_as_the_usual_latency) {
   CatchUpRateRig rig(1);
   for (int i = 0; i < 2000; ++i) rig.write(20);
-  EXPECT_LE(rig.settled_mib(100, 3), 150U);
+  EXPECT_LE(rig.settled_mib(100), 150U);
 }
 
 TEST(CatchUpRate, ignores_a_brief_dip_in_latency) {
