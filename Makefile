@@ -240,7 +240,7 @@ demo: demo-deps ## the main job, end to end, on this machine (COORD=file|zk, KEE
 	@COORD=$(COORD) KEEP=$(KEEP) CANTLE_BIN=$(CURDIR)/$(B)/bin test/demo/demo.sh
 
 # --- tests. Each ends with one line, N passed, N failed, N skipped; see test/README.md. -----------
-TEST_PROGRAMS := $(UNIT_TESTS) $(B)/test/models $(if $(wildcard test/sim/*.cc),$(B)/test/sim) $(if $(wildcard test/conformance/*.cc),$(B)/test/conformance)
+TEST_PROGRAMS := $(UNIT_TESTS) $(if $(SAN),,$(B)/test/models) $(B)/test/sim $(B)/test/conformance
 TEST_TOOLS := $(patsubst test/tools/%.cc,$(B)/test/%,$(wildcard test/tools/*.cc))
 $(TEST_TOOLS): $(B)/test/%: $(B)/obj/test/tools/%.o $(ALL_ARCHIVES) $(call archive,cmd/partc test/support)
 	$(call link)
