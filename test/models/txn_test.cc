@@ -43,6 +43,7 @@ enum class Broken : uint8_t {
   rounds_overlap,           // A read-only transaction starts its second round after the whole first round.
   round_ignores_locks,      // Its second round waits for write locks. The first round need not.
   round_trusts_absence,     // A key without a row is unchanged only if no newer tombstone can have been collected.
+  ignores_seen_position,    // One round is enough only if no key has changed since the read began.
   split_drops_locks,        // Children inherit locks.
   split_keeps_attempts,     // A split of the home ends its attempts.
   resolve_ignores_range,    // A resolve confirms only keys that the partition still holds.
@@ -66,6 +67,7 @@ struct Workload {
   std::vector<std::pair<int, uint8_t>> plain{};  // keys and values that one client writes in this order
   int b_shares_with = kB;
   bool two_round_reader = false;  // of A and C
+  bool one_round_reader = false;
 };
 
 enum Phase : uint8_t { kUnsent, kRunning, kAppended, kEnded };
@@ -124,6 +126,7 @@ class Step {
     for (int k = 0; k < kKeys; ++k) get(k);
     write_plain();
     if (work_.two_round_reader) read_in_rounds();
+    if (work_.one_round_reader) read_in_one_round();
     if (!moved_) check_nothing_left();
     for (int p = 0; p < kKeys; ++p) fail_over(p);
     split();
@@ -401,6 +404,27 @@ class Step {
     }
   }
 
+  // The coordinator knows the newest positions that it could. With older ones, it accepts fewer reads.
+  void read_in_one_round() {
+    if (here_.reading == 0 && here_.readings[0].rounds == 0) {
+      State s = here_;
+      s.reading = 1;
+      for (const int k : {kA, kC}) s.readings[k / 2].seen.lsn = s.rows[k].lsn;
+      return go(s, "a read begins");
+    }
+    for (const int k : {kA, kC}) {
+      State s = here_;
+      auto& mine = s.readings[k / 2];
+      if (mine.rounds != 0 || (locked_against(k, false) && !broken(Broken::round_ignores_locks))) continue;
+      if (s.rows[k].lsn > mine.seen.lsn && !broken(Broken::ignores_seen_position)) continue;
+      mine = {1, s.rows[k]};
+      if (s.readings[1 - (k / 2)].rounds != 0)
+        answer_read(s, s.readings[0].seen.value, s.readings[1].seen.value);
+      else
+        go(s, "the only round reads", -1, k);
+    }
+  }
+
   void answer_read(State s, uint8_t a, uint8_t c) {
     if ((s.held[a] & (1U << c)) == 0) return out_.violation("the read is answered", "the values never held together");
     s.reading = 0;
@@ -530,6 +554,14 @@ TEST(TxnModel, two_rounds_of_reads_see_one_state) {
          {{Broken::rounds_overlap, kWrongRead},
           {Broken::round_ignores_locks, kWrongRead},
           {Broken::round_trusts_absence, kWrongRead}});
+}
+
+TEST(TxnModel, one_round_sees_one_state_if_no_key_has_changed_since_it_began) {
+  verify({.transactions = {{kA, {kWrite, 0, kWrite}}},
+          .attempts = {0},
+          .plain = {{kC, kPlainValue}, {kA, kAbsent}},
+          .one_round_reader = true},
+         {{Broken::round_ignores_locks, kWrongRead}, {Broken::ignores_seen_position, kWrongRead}});
 }
 
 TEST(TxnModel, reads_under_shared_locks_see_one_state) {

@@ -102,6 +102,8 @@ constexpr Mutant kMutants[] = {
      "a read-only transaction sees half of another"},
     {"txn_read_in_one_round", "SimTxnRules.a_read_notices_a_key_that_was_created_and_deleted_between_its_rounds",
      "a read-only transaction does not validate its reads"},
+    {"txn_read_ignores_new_stamps", "SimTxnRules.a_repeated_read_takes_a_second_round_only_after_a_change",
+     "a read ends after one round although a key has changed since it began"},
     {"txn_read_trusts_absence", "SimTxnRules.a_read_notices_a_key_that_was_created_and_deleted_between_its_rounds",
      "a key that is absent in both rounds counts as unchanged"},
     {"txn_read_ignores_position", "SimTxnQueues.a_partial_read_skips_keys_that_change_between_its_rounds",

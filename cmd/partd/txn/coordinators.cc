@@ -148,6 +148,15 @@ struct Coordinators::Attempt {
   proto::txn::Coordinator machine;
 
   const model::TxnOp& first_op(size_t index) const { return request->txn.ops[machine.part(index).front()]; }
+  void recall_positions(size_t parts, const proto::txn::SeenPositions& seen, const QuorumRequests& quorum) {
+    std::vector<model::TxnPosition> positions(parts);
+    for (size_t index = 0; index < parts; index++) {
+      const auto map = quorum.tables.installed(first_op(index).table);
+      if (const auto* partition = map ? map->find(first_op(index).key) : nullptr)
+        positions[index] = seen.find(partition->id);
+    }
+    machine.set_seen(std::move(positions));
+  }
   // A request with just enough to reach the part's leader.
   model::TxnPartRequest address(size_t index) const {
     const auto& op = first_op(index);
@@ -446,6 +455,8 @@ void Coordinators::stop_queueing(Attempt& attempt) {
 
 void Coordinators::send(const AttemptPtr& attempt, const std::vector<proto::txn::Send>& sends) {
   if (attempt->request->upload && sends.front().part != 0) return send_chunks(attempt, sends.front());
+  if (sends.front().step == Step::read && sends.size() > 1 && parts_.identity.format >= proto::txn::kOneRoundReadFormat)
+    attempt->recall_positions(sends.size(), seen_, parts_.quorum);
   std::vector<PartCall> calls;
   for (const auto& each : sends) {
     if (proto::txn::at_home(each.step)) {
@@ -454,6 +465,7 @@ void Coordinators::send(const AttemptPtr& attempt, const std::vector<proto::txn:
     }
     const auto replied = [this, attempt, index = each.part](base::Result<model::TxnPartReply> reply) {
       if (!reply) locate_error(reply.error(), attempt->first_op(index), parts_.quorum);
+      if (reply && reply->position) seen_.add(*reply->position);
       perform(attempt, attempt->machine.replied(index, std::move(reply)));
     };
     calls.reserve(sends.size());

@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "cmd/partd/txn/logic/coordinator.h"
+#include "cmd/partd/txn/logic/seen_positions.h"
 #include "cmd/partd/txn/resolver.h"
 #include "cmd/partd/txn/uploads.h"
 #include "lib/base/lifetime.h"
@@ -71,6 +72,7 @@ class Coordinators {
   CoordinatorParts parts_;
   coord::LoopTimers timers_;
   Uploads uploads_;
+  proto::txn::SeenPositions seen_;
   struct Load {
     size_t requests = 0, bytes = 0;
   };

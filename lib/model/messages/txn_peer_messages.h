@@ -76,8 +76,8 @@ struct TxnPartReply {
   TxnReply result{};                      // `failed` indexes the request's `ops`
   std::vector<TxnKey> locks{};            // txn.prepare: those taken. txn.status: those that the decision lists
   std::vector<Version> stamps{};          // txn.read: one for each operation; it changes whenever the key does
-  bool pending = false;                   // txn.status: ask again later
-  std::optional<TxnPosition> position{};  // txn.read, if the partition is idle; with `since`, if it has not changed
+  bool pending = false;                   // txn.status: ask again later. txn.read: a write is in progress
+  std::optional<TxnPosition> position{};  // txn.read, unless a record has expired; with `since`, if nothing changed
   CANTLE_FIELDS(result, locks, stamps, pending, position)
 };
 

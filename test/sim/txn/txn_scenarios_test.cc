@@ -211,6 +211,27 @@ TEST_F(SimTxnRules, two_leaders_without_a_link_commit_through_a_third_server) {
   EXPECT_EQ(value_of("q1", "b"), "1");
 }
 
+TEST_F(SimTxnRules, a_repeated_read_takes_a_second_round_only_after_a_change) {
+  const std::vector<model::TxnOp> both{{Kind::get, "q0", "a"}, {Kind::get, "q1", "b"}};
+  ASSERT_TRUE(commits({{Kind::put, "q0", "a", "1"}, {Kind::put, "q1", "b", "1"}}));
+  ASSERT_TRUE(commits(both));
+  world.network.hold([](const std::any& request, bool) {
+    const auto& rpc = std::any_cast<const Rpc&>(request);
+    return rpc.method == "txn.read" && wire::decode<model::TxnPartRequest>(rpc.params).value().stamps_only;
+  });
+  const auto unchanged = send_txn(numbered(both));
+  pass(50ms);
+  EXPECT_TRUE(unchanged->has_value());
+
+  hold_requests({"txn.read"});
+  const auto read = send_txn(numbered(both));
+  pass(50ms);
+  ASSERT_TRUE(commits({{Kind::del, "q0", "a"}, {Kind::del, "q1", "b"}}));
+  release();
+  const auto values = await<model::TxnReply>(read).value().values;
+  EXPECT_EQ(values.at(0).found, values.at(1).found);
+}
+
 TEST_F(SimTxnRules, a_read_notices_a_key_that_was_created_and_deleted_between_its_rounds) {
   ASSERT_TRUE(make_leader(1, 1, *world.hosts[2]));  // so that each key has its own message
   pass(1s);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <numeric>
+#include <span>
 #include <utility>
 
 #include "lib/base/check.h"
@@ -25,6 +26,12 @@ bool has_result(model::TxnOpKind kind) { return kind == model::TxnOpKind::get ||
 base::Result<model::TxnReply> repeated_refusal(const base::Error& refusal) {
   if (const auto cause = model::parse_number(refusal.detail)) return base::fail(model::decode_operation_error(*cause));
   return model::TxnReply{.repeat = true};
+}
+
+bool is_unchanged_since(const model::TxnPosition& seen, const model::TxnPartReply& read) {
+  if (!read.position || read.position->partition != seen.partition || read.position->epoch != seen.epoch) return false;
+  const auto newest = model::quorum_version(seen.epoch, seen.lsn);
+  return std::ranges::all_of(read.stamps, [&](const model::Version& stamp) { return stamp <= newest; });
 }
 
 }  // namespace
@@ -60,8 +67,11 @@ Next Coordinator::send(Step step, size_t first, size_t end, bool holds_locks) {
   awaited_ = end - first;
   Next next;
   next.sends.reserve(awaited_);
-  for (size_t index = first; index < end; index++)
+  for (size_t index = first; index < end; index++) {
+    // With a write in progress, comparing positions would only add a round.
+    if (replies_[index].pending) replies_[index].position.reset();
     next.sends.push_back({step, index, holds_locks, 0, replies_[index].position});
+  }
   return next;
 }
 
@@ -155,12 +165,16 @@ Next Coordinator::replied(size_t part, base::Result<model::TxnPartReply> reply) 
   return --awaited_ == 0 ? round_ended() : Next{};
 }
 
+bool Coordinator::needs_second_round() const {
+  return key_parts_ > 1 && !std::ranges::equal(seen_, std::span(replies_).first(key_parts_), is_unchanged_since);
+}
+
 Next Coordinator::round_ended() {
   // A failed check stands on its own. Any other failure counts only if all checks hold.
   if (error_ && (!failure_ || !*failure_)) return end(base::fail(*error_));
   if (std::exchange(prepares_rest_, false) && (!failure_ || !*failure_)) return send(Step::prepare, 1, 2, true);
   if (!failure_ && step_ == Step::prepare && !writes_) return send(Step::read_locked, 0, 1, true);
-  if (!failure_ && step_ == Step::read && key_parts_ > 1) return send(Step::read_again, 0, key_parts_, false);
+  if (!failure_ && step_ == Step::read && needs_second_round()) return send(Step::read_again, 0, key_parts_, false);
   if (has_ranges() && step_ != Step::check_ranges && step_ != Step::commit && (!failure_ || !*failure_))
     return send(Step::check_ranges, key_parts_, parts_.size(), !locks_.empty() || !home_locks_.empty());
   if (failure_ && !writes_) return end(*failure_);

@@ -4,7 +4,7 @@
 //   with writes and range checks
 //                 [look_up]  prepare all parts  check the ranges  decide at the home  (then resolve the locks)
 //   large         [look_up]  prepare the home key  prepare the others  [check the ranges]  decide at the home
-//   read-only     read all parts  compare their positions, or else read them again and compare the stamps
+//   read-only     read all parts  [compare their positions, or else read them again and compare the stamps]
 //   read-only, after kOptimisticReads conflicts
 //                 prepare the other parts, with shared locks  read the home  (then release the locks)
 //
@@ -22,6 +22,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "lib/model/messages/txn_peer_messages.h"
@@ -79,6 +80,8 @@ class Coordinator {
   Coordinator(std::vector<model::TxnOpKind> kinds, size_t home_ops, size_t range_checks, Options options);
 
   Next start();
+  // Before the first reply to a Step::read. See seen_positions.h.
+  void set_seen(std::vector<model::TxnPosition> by_part) { seen_ = std::move(by_part); }
   Next replied(size_t part, base::Result<model::TxnPartReply> reply);
   bool queues() const { return queues_; }
   // Returns the parts that may be waiting in a queue, which the caller must tell to yield.
@@ -96,6 +99,7 @@ class Coordinator {
   void note_failure(size_t part, const base::Result<model::TxnPartReply>& reply);
   void keep(size_t part, model::TxnPartReply reply);
   void compare_stamps(size_t part, const std::vector<model::Version>& stamps);
+  bool needs_second_round() const;
   Next round_ended();
   Next home_replied(const base::Result<model::TxnPartReply>& reply);
   Next end(base::Result<model::TxnReply> answer);
@@ -111,6 +115,7 @@ class Coordinator {
   Step step_ = Step::read;
   size_t awaited_ = 0, key_parts_ = 0, read_bytes_ = 0;
   std::vector<model::TxnPartReply> replies_;  // by part
+  std::vector<model::TxnPosition> seen_;
   std::vector<model::TxnKey> locks_, home_locks_;
   std::optional<base::Result<model::TxnReply>> failure_;  // caused by the data: a check, an increment, an append
   std::optional<base::Error> error_;                      // any other

@@ -346,8 +346,8 @@ class PartReader {
     for (size_t i = 0; i < stamps_.size(); i++)
       if (stamps_[i].none()) TRY(look(request_.ops[i]));
     reply.stamps = std::move(stamps_);
-    // With a write in progress, comparing positions would only add a round.
-    if (judge_.last_uncommitted() == model::Lsn{}) reply.position = position_;
+    reply.pending = judge_.last_uncommitted() != model::Lsn{};
+    if (expired_.empty()) reply.position = position_;
     return reply;
   }
 

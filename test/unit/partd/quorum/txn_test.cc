@@ -293,6 +293,25 @@ TEST(TxnCoordinator, the_first_failed_check_is_reported_by_its_index_in_the_requ
   EXPECT_EQ((*next.answer)->failed, 1U);
 }
 
+TEST(TxnCoordinator, a_read_ends_after_one_round_only_if_no_key_is_newer_than_a_seen_position) {
+  const auto ends = [](const model::TxnPosition& seen, bool has_position = true) {
+    Coordinator c({txn_absent("a"), txn_absent("b")}, {{0}, {1}}, {});
+    c.start();
+    const model::TxnPosition current{{{7}}, {2}, {20}};
+    c.set_seen({current, seen});
+    model::TxnPartReply read{.result = {true}, .stamps = {model::quorum_version({2}, {10})}, .position = current};
+    c.replied(0, read);
+    if (!has_position) read.position.reset();
+    return c.replied(1, read).answer.has_value();
+  };
+  EXPECT_TRUE(ends({{{7}}, {2}, {10}}));
+  EXPECT_FALSE(ends({{{7}}, {2}, {10}}, false));
+  EXPECT_FALSE(ends({{{7}}, {2}, {9}}));
+  EXPECT_FALSE(ends({{{7}}, {1}, {15}}));
+  EXPECT_FALSE(ends({{{8}}, {2}, {15}}));
+  EXPECT_FALSE(ends({}));
+}
+
 TEST(TxnCoordinator, a_read_falls_back_to_locks_after_repeated_conflicts) {
   const std::vector<TxnOp> ops{txn_absent("a"), txn_absent("b")};
   EXPECT_EQ(Coordinator(ops, {{0}, {1}}, {false, kOptimisticReads - 1}).start().sends.at(0).step, Step::read);

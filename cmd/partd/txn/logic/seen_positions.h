@@ -1,0 +1,33 @@
+// SeenPositions: the last position of each partition that a read has returned to this server.
+//
+// If no key of a read has changed since positions that were seen before the read began, all its values were current
+// at the moment when it began. It then needs no second round.
+#pragma once
+
+#include <map>
+
+#include "lib/model/messages/txn_peer_messages.h"
+
+namespace cantle::proto::txn {
+
+// Older participants return a position even if they hid an expired record, which no stamp would show.
+constexpr uint32_t kOneRoundReadFormat = 7;
+
+class SeenPositions {
+ public:
+  void add(const model::TxnPosition& position) {
+    if (positions_.size() >= kPositionsMax) positions_.clear();
+    positions_[position.partition] = position;
+  }
+  // Of no partition if there is none.
+  model::TxnPosition find(const model::PartitionId& partition) const {
+    const auto found = positions_.find(partition);
+    return found != positions_.end() ? found->second : model::TxnPosition{};
+  }
+
+ private:
+  static constexpr size_t kPositionsMax = 16384;
+  std::map<model::PartitionId, model::TxnPosition> positions_;
+};
+
+}  // namespace cantle::proto::txn
