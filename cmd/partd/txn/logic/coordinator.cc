@@ -21,6 +21,13 @@ bool allows_new_attempt(Code code) {
   return base::is_retryable_except(code, {Code::outcome_unknown}) || code == Code::conflict;
 }
 
+// Before the decision, only a lock can have an unknown outcome.
+void report_as_not_applied(base::Error& error) {
+  constexpr std::string_view kOfWrite = "the write is in the log and may still be committed";
+  error.code = Code::unavailable;
+  if (error.text.starts_with(kOfWrite)) error.text.replace(0, kOfWrite.size(), "a lock was not confirmed");
+}
+
 bool has_result(model::TxnOpKind kind) { return kind == model::TxnOpKind::get || kind == model::TxnOpKind::incr; }
 
 base::Result<model::TxnReply> repeated_refusal(const base::Error& refusal) {
@@ -118,7 +125,7 @@ void Coordinator::note_failure(size_t part, const base::Result<model::TxnPartRep
   }
   auto error = reply.error();
   if (!is_operation_error(error)) {
-    if (error.code == Code::outcome_unknown) error.code = Code::unavailable;  // no decision exists
+    if (error.code == Code::outcome_unknown) report_as_not_applied(error);
     if (!error_ || allows_new_attempt(error_->code)) error_ = std::move(error);
     return;
   }

@@ -284,6 +284,15 @@ TEST(TxnCoordinator, locks_are_released_unless_a_decision_may_exist) {
   }
 }
 
+TEST(TxnCoordinator, an_unconfirmed_lock_is_not_reported_as_a_write_that_may_commit) {
+  Coordinator c({txn_put("a", "1"), txn_put("b", "2")}, {{0}, {1}}, {});
+  c.start();
+  const auto next =
+      c.replied(1, base::fail(Code::outcome_unknown, "the write is in the log and may still be committed: slow"));
+  EXPECT_EQ(next.answer->error().code, Code::unavailable);
+  EXPECT_EQ(next.answer->error().text, "a lock was not confirmed: slow");
+}
+
 TEST(TxnCoordinator, the_first_failed_check_is_reported_by_its_index_in_the_request) {
   Coordinator c({txn_put("a", "1"), txn_absent("b"), txn_absent("c"), txn_absent("a")}, {{0, 3}, {1}, {2}}, {});
   c.start();
