@@ -301,7 +301,7 @@ test-long: queue-deps ## the long tests: many seeds, mutants, sanitizers, faults
 	  build/mutants/$(B) mutants $(SAN_SUITES)
 test-san: deps ## what is run with sanitizers, with both sorts of them (SAN=thread: with one)
 	@$(build_san)
-	@SUITE_TIMEOUT=14400 test/run.sh $(SAN_SUITES)
+	@SUITE_TIMEOUT=14400 BATS_TEST_TIMEOUT=1800 TEST_JOBS=$(JOBS) test/run.sh $(SAN_SUITES)
 # Sorts of sanitizers, and what is run with each: the simulation has one thread, so that fewer seeds will do for `thread`.
 SANS := $(or $(SAN),address$(comma)undefined thread)
 SAN_SEEDS := $(QUICK_SEEDS)

@@ -66,7 +66,8 @@ keeps() { [ "$(kept_by "$1")" = "$2" ]; }
   assert_equal "$WORDS" "new=40"
 }
 
-# bats test_tags=full
+# The election and the load must end before the idle snapshot expires.
+# bats test_tags=full,timed
 @test "whoever leads by then, the scan goes on where its state is kept; without that server it ends" {
   quorum_up
   fill old

@@ -22,29 +22,33 @@ has_lines() { (($(grep -c "$1" "$2") == $3)); }
 
 # bats test_tags=san
 @test "scans, backups and watches see all of a large transaction or none" {
-  zkctl table create jobs --replication quorum --keyspace hash --buckets 4
-  inserts jobs 30000 >input
-  partc put jobs k029999 taken
+  local count last
+  count=$(load_size 30000 11000)
+  printf -v last k%06d $((count - 1))
+  # Under ThreadSanitizer, a leader locks keys so slowly that its followers would replace it.
+  zkctl table create jobs --replication quorum --keyspace hash --buckets 4 --replicas "$(load_size 3 1)"
+  inserts jobs "$count" >input
+  partc put jobs "$last" taken
   run -4 partc txn input
-  assert_output --partial 'line 29999: the check of table jobs, key k029999 failed'
+  assert_output --partial "line $((count - 1)): the check of table jobs, key $last failed"
   partc watch jobs >changes 3>&- &
   WATCH=$!
   wait_for 30 sh -c 'partc put jobs probe v && grep -q probe changes'
   partc delete jobs probe
-  partc delete jobs k029999
+  partc delete jobs "$last"
   partc archive stream --once
   partc txn input 3>&- &
   TXN=$!
   while kill -0 "$TXN" 2>/dev/null; do
     partc scan jobs --consistent -o name --timeout 60s >keys
-    assert_regex "$(wc -l <keys)" '^(0|30000)$'
+    assert_regex "$(wc -l <keys)" "^(0|$count)$"
   done
   wait "$TXN"
-  wait_for 30 has_lines "$(printf %064d 0)" changes 30000
+  wait_for 30 has_lines "$(printf %064d 0)" changes "$count"
   partc archive stream --once
   zkctl table drop jobs --accept-loss
   partc restore stream
-  assert_equal "$(partc count jobs)" 30000
+  assert_equal "$(partc count jobs)" "$count"
 }
 
 # bats test_tags=slow

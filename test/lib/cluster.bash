@@ -30,6 +30,9 @@ if [ -n "${SAN_REPORTS:-}" ]; then
   done
 fi
 
+# load_size USUAL SMALL: prints SMALL under ThreadSanitizer, which is too slow for the programs' own time limits.
+load_size() { if [[ $CANTLE_BIN == */thread/bin ]]; then echo "$2"; else echo "$1"; fi; }
+
 # jq 1.6 succeeds with -e if its input is empty, which would pass a check of a command that printed nothing.
 # Give -e in the first argument.
 jq() {

@@ -29,7 +29,7 @@ write_and_delete() {
 
 # bats test_tags=full,timed,san
 @test "a large MULTI block commits, and refusals apply nothing and are reported" {
-  write_and_delete multi 50000
+  write_and_delete multi "$(load_size 50000 11000)"
   for _ in 1 2 3; do
     URL=$RESP_URL run cli eval "local s = ('x'):rep(1e6) while true do redis.call('set', 'never', s) end" 0
     assert_output --partial '512 MiB'
