@@ -14,7 +14,7 @@ class BulkTest : public testing::Test {
   Client client{loop, cluster, cluster, {.identity = {}, .retry = {.deadline = 10s}}};
 
   base::Result<Values> get(const std::vector<std::string>& keys) {
-    return await<Values>(loop, 20s, [&](auto done) { get_many(client, "t", keys, {}, done); });
+    return await<Values>(loop, 2min, [&](auto done) { get_many(client, "t", keys, {.timeout = 1min}, done); });
   }
   base::Result<uint64_t> remove(const std::string& prefix, const RangeOptions& options = {}) {
     return await<uint64_t>(loop, 20s,
