@@ -70,6 +70,8 @@ ifneq ($(SAN),)
 CXXFLAGS += -fsanitize=$(SAN) -fno-sanitize-recover=all -w
 # Linked in: as shared libraries the two do not share their settings, and what `undefined` finds goes to stderr only.
 LDFLAGS += -fsanitize=$(SAN) $(if $(findstring undefined,$(SAN)),-static-libasan -static-libubsan)
+# This file replaces mkdir, which a sanitizer calls for its log_path before it can run instrumented code.
+$(B)/obj/test/drill/storage_calls.o: private CXXFLAGS += -fno-sanitize=all -fno-threadsafe-statics
 endif
 
 # --- what there is -----------------------------------------------------------------------------
