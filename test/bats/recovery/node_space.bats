@@ -53,7 +53,7 @@ disk_bytes() { du -scB1 "$@" | tail -n 1 | cut -f1; }
   partc delete t gone
   fill_segment t
   wait_for 60 held journal replica-down '.tables == ["t"] and (.fix | endswith("zkctl node dead p3"))'
-  held tombstones replica-down
+  wait_for 30 held tombstones replica-down
   run -69 zkctl node space
   assert_output --partial "server p3: not registered"
   server start p3
