@@ -8,10 +8,15 @@ cd "$(dirname "$0")/../.."
 # shellcheck source=test/compat/releases.bash
 source test/compat/releases.bash
 
-# use_release VARIABLE COMMIT: sets the variable to the directory with that release's programs.
+# The Makefile of this commit compiles the older releases in larger groups than their own do.
+QUICK_MAKEFILE=c3ce5e15
+QUICK_ALONE='lib/store/live_page.cc lib/client/op_driver.cc' # their private names would collide in a group
+
+# use_release VARIABLE COMMIT [quick]: sets the variable to the directory with that release's programs.
+# A quick build is barely optimised, so it is not suitable for benchmarks.
 use_release() {
   local -n bin=$1
-  local tree=build/compat/$2
+  local tree=build/compat/$2${3:+-quick} arguments=(all) program
   if [ -z "${bin:-}" ]; then
     if [ ! -d "$tree" ]; then
       if ! git cat-file -e "$2^{commit}" 2>/dev/null; then
@@ -20,11 +25,20 @@ use_release() {
       fi
       mkdir -p "$tree.new"
       git archive "$2" | tar -x -C "$tree.new"
+      if [ -n "${3:-}" ]; then
+        git archive "$QUICK_MAKEFILE" Makefile .build | tar -x -C "$tree.new"
+        sed -i "s,^ALONE :=,& $QUICK_ALONE," "$tree.new/Makefile"
+      fi
       mv "$tree.new" "$tree"
+    fi
+    if [ -n "${3:-}" ]; then
+      arguments=('OPT=-Og -w' "$(git show "$2:Makefile" | sed -n 's/^VERSION := /VERSION=/p')")
+      for program in "$tree"/cmd/*; do arguments+=("build/release/bin/${program##*/}"); done
+      [ ! -d "$tree/lib/api" ] || arguments+=(build/release/lib/libcantle.so.0)
     fi
     # Variables given to the calling make must not change where or how the release is built.
     env -u MAKEFLAGS -u SAN -u TESTING -u CCACHE_DEPEND -u CCACHE_SLOPPINESS \
-      make -C "$tree" -j"$(nproc)" all
+      make -C "$tree" -j"$(nproc)" "${arguments[@]}"
     bin=$tree/build/release/bin
   fi
   if [ ! -x "$bin/partd" ]; then
@@ -34,13 +48,14 @@ use_release() {
   bin=$(realpath "$bin")
 }
 
-use_release COMPAT_040_BIN "$RELEASE_040" >&2
 if [ "${1:-}" = --print-040 ]; then
+  use_release COMPAT_040_BIN "$RELEASE_040" >&2
   echo "$COMPAT_040_BIN"
   exit
 fi
-use_release COMPAT_BIN "$RELEASE"
-use_release COMPAT_050_BIN "$RELEASE_050"
+use_release COMPAT_BIN "$RELEASE" quick
+use_release COMPAT_040_BIN "$RELEASE_040" quick
+use_release COMPAT_050_BIN "$RELEASE_050" quick
 use_release COMPAT_060_BIN "$RELEASE_060"
 CANTLE_BIN=$(realpath "${CANTLE_BIN:-build/release/bin}")
 export COMPAT_BIN COMPAT_040_BIN COMPAT_050_BIN COMPAT_060_BIN CANTLE_BIN
