@@ -25,8 +25,7 @@ has_lines() { (($(grep -c "$1" "$2") == $3)); }
   local count last
   count=$(load_size 30000 11000)
   printf -v last k%06d $((count - 1))
-  # Under ThreadSanitizer, a leader locks keys so slowly that its followers would replace it.
-  zkctl table create jobs --replication quorum --keyspace hash --buckets 4 --replicas "$(load_size 3 1)"
+  zkctl table create jobs --replication quorum --keyspace hash --buckets 4
   inserts jobs "$count" >input
   partc put jobs "$last" taken
   run -4 partc txn input

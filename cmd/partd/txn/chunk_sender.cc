@@ -48,9 +48,16 @@ void ChunkSender::start() {
 }
 
 void ChunkSender::advance() {
-  while (const auto slice = queue_.next())
+  if (const auto slice = paused_ ? std::nullopt : queue_.next()) {
     if (const auto sent = send(*slice); !sent) queue_.fail(sent.error());
-  if (!queue_.done()) return task_.progressed();
+    // Several chunks in one turn of the loop would delay the heartbeats of a slow server.
+    paused_ = true;
+    timers_.after(std::chrono::milliseconds(1), [self = shared_from_this()] {
+      self->paused_ = false;
+      self->advance();
+    });
+  }
+  if (paused_ || !queue_.done()) return task_.progressed();
   auto reply = queue_.take_reply();
   task_.done(std::move(reply), queue_.take_locks());
 }

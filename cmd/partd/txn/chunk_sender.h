@@ -53,6 +53,7 @@ class ChunkSender : public std::enable_shared_from_this<ChunkSender> {
   PeerCalls& calls_;
   Task task_;
   proto::txn::SliceQueue queue_;
+  bool paused_ = false;
 };
 
 }  // namespace cantle::partd::txn
