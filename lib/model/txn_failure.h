@@ -11,6 +11,8 @@ namespace cantle::model {
 
 // The detail of UNAVAILABLE if a request needs a key whose lock cannot be resolved now.
 constexpr const char* kStuckLock = "locked";
+// How a leader begins the text of OUTCOME_UNKNOWN. A coordinator rewords it if the write was only a lock.
+constexpr const char* kMayStillCommit = "the write is in the log and may still be committed";
 
 // The detail is the operation's index. Other errors say nothing about the data.
 inline bool is_operation_error(const base::Error& error) {

@@ -23,7 +23,7 @@ bool allows_new_attempt(Code code) {
 
 // Before the decision, only a lock can have an unknown outcome.
 void report_as_not_applied(base::Error& error) {
-  constexpr std::string_view kOfWrite = "the write is in the log and may still be committed";
+  constexpr std::string_view kOfWrite = model::kMayStillCommit;
   error.code = Code::unavailable;
   if (error.text.starts_with(kOfWrite)) error.text.replace(0, kOfWrite.size(), "a lock was not confirmed");
 }

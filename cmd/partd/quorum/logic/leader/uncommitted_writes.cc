@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/check.h"
+#include "lib/model/txn_failure.h"
 
 namespace cantle::proto::quorum {
 
@@ -14,8 +15,7 @@ constexpr size_t kSpareRequestsMax = 64;
 
 Reply abandoned_reply(const InBlock& request, const base::Error& why) {
   if (!request.may_happen) return {request.id, base::fail(why)};
-  return {request.id,
-          base::fail(base::Code::outcome_unknown, "the write is in the log and may still be committed: " + why.text)};
+  return {request.id, base::fail(base::Code::outcome_unknown, model::kMayStillCommit + (": " + why.text))};
 }
 
 }  // namespace
