@@ -1,8 +1,8 @@
 // CatchUpRate: how many bytes per second all leaders of a server may send to lagging voters while it takes writes.
 //
-// The usual replication latency is the median before the catch-up, or the lowest median since. The rate falls if most
-// blocks take clearly longer than that, and rises otherwise. A minimum and a multiple of the write rate are always
-// allowed, so that every catch-up ends.
+// The usual replication latency is the median before the catch-up, but at most 4/3 of any median since. The rate falls
+// if most blocks take clearly longer than that, and rises otherwise. A minimum and a multiple of the write rate are
+// always allowed, so that every catch-up ends.
 #pragma once
 
 #include <cstddef>
