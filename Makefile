@@ -105,6 +105,9 @@ ifeq ($(DEBUG),)
 $(call objects_under,cmd/mdserver/ lib/meta/ test/sim/ test/drill/): private OPT := $(if $(SAN),-Og,-O1) -g1 -Wno-maybe-uninitialized
 $(MAINS) $(call objects_under,cmd/zkctl/ cmd/splitter/ cmd/routegen/): private OPT := -Og -g1 -Wno-maybe-uninitialized
 $(call objects_under,test/unit/ test/conformance/): private OPT := -Og$(if $(SAN), -g1) -Wno-maybe-uninitialized
+# ASan's checks compile faster as calls than inline.
+$(MAINS) $(call objects_under,cmd/zkctl/ test/unit/ test/conformance/): private CXXFLAGS += \
+  $(if $(findstring address,$(SAN)),--param=asan-instrumentation-with-call-threshold=0)
 # Whether g++ 12 sees that msgpack::zone pairs malloc with free depends on what it inlines.
 $(call objects_under,test/unit/wire/): private CXXFLAGS += -Wno-mismatched-new-delete
 endif
@@ -242,7 +245,8 @@ demo: demo-deps ## the main job, end to end, on this machine (COORD=file|zk, KEE
 	@COORD=$(COORD) KEEP=$(KEEP) CANTLE_BIN=$(CURDIR)/$(B)/bin test/demo/demo.sh
 
 # --- tests. Each ends with one line, N passed, N failed, N skipped; see test/README.md. -----------
-TEST_PROGRAMS := $(UNIT_TESTS) $(if $(SAN),,$(B)/test/models) $(B)/test/sim $(B)/test/conformance
+# The simulator runs one thread at a time, so ThreadSanitizer can find nothing in it.
+TEST_PROGRAMS := $(UNIT_TESTS) $(if $(SAN),,$(B)/test/models) $(if $(filter thread,$(SAN)),,$(B)/test/sim) $(B)/test/conformance
 TEST_TOOLS := $(patsubst test/tools/%.cc,$(B)/test/%,$(wildcard test/tools/*.cc))
 $(TEST_TOOLS): $(B)/test/%: $(B)/obj/test/tools/%.o $(ALL_ARCHIVES) $(call archive,cmd/partc test/support)
 	$(call link)
@@ -304,14 +308,12 @@ test-long: queue-deps ## the long tests: many seeds, mutants, sanitizers, faults
 test-san: deps ## what is run with sanitizers, with both sorts of them (SAN=thread: with one)
 	@$(build_san)
 	@SUITE_TIMEOUT=14400 BATS_TEST_TIMEOUT=1800 TEST_JOBS=$(JOBS) test/run.sh $(SAN_SUITES)
-# Sorts of sanitizers, and what is run with each: the simulation has one thread, so that fewer seeds will do for `thread`.
+# The sanitizer builds, and the suites that run with each.
 SANS := $(or $(SAN),address$(comma)undefined thread)
 SAN_SEEDS := $(QUICK_SEEDS)
-TSAN_SEEDS := 1
 test-long: SAN_SEEDS := $(TEST_SEEDS)
-test-long: TSAN_SEEDS := 20
 build_san = for san in $(SANS); do $(BUILD) SAN=$$san test-build; done
-SAN_SUITES = $(foreach san,$(SANS),build/$(subst $(comma),-,$(san)) unit conformance sim:$(if $(findstring thread,$(san)),$(TSAN_SEEDS),$(SAN_SEEDS)) 'bats:san,!timed' timed:san)
+SAN_SUITES = $(foreach san,$(SANS),build/$(subst $(comma),-,$(san)) unit conformance $(if $(filter thread,$(san)),,sim:$(SAN_SEEDS)) 'bats:san,!timed' timed:san)
 bench: peers-deps ## the figures, as ratios in one run
 	+@$(BUILD) programs $(B)/test/bench
 	@status=0; $(B)/test/bench || status=$$?; for script in beyond_memory recovery remote_storage overload; do \
