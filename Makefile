@@ -2,6 +2,7 @@
 #
 #   SAN=address,undefined | thread    build and test with sanitizers, in a directory of its own
 #   DEBUG=1                           unoptimised and quick to compile, in a directory of its own
+#   LINE_INFO=-g1                     line numbers in stack traces (run `make clean` first)
 #   JOBS=n                            parallel compilers (default: nproc)
 #   UNITY=n                           source files per translation unit (1: compile each file alone)
 #   TESTING=1                         with crash points, in a directory of its own
@@ -49,13 +50,17 @@ export CCACHE_DEPEND := 1
 export CCACHE_SLOPPINESS := pch_defines,time_macros,include_file_mtime,include_file_ctime
 CXX := g++
 VERSION := 0.7.0
-OPT := $(if $(DEBUG),-O0,$(if $(SAN),-Og,-O2) -g1)
+# Stack traces always have function names. Line numbers add about 3% to the compile time.
+LINE_INFO ?= $(if $(SAN),-g1)
+OPT := $(if $(DEBUG),-O0,$(if $(SAN),-Og,-O2) $(LINE_INFO))
 CXXFLAGS := -std=c++20 -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion -Werror \
   -Wno-subobject-linkage -pipe -fno-omit-frame-pointer -fstack-protector-strong -pthread -fPIC -fno-semantic-interposition \
   -ffunction-sections
 # Collecting garbage less often makes g++ faster and does not change its output.
 CXXFLAGS += --param=ggc-min-heapsize=1048576
 export CCACHE_IGNOREOPTIONS := --param=ggc-*
+# So do huge pages and larger caches in its allocator.
+COMPILER_ENV := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=1000:glibc.malloc.trim_threshold=1073741824
 CPPFLAGS := -I. -DMSGPACK_NO_BOOST -DCANTLE_VERSION='"$(VERSION)"'
 LDFLAGS := -pthread -fuse-ld=lld -Wl,--as-needed
 ABSL_LIBS := $(shell pkg-config --libs absl_btree absl_flat_hash_map absl_time absl_strings 2>/dev/null)
@@ -102,9 +107,10 @@ objects = $(call obj,$(UNITS_$(1)))
 # Code off the data path is optimised less, which compiles faster.
 objects_under = $(foreach p,$(1),$(B)/obj/$(p)%o $(B)/obj/$(UNITY_DIR)/$(p)%o)
 ifeq ($(DEBUG),)
-$(call objects_under,cmd/mdserver/ lib/meta/ test/sim/ test/drill/): private OPT := $(if $(SAN),-Og,-O1) -g1 -Wno-maybe-uninitialized
-$(MAINS) $(call objects_under,cmd/zkctl/ cmd/splitter/ cmd/routegen/): private OPT := -Og -g1 -Wno-maybe-uninitialized
-$(call objects_under,test/unit/ test/conformance/): private OPT := -Og$(if $(SAN), -g1) -Wno-maybe-uninitialized
+$(call objects_under,cmd/mdserver/ lib/meta/): private OPT := $(if $(SAN),-Og,-O1) $(LINE_INFO) -Wno-maybe-uninitialized
+$(call objects_under,test/sim/ test/drill/): private OPT := $(if $(SAN),-Og,-O1) -g1 -Wno-maybe-uninitialized
+$(MAINS) $(call objects_under,cmd/zkctl/ cmd/splitter/ cmd/routegen/): private OPT := -Og $(LINE_INFO) -Wno-maybe-uninitialized
+$(call objects_under,test/unit/ test/conformance/): private OPT := -Og $(LINE_INFO) -Wno-maybe-uninitialized
 # ASan's checks compile faster as calls than inline.
 $(MAINS) $(call objects_under,cmd/zkctl/ test/unit/ test/conformance/): private CXXFLAGS += \
   $(if $(findstring address,$(SAN)),--param=asan-instrumentation-with-call-threshold=0)
@@ -158,13 +164,14 @@ PCH := $(B)/common.h
 $(call objects_under,test/models/): private PCH :=
 $(MAINS): private PCH := $(B)/cli.h
 $(MAINS): | $(B)/cli.h.gch
+# With -g1, they suit files with and without line numbers.
 $(B)/common.h.gch $(B)/cli.h.gch: $(B)/%.gch: .build/% .build/common.h
 	@install -D -m 644 $< $(B)/$*
-	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(OPT) -x c++-header -c $(B)/$* -o $@.$$$$ && mv $@.$$$$ $@
+	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(filter-out -g1,$(OPT)) -g1 -x c++-header -c $(B)/$* -o $@.$$$$ && mv $@.$$$$ $@
 $(B)/obj/%.o: %.cc | $(PCH:%=%.gch)
 	@mkdir -p $(@D)
 	@echo "$${BUILD_DONE:+[$$({ flock 8; echo >&8; wc -l <$$BUILD_DONE; } 8>>$$BUILD_DONE)/$$BUILD_TOTAL]}  CXX   $(patsubst $(UNITY_DIR)/%,% ...,$<)"
-	@{ flock 9; $(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(OPT) $(PCH:%=-fpch-preprocess -include %) -MMD -MP -MT $@ -MF $@.dep -c $< -o $@.new && mv $@.dep $(@:.o=.d) && mv $@.new $@; } 9>$@.lock
+	@{ flock 9; $(COMPILER_ENV) $(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(OPT) $(PCH:%=-fpch-preprocess -include %) -MMD -MP -MT $@ -MF $@.dep -c $< -o $@.new && mv $@.dep $(@:.o=.d) && mv $@.new $@; } 9>$@.lock
 
 define archive_rules
 $(1): $(sort $(filter-out %/main.o,$(foreach d,$(2),$(call objects,$(d)))))
