@@ -48,16 +48,14 @@ void ChunkSender::start() {
 }
 
 void ChunkSender::advance() {
-  if (const auto slice = paused_ ? std::nullopt : queue_.next()) {
+  if (const auto slice = queue_.next()) {
     if (const auto sent = send(*slice); !sent) queue_.fail(sent.error());
-    // Several chunks in one turn of the loop would delay the heartbeats of a slow server.
-    paused_ = true;
     timers_.after(std::chrono::milliseconds(1), [self = shared_from_this()] {
-      self->paused_ = false;
+      self->queue_.resume();
       self->advance();
     });
   }
-  if (paused_ || !queue_.done()) return task_.progressed();
+  if (!queue_.done()) return task_.progressed();
   auto reply = queue_.take_reply();
   task_.done(std::move(reply), queue_.take_locks());
 }

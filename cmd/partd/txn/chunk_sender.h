@@ -53,7 +53,6 @@ class ChunkSender : public std::enable_shared_from_this<ChunkSender> {
   PeerCalls& calls_;
   Task task_;
   proto::txn::SliceQueue queue_;
-  bool paused_ = false;
 };
 
 }  // namespace cantle::partd::txn

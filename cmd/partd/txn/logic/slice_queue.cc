@@ -16,7 +16,8 @@ void SliceQueue::add_chunk(uint32_t count) {
 }
 
 std::optional<Slice> SliceQueue::next() {
-  if (unsent_.empty() || stopped() || awaited_ >= kSlicesAtOnce) return std::nullopt;
+  if (paused_ || unsent_.empty() || stopped() || awaited_ >= kSlicesAtOnce) return std::nullopt;
+  paused_ = true;
   const auto slice = unsent_.front();
   unsent_.pop_front();
   return slice;

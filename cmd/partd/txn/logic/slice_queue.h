@@ -29,12 +29,14 @@ class SliceQueue {
  public:
   void add_chunk(uint32_t count);
   // The caller divides the slice among partitions, calls sent(), and later replied() for each request.
+  // The queue pauses until resume(), because several slices in one turn of the loop could delay heartbeats.
   std::optional<Slice> next();
+  void resume() { paused_ = false; }
   void sent(size_t count) { awaited_ += count; }
   void replied(Slice slice, base::Result<model::TxnPartReply> reply, base::Instant now);
   void fail(base::Error error);
 
-  bool done() const { return awaited_ == 0 && (unsent_.empty() || stopped()); }
+  bool done() const { return !paused_ && awaited_ == 0 && (unsent_.empty() || stopped()); }
   base::Result<model::TxnPartReply> take_reply();
   // The locks that take_reply() has not returned, because it failed.
   std::vector<model::TxnKey> take_locks() { return std::exchange(locks_, {}); }
@@ -44,6 +46,7 @@ class SliceQueue {
   void refused(Slice slice, base::Error error, base::Instant now);
 
   std::deque<Slice> unsent_;
+  bool paused_ = false;
   size_t awaited_ = 0, read_bytes_ = 0;
   std::vector<model::TxnKey> locks_;
   std::map<uint32_t, model::TxnReply> results_;  // by first operation

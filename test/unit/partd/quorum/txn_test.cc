@@ -4,6 +4,7 @@
 #include "cmd/partd/quorum/logic/reservations.h"
 #include "cmd/partd/txn/logic/coordinator.h"
 #include "cmd/partd/txn/logic/evaluate.h"
+#include "cmd/partd/txn/logic/slice_queue.h"
 #include "lib/base/random.h"
 #include "lib/wire/block.h"
 
@@ -330,6 +331,25 @@ TEST(TxnCoordinator, a_read_falls_back_to_locks_after_repeated_conflicts) {
   const auto next = c.replied(0, model::TxnPartReply{{true}});
   EXPECT_TRUE((*next.answer)->committed);
   EXPECT_EQ(next.release.size(), 1U);
+}
+
+TEST(SliceQueue, hands_out_one_slice_per_pause_and_a_few_at_once) {
+  SliceQueue queue;
+  for (size_t i = 0; i <= kSlicesAtOnce; i++) queue.add_chunk(10);
+  std::vector<Slice> sent;
+  while (const auto slice = queue.next()) {
+    sent.push_back(*slice);
+    queue.sent(1);
+    EXPECT_FALSE(queue.next());
+    queue.resume();
+  }
+  ASSERT_EQ(sent.size(), kSlicesAtOnce);
+  for (const auto& slice : sent) queue.replied(slice, model::TxnPartReply{{true}}, {});
+  ASSERT_TRUE(queue.next());
+  queue.fail({Code::unavailable, "it could not be sent"});
+  EXPECT_FALSE(queue.done());  // or the end of the pause would finish the step a second time
+  queue.resume();
+  EXPECT_TRUE(queue.done());
 }
 
 }  // namespace
