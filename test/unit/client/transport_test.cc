@@ -142,7 +142,7 @@ struct TransportTest : testing::Test {
 
   io::Loop loop;
   FakeCluster cluster{loop};
-  Client client{loop, cluster, cluster, {}};
+  Client client{loop, cluster, cluster, {.identity = {}, .retry = {}, .attempt = 10s}};  // a retry may reorder writes
   int pending = 0;
   const std::string letters = "abcdefghijklmnopqrstuvwxyz";
 };
