@@ -52,14 +52,15 @@ CXX := g++
 VERSION := 0.7.0
 # Stack traces always have function names. Line numbers add about 3% to the compile time.
 LINE_INFO ?= $(if $(SAN),-g1)
-OPT := $(if $(DEBUG),-O0,$(if $(SAN),-Og,-O2) $(LINE_INFO))
+# Out-of-order processors gain little from the last scheduling pass, which takes 2.5% of the compile time.
+OPT := $(if $(DEBUG),-O0,$(if $(SAN),-Og,-O2 -fno-schedule-insns2) $(LINE_INFO))
 CXXFLAGS := -std=c++20 -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion -Werror \
   -Wno-subobject-linkage -pipe -fno-omit-frame-pointer -fstack-protector-strong -pthread -fPIC -fno-semantic-interposition \
   -ffunction-sections
 # Collecting garbage less often makes g++ faster and does not change its output.
 CXXFLAGS += --param=ggc-min-heapsize=1048576
 export CCACHE_IGNOREOPTIONS := --param=ggc-*
-# So do huge pages and larger caches in its allocator.
+# Huge pages and larger malloc caches make g++ faster.
 COMPILER_ENV := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=1000:glibc.malloc.trim_threshold=1073741824
 CPPFLAGS := -I. -DMSGPACK_NO_BOOST -DCANTLE_VERSION='"$(VERSION)"'
 LDFLAGS := -pthread -fuse-ld=lld -Wl,--as-needed
@@ -107,7 +108,7 @@ objects = $(call obj,$(UNITS_$(1)))
 # Code off the data path is optimised less, which compiles faster.
 objects_under = $(foreach p,$(1),$(B)/obj/$(p)%o $(B)/obj/$(UNITY_DIR)/$(p)%o)
 ifeq ($(DEBUG),)
-$(call objects_under,cmd/mdserver/ lib/meta/): private OPT := $(if $(SAN),-Og,-O1) $(LINE_INFO) -Wno-maybe-uninitialized
+$(call objects_under,cmd/mdserver/ lib/meta/ lib/coord/): private OPT := $(if $(SAN),-Og,-O1) $(LINE_INFO) -Wno-maybe-uninitialized
 $(call objects_under,test/sim/ test/drill/): private OPT := $(if $(SAN),-Og,-O1) -g1 -Wno-maybe-uninitialized
 $(MAINS) $(call objects_under,cmd/zkctl/ cmd/splitter/ cmd/routegen/): private OPT := -Og $(LINE_INFO) -Wno-maybe-uninitialized
 $(call objects_under,test/unit/ test/conformance/): private OPT := -Og $(LINE_INFO) -Wno-maybe-uninitialized
@@ -164,7 +165,7 @@ PCH := $(B)/common.h
 $(call objects_under,test/models/): private PCH :=
 $(MAINS): private PCH := $(B)/cli.h
 $(MAINS): | $(B)/cli.h.gch
-# With -g1, they suit files with and without line numbers.
+# A header precompiled with -g1 works for objects with and without line numbers.
 $(B)/common.h.gch $(B)/cli.h.gch: $(B)/%.gch: .build/% .build/common.h
 	@install -D -m 644 $< $(B)/$*
 	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(filter-out -g1,$(OPT)) -g1 -x c++-header -c $(B)/$* -o $@.$$$$ && mv $@.$$$$ $@
