@@ -10,6 +10,7 @@ constexpr uint64_t kCatchUpPerByteWritten = 4;
 constexpr base::Duration kCatchUpWindow = std::chrono::milliseconds(100);
 constexpr base::Duration kCatchUpEndsAfter = std::chrono::seconds(1);
 constexpr base::Duration kCatchUpStallMax = std::chrono::seconds(5);
+constexpr uint64_t kCatchUpCycleWindows = 40, kCatchUpProbeWindows = 8;
 }  // namespace
 
 CatchUpRate::CatchUpRate() : rate_(kCatchUpRateMin) {}
@@ -20,10 +21,13 @@ void CatchUpRate::wrote(base::Instant now, size_t bytes) {
   written_ += bytes;
   if (now < window_start_ + kCatchUpWindow) return;
   write_rate_ = written_ * 1000 / static_cast<uint64_t>(base::to_ms(now - window_start_));
-  if (now >= catching_up_until_)
+  if (now >= catching_up_until_) {
     rate_ = kCatchUpRateMin;
-  else
-    rate_ = std::clamp(slow_ > fast_ ? rate_ * 2 / 3 : rate_ * 5 / 4, kCatchUpRateMin, kCatchUpRateMax);
+    windows_ = 0;
+  } else {
+    if (!probing()) rate_ = std::clamp(slow_ > fast_ ? rate_ * 2 / 3 : rate_ * 5 / 4, kCatchUpRateMin, kCatchUpRateMax);
+    windows_++;
+  }
   window_start_ = now;
   written_ = slow_ = fast_ = 0;
 }
@@ -40,9 +44,11 @@ void CatchUpRate::replicated(base::Instant now, base::Duration latency) {
   if (now < catching_up_until_) ++(latency > usual_latency_ * 7 / 5 ? slow_ : fast_);
 }
 
+bool CatchUpRate::probing() const { return windows_ % kCatchUpCycleWindows < kCatchUpProbeWindows; }
+
 uint64_t CatchUpRate::limit(base::Instant now) {
   catching_up_until_ = now + kCatchUpEndsAfter;
-  return now < writing_until_ ? rate_ + kCatchUpPerByteWritten * write_rate_ : 0;
+  return now < writing_until_ ? (probing() ? kCatchUpRateMin : rate_) + kCatchUpPerByteWritten * write_rate_ : 0;
 }
 
 }  // namespace cantle::proto::quorum

@@ -2,7 +2,8 @@
 //
 // The usual replication latency is the median before the catch-up, but at most 4/3 of any median since. The rate falls
 // if most blocks take clearly longer than that, and rises otherwise. A minimum and a multiple of the write rate are
-// always allowed, so that every catch-up ends.
+// always allowed, so that every catch-up ends. Every few seconds the rate drops to that minimum for a moment, because
+// latency that is only ever measured beside the catch-up would count as usual.
 #pragma once
 
 #include <cstddef>
@@ -21,9 +22,12 @@ class CatchUpRate {
   uint64_t limit(base::Instant now);
 
  private:
+  bool probing() const;
+
   base::Instant writing_until_{}, catching_up_until_{}, window_start_{};
   base::Duration median_latency_{}, usual_latency_{};
   uint64_t rate_, write_rate_ = 0;
+  uint64_t windows_ = 0;                        // since the catch-up began
   uint64_t written_ = 0, slow_ = 0, fast_ = 0;  // in this window
 };
 

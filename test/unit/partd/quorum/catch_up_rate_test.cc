@@ -20,9 +20,19 @@ struct CatchUpRateRig {
     rate.wrote(now, block_bytes);
     rate.replicated(now, std::chrono::microseconds(800 + random.below(400)) * slowdown);
   }
+  // The mean limit in the last four of eight seconds.
+  template <class Slowdown>
+  uint64_t mean_mib(const Slowdown& slowdown_at) {
+    uint64_t sum = 0;
+    for (int i = 0; i < 8000; ++i) {
+      const auto mib = rate.limit(now) >> 20;
+      write(slowdown_at(mib));
+      if (i >= 4000) sum += mib;
+    }
+    return sum / 4000;
+  }
   uint64_t settled_mib(uint64_t spare_mib) {
-    for (int i = 0; i < 5000; ++i) write((rate.limit(now) >> 20) > spare_mib ? 2 : 1);
-    return rate.limit(now) >> 20;
+    return mean_mib([=](uint64_t mib) { return mib > spare_mib ? 2 : 1; });
   }
 
   base::SeededRandom random;
@@ -53,6 +63,15 @@ TEST(CatchUpRate, does_not_take_an_earlier_bulk_load_as_the_usual_latency) {
   CatchUpRateRig rig(1);
   for (int i = 0; i < 2000; ++i) rig.write(20);
   EXPECT_LE(rig.settled_mib(100), 150U);
+}
+
+TEST(CatchUpRate, finds_the_usual_latency_after_a_load_that_outlasts_the_start) {
+  CatchUpRateRig rig(1);
+  for (int i = 0; i < 2000; ++i) rig.write(20);
+  rig.mean_mib([](uint64_t) { return 20; });
+  const auto slowdown_at = [](uint64_t mib) { return static_cast<int>(1 + mib / 50); };
+  rig.mean_mib(slowdown_at);
+  EXPECT_LE(rig.mean_mib(slowdown_at), 50U);
 }
 
 TEST(CatchUpRate, ignores_a_brief_dip_in_latency) {
