@@ -23,10 +23,12 @@ void CatchUpRate::wrote(base::Instant now, size_t bytes) {
   write_rate_ = written_ * 1000 / static_cast<uint64_t>(base::to_ms(now - window_start_));
   if (now >= catching_up_until_) {
     rate_ = kCatchUpRateMin;
-    windows_ = 0;
+    windows_ = at_minimum_ = 0;
   } else {
     if (!probing()) rate_ = std::clamp(slow_ > fast_ ? rate_ * 2 / 3 : rate_ * 5 / 4, kCatchUpRateMin, kCatchUpRateMax);
     windows_++;
+    at_minimum_ = rate_ == kCatchUpRateMin ? at_minimum_ + 1 : 0;
+    if (at_minimum_ >= kCatchUpCycleWindows) usual_latency_ = median_latency_;
   }
   window_start_ = now;
   written_ = slow_ = fast_ = 0;

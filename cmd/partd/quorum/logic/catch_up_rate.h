@@ -3,7 +3,8 @@
 // The usual replication latency is the median before the catch-up, but at most 4/3 of any median since. The rate falls
 // if most blocks take clearly longer than that, and rises otherwise. A minimum and a multiple of the write rate are
 // always allowed, so that every catch-up ends. Every few seconds the rate drops to that minimum for a moment, because
-// latency that is only ever measured beside the catch-up would count as usual.
+// latency that is only ever measured beside the catch-up would count as usual. Latency that stays high for seconds at
+// the minimum has another cause, and becomes the usual one.
 #pragma once
 
 #include <cstddef>
@@ -28,6 +29,7 @@ class CatchUpRate {
   base::Duration median_latency_{}, usual_latency_{};
   uint64_t rate_, write_rate_ = 0;
   uint64_t windows_ = 0;                        // since the catch-up began
+  uint64_t at_minimum_ = 0;                     // consecutive windows
   uint64_t written_ = 0, slow_ = 0, fast_ = 0;  // in this window
 };
 

@@ -74,6 +74,16 @@ TEST(CatchUpRate, finds_the_usual_latency_after_a_load_that_outlasts_the_start) 
   EXPECT_LE(rig.mean_mib(slowdown_at), 50U);
 }
 
+TEST(CatchUpRate, recovers_when_the_disk_turns_slow_for_good) {
+  CatchUpRateRig rig(1);
+  rig.settled_mib(100);
+  const auto slowdown_at = [](uint64_t mib) { return mib > 100 ? 10 : 5; };
+  rig.mean_mib(slowdown_at);
+  const auto mib = rig.mean_mib(slowdown_at);
+  EXPECT_GE(mib, 50U);
+  EXPECT_LE(mib, 150U);
+}
+
 TEST(CatchUpRate, ignores_a_brief_dip_in_latency) {
   CatchUpRateRig rig(1);
   rig.settled_mib(100);
