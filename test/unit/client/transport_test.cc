@@ -164,8 +164,7 @@ TEST_F(TransportTest, a_small_write_overtakes_large_ones_unless_they_share_a_key
 TEST_F(TransportTest, a_request_is_not_repeated_while_its_server_answers_probes) {
   cluster.maps = {quorum_map_of(1, {""})};
   cluster.reply_after = 2;
-  Client patient{loop, cluster, cluster, {.identity = {}, .retry = {}, .attempt = 10s}};
-  patient.put("t", "a", "v", {}, [](const auto&) {});
+  client.put("t", "a", "v", {}, [](const auto&) {});
   EXPECT_FALSE(loop.run_for(1200ms, [&] { return cluster.log.size() > 1; }));
   EXPECT_EQ(cluster.log.size(), 1U);
 }
