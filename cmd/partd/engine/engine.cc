@@ -253,6 +253,10 @@ void Engine::get_async(const model::PartitionId& partition, std::string_view key
   });
 }
 
+void Engine::prefetch(const model::PartitionId& partition, std::span<const std::string_view> keys) {
+  impl_->readers.prefetch(partition, keys);
+}
+
 bool Engine::needs_disk(const model::PartitionId& partition, std::string_view key) {
   return impl_->readers.needs_disk(partition, key);
 }

@@ -439,6 +439,8 @@ class Engine {
   };
   void get_async(const model::PartitionId& partition, std::string_view key,
                  std::function<void(base::Result<std::optional<Fetched>>)> done);
+  // Overlaps the CPU cache misses of the gets that follow.
+  void prefetch(const model::PartitionId& partition, std::span<const std::string_view> keys);
   // True if get() would wait for the disk. Cheap while the index is in memory.
   bool needs_disk(const model::PartitionId& partition, std::string_view key);
   // Brings the keys' records into memory on a read thread. `done` runs on the loop, never inside the call.

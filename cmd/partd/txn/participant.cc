@@ -135,12 +135,15 @@ void Participant::run(Job&& job) {
   const auto* r = quorum_.replicas.find(job.replica);
   const auto wait_until = lock_wait_deadline(job, r, loop_.now());
   const auto running = std::make_shared<Running>(std::move(job), wait_until);
-  std::vector<std::string_view> cold;
-  if (r != nullptr && !running->job.request.since)
-    for (const auto& op : running->job.request.ops)
-      if (!model::is_blind_write(op) && engine_.needs_disk(r->partition, op.key)) cold.emplace_back(op.key);
-  if (cold.empty()) return step(running);
-  engine_.load(r->partition, cold, lifetime_.guard([this, running] { step(running); }));
+  if (r == nullptr || running->job.request.since) return step(running);
+  std::vector<std::string_view> keys;
+  keys.reserve(running->job.request.ops.size());
+  for (const auto& op : running->job.request.ops)
+    if (!model::is_blind_write(op)) keys.emplace_back(op.key);
+  engine_.prefetch(r->partition, keys);
+  std::erase_if(keys, [&](std::string_view key) { return !engine_.needs_disk(r->partition, key); });
+  if (keys.empty()) return step(running);
+  engine_.load(r->partition, keys, lifetime_.guard([this, running] { step(running); }));
 }
 
 base::Status Participant::admit(const quorum::Replica& r, const Job& job) const {

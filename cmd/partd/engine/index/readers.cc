@@ -86,6 +86,14 @@ base::Result<std::optional<Found>> Readers::get(const model::PartitionId& partit
   return found;
 }
 
+void Readers::prefetch(const model::PartitionId& partition, std::span<const std::string_view> keys) {
+  const Log* log = keys.size() > 1 ? catalog_.find_log(partition) : nullptr;
+  if (log == nullptr) return;
+  for (const auto pass : {RecordCache::Pass::set, RecordCache::Pass::record})
+    for (const auto key : keys)
+      if (const Part* part = part_of(log->row(), key)) cache_.prefetch(part->extent, key, pass);
+}
+
 bool Readers::needs_disk(const model::PartitionId& partition, std::string_view key) {
   const Log* log = catalog_.index()->cold() ? catalog_.find_log(partition) : nullptr;
   const Part* part = log == nullptr || key.size() > model::kRoutingKeyMax ? nullptr : part_of(log->row(), key);

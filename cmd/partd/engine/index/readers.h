@@ -34,6 +34,7 @@ class Readers {
       : env_(env), catalog_(catalog), cache_(cache), superblock_(superblock), memtable_(memtable) {}
 
   base::Result<std::optional<Found>> get(const model::PartitionId& partition, std::string_view key);
+  void prefetch(const model::PartitionId& partition, std::span<const std::string_view> keys);
   bool needs_disk(const model::PartitionId& partition, std::string_view key);
   base::Result<ScanEnd> scan(const model::PartitionId& partition, const ScanRange& range, const Engine::Each& each);
   base::Result<std::vector<uint32_t>> lacking(const model::PartitionId& partition,

@@ -67,6 +67,16 @@ RecordCache::Record** RecordCache::look(model::ExtentId extent, std::string_view
   return nullptr;
 }
 
+void RecordCache::prefetch(model::ExtentId extent, std::string_view key, Pass pass) {
+  if (count_ == 0) return;
+  const auto hash = hash_of(extent, key);
+  const auto& set = set_of(hash);
+  if (pass == Pass::set) return __builtin_prefetch(&set);
+  for (size_t i = 0; i < kWays; i++)
+    if (set.tags[i] == tag_of(hash))
+      for (const size_t line : {0, 64, 128}) __builtin_prefetch(reinterpret_cast<const char*>(set.records[i]) + line);
+}
+
 std::optional<Found> RecordCache::find(model::ExtentId extent, std::string_view key) {
   std::optional<Found> found;
   if (!lookup(extent, key, found)) count_miss();

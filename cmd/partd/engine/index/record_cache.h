@@ -53,6 +53,9 @@ class RecordCache {
   bool lookup(model::ExtentId extent, std::string_view key, std::optional<Found>& found);
   void count_miss() { misses_++; }
   bool contains(model::ExtentId extent, std::string_view key);
+  // Starts to load into the CPU's cache what a lookup will read: first the set, and in a second pass the record.
+  enum class Pass : uint8_t { set, record };
+  void prefetch(model::ExtentId extent, std::string_view key, Pass pass);
   void erase(model::ExtentId extent, std::string_view key) {
     if (count_ != 0) take_out(extent, key);
   }
