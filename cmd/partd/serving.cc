@@ -81,6 +81,9 @@ QuorumHooks Serving::quorum_hooks() {
   };
   hooks.txn = std::bind_front(&Transactions::serve, &transactions_);
   hooks.get_on_loop = [this] { return budget_.get_on_loop(); };
+  hooks.close_batches = [this](std::function<void()> close) {
+    storage_.executor().rounds().close_batches(std::move(close));
+  };
   hooks.live = std::bind_front(&Peers::live, &peers_);
   hooks.read_map = std::bind_front(&Tables::read_map, &tables_);
   hooks.change = std::bind_front(&MapTracker::change, &maps_);

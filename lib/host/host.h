@@ -46,6 +46,8 @@ class Host {
   // The loop's clock, for any thread, and the calling thread's CPU time. Only a host with real threads has them.
   virtual std::optional<base::Instant> thread_now() { return std::nullopt; }
   virtual base::Duration thread_cpu_time() { return {}; }
+  // The total time for which the calling thread has waited for a CPU; zero if unknown.
+  virtual base::Duration thread_cpu_wait() { return {}; }
 
   virtual store::Disk& disk() = 0;  // the data directory
   // A counter that grows whenever the calling thread waits for the disk.

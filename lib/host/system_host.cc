@@ -7,6 +7,7 @@
 #include <atomic>
 #include <ctime>
 #include <filesystem>
+#include <fstream>
 #include <thread>
 #include <utility>
 
@@ -72,6 +73,12 @@ base::Duration SystemHost::thread_cpu_time() {
   timespec used{};
   if (::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used) != 0) return {};
   return std::chrono::seconds(used.tv_sec) + std::chrono::nanoseconds(used.tv_nsec);
+}
+
+base::Duration SystemHost::thread_cpu_wait() {
+  int64_t running_ns = 0, waiting_ns = 0;
+  std::ifstream("/proc/thread-self/schedstat") >> running_ns >> waiting_ns;
+  return std::chrono::nanoseconds(waiting_ns);
 }
 
 std::string SystemHost::name() const {

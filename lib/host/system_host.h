@@ -17,6 +17,7 @@ class SystemHost final : public Host {
   std::unique_ptr<store::Executor> make_executor(int read_threads) override;
   std::optional<base::Instant> thread_now() override { return base::SystemClock().now(); }
   base::Duration thread_cpu_time() override;
+  base::Duration thread_cpu_wait() override;
   store::Disk& disk() override { return disk_; }
   uint64_t disk_waits() override;
   std::unique_ptr<store::IndexFactory> make_index_factory() override;

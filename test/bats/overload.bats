@@ -31,6 +31,27 @@ hold() {
   assert_output 400
 }
 
+@test "a server that is short of CPU waits for syncs, but not for a stalled disk" {
+  [ -r /proc/self/schedstat ] || skip "needs the kernel's scheduler statistics"
+  timeout 1 dd if=/dev/zero of="$BATS_TEST_TMPDIR/probe" bs=4k count=200 oflag=dsync || skip "needs a fast disk"
+  with_slow_disks cluster_up --servers 1 --mdservers 1
+  zkctl table create q --replication quorum --replicas 1
+  partc put q k before
+  cpu=$(awk -F '[\t,-]' '/^Cpus_allowed_list/ { print $2 }' /proc/self/status)
+  taskset -apc "$cpu" "$(cut -d' ' -f1 "$CLUSTER_DIR/run/p1.pid")"
+  for i in 1 2 3; do
+    spawn "$BATS_TEST_TMPDIR/load$i" taskset -c "$cpu" partc bench put q --duration 10m --connections 16 --keep-going
+  done
+  awaited() { (($(count_of p1 journal_syncs_awaited) > 20)); }
+  wait_for 60 awaited
+  sync_delay 6000 p1
+  run ! partc put q other v --timeout 500ms
+  run -0 partc get q k --timeout 3s
+  assert_output before
+  sync_delay 0 p1
+  partc put q k after --timeout 30s
+}
+
 @test "clients at the connection limit lock out neither peers nor zkctl" {
   cluster_up --servers 2 --mdservers 1 --tcp-only --partd-arg --max-connections=20
   zkctl table create q --replication push --replicas 2

@@ -34,6 +34,12 @@ std::unique_ptr<store::Executor> SimHost::make_executor(int) {
   return std::make_unique<SimExecutor>(parts_.process, parts_.times);
 }
 
+// The host is short of CPU in every other second.
+base::Duration SimHost::thread_cpu_wait() {
+  const auto now = loop_.now().since_boot;
+  return now / 2s * 1s + std::min<base::Duration>(now % 2s, 1s);
+}
+
 std::unique_ptr<store::IndexFactory> SimHost::make_index_factory() {
   return std::make_unique<store::MemIndexFactory>(parts_.index);
 }

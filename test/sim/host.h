@@ -29,6 +29,7 @@ class SimHost final : public host::Host {
   std::string name() const override { return parts_.process.host(); }
   base::Result<std::unique_ptr<coord::Session>> open_coord(const coord::Options& options) override;
   std::unique_ptr<store::Executor> make_executor(int read_threads) override;
+  base::Duration thread_cpu_wait() override;
   store::Disk& disk() override { return disk_; }
   uint64_t disk_waits() override { return 0; }
   std::unique_ptr<store::IndexFactory> make_index_factory() override;

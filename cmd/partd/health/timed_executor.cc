@@ -42,17 +42,22 @@ void TimedExecutor::run_timed(Fn task, Fn done, bool test) {
     work();
     if (const auto now = machine->thread_now()) sync->ended_ns = now->since_boot.count();
   };
-  inner_->run(store::Lane::journal, std::move(timed), lifetime_.guard([this, sync, then = std::move(done)] {
+  auto finished = lifetime_.guard([this, sync, then = std::move(done)] {
     if (sync->ended_ns == 0) sync->ended_ns = host_.loop().now().since_boot.count();
     collect();
     if (then) then();
-  }));
+  });
+  if (!rounds_.in_sync_step()) return inner_->run(store::Lane::journal, std::move(timed), std::move(finished));
+  awaited_syncs_++;
+  inner_->run_and_wait(store::Lane::journal, std::move(timed), std::move(finished), kSyncWaitMax);
+  host_.loop().refresh_now();
 }
 
 void TimedExecutor::collect() {
   while (!syncs_.empty() && syncs_.front()->ended_ns != 0) {
     const base::Instant ended{base::Duration(syncs_.front()->ended_ns.load())};
     speed_.sync_finished(ended);
+    rounds_.sync_finished(ended - syncs_.front()->queued);
     syncs_.pop_front();
     if (!syncs_.empty()) speed_.sync_started(std::max(ended, syncs_.front()->queued), syncs_.front()->test);
   }

@@ -1,4 +1,5 @@
-// TimedExecutor: the store's executor, which also reports the time of every journal sync to Speed.
+// TimedExecutor: the store's executor, which also reports the time of every journal sync to Speed, and
+// schedules syncs through SyncRounds.
 //
 // A sync ends when its thread finishes it, so a busy event loop does not make the disk look slow.
 #pragma once
@@ -9,6 +10,7 @@
 #include <utility>
 
 #include "cmd/partd/health/logic/speed.h"
+#include "cmd/partd/health/sync_rounds.h"
 #include "lib/base/lifetime.h"
 #include "lib/host/host.h"
 #include "lib/io/timer.h"
@@ -23,11 +25,14 @@ class TimedExecutor final : public store::Executor {
   void run(store::Lane lane, Fn task, Fn done) override;
   void defer(Fn fn) override { inner_->defer(std::move(fn)); }
   void after(base::Duration delay, Fn fn) override;
+  void plan_sync(const Fn& start) override { rounds_.start_sync(start); }
   base::Histogram task_times(store::Lane lane) const override { return inner_->task_times(lane); }
   uint64_t running_task(store::Lane lane) const override { return inner_->running_task(lane); }
 
   // Brings Speed up to date, and starts a test sync if it wants one.
   void measure();
+  SyncRounds& rounds() { return rounds_; }
+  uint64_t awaited_syncs() const { return awaited_syncs_; }
 
  private:
   struct Sync {
@@ -42,6 +47,8 @@ class TimedExecutor final : public store::Executor {
   proto::health::Speed& speed_;
   std::deque<std::shared_ptr<Sync>> syncs_;  // at most one of the journal and one test
   std::unique_ptr<store::Executor> inner_;
+  SyncRounds rounds_{host_.loop(), [this] { return host_.thread_cpu_wait(); }};
+  uint64_t awaited_syncs_ = 0;
   Fn delayed_;
   io::Timer timer_{host_.loop(), [this] { std::exchange(delayed_, nullptr)(); }};
   base::Lifetime lifetime_;

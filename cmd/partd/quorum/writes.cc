@@ -334,8 +334,9 @@ void Writes::flush() {
     if (!std::exchange(b.close_planned, true)) to_close_.push_back(handle);
     if (r->machine->has_waiting()) replicas_.run(*r, [&](Out& out) { admit_waiting(*r, out); });
   });
-  if (!log_.group_commit().waits_for_sync(loop_.now(), requests_.size())) return close_batches();
-  if (!to_close_.empty()) on_batch_delayed_();
+  if (to_close_.empty()) return;
+  if (log_.group_commit().waits_for_sync(loop_.now(), requests_.size())) return on_batch_delayed_();
+  hooks_.close_batches(lifetime_.guard([this] { close_batches(); }));
 }
 
 void Writes::close_batches() {

@@ -1,7 +1,7 @@
 // Writes: client writes, from the request to the reply.
 //
 //   write()          the leader offers a log position; the write is evaluated there and encoded into a batch
-//   flush()          once per loop iteration, leaders close their batches unless GroupCommit delays them
+//   flush()          once per loop turn, leaders close their batches unless GroupCommit or SyncRounds delays them
 //   perform(Build)   the batch becomes a block of the local log, which Pipes sends to the followers
 //   perform(Commit)  a majority has the block; the store makes it visible
 //   perform(Reply)   the client is answered

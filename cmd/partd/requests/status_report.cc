@@ -107,6 +107,7 @@ model::StatusReply StatusReport::status(const std::string& table) {
               {"journal_segments", store.segments},
               {"journal_blocks", store.appended_blocks},
               {"journal_syncs", store.syncs},
+              {"journal_syncs_awaited", storage_.executor().awaited_syncs()},
               {"overlay_bytes", store.overlay_bytes},
               {"overlay_records", store.overlay_records},
               {"record_cache_bytes", store.cache_bytes},

@@ -3,6 +3,7 @@
 #include <semaphore.h>
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <deque>
 #include <map>
@@ -138,9 +139,14 @@ class Pool {
 }  // namespace
 
 struct ThreadExecutor::Impl {
-  Impl(const std::function<void(Fn)>& post, std::function<void(Fn)> defer_fn, int read_threads)
-      : defer(std::move(defer_fn)), journal(1, post), apply(1, post), background(1, post), read(read_threads, post) {}
-  std::function<void(Fn)> defer;
+  Impl(std::function<void(Fn)> post_fn, std::function<void(Fn)> defer_fn, int read_threads)
+      : post(std::move(post_fn)),
+        defer(std::move(defer_fn)),
+        journal(1, post),
+        apply(1, post),
+        background(1, post),
+        read(read_threads, post) {}
+  std::function<void(Fn)> post, defer;
   Pool journal, apply, background, read;
 
   Pool& pool(Lane lane) {
@@ -155,12 +161,31 @@ struct ThreadExecutor::Impl {
 };
 
 ThreadExecutor::ThreadExecutor(std::function<void(Fn)> post, std::function<void(Fn)> defer, int read_threads)
-    : impl_(std::make_unique<Impl>(post, std::move(defer), read_threads)) {}
+    : impl_(std::make_unique<Impl>(std::move(post), std::move(defer), read_threads)) {}
 ThreadExecutor::~ThreadExecutor() = default;
 void ThreadExecutor::run(Lane lane, Fn task, Fn done) { impl_->pool(lane).add({std::move(task), std::move(done)}); }
 base::Histogram ThreadExecutor::task_times(Lane lane) const { return impl_->pool(lane).task_times(); }
 uint64_t ThreadExecutor::running_task(Lane lane) const { return impl_->pool(lane).running_task(); }
 void ThreadExecutor::defer(Fn fn) { impl_->defer(std::move(fn)); }
+
+// Whichever side sets `one_arrived` second schedules `done`. The lane's thread thus wakes the loop only once.
+void ThreadExecutor::run_and_wait(Lane lane, Fn task, Fn done, base::Duration limit) {
+  struct Handoff {
+    Work work;
+    Semaphore finished;
+    std::atomic<bool> one_arrived = false;
+  };
+  const auto handoff = std::make_shared<Handoff>();
+  handoff->work = {std::move(task), std::move(done)};
+  const auto on_lane = [handoff, &post = impl_->post] {
+    std::exchange(handoff->work.task, nullptr)();
+    if (handoff->one_arrived.exchange(true)) return post(std::exchange(handoff->work.done, nullptr));
+    handoff->finished.post();
+  };
+  run(lane, on_lane, nullptr);
+  handoff->finished.wait_until(Clock::now() + limit);
+  if (handoff->one_arrived.exchange(true)) defer(std::exchange(handoff->work.done, nullptr));
+}
 
 void ThreadExecutor::after(base::Duration delay, Fn fn) { impl_->journal.at(Clock::now() + delay, std::move(fn)); }
 

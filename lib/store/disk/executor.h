@@ -11,12 +11,13 @@
 //     `done`s run on the loop in that order. Tasks of the read lane may run beside each other.
 //   * After the executor's destructor began nothing is started any more; what was not started is lost.
 //
-// Threads: run(), after() and defer() are called on the loop thread only.
+// Threads: only task_times() and running_task() may be called outside the loop thread.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <utility>
 
 #include "lib/base/histogram.h"
 #include "lib/base/time.h"
@@ -37,6 +38,13 @@ class Executor {
   virtual void run(Lane lane, Fn task, Fn done) = 0;
   virtual void defer(Fn fn) = 0;
   virtual void after(base::Duration delay, Fn fn) = 0;
+  // Like run(), but a real thread's task blocks the loop for up to `limit`. If it ends by then, `done` is deferred, and
+  // may overtake that of an earlier task.
+  virtual void run_and_wait(Lane lane, Fn task, Fn done, base::Duration /*limit*/) {
+    run(lane, std::move(task), std::move(done));
+  }
+  // Calls `start` when the next journal sync should begin. A later call may replace it.
+  virtual void plan_sync(const Fn& start) { start(); }
   // How long the lane's tasks ran, without their wait in the queue. Only real threads measure it.
   virtual base::Histogram task_times(Lane) const { return {}; }
   // A number that identifies the task running on a single-threaded lane; 0: none. Only real threads report it.
@@ -52,6 +60,7 @@ class ThreadExecutor final : public Executor {
   ThreadExecutor(std::function<void(Fn)> post, std::function<void(Fn)> defer, int read_threads = 2);
   ~ThreadExecutor() override;
   void run(Lane lane, Fn task, Fn done) override;
+  void run_and_wait(Lane lane, Fn task, Fn done, base::Duration limit) override;
   void defer(Fn fn) override;
   void after(base::Duration delay, Fn fn) override;  // the journal's thread looks at the clock
   base::Histogram task_times(Lane lane) const override;

@@ -144,6 +144,11 @@ bool Journal::blocked() const {
 void Journal::pump() {
   if (writing_ || failed_ || queue_.empty()) return;
   if (!urgent_) return wait_for_more();
+  executor_.plan_sync(lifetime_.guard([this] { start_group(); }));
+}
+
+void Journal::start_group() {
+  if (writing_ || failed_ || queue_.empty()) return;
   if (blocked() && !next_segment()) return;
   auto group = std::make_shared<Group>();
   group->file = file_;

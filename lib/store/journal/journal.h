@@ -106,6 +106,7 @@ class Journal {
 
  private:
   struct Group;
+  void start_group();
   bool next_segment();
   void write(std::shared_ptr<Group> group);
   void written(const std::shared_ptr<Group>& group);

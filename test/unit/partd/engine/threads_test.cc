@@ -5,6 +5,7 @@
 #include <condition_variable>
 #include <deque>
 #include <filesystem>
+#include <future>
 #include <mutex>
 #include <thread>
 
@@ -88,6 +89,37 @@ TEST(Threads, what_is_to_be_done_later_is_done_on_the_loop_and_not_before) {
   later(3, std::chrono::milliseconds(30));
   ASSERT_TRUE(loop.until([&] { return order.size() == 4; }));
   EXPECT_EQ(order, (std::vector<int>{0, 1, 2, 3}));
+}
+
+TEST(Threads, the_loop_waits_for_a_task_up_to_a_limit) {
+  using namespace std::chrono_literals;
+  MiniLoop loop;
+  std::vector<Executor::Fn> deferred;
+  std::promise<void> disk;
+  ThreadExecutor lanes(loop.poster(), [&](Executor::Fn fn) { deferred.push_back(std::move(fn)); });
+  int done = 0;
+  const auto count = [&] { done++; };
+  lanes.run_and_wait(
+      Lane::journal, [] { std::this_thread::sleep_for(5ms); }, count, 60s);
+  EXPECT_EQ(deferred.size(), 1U);
+  EXPECT_EQ(done, 0);
+
+  lanes.run_and_wait(
+      Lane::journal, [&] { disk.get_future().wait_for(60s); }, count, 5ms);
+  EXPECT_EQ(deferred.size(), 1U);
+  disk.set_value();
+  ASSERT_TRUE(loop.until([&] { return done == 1; }));
+
+  // Tasks that end at about the limit.
+  deferred.clear();
+  for (int i = 0; i < 2000; i++) {
+    done = 0;
+    lanes.run_and_wait(
+        Lane::journal, [] {}, count, std::chrono::microseconds(i % 100));
+    for (const auto& fn : std::exchange(deferred, {})) fn();
+    ASSERT_TRUE(loop.until([&] { return done > 0; }));
+    ASSERT_EQ(done, 1);
+  }
 }
 
 TEST(Threads, every_idle_read_thread_can_be_woken) {
