@@ -81,8 +81,8 @@ QuorumHooks Serving::quorum_hooks() {
   };
   hooks.txn = std::bind_front(&Transactions::serve, &transactions_);
   hooks.get_on_loop = [this] { return budget_.get_on_loop(); };
-  hooks.close_batches = [this](std::function<void()> close) {
-    storage_.executor().rounds().close_batches(std::move(close));
+  hooks.close_batches = [this](bool busy, std::function<void()> close) {
+    storage_.executor().rounds().close_batches(busy, std::move(close));
   };
   hooks.live = std::bind_front(&Peers::live, &peers_);
   hooks.read_map = std::bind_front(&Tables::read_map, &tables_);

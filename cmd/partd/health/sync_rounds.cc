@@ -1,10 +1,13 @@
 #include "cmd/partd/health/sync_rounds.h"
 
-#include <utility>
-
 namespace cantle::partd {
 
-void SyncRounds::close_batches(Fn close) {
+namespace {
+constexpr base::Duration kBusyLasts = std::chrono::milliseconds(10);
+}  // namespace
+
+void SyncRounds::close_batches(bool busy, Fn close) {
+  if (busy) busy_until_ = loop_.now() + kBusyLasts;
   begin_if_useful();
   if (step_ != Step::poll) return close();
   close_ = std::move(close);
@@ -17,7 +20,7 @@ void SyncRounds::start_sync(Fn start) {
 }
 
 void SyncRounds::begin_if_useful() {
-  if (step_ != Step::none || !fast_disk_) return;
+  if (step_ != Step::none || !fast_disk_ || loop_.now() >= busy_until_) return;
   if (cpu_.wants_sample(loop_.now())) cpu_.sample(loop_.now(), cpu_wait_());
   if (!cpu_.is_short()) return;
   step_ = Step::poll;

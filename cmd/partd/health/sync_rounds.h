@@ -1,7 +1,7 @@
 // SyncRounds: on a host that is short of CPU, makes the event loop and the journal thread take turns.
 //
 // Normally the loop keeps working during a sync. Without a spare CPU that gains nothing, and every message costs a
-// context switch and cold caches. The loop then works in rounds:
+// context switch and cold caches. While many writes are in progress, the loop then works in rounds:
 //
 //   1. poll the sockets twice more, so that more writes share the sync
 //   2. close the leaders' batches and send all output
@@ -13,6 +13,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <utility>
 
 #include "cmd/partd/health/logic/cpu_shortage.h"
 #include "lib/base/lifetime.h"
@@ -33,7 +34,7 @@ class SyncRounds final : public io::Flushable {
   SyncRounds& operator=(const SyncRounds&) = delete;
 
   // Steps 2 and 3. Outside a round, they call their argument at once. Otherwise it replaces the previous one.
-  void close_batches(Fn close);
+  void close_batches(bool busy, Fn close);
   void start_sync(Fn start);
   bool in_sync_step() const { return step_ == Step::sync; }
   void sync_finished(base::Duration took) { fast_disk_ = took < kSyncWaitMax; }
@@ -49,6 +50,7 @@ class SyncRounds final : public io::Flushable {
   std::function<base::Duration()> cpu_wait_;
   proto::health::CpuShortage cpu_;
   bool fast_disk_ = false;
+  base::Instant busy_until_{};
   Step step_ = Step::none;
   Fn close_, start_;
   base::Lifetime lifetime_;

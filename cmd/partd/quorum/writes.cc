@@ -336,7 +336,8 @@ void Writes::flush() {
   });
   if (to_close_.empty()) return;
   if (log_.group_commit().waits_for_sync(loop_.now(), requests_.size())) return on_batch_delayed_();
-  hooks_.close_batches(lifetime_.guard([this] { close_batches(); }));
+  hooks_.close_batches(log_.group_commit().wants_rounds(requests_.size()),
+                       lifetime_.guard([this] { close_batches(); }));
 }
 
 void Writes::close_batches() {

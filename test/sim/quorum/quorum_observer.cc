@@ -32,6 +32,7 @@ void QuorumObserver::attach() {
   probe.transfer_bytes = world_.transfer_bytes.value_or(200 + host_.process.random().below(2000));
   if (world_.chaos().forgets) probe.kept_room = {.most = 4096, .least = 256};
   if (host_.process.random().chance(0.5)) probe.group_commit.busy_writes = 2;  // simulations have few clients
+  probe.group_commit.round_writes = 1;
   replicas_ = &quorum->attach(std::move(probe));
   CHECK(replicas_->all().empty());
 }

@@ -30,9 +30,10 @@ TEST(CpuShortage, starts_at_a_third_of_the_time_and_ends_below_an_eighth) {
 }
 
 struct SyncRoundsTest : testing::Test, io::Flushable {
+  void TearDown() override { loop.forget(*this); }
   void flush() override { events += "send "; }
-  void close() {
-    rounds.close_batches([this] {
+  void close(bool busy = true) {
+    rounds.close_batches(busy, [this] {
       events += "close ";
       loop.flush_soon(*this);
     });
@@ -53,15 +54,14 @@ TEST_F(SyncRoundsTest, delays_nothing_while_there_is_a_spare_cpu) {
   close();
   sync();
   EXPECT_EQ(events, "close sync");
-  loop.forget(*this);
 }
 
 TEST_F(SyncRoundsTest, closes_batches_and_sends_output_before_it_waits_for_the_sync) {
   rounds.sync_finished(100us);
   for (int round = 0; round < 2; round++) {
     events.clear();
-    sync();
     close();
+    sync();
     loop.next_turn([this] {
       events += "request ";
       close();
@@ -75,8 +75,16 @@ TEST_F(SyncRoundsTest, closes_batches_and_sends_output_before_it_waits_for_the_s
 TEST_F(SyncRoundsTest, does_not_wait_for_a_slow_disk) {
   rounds.sync_finished(100us);
   rounds.sync_finished(kSyncWaitMax);
+  close();
   sync();
-  EXPECT_EQ(events, "sync");
+  EXPECT_EQ(events, "close sync");
+}
+
+TEST_F(SyncRoundsTest, delays_nothing_while_there_are_few_writes) {
+  rounds.sync_finished(100us);
+  close(false);
+  sync();
+  EXPECT_EQ(events, "close sync");
 }
 
 }  // namespace

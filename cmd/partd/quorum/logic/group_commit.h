@@ -18,6 +18,7 @@ class GroupCommit {
     size_t busy_writes;  // in progress on the server
     base::Duration fast_sync;
     uint32_t block_records;
+    size_t round_writes = 12;
   };
   static const Limits kDefaults;
   explicit GroupCommit(const Limits& limits = kDefaults) : limits_(limits) {}
@@ -28,6 +29,8 @@ class GroupCommit {
 
   // Whether the batches of all partitions should stay open until the next synced().
   bool waits_for_sync(base::Instant now, size_t writes) const;
+  // For SyncRounds. With fewer writes there is little to gather, and the delay of each message matters more.
+  bool wants_rounds(size_t writes) const { return writes >= limits_.round_writes; }
   // For Leader::flush().
   uint32_t min_records(size_t writes) const;
 
