@@ -137,9 +137,11 @@ void Participant::run(Job&& job) {
   const auto running = std::make_shared<Running>(std::move(job), wait_until);
   if (r == nullptr || running->job.request.since) return step(running);
   std::vector<std::string_view> keys;
-  keys.reserve(running->job.request.ops.size());
-  for (const auto& op : running->job.request.ops)
-    if (!model::is_blind_write(op)) keys.emplace_back(op.key);
+  for (const auto& op : running->job.request.ops) {
+    if (model::is_blind_write(op)) continue;
+    keys.reserve(running->job.request.ops.size());
+    keys.emplace_back(op.key);
+  }
   engine_.prefetch(r->partition, keys);
   std::erase_if(keys, [&](std::string_view key) { return !engine_.needs_disk(r->partition, key); });
   if (keys.empty()) return step(running);

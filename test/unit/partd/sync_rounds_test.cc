@@ -27,6 +27,8 @@ TEST(CpuShortage, starts_at_a_third_of_the_time_and_ends_below_an_eighth) {
   EXPECT_FALSE(short_after(15ms));
   EXPECT_TRUE(short_after(90ms));
   EXPECT_FALSE(short_after(90ms, 10s));  // after an idle period
+  cpu.sample(now = now + 100ms, {});     // a failed reading
+  EXPECT_FALSE(short_after(10ms));
 }
 
 struct SyncRoundsTest : testing::Test, io::Flushable {

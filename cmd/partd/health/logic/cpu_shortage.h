@@ -16,6 +16,7 @@ class CpuShortage {
   // `waited` is the loop's total time in the kernel's run queue. A shortage starts at a third of the elapsed time. It
   // lasts down to an eighth, because SyncRounds then roughly halves the wait.
   void sample(base::Instant now, base::Duration waited) {
+    if (waited < waited_) waited = waited_;  // a failed reading is zero
     short_ = (waited - waited_) * (short_ ? 8 : 3) >= now - sampled_at_;
     sampled_at_ = now;
     waited_ = waited;
