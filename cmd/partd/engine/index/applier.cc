@@ -15,10 +15,13 @@ namespace {
 
 constexpr base::Duration kStreamPause = std::chrono::milliseconds(100);  // without a block: the stream has ended
 constexpr base::Duration kApplyGapMax = std::chrono::seconds(10);
-constexpr int kBusyAgeFactor = 4;
+constexpr int kBusyAgeFactor = 6;
 constexpr uint64_t kBusyMemtableBytes = uint64_t{1} << 20;
 constexpr uint64_t kSlicePartRecords = 1024, kSlicePartBytes = uint64_t{512} << 10;
 constexpr base::Duration kSlicePartPause = std::chrono::milliseconds(4), kSlowStep = std::chrono::milliseconds(200);
+
+// A flush is paced while the memtable and the unapplied journal are smaller than this.
+uint64_t paced_max(const EngineConfig& config) { return config.overlay_bytes / 4 * 3; }
 
 // LMDB reuses the pages that a transaction freed only after a later commit. In a full map, no slice may fit without
 // those pages, so a minimal transaction goes first.
@@ -42,7 +45,8 @@ void Applier::maybe_seal() {
   // Under heavy writes, each flush rewrites the same pages and the rows of every partition and client. So it waits
   // longer, but starts while the memtable has enough room for it to be paced.
   const bool busy = writes_continue() && memtable_.active_bytes() >= kBusyMemtableBytes &&
-                    memtable_.active_bytes() < env_.config.overlay_bytes / 4 && !health_.wants_space();
+                    memtable_.active_bytes() < paced_max(env_.config) / 2 &&
+                    memtable_.backlog() < env_.config.overlay_bytes / 2 && !health_.wants_space();
   const bool old = now - memtable_.active_since() >= env_.config.overlay_age * (busy ? kBusyAgeFactor : 1) &&
                    now - apply_ended_ >= std::min(apply_took_, kApplyGapMax);
   const bool asked = !drains_.empty() && (drains_.front().mark > sealed_n_ || drains_.front().flushes > flushes_) &&
@@ -55,10 +59,9 @@ bool Applier::writes_continue() const { return env_.clock.now() - queue_.last_bl
 // While there is room, slices are spread out: the journal's syncs go first. What a stream has left behind is worked
 // off as soon as it pauses.
 bool Applier::may_pause() const {
-  const bool room =
-      memtable_.overlay_bytes() < env_.config.overlay_bytes / 2 && memtable_.backlog() < backlog_max() / 2;
+  const bool room = memtable_.overlay_bytes() < paced_max(env_.config) && memtable_.backlog() < backlog_max() / 2;
   return drains_.empty() && !health_.closing() && !health_.low_space() && room &&
-         ((journal_.streaming() && writes_continue()) || memtable_.backlog() < env_.config.overlay_bytes / 2);
+         ((journal_.streaming() && writes_continue()) || memtable_.backlog() < paced_max(env_.config));
 }
 
 // A sync of the journal waits for the pages that the index is writing. While clients wait for such syncs, a slice is

@@ -31,13 +31,30 @@ class FlushTest : public ::testing::Test {
   Store s;
 };
 
-TEST_F(FlushTest, continuous_writes_are_flushed_after_four_seconds_in_small_commits) {
-  keep_writing(3950);
+TEST_F(FlushTest, continuous_writes_are_flushed_after_six_seconds_in_small_commits) {
+  keep_writing(5950);
   EXPECT_EQ(applied(), 0U);
   const auto commits = s.files.commits;
   keep_writing(100);
   EXPECT_EQ(applied(), kRecords);
   EXPECT_GE(s.files.commits - commits, 3U);
+}
+
+TEST_F(FlushTest, continuous_writes_are_flushed_from_three_eighths_of_the_memtable_in_small_commits) {
+  uint64_t records = kRecords;
+  const auto fill_to = [&](uint64_t bytes) {
+    while (s.engine->status().overlay_bytes < bytes) {
+      for (int n = 0; n < 50; n++) ASSERT_TRUE(s.write(1, std::to_string(records++), std::string(900, 'v')));
+      s.pass(std::chrono::milliseconds(20));
+      ASSERT_EQ(applied(), 0U);
+    }
+  };
+  fill_to(5700 << 10);
+  const auto commits = s.files.commits;
+  for (int n = 0; n < 500; n++) ASSERT_TRUE(s.write(1, std::to_string(records++), std::string(900, 'v')));
+  keep_writing(500);
+  EXPECT_GT(applied(), records - 500);
+  EXPECT_GE(s.files.commits - commits, 8U);
 }
 
 TEST_F(FlushTest, a_pause_in_the_writes_starts_the_flush) {
