@@ -22,6 +22,7 @@ base::Result<proto::quorum::Leader::Placed> LogWriter::build(const Replica& r, c
   TRY_ASSIGN(const auto header, engine_.build(r.partition, {e.kind, e.epoch, e.commit, true}, payload, done));
   const proto::quorum::Leader::Placed placed{header.first, point_of(header), payload.size()};
   group_commit_.appended(loop_.now());
+  group_commit_.note_block_size(payload.size());
   auto& blocks = kept_[r];
   if (!blocks) blocks = std::make_unique<std::map<model::Lsn, Built>>();
   const auto& block = (*blocks)[header.last()] = {header, std::move(payload)};

@@ -19,6 +19,7 @@ class GroupCommit {
     base::Duration fast_sync;
     uint32_t block_records;
     size_t round_writes = 12;
+    size_t round_block_bytes = size_t{8} << 10;
   };
   static const Limits kDefaults;
   explicit GroupCommit(const Limits& limits = kDefaults) : limits_(limits) {}
@@ -26,11 +27,15 @@ class GroupCommit {
   // A leader's block has entered the journal; the oldest such block is durable or has failed.
   void appended(base::Instant now) { unsynced_.push_back(now); }
   void synced(base::Instant now);
+  void note_block_size(size_t bytes) { mean_block_bytes_ = (mean_block_bytes_ * 7 + bytes) / 8; }
 
   // Whether the batches of all partitions should stay open until the next synced().
   bool waits_for_sync(base::Instant now, size_t writes) const;
   // For SyncRounds. With fewer writes there is little to gather, and the delay of each message matters more.
-  bool wants_rounds(size_t writes) const { return writes >= limits_.round_writes; }
+  // Large blocks already share a sync well, and gain more if the loop works during it.
+  bool wants_rounds(size_t writes) const {
+    return writes >= limits_.round_writes && mean_block_bytes_ < limits_.round_block_bytes;
+  }
   // For Leader::flush().
   uint32_t min_records(size_t writes) const;
 
@@ -38,6 +43,7 @@ class GroupCommit {
   Limits limits_;
   std::deque<base::Instant> unsynced_;
   base::Duration last_sync_{};
+  size_t mean_block_bytes_ = 0;
 };
 
 }  // namespace cantle::proto::quorum

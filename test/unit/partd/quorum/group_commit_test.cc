@@ -33,5 +33,16 @@ TEST(GroupCommit, nothing_waits_from_a_slow_sync_until_a_fast_one) {
   EXPECT_TRUE(group.waits_for_sync(now + 51ms, 8));
 }
 
+TEST(GroupCommit, rounds_are_for_many_writes_in_small_blocks) {
+  GroupCommit group;
+  EXPECT_FALSE(group.wants_rounds(11));
+  EXPECT_TRUE(group.wants_rounds(12));
+  for (int n = 0; n < 10; n++) group.note_block_size(100 << 10);
+  group.note_block_size(100);
+  EXPECT_FALSE(group.wants_rounds(12));
+  for (int n = 0; n < 20; n++) group.note_block_size(1000);
+  EXPECT_TRUE(group.wants_rounds(12));
+}
+
 }  // namespace
 }  // namespace cantle::proto::quorum
