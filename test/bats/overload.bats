@@ -44,8 +44,9 @@ hold() {
   done
   awaited() { (($(count_of p1 journal_syncs_awaited) > 20)); }
   wait_for 60 awaited
-  sync_delay 6000 p1
-  run ! partc put q other v --timeout 500ms
+  sync_delay -6000 p1 # only a sync that the event loop waits for
+  stalled() { ! partc put q other v --timeout 1s; }
+  wait_for 60 stalled
   run -0 partc get q k --timeout 3s
   assert_output before
   sync_delay 0 p1

@@ -1,5 +1,6 @@
 // A library for LD_PRELOAD that simulates slow disks. While the file DIR.sync-ms contains a number, every fsync and
-// fdatasync in or below the directory DIR takes that many milliseconds longer.
+// fdatasync in or below the directory DIR takes that many milliseconds longer. A negative number delays only the syncs
+// that start while the main thread waits on a futex.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <limits.h>
@@ -27,8 +28,18 @@ static long delay_ms(int fd) {
   return 0;
 }
 
+static int main_thread_waits(void) {
+  FILE* file = fopen("/proc/self/syscall", "re");
+  if (!file) return 0;
+  long call;
+  const int waits = fscanf(file, "%ld", &call) == 1 && call == SYS_futex;
+  fclose(file);
+  return waits;
+}
+
 static int delayed(long call, int fd) {
-  const long ms = delay_ms(fd);
+  long ms = delay_ms(fd);
+  if (ms < 0) ms = main_thread_waits() ? -ms : 0;
   struct timespec left = {ms / 1000, ms % 1000 * 1000000};
   while (ms > 0 && nanosleep(&left, &left) != 0 && errno == EINTR) continue;
   return (int)syscall(call, fd);
