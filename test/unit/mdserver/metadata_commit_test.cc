@@ -89,6 +89,11 @@ TEST_F(MetadataCommitTest, swaps_once_a_majority_has_stored) {
   EXPECT_EQ(step(Tick{at(20000)}), Effects{});
 }
 
+TEST_F(MetadataCommitTest, a_create_does_not_start_from_a_cached_config) {
+  make({}, true);
+  EXPECT_EQ(step(Proposed{at(0)}), Effects{Read{true}});
+}
+
 TEST_F(MetadataCommitTest, a_vote_of_a_server_that_is_not_listed_does_not_count) {
   to_storing();
   stored(A);

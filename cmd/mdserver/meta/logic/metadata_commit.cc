@@ -42,7 +42,8 @@ void MetadataCommit::on(const Proposed& in, Effects& out) {
   if (phase_ != Phase::idle) return;
   if (in.now >= request_.deadline) return give_up(in.now, out);
   enter(Phase::reading);
-  out.emplace_back(Read{.fresh = false});
+  // A cached TableConfig may be that of a removed table, which would make its name look taken.
+  out.emplace_back(Read{.fresh = request_.creates});
 }
 
 void MetadataCommit::start_over(Effects& out) {
