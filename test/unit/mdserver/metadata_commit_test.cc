@@ -124,9 +124,21 @@ TEST_F(MetadataCommitTest, another_base_than_the_one_named_is_a_conflict) {
   make(model::TxnId::draw(random_));
   step(Proposed{at(0)});
   step(ConfigRead{at(1), read(config(base_, 7))});
-  const auto out = step(Loaded{at(2), base_});
+  EXPECT_EQ(step(Loaded{at(2), base_}), Effects{Read{true}});
+  step(ConfigRead{at(3), read(config(base_, 7))});
+  const auto out = step(Loaded{at(4), base_});
   EXPECT_EQ(outcome(out), "CONFLICT");
   EXPECT_EQ(find<Reply>(out)->outcome.error().detail, to_string(base_->txnid));
+}
+
+TEST_F(MetadataCommitTest, a_base_newer_than_the_cached_config_is_no_conflict) {
+  const auto current = next(base_);
+  make(current->txnid);
+  step(Proposed{at(0)});
+  step(ConfigRead{at(1), read(config(base_, 7))});
+  EXPECT_EQ(step(Loaded{at(2), base_}), Effects{Read{true}});
+  step(ConfigRead{at(3), read(config(current, 8))});
+  EXPECT_EQ(count<Build>(step(Loaded{at(4), current})), 1U);
 }
 
 TEST_F(MetadataCommitTest, an_invalid_change_stores_nothing) {
@@ -134,7 +146,10 @@ TEST_F(MetadataCommitTest, an_invalid_change_stores_nothing) {
   step(Proposed{at(0)});
   step(ConfigRead{at(1), read(config(base_, 7))});
   step(Loaded{at(2), base_});
-  const auto out = step(Built{at(3), base::fail(Code::invalid, "rule cover")});
+  EXPECT_EQ(step(Built{at(3), base::fail(Code::invalid, "rule cover")}), Effects{Read{true}});
+  step(ConfigRead{at(4), read(config(base_, 7))});
+  step(Loaded{at(5), base_});
+  const auto out = step(Built{at(6), base::fail(Code::invalid, "rule cover")});
   EXPECT_EQ(out.size(), 1U);
   EXPECT_EQ(outcome(out), "INVALID");
 }

@@ -43,12 +43,20 @@ void MetadataCommit::on(const Proposed& in, Effects& out) {
   if (in.now >= request_.deadline) return give_up(in.now, out);
   enter(Phase::reading);
   // A cached TableConfig may be that of a removed table, which would make its name look taken.
-  out.emplace_back(Read{.fresh = request_.creates});
+  read_fresh_ = request_.creates;
+  out.emplace_back(Read{.fresh = read_fresh_});
 }
 
 void MetadataCommit::start_over(Effects& out) {
   enter(Phase::reading);
+  read_fresh_ = true;
   out.emplace_back(Read{.fresh = true});
+}
+
+// No compare-and-swap checks a refusal, so it must not rest on a cached TableConfig.
+void MetadataCommit::refuse(base::Error error, Effects& out) {
+  if (!read_fresh_) return start_over(out);
+  reply(base::fail(std::move(error)), out);
 }
 
 void MetadataCommit::look(Effects& out) {
@@ -161,7 +169,7 @@ void MetadataCommit::base_loaded(const MapPtr& map, Effects& out) {
                                                 ", not at the requested base transaction; reload the partition map");
     error.txnseq = map->txnseq.value;
     error.detail = to_string(map->txnid);
-    return reply(base::fail(std::move(error)), out);
+    return refuse(std::move(error), out);
   }
   build(out);
 }
@@ -177,7 +185,7 @@ void MetadataCommit::build(Effects& out) {
 
 void MetadataCommit::on(const Built& in, Effects& out) {
   if (phase_ != Phase::building) return;
-  if (!in.file) return reply(base::fail(in.file.error()), out);
+  if (!in.file) return refuse(in.file.error(), out);
   built_ = *in.file;
   enter(Phase::storing);
   store_where_missing(out);

@@ -177,6 +177,7 @@ class MetadataCommit {
 
   void enter(Phase phase);
   void start_over(commit::Effects& out);
+  void refuse(base::Error error, commit::Effects& out);
   void look(commit::Effects& out);
   void begin_on(base::Instant now, const std::optional<VersionedConfig>& read, commit::Effects& out);
   void look_at(base::Instant now, const std::optional<VersionedConfig>& read, commit::Effects& out);
@@ -203,6 +204,7 @@ class MetadataCommit {
   std::set<model::ServerId> stored_, asked_;
   bool ambiguous_ = false;  // a swap at config_.version is out whose answer was lost
   bool out_of_time_ = false;
+  bool read_fresh_ = false;
 };
 
 }  // namespace cantle::proto
