@@ -43,7 +43,7 @@ void Applier::maybe_seal() {
   // Under load each round is at least as long as the one before took: larger halves rewrite fewer pages for a record.
   const auto now = env_.clock.now();
   // Under heavy writes, each flush rewrites the same pages and the rows of every partition and client. So it waits
-  // longer, but starts while the memtable has enough room for it to be paced.
+  // longer, but starts while the memtable has enough room for it to be paced. Large values count only in the backlog.
   const bool busy = writes_continue() && memtable_.active_bytes() >= kBusyMemtableBytes &&
                     memtable_.active_bytes() < paced_max(env_.config) / 2 &&
                     memtable_.backlog() < env_.config.overlay_bytes / 2 && !health_.wants_space();
