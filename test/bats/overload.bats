@@ -33,6 +33,7 @@ hold() {
 
 @test "a server that is short of CPU waits for syncs, but not for a stalled disk" {
   [ -r /proc/self/schedstat ] || skip "needs the kernel's scheduler statistics"
+  [ -e /proc/self/syscall ] || skip "needs /proc/self/syscall"
   timeout 1 dd if=/dev/zero of="$BATS_TEST_TMPDIR/probe" bs=4k count=200 oflag=dsync || skip "needs a fast disk"
   with_slow_disks cluster_up --servers 1 --mdservers 1
   zkctl table create q --replication quorum --replicas 1
