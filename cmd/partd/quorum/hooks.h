@@ -28,7 +28,6 @@ struct QuorumHooks {
   // A transaction's request that waited for a leader.
   std::function<void(std::string_view method, std::string_view params, rpc::Responder responder)> txn;
   std::function<bool()> get_on_loop;  // false: this turn waits for the disk, read on a thread
-  std::function<void(bool busy, std::function<void()>)> close_batches;  // SyncRounds::close_batches()
   std::function<bool(const model::ServerId&)> live;
   // The table's map as it is after a sync begun now.
   std::function<void(const std::string& table,
@@ -47,6 +46,8 @@ struct QuorumHooks {
   std::function<void(const std::string& table, model::Level, const std::vector<model::RowVersion>&,
                      std::function<void(base::Status)>)>
       confirm_expiry;
+  // SyncRounds::close_batches(). The default closes them at once.
+  std::function<void(bool busy, std::function<void()>)> close_batches = [](bool, const auto& close) { close(); };
 };
 
 }  // namespace cantle::partd
