@@ -10,11 +10,11 @@ using base::ok;
 
 void Checkpoints::maybe_checkpoint(base::Instant now) {
   const bool moved = catalog_.index_applied() != checkpointed_ || image_due();
-  // A segment can be reused only when both roots are past it.
+  // A segment can be reused only when both roots are past it, so the older root must catch up after writes stop.
   const Root* older = superblock_.roots().older();
-  const bool frees_segment = health_.wants_space() && older != nullptr &&
-                             (older->applied.segment < catalog_.index_applied().segment || image_due());
-  const bool due = frees_segment || (moved && now - last_checkpoint_ >= env_.config.checkpoint_interval);
+  const bool behind = older != nullptr && older->applied.segment < catalog_.index_applied().segment;
+  const bool frees_segment = health_.wants_space() && older != nullptr && (behind || image_due());
+  const bool due = frees_segment || ((moved || behind) && now - last_checkpoint_ >= env_.config.checkpoint_interval);
   if (due && !superblock_.checkpointing() && !health_.closing()) checkpoint(false, nullptr);
 }
 

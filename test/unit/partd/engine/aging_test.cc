@@ -247,6 +247,20 @@ TEST(BlockIndex, stays_within_its_budget) {
   EXPECT_FALSE(index.find(first));
 }
 
+TEST(Retention, frees_the_journal_when_writes_stop_after_a_burst) {
+  for (const auto mode : {LogMode::push, LogMode::quorum}) {
+    AgedStore s(mode, 1, [](EngineConfig& c) { c.retention_bytes = 1; });
+    s.settle();
+    for (int i = 0; i < 20; i++) s.add(1, std::string(s.config.segment_bytes / 4, 'x'));
+    s.settle();
+    const auto head = s.engine->status().head;
+    ASSERT_GT(head.segment, 4U);
+    EXPECT_EQ(s.engine->status().oldest_segment, head.segment);
+    s.settle();
+    EXPECT_EQ(s.engine->status().head, head) << "an idle server keeps writing checkpoints";
+  }
+}
+
 TEST(Retention, keeps_a_segment_for_a_log_outside_its_sample) {
   AgedStore s(LogMode::push, 250);
   for (int round = 0; round < 300; round++) {
