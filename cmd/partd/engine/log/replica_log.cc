@@ -38,6 +38,7 @@ void Log::block_durable(const BlockHeader& h) {
 }
 
 void Log::reshape_durable(const LogPoint& start) {
+  if (start.lsn > end().lsn) return;  // this log did not begin with that split or merge
   if (quorum_) return quorum_->reshape_durable(start);
   if (durable_.lsn < start.lsn) durable_ = start;
 }

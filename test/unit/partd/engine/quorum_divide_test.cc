@@ -494,6 +494,38 @@ TEST(QuorumDivide, children_of_a_lost_index_know_that_they_are_not_whole) {
   }
 }
 
+// Crashes the store, appends the note to its journal and opens it again.
+base::Status recover_with(DividedStore& s, const DivideNote& note) {
+  const auto head = s.engine->status().head;
+  s.kill();
+  s.disk.crash();
+  Frame frame;
+  frame.at = head;
+  frame.group = head.sequence;
+  frame.header.kind = model::BlockKind::divide;
+  frame.header.partition = note.parent;
+  frame.header.region = {1};
+  const auto payload = encode_note(note);
+  wire::seal_block(frame.header, payload);
+  std::string start(kFrameAndHeader, '\0');
+  encode_frame(frame, start.data());
+  s.disk.bytes(segment_path(head.segment)).replace(head.offset, start.size() + payload.size(), start + payload);
+  return s.open();
+}
+
+TEST(QuorumDivide, a_split_of_an_unknown_parent_does_not_move_an_existing_log) {
+  DividedStore s;
+  s.write("a", "1");
+  const auto end = s.log().end;
+  DivideNote note;
+  note.parent = partition(8);
+  note.at = {end.epoch, {end.lsn.value + 100}, 0};
+  note.low = {partition(1), {2}, assignment(2)};
+  ASSERT_TRUE(recover_with(s, note));
+  EXPECT_EQ(s.log().end, end);
+  EXPECT_EQ(s.log().durable, end);
+}
+
 // With a right checksum, so that only we can have written it: nothing is made of it, and the store says so.
 TEST(QuorumDivide, a_note_that_no_divide_writes_is_refused_by_recovery) {
   const auto note_of = [](DividedStore& s) {
@@ -526,21 +558,7 @@ TEST(QuorumDivide, a_note_that_no_divide_writes_is_refused_by_recovery) {
     s.cut();
     auto note = note_of(s);
     twist(note);
-    const auto head = s.engine->status().head;
-    s.kill();
-    s.disk.crash();
-    Frame frame;
-    frame.at = head;
-    frame.group = head.sequence;
-    frame.header.kind = model::BlockKind::divide;
-    frame.header.partition = note.parent;
-    frame.header.region = {1};
-    const auto payload = encode_note(note);
-    wire::seal_block(frame.header, payload);
-    std::string start(kFrameAndHeader, '\0');
-    encode_frame(frame, start.data());
-    s.disk.bytes(segment_path(head.segment)).replace(head.offset, start.size() + payload.size(), start + payload);
-    const auto opened = s.open();
+    const auto opened = recover_with(s, note);
     if (*what == '\0') {
       ASSERT_TRUE(opened) << base::to_string(opened.error());
       EXPECT_TRUE(s.engine->find(partition(2)) && s.engine->find(partition(3)));
