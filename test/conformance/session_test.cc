@@ -212,6 +212,7 @@ TEST_P(Registered, what_was_removed_comes_back_and_what_was_changed_is_mended) {
   bool withdrawn = false;
   m.registration.withdraw([&] { withdrawn = true; });
   EVENTUALLY(withdrawn);
+  EXPECT_TRUE(other->sync("/"));  // its server may not have applied the deletes yet
   EXPECT_FALSE(other->exists("/a"));
   EXPECT_FALSE(other->exists("/v"));
 }
@@ -231,7 +232,9 @@ TEST_P(Registered, a_younger_life_under_our_id_is_not_fought) {
   loop_.run_for(1500ms, [] { return false; });
   EXPECT_TRUE(young.registration.registered());
   EXPECT_FALSE(old.registration.registered());
-  EXPECT_EQ(young.session->session_id(), open()->exists("/a")->ephemeral_owner);
+  const auto other = open();
+  EXPECT_TRUE(other->sync("/"));
+  EXPECT_EQ(young.session->session_id(), other->exists("/a")->ephemeral_owner);
   young.session.reset();  // it goes; then the old one may
   EVENTUALLY(old.registration.registered());
 }
