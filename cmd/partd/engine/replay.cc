@@ -73,16 +73,19 @@ base::Result<Lineage> read_lineage(Disk& disk, const JournalScan& base_scan) {
 }
 
 // A note that no divide writes, though its checksum is right: what it makes of the parent would be no copies.
-base::Status check_note(const Log& log, const DivideNote& note) {
+// `parent` is null in a rebuild, which knows only the children.
+base::Status check_note(const Log* parent, const DivideNote& note) {
   const auto bad = [&](const char* why) {
     return base::fail(Code::corrupt, "journal: the split of partition " + to_string(note.parent) + " " + why);
   };
-  if (!log.row().interval.contains(note.point) || note.point == log.row().interval.begin)
-    return bad("has a split point outside the partition");
+  if (parent != nullptr) {
+    if (!parent->row().interval.contains(note.point) || note.point == parent->row().interval.begin)
+      return bad("has a split point outside the partition");
+    if (note.log.has_value() != (parent->quorum() != nullptr)) return bad("has the wrong replication mode");
+  }
   if (note.low.partition == note.parent || note.high.partition == note.parent ||
       note.low.partition == note.high.partition)
     return bad("does not have two distinct children");
-  if (note.log.has_value() != (log.quorum() != nullptr)) return bad("has the wrong replication mode");
   if (!note.log) return ok();
   const auto& epochs = note.log->epochs;
   for (size_t n = 0; n < epochs.size(); n++)
@@ -329,8 +332,7 @@ base::Status Replay::quorum(Log& log, const Frame& frame, std::string_view paylo
     q.seal(h.epoch);
     e_.tails.quorum_durable(log, frame, "", nullptr);
   } else if (h.kind == BlockKind::truncate) {
-    if (h.prev_lsn < q.tail().visible().lsn &&
-        !q.needs_snapshot()) {  // what is committed is never cut: something is wrong with the journal
+    if (h.prev_lsn < q.tail().visible().lsn) {  // what is committed is never cut: something is wrong with the journal
       doubt(log, frame.at.sequence);
       e_.memtable.note_frame(frame);
       return ok();
@@ -431,7 +433,7 @@ void Replay::follow(const Frame& frame, std::string_view payload) {
 base::Status Replay::divide(const DivideNote& note, const JournalPosition& at) {
   Log* log = e_.catalog.find_log(note.parent);
   if (log != nullptr && log->row().assignment == note.assignment) {
-    TRY(check_note(*log, note));
+    TRY(check_note(log, note));
     if (log->quorum())
       TRY(quorum_end(*log, note.at));
     else if (log->end() != note.at)
@@ -446,6 +448,7 @@ base::Status Replay::divide(const DivideNote& note, const JournalPosition& at) {
     return ok();
   }
   if (!rebuild_) return ok();
+  TRY(check_note(nullptr, note));
   // The children are there from the start: their logs begin where the parent's ended, whole if that was.
   const bool whole = lineage_.whole_to(note.parent, note.at);
   for (const auto& child : {note.low.partition, note.high.partition}) {
@@ -508,7 +511,7 @@ base::Status Replay::quorum_end(Log& log, const model::LogPoint& at) {
 
 // The index is made anew, and what the log goes on from is no more: it has what lies behind the divide or the merge.
 void Replay::begun_lost(Log& log, const model::LogPoint& start, const DivideLog* as, bool whole) {
-  log.start_at(start, as);
+  if (!log.quorum() || log.end().lsn <= start.lsn) log.start_at(start, as);  // a quorum log never moves back
   if (!whole || log.quorum()) doubt(log, UINT64_MAX);
 }
 

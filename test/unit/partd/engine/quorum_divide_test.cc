@@ -513,17 +513,48 @@ base::Status recover_with(DividedStore& s, const DivideNote& note) {
   return s.open();
 }
 
-TEST(QuorumDivide, a_split_of_an_unknown_parent_does_not_move_an_existing_log) {
-  DividedStore s;
-  s.write("a", "1");
-  const auto end = s.log().end;
+// Names the existing partition 1 as a child.
+DivideNote split_of_unknown_parent(uint64_t lsn) {
   DivideNote note;
   note.parent = partition(8);
-  note.at = {end.epoch, {end.lsn.value + 100}, 0};
+  note.at = {{1}, {lsn}, 0};
   note.low = {partition(1), {2}, assignment(2)};
-  ASSERT_TRUE(recover_with(s, note));
-  EXPECT_EQ(s.log().end, end);
-  EXPECT_EQ(s.log().durable, end);
+  return note;
+}
+
+TEST(QuorumDivide, a_split_of_an_unknown_parent_does_not_move_an_existing_log) {
+  for (const bool rebuild : {false, true}) {
+    DividedStore s;
+    s.write("a", "1");
+    const auto end = s.log().end;
+    if (rebuild) s.files.damaged = "lost";
+    ASSERT_TRUE(recover_with(s, split_of_unknown_parent(rebuild ? 1 : 100)));
+    EXPECT_EQ(s.log().end, end) << rebuild;
+    EXPECT_EQ(s.log().durable, end) << rebuild;
+    EXPECT_EQ(s.log().whole, !rebuild);
+  }
+}
+
+TEST(QuorumDivide, a_rebuild_checks_the_epochs_in_a_split_of_an_unknown_parent) {
+  DividedStore s;
+  auto note = split_of_unknown_parent(100);
+  note.log = DivideLog{{{{1}, {1}}, {{1}, {1}}}, 0, 1};
+  s.files.damaged = "lost";
+  const auto opened = recover_with(s, note);
+  ASSERT_FALSE(opened);
+  EXPECT_EQ(opened.error().code, Code::corrupt);
+}
+
+TEST(QuorumDivide, a_rebuild_does_not_truncate_a_log_before_its_split) {
+  DividedStore s;
+  ASSERT_TRUE(recover_with(s, split_of_unknown_parent(100)));
+  const auto keep = s.log().end;
+  ASSERT_TRUE(s.build(1, "a", "1"));
+  ASSERT_TRUE(s.truncate(keep));
+  s.files.damaged = "lost";
+  s.lose_power();
+  EXPECT_FALSE(s.log().whole);
+  EXPECT_LE(s.log().visible, s.log().end.lsn);
 }
 
 // With a right checksum, so that only we can have written it: nothing is made of it, and the store says so.
