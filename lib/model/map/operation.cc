@@ -67,6 +67,8 @@ static base::Status apply_redis_format(Metadata& file, const std::string& value)
 base::Status apply(Draft& draft, const ops::CreateTable& op) {
   auto& file = draft.file;
   if (op.keyspace < Keyspace::range || op.keyspace > Keyspace::space8) return refused("supported", "unknown keyspace");
+  if (op.replication != Replication::push && op.replication != Replication::quorum)
+    return refused("supported", "unknown replication mode; use 1 (push) or 2 (quorum)");
   if ((op.keyspace == Keyspace::hash) != op.options.contains(std::string(kHashOption)))
     return refused("supported", "option hash is required for a hash table and not allowed for other tables");
   if (op.partitions.empty() || op.partitions.size() > kPartitionsAtCreation)

@@ -16,7 +16,8 @@ namespace cantle::model {
 namespace {
 
 constexpr std::string_view kOptionPrefix = "option.";
-constexpr size_t kConfigMax = 100000;  // bytes
+constexpr size_t kConfigMax = 100000;     // bytes
+constexpr size_t kOptionValueMax = 4096;  // bytes; a METADATA file cannot hold more
 constexpr size_t kMembersMax = 99;
 constexpr std::array<std::string_view, 10> kKeyspaceNames = {"range",   "hash",    "space:1", "space:2", "space:3",
                                                              "space:4", "space:5", "space:6", "space:7", "space:8"};
@@ -254,6 +255,13 @@ base::Status validate_rack_list(std::string_view list) {
   return base::fail(std::move(error));
 }
 
+base::Status value_too_long(std::string_view name) {
+  base::Error error(base::Code::invalid, "option " + std::string(name) + ": the value is too long (limit " +
+                                             std::to_string(kOptionValueMax) + " bytes); shorten it");
+  error.detail = "options";
+  return base::fail(std::move(error));
+}
+
 base::Status validate_number(const OptionRule& rule, std::string_view value) {
   if (const auto n = parse_scaled(value); n && *n >= rule.min && *n <= rule.max) return base::ok();
   const auto range = rule.max == UINT64_MAX ? "of at least " + std::to_string(rule.min)
@@ -275,6 +283,7 @@ base::Status validate_option(std::string_view name, std::string_view value) {
     if (name == kRestoringOption && !parse_restore_marker(value))
       return base::fail(base::Code::invalid, "option restoring is set by partc restore, and can only be unset");
     if (name == kRestoringOption) return base::ok();
+    if (value.size() > kOptionValueMax) return value_too_long(name);
     if (rule.duration) return validate_duration(rule, value);
     if (rule.values.empty()) return validate_number(rule, value);
     if (std::find(rule.values.begin(), rule.values.end(), value) != rule.values.end()) return base::ok();

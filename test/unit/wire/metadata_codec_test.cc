@@ -35,6 +35,38 @@ model::Metadata big(size_t partitions, uint64_t seed = 3) {
   return RandomTable(seed, {.servers = 5, .replicas = 3, .partitions = partitions}).current();
 }
 
+TEST(MetadataCodec, a_table_is_created_only_with_modes_that_can_be_decoded) {
+  RandomTable table(3);
+  const auto context = model::ApplyContext{table.context().txnid, table.context().change, {}};
+  size_t created = 0;
+  for (uint8_t keyspace = 0; keyspace < 16; keyspace++)
+    for (uint8_t replication = 0; replication < 16; replication++) {
+      auto create = table.create();
+      std::get<model::ops::CreateTable>(create[0]).keyspace = model::Keyspace{keyspace};
+      std::get<model::ops::CreateTable>(create[0]).replication = model::Replication{replication};
+      const auto map = model::apply(nullptr, create, context);
+      if (!map) continue;
+      created++;
+      EXPECT_TRUE(decode_whole_map(encode_whole_map(*map))) << +keyspace << " " << +replication;
+    }
+  EXPECT_EQ(created, 18U);  // a hash table would need its option
+}
+
+TEST(MetadataCodec, an_option_is_set_only_if_it_can_be_decoded) {
+  RandomTable table(3);
+  const auto set = [&](const std::string& name, const std::string& value, size_t padded_size) {
+    const std::vector<model::Operation> change{
+        model::ops::SetOption{name, std::string(padded_size - value.size(), '0') + value}};
+    return model::apply(&table.current(), change, table.context());
+  };
+  for (const auto& [name, value] : {std::pair{"move_copies", "7"}, std::pair{"ttl", "7s"}}) {
+    EXPECT_TRUE(decode_whole_map(encode_whole_map(set(name, value, 4096).value()))) << name;
+    const auto refused = set(name, value, 4097);
+    ASSERT_FALSE(refused) << name;
+    EXPECT_EQ(refused.error().code, Code::invalid);
+  }
+}
+
 TEST(MetadataCodec, a_shared_file_still_needs_all_its_nodes) {
   const auto encoded = encode_next(nullptr, std::make_shared<const model::Metadata>(big(300)));
   Nodes nodes;
