@@ -172,9 +172,9 @@ void Quorum::turn_by(base::Instant next) {
 
 // --- status ----------------------------------------------------------------------------------------
 
-std::vector<Quorum::ReplicaStatus> Quorum::replicas() const {
+std::vector<Quorum::ReplicaStatus> Quorum::replicas(std::string_view table) const {
   std::vector<ReplicaStatus> all;
-  for (auto& copy : tables_.copies()) {
+  for (auto& copy : tables_.copies(table)) {
     ReplicaStatus s;
     const auto& held = copy.held;
     if (const auto* r = replicas_.find(held.partition); r != nullptr && r->assignment == held.assignment)

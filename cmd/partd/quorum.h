@@ -111,7 +111,7 @@ class Quorum {
     proto::quorum_tables::CopyStatus copy;
     std::optional<proto::quorum::ReplicaStatus> replica;  // nothing: it takes no part
   };
-  std::vector<ReplicaStatus> replicas() const;
+  std::vector<ReplicaStatus> replicas(std::string_view table = {}) const;  // empty: of all tables
   // For the answer to `status`.
   std::optional<model::StatusQuorum> status_of(const model::PartitionId& partition) const;
   const quorum::Elections& elections() const { return elections_; }

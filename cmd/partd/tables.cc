@@ -98,9 +98,10 @@ std::set<model::ServerId> Tables::partners() const {
 }
 
 // Of a quorum table: role as its replica sees it, where that takes part.
-std::vector<push::CopyStatus> Tables::copies() const {
+std::vector<push::CopyStatus> Tables::copies(std::string_view table) const {
   auto all = push_.machine().copies();
-  for (const auto& r : quorum_.replicas()) {
+  if (!table.empty()) std::erase_if(all, [&](const auto& c) { return c.table != table; });
+  for (const auto& r : quorum_.replicas(table)) {
     const auto& h = r.copy.held;
     push::CopyStatus c;
     c.copy = {h.partition, h.assignment, h.region, h.table, h.interval, h.aside, {}, true};

@@ -23,7 +23,7 @@ class Tables {
   void ask_about_dropped();
   std::set<model::ServerId> partners() const;
   // A push table's or a quorum table's copy.
-  std::vector<push::CopyStatus> copies() const;
+  std::vector<push::CopyStatus> copies(std::string_view table = {}) const;  // empty: of all tables
 
  private:
   void check_dropped(const model::TableUuid& uuid, bool forget);

@@ -81,7 +81,7 @@ model::StatusReply StatusReport::status(const std::string& table) {
     const auto map = quorum_.tables().installed(name);
     tables[name] = {name, map->table, map->txnseq, map->txnseq, {}};
   }
-  for (const auto& c : tables_.copies()) {
+  for (const auto& c : tables_.copies(table)) {
     auto& t = tables[c.table];
     const auto end = c.copy.aside ? std::nullopt : storage_.engine().durable(c.copy.partition);
     const auto applied = c.copy.aside ? std::nullopt : storage_.engine().applied(c.copy.partition);
@@ -138,7 +138,7 @@ model::StatusReply StatusReport::status(const std::string& table) {
               {"disk_free_bytes", store.disk.free}};
   r.verdict.disk_full = store.read_only;
   add_lag(r);
-  add_problems(r, store);
+  add_problems(r, store, table);
   for (const auto& source : sources_) source(r);
   return r;
 }
@@ -154,7 +154,8 @@ void StatusReport::add_lag(model::StatusReply& r) const {
     }
 }
 
-void StatusReport::add_problems(model::StatusReply& r, const store::EngineStatus& store) const {
+void StatusReport::add_problems(model::StatusReply& r, const store::EngineStatus& store,
+                                const std::string& table) const {
   if (store.index_map_full)
     r.problems.push_back(
         {"index-full", {}, {}, "the index has reached its size limit", "restart partd with a larger --index-map-mib"});
@@ -164,7 +165,7 @@ void StatusReport::add_problems(model::StatusReply& r, const store::EngineStatus
   const auto rebuild =
       "stop " + r.server.name + ", run rm " + config_.own.data_dir + "/generation and start it to rebuild its replicas";
   const std::string unlisted = "the partition map does not list this replica, so it is kept but not served";
-  for (const auto& c : quorum_.tables().copies())
+  for (const auto& c : quorum_.tables().copies(table))
     if (c.orphan && std::ranges::count(r.tables, c.table, &model::StatusTable::name) != 0)
       r.problems.push_back(
           {"orphan", c.table, c.held.partition,

@@ -33,7 +33,7 @@ class StatusReport {
  private:
   void serve_status(const rpc::Call& call, rpc::Responder responder);
   void serve_servers(const rpc::Call& call, const rpc::Responder& responder);
-  void add_problems(model::StatusReply& r, const store::EngineStatus& store) const;
+  void add_problems(model::StatusReply& r, const store::EngineStatus& store, const std::string& table) const;
   void add_lag(model::StatusReply& r) const;
 
   io::Loop& loop_;

@@ -868,11 +868,13 @@ bool QuorumTables::begun() const {
   return true;
 }
 
-std::vector<CopyStatus> QuorumTables::copies() const {
+std::vector<CopyStatus> QuorumTables::copies(std::string_view table) const {
   std::vector<CopyStatus> all;
   for (const auto& [own, c] : copies_) {
+    const auto t = tables_.find(c.held.table);
+    if (!table.empty() && (t == tables_.end() || t->second.name != table)) continue;
     CopyStatus s{c.held, {}, "unknown", {}};
-    if (const auto t = tables_.find(c.held.table); t != tables_.end()) {
+    if (t != tables_.end()) {
       s.table = t->second.name;
       const auto* p = t->second.map ? t->second.map->find(c.held.partition) : nullptr;
       const auto* a = p == nullptr ? nullptr : model::find_assignment(*p, c.held.assignment);

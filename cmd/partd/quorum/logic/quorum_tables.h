@@ -215,7 +215,7 @@ class QuorumTables {
   const model::Metadata* map_of(std::string_view table) const;  // the same, valid until the table's next map
   std::vector<std::string> tables() const;
   bool begun() const;  // every copy of every map is here and takes part
-  std::vector<quorum_tables::CopyStatus> copies() const;
+  std::vector<quorum_tables::CopyStatus> copies(std::string_view table = {}) const;  // empty: of all tables
   std::set<model::TableUuid> uuids() const;  // of the copies here
   bool idle() const;                         // there are none
   size_t held() const { return copies_.size(); }
