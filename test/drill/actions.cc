@@ -563,15 +563,22 @@ void check_promotion(Drill& d, const Output& output, WallMs began, WallMs earlie
   const auto& report = output.last();
   const auto stopped = report.by_table("stopped");
   auto tables = d.read_as_opened(d.primary(), began);
+  const auto left_behind = std::exchange(d.unpromoted, {});
   Tables current;
   for (const auto& table : kTableNames) {
     const bool promoted = report.list("promotable").contains(table);
+    // A table that the last failover left behind reopens unchanged. A repeated command calls it promotable if the
+    // mirror has copied it since, although it never came from the old primary.
+    const bool old_has = d.sites[d.standby()].tables.contains(table);
+    const bool reopened =
+        left_behind.contains(table) && !d.failed_over() && (!old_has || output.says(table, "not promoted"));
+    if (d.failed_over() && old_has && !promoted) d.unpromoted.insert(table);
     if (promoted) require(d.clients(d.primary()).takes_writes(table), "the promoted " + table + " takes no writes");
     if (promoted) count("checked: writes in promoted tables", tables[table].writes.size());
     if (stopped.contains(table)) {
       const auto at = stopped.at(table).time("instant");
       d.model.check_instant("the promoted table", {{table, tables[table]}}, d.standby(), at, at);
-    } else if (promoted) {
+    } else if (promoted && !reopened) {
       current[table] = tables[table];
     } else if (!output.says(table, "not promoted")) {
       d.model.check_has("the new primary", {}, d.model.required(d.standby(), table, earliest, latest));

@@ -67,6 +67,7 @@ struct Drill {
   Slowness slowness;
   Row mirror;                            // the last output of partc mirror status
   WriteIds promoted;                     // by the last failover
+  std::set<std::string> unpromoted;      // tables that the last failover left in the old primary
   std::map<std::string, Site> archives;  // the directories with an instant, and their sources
 };
 
