@@ -39,8 +39,6 @@ setting() { "${@:2}" config --json | jq -r --arg name "$1" 'select(.setting == $
   run -1 zkctl table set lasting ttl 30m1h
 }
 
-catches_interrupt() { ((0x$(awk '$1 == "SigCgt:" { print $2 }' "/proc/$1/status") & 2)); }
-
 # bats test_tags=full
 @test "Ctrl-C detaches from purge, compact, upgrade and create, and the same command finishes later" {
   local command status
@@ -49,7 +47,7 @@ catches_interrupt() { ((0x$(awk '$1 == "SigCgt:" { print $2 }' "/proc/$1/status"
   for command in "${commands[@]}"; do
     # shellcheck disable=SC2086
     spawn "$BATS_TEST_TMPDIR/log" zkctl $command --timeout 10m
-    wait_for 60 catches_interrupt "$SPAWN_PID"
+    wait_for 60 catches_interrupt zkctl "$SPAWN_PID"
     kill -INT "$SPAWN_PID"
     status=0 && wait "$SPAWN_PID" || status=$?
     assert_equal "$command: $status" "$command: 75"

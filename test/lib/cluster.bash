@@ -88,6 +88,9 @@ spawn() {
   export SPAWN_PID=$!
 }
 
+# catches_interrupt PROGRAM PID: true once PROGRAM handles SIGINT. Until it starts, the process has the shell's handler.
+catches_interrupt() { grep -Pzq "(?s)^Name:\t$1\n.*SigCgt:\t\w+[2367abef]\n" "/proc/$2/status"; }
+
 # kill_jobs SIGNAL: signals the test's background jobs. It spares the watchdog of BATS_TEST_TIMEOUT, whose orphaned
 # sleep would keep Bats' output open until the timeout.
 kill_jobs() {

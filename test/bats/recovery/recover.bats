@@ -33,7 +33,7 @@ recover() { zkctl recover --accept-loss --timeout 90s "$@"; }
 interrupt() {
   local status=0
   spawn interrupted zkctl "$@"
-  wait_for 60 grep -Pzq '(?s)^Name:\tzkctl\n.*SigCgt:\t\w+[2367abef]\n' "/proc/$SPAWN_PID/status" || return
+  wait_for 60 catches_interrupt zkctl "$SPAWN_PID" || return
   [[ $* != *--progress* ]] || wait_for 60 grep 'left to recover' interrupted || return
   kill -INT "$SPAWN_PID"
   wait "$SPAWN_PID" || status=$?
