@@ -321,7 +321,7 @@ SANS := $(or $(SAN),address$(comma)undefined thread)
 SAN_SEEDS := $(QUICK_SEEDS)
 test-long: SAN_SEEDS := $(TEST_SEEDS)
 build_san = for san in $(SANS); do $(BUILD) SAN=$$san test-build; done
-SAN_SUITES = $(foreach san,$(SANS),build/$(subst $(comma),-,$(san)) unit conformance $(if $(filter thread,$(san)),,sim:$(SAN_SEEDS)) 'bats:san,!timed' timed:san)
+SAN_SUITES = $(foreach san,$(SANS),build/$(subst $(comma),-,$(san)) $(if $(filter thread,$(san)),,beside=sim:$(SAN_SEEDS)) beside=unit conformance 'bats:san,!timed' timed:san)
 bench: peers-deps ## the figures, as ratios in one run
 	+@$(BUILD) programs $(B)/test/bench
 	@status=0; $(B)/test/bench || status=$$?; for script in beyond_memory recovery remote_storage overload; do \
