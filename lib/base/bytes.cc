@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "lib/base/check.h"
+#include "lib/base/vector_state.h"
 
 namespace cantle::base {
 namespace {
@@ -103,6 +104,7 @@ uint32_t crc32c(std::string_view bytes, uint32_t crc) {
     crc =
         ~crc32_iscsi(reinterpret_cast<uint8_t*>(const_cast<char*>(chunk.data())), static_cast<int>(chunk.size()), ~crc);
   }
+  clear_vector_state();
   return crc;
 }
 

@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "lib/base/vector_state.h"
+
 namespace cantle::respgate::rdb {
 
 constexpr unsigned kWrittenVersion = 10;   // Redis 7.0
@@ -65,7 +67,9 @@ constexpr int64_t kEntryDeleted = 1, kEntrySameFields = 2;
 
 // ISA-L inverts the value before and after the calculation. Redis does not.
 inline uint64_t crc64(std::string_view bytes, uint64_t crc = 0) {
-  return ~crc64_jones_refl(~crc, reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size());
+  crc = ~crc64_jones_refl(~crc, reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size());
+  base::clear_vector_state();
+  return crc;
 }
 
 inline void put_tag(std::string& out, Tag tag) { out += static_cast<char>(tag); }
