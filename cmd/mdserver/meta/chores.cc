@@ -41,7 +41,9 @@ void Chores::tick(TableAgent& agent, TableAgent* group_primary) {
   const auto* file = agent.current();
   const auto map = file != nullptr ? file->map : nullptr;
   if (group_primary == nullptr) table.group.reset();
-  if (table.group && map != nullptr && std::exchange(table.driven, map->txnid) != map->txnid) table.next_drive = {};
+  const bool quorum = map != nullptr && map->replication == model::Replication::quorum;
+  if ((table.group || quorum) && map != nullptr && std::exchange(table.driven, map->txnid) != map->txnid)
+    table.next_drive = {};
   if (now() >= table.next_drive) {
     table.next_drive = now() + kDriveEvery;
     give_back(agent, table);
@@ -97,6 +99,7 @@ void Chores::drive(TableAgent& agent, Table& table, const model::Metadata& map) 
     if (table.operations.size() >= kDrivenAtOnce && !table.operations.contains(attempt)) break;
     auto& op = table.operations[attempt];
     op.kind = kind;
+    op.urgent = kind == proto::OpKind::merge && map.replication == model::Replication::quorum;
     if (!op.runner && !op.asking) look_for_task(agent, table, attempt);
   }
 }
@@ -128,7 +131,7 @@ void Chores::look_for_task(TableAgent& agent, Table& table, const model::Attempt
                              op.alone = true;
                              op.alone_since = now();
                            }
-                           if (!t->group && now() - op.alone_since < kUndrivenFor) return;
+                           if (!t->group && !op.urgent && now() - op.alone_since < kUndrivenFor) return;
                            op.runner = std::make_unique<OpRunner>(host_, *t->agent, attempt, op.kind);
                            op.runner->start();
                          }));

@@ -62,6 +62,7 @@ class Chores {
     // depend on whether we are still a member, or have the current map.
     base::Instant maybe_ours_until;
     bool in_metadata = true;
+    bool urgent = false;  // a quorum merge: its leaders pause writes at once, and abort it before kUndrivenFor
     std::unique_ptr<OpRunner> runner;
   };
   struct Table {
@@ -69,7 +70,7 @@ class Chores {
     std::map<model::AttemptId, Watched> operations;
     std::unique_ptr<MoveRunner> moves;
     std::unique_ptr<GroupRunner> group;  // only of a secondary, whose splits and merges no tool drives
-    model::TxnId driven;                 // of a secondary: the map last searched for operations
+    model::TxnId driven;                 // the map last searched for operations
     model::TxnId regions_checked;        // the map that last scheduled a sweep of the regions
     base::Instant next_drive, next_sweep, next_regions, next_rings, next_removal;
     bool sweeping = false, reconciling = false, removing = false, listing = false, hearing = false;

@@ -50,6 +50,8 @@ merge_all() {
   # shellcheck disable=SC2046
   splitter merge q $(neighbours) || [ "$(partitions)" = 1 ]
 }
+# merge_detached: callers retry, because on a busy machine a leader can abort the merge first.
+merge_detached() { splitter wait "$(splitter merge q key:a key:x --no-wait --json | jq -r .attempt)"; }
 
 # bats test_tags=timed,full
 @test "split and merged again under load: every increment counts once, and the pauses are short" {
@@ -121,9 +123,19 @@ merge_all() {
   run -0 partc verify q --timeout 60s
 }
 
+@test "a metadata server finishes a merge started with --no-wait" {
+  quorum_up
+  run -0 splitter split q 1 --at m
+  wait_for 20 merge_detached
+  [ "$(partitions)" = 1 ]
+}
+
 # bats test_tags=full
 @test "a merge is gone back on, and writes go on in both" {
-  quorum_up
+  # A merge starts only while a majority has its sessions.
+  cluster_up --servers 3 --mdservers 1 --partd-arg --session-ms=15000
+  zkctl table create q --keyspace range --replication quorum >/dev/null
+  wait_for 20 leads
   partc put q a 1
   partc put q x 1
   run -0 splitter split q 1 --at m
@@ -132,11 +144,15 @@ merge_all() {
   local target
   target=$(jq -r .target <<<"$output")
   [ "$(partitions)" = 2 ]
+  # With two servers stopped, the merge cannot finish before it is aborted.
+  local attempt stopped
+  mapfile -t stopped < <(printf 'p1\np2\np3\n' | grep -vxF "$(a_leader)")
+  server kill --signal STOP "${stopped[@]}"
   run -0 --separate-stderr splitter merge q key:x key:a --no-wait --json
-  local attempt
   attempt=$(jq -r .attempt <<<"$output")
   [ "$(jq -r .target <<<"$output")" != "$target" ]
   run -0 splitter abort "$attempt"
+  server kill --signal CONT "${stopped[@]}"
   run -1 splitter wait "$attempt"
   assert_output --partial "aborted"
   [ "$(partitions)" = 2 ]
