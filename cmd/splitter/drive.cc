@@ -122,6 +122,15 @@ base::Result<model::MdChangeReply> commit(Cluster& cluster, const client::Change
   return base::fail(Code::outcome_unknown, stopped ? "interrupted" : "timed out waiting for a reply");
 }
 
+driver::Ended recorded_outcome(Cluster& cluster, const std::string& table, const model::AttemptId& attempt,
+                               driver::Ended ended) {
+  if (ended.outcome != driver::Outcome::failed) return ended;
+  const auto found = find_attempt(cluster, attempt, table);
+  if (found && found->ended) return {driver::Outcome::done, ""};
+  if (found && found->aborted) return {driver::Outcome::aborted, "an operator or a partition leader rolled it back"};
+  return ended;
+}
+
 base::Result<Driven> drive(Cluster& cluster, const std::string& table, proto::OpKind kind,
                            const model::AttemptId& attempt, const DriveOptions& options) {
   base::Duration limit = kForEver;
@@ -151,6 +160,7 @@ base::Result<Driven> drive(Cluster& cluster, const std::string& table, proto::Op
     out.end = stopped ? DriveEnd::detached : DriveEnd::timed_out;
     return out;
   }
+  if (kind != proto::OpKind::replace) ended = recorded_outcome(cluster, table, attempt, *ended);
   out.reason = ended->reason;
   out.end = ended->outcome == driver::Outcome::done      ? DriveEnd::done
             : ended->outcome == driver::Outcome::aborted ? DriveEnd::aborted

@@ -85,6 +85,12 @@ base::Result<Driven> move_replicas(Cluster& cluster, const std::string& table, c
     TRY_ASSIGN(auto driven,
                drive(cluster, table, proto::OpKind::replace, replace.attempt, {true, false, flags.progress, timeout}));
     all.seconds += driven.seconds;
+    if (driven.end == DriveEnd::failed) {
+      // The metadata servers may have finished the move before the driver first read the map.
+      const auto now = cluster.map(table);
+      const auto* to = now ? (*now)->partitions.by_assignment(replace.to.id) : nullptr;
+      if (to != nullptr && to->moves.empty()) continue;
+    }
     if (driven.end != DriveEnd::done) return Driven{driven.end, driven.reason, all.seconds};
   }
 }
