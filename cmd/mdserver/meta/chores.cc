@@ -183,12 +183,17 @@ void Chores::reconcile(TableAgent& agent, Table& table, std::shared_ptr<const mo
   };
   host_.session().children(
       host_.layout().regions(agent.distribution()), nullptr,
-      lifetime_.guard([this, name = agent.name(), map, finish](base::Result<coord::Children> names) {
+      lifetime_.guard([this, name = agent.name(), map, version = agent.config_version(),
+                       finish](base::Result<coord::Children> names) {
         if (!names || find(name) == nullptr) return finish();
         const auto writing = std::make_shared<Writing>();
         writing->map = map;
+        writing->config_version = version;
         for (auto& [region, node] : region_nodes(*map)) writing->nodes.emplace_back(region, node);
         writing->there = {names->names.begin(), names->names.end()};
+        // Missing nodes come first, so that frequent changes of the map cannot keep them from being created.
+        const auto missing = [&](const auto& node) { return !writing->there.contains(to_string(node.first)); };
+        std::ranges::stable_partition(writing->nodes, missing);
         writing->writer = find(name)->agent->writer_token();
         write_regions(name, writing, 0, kRegionsAtOnce, lifetime_.guard([this, name, map, finish](bool done) {
           if (find(name) == nullptr) return;
@@ -209,10 +214,14 @@ void Chores::write_regions(const std::string& name, std::shared_ptr<Writing> wri
   std::vector<coord::Op> ops;
   const auto& d = find(name)->agent->distribution();
   const size_t end = std::min(writing->nodes.size(), at + batch);
+  bool overwrites = false;
   for (size_t i = at; i < end; i++) {
     const auto& [region, node] = writing->nodes[i];
-    append_region(ops, host_.layout(), d, *writing->map, region, node, writing->there.contains(to_string(region)),
-                  writing->writer);
+    const bool there = writing->there.contains(to_string(region));
+    // A newer transaction may have written the node.
+    if (there && !std::exchange(overwrites, true))
+      ops.emplace_back(coord::OpCheck{host_.layout().config(d), writing->config_version});
+    append_region(ops, host_.layout(), d, *writing->map, region, node, there, writing->writer);
   }
   host_.session().multi(std::move(ops), lifetime_.guard([this, name, writing, at, batch, end, done = std::move(done)](
                                                             base::Result<std::vector<coord::OpResult>> result) {

@@ -80,6 +80,7 @@ class Chores {
   // Region nodes that are being written, and which of them are there.
   struct Writing {
     std::shared_ptr<const model::Metadata> map;
+    int32_t config_version = 0;  // of the TableConfig that names `map`
     std::vector<std::pair<model::Region, coord::RegionNode>> nodes;
     std::set<std::string> there;
     std::string writer;

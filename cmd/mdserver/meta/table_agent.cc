@@ -58,6 +58,8 @@ const model::TableConfig* TableAgent::config() const {
   return live_ != nullptr && live_->machine().config() ? &live_->machine().config()->config : nullptr;
 }
 
+int32_t TableAgent::config_version() const { return live_->machine().config()->version; }
+
 bool TableAgent::first_live_member() const {
   const auto* c = config();
   if (c == nullptr) return false;

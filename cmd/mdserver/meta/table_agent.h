@@ -78,6 +78,7 @@ class TableAgent {
   const TableReplica* live() const { return live_; }
   // As last read, and the map if it is here; null otherwise.
   const model::TableConfig* config() const;
+  int32_t config_version() const;  // of its znode; only if config() is not null
   const wire::MetadataFile* current() const { return live_ != nullptr ? live_->current() : nullptr; }
   bool first_live_member() const;  // this server, of those listed and alive
   // Other tables of this name that have files here; 0 until TableConfig has been read.
