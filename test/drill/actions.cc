@@ -214,9 +214,7 @@ bool split(Drill& d) {
     d.shell.run({site, "zkctl wait table:" + map->name + ":settled --timeout 60s"});
     return find_map(d, site, map->name)->partitions.size() > map->partitions.size();
   };
-  // On a slow disk, the change of a killed command can commit while the command is repeated.
-  const auto output = d.shell.perform({site, line}, {0, kExitConflict}, finished);
-  require(output.status == 0 || (output.repeated && finished()), line + " is refused: " + output.errors);
+  d.shell.perform({site, line}, {0}, finished);
   return true;
 }
 

@@ -152,7 +152,12 @@ Output Shell::perform(const Command& command, const Statuses& expected, const st
       const auto longest = typical_.count() << (1 + random_.below(5));
       lifetime = base::Duration(random_.below(longest));
     }
-    if (!attempt(next, lifetime, output) || output.status == 0) return finish(command, expected, std::move(output));
+    if (!attempt(next, lifetime, output) || output.status == 0) {
+      // A killed attempt's last change can commit after `finished` was checked, and the repeat is then refused.
+      const bool refused = output.status == daemon::kExitNotThere || output.status == daemon::kExitConflict;
+      if (output.repeated && refused && finished && finished()) output.status = 0;
+      return finish(command, expected, std::move(output));
+    }
     world_.loop().run_for(std::chrono::milliseconds(random_.below(500)), [] { return false; });
     if (!finished || !finished()) continue;
     output.status = 0;
