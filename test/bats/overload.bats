@@ -100,11 +100,10 @@ hold() {
   with_slow_disks cluster_up --servers 4 --mdservers 1
   zkctl table create busy --replication quorum --replicas 1 --servers p1
   # The others have no clients. They learn of the overload because they share partitions with p1.
-  # p4 asks only after the first part of the push copy has arrived, so that copy must outlast the reply.
-  local -A records=([quorum]=400 [push]=2000)
+  # A server asks only after it has handled the first part of a copy, so each copy must outlast the reply.
   for kind in quorum push; do
     zkctl table create "$kind" --replication "$kind" --servers p1,p2,p3
-    partc bench put "$kind" --count "${records[$kind]}" --value-size 50000 --in-flight 8
+    partc bench put "$kind" --count 2000 --value-size 50000 --in-flight 8
   done
   sync_delay 80 p1
   sync_delay 40 p4
@@ -116,7 +115,7 @@ hold() {
   counted p1 move_parts_delayed || counted p2 move_parts_delayed || counted p3 move_parts_delayed
   counted p4 move_parts_delayed
   wait_for 60 counted p1 records_expired
-  for kind in quorum push; do assert_equal "$(partc count "$kind")" "${records[$kind]}"; done
+  for kind in quorum push; do assert_equal "$(partc count "$kind")" 2000; done
 }
 
 # bats test_tags=full
