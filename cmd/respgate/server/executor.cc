@@ -21,6 +21,8 @@ bool only_overwrites(const Unit* unit) {
   return !unit->exec && !unit->steps[0].ready && is_blind_write(*unit->steps[0].command, unit->steps[0].args);
 }
 
+bool made_progress(const UnitJob& job) { return std::ranges::any_of(job.units, &Unit::finished); }
+
 // Whether all units are plain reads of one collection or other key that is costly to load.
 bool read_one_key(const std::vector<Unit*>& units) {
   return std::ranges::all_of(units, [&](const Unit* unit) {
@@ -111,8 +113,8 @@ void Executor::start_reads() {
   for (auto& batch : std::exchange(reads_, {})) {
     if (!batch.others_done.empty())
       batch.job.done = [first = batch.job.done, others = std::move(batch.others_done)] {
-        first();
         for (const auto& done : others) done();
+        first();  // last, because it may be the only job that made progress
       };
     start(std::move(batch.job));
   }
@@ -163,6 +165,9 @@ void Executor::run_next(const std::shared_ptr<Queue>& queue) {
 void Executor::finish(const std::shared_ptr<Queue>& queue) {
   auto& client = queue->running.front().job.table.client();
   learn(*queue, client.loop().now());
+  // A refusal finishes only the first unit. Jobs that made no progress resubmit first, or a pipeline of refused writes
+  // would starve them.
+  queue->running.sort([](const Writer& a, const Writer& b) { return made_progress(a.job) < made_progress(b.job); });
   for (auto& writer : queue->running) std::exchange(writer.job.done, nullptr)();
   const bool costly = std::ranges::any_of(queue->running, [](const Writer& writer) {
     return std::ranges::adjacent_find(writer.keys, std::not_equal_to()) != writer.keys.end();

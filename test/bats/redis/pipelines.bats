@@ -43,3 +43,20 @@ check() { resp_python resp/pipelines.py "$1" "$RESP_PID" "${@:2}"; }
   done
   server start p3
 }
+
+# bats test_tags=full
+@test "pipelines of refused writes do not starve another client of the same key" {
+  zkctl table create full --keyspace hash --replication quorum --replicas 1 --servers p1 --option redis_format=2
+  wait_for 60 partc scan full
+  resp_up --table full --timeout 120s
+  URL=$RESP_URL cli -e rpush queue first second third fourth fifth
+  zkctl table set full max_bytes 1
+  wait_for 60 fails_with 'table full is full' partc put full probe value
+  check refused_writes
+}
+
+# bats test_tags=full
+@test "a pipeline of refused reads does not starve another client of the same key" {
+  resp_up --timeout 120s
+  check refused_reads
+}

@@ -5,6 +5,7 @@ usage: pipelines.py CHECK PID ARG...
 PID is the process of the gateway at $RESP_URL.
 """
 import os
+import re
 import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -96,6 +97,32 @@ def outage(command):
     for each, got in zip(key_lists, together(*pipelines)):
         for key, (kind, text) in zip(each, got):
             assert text.startswith(b"TRYAGAIN") if key in down else kind != "-", (key, text)
+
+
+def behind(pipeline, commands):
+    """Sends `commands` behind copies of `pipeline`, and returns the replies of one copy and of `commands`.
+
+    The gateway may read the last connection first, so that one is a copy too.
+    """
+    first, _, replies, _ = together(pipeline, pipeline, commands, pipeline)
+    return first, replies
+
+
+def refused_writes():
+    """The table is full. Each pipeline ends with a pop, so the elements show the order of completion."""
+    pop = ["lpop", "queue"]
+    (*pushes, _), popped = behind([["rpush", "queue", "job"]] * 80 + [pop], [pop])
+    assert all(kind == "-" and text.startswith(b"OOM") for kind, text in pushes), pushes
+    assert popped == [("$", b"first")], popped
+
+
+def refused_reads():
+    """WATCH keeps INFO from running before SCARD has its reply."""
+    assert Connection(URL).call("sadd", "set", "member") == (":", b"1")
+    oversized, (size, _, (_, stats)) = behind([["srandmember", "set", -10**8]] * 80,
+                                              [["scard", "set"], ["watch", "set"], ["info", "errorstats"]])
+    assert all(kind == "-" for kind, _ in oversized) and size == (":", b"1"), (oversized, size)
+    assert int(re.search(rb"ERR:count=(\d+)", stats)[1]) < len(oversized), stats
 
 
 globals()[sys.argv[1]](*sys.argv[3:])
