@@ -11,10 +11,10 @@ teardown() {
   cluster_diagnose
 }
 
-# inserts TABLE COUNT: prints a check and a put of 135 bytes for each key.
+# inserts TABLE COUNT [VALUE_BYTES]: prints a check and a put for each key.
 inserts() {
   local value
-  value=$(printf %0128d 0)
+  value=$(printf %0*d "${3:-128}" 0)
   seq -f '{"check": {"table": "'"$1"'", "key": "k%06.0f", "absent": true}}' "$2"
   seq -f '{"put": {"table": "'"$1"'", "key": "k%06.0f", "value": "'"$value"'"}}' "$2"
 }
@@ -23,10 +23,11 @@ has_lines() { (($(grep -c "$1" "$2") == $3)); }
 # bats test_tags=san
 @test "scans, backups and watches see all of a large transaction or none" {
   local count last
-  count=$(load_size 30000 11000)
+  # Under ThreadSanitizer, locking a full chunk of keys outlasts the election timeout, so large values fill the chunks.
+  count=$(load_size 30000 1000)
   printf -v last k%06d $((count - 1))
   zkctl table create jobs --replication quorum --keyspace hash --buckets 4
-  inserts jobs "$count" >input
+  inserts jobs "$count" "$(load_size 128 4096)" >input
   partc put jobs "$last" taken
   run -4 partc txn input
   assert_output --partial "line $((count - 1)): the check of table jobs, key $last failed"
