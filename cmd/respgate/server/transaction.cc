@@ -26,6 +26,13 @@ bool exceeds_one_request(const std::vector<model::TxnOp>& ops) {
   return ops.size() > model::kTxnKeysMax || bytes > model::kTxnBytesMax;
 }
 
+// Counts the arguments first, because listing the keys copies them.
+bool names_many_keys(const Unit* unit) {
+  size_t arguments = 0;
+  for (const auto& step : unit->steps) arguments += step.args.size();
+  return arguments > model::kTxnKeysMax && declared_keys(*unit, true).size() > model::kTxnKeysMax;
+}
+
 bool only_deletes_keys(const Unit& unit) {
   return std::ranges::all_of(unit.steps, [](const Step& step) {
     return step.ready || step.command->has(Command::read) || step.command->name == "del" ||
@@ -129,6 +136,7 @@ class Transaction {
   void run_units(Workspace& workspace) {
     ran_.clear();
     running_.reset();
+    if (std::ranges::any_of(units_, names_many_keys)) store_.use_large_deadline();
     prefetch_units(units_, workspace);
     const auto end = store_.now() + kGroupTime;
     std::set<uint64_t> blocked;

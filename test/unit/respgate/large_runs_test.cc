@@ -58,6 +58,25 @@ TEST_F(RespLargeRuns, AReadOfManyKeysSeesOneInstant) {
   EXPECT_EQ(store_.reserving_reads, 0U);
 }
 
+TEST_F(RespLargeRuns, ManyNamedKeysExtendTheDeadlineBeforeTheFirstRead) {
+  const auto first_read_has_more_time = [this](Args command, size_t arguments) {
+    for (size_t i = 0; i < arguments; ++i) command.push_back(std::to_string(i));
+    std::optional<bool> extended;
+    store_.has_large_deadline = false;
+    store_.before_request = [&](const auto&) {
+      if (!extended) extended = store_.has_large_deadline;
+      return base::ok();
+    };
+    run(command);
+    store_.before_request = nullptr;
+    return extended;
+  };
+  EXPECT_EQ(first_read_has_more_time({"mget"}, model::kTxnKeysMax), false);
+  EXPECT_EQ(first_read_has_more_time({"hmget", "hash"}, model::kTxnKeysMax + 1), false);
+  for (const std::string name : {"mget", "exists", "del"})
+    EXPECT_EQ(first_read_has_more_time({name}, model::kTxnKeysMax + 1), true) << name;
+}
+
 TEST_F(RespLargeRuns, ValidationNoticesAKeyThatMovesBetweenPieces) {
   MemoryStore::Ops checks(5000);
   for (size_t i = 0; i < checks.size(); ++i) checks[i] = client::check_of_read("t", std::to_string(i), {});
