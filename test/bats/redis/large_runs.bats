@@ -5,7 +5,11 @@ load ../../lib/resp
 
 export BATS_TEST_TIMEOUT=600
 
-setup() { cluster_up --mdservers 1 --resp; }
+# Under ThreadSanitizer, servers miss heartbeats during these transactions. With two, the table has no followers.
+setup() {
+  SERVERS=$(load_size 3 2)
+  cluster_up --mdservers 1 --servers "$SERVERS" --resp
+}
 teardown() {
   resp_down
   cluster_diagnose
@@ -19,7 +23,7 @@ write_and_delete() {
   resp_up --timeout 60s --metrics-listen 127.0.0.1:0
   resp_python resp/large_runs.py "$1" "$2" >&3
   resp_python resp/large_runs.py busy "$2" "$RESP_URL" >&3
-  for name in respgate p1 p2 p3; do
+  for name in respgate $(seq -f p%g "$SERVERS"); do
     read -r pid _ <"$CLUSTER_DIR/run/$name.pid"
     peak=$(peak_mib "$pid")
     echo "# peak memory of $name: $peak MiB" >&3
