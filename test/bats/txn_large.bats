@@ -23,7 +23,7 @@ has_lines() { (($(grep -c "$1" "$2") == $3)); }
 # bats test_tags=san
 @test "scans, backups and watches see all of a large transaction or none" {
   local count last
-  # Under ThreadSanitizer, servers miss heartbeats while they process chunks of small keys, so it uses large values.
+  # Use large values under ThreadSanitizer, where servers miss heartbeats while they process chunks of small keys.
   count=$(load_size 30000 1000)
   printf -v last k%06d $((count - 1))
   zkctl table create jobs --replication quorum --keyspace hash --buckets 4

@@ -133,10 +133,15 @@ class Transaction {
     return result;
   }
 
+  void mark_large() {
+    store_.use_large_deadline();
+    traits_.large = true;
+  }
+
   void run_units(Workspace& workspace) {
     ran_.clear();
     running_.reset();
-    if (std::ranges::any_of(units_, names_many_keys)) store_.use_large_deadline();
+    if (std::ranges::any_of(units_, names_many_keys)) mark_large();
     prefetch_units(units_, workspace);
     const auto end = store_.now() + kGroupTime;
     std::set<uint64_t> blocked;
@@ -159,8 +164,7 @@ class Transaction {
   bool commit(std::vector<model::TxnOp> ops, size_t redis_keys) {
     if (units_.size() == 1) skip_expiry_check(*units_[0], ops);
     const bool large = exceeds_one_request(ops);
-    if (large) store_.use_large_deadline();
-    traits_.large = traits_.large || large;
+    if (large) mark_large();
     std::vector<Check> checks;
     for (size_t i = 0; i < ops.size(); ++i)
       if (!model::is_write(ops[i].op) && !model::is_range_check(ops[i]) && (!large || ops[i].stamp))

@@ -5,7 +5,7 @@ load ../../lib/resp
 
 export BATS_TEST_TIMEOUT=600
 
-# Under ThreadSanitizer, servers miss heartbeats during these transactions. With two, the table has no followers.
+# Under ThreadSanitizer, servers miss heartbeats during these transactions. Two servers give a table without followers.
 setup() {
   SERVERS=$(load_size 3 2)
   cluster_up --mdservers 1 --servers "$SERVERS" --resp

@@ -77,6 +77,24 @@ TEST_F(RespLargeRuns, ManyNamedKeysExtendTheDeadlineBeforeTheFirstRead) {
     EXPECT_EQ(first_read_has_more_time({name}, model::kTxnKeysMax + 1), true) << name;
 }
 
+TEST_F(RespLargeRuns, ManyNamedKeysCountAsLargeEvenIfTheFirstReadFails) {
+  store_.before_request = [](const auto&) -> base::Status { return base::fail(base::Code::unavailable, "down"); };
+  for (const bool many : {false, true}) {
+    Args get{"mget"};
+    for (size_t i = 0; i < model::kTxnKeysMax + (many ? 1 : 0); ++i) get.push_back(std::to_string(i));
+    auto command = unit_of(get), block = unit_of({"get", "0"});
+    block.exec = true;
+    for (size_t i = 2; i < get.size(); ++i) block.steps.push_back(unit_of({"get", get[i]}).steps[0]);
+    for (auto* unit : {&command, &block}) {
+      TxnTraits traits;
+      run_transaction(store_, {unit}, traits);
+      EXPECT_EQ(unit->reply.kind, Reply::Kind::error);
+      EXPECT_EQ(traits.large, many);
+      EXPECT_EQ(unit->refused, many);
+    }
+  }
+}
+
 TEST_F(RespLargeRuns, ValidationNoticesAKeyThatMovesBetweenPieces) {
   MemoryStore::Ops checks(5000);
   for (size_t i = 0; i < checks.size(); ++i) checks[i] = client::check_of_read("t", std::to_string(i), {});
