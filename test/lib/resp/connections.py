@@ -138,9 +138,10 @@ class AsInRedis(Case):
         self.assertEqual(self.b.many("rpush q 0 1 2 3 4 5", "lpop q", "blpop q 0"), [6, "4", ["q", "5"]])
         for n, waiter in enumerate(waiters):
             self.expect(waiter, ["q", str(n)])
-        for _ in range(4):
-            self.blocked("blpop q 0")
+        waiters = [self.blocked("blpop q 0") for _ in range(4)]
         self.assertEqual(self.b.many("rpush q v v v v v", "blpop q 0.001"), [5, ["q", "v"]])
+        for waiter in waiters:  # if it closed first, its element could be pushed back during the next test
+            self.expect(waiter, ["q", "v"])
 
     def test_a_semaphore_is_passed_round_in_order(self):
         ring = [self.b] + [self.blocked("blpop q 0") for _ in range(4)]
