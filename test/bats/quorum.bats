@@ -145,7 +145,7 @@ rpc() {
 # load_while COMMAND…: with writers at work, whose longest gap is in $BATS_TEST_TMPDIR/load.json afterwards.
 load_while() {
   records "$INPUT" 3000 200
-  # Under ThreadSanitizer, the full rate delays the first acknowledgement by 500 ms or more.
+  # Under ThreadSanitizer, the full rate can delay the first acknowledgement by more than 500 ms.
   spawn "$BATS_TEST_TMPDIR/load.json" partc load q "$INPUT" --format tsv --rate "$(load_size 1000 250)" --batch 1 \
     --json --log-level error
   local loader=$SPAWN_PID
