@@ -5,6 +5,7 @@
 #   LINE_INFO=-g1                     line numbers in stack traces (run `make clean` first)
 #   JOBS=n                            parallel compilers (default: nproc)
 #   UNITY=n                           source files per translation unit (1: compile each file alone)
+#   WERROR=1                          treat compiler warnings as errors, as CI does
 #   TESTING=1                         with crash points, in a directory of its own
 #   PREFIX=/usr/local SYSCONFDIR=/etc LIBDIR=PREFIX/lib DESTDIR=    where `make install` puts things
 #   COORD=file|zk KEEP=1              for `make demo`
@@ -49,12 +50,12 @@ export CCACHE_NOHASHDIR := 1
 export CCACHE_DEPEND := 1
 export CCACHE_SLOPPINESS := pch_defines,time_macros,include_file_mtime,include_file_ctime
 CXX := g++
-VERSION := 0.7.0
+VERSION := $(shell sed -n 's/.*define CANTLE_VERSION "\(.*\)"/\1/p' lib/base/version.h)
 # Stack traces always have function names. Line numbers add about 3% to the compile time.
 LINE_INFO ?= $(if $(SAN),-g1)
 # Out-of-order processors gain little from the last scheduling pass, which takes 2.5% of the compile time.
 OPT := $(if $(DEBUG),-O0,$(if $(SAN),-Og,-O2 -fno-schedule-insns2) $(LINE_INFO))
-CXXFLAGS := -std=c++20 -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion -Werror \
+CXXFLAGS := -std=c++20 -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion $(if $(WERROR),-Werror) \
   -Wno-subobject-linkage -pipe -fno-omit-frame-pointer -fstack-protector-strong -pthread -fPIC -fno-semantic-interposition \
   -ffunction-sections
 # Collecting garbage less often makes g++ faster and does not change its output.
@@ -62,7 +63,7 @@ CXXFLAGS += --param=ggc-min-heapsize=1048576
 export CCACHE_IGNOREOPTIONS := --param=ggc-*
 # Huge pages and larger malloc caches make g++ faster.
 COMPILER_ENV := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=1000:glibc.malloc.trim_threshold=1073741824
-CPPFLAGS := -I. -DMSGPACK_NO_BOOST -DCANTLE_VERSION='"$(VERSION)"'
+CPPFLAGS := -I. -DMSGPACK_NO_BOOST
 LDFLAGS := -pthread -fuse-ld=lld -Wl,--as-needed
 ABSL_LIBS := $(shell pkg-config --libs absl_btree absl_flat_hash_map absl_time absl_strings 2>/dev/null)
 LDLIBS := -luv -llmdb -lzookeeper_st -lssl -lcrypto -lxxhash -lmurmurhash -lcsv -lz -lsystemd -lisal -lzstd -laio -luring -lprometheus-cpp-core $(ABSL_LIBS)
@@ -401,7 +402,7 @@ lint-base: lint ## lint, then record HEAD as the commit that later runs compare 
 lint_cxx = .build/lint_cxx.py --base '$(LINT_BASE)' --jobs $(JOBS) --files '$(filter $(1),$(NEW_FILES))'
 # One file at a time: a unity group can hide a missing #include.
 typecheck:
-	@$(call lint_cxx,lib/%.cc cmd/%.cc) -- $(CXX) $(CPPFLAGS) $(CXXFLAGS) -fsyntax-only {}
+	@$(call lint_cxx,lib/%.cc cmd/%.cc) -- $(CXX) $(CPPFLAGS) $(filter-out -Werror,$(CXXFLAGS)) -Werror -fsyntax-only {}
 # The static analyzer looks into included .cc files only if the main file's path contains "UnifiedSource".
 tidy:
 	@$(call lint_cxx,%.cc) --group "awk -v strict=1 -v out=build/UnifiedSource -v limit=$(UNITY) -v alone='$(ALONE) $(wildcard test/fuzz/*.cc)' -f .build/unity.awk" -- \

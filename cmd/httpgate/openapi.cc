@@ -6,6 +6,7 @@
 
 #include "cmd/httpgate/openapi_components.h"
 #include "cmd/httpgate/routes.h"
+#include "lib/base/version.h"
 #include "lib/daemon/json.h"
 
 namespace cantle::httpgate {

@@ -6,6 +6,7 @@
 #include "cmd/mdserver/methods.h"
 #include "cmd/mdserver/table_metrics.h"
 #include "lib/base/log.h"
+#include "lib/base/version.h"
 #include "lib/store/disk/lane_monitor.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/rpc/access/guard.h"

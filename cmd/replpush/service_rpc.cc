@@ -3,6 +3,7 @@
 
 #include "cmd/replpush/service.h"
 #include "lib/base/log.h"
+#include "lib/base/version.h"
 #include "lib/model/messages/client_messages.h"
 #include "lib/wire/codec.h"
 

@@ -11,6 +11,7 @@
 #include "lib/base/log.h"
 #include "lib/base/printable.h"
 #include "lib/base/testing.h"
+#include "lib/base/version.h"
 #include "lib/daemon/arguments.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/help.h"

@@ -8,6 +8,7 @@
 #include <fstream>
 
 #include "lib/base/log.h"
+#include "lib/base/version.h"
 #include "lib/http/server.h"
 #include "lib/io/tls.h"
 

@@ -1,5 +1,7 @@
 #include "lib/rpc/hello.h"
 
+#include "lib/base/version.h"
+
 #include <algorithm>
 
 namespace cantle::rpc {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cmd/partd/monitoring/process_list.h"
+#include "lib/base/version.h"
 #include "lib/model/server_list.h"
 #include "lib/rpc/access/guard.h"
 #include "lib/wire/codec.h"

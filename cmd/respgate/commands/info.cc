@@ -11,6 +11,7 @@
 
 #include "cmd/respgate/commands/dispatch.h"
 #include "cmd/respgate/server/caller.h"
+#include "lib/base/version.h"
 #include "lib/io/loop.h"
 
 namespace cantle::respgate {
