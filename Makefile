@@ -99,6 +99,10 @@ ALONE := lib/base/prefetching_new.cc lib/coord/open.cc lib/daemon/supervisor.cc 
 ALONE += $(wildcard test/sim/drill/*.cc)
 # So is the simulation of respgate, which depends on most of its headers.
 ALONE += $(wildcard test/sim/resp/*.cc)
+# The assembler embeds the script, so neither the compiler's dependencies nor its cache see it.
+ALONE += cmd/zkctl/deploy/host_script.cc
+$(call obj,cmd/zkctl/deploy/host_script.cc): cmd/zkctl/deploy/host_script.sh
+$(call obj,cmd/zkctl/deploy/host_script.cc): private CCACHE :=
 GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc $(d)/*/*/*/*.cc $(d)/*/*/*/*/*.cc))))
 UNITY_DIR := build/unity$(UNITY)
 $(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk Makefile

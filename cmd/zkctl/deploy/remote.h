@@ -18,7 +18,7 @@ struct Remote {
   Words ssh_options{};
   base::Duration timeout{};
 
-  // Calls a function of host_script.cc, after any call that an earlier run left unfinished. Returns its output.
+  // Calls a function of host_script.sh, after any call that an earlier run left unfinished. Returns its output.
   base::Result<std::string> call(const zkctl::setup::Host& host, const std::string& function, const Words& arguments,
                                  Variables variables, std::string_view input = {}) const;
   base::Result<Exit> run_zkctl(Words arguments, base::Duration limit) const;

@@ -14,7 +14,7 @@ using Words = std::vector<std::string>;
 
 constexpr const char* kZooKeeperUnit = "cantle-zookeeper";
 
-// The output of the probe in host_script.cc, as the values of each kind of fact.
+// The output of the probe in host_script.sh, as the values of each kind of fact.
 struct Facts {
   std::map<std::string, std::set<std::string>> values{};
 

@@ -13,7 +13,7 @@ namespace cantle::deploy {
 
 struct Step {
   size_t host = 0;       // its number; 0 for this machine
-  std::string action{};  // "zkctl", or a function in host_script.cc
+  std::string action{};  // "zkctl", or a function in host_script.sh
   Words arguments{};
 
   std::string text() const;
