@@ -6,6 +6,7 @@
 #include "cmd/partc/points.h"
 #include "lib/base/printable.h"
 #include "lib/daemon/duration.h"
+#include "lib/daemon/output_stream.h"
 #include "lib/daemon/text_input.h"
 #include "lib/model/expiry.h"
 #include "lib/model/map/redis_format.h"
@@ -103,11 +104,12 @@ base::Status read_key_chunks(const std::vector<std::string>& arguments, const Co
     TRY(wire::check_key(key));
     keys.push_back(std::move(key));
     if (keys.size() == kChunkKeys) taken = each(std::exchange(keys, {}));
-    return taken;
+    return daemon::output_closed() ? base::fail(base::Code::cancelled, "stdout is closed") : taken;
   };
   for (const auto& argument : arguments) {
     const auto read = argument == "-" ? daemon::read_lines("-", kKeyLineMax, add) : add(argument);
     TRY(taken);
+    if (daemon::output_closed()) return base::ok();
     TRY(read);
   }
   return each(std::move(keys));

@@ -39,6 +39,7 @@ base::Status read_records(const std::string& path, const InputFlags& flags, clie
 base::Result<std::vector<std::string>> read_keys(const std::vector<std::string>& arguments, const CommonFlags& flags);
 
 // The same for lists of any length: passes the keys on in chunks. Only a list of one key gives a first chunk of one.
+// Stops after the chunk during which stdout is closed.
 base::Status read_key_chunks(const std::vector<std::string>& arguments, const CommonFlags& flags,
                              const std::function<base::Status(std::vector<std::string>)>& each);
 

@@ -238,14 +238,14 @@ base::Result<int> scan(Tool& tool, const ScanFlags& flags) {
     RecordPrinter out(tool, columns.header({"version"}), flags.show_ttl);
     TRY(walk(tool, flags, [&](const model::ScanRecord& r) {
       out.row(columns.row(r.key, {to_string(r.version)}), r.expires_ms);
-      return base::Result<bool>(true);
+      return base::Result<bool>(!daemon::output_closed());
     }));
     return daemon::kExitDone;
   }
   RecordPrinter out(tool, columns.header({"value", "version"}), flags.show_ttl);
   TRY(walk(tool, flags, [&](const model::ScanRecord& r) {
     out.row(columns.row(r.key, {daemon::Bytes{r.value}, to_string(r.version)}), r.expires_ms);
-    return base::Result<bool>(true);
+    return base::Result<bool>(!daemon::output_closed());
   }));
   return daemon::kExitDone;
 }

@@ -1,5 +1,6 @@
 #include "cmd/partc/stream.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -12,6 +13,13 @@
 namespace cantle::partc {
 
 constexpr size_t kBuffer = size_t{256} << 10;
+
+static bool is_stdout(int fd) {
+  struct stat file {};
+  struct stat out {};
+  return ::fstat(fd, &file) == 0 && ::fstat(STDOUT_FILENO, &out) == 0 && file.st_dev == out.st_dev &&
+         file.st_ino == out.st_ino;
+}
 
 base::Result<Stream> Stream::open(const std::string& path) {
   if (path == "-" || path.empty()) return Stream(nullptr);
@@ -54,7 +62,9 @@ base::Status Stream::flush() {
 
 base::Status Stream::drain() {
   const int error = gone_ ? 0 : daemon::write_fully(fd_, buffer_);
-  if (error != 0 && error != EPIPE) return base::fail(base::errno_error("cannot write the output", error));
+  // The shell reports no status for the reader of any other pipe, so its failure would go unnoticed.
+  if (error != 0 && (error != EPIPE || !is_stdout(fd_)))
+    return base::fail(base::errno_error("cannot write the output", error));
   gone_ = gone_ || error == EPIPE;
   buffer_.clear();
   return base::ok();

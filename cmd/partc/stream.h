@@ -1,4 +1,4 @@
-// Stream: bytes to stdout or a file, through a buffer; a reader that has gone is not an error of ours.
+// Stream: bytes to stdout or a file, through a buffer; a closed pipe is an error unless it is stdout.
 //
 // A file keeps its old content until the first flush(), which replaces it atomically. A terminal receives no control
 // characters other than newline and tab.

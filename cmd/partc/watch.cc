@@ -6,6 +6,7 @@
 
 #include "lib/client/watch/watch.h"
 #include "lib/daemon/duration.h"
+#include "lib/daemon/output_stream.h"
 #include "lib/daemon/text_input.h"
 #include "lib/io/loop.h"
 #include "lib/model/space/point.h"
@@ -83,6 +84,7 @@ base::Result<int> watch(Tool& tool, const WatchFlags& flags) {
   client::Watch stream(*cluster, flags.table, options, [&ready] { ready = true; });
   base::Status status = base::ok();
   for (uint64_t changes = 0; status && g_stop_watching == 0 && (flags.limit == 0 || changes < flags.limit);) {
+    if (daemon::output_closed()) break;
     auto next = stream.next();
     if (!next) {
       status = base::fail(next.error());
@@ -99,6 +101,7 @@ base::Result<int> watch(Tool& tool, const WatchFlags& flags) {
       if (flags.until_synced && event->type == WatchEvent::Type::synced) break;
     }
   }
+  if (daemon::output_closed()) return daemon::kExitDone;  // a cursor would skip the changes that were not delivered
   if (const auto cursor = stream.cursor(); !cursor_printed && !cursor.empty() && (status || cursor != options.from))
     json ? print_cursor(WatchEvent::Type::progress, cursor) : warn("to resume, use --from " + cursor);
   TRY(status);

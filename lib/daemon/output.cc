@@ -22,6 +22,7 @@ namespace cantle::daemon {
 namespace {
 
 std::string* g_capture = nullptr;
+bool g_output_closed = false;
 
 std::function<void()>& closed_output_action() {
   static std::function<void()> action;
@@ -44,12 +45,13 @@ void write_stdout(std::string_view text) {
     g_capture->append(text);
     return;
   }
+  if (g_output_closed) return;
   const int error = write_fully(STDOUT_FILENO, text);
-  if (error == 0) return;
+  g_output_closed = error == EPIPE;
+  if (error == 0 || g_output_closed) return;
   if (const auto action = std::exchange(closed_output_action(), nullptr)) action();
-  // Whoever reads has seen enough: `| head` is no failure. Anything else is.
-  if (error != EPIPE) std::fprintf(stderr, "%s\n", base::errno_error("cannot write the output", error).text.c_str());
-  std::_Exit(error == EPIPE ? kExitDone : kExitFailed);
+  std::fprintf(stderr, "%s\n", base::errno_error("cannot write the output", error).text.c_str());
+  std::_Exit(kExitFailed);
 }
 
 std::string shown(std::string_view bytes) {
@@ -247,6 +249,8 @@ void StreamingPrinter::print_block() {
   block_.clear();
   block_bytes_ = 0;
 }
+
+bool output_closed() { return g_output_closed; }
 
 void before_closed_output_exit(std::function<void()> action) { closed_output_action() = std::move(action); }
 

@@ -31,7 +31,11 @@ class StreamingPrinter {
   size_t block_bytes_ = 0;
 };
 
-// Sets what runs before the program exits because the reader of stdout has gone. Null: nothing.
+// True once a write has found stdout to be a closed pipe. The program keeps running, so that it finishes its change or
+// check and exits with the real status. A command that only streams output must poll this and stop.
+bool output_closed();
+
+// Sets what runs before the program exits because a write to stdout failed. Null: nothing.
 void before_closed_output_exit(std::function<void()> action);
 
 }  // namespace cantle::daemon

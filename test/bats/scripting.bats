@@ -16,6 +16,10 @@ teardown() {
 
 completes() { [ "$("$2" __complete "${@:3}" | xargs)" = "$1" ]; } # EXPECTED PROGRAM WORD...
 limited() (ulimit -c 0 "$1" "$2" && "${@:3}")
+# Runs a command whose stdout is a pipe without a reader.
+unread() {
+  timeout 60 python3 -c 'import os, sys; os.dup2(os.pipe()[1], 1); os.execvp(sys.argv[1], sys.argv[1:])' "$@"
+}
 interrupt() { # SIGNAL
   local status=0
   kill "-$1" "$SPAWN_PID"
@@ -87,4 +91,34 @@ interrupt() { # SIGNAL
   interrupt TERM
   run -0 jq -r '.code + " " + .error' <(tail -1 log)
   assert_output --regexp "^CANCELLED interrupted; still waiting: .*later"
+}
+
+@test "a closed pipe hides no failure and stops no change" {
+  zkctl table create piped --replicas 1
+  run -1 unread partc load piped --key-field id <<<$'id,a\n1,x\n2'
+  run -2 unread partc verify piped --against <(printf 'other\tvalue\n')
+  run -3 unread partc get piped 1 missing --json
+  seq -f $'%g\tv' 1000 | partc load piped
+  seq 1000 | unread partc delete piped - --json
+  assert_equal "$(partc count piped)" 0
+  unread zkctl setup site 127.0.0.1{1,2,3} --coord zk://127.0.0.1:2181 --json
+  assert_exists site/hosts/127.0.0.13/cantle.conf
+  run -1 unread zkctl token create app --writer piped --roles-file roles
+  assert_output --partial "the new token is lost"
+}
+
+@test "a closed pipe ends a stream quietly, but only on stdout" {
+  zkctl table create streamed --replication quorum --replicas 1
+  seq -f $'%g\tv' 5000 | partc load streamed
+  local command words
+  for command in "scan streamed" "dump streamed" "watch streamed --initial" "get streamed -" \
+    "top --count 0 --interval 100ms"; do
+    read -ra words <<<"$command"
+    run -0 unread partc "${words[@]}" < <(yes 1 3>&-)
+    assert_output ""
+  done
+  run -0 unread partc scan streamed --json --stats
+  assert_output --partial "requests=1 "
+  run -1 partc dump streamed >(head -c 1 >/dev/null)
+  assert_output --partial "Broken pipe"
 }

@@ -8,6 +8,7 @@
 #include "cmd/partc/top/rates.h"
 #include "lib/client/await.h"
 #include "lib/daemon/duration.h"
+#include "lib/daemon/output_stream.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partc {
@@ -86,7 +87,7 @@ base::Result<int> top(Tool& tool, const TopFlags& flags) {
   const uint32_t count = flags.count.value_or(interactive ? 0 : 1);
   TRY_ASSIGN(auto before, survey_servers(*client, timeout));
   bool complete = true;
-  for (uint64_t round = 0; count == 0 || round < count; round++) {
+  for (uint64_t round = 0; (count == 0 || round < count) && !daemon::output_closed(); round++) {
     tool.loop().run_for(interval, [] { return false; });
     TRY_ASSIGN(auto after, survey_servers(*client, timeout));
     if (interactive && count == 0) (void)!::write(STDOUT_FILENO, kClearScreen.data(), kClearScreen.size());

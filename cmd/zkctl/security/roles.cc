@@ -10,6 +10,7 @@
 #include "lib/daemon/config_syntax.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/output_file.h"
+#include "lib/daemon/output_stream.h"
 #include "lib/daemon/text_input.h"
 #include "lib/rpc/access/guard.h"
 #include "lib/wire/codec.h"
@@ -80,6 +81,9 @@ base::Result<int> token_create(Tool& tool, const SecurityFlags& flags) {
     daemon::print_object(tool.format(), {{"principal", flags.principal}, {"token", token}});
   else
     daemon::print_line(token);
+  if (daemon::output_closed())
+    return fail(Code::io_error, "stdout is closed, so the new token is lost; remove the last section of " +
+                                    flags.roles_file + " and run the command again");
   return daemon::kExitDone;
 }
 
