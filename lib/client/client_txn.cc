@@ -15,6 +15,7 @@
 #include "lib/coord/format_survey.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/map/table_config.h"
+#include "lib/model/messages/error_phrases.h"
 #include "lib/model/messages/txn_messages.h"
 #include "lib/model/messages/unknown_method.h"
 #include "lib/wire/codec.h"
@@ -159,20 +160,14 @@ class TxnFlow : public NumberedFlow {
     }
   }
 
-  // How release 0.5.0 refuses operations that check_txn() has accepted here.
-  static bool is_old_refusal(const base::Error& error) {
-    const auto says = [&](const char* words) { return error.text.find(words) != std::string::npos; };
-    return error.code == base::Code::malformed || says("unknown operation") || says("both gets and writes") ||
-           says("keys; the limit is 1000;");
-  }
-
   void failed(const base::Error& error) override {
     end_number();
     auto reported = error;
     if (model::is_unknown_method(error)) {
       reported.text = "the server does not support transactions; upgrade all servers, then run zkctl upgrade";
       reported.detail = coord::kFormatRefused;
-    } else if (const char* feature = is_old_refusal(error) ? model::extended_txn_feature(request_.ops) : nullptr) {
+    } else if (const char* feature =
+                   model::phrase::is_old_txn_refusal(error) ? model::extended_txn_feature(request_.ops) : nullptr) {
       reported.text +=
           std::string(" (") + feature + " needs cluster format 6; upgrade all servers, then run zkctl upgrade)";
       reported.detail = coord::kFormatRefused;
@@ -261,7 +256,7 @@ class LargeTxnFlow final : public TxnFlow {
     if (plan_) plan_->restore_order(reported);
     // With roles, a release that lacks the method denies it.
     if (model::is_unknown_method(error) || error.detail == coord::kFormatRefused ||
-        (error.code == base::Code::denied && error.text.find("no role may call") != std::string::npos))
+        (error.code == base::Code::denied && model::phrase::has(error.text, model::phrase::kNoRole)))
       if (const auto fits = model::check_txn(request_.ops); !fits) reported = fits.error();
     done_(base::fail(std::move(reported)));
   }

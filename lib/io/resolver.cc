@@ -29,14 +29,13 @@ Resolved unresolved(const std::string& host, const std::string& why) {
 
 bool is_ipv4(const std::string& ip) { return ip.find(':') == std::string::npos; }
 
-}  // namespace
-
-Resolved resolve_host(const std::string& host) {
+// Sets `rc` to the result of getaddrinfo().
+Resolved look_up(const std::string& host, int& rc) {
   if (is_numeric_host(host)) return std::vector{host};
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* list = nullptr;
-  if (const int rc = getaddrinfo(host.c_str(), nullptr, &hints, &list); rc != 0)
+  if (rc = getaddrinfo(host.c_str(), nullptr, &hints, &list); rc != 0)
     return unresolved(host, rc == EAI_SYSTEM ? std::strerror(errno) : gai_strerror(rc));
   std::vector<std::string> ips;
   for (const auto* entry = list; entry != nullptr; entry = entry->ai_next) {
@@ -48,6 +47,13 @@ Resolved resolve_host(const std::string& host) {
   if (ips.empty()) return unresolved(host, "it has no IP address");
   std::stable_partition(ips.begin(), ips.end(), is_ipv4);
   return ips;
+}
+
+}  // namespace
+
+Resolved resolve_host(const std::string& host) {
+  int rc = 0;
+  return look_up(host, rc);
 }
 
 sockaddr_storage ip_socket_address(const std::string& ip, uint16_t port) {
@@ -78,10 +84,11 @@ struct Lookup::Pending {
   }
 
   void resolve(const std::string& host) {
-    auto result = resolve_host(host);
+    int rc = 0;
+    auto result = look_up(host, rc);
     const std::lock_guard lock(mutex);
     const auto last = answers.extract(host);
-    if (last && !result && result.error().text.ends_with(gai_strerror(EAI_AGAIN))) result = last.mapped();
+    if (last && rc == EAI_AGAIN) result = last.mapped();
     if (answers.size() == kAnswersKept) answers.erase(answers.begin());
     if (result) answers[host] = *result;
     for (const auto* lookup : waiting[host]) lookup->post(result);

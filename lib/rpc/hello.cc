@@ -1,8 +1,8 @@
 #include "lib/rpc/hello.h"
 
-#include "lib/base/version.h"
-
 #include <algorithm>
+
+#include "lib/base/version.h"
 
 namespace cantle::rpc {
 namespace {

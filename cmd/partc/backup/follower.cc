@@ -8,6 +8,7 @@
 #include "lib/client/rebalancer.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
+#include "lib/model/messages/error_phrases.h"
 #include "lib/model/timeline.h"
 
 namespace cantle::backup {
@@ -18,10 +19,8 @@ constexpr base::Duration kDiscoverEvery = std::chrono::seconds(5), kPollEvery = 
 constexpr base::Duration kRestartPauseMin = std::chrono::seconds(1), kRestartPauseMax = std::chrono::seconds(30);
 constexpr base::Duration kNewTableWait = std::chrono::minutes(1);
 
-// Servers of release 0.5 say so only in the text.
 static bool went_back(const base::Error& error) {
-  return model::is_timeline_change(error) || error.text.find("a recovery discarded") != std::string::npos ||
-         error.text.find("rolled back") != std::string::npos;
+  return model::is_timeline_change(error) || model::phrase::is_old_timeline_change(error);
 }
 
 Follower::Follower(partc::Tool& source, client::Client& client, Destination& destination, partc::Job& job,

@@ -9,6 +9,7 @@
 #include "lib/base/bytes.h"
 #include "lib/base/printable.h"
 #include "lib/base/utf8.h"
+#include "lib/client/json/errors.h"
 #include "lib/client/json/json.h"
 
 namespace cantle::client {
@@ -225,7 +226,7 @@ class ObjectReader {
 base::Result<JsonMembers> parse_input_object(std::string_view text) {
   constexpr size_t kMembersMax = model::kValueMax / 4;
   auto members = parse_json_object(text, kMembersMax);
-  if (members || members.error().text.find("too many fields") == std::string::npos) return members;
+  if (members || members.error().detail != client::kJsonTooManyFields) return members;
   return base::fail(base::Code::invalid, "an object has more than " + std::to_string(kMembersMax) +
                                              " fields; use --format map if their names are the keys");
 }

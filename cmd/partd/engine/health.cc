@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/log.h"
+#include "lib/model/messages/error_phrases.h"
 #include "lib/model/messages/storage_messages.h"
 
 namespace cantle::store {
@@ -31,7 +32,8 @@ void Health::fail(const base::Error& error) {
   if (failed_) return;
   failed_ = error;
   // Otherwise the next start would stop at the same row.
-  if (error.code == base::Code::corrupt && error.text.starts_with("index: ") && !is_record_damage(error))
+  if (error.code == base::Code::corrupt && error.text.starts_with(model::phrase::kIndexPrefix) &&
+      !is_record_damage(error))
     catalog_.index()->condemn(error.text);
   base::log(base::Level::fatal, "store-failed", {{"error", base::to_string(error)}});
   if (fatal_fn_) fatal_fn_(error);

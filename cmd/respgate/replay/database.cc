@@ -7,6 +7,7 @@
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/data/value_items.h"
 #include "lib/base/printable.h"
+#include "lib/model/messages/error_phrases.h"
 
 namespace cantle::respgate::replay {
 
@@ -37,7 +38,7 @@ bool ignores_old_values(std::string_view command) {
 // Redis ignores errors during a replay. These depend only on the data; others can mean an option that is unknown here.
 bool also_fails_in_redis(const base::Error& error) {
   return error.text.starts_with("WRONGTYPE") || error.text.starts_with("BUSY") || error.text.starts_with("NOGROUP") ||
-         error.text == "ERR no such key";
+         error.text == model::phrase::kNoSuchKey;
 }
 
 // Whether the item is the stand-in owner of entries that XNACK released, and has none left.

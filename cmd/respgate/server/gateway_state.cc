@@ -2,6 +2,7 @@
 
 #include "cmd/respgate/server/caller.h"
 #include "lib/io/loop.h"
+#include "lib/model/messages/error_phrases.h"
 
 namespace cantle::respgate {
 
@@ -32,8 +33,9 @@ void GatewayState::record(const Caller& caller, const Unit& unit, base::Duration
   if (slow_log.threshold.count() > 0 && took >= slow_log.threshold)
     slow_log.add({0, loop.wall_ms(), took, caller.token_id, caller.peer, caller.name}, unit);
   // A script can return any error, but that does not abort its unit.
-  const bool full = unit.aborted &&
-                    (error == "OOM" || (error == "TRYAGAIN" && unit.reply.text.find("no space") != std::string::npos));
+  const bool full =
+      unit.aborted &&
+      (error == "OOM" || (error == "TRYAGAIN" && model::phrase::has(unit.reply.text, model::phrase::kNoSpace)));
   if (full) short_of_space_until = loop.now() + kSpaceShortage;
   if (unit.wrote || full) {
     sweeper.offer(caller.token);

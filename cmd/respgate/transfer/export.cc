@@ -10,6 +10,7 @@
 #include "lib/base/bytes.h"
 #include "lib/daemon/descriptor.h"
 #include "lib/daemon/output_file.h"
+#include "lib/model/messages/error_phrases.h"
 #include "lib/redis/keys.h"
 
 namespace cantle::respgate::transfer {
@@ -33,7 +34,7 @@ class Exporter {
     for (unsigned db = 0; db < kDatabases; ++db) {
       auto status = gateway_.select(db);
       // A table that needs the upgrade has only database 0.
-      if (!status && status.error().text.find(" redis_format ") != std::string::npos) break;
+      if (!status && model::phrase::has(status.error().text, model::phrase::kNeedsRedisFormat)) break;
       if (status) status = write_database(db);
       if (!status) return base::fail(std::move(status).error().wrap("database " + std::to_string(db)));
     }

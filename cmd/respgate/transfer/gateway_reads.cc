@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/printable.h"
+#include "lib/model/messages/error_phrases.h"
 
 namespace cantle::respgate::transfer {
 
@@ -15,8 +16,8 @@ bool has_next_part(const Reply& part) { return !part.items.empty() && !part.item
 
 // The gateway's errors for these keys have no prefix of their own.
 bool reports_damage(const base::Error& error) {
-  return error.code == base::Code::invalid && (error.text.find(" damaged; restore ") != std::string::npos ||
-                                               error.text.find(" shares its pages ") != std::string::npos);
+  return error.code == base::Code::invalid && (model::phrase::has(error.text, model::phrase::kDamagedValue) ||
+                                               model::phrase::has(error.text, model::phrase::kSharedPages));
 }
 
 base::Result<std::optional<int64_t>> deliver(RedisClient& gateway, const Reply& part, const ValueReceiver& receiver) {

@@ -7,6 +7,7 @@
 #include "cmd/respgate/transfer/key_writer.h"
 #include "cmd/respgate/transfer/source.h"
 #include "lib/model/expiry.h"
+#include "lib/model/messages/error_phrases.h"
 #include "lib/redis/keys.h"
 
 namespace cantle::respgate::transfer {
@@ -165,7 +166,7 @@ class Importer {
     TRY(writer.flush());
     auto status = writer.write(file);
     if (status) status = writer.flush();
-    if (status || status.error().text.find("year 9999") == std::string::npos) return status;
+    if (status || !model::phrase::has(status.error().text, model::phrase::kFarExpiry)) return status;
     skip(file.record(), "it expires after the year 9999; upgrade the cluster and the table, or PERSIST the key");
     return check_skipped();
   }
@@ -180,7 +181,7 @@ class Importer {
     if (replace) command.insert(command.end() - 1, "replace");
     TRY_ASSIGN(const auto replies, gateway_->pipeline({&command, 1}));
     const auto& reply = replies[0];
-    const bool exists = is_error(reply, "ERR Library") && reply.text.ends_with("already exists");
+    const bool exists = is_error(reply, "ERR Library") && reply.text.ends_with(model::phrase::kLibraryExists);
     if (exists && flags_.existing != "keep") return conflict(library.describe() + " already exists and differs");
     if (!exists && is_error(reply, "ERR")) {
       skip(library, reply.text);

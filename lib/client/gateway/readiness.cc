@@ -6,6 +6,7 @@
 #include "lib/base/log.h"
 #include "lib/client/transport/hedge.h"
 #include "lib/io/loop.h"
+#include "lib/model/messages/error_phrases.h"
 #include "lib/model/messages/unknown_method.h"
 #include "lib/wire/codec.h"
 
@@ -21,7 +22,7 @@ constexpr base::Duration kRecentCheck = std::chrono::minutes(1);
 bool shows_usable_server(const client::Hedge::Reply& reply) {
   if (reply || model::is_unknown_method(reply.error())) return true;
   const auto& error = reply.error();
-  return error.detail == rpc::kUnauthenticated && error.text.find("by certificate only") == std::string::npos;
+  return error.detail == rpc::kUnauthenticated && !model::phrase::has(error.text, model::phrase::kCertificateOnly);
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/printable.h"
+#include "lib/client/json/errors.h"
 #include "lib/model/expiry.h"
 #include "lib/model/series.h"
 
@@ -195,7 +196,7 @@ base::Status for_each_json_item(std::string_view text, std::string_view syntax_h
   const auto named = [&](const JsonItem& item) -> base::Status {
     auto status = each(item);
     if (status) return status;
-    if (status.error().text.starts_with("not JSON")) status.error().text.append("; ").append(syntax_hint);
+    if (status.error().detail == kJsonSyntax) status.error().text.append("; ").append(syntax_hint);
     return base::fail(std::move(status.error()).wrap(item.place()));
   };
   return trimmed.starts_with('[') ? for_each_json_element(trimmed, named) : for_each_json_object(text, named);

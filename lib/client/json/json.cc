@@ -9,6 +9,7 @@
 #include <optional>
 
 #include "lib/base/utf8.h"
+#include "lib/client/json/errors.h"
 #include "lib/daemon/json.h"
 
 namespace cantle::client {
@@ -28,7 +29,7 @@ class MemberCollector : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, M
     return check_utf8({at, size}) && value(JsonMember::Kind::string, {at, size});
   }
   bool Key(const char* at, rapidjson::SizeType size, bool) {
-    if (depth_ == 1 && members.size() == members_max) return refuse("too many fields");
+    if (depth_ == 1 && members.size() == members_max) return refuse("too many fields", kJsonTooManyFields);
     if (depth_ == 1) members.emplace_back().name.assign(at, size);
     return check_utf8({at, size});
   }
@@ -47,6 +48,7 @@ class MemberCollector : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, M
   size_t members_max = 0, first_element = 0;
   bool array = false;  // the outermost value
   const char* problem = nullptr;
+  const char* detail = kJsonSyntax;
 
  private:
   bool value(JsonMember::Kind kind, std::string_view text) {
@@ -62,8 +64,9 @@ class MemberCollector : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, M
   }
   // Checked after decoding, because RapidJSON accepts an escaped low surrogate on its own.
   bool check_utf8(std::string_view text) { return base::is_utf8(text) || refuse("a string is not valid UTF-8"); }
-  bool refuse(const char* why) {
+  bool refuse(const char* why, const char* kind = kJsonSyntax) {
     problem = why;
+    detail = kind;
     return false;
   }
 
@@ -95,10 +98,12 @@ void shrink_numbers(std::string& json) {
   }
 }
 
-tl::unexpected<base::Error> not_json(std::string what, size_t offset) {
+tl::unexpected<base::Error> not_json(std::string what, size_t offset, const char* detail = kJsonSyntax) {
   if (what.ends_with('.')) what.pop_back();
   what[0] = static_cast<char>(std::tolower(what[0]));
-  return base::fail(base::Code::invalid, "not JSON: " + what + " at byte " + std::to_string(offset + 1));
+  base::Error error(base::Code::invalid, "not JSON: " + what + " at byte " + std::to_string(offset + 1));
+  error.detail = detail;
+  return base::fail(std::move(error));
 }
 
 // The position of a comma before a closing bracket or after the whole value, if that caused the error.
@@ -128,8 +133,8 @@ base::Result<std::vector<JsonMember>> parse_members(std::string_view text, char 
   if (result.IsError() && !collector.problem)
     if (const auto comma = trailing_comma(text, result)) return not_json("remove the trailing comma", *comma);
   if (result.IsError())
-    return not_json(collector.problem ? collector.problem : rapidjson::GetParseError_En(result.Code()),
-                    result.Offset());
+    return not_json(collector.problem ? collector.problem : rapidjson::GetParseError_En(result.Code()), result.Offset(),
+                    collector.detail);
   if (stream.Tell() != text.size()) return not_json("unexpected NUL", stream.Tell());
   return std::move(collector.members);
 }

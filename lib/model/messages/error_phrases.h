@@ -1,0 +1,38 @@
+// Errors that released programs, or Redis, distinguish only by their text. These phrases are part of the protocol and
+// must stay in the errors. Give a new error a code or a detail instead; make lint refuses other matches of wording.
+#pragma once
+
+#include <string_view>
+
+#include "lib/base/result.h"
+
+namespace cantle::model::phrase {
+
+// From servers.
+constexpr std::string_view kNoRole = "no role may call";
+constexpr std::string_view kCertificateOnly = "by certificate only";
+constexpr std::string_view kNoSpace = "no space";
+constexpr std::string_view kIndexPrefix = "index: ";
+
+// From gateways. A Redis error has no detail, and clients rely on its released first word.
+constexpr std::string_view kDamagedValue = " damaged; restore ";
+constexpr std::string_view kSharedPages = " shares its pages ";
+constexpr std::string_view kNeedsRedisFormat = " redis_format ";
+constexpr std::string_view kFarExpiry = "year 9999";
+constexpr std::string_view kLibraryExists = "already exists";
+constexpr std::string_view kNoSuchKey = "ERR no such key";
+
+constexpr bool has(std::string_view text, std::string_view phrase) { return text.find(phrase) != text.npos; }
+
+// Servers of release 0.5.0 send no detail with a change of timeline.
+inline bool is_old_timeline_change(const base::Error& error) {
+  return has(error.text, "a recovery discarded") || has(error.text, "rolled back");
+}
+
+// How release 0.5.0 refuses a transaction that check_txn() accepts today.
+inline bool is_old_txn_refusal(const base::Error& error) {
+  return error.code == base::Code::malformed || has(error.text, "unknown operation") ||
+         has(error.text, "both gets and writes") || has(error.text, "keys; the limit is 1000;");
+}
+
+}  // namespace cantle::model::phrase
