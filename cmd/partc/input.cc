@@ -41,6 +41,7 @@ base::Result<client::ParserOptions> parser_options(const InputFlags& flags) {
   options.records = flags.records;
   options.ttl_field = flags.ttl_field;
   options.decimal_comma = flags.decimal_comma;
+  options.short_rows = flags.short_rows;
   options.far_expiry = flags.far_expiry;
   options.exports_are_permanent = flags.exports_are_permanent;
   if (!flags.check_only) options.warn = flags.warn;

@@ -103,6 +103,7 @@ void add_input(CLI::App* sub, InputFlags& f) {
   sub->add_flag("--no-header", f.no_header, "Treat the first row as data; columns are named 1, 2, ...")
       ->excludes(header);
   sub->add_option("--escapes", f.escapes, "Escaping in CSV and TSV fields")->type_name("TEXT:{backslash,quotes,none}");
+  sub->add_flag("--short-rows", f.short_rows, "Accept CSV and TSV rows that omit trailing columns");
   sub->add_option("--skip-lines", f.skip_lines, "Ignore this many lines at the start");
   sub->add_option("--encoding", f.encoding,
                   "Input encoding, such as windows-1252, or binary (default: detect Unicode)");

@@ -122,3 +122,11 @@ interrupt() { # SIGNAL
   run -1 partc dump streamed >(head -c 1 >/dev/null)
   assert_output --partial "Broken pipe"
 }
+
+@test "load and verify accept --short-rows" {
+  zkctl table create ragged --replicas 1
+  printf 'id,a,b\n1,x,y\n2,z\n' >rows.csv
+  partc load ragged rows.csv --key-field id --short-rows
+  assert_equal "$(partc get ragged 2)" '{"id":"2","a":"z"}'
+  partc verify ragged --against rows.csv --key-field id --short-rows
+}

@@ -202,6 +202,7 @@ static base::Status check_parser_options(Format format, const ParserOptions& opt
   const bool rows = format == Format::csv || format == Format::tsv, known = format != Format::automatic;
   if (known && !rows && (options.delimiter != 0 || options.header || options.escapes))
     return usage("--delimiter, --header, --no-header and --escapes apply only to csv and tsv");
+  if (known && !rows && options.short_rows) return usage("--short-rows applies only to csv and tsv");
   if (known && !options.value_field.empty() && format != Format::map &&
       (options.key_field.empty() || format == Format::deb822))
     return usage("--value-field requires --key-field and does not apply to deb822");

@@ -88,6 +88,7 @@ struct ParserOptions {
   bool exports_are_permanent = false;              // a record exported without an expiry time gets the expiry time 0
   std::function<void(const std::string&)> warn{};  // told about input that is not stored and not rejected
   bool far_expiry = false;                         // accept expiry times after the year 9999
+  bool short_rows = false;                         // csv and tsv rows may omit trailing columns
 };
 
 // The text of an expires_ms field.

@@ -134,13 +134,19 @@ class CsvParser final : public Parser {
   bool fits(const Cells& cells) const {
     if (is_dump(cells)) return true;
     const bool ttl = !options().ttl_field.empty();
-    if (pairs_ && options().header && !ttl) return cells.size() == 2;
+    if (pairs_ && options().header && !ttl) return cells.size() == 2 || (width_unknown() && cells.size() == 1);
     if (!has_header_) return !cells.empty();
     if (has_key_number(cells) && (cells.size() > 1 || options().header)) return true;
     for (size_t i = 0; i < cells.size() && key_name_.starts_with('_'); ++i)
       if (column_name(cells, i) == key_name_) return true;
     return find_column(cells, key_name_) &&
            (!pairs_ || (count_filled(cells) == (ttl ? 3U : 2U) && find_column(cells, "value")));
+  }
+
+  // Without a header, the first row may be one of the short ones.
+  bool width_unknown() const { return options().short_rows && !has_header_; }
+  void add_numbered_columns(size_t width) {
+    while (names_.size() < width) names_.push_back(std::to_string(names_.size() + 1));
   }
 
   bool is_dump(const Cells& cells) const {
@@ -188,6 +194,8 @@ class CsvParser final : public Parser {
     if (has_header_ && last_title_ != 0)
       warn(begins_,
            "skipped as a title, up to the header in line " + std::to_string(line_number()) + ": " + first_line_);
+    if (width_unknown() && first.cells.size() == 1 && options().delimiter == 0)
+      return stop(line_number(), "the first row has no delimiter; use --delimiter, or --skip-lines for a title");
     semicolons_ = first.delimiter == ';';
     if (const auto named = name_columns(first.cells); !named) return stop(line_number(), named.error().text);
     // Spaces are data, unless the header shows that the file is laid out as "a, b, c".
@@ -218,7 +226,8 @@ class CsvParser final : public Parser {
   std::optional<size_t> locate(const std::string& field) const {
     if (const auto column = find_column(names_, field)) return column;
     const size_t number = column_number(field);
-    return number != 0 && number <= names_.size() ? std::optional(number - 1) : std::nullopt;
+    const size_t width = width_unknown() ? kColumnsMax : names_.size();
+    return number != 0 && number <= width ? std::optional(number - 1) : std::nullopt;
   }
 
   base::Status name_columns(const Cells& cells) {
@@ -240,9 +249,11 @@ class CsvParser final : public Parser {
       ttl_ = locate(options().ttl_field);
       if (!ttl_) return refuse("no column " + base::excerpt(options().ttl_field) + "; check --ttl-field");
       columns_min_ = std::max(columns_min_, *ttl_ + 1);
+      add_numbered_columns(columns_min_);
     }
     if (pairs_ && ttl_ && !has_header_) return refuse("--ttl-field needs a header or --key-field");
     if (pairs_) {
+      add_numbered_columns(2);
       key_ = find_column(names_, "key").value_or(0);
       value_ = names_.size() == 2 ? 1 - key_ : find_column(names_, "value");
       return base::ok();
@@ -263,14 +274,29 @@ class CsvParser final : public Parser {
     return base::ok();
   }
 
+  // `filled` excludes blank fields at the end.
+  base::Status check_width(size_t fields, size_t filled) const {
+    const bool too_few = fields < columns_min_ || fields <= value_.value_or(0), too_many = filled > names_.size();
+    if (fields <= key_)
+      return base::fail(base::Code::invalid, "the row ends before the key in column " + std::to_string(key_ + 1) +
+                                                 "; check the quoting and --delimiter");
+    if (!too_many && (!too_few || options().short_rows)) return base::ok();
+    const bool flag_helps = too_few || (!has_header_ && !pairs_);
+    return base::fail(base::Code::invalid,
+                      "expected " + std::to_string(names_.size()) + " columns but found " + std::to_string(fields) +
+                          (flag_helps ? "; use --short-rows if rows omit trailing columns, or " : "; ") +
+                          "check the quoting and --delimiter");
+  }
+
   void take_row(const RowSplitter& row) {
     size_t filled = row.size();
     while (filled > 0 && daemon::trim_blanks(row[filled - 1]).empty()) --filled;
     if (filled == 0) return;
     if (repeats_header(row)) return warn(begins_, "skipped a repeat of the header, and any later ones");
-    if (row.size() < columns_min_ || filled > names_.size() || row.size() <= std::max(key_, value_.value_or(0)))
-      return reject(begins_, "expected " + std::to_string(names_.size()) + " columns but found " +
-                                 std::to_string(row.size()) + "; check the quoting and --delimiter");
+    if (width_unknown() && !pairs_) add_numbered_columns(row.size());
+    if (const auto width = check_width(row.size(), filled); !width) return reject(begins_, width.error().text);
+    if (row.size() < columns_min_ && row[0].starts_with('#'))
+      warn(begins_, "a short row looks like a comment, but is loaded as a record");
     const bool binary = value_ && options().delimiter == '\t';  // TSV may hold binary data
     for (size_t i = 0; i < filled && !binary; ++i)
       if (!base::is_utf8(row[i])) return stop(begins_, kNotUtf8);

@@ -138,7 +138,7 @@ class DetectingParser final : public Parser {
       const bool array = daemon::trim_blanks(lines_.front()).starts_with('[');
       return choose(known_export(lines_, array, options()).value_or(*json_));
     }
-    if (lines_.empty() && has_row_options()) return choose(Format::csv);
+    if (lines_.empty() && (has_row_options() || options().short_rows)) return choose(Format::csv);
     if (lines_.empty())  // of the formats that are inferred, only presets take a value field without a key field
       return choose(options().key_field.empty() && !options().value_field.empty() ? Format::geojson : Format::jsonl);
     const auto most = [&](auto test) {

@@ -31,9 +31,10 @@ class RowSplitter {
   base::Result<bool> add_line(std::string_view line);
   bool in_row() const { return in_row_; }
 
-  // The fields of the row that was just completed.
+  // The fields of the row that was just completed. Fields past the end are empty.
   size_t size() const { return ends_.size(); }
   std::string_view operator[](size_t i) const {
+    if (i >= size()) return "";
     const size_t begin = i == 0 ? 0 : ends_[i - 1];
     return std::string_view(text_).substr(begin, ends_[i] - begin);
   }

@@ -1,5 +1,6 @@
 #include <strings.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "cmd/partc/formats/format_row.h"
@@ -40,6 +41,14 @@ class TsvParser final : public Parser {
 
  private:
   void line(std::string_view text, bool) override {
+    const bool header = first_ && options().header.value_or(false);
+    const bool omits_value = options().short_rows && !header && !daemon::trim_blanks(text).empty() &&
+                             std::ranges::count(text, '\t') == (options().dimensions == 0 ? 0 : 1);
+    if (omits_value) return take_row(std::string(text) + '\t');
+    take_row(text);
+  }
+
+  void take_row(std::string_view text) {
     const size_t tab = text.find('\t');
     // Spaces before a tab are a key.
     if ((tab == 0 || tab == std::string_view::npos) && daemon::trim_blanks(text).empty()) return;
@@ -50,13 +59,17 @@ class TsvParser final : public Parser {
     if (scanned_) return take_scan_row(text);
     if (tab == std::string_view::npos) {
       if (first && (options().inferred || options().header.value_or(false)))
-        return stop(line_number(), "no tab between key and value; use --skip-lines to skip a title");
-      return reject(line_number(), "no tab between key and value; check --format");
+        return stop(
+            line_number(),
+            "no tab between key and value; use --skip-lines to skip a title, or --short-rows if rows omit the value");
+      return reject(line_number(),
+                    "no tab between key and value; use --short-rows if rows omit the value, or check --format");
     }
     const size_t last_tab = options().dimensions == 0 ? tab : text.find('\t', tab + 1);
     if (options().dimensions != 0 && last_tab != text.rfind('\t'))
       return reject_format(
-          "expected the columns key, point and value; name others with --key-field and --point-fields");
+          "expected the columns key, point and value; name others with --key-field and --point-fields, or use "
+          "--short-rows if rows omit the value");
     const auto key = text.substr(0, tab), value = text.substr(last_tab + 1);
     const auto point = last_tab == tab ? std::string_view() : text.substr(tab + 1, last_tab - tab - 1);
     if (value.find('\t') != std::string_view::npos) {

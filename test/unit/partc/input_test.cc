@@ -198,6 +198,33 @@ TEST(Input, csv_errors_name_the_line_and_the_flag) {
   EXPECT_TRUE(ends_in(load("id,n\n1\n", kById), "rejected 2", "found 1"));
 }
 
+TEST(Input, short_rows_load_with_the_flag_that_the_error_names) {
+  const ParserOptions by_id{.key_field = "id", .short_rows = true};
+  for (const char* text : {"id,a,b\n1,x\n2\n", "id\ta\tb\n1\tx\n2\n", "id;a;b\r\n\"1\";x\r\n\"2\""}) {
+    EXPECT_TRUE(ends_in(load(text, kById), "rejected 3", "--short-rows")) << text;
+    EXPECT_EQ(load(text, by_id), (Lines{R"(1={"id":"1","a":"x"})", R"(2={"id":"2"})"})) << text;
+  }
+  EXPECT_EQ(load("id,v,t\n1,x,5\n2\n", {.key_field = "id", .value_field = "v", .ttl_field = "t", .short_rows = true}),
+            (Lines{"1=x ttl 5000", "2="}));
+  EXPECT_TRUE(ends_in(load("a,id\nx\n", by_id), "rejected 2", "before the key"));
+  EXPECT_TRUE(ends_in(load("id,a\n1,x,y\n", by_id), "rejected 2", "found 3"));
+  EXPECT_TRUE(ends_in(load(R"({"id":1})", by_id), "error", "only to csv and tsv"));
+}
+
+TEST(Input, without_a_header_the_first_row_may_be_short) {
+  ParserOptions options{.key_field = "1", .header = false};
+  EXPECT_TRUE(ends_in(load("a,b\nc,d,e\n", options), "rejected 2", "--short-rows"));
+  options.short_rows = true;
+  EXPECT_EQ(load("a,b\nc,d,e\n", options), (Lines{R"(a={"1":"a","2":"b"})", R"(c={"1":"c","2":"d","3":"e"})"}));
+  EXPECT_TRUE(ends_in(load("a\nc;d\n", options), "error: line 1", "--delimiter"));
+  options.value_field = "3";
+  EXPECT_EQ(load("a,b\nc,d,e\n", options), (Lines{"a=", "c=e"}));
+  EXPECT_TRUE(ends_in(load("a\tx\nb\n"), "rejected 2", "--short-rows"));
+  for (const auto escapes : {Escapes::backslash, Escapes::quotes})
+    EXPECT_EQ(load("a\n \nb\tx\n", {.key_field = "", .escapes = escapes, .short_rows = true}, Format::tsv),
+              (Lines{"a=", "b=x"}));
+}
+
 TEST(Input, a_column_number_never_promotes_a_data_row) {
   const ParserOptions first{.key_field = "1"};
   EXPECT_EQ(load("\"\",\"pop\"\n\"1\",700\n", first), Lines{R"(1={"1":"1","pop":"700"})"});
