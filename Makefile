@@ -54,7 +54,7 @@ VERSION := $(shell sed -n 's/.*define CANTLE_VERSION "\(.*\)"/\1/p' lib/base/ver
 # Stack traces always have function names. Line numbers add about 3% to the compile time.
 LINE_INFO ?= $(if $(SAN),-g1)
 # Out-of-order processors gain little from the last scheduling pass, which takes 2.5% of the compile time.
-OPT := $(if $(DEBUG),-O0,$(if $(SAN),-Og,-O2 -fno-schedule-insns2) $(LINE_INFO))
+OPT := $(if $(DEBUG),-O0,$(if $(SAN)$(TESTING),-Og,-O2 -fno-schedule-insns2) $(LINE_INFO))
 CXXFLAGS := -std=c++20 -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion $(if $(WERROR),-Werror) \
   -Wno-subobject-linkage -pipe -fno-omit-frame-pointer -fstack-protector-strong -pthread -fPIC -fno-semantic-interposition \
   -ffunction-sections
@@ -71,6 +71,7 @@ LDLIBS := -luv -llmdb -lzookeeper_st -lssl -lcrypto -lxxhash -lmurmurhash -lcsv 
 ALLOCATOR := $(if $(SAN),,-Wl$(comma)--no-as-needed -ltcmalloc_minimal -Wl$(comma)--as-needed)
 ifneq ($(TESTING),)
 CPPFLAGS += -DCANTLE_TESTING
+CXXFLAGS += -Wno-maybe-uninitialized
 endif
 ifneq ($(SAN),)
 # Sanitizers cause false warnings in g++; the other builds report the real ones.
@@ -125,9 +126,10 @@ $(call objects_under,test/unit/wire/): private CXXFLAGS += -Wno-mismatched-new-d
 endif
 
 SCRIPTS := $(notdir $(wildcard cmd/cantle-local/cantle-local))
+CORE_PROGRAMS := $(filter-out httpgate respgate,$(BINARIES)) $(SCRIPTS)
 UNIT_DIRS := $(sort $(patsubst %/,%,$(dir $(filter test/unit/%,$(GROUPED)))))
 
-.PHONY: all programs deps demo-deps peers-deps queue-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-queues test-mutants test-long bench bench-aging bench-peers lint fmt install clean help
+.PHONY: all programs deps demo-deps peers-deps queue-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-queues test-soak test-mutants test-long bench bench-aging bench-peers lint fmt install clean help
 all: ## build every binary
 	+@$(BUILD) programs
 programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS)) build/include
@@ -254,7 +256,7 @@ KEEP ?= 0
 demo-deps:
 	$(call install,$(BUILD_DEPS) $(RUN_DEPS) $(if $(filter zk,$(COORD)),$(ZK_DEPS)))
 demo: demo-deps ## the main job, end to end, on this machine (COORD=file|zk, KEEP=1)
-	+@$(BUILD) $(addprefix $(B)/bin/,$(filter-out httpgate respgate,$(BINARIES)) $(SCRIPTS))
+	+@$(BUILD) $(addprefix $(B)/bin/,$(CORE_PROGRAMS))
 	@COORD=$(COORD) KEEP=$(KEEP) CANTLE_BIN=$(CURDIR)/$(B)/bin test/demo/demo.sh
 
 # --- tests. Each ends with one line, N passed, N failed, N skipped; see test/README.md. -----------
@@ -278,8 +280,8 @@ test-full: deps ## the same with more seeds and all process tests but the slow o
 test-slice: deps ## a tenth of the files with full tests, chosen by the commit hash (SLICE=0..9)
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@SLICE=$(or $(SLICE),$$((16#$$(git rev-parse --short=7 HEAD) % 10))) test/run.sh $(B) processes:'!slow,!timed' timed
-RELEASE_STAGES := lint test-full test-compat test-deb test-drill test-mutants fuzz,FUZZ_SECONDS=60 test-asan test-tsan
-release-check: deps ## every check that a release must pass; resumes after an interruption (needs root)
+RELEASE_STAGES := lint test-full,NO_SKIPS=1 test-compat test-deb test-drill test-soak test-mutants fuzz,FUZZ_SECONDS=60 test-asan test-tsan
+release-check: deps ## every check that a release must pass; skips what has passed (needs root; ONLY_FAILED=1)
 	+@test/release.sh $(RELEASE_STAGES)
 test-asan:
 	+@$(MAKE) --no-print-directory test-san SAN=address,undefined
@@ -306,6 +308,10 @@ test-drill: deps ## random operator actions on two real sites (SEEDS=30, DRILL_J
 test-queues: queue-deps ## a backlog in BullMQ, Sidekiq, Celery and RQ, which it installs (BACKLOG_JOBS=50000)
 	+@$(BUILD) programs
 	@SUITE_TIMEOUT=14400 test/run.sh $(B) faults:queues
+test-soak: queue-deps ## every crash point, the kill loops, and the backlogs of test-queues (BACKLOG_JOBS=12000)
+	+@$(BUILD) programs
+	+@$(BUILD) TESTING=1 $(addprefix $(B)-testing/bin/,$(CORE_PROGRAMS))
+	@NO_SKIPS=1 BACKLOG_JOBS=$(or $(BACKLOG_JOBS),12000) SUITE_TIMEOUT=7200 BATS_TEST_TIMEOUT=1800 test/run.sh $(B) faults:soak
 # The patched copy of the tree, and the programs that test/sim/mutants.cc names.
 build_mutants = test/mutants/tree.sh apply && $(BUILD) -C build/mutants $(addprefix $(B)/test/,sim $(sort $(shell grep -oE '\bunit_[a-z]+:' test/sim/mutants.cc | tr -d :)))
 test-mutants: deps ## check that the tests catch every deliberate bug in test/mutants
@@ -324,6 +330,8 @@ test-san: deps ## what is run with sanitizers, with both sorts of them (SAN=thre
 # The sanitizer builds, and the suites that run with each.
 SANS := $(or $(SAN),address$(comma)undefined thread)
 SAN_SEEDS := $(QUICK_SEEDS)
+# This limits only the duration of test/bats/redis/jobs.bats.
+test-san test-long: export QUEUE_JOBS ?= $(if $(filter thread,$(SANS)),10000)
 test-long: SAN_SEEDS := $(TEST_SEEDS)
 build_san = for san in $(SANS); do $(BUILD) SAN=$$san test-build; done
 SAN_SUITES = $(foreach san,$(SANS),build/$(subst $(comma),-,$(san)) $(if $(filter thread,$(san)),,beside=sim:$(SAN_SEEDS)) beside=unit conformance 'bats:san,!timed' timed:san)
@@ -393,6 +401,7 @@ lint: deps ## check new files with clang-format, clang-tidy, shellcheck, flake8,
 	@$(call on,mypy --strict --cache-dir build/mypy,cmd/%.py lib/%.py .build/%.py)
 	@mandoc -T lint -W warning man/*.[1-8]
 	@test/lint/layers.sh
+	@$(call on,test/lint/error_wording.sh,cmd/%.h cmd/%.cc lib/%.h lib/%.cc)
 	@test/lint/ignored_failures.py $$(git ls-files 'test/*.bats' 'test/lib/*.bash')
 	@test/lint/version.sh $(VERSION)
 	@test/mutants/tree.sh check

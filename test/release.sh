@@ -1,33 +1,50 @@
 #!/bin/bash
-# Runs the stages of `make release-check` that have not passed on this commit yet.
+# Runs the stages of `make release-check` that have not passed with their present inputs.
 #
 #   test/release.sh TARGET[,VARIABLE=VALUE]...
 #
-# Each stage's result and log are in build/release-check/COMMIT. A failed stage does not stop the others.
+# Results and logs are in build/release-check; see test/lib/release/results.bash. A failed stage does not stop the others.
 set -euo pipefail
-commit=$(git rev-parse HEAD)
-results=build/release-check/$commit
+# shellcheck source=test/lib/release/results.bash
+source "${0%/*}/lib/release/results.bash"
+CHECKED_COMMIT=$(git rev-parse --short HEAD)
+export CHECKED_COMMIT STAGE
+RESULTS=$PWD/build/release-check
+
+# Each stage lists what it does not read, so that a new file counts as an input.
+inputs() {
+  case $1 in
+    lint) echo . ;;
+    test-full) echo ':!.ci :!test/*.md :!lib/*.md' ;;
+    test-deb) echo ':!.ci :!test/*.md :!lib/*.md :!*.bats :!test/unit :!test/sim' ;;
+    test-compat | test-soak) echo "$NO_DOCS :!test/bats :!test/unit :!test/sim" ;;
+    test-drill | test-mutants | fuzz) echo "$NO_DOCS :!*.bats" ;;
+    *) echo "$NO_DOCS" ;;
+  esac
+}
 
 require_commit() {
-  [[ -z $(git status --porcelain) && $(git rev-parse HEAD) == "$commit" ]] && return
-  echo "release-check: the tree differs from commit $commit; commit your changes and run it again" >&2
+  is_unchanged && return
+  echo "release-check: the tree differs from commit $CHECKED_COMMIT; commit your changes and run it again" >&2
   exit 1
 }
 
 require_commit
-mkdir -p "$results"
+mkdir -p "$RESULTS"
 trap 'exit 130' INT
 status=0
-for stage in "$@"; do
-  IFS=, read -ra arguments <<<"$stage"
-  record=$results/${arguments[0]}
-  if ! grep -qs '^passed' "$record"; then
-    echo "$stage: running; see $record.log"
+for STAGE in "$@"; do
+  IFS=, read -ra arguments <<<"$STAGE"
+  name=${arguments[0]} log=$RESULTS/${arguments[0]}.log
+  key=$(inputs_key "$STAGE" "$(inputs "$name")")
+  if ! summary=$(earlier_pass "$name" "$key"); then
+    echo "$STAGE: running; see $log"
     began=$SECONDS result=passed
-    make --no-print-directory "${arguments[@]}" >"$record.log" 2>&1 || result=failed status=1
+    RESULTS=$RESULTS/$name make --no-print-directory "${arguments[@]}" >"$log" 2>&1 || result=failed status=1
     require_commit
-    echo "$result in $((SECONDS - began)) s" >"$record"
+    summary="$result on $CHECKED_COMMIT in $((SECONDS - began)) s${ONLY_FAILED:+, without the files that passed earlier}"
+    [ $result = failed ] || record_pass "$name" "${ONLY_FAILED:+partial-}$key" "$summary"
   fi
-  echo "$stage: $(<"$record")"
+  echo "$STAGE: $summary"
 done
 exit "$status"

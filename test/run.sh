@@ -17,12 +17,15 @@
 # beside=SUITE runs a GoogleTest suite in the background while the next suites run. Models and simulations then use
 # only idle CPU time (SCHED_IDLE). Unit and conformance tests have real deadlines, so they keep ordinary priority.
 # SLICE=n (0 to 9) limits the process tests to every tenth file that has tests tagged full.
+# NO_SKIPS=1 fails the run if a test is skipped. In the release check, programs and files that passed do not run again.
 # Output of each suite goes to DIR/test/log/SUITE.log and, where something failed, to stdout.
 #
 # What a sanitizer says goes to files below DIR/test/log/reports, whoever started the program and whatever becomes of its
 # exit status; each of them is a failure.
 # shellcheck disable=SC2030,SC2031  # a background suite keeps its own counts
 set -uo pipefail
+# shellcheck source=test/lib/release/results.bash
+source "${0%/*}/lib/release/results.bash"
 passed=0 failed=0 skipped=0 dir='' search=$PATH
 priority=() program='' waiting=()
 
@@ -62,13 +65,20 @@ add() {
 
 # One GoogleTest program.
 gtest() {
-  local name=$1 out=$log/$1.log start=$SECONDS
+  local name=$1 out=$log/$1.log start=$SECONDS key summary problems=$((failed + skipped))
   shift
+  key=$(inputs_key "${STAGE:-} ${SEEDS:-} $*" "$NO_DOCS :!*.bats")
+  if summary=$(earlier_pass "$name" "$key"); then
+    printf '%-24s %s\n' "$name:" "$summary"
+    add 1 0 0
+    return
+  fi
   timeout "${SUITE_TIMEOUT:-3000}" "${priority[@]}" "$@" >"$out" 2>&1 &
   program=$!
   wait "$program"
   counted $? "$name" "$out" $((SECONDS - start))
   program=
+  ((failed + skipped > problems)) || record_pass "$name" "$key" "passed on ${CHECKED_COMMIT:-}"
 }
 # Counts from its closing lines; a crash counts as one failure.
 counted() {
@@ -147,13 +157,13 @@ in_slice() {
 
 bats_dir() {
   local name=$1 filter=$2 out=$log/$1.tap start=$SECONDS
-  local args=(-F tap -T) files
+  local args=() files
   mapfile -t files < <(bats_files "$filter" "${@:3}" | in_slice)
   [[ -z ${SLICE:-} || ${#files[@]} != 0 ]] || return 0
   [ -n "$filter" ] && args+=(--filter-tags "$filter")
   local jobs=${TEST_JOBS:-$((2 * $(nproc)))}
-  if ((jobs > 1)) && command -v parallel >/dev/null; then args+=(--jobs "$jobs" --no-parallelize-within-files); fi
-  BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300} timeout "${SUITE_TIMEOUT:-3000}" bats "${args[@]}" "${files[@]}" >"$out" 2>"$out.err"
+  printf '%s\n' "${files[@]}" | BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300} timeout "${SUITE_TIMEOUT:-3000}" \
+    xargs -r -n 1 -P "$jobs" "${0%/*}/lib/release/bats_file.sh" "${args[@]}" >"$out" 2>"$out.err"
   local status=$? p f s
   p=$(grep -E '^ok ' "$out" | grep -cvE '# skip')
   s=$(grep -cE '^ok .*# skip' "$out")
@@ -221,5 +231,9 @@ for suite in "$@"; do
 done
 await_beside
 add_reports
+if [[ -n ${NO_SKIPS:-} && $skipped != 0 ]]; then
+  echo "skipped tests count as failures in this run; provide what they need"
+  failed=$((failed + skipped)) skipped=0
+fi
 echo "$passed passed, $failed failed, $skipped skipped"
 [ "$failed" = 0 ] && [ "$passed" -gt 0 ]

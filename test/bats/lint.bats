@@ -77,7 +77,7 @@ END
   "$TEST_LIB/../lint/version.sh" 0.10.0
 }
 
-@test "the release check repeats only the stages that have not passed on this commit" {
+@test "the release check repeats only the stages that have not passed with their inputs" {
   release() { env -u MAKEFLAGS "$TEST_LIB/../release.sh" first second,NEEDS=build/fixed third; }
   echo build >.gitignore
   # shellcheck disable=SC2016  # for make
@@ -89,7 +89,45 @@ END
   touch build/fixed
   release
   assert_equal "$(xargs <build/ran)" 'first second third second'
+  mkdir man
+  touch README.md man/page.1
   commit
   release
+  echo '// changed' >b.cc
+  commit
+  ONLY_FAILED=1 release
+  assert_equal "$(wc -l <build/ran)" 4
+  release
   assert_equal "$(wc -l <build/ran)" 7
+}
+
+@test "a failed stage resumes with the files that failed, were skipped or changed" {
+  # The inner Bats must inherit nothing from this one.
+  release() { env -i PATH="${PATH//$BATS_LIBEXEC:/}" TEST_JOBS=1 "$TEST_LIB/../release.sh" stage,NO_SKIPS=1; }
+  write_test() { printf '@%s "it" {\n echo %s >>build/ran\n %s\n}\n' test "$1" "$2" >"test/bats/$1.bats" && commit; }
+  mkdir -p test/bats
+  echo build >.gitignore
+  echo "stage: ; $TEST_LIB/../run.sh build/release bats" >Makefile
+  write_test a true
+  write_test b false
+  write_test c '[ -e build/installed ] || skip'
+  run -1 release
+  write_test b true
+  run -1 release
+  touch build/installed
+  release
+  assert_equal "$(xargs <build/ran)" 'a b c b c c'
+  write_test a false
+  run -1 release
+  echo '// changed' >b.cc
+  write_test a true
+  release
+  assert_equal "$(xargs <build/ran)" 'a b c b c c a a b c'
+}
+
+@test "lint refuses code that matches an error's wording" {
+  echo 'reply.text.starts_with("TRYAGAIN")' >a.cc
+  "$TEST_LIB/../lint/error_wording.sh" a.cc
+  echo 'status.error().text.find("disk full")' >a.cc
+  run -1 "$TEST_LIB/../lint/error_wording.sh" a.cc
 }

@@ -81,12 +81,12 @@ crash_loop() { # COORD KILLS
   crash_loop zk 20
 }
 
-# bats test_tags=slow
+# bats test_tags=slow,soak
 @test "200 kills lose nothing (embedded coordination)" {
   crash_loop file "${KILLS:-200}"
 }
 
-# bats test_tags=slow
+# bats test_tags=slow,soak
 @test "200 kills lose nothing (ZooKeeper)" {
   [ -f /usr/share/java/zookeeper.jar ] || skip "no ZooKeeper (libzookeeper-java)"
   crash_loop zk "${KILLS:-200}"

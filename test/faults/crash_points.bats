@@ -3,9 +3,9 @@
 # is a daemon, and is started again. Then nothing acknowledged is lost, replicas are equal, and fsck is clean
 # (faults.md, "Two helps"; R01, R24, R38).
 #
-# Needs a build with crash points: make TESTING=1 (CANTLE_TESTING_BIN says where). `make test-long` makes one.
+# Needs a build with crash points: make TESTING=1 (CANTLE_TESTING_BIN says where). `make test-soak` makes one.
 # ONLY=journal.before_sync walks through that point alone.
-# bats file_tags=full
+# bats file_tags=slow,soak
 CANTLE_BIN=${CANTLE_TESTING_BIN:-$BATS_TEST_DIRNAME/../../build/release-testing/bin}
 export CANTLE_BIN
 load ../lib/cluster
@@ -120,7 +120,6 @@ at_start() { # PROGRAM POINT
   died "$name"
   server start "$name"
 }
-# bats test_tags=slow
 @test "crash points: while a daemon starts" {
   up
   each "$POINTS_START" at_start
@@ -132,13 +131,11 @@ under_load() {
   died p1
   server start p1
 }
-# bats test_tags=slow
 @test "crash points: a partition server under load" {
   up
   each "$POINTS_LOAD" under_load
 }
 
-# bats test_tags=slow
 @test "crash points: while sorted runs are written and merged" {
   up --partd-arg --runs-from-mib=0
   each "$POINTS_RUNS partd:apply.before_commit partd:apply.after_commit" under_load
@@ -152,7 +149,6 @@ while_pushing() { # p2 was away and is behind
   died r1
   server start r1
 }
-# bats test_tags=slow
 @test "crash points: a pusher that brings a replica up to date" {
   up
   each "$POINTS_PUSH" while_pushing
@@ -176,7 +172,6 @@ in_a_split() {
   server start "$name"
   wait "$split" || { cat "$BATS_TEST_TMPDIR/splitter.log" && false; }
 }
-# bats test_tags=slow
 @test "crash points: in a split" {
   up
   each "$POINTS_SPLIT" in_a_split
@@ -198,7 +193,6 @@ fill_segments() {
   died p1
   server start p1
 }
-# bats test_tags=slow
 @test "crash points: a journal segment is made, or used again" {
   # A cluster each: where segments have been retired they are used again, and none is made.
   local point
@@ -238,7 +232,6 @@ in_a_move() { # of one replica to the server that has none
   server start "$name"
   wait "$replace" || { cat "$BATS_TEST_TMPDIR/replace.log" && false; }
 }
-# bats test_tags=slow
 @test "crash points: while a replica is moved, by a snapshot" {
   SERVERS=4 up --partd-arg --retention-mib=1 --partd-arg --retention-hours=0
   start_load
@@ -296,12 +289,10 @@ in_an_election() { # PROGRAM POINT
   died p1
   server start p1
 }
-# bats test_tags=slow
 @test "crash points: quorum tables, a leader and a follower under load" {
   quorum 3
   each "$POINTS_QUORUM_LOAD" in_an_election
 }
-# bats test_tags=slow
 @test "crash points: quorum tables, between promise, vote and government" {
   quorum 3
   each "$POINTS_QUORUM_ELECT" in_an_election
@@ -334,7 +325,6 @@ in_a_hand_over() {
   died p1
   server start p1
 }
-# bats test_tags=slow
 @test "crash points: quorum tables, a leader that is stopped" {
   quorum 3
   each "$POINTS_QUORUM_HAND_OVER" in_a_hand_over
@@ -372,7 +362,6 @@ until_tail() {
 }
 has_tail() { [ "$(zkctl quorum show t "#1" --json | jq '.copies[] | select(.server == "p1") | .lsn > .commit')" = true ]; }
 led_by_another() { led && ! leads_t p1; }
-# bats test_tags=slow
 @test "crash points: quorum tables, between a cut and the trash" {
   quorum 3
   each "$POINTS_QUORUM_CUT" in_a_cut
@@ -408,7 +397,6 @@ in_a_quorum_merge() {
   split_once
   in_a_reshaping merge_once "$@"
 }
-# bats test_tags=slow
 @test "crash points: quorum tables, between the cut and the copies that come of it" {
   quorum 3
   start_load
@@ -430,7 +418,6 @@ in_a_quorum_move() {
   server start "$name"
   wait "$replace" || { cat "$BATS_TEST_TMPDIR/replace.log" && false; }
 }
-# bats test_tags=slow
 @test "crash points: quorum tables, while a replica is moved" {
   quorum 4
   each "$POINTS_QUORUM_MOVE" in_a_quorum_move
@@ -453,7 +440,6 @@ in_a_rebuild() { # p1 is away for longer than the others' journals go back
   died p1
   server start p1
 }
-# bats test_tags=slow
 @test "crash points: quorum tables, while a copy is rebuilt by a snapshot" {
   quorum 3 --partd-arg --retention-mib=1 --partd-arg --retention-hours=0
   start_load
@@ -472,7 +458,6 @@ with_a_damaged_end() {
   died p1
   server start p1
 }
-# bats test_tags=slow
 @test "crash points: quorum tables, between the trash and a new end of a damaged journal" {
   quorum 3
   each "$POINTS_QUORUM_DAMAGED" with_a_damaged_end
@@ -494,7 +479,6 @@ POINTS_COORDINATION="zkctl:coordination.batch_rebuilt"
   assert_equal "$(partc get q k)" v
 }
 
-# bats test_tags=slow
 @test "crash points: none is left out" {
   local program point
   for program in partd mdserver replpush splitter zkctl partc; do

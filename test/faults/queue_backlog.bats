@@ -7,7 +7,7 @@
 #   fill FIRST END   Enqueue the jobs from FIRST to END - 1. Odd ones are delayed, and two of every twenty fail once.
 #   work             Run jobs until SIGTERM. Each attempt appends the job's number to the file "done" or "failed".
 #   purge COUNT      Remove the finished jobs and the COUNT waiting ones with the library's own commands.
-# bats file_tags=slow,queues
+# bats file_tags=slow,queues,soak,early
 load ../lib/cluster
 load ../lib/resp
 
