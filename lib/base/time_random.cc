@@ -4,19 +4,20 @@
 #include "lib/base/check.h"
 #include "lib/base/random.h"
 #include "lib/base/time.h"
+#include "lib/base/time_scale.h"
 
 namespace cantle::base {
 
 Instant SystemClock::now() {
   timespec ts{};
   CHECK(clock_gettime(CLOCK_BOOTTIME, &ts) == 0);
-  return {std::chrono::seconds(ts.tv_sec) + std::chrono::nanoseconds(ts.tv_nsec)};
+  return {(std::chrono::seconds(ts.tv_sec) + std::chrono::nanoseconds(ts.tv_nsec)) / time_scale().factor};
 }
 
 WallMs SystemClock::wall_ms() {
   timespec ts{};
   CHECK(clock_gettime(CLOCK_REALTIME, &ts) == 0);
-  return static_cast<WallMs>(ts.tv_sec) * 1000 + static_cast<WallMs>(ts.tv_nsec) / 1000000;
+  return time_scale().wall_ms(int64_t{ts.tv_sec} * 1000 + ts.tv_nsec / 1000000);
 }
 
 uint64_t Random::below(uint64_t bound) {

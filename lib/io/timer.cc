@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "lib/base/check.h"
+#include "lib/base/time_scale.h"
 #include "lib/io/loop.h"
 
 namespace cantle::io {
@@ -20,7 +21,7 @@ namespace {
 
 uint64_t whole_ms(base::Duration d) {
   const auto ns = std::max<int64_t>(d.count(), 1);
-  return static_cast<uint64_t>((ns + 999999) / 1000000);
+  return static_cast<uint64_t>((ns + 999999) / 1000000 * base::time_scale().factor);
 }
 
 }  // namespace

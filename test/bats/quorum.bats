@@ -145,9 +145,7 @@ rpc() {
 # load_while COMMAND…: with writers at work, whose longest gap is in $BATS_TEST_TMPDIR/load.json afterwards.
 load_while() {
   records "$INPUT" 3000 200
-  # Under ThreadSanitizer, the full rate can delay the first acknowledgement by more than 500 ms.
-  spawn "$BATS_TEST_TMPDIR/load.json" partc load q "$INPUT" --format tsv --rate "$(load_size 1000 250)" --batch 1 \
-    --json --log-level error
+  spawn "$BATS_TEST_TMPDIR/load.json" partc load q "$INPUT" --format tsv --rate 1000 --batch 1 --json --log-level error
   local loader=$SPAWN_PID
   wait_for 20 written k0000300
   "$@"
@@ -156,6 +154,7 @@ load_while() {
 }
 
 @test "the leader is killed: another leads, writers go on, the old one follows when it is back" {
+  scale_time
   quorum_up
   local old
   old=$(leader)
@@ -170,6 +169,7 @@ load_while() {
 
 # bats test_tags=timed,full,tmpfs
 @test "a leader that is stopped hands over: nobody waits for a suspicion" {
+  scale_time
   quorum_up
   local old
   old=$(leader)

@@ -18,7 +18,7 @@ create() { zkctl table create "$1" --replication "$2" --replicas 1 "${@:3}"; }
 catch_up() { partc watch "$@" --until-synced --json; }
 last_cursor() { tail -n 1 | jq -er .cursor; }
 changes() { jq -r 'select(.key) | [.type, .key, .value // empty] | join(":")' | paste -sd' '; }
-gone() { [ -z "$(catch_up t --initial | changes)" ]; }
+gone() { catch_up t --initial >remaining && jq -es 'any(.type == "synced") and all(.key | not)' remaining; }
 follow() {
   spawn "$1" partc watch "${@:2}" --json --timeout 120s
   wait_for 60 grep -q '"synced"' "$1"

@@ -30,8 +30,17 @@ if [ -n "${SAN_REPORTS:-}" ]; then
   done
 fi
 
-# load_size USUAL SMALL: prints SMALL under ThreadSanitizer, which is too slow for the programs' own time limits.
-load_size() { if [[ $CANTLE_BIN == */thread/bin ]]; then echo "$2"; else echo "$1"; fi; }
+# scale_time: call it before cluster_up in a test whose load would outlast the programs' deadlines under a sanitizer.
+# Their clocks then run SLOWDOWN times slower (lib/base/time_scale.h), and wait_for waits that much longer.
+scale_time() {
+  case $CANTLE_BIN in
+    */thread/bin) SLOWDOWN=10 ;;
+    */address*/bin) SLOWDOWN=3 ;;
+    *) return 0 ;;
+  esac
+  export SLOWDOWN CANTLE_TIME_SCALE="$SLOWDOWN $EPOCHSECONDS"
+  export CANTLE_LOCAL_READY_SECONDS=$((60 * SLOWDOWN)) CANTLE_LOCAL_STOP_SECONDS=$((20 * SLOWDOWN))
+}
 
 # jq 1.6 succeeds with -e if its input is empty, which would pass a check of a command that printed nothing.
 # Give -e in the first argument.
@@ -53,7 +62,7 @@ now_ms() {
 # wait_for SECONDS COMMAND…: until it succeeds; fails, and says what it waited for, at the deadline.
 # A probe can cost 100 ms of CPU, so the pause is an eighth of the time waited so far, between 50 and 500 ms.
 wait_for() {
-  local - wait_start=${EPOCHREALTIME/[.,]/} wait_limit=$((($1) * 1000)) wait_ms wait_pause
+  local - wait_start=${EPOCHREALTIME/[.,]/} wait_limit=$((($1) * 1000 * ${SLOWDOWN:-1})) wait_ms wait_pause
   set +T # Bats' DEBUG trap would record a stack trace for every command of the probe
   until "${@:2}" >/dev/null 2>&1; do
     wait_ms=$(((${EPOCHREALTIME/[.,]/} - wait_start) / 1000))

@@ -6,7 +6,7 @@ load ../../lib/recovery
 load ../../lib/resp
 
 export BATS_TEST_TIMEOUT=900
-QUEUE_JOBS=${QUEUE_JOBS:-$(load_size 100000 10000)}
+QUEUE_JOBS=${QUEUE_JOBS:-100000}
 
 setup() {
   cd "$BATS_TEST_TMPDIR" || return

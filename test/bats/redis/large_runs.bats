@@ -3,12 +3,11 @@
 load ../../lib/cluster
 load ../../lib/resp
 
-export BATS_TEST_TIMEOUT=600
+export BATS_TEST_TIMEOUT=$((BATS_TEST_TIMEOUT > 600 ? BATS_TEST_TIMEOUT : 600))
 
-# Under ThreadSanitizer, servers miss heartbeats during these transactions. Two servers give a table without followers.
 setup() {
-  SERVERS=$(load_size 3 2)
-  cluster_up --mdservers 1 --servers "$SERVERS" --resp
+  scale_time
+  cluster_up --mdservers 1 --resp
 }
 teardown() {
   resp_down
@@ -23,7 +22,7 @@ write_and_delete() {
   resp_up --timeout 60s --metrics-listen 127.0.0.1:0
   resp_python resp/large_runs.py "$1" "$2" >&3
   resp_python resp/large_runs.py busy "$2" "$RESP_URL" >&3
-  for name in respgate $(seq -f p%g "$SERVERS"); do
+  for name in respgate p1 p2 p3; do
     read -r pid _ <"$CLUSTER_DIR/run/$name.pid"
     peak=$(peak_mib "$pid")
     echo "# peak memory of $name: $peak MiB" >&3
@@ -33,7 +32,7 @@ write_and_delete() {
 
 # bats test_tags=full,timed,san
 @test "a large MULTI block commits, and refusals apply nothing and are reported" {
-  write_and_delete multi "$(load_size 50000 11000)"
+  write_and_delete multi 50000
   for _ in 1 2 3; do
     URL=$RESP_URL run cli eval "local s = ('x'):rep(1e6) while true do redis.call('set', 'never', s) end" 0
     assert_output --partial '512 MiB'

@@ -9,6 +9,7 @@ from resp import Connection
 URL = os.environ["CANTLE_RESP"]
 KEYS = int(sys.argv[2])
 VALUE = b"x" * 135  # 500,000 of them exceed 64 MiB
+SLOWDOWN = int(os.environ.get("SLOWDOWN", 1))
 CLIENT = Connection(URL)
 
 
@@ -22,17 +23,17 @@ def while_calling(url, command, work):
             reply = other.call(*command)
             assert reply[0] != "-", reply
             delays.append(time.monotonic() - sent)
-            time.sleep(0.02)
+            time.sleep(0.02 * SLOWDOWN)
     took = time.monotonic() - start
     print(f"# {took:.1f} s; the slowest of {len(delays)} other commands took {max(delays):.2f} s")
-    assert took < 60
+    assert took < 60 * SLOWDOWN
     return result.result(), delays
 
 
 def write(work, expected):
     reply, delays = while_calling(URL, ["incr", "other"], work)
     assert reply == expected, str(reply)[:500]
-    assert max(delays) < 5
+    assert max(delays) < 5 * SLOWDOWN
     for first in range(0, KEYS, 20000):
         keys = range(KEYS)[first:first + 20000]
         reply = CLIENT.call("mget", *keys)
