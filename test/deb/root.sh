@@ -1,6 +1,6 @@
 #!/bin/bash
-# root.sh DIR: creates a minimal Debian root with systemd in DIR, unless it is there already.
-# The release, mirror and proxy are those of this machine's apt.
+# root.sh DIR [CODENAME]: creates a minimal Debian root with systemd in DIR, unless it is there already.
+# The mirror, the proxy and the default release are those of this machine's apt.
 set -euo pipefail
 root=$1
 [ ! -d "$root" ] || exit 0
@@ -16,6 +16,6 @@ rm -rf --one-file-system "$root.new"
 mkdir -p "$root.new"
 echo "Creating $root; the log is $root.log"
 http_proxy=${proxy:-${http_proxy:-}} unshare --mount \
-  debootstrap --variant=minbase --include=systemd,dbus,jq "$release" "$root.new" "$mirror" >"$root.log"
+  debootstrap --variant=minbase --include=systemd,dbus,jq "${2:-$release}" "$root.new" "$mirror" >"$root.log"
 apt-config dump | sed -n '/^Acquire::http.*Proxy/p' >"$root.new/etc/apt/apt.conf.d/proxy"
 mv "$root.new" "$root"

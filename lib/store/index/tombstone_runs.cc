@@ -46,8 +46,10 @@ void TombstoneRuns::end_scan(const std::vector<TombstoneRun>& runs) {
 }
 
 void TombstoneRuns::split(model::ExtentId extent, std::string_view key) {
-  if (racing_ && racing_->size() == kRacingPutsMax) racing_.reset();
-  if (racing_) racing_->emplace_back(extent, key);
+  if (racing_ && racing_->size() < kRacingPutsMax)
+    racing_->emplace_back(extent, key);
+  else
+    racing_.reset();
   const auto known = extents_.find(extent);
   const auto* run = known == extents_.end() ? nullptr : find(known->second.get(), key);
   if (run == nullptr) return;
