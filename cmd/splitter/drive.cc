@@ -3,10 +3,12 @@
 #include <unistd.h>
 
 #include <cstdio>
+#include <utility>
 
 #include "lib/client/op_driver.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/timer.h"
+#include "lib/proto/reshape/wait_text.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
 
@@ -21,6 +23,7 @@ constexpr base::Duration kProgressEvery = std::chrono::seconds(1);
 constexpr base::Duration kForEver = std::chrono::hours(24 * 365);
 constexpr base::Duration kAnswerGrace = std::chrono::seconds(2);  // for the answer that says that the time is over
 constexpr base::Duration kSaySlow = std::chrono::seconds(2);
+constexpr base::Duration kMergeStalledAfter = std::chrono::seconds(10);
 
 // What is said on stderr while one waits: a line when the reason changes, and how far the filling is.
 class Progress {
@@ -39,13 +42,12 @@ class Progress {
     say(line());
   }
   void world(const proto::World& w) { map_ = w.map; }
+  void enable() {
+    if (!std::exchange(wanted_, true)) say(line());
+  }
+  std::string line() const { return proto::wait_text(waiting_); }
 
  private:
-  std::string line() const {
-    std::string text = waiting_.why;
-    for (const auto& s : waiting_.for_whom) text += " " + s.name;
-    return text;
-  }
   void say(const std::string& text) {
     if (!wanted_ || text.empty()) return;
     const double seconds = static_cast<double>(base::to_ms(cluster_.loop().now() - began_)) / 1000;
@@ -122,12 +124,17 @@ base::Result<model::MdChangeReply> commit(Cluster& cluster, const client::Change
   return base::fail(Code::outcome_unknown, stopped ? "interrupted" : "timed out waiting for a reply");
 }
 
+std::string past_abort_reason(Cluster& cluster, const std::string& table) {
+  const auto map = cluster.map(table);
+  return proto::abort_text(map ? (*map)->replication : model::Replication::quorum);
+}
+
 driver::Ended recorded_outcome(Cluster& cluster, const std::string& table, const model::AttemptId& attempt,
                                driver::Ended ended) {
   if (ended.outcome != driver::Outcome::failed) return ended;
   const auto found = find_attempt(cluster, attempt, table);
   if (found && found->ended) return {driver::Outcome::done, ""};
-  if (found && found->aborted) return {driver::Outcome::aborted, "an operator or a partition leader rolled it back"};
+  if (found && found->aborted) return {driver::Outcome::aborted, past_abort_reason(cluster, table)};
   return ended;
 }
 
@@ -151,6 +158,9 @@ base::Result<Driven> drive(Cluster& cluster, const std::string& table, proto::Op
                       {.on_waiting = [&](const driver::Waiting& w) { progress.waiting(w); },
                        .on_ended = [&](const driver::Ended& e) { ended = e; },
                        .on_world = [&](const proto::World& w) { progress.world(w); }});
+  // A merge copies nothing, so a long wait means that something is wrong.
+  io::Timer stalled(loop, [&] { progress.enable(); });
+  if (kind == proto::OpKind::merge) stalled.start(kMergeStalledAfter);
   op.start();
   if (options.abort) op.abort("requested by an operator");
   loop.run_for(limit, [&] { return stopped || ended.has_value(); });
@@ -158,6 +168,7 @@ base::Result<Driven> drive(Cluster& cluster, const std::string& table, proto::Op
   out.seconds = static_cast<double>(base::to_ms(loop.refresh_now() - began)) / 1000;
   if (!ended) {
     out.end = stopped ? DriveEnd::detached : DriveEnd::timed_out;
+    out.reason = progress.line();
     return out;
   }
   if (kind != proto::OpKind::replace) ended = recorded_outcome(cluster, table, attempt, *ended);

@@ -29,6 +29,8 @@ base::Result<model::MdChangeReply> commit(Cluster& cluster, const client::Change
 base::Result<Driven> drive(Cluster& cluster, const std::string& table, proto::OpKind kind,
                            const model::AttemptId& attempt, const DriveOptions& options);
 
+// Explains the abort of an operation that this process did not observe.
+std::string past_abort_reason(Cluster& cluster, const std::string& table);
 // A driver that first reads the map after its split or merge has ended reports a failure. Returns the recorded outcome
 // in that case, and otherwise `ended`.
 proto::driver::Ended recorded_outcome(Cluster& cluster, const std::string& table, const model::AttemptId& attempt,

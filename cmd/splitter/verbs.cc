@@ -96,12 +96,12 @@ void say(const char* format, const std::string& a, const std::string& b = {}) {
 }
 
 base::Result<int> report(const daemon::GlobalFlags& global, Members members, const Driven& driven,
-                         const std::string& attempt, proto::OpKind kind) {
-  const std::string what(proto::op_name(kind));
+                         const std::string& attempt, const std::string& what) {
   members.emplace_back("outcome", std::string(to_string(driven.end)));
   members.emplace_back("seconds", driven.seconds);
   daemon::print_object(global.format, members);
-  const auto continues = "; the " + what + " continues: splitter wait " + attempt + ", or splitter abort " + attempt;
+  const auto continues = (driven.reason.empty() ? "" : "; last state: " + driven.reason) + "; the " + what +
+                         " continues: splitter wait " + attempt + ", or splitter abort " + attempt;
   switch (driven.end) {
     case DriveEnd::done: return daemon::kExitDone;
     case DriveEnd::aborted: return base::fail(Code::faulted, "the " + what + " was aborted: " + driven.reason);
@@ -140,7 +140,7 @@ base::Result<int> begin(Cluster& cluster, const FollowFlags& flags, const Planne
   TRY_ASSIGN(const auto driven,
              drive(cluster, plan.table, plan.kind, plan.attempt, {true, false, flags.progress, flags.timeout}));
   TRY_ASSIGN(const auto all, await_group(cluster, plan.table, plan.attempt, driven, flags.timeout, flags.progress));
-  return report(cluster.flags(), plan.about, all, attempt, plan.kind);
+  return report(cluster.flags(), plan.about, all, attempt, std::string(proto::op_name(plan.kind)));
 }
 
 // Replicas that are to be moved before a merge or after a split, which is `what`. Nothing: they were.
@@ -151,7 +151,8 @@ base::Result<std::optional<int>> moved(Cluster& cluster, const std::string& tabl
   if (driven.end == DriveEnd::done) return std::nullopt;
   if (driven.end == DriveEnd::failed || driven.end == DriveEnd::aborted)
     return base::fail(Code::unavailable, "a replica was not moved: " + driven.reason);
-  return base::fail(Code::cancelled, std::string("the move continues in the background; ") + what);
+  return base::fail(Code::cancelled, std::string("the move continues in the background; ") + what +
+                                         (driven.reason.empty() ? "" : "; last state: " + driven.reason));
 }
 base::Result<model::AttemptId> parse_attempt(const std::string& text) {
   auto id = model::parse_id<model::AttemptId>(text);
@@ -166,15 +167,15 @@ base::Result<int> follow(const daemon::GlobalFlags& global, const AttemptFlags& 
   TRY(cluster.connect());
   TRY_ASSIGN(const auto found, find_attempt(cluster, attempt, flags.table));
   Members members{{"table", found.table}, {"attempt", to_string(attempt)}};
-  const std::string what(proto::op_name(found.kind));
+  const std::string what(found.aborted ? "operation" : proto::op_name(found.kind));  // an abort records no kind
   if (aborts && found.ended)
     return base::fail(Code::conflict, "the " + what + " is finished and can no longer be aborted");
   const auto tell = [&](const Driven& driven) -> base::Result<int> {
     TRY_ASSIGN(const auto all, await_group(cluster, found.table, attempt, driven, flags.timeout, flags.progress));
-    return report(global, std::move(members), all, to_string(attempt), found.kind);
+    return report(global, std::move(members), all, to_string(attempt), what);
   };
   if (found.ended) return tell({DriveEnd::done, "", 0});
-  if (found.aborted && !aborts) return tell({DriveEnd::aborted, "before this command ran", 0});
+  if (found.aborted && !aborts) return tell({DriveEnd::aborted, past_abort_reason(cluster, found.table), 0});
   Driven driven{DriveEnd::aborted, "", 0};
   if (!found.aborted) {
     TRY_ASSIGN(driven,
@@ -205,17 +206,17 @@ std::string names_of(const std::vector<model::ServerId>& servers) {
 // Of a quorum table: whose cut it waits for.
 Going where_cuts_stand(const model::Partition& p, const model::AttemptId& attempt, const proto::World& world) {
   if (p.split && p.split->phase == model::SplitPhase::barrier) return {"begun", ""};
-  std::vector<model::ServerId> leaders;
   bool cut = true;
   for (const auto* each : proto::partitions_of(*world.map, attempt)) {
     const auto seen = world.governments.find(each->id);
     const auto* government = seen != world.governments.end() ? &seen->second.government : nullptr;
     if (government != nullptr && government->cut && government->cut->attempt == attempt) continue;
     cut = false;
-    const auto* leader = government ? model::find_voter(government->voters, government->leader) : nullptr;
-    if (leader != nullptr) leaders.push_back(leader->server);
   }
-  return {cut ? "cut" : "cutting", names_of(leaders)};
+  const auto driver = proto::make_driver(p.merge ? proto::OpKind::merge : proto::OpKind::split, attempt);
+  const auto look = std::get<proto::driver::Look>(driver->step(proto::driver::Begin{}).front());
+  driver->step(proto::driver::Looked{{}, look.number, world});
+  return {cut ? "cut" : "cutting", names_of(driver->waiting().for_whom)};
 }
 
 Going where_it_stands(const model::Partition& p, const proto::World& world) {

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "lib/proto/reshape/wait_text.h"
+
 namespace cantle::proto {
 
 using driver::Outcome;
@@ -88,10 +90,17 @@ DriverBase::Decision MergeDriver::decide_quorum(const model::Merge& merge, const
     const auto* leader = model::find_voter(government.voters, government.leader);
     if (leader == nullptr)
       leaderless = true;
-    else
+    else if (leaders.empty() || leaders.front() != leader->server)
       leaders.push_back(leader->server);
   }
-  if (leaderless) return wait_briefly("one of the two partitions has no leader", std::move(leaders));
+  std::vector<ServerId> servers, down;
+  for (const auto& a : merge.target.assignments) {
+    servers.push_back(a.server);
+    if (!world.live.contains(a.server)) down.push_back(a.server);
+  }
+  if ((leaderless || !leaders.empty()) && servers.size() - down.size() < majority_of(servers.size()))
+    return wait_briefly("too few servers are live to commit the merge markers", std::move(down));
+  if (leaderless) return wait_briefly("one of the two partitions has no leader", std::move(servers));
   if (!leaders.empty()) return wait_briefly("a leader has not written its merge marker yet", std::move(leaders));
   auto ready = holders_of_both(merge, world);
   if (ready.size() < majority_of(merge.target.assignments.size())) {
@@ -117,7 +126,7 @@ DriverBase::Decision MergeDriver::decide_ended(const model::Metadata& map) const
     if (known) return end(Outcome::done);
     // Merged again as the higher one, it would have left no trace.
     if (map.find(seen_->low) != nullptr || map.find(seen_->high) != nullptr)
-      return end(Outcome::aborted, abort_reason() != nullptr ? *abort_reason() : "the merge was aborted");
+      return end(Outcome::aborted, abort_reason() ? *abort_reason() : abort_text(map.replication, waiting()));
   }
   return end(Outcome::failed, "the merge is not in METADATA: it was already finished or aborted");
 }

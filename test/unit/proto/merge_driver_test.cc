@@ -60,9 +60,9 @@ TEST(MergeDriver, ends_when_a_majority_has_both_cuts) {
   w.cut_on(low(w), attempt, {4}, 9, {});
   w.cut_on(high(w), attempt, {6}, 2, {});
   w.governments[high(w).id].government.leader = {};
-  EXPECT_EQ(waiting(first_look(w, attempt)), "one of the two partitions has no leader: p1");
+  EXPECT_EQ(waiting(first_look(w, attempt)), "one of the two partitions has no leader: p1 p2 p3");
   w.cut_on(high(w), attempt, {6}, 2, {});
-  EXPECT_EQ(waiting(first_look(w, attempt)), "a leader has not written its merge marker yet: p1 p1");
+  EXPECT_EQ(waiting(first_look(w, attempt)), "a leader has not written its merge marker yet: p1");
   w.cut_on(low(w), attempt, {4}, 9, {p1, p2});
   EXPECT_EQ(waiting(first_look(w, attempt)), "a leader has not written its merge marker yet: p1");
   // Each on a majority, both on p2 alone: p1 and p3 could elect each other without what was acknowledged.
@@ -103,6 +103,22 @@ TEST(MergeDriver, aborts_when_asked_and_says_how_it_ended) {
   d.step(driver::Changed{now, submit.number, base::ok()});
   const auto end = d.step(driver::Looked{now, submit.number + 1, w.world()});
   EXPECT_EQ(std::get<driver::Ended>(end.back()), (driver::Ended{Outcome::aborted, "an operator asked for it"}));
+}
+
+TEST(MergeDriver, an_abort_by_a_leader_names_the_servers_that_were_down) {
+  auto w = neighbours();
+  const auto attempt = w.merge();
+  w.cut_on(low(w), attempt, {4}, 9, {});
+  w.cut_on(high(w), attempt, {6}, 2, {});
+  w.live = {p1};
+  MergeDriver d(attempt);
+  d.step(driver::Begin{});
+  d.step(driver::Looked{{}, 1, w.world()});
+  w.must(model::ops::AbortMerge{attempt, low(w).id, high(w).id});
+  d.step(driver::Hint{});
+  const auto end = std::get<driver::Ended>(d.step(driver::Looked{{}, 2, w.world()}).back());
+  EXPECT_EQ(end.outcome, Outcome::aborted);
+  EXPECT_TRUE(end.reason.ends_with("(waiting for p2, p3)")) << end.reason;
 }
 
 TEST(MergeDriver, another_may_go_on_wherever_it_stopped) {

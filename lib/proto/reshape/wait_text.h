@@ -1,0 +1,25 @@
+// Messages that explain why a split or merge is waiting or was aborted.
+#pragma once
+
+#include <string>
+
+#include "lib/proto/reshape/driver.h"
+
+namespace cantle::proto {
+
+inline std::string wait_text(const driver::Waiting& waiting) {
+  std::string servers;
+  for (const auto& server : waiting.for_whom) servers += (servers.empty() ? "" : ", ") + server.name;
+  return servers.empty() ? waiting.why : waiting.why + " (waiting for " + servers + ")";
+}
+
+// For an abort by another process, whose identity the map does not record. `last` is the last wait seen, if any.
+inline std::string abort_text(model::Replication replication, const driver::Waiting& last = {}) {
+  const std::string cause = replication == model::Replication::quorum
+                                ? "it paused writes for too long (see pause-limit in the leaders' logs), or an "
+                                  "operator rolled it back"
+                                : "an operator rolled it back";
+  return last.why.empty() ? cause : cause + "; last state: " + wait_text(last);
+}
+
+}  // namespace cantle::proto
