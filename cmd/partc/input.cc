@@ -77,12 +77,14 @@ base::Status read_records(const std::string& path, const InputFlags& flags, clie
   return status;
 }
 
-base::Result<std::vector<std::string>> read_keys(const std::vector<std::string>& arguments, const CommonFlags& flags) {
+base::Result<std::vector<std::string>> read_keys(const std::vector<std::string>& arguments, const CommonFlags& flags,
+                                                 const std::function<void(std::string_view)>& spelling) {
   std::vector<std::string> keys;
   size_t bytes = 0;
   const auto add = [&](std::string_view text) -> base::Status {
     TRY_ASSIGN(auto key, parse_key(std::string(text), flags));
     TRY(wire::check_key(key));
+    spelling(text);
     bytes += key.size();
     if (keys.size() == kListedKeysMax || bytes > kKeyListBytesMax)
       return base::fail(base::Code::too_large, "the key list exceeds the limit of " + std::to_string(kListedKeysMax) +

@@ -2,7 +2,9 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "cmd/partc/tool.h"
@@ -35,8 +37,9 @@ base::Status read_records(const std::string& path, const InputFlags& flags, clie
                           const std::function<base::Status()>& check = {});
 
 // Decodes and validates key arguments; "-" stands for the lines of stdin. All keys are read before any is used, so
-// a bad list deletes nothing.
-base::Result<std::vector<std::string>> read_keys(const std::vector<std::string>& arguments, const CommonFlags& flags);
+// a bad list deletes nothing. `spelling` receives each key as it was written.
+base::Result<std::vector<std::string>> read_keys(const std::vector<std::string>& arguments, const CommonFlags& flags,
+                                                 const std::function<void(std::string_view)>& spelling);
 
 // The same for lists of any length: passes the keys on in chunks. Only a list of one key gives a first chunk of one.
 // Stops after the chunk during which stdout is closed.

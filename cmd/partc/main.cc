@@ -169,6 +169,9 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   add_level(remove, f.remove);
   add_timeout(remove, f.remove, "10s");
   add_key_options(remove, f.remove);
+  remove->add_flag("--escaped", f.remove.escaped, "Read %XX as one byte even if a key exists exactly as written")
+      ->needs(keys)
+      ->excludes("--literal", "--hex");
   add_box(remove, f.remove.box, "Delete all records in this box and print their number")->excludes(keys);
   remove
       ->add_flag("--must-exist", f.remove.must_exist,

@@ -1,5 +1,6 @@
 // get, put, delete, batch.
 #include "cmd/partc/direct.h"
+#include "cmd/partc/key_spelling.h"
 #include "cmd/partc/pipeline.h"
 #include "cmd/partc/points.h"
 #include "cmd/partc/record_counter.h"
@@ -207,7 +208,7 @@ base::Result<int> remove(Tool& tool, const DeleteFlags& flags) {
     return base::fail(Code::usage, "delete requires keys or a non-empty --prefix");
   if (flags.keys.empty()) return remove_prefix(tool, flags);
   TRY_ASSIGN(const auto common, parse_common(flags));
-  TRY_ASSIGN(auto keys, read_keys(flags.keys, flags));
+  TRY_ASSIGN(auto keys, read_keys_to_delete(tool, flags));
   TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, keys));
   if (flags.must_exist) return remove_existing(tool, flags, common, keys, dimensions);
   TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));

@@ -28,7 +28,7 @@ struct DeleteFlags : CommonFlags {
   std::vector<std::string> keys;
   std::string prefix;
   std::optional<std::string> box{};
-  bool must_exist = false, dry_run = false, progress = false;
+  bool must_exist = false, dry_run = false, progress = false, escaped = false;
 };
 base::Result<int> remove(Tool& tool, const DeleteFlags& flags);
 
