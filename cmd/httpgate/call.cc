@@ -1,5 +1,6 @@
 #include "cmd/httpgate/call.h"
 
+#include "lib/client/transport/connections.h"
 #include "lib/daemon/json.h"
 #include "lib/io/loop.h"
 #include "lib/model/key_mapping.h"
@@ -45,6 +46,7 @@ Call::Call(io::Loop& loop, http::ExchangePtr exchange, const Observer& observer)
 void Call::attach(Session& session) {
   session_ = &session;
   lease_ = session.lease();
+  client().connections().guard_redis_values();
 }
 
 size_t Call::dimensions() const { return model::dimensions(map->keyspace); }

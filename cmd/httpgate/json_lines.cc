@@ -109,10 +109,13 @@ std::string lookup_line(const std::string& key, std::optional<model::GetReply> r
   return json.member("found", false).end().str() + "\n";
 }
 
-std::string change_line(const model::WatchEvent& event) {
+std::string change_line(const model::WatchEvent& event, bool omit_value) {
   daemon::Json json;
   client::add_json_key(json.object().member("type", to_string(event.type)), event.key, event.point);
-  if (event.type == model::WatchEvent::Type::put) json.bytes("value", event.value);
+  if (omit_value)
+    json.member("value_omitted", true);
+  else if (event.type == model::WatchEvent::Type::put)
+    json.bytes("value", event.value);
   json.member("version", to_string(event.version));
   if (event.expires_ms != 0) json.member("expires_ms", event.expires_ms);
   if (event.expired) json.member("expired", true);

@@ -21,7 +21,7 @@ base::Result<std::vector<std::string>> parse_keys(std::string_view body, size_t 
 
 std::string record_line(const model::ScanRecord& record, size_t dimensions, bool keys_only);
 std::string lookup_line(const std::string& key, std::optional<model::GetReply> reply, size_t dimensions);
-std::string change_line(const model::WatchEvent& event);
+std::string change_line(const model::WatchEvent& event, bool omit_value = false);
 std::string cursor_line(model::WatchEvent::Type type, std::string_view cursor);
 
 }  // namespace cantle::httpgate

@@ -196,7 +196,8 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "key": {"type": "string"}, "key_b64": {"type": "string", "format": "byte"},
     "value": {"type": "string"}, "value_b64": {"type": "string", "format": "byte"},
     "point": {"$ref": "#/components/schemas/Point"}, "version": {"type": "string"},
-    "expires_ms": {"type": "integer", "format": "int64"}, "expired": {"type": "boolean"}}},
+    "expires_ms": {"type": "integer", "format": "int64"}, "expired": {"type": "boolean"},
+    "value_omitted": {"type": "boolean"}}},
   "Table": {"type": "object", "properties": {
     "name": {"type": "string"}, "replication": {"type": "string", "enum": ["push", "quorum"]},
     "keyspace": {"type": "string"}, "partitions": {"type": "integer", "format": "int64"},

@@ -63,7 +63,7 @@ class Watches::Stream {
       if (!event->is_change())
         lines += cursor_line(event->type, watch_.cursor());
       else if (!box_ || (!event->point.empty() && box_->contains(model::point_code(event->point) + event->key)))
-        lines += change_line(*event);
+        lines += change_line(*event, watch_.is_encoded(*event));
     }
     return base::ok();
   }

@@ -5,6 +5,7 @@
 #include "lib/base/bytes.h"
 #include "lib/io/loop.h"
 #include "lib/model/expiry.h"
+#include "lib/model/map/redis_guard.h"
 #include "lib/model/scan_filter.h"
 #include "lib/store/index/direct_reader.h"
 
@@ -22,6 +23,7 @@ base::Result<std::unique_ptr<Direct>> Direct::open(Tool& tool, const std::string
   direct->map_ = map;
   direct->obsolete_ok_ = obsolete_ok;
   direct->table_ = map->table;
+  direct->guarded_ = tool.guards_redis_values && model::is_redis_table(*map);
   direct->mapping_ = &model::key_mapping(*map);
   TRY_ASSIGN(direct->reader_, store::DirectReader::open(data_dir));
   TRY(direct->refresh());
@@ -64,6 +66,7 @@ base::Result<model::GetReply> Direct::get(const std::string& key) {
   TRY(check_current(*tenure));
   TRY_ASSIGN(const auto found, reader_->get(tenure->id, routing_key));
   if (!found || !is_live(*found)) return base::fail(Code::not_found, "no such key: " + base::escape(key));
+  if (guarded_ && model::is_redis_encoded(found->value)) return base::fail(model::redis_encoded_error());
   model::GetReply reply;
   reply.value = found->value;
   reply.version = found->version;
@@ -116,6 +119,8 @@ base::Result<model::ScanReply> Direct::scan(model::ScanRequest request) {
                              .expires_ms = model::expiry_field(found.expires_ms)});
     return true;
   }));
+  for (const auto& record : reply.records)
+    if (guarded_ && model::is_redis_encoded_string(record.value)) return base::fail(model::redis_scan_error(record.key));
   reply.lsn = end.at;
   reply.examined = end.examined;
   model::ScanCursor next{.reverse = request.reverse, .bound = {}, .lsn = end.at};

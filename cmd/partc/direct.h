@@ -38,6 +38,7 @@ class Direct {
   model::TableUuid table_;
   const model::KeyMapping* mapping_ = nullptr;
   bool obsolete_ok_ = false;
+  bool guarded_ = false;  // refuse encoded Redis values, as a server does
 };
 
 }  // namespace cantle::partc

@@ -130,6 +130,7 @@ base::Status Tool::connect_coordination() {
 base::Result<client::Client*> Tool::client(const client::RetryOptions& retry) {
   if (!parts_->client) {
     TRY_ASSIGN(parts_->client, another_client(retry));
+    if (guards_redis_values) parts_->client->connections().guard_redis_values();
     if (!parts_->coord && parts_->distant) parts_->preconnect(coord::Role::partd);
     if (!parts_->coord) return parts_->client.get();
     parts_->route_maps.attach(*parts_->client);

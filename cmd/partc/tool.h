@@ -65,6 +65,8 @@ class Tool {
   client::MdClient& metadata();
   const model::ClusterUuid& cluster_uuid() const;
 
+  bool guards_redis_values = false;  // see lib/model/map/redis_guard.h; set it before the first client()
+
  private:
   struct Parts;
   base::Status connect();

@@ -4,6 +4,7 @@
 
 #include <csignal>
 
+#include "lib/base/bytes.h"
 #include "lib/client/watch/watch.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/output_stream.h"
@@ -44,7 +45,9 @@ base::Result<model::WatchOptions> watch_options(const WatchFlags& flags) {
 }
 
 // `cursor` may be empty.
-void print_change(daemon::Format format, WatchEvent event, const std::string& cursor) {
+void print_change(daemon::Format format, WatchEvent event, const std::string& cursor, bool omit_value) {
+  if (omit_value && format != daemon::Format::json && format != daemon::Format::name)
+    warn("warning: the value of key " + base::escape(event.key) + " is omitted; read it with a Redis client");
   const bool json = format == daemon::Format::json;
   std::vector<std::string> names;
   std::vector<daemon::Cell> cells;
@@ -56,7 +59,10 @@ void print_change(daemon::Format format, WatchEvent event, const std::string& cu
   add("key", daemon::Bytes{std::move(event.key)});
   if (const auto point = model::format_point(event.point); !point.empty())
     add("point", daemon::JsonValue{json ? "[" + point + "]" : point});
-  if (!json || event.type == WatchEvent::Type::put) add("value", daemon::Bytes{std::move(event.value)});
+  if (omit_value)
+    json ? add("value_omitted", true) : add("value", daemon::Missing{});
+  else if (!json || event.type == WatchEvent::Type::put)
+    add("value", daemon::Bytes{std::move(event.value)});
   add("version", to_string(event.version));
   if (json && event.expires_ms != 0) add("expires_ms", event.expires_ms);
   if (json && event.expired) add("expired", true);
@@ -92,7 +98,8 @@ base::Result<int> watch(Tool& tool, const WatchFlags& flags) {
       ready = false;
       tool.loop().run_for(kSignalCheck, [&ready] { return ready; });
     } else if (event->is_change()) {
-      print_change(format, std::move(*event), flags.cursors ? stream.cursor() : "");
+      const bool encoded = stream.is_encoded(*event);
+      print_change(format, std::move(*event), flags.cursors ? stream.cursor() : "", encoded);
       cursor_printed = false;
       changes++;
     } else {

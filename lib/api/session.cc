@@ -6,6 +6,7 @@
 #include "lib/client/bulk.h"
 #include "lib/client/scan/instant_scan.h"
 #include "lib/client/scanned_table.h"
+#include "lib/client/transport/connections.h"
 #include "lib/client/txn/execute.h"
 #include "lib/io/loop.h"
 #include "lib/model/space/point.h"
@@ -49,7 +50,9 @@ Session::Session(io::Loop& loop, std::vector<io::Address> addresses, const Clien
       timeout_(options.timeout),
       identity_{.token = options.token, .role = "client"},
       endpoints_(loop, std::move(addresses), identity_),
-      client_(loop, endpoints_, endpoints_, {.identity = identity_, .retry = {}}) {}
+      client_(loop, endpoints_, endpoints_, {.identity = identity_, .retry = {}}) {
+  client_.connections().guard_redis_values();
+}
 
 void Session::connect(Callback<std::monostate> done) {
   endpoints_.connect(to_internal(timeout_),

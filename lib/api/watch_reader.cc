@@ -1,6 +1,7 @@
 #include "lib/api/watch_reader.h"
 
 #include "lib/api/convert.h"
+#include "lib/base/bytes.h"
 #include "lib/client/client.h"
 
 namespace cantle::api {
@@ -39,23 +40,29 @@ void WatchReader::next(Duration wait, Callback<Changes> done) {
 
 void WatchReader::deliver(bool even_if_empty) {
   if (!done_) return;
-  const bool was_synced = synced_;
-  Changes changes;
-  while (!error_ && changes.events.size() < kEventsPerBatch) {
+  while (!error_ && changes_.events.size() < kEventsPerBatch) {
     auto next = watch_.next();
     if (!next) error_ = to_public(next.error());
     if (!next || !*next) break;
+    // The caller gets this error before any cursor that is past the change.
+    if (watch_.is_encoded(**next)) {
+      timer_.stop();
+      return std::exchange(done_, nullptr)(to_public(
+          base::Error(base::Code::invalid, "key " + base::escape((*next)->key) +
+                                               " was set to an encoded Redis string, which only a Redis client can "
+                                               "read; call next() again to continue after this change")));
+    }
     if ((*next)->type == model::WatchEvent::Type::synced) synced_ = true;
-    if ((*next)->is_change()) changes.events.push_back(make_event(std::move(**next)));
+    if ((*next)->is_change()) changes_.events.push_back(make_event(std::move(**next)));
   }
-  const bool empty = changes.events.empty() && synced_ == was_synced;
+  const bool empty = changes_.events.empty() && synced_ == delivered_synced_;
   if (empty && !error_ && !even_if_empty) return;
   timer_.stop();
   const auto done = std::exchange(done_, nullptr);
   if (empty && error_) return done(*error_);
-  changes.cursor = watch_.cursor();
-  changes.synced = synced_;
-  done(std::move(changes));
+  changes_.cursor = watch_.cursor();
+  changes_.synced = delivered_synced_ = synced_;
+  done(std::exchange(changes_, {}));
 }
 
 }  // namespace cantle::api

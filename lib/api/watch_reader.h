@@ -23,7 +23,8 @@ class WatchReader {
   io::Timer timer_;
   Callback<Changes> done_;
   std::optional<Error> error_;
-  bool synced_ = false;
+  Changes changes_;  // not delivered yet
+  bool synced_ = false, delivered_synced_ = false;
 };
 
 }  // namespace cantle::api

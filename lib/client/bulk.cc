@@ -10,6 +10,7 @@
 #include "lib/client/transport/hedge.h"
 #include "lib/io/loop.h"
 #include "lib/model/default_levels.h"
+#include "lib/model/map/redis_guard.h"
 #include "lib/model/messages/unknown_method.h"
 #include "lib/model/prefix.h"
 #include "lib/wire/codec.h"
@@ -220,6 +221,15 @@ void remove_range(Client& client, model::ScanRequest range, RangeOptions options
     });
   if (range.level == model::Level::unspecified) range.level = model::Level::majority;  // a weaker one could miss keys
   const bool deletes = !options.dry_run;
+  // The servers would refuse only some of the batches.
+  if (const auto map = client.map_in_hand(range.table);
+      deletes && client.connections().guards_redis_values() && map && model::is_redis_table(*map) &&
+      !model::redis_internal_keys().intersect({range.begin, range.end}).empty())
+    return client.loop().defer([done = std::move(done)] {
+      done(base::fail(Code::invalid,
+                      "the range includes records that are reserved for respgate; delete Redis keys instead, and a "
+                      "gateway frees their pages"));
+    });
   std::make_shared<RangeWalk>(client, std::move(range), std::move(options), deletes, std::move(done))->read_page();
 }
 

@@ -5,7 +5,9 @@
 #include "lib/client/transport/connections.h"
 #include "lib/io/loop.h"
 #include "lib/model/first_leader.h"
+#include "lib/model/map/redis_guard.h"
 #include "lib/model/messages/limit_messages.h"
+#include "lib/wire/request_peek.h"
 
 namespace cantle::client {
 
@@ -169,6 +171,9 @@ void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others)
   const auto left = std::max(attempts_.deadline() - client_.loop_.now(), base::Duration(std::chrono::milliseconds(1)));
   const auto limit = std::min(left, attempt_limit_);
   auto params = encode(map->txnseq, static_cast<uint32_t>(std::max<int64_t>(1, base::to_ms(limit))));
+  // A transaction may name other tables.
+  if (client_.connections().guards_redis_values() && (model::is_redis_table(*map) || method().starts_with("txn")))
+    wire::decline_stored(params);
   const auto bytes = params.size();
   const auto sent = client_.loop_.now();
   const bool bulk = bytes >= kBulkRequestBytes || large_reply();

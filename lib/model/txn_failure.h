@@ -28,10 +28,11 @@ inline int64_t encode_operation_error(const base::Error& error) {
 inline base::Error decode_operation_error(int64_t encoded) {
   const bool too_large = encoded < 0;
   const uint64_t number = too_large ? -static_cast<uint64_t>(encoded) : static_cast<uint64_t>(encoded);
-  base::Error error(too_large ? base::Code::too_large : base::Code::invalid,
-                    "operation " + std::to_string(number) + ": when this request was first evaluated, " +
-                        (too_large ? "the result exceeded a size limit"
-                                   : "the value or the sum was not a signed 64-bit decimal integer"));
+  base::Error error(
+      too_large ? base::Code::too_large : base::Code::invalid,
+      "operation " + std::to_string(number) + ": when this request was first evaluated, " +
+          (too_large ? "the result exceeded a size limit"
+                     : "the value or the sum was not a signed 64-bit decimal integer, or was an encoded Redis value"));
   error.detail = std::to_string(number - 1);
   return error;
 }

@@ -41,6 +41,29 @@ uint64_t peek_uint(std::string_view params, std::string_view field) {
   return seek_field(in, field) && in.uint(&value) ? value : 0;
 }
 
+bool wants_stored(std::string_view params, bool has_table_uuid) {
+  Reader in(params);
+  bool stored = false;
+  return seek_field(in, "stored") && !in.nil() ? in.boolean(&stored) && stored : has_table_uuid;
+}
+
+bool wants_stored(std::string_view params) {
+  Reader in(params);
+  return wants_stored(params, seek_field(in, "table_uuid") && !in.nil());
+}
+
+void decline_stored(std::string& params) {
+  Reader in(params);
+  uint32_t count = 0;
+  if (!in.map(&count)) return;
+  std::string start;
+  Writer out(start);
+  out.map(size_t{count} + 1);
+  out.str("stored");
+  out.boolean(false);
+  params.replace(0, params.size() - in.rest().size(), start);
+}
+
 base::Duration peek_deadline(std::string_view params) {
   uint64_t ms = peek_uint(params, "deadline_ms");
   if (ms == 0) ms = model::kDeadlineDefaultMs;

@@ -5,7 +5,9 @@
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/quorum/write_locks.h"
 #include "lib/model/default_levels.h"
+#include "lib/model/map/redis_guard.h"
 #include "lib/wire/codec.h"
+#include "lib/wire/request_peek.h"
 
 namespace cantle::partd::quorum {
 
@@ -83,6 +85,9 @@ void Reads::answer_get(const Answering& a, const Replica* r, std::string_view ke
   if (expires_ms != 0)
     if (const auto as_of = a.as_of != 0 ? a.as_of : hooks_.expiry_time(); expires_ms <= as_of)
       return answer_expired(a, r->name, {std::string(key), (*found)->version, false, expires_ms}, params, as_of);
+  if (model::is_redis_encoded((*found)->value) && !wire::wants_stored(params))
+    if (const auto map = tables_.installed(r->name); map && model::is_redis_table(*map))
+      return a.responder.fail(model::redis_encoded_error());
   answer_.clear();
   wire::BufferedWriter w(answer_);
   w.map((a.lag_ms ? 4U : 3U) + (expires_ms != 0 ? 1U : 0U));

@@ -1,6 +1,7 @@
 #include "cmd/partd/requests/writes.h"
 
 #include "cmd/partd/requests/format_check.h"
+#include "cmd/partd/requests/redis_checks.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/expiry.h"
 #include "lib/model/far_expiry.h"
@@ -82,6 +83,7 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, DecodeW
       return responder.fail({Code::invalid,
                              "field 'version' is not a condition, and a quorum table assigns its own versions; use the "
                              "method cas with 'expect', or remove it"});
+    if (const auto s = check_redis_request(request, *map); !s) return responder.fail(s.error());
     return quorum_.write(request, method, std::move(responder));
   }
   if (request.kind != model::WriteKind::write)

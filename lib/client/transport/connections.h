@@ -56,6 +56,9 @@ class Connections {
   std::vector<model::ServerId> partition_servers() const;
   coord::Timers& timers() { return timers_; }
   Throttle& throttle() { return throttle_; }
+  // For a client that serves applications: the servers apply lib/model/map/redis_guard.h to its requests.
+  void guard_redis_values() { guards_redis_values_ = true; }
+  bool guards_redis_values() const { return guards_redis_values_; }
 
  private:
   struct Held {
@@ -97,6 +100,7 @@ class Connections {
   io::Loop& loop_;
   Servers& servers_;
   rpc::Identity identity_;
+  bool guards_redis_values_ = false;
   Links links_;
   std::vector<Ordered> ordered_;
   std::vector<size_t> free_slots_;  // of ordered_

@@ -6,6 +6,7 @@
 #include "lib/client/transport/connections.h"
 #include "lib/client/transport/hedge.h"
 #include "lib/io/loop.h"
+#include "lib/model/map/redis_guard.h"
 #include "lib/proto/watch/watcher.h"
 #include "lib/wire/codec.h"
 
@@ -21,6 +22,7 @@ class Watch::Driver : public std::enable_shared_from_this<Driver> {
         on_ready_(std::move(on_ready)) {}
 
   proto::watch::Watcher& machine() { return machine_; }
+  bool redis_table() const { return redis_table_; }
   void notify_soon() {
     client_.loop().defer(guarded([this] { notify(); }));
   }
@@ -80,6 +82,7 @@ class Watch::Driver : public std::enable_shared_from_this<Driver> {
                            std::vector<model::ServerId> live;
                            for (const auto& server : client_.servers().all())
                              if (server.live && server.active.role == coord::Role::partd) live.push_back(server.id);
+                           if (map) redis_table_ = model::is_redis_table(**map);
                            machine_.on_map(map, std::move(live), client_.loop().now());
                            notify_soon();
                          }));
@@ -90,7 +93,7 @@ class Watch::Driver : public std::enable_shared_from_this<Driver> {
   proto::watch::Watcher machine_;
   std::function<void()> on_ready_;
   io::Timer timer_{client_.loop(), [this] { step_soon(); }};
-  bool step_due_ = false;
+  bool step_due_ = false, redis_table_ = false;
 };
 
 Watch::Watch(Client& client, std::string table, const model::WatchOptions& options, std::function<void()> on_ready)
@@ -108,6 +111,10 @@ base::Result<std::optional<model::WatchEvent>> Watch::next() {
 void Watch::resync() {
   driver_->machine().resync();
   driver_->step_soon();
+}
+
+bool Watch::is_encoded(const model::WatchEvent& event) const {
+  return driver_->redis_table() && model::is_redis_encoded_string(event.value);
 }
 
 std::string Watch::cursor() const { return driver_->machine().cursor(); }

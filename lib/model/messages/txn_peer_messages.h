@@ -62,9 +62,11 @@ struct TxnPartRequest {
   bool yield = false;                           // txn.status and txn.read: only make the attempt stop queueing
   std::optional<std::vector<TxnPart>> parts{};  // makes this a batch, which is answered with a TxnBatchReply
   bool large = false;                           // txn.prepare: return the locks as a span. Needs kLargeTxnFormat
-  bool renew = false;  // txn.read: extend the reservation; with `release`, instead of ending it
+  bool renew = false;    // txn.read: extend the reservation; with `release`, instead of ending it
+  bool guarded = false;  // txn.prepare and txn.read: refuse to read encoded Redis values
   CANTLE_FIELDS(table, table_uuid, txnseq, hop, deadline_ms, attempt, ops, started_ms, holds_locks, stamps_only, home,
-                locks, commit, reservation, release, read_bytes, partial, since, queues, yield, parts, large, renew)
+                locks, commit, reservation, release, read_bytes, partial, since, queues, yield, parts, large, renew,
+                guarded)
 };
 
 // Locates an operation whose key is already a routing key.
