@@ -25,6 +25,7 @@ struct Timing {
   base::Duration drain_writes = std::chrono::seconds(10);     // shutdown waits this long for pending writes
   base::Duration hand_over = std::chrono::seconds(4);         // and this long for leadership transfers
   base::Duration early_grace = std::chrono::seconds(30);      // of tombstones in a quorum replica that has many
+  base::Duration stamp_hold = std::chrono::hours(24);         // how long a read stamp delays that collection
 };
 
 struct Config {

@@ -94,6 +94,9 @@ QuorumHooks Serving::quorum_hooks() {
   hooks.check_ttl = std::bind_front(&PushHost::check_ttl, &push_);
   hooks.expiry_time = std::bind_front(&Expiry::now, &expiry_);
   hooks.confirm_expiry = std::bind_front(&Expiry::confirm, &expiry_);
+  hooks.stamp_issued = [this](const model::PartitionId& partition) {
+    collector_.hold_for_stamp(partition, config_.timing.stamp_hold);
+  };
   return hooks;
 }
 

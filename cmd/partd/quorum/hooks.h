@@ -48,6 +48,8 @@ struct QuorumHooks {
       confirm_expiry;
   // SyncRounds::close_batches(). The default closes them at once.
   std::function<void(bool busy, std::function<void()>)> close_batches = [](bool, const auto& close) { close(); };
+  // A read is about to return the stamp of a range or an absent key.
+  std::function<void(const model::PartitionId&)> stamp_issued = [](const model::PartitionId&) {};
 };
 
 }  // namespace cantle::partd

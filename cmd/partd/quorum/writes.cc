@@ -224,6 +224,7 @@ Writes::Batching& Writes::batching(const Replica& r) {
     return found ? model::quorum_lsn(found->version) : engine_.erased_through(id);
   };
   state.partition = r.partition;
+  state.stamp_issued = hooks_.stamp_issued;
   entry = std::make_unique<Batching>(std::move(state));
   return *entry;
 }

@@ -309,6 +309,8 @@ void Scans::scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder r
                  if (plan.nothing)
                    return to.ok(ScanAnswer(false).finish(plan.cursor(false, "", {}), {}, plan.txnseq, std::nullopt,
                                                          plan.stamp({}, {})));
+                 if (plan.request.with_stamp == true && !plan.keys.user_keys.empty())
+                   quorum_.requests().hooks.stamp_issued(plan.log);
                  if (plan.request.consistent) return scan_anew(std::move(plan), std::move(to));
                  scan_one(plan, std::move(to));
                });

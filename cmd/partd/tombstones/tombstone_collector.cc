@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "lib/model/map/redis_format.h"
 #include "lib/model/map/table_config.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
@@ -22,6 +23,8 @@ constexpr base::Duration kSyncTimeout = std::chrono::seconds(2);
 constexpr uint64_t kRecordsPerTombstone = 8;
 // From this cluster format on, every server's repair checks for tombstones that were erased meanwhile.
 constexpr uint32_t kEarlyCollectionFormat = 7;
+// Queue libraries watch absent keys all the time, so a longer hold would turn off early collection for them.
+constexpr base::Duration kRedisStampHold = std::chrono::minutes(10);
 
 }  // namespace
 
@@ -34,6 +37,13 @@ void TombstoneCollector::start(rpc::Server& server, std::function<base::Duration
     reply ? responder.ok(wire::encode(*reply)) : responder.fail(reply.error());
   });
   tick_timer_.start(kCollectTick);
+}
+
+void TombstoneCollector::hold_for_stamp(const model::PartitionId& partition, base::Duration time) {
+  const auto tenure = engine_.find(partition);
+  const auto map = tenure ? tables_.by_uuid(tenure->table) : nullptr;
+  if (map && map->options.contains(model::kRedisFormatOption)) time = std::min(time, kRedisStampHold);
+  holds_.add(partition, engine_.visible(partition), loop_.now(), time);
 }
 
 void TombstoneCollector::report(model::StatusReply& reply) const {
@@ -88,12 +98,21 @@ tombstones::View TombstoneCollector::view_of(const Replica& replica) const {
           .applied = engine_.applied(replica.partition).value_or(model::LogPoint{}).lsn,
           .mark = state.mark,
           .mark_ms = state.mark_ms,
-          .early_grace = early ? early_grace_ : std::nullopt};
+          .early_grace = early ? early_grace_ : std::nullopt,
+          .oldest_stamp = honors_holds_ ? holds_.oldest(replica.partition) : std::nullopt};
+}
+
+bool TombstoneCollector::lacks_space() const {
+  const auto status = engine_.status();
+  return status.read_only || tombstones::is_space_short(status.disk.free, status.disk.total) ||
+         tombstones::is_space_short(status.index.disk_free, status.index.disk_total);
 }
 
 void TombstoneCollector::tick() {
   with_tombstones_ = engine_.with_tombstones();
   with_many_ = with_tombstones_.empty() ? with_tombstones_ : engine_.with_tombstone_per(kRecordsPerTombstone);
+  holds_.expire(loop_.now());
+  honors_holds_ = holds_.empty() || with_many_.empty() || !lacks_space();
   std::set<model::PartitionId> partitions(with_tombstones_.begin(), with_tombstones_.end());
   for (const auto& [partition, job] : jobs_) partitions.insert(partition);
   for (const auto& partition : partitions)

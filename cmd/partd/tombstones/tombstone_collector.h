@@ -11,6 +11,7 @@
 #include "cmd/partd/repair/repair.h"
 #include "cmd/partd/tables.h"
 #include "cmd/partd/tombstones/logic/collection.h"
+#include "cmd/partd/tombstones/logic/stamp_holds.h"
 #include "lib/base/lifetime.h"
 
 namespace cantle::partd {
@@ -24,6 +25,8 @@ class TombstoneCollector {
   // Without `early_grace`, tombstones always last for their table's grace period.
   void start(rpc::Server& server, std::function<base::Duration()> page_pause,
              std::optional<base::Duration> early_grace = {});
+  // A read of the partition's current state is about to return a stamp, which should stay valid for `time`.
+  void hold_for_stamp(const model::PartitionId& partition, base::Duration time);
   void stop() { stopped_ = true; }
   void report(model::StatusReply& reply) const;
 
@@ -48,6 +51,7 @@ class TombstoneCollector {
   std::optional<Replica> eligible(const model::PartitionId& partition) const;
   JobPtr job_for(const model::PartitionId& partition);
   proto::tombstones::View view_of(const Replica& replica) const;
+  bool lacks_space() const;
   void tick();
   void step(const JobPtr& job, const proto::tombstones::Input& input);
   void answer(const JobPtr& job, const proto::tombstones::Input& input);
@@ -72,6 +76,8 @@ class TombstoneCollector {
   std::vector<model::PartitionId> with_tombstones_, with_many_;  // sorted
   std::map<model::PartitionId, JobPtr> jobs_;
   std::deque<std::pair<JobPtr, proto::tombstones::Scan>> scans_;  // one per job at most; the first is in progress
+  proto::tombstones::StampHolds holds_;
+  bool honors_holds_ = true;
   uint64_t collected_ = 0;
   bool stopped_ = false;
   io::Timer tick_timer_{loop_, [this] { tick(); }};

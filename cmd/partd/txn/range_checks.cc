@@ -30,7 +30,8 @@ struct RangeChecks::Work {
         TRY_ASSIGN(auto box, model::Box::parse(model::dimensions(map.keyspace), stamp.range->box));
         keys.box = std::make_shared<const model::Box>(std::move(box));
       }
-      if (!keys.routing_keys.empty()) checks.push_back({op, std::move(stamp), std::move(keys)});
+      if (!keys.routing_keys.empty() && !keys.user_keys.empty())
+        checks.push_back({op, std::move(stamp), std::move(keys)});
     }
     return base::ok();
   }

@@ -191,7 +191,7 @@ void KeyMonitor::poll_keys(const Table& table, const std::vector<std::string>& k
     }
     on_report_();
   };
-  table.read_stamps(keys, {.timeout = table.timeout()}, lifetime_.guard(std::move(done)));
+  table.read_versions(keys, {.timeout = table.timeout()}, lifetime_.guard(std::move(done)));
 }
 
 }  // namespace cantle::respgate

@@ -38,6 +38,11 @@ void Table::read(std::vector<std::string> keys, const client::TxnOptions& option
   read_each({}, std::move(keys), options, std::move(done));
 }
 
+void Table::read_versions(std::vector<std::string> keys, const client::TxnOptions& options,
+                          client::Done<Snapshot> done) const {
+  read_each({.head = 0}, std::move(keys), options, std::move(done));
+}
+
 void Table::read_stamps(std::vector<std::string> keys, const client::TxnOptions& options,
                         client::Done<Snapshot> done) const {
   read_each({.head = 0, .with_stamp = true}, std::move(keys), options, std::move(done));

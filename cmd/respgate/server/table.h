@@ -18,7 +18,10 @@ class Table {
   void verify(client::Done<base::Nothing> done) const;
   // Reads the keys at one instant, linearizably.
   void read(std::vector<std::string> keys, const client::TxnOptions& options, client::Done<Snapshot> done) const;
-  // The same, with stamps instead of values.
+  // The same without values.
+  void read_versions(std::vector<std::string> keys, const client::TxnOptions& options,
+                     client::Done<Snapshot> done) const;
+  // The same with stamps. The stamp of an absent key delays tombstone collection.
   void read_stamps(std::vector<std::string> keys, const client::TxnOptions& options, client::Done<Snapshot> done) const;
   // As Client::txn(), but a single get or put takes the faster plain request.
   void transact(std::vector<model::TxnOp> ops, const client::TxnOptions& options,

@@ -152,7 +152,8 @@ base::Result<base::WallMs> ClusterStore::read_server_time(const std::string& key
   cursor.bound = mapping().boundary(key);
   model::ScanRequest request;
   request.cursor = model::encode_cursor(cursor);
-  request.limit = 1;
+  request.begin = request.end = "-";  // the stamp of an empty range does not delay tombstone collection
+  request.limit = request.bytes = 1;
   request.keys_only = true;
   request.with_stamp = true;
   const auto page = scan(std::move(request));
@@ -245,11 +246,11 @@ std::vector<base::Status> ClusterStore::probe(const std::vector<std::vector<std:
     for (size_t i = 0; i < key_sets.size(); ++i) {
       if (key_sets[i].empty()) continue;
       ++probes->pending;
-      table_.read_stamps(key_sets[i], {.timeout = table_.timeout() / kProbeDivisor},
-                         [probes, i, done](const base::Result<Snapshot>& read) {
-                           if (!read) probes->results[i] = base::fail(read.error());
-                           if (--probes->pending == 0) done(base::ok());
-                         });
+      table_.read_versions(key_sets[i], {.timeout = table_.timeout() / kProbeDivisor},
+                           [probes, i, done](const base::Result<Snapshot>& read) {
+                             if (!read) probes->results[i] = base::fail(read.error());
+                             if (--probes->pending == 0) done(base::ok());
+                           });
     }
     if (probes->pending == 0) done(base::ok());
   });

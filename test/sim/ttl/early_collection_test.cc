@@ -123,6 +123,7 @@ class EarlyCollectionWorld : AgingTable {
   Verdict run() {
     cluster_.engine.overlay_age = 50ms;
     cluster_.timing.early_grace = scheduler_.between(10ms, 400ms);
+    cluster_.timing.stamp_hold = 0ms;  // as on a full disk
     cluster_.scrub = random_.chance(0.2);
     if (random_.chance(0.3)) use_sorted_runs(cluster_.engine);
     create_table();

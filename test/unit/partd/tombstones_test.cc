@@ -7,6 +7,7 @@
 
 #include "cmd/partd/tombstones/logic/collection.h"
 #include "cmd/partd/tombstones/logic/fence.h"
+#include "cmd/partd/tombstones/logic/stamp_holds.h"
 
 namespace cantle::proto::tombstones {
 namespace {
@@ -210,6 +211,41 @@ TEST(Tombstones, a_quorum_replica_erases_what_it_had_applied_one_grace_period_ag
   EXPECT_FALSE(scan.selects(model::quorum_version({3}, {7}), false));
   EXPECT_FALSE(scan.selects(model::quorum_version({3}, {8}), true));
   EXPECT_EQ(std::get<StoreMark>(machine.step(view, Scanned{}).at(0)).lsn, model::Lsn{20});
+}
+
+TEST(Tombstones, early_collection_stops_at_the_oldest_stamp) {
+  View view;
+  view.grace = 24h;
+  view.early_grace = 30s;
+  view.applied = {20};
+  view.oldest_stamp = model::Lsn{7};
+  Collection machine(true, 0, view.now);
+  const auto erases_through = [&]() -> std::optional<uint64_t> {
+    machine.step(view, Tick{});
+    view.now = view.now + 30s;
+    const auto effects = machine.step(view, Tick{});
+    if (effects.empty()) return std::nullopt;
+    machine.step(view, Scanned{});
+    return model::quorum_lsn(std::get<Scan>(effects[0]).through).value;
+  };
+  EXPECT_EQ(erases_through(), 7U);
+  EXPECT_EQ(erases_through(), std::nullopt);
+  view.oldest_stamp.reset();
+  EXPECT_EQ(erases_through(), 20U);
+}
+
+TEST(Tombstones, each_stamp_is_held_for_its_time_although_more_keep_coming) {
+  StampHolds holds;
+  base::Instant now{};
+  for (uint64_t second = 0; second < 500; second++, now = now + 1s) {
+    holds.add({}, {second}, now, 80s);
+    holds.expire(now);
+    const auto age = second - holds.oldest({}).value_or(model::Lsn{second}).value;
+    EXPECT_GE(age, std::min<uint64_t>(second, 79));
+    EXPECT_LE(age, 90U);
+  }
+  holds.expire(now + 90s);
+  EXPECT_TRUE(holds.empty());
 }
 
 TEST(Tombstones, only_an_incomplete_replica_takes_old_records_and_only_from_a_current_index) {

@@ -83,6 +83,7 @@ struct CommittedState {
   // At least the LSN of the key's last put or delete, if that was during this leadership.
   std::function<base::Result<model::Lsn>(std::string_view key)> last_write{};
   model::PartitionId partition{};
+  std::function<void(const model::PartitionId&)> stamp_issued{};  // for an absent key; optional
 };
 
 // A request whose fields were checked (lib/wire/client_request.h).

@@ -113,6 +113,10 @@ void Collection::plan_early(const View& view) {
     early_mark_ = view.applied;
   } else if (view.now >= *early_at_) {
     early_at_.reset();
+    if (view.oldest_stamp && *view.oldest_stamp < early_mark_) {
+      early_mark_ = *view.oldest_stamp;
+      if (early_mark_ <= model::quorum_lsn(erased_)) return;  // another scan would find nothing
+    }
     // Starting at the lowest key instead of "" saves a memtable flush; the index has everything up to the mark.
     const auto through = model::quorum_version({UINT64_MAX}, std::min(early_mark_, view.applied));
     scan_ = {Scan::Purpose::erase, {}, through, std::string(1, '\0'), true};

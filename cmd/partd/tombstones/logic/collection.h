@@ -39,6 +39,7 @@ struct View {
   model::Lsn applied, mark;       // quorum tables
   base::WallMs mark_ms = 0;
   std::optional<base::Duration> early_grace{};  // set while a quorum replica should collect early
+  std::optional<model::Lsn> oldest_stamp{};     // early collection keeps later tombstones
 };
 
 struct Tick {};

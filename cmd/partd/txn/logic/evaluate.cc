@@ -71,13 +71,17 @@ base::Result<bool> is_unchanged_in_store(const quorum::Judge& judge, model::Epoc
   return stamp.issued_by(judge.store().partition, epoch) && written <= stamp.lsn;
 }
 
-void add_stamps(const model::TxnPartRequest& request, const model::ReadStamp& stamp, model::TxnReply& reply) {
+void add_stamps(const quorum::CommittedState& store, const model::TxnPartRequest& request,
+                const model::ReadStamp& stamp, model::TxnReply& reply) {
+  bool absent = false;
   auto value = reply.values.begin();
   for (const auto& op : request.ops) {
     if (op.op != TxnOpKind::get || value == reply.values.end()) continue;
     if (op.with_stamp == true) value->stamp = model::encode_stamp(stamp);
+    absent = absent || (value->stamp && !value->found);
     ++value;
   }
+  if (absent && store.stamp_issued) store.stamp_issued(stamp.partition);
 }
 
 // check_txn() cannot know the size of appended values, or which records have expired.
@@ -340,7 +344,7 @@ class PartReader {
     TRY_ASSIGN(reply.result, checks_and_gets(
                                  request_, [this](const model::TxnOp& op) { return look(op); },
                                  std::bind_front(&PartReader::is_unchanged, this)));
-    add_stamps(request_, {position_.partition, position_.epoch, position_.lsn}, reply.result);
+    add_stamps(judge_.store(), request_, {position_.partition, position_.epoch, position_.lsn}, reply.result);
     for (const auto i : skipped_)
       if (i < reply.result.values.size()) reply.result.values[i] = {.skipped = true};
     for (size_t i = 0; i < stamps_.size(); i++)
@@ -478,7 +482,8 @@ Evaluation prepare(const Slot& slot, const model::TxnPartRequest& request,
   }
   auto out = part.finish(std::move(records));
   if (!out.reply) return out;
-  add_stamps(request, {slot.judge.store().partition, slot.epoch, slot.judge.last_uncommitted()}, out.reply->result);
+  add_stamps(slot.judge.store(), request, {slot.judge.store().partition, slot.epoch, slot.judge.last_uncommitted()},
+             out.reply->result);
   if (request.large) {
     out.reply->locks.push_back({request.table, request.table_uuid, std::string(part.keys().front().key),
                                 out.records.back().version, std::string(part.keys().back().key) + '\0'});
