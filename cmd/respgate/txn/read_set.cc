@@ -205,7 +205,9 @@ base::Result<model::TxnReply> ReadSet::commit(std::vector<model::TxnOp> ops, boo
   if (std::ranges::none_of(ops, model::is_write, &model::TxnOp::op)) {
     const bool fits = ops.size() <= model::kTxnBasicKeysMax || model::check_txn(ops);
     if (!fits && run_.used_prediction) return model::TxnReply{};  // a value can change and change back between pieces
-    return fits ? reserver.commit(std::move(ops), false) : validate_in_pieces(store_, std::move(ops));
+    if (fits) return reserver.commit(std::move(ops), false);
+    run_.validated_in_pieces = true;
+    return validate_in_pieces(store_, std::move(ops), [this] { reserver.renew_if_due(); });
   }
   // A write of one key normally goes in a cheaper request, which has no such flag.
   const bool drain = drains && (table_full_ || ops.size() > 2);
@@ -290,8 +292,33 @@ void ReadSet::refresh() {
   expected_ = std::move(used);
 }
 
+// Reads the keys that have changed in one request, and then checks the others. If those are unchanged, all values are
+// from the instant of that request. This needs no reservation, however often the same keys are written.
+base::Result<bool> ReadSet::update_to_snapshot() {
+  constexpr int kRoundsMax = 8;
+  std::vector<model::TxnOp> checks;
+  checks.reserve(keys_.size());
+  for (const auto& [key, read] : keys_) checks.push_back(client::check_of_read(store_.table(), key, read.state()));
+  std::vector<KeyRead> busy;
+  for (int round = 0; round < kRoundsMax; ++round) {
+    TRY_ASSIGN(const auto changed, take_changed_keys(store_, checks));
+    for (const auto& key : changed) busy.push_back({key, keys_.at(key).whole});
+    if (!busy.empty()) TRY(fetch_distinct(busy));
+    TRY_ASSIGN(const auto reply, validate_in_pieces(store_, checks));
+    if (reply.committed) return true;
+  }
+  return false;
+}
+
 void ReadSet::conflict() {
-  refresh();
+  // After an error, the next run reads everything again and reports the error if it persists.
+  if (!reserver.permitted() && run_.validated_in_pieces && !first_run_ && !has_ranges() &&
+      update_to_snapshot().value_or(false)) {
+    keep_for_next_run();
+    instants_ = 1;
+  } else {
+    refresh();
+  }
   reserver.conflict();
 }
 

@@ -93,6 +93,7 @@ class ReadSet {
     size_t completions = 0;  // of values whose first bytes had been read
     bool trial = false, used_prediction = false;
     bool unreserved = false;  // it is a trial run only for that reason
+    bool validated_in_pieces = false;
     size_t guesses_left = 0, steps_since_guess = 0;
   };
 
@@ -105,6 +106,7 @@ class ReadSet {
   void set_state(Read& read, model::TxnValue state);
   std::list<KeyRead> used_in_order() const;
   void keep_for_next_run();
+  base::Result<bool> update_to_snapshot();
   base::Status add_value_checks(std::vector<model::TxnOp>& ops);
 
   Store& store_;

@@ -9,8 +9,6 @@ namespace cantle::respgate {
 
 namespace {
 
-// Contended keys, such as those of a queue, are read before the many keys that they lead to.
-constexpr size_t kReservedKeysMax = model::kTxnKeysMax;
 constexpr std::chrono::milliseconds kReservationRenewal{model::kReservationDefaultMs / 2};
 
 }  // namespace
@@ -34,6 +32,7 @@ void Reserver::activate() {
 void Reserver::conflict() {
   ++conflicts_;
   contention_.conflict(store_.wall_ms(), store_.random());
+  if (long_run_) activate();
 }
 
 Store::Reserve Reserver::for_read() const {
@@ -48,8 +47,9 @@ bool Reserver::lacks_writer_role(const base::Error& error) {
 }
 
 base::Result<model::TxnReply> Reserver::read(std::span<const KeyRead> keys) {
-  const size_t limit = conflicts_ > 0 || long_run_ ? kReservedKeysMax : 1;
-  const auto reservation = run_.keys < limit ? for_read() : std::nullopt;
+  // Contended keys, such as those of a queue, are read before the keys that they lead to.
+  const bool reserves = conflicts_ > 0 || long_run_ || !run_.until;
+  const auto reservation = reserves ? for_read() : std::nullopt;
   std::vector<model::TxnOp> gets;
   gets.reserve(keys.size());
   for (const auto& wanted : keys) gets.push_back(get_op(store_.table(), wanted));
@@ -58,7 +58,6 @@ base::Result<model::TxnReply> Reserver::read(std::span<const KeyRead> keys) {
   if (!reply && lacks_writer_role(reply.error())) return read(keys);
   for (const auto& wanted : keys) run_.held.try_emplace(store_.partition_of(wanted.key), wanted.key);
   if (!reply) return reply;
-  run_.keys += keys.size();
   if (!run_.until) {
     run_.until = store_.now() + std::chrono::milliseconds(reservation->hold_ms);
     run_.renew_at = store_.now() + kReservationRenewal;

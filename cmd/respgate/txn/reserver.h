@@ -1,7 +1,7 @@
 // Reserver: decides when a transaction reserves what it reads, and renews and releases those reservations.
 //
-// Only progress depends on them. A transaction reserves after repeated conflicts, in a long run, and in its first
-// request if its keys are contended.
+// Only progress depends on them. A transaction reserves after repeated conflicts, in a long run that writes or has
+// conflicted, and in its first request if its keys are contended.
 #pragma once
 
 #include <map>
@@ -24,6 +24,7 @@ class Reserver {
   bool expect_long_run();
   void conflict();
   uint64_t conflicts() const { return conflicts_; }
+  bool permitted() const { return permitted_; }  // false once the servers have denied a reservation
   bool active() const { return permitted_ && contention_.reserves(); }
   // Whether the run has reserved keys, and is younger than the time for which it first reserved them.
   bool covers_run() const { return run_.until && store_.now() < *run_.until; }
@@ -41,7 +42,6 @@ class Reserver {
     // One key of each partition, since a request renews or ends a reservation on all the partitions that it names.
     std::map<model::PartitionId, std::string> held{};
     std::vector<model::TxnOp> ranges{};
-    size_t keys = 0;
     std::optional<base::Instant> until{};
     base::Instant renew_at{};
   };

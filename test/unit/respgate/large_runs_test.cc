@@ -1,5 +1,6 @@
 // Runs with many keys, contended keys and full tables.
 #include <algorithm>
+#include <utility>
 
 #include "cmd/respgate/server/transaction.h"
 #include "cmd/respgate/txn/validation.h"
@@ -55,7 +56,37 @@ TEST_F(RespLargeRuns, AReadOfManyKeysSeesOneInstant) {
     return base::ok();
   };
   EXPECT_EQ(std::ranges::count(run(get).items, "new", &Reply::text), 2);
-  EXPECT_EQ(store_.reserving_reads, 0U);
+  EXPECT_EQ(std::exchange(store_.reserved_keys, 0), 12000U);
+  run(get);
+  EXPECT_EQ(store_.reserved_keys, 0U);
+}
+
+TEST_F(RespLargeRuns, AReaderWithoutReservationsSeesOneInstantOfBusyKeys) {
+  put_numbered(12000, "old");
+  Args get{"mget"};
+  for (int i = 1; i <= 12000; ++i) get.push_back(std::to_string(i));
+  store_.may_reserve = false;
+  store_.before_request = [&](const auto&) -> base::Status {
+    if (store_.reads > 200) return base::fail(base::Code::unavailable, "starved");
+    for (const char* key : {"1", "12000"}) store_.put(key, std::to_string(store_.reads));
+    return base::ok();
+  };
+  const auto reply = run(get);
+  ASSERT_EQ(reply.items.size(), 12000U) << reply.text;
+  EXPECT_EQ(reply.items.front().text, reply.items.back().text);
+}
+
+TEST_F(RespLargeRuns, AReservationIsRenewedDuringValidation) {
+  put_numbered(12000, "old");
+  Args get{"mget"};
+  for (int i = 1; i <= 12000; ++i) get.push_back(std::to_string(i));
+  store_.before_request = [&](const auto& ops) {
+    if (store_.reads == 1) store_.put("1", "new");
+    if (model::is_check(ops[0].op)) store_.steady_time = store_.steady_time + std::chrono::seconds(1);
+    return base::ok();
+  };
+  run(get);
+  EXPECT_GE(store_.renewals, 5U);
 }
 
 TEST_F(RespLargeRuns, ManyNamedKeysExtendTheDeadlineBeforeTheFirstRead) {

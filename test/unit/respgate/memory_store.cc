@@ -68,7 +68,11 @@ base::Result<model::TxnReply> MemoryStore::commit(Ops ops, const Reserve& reserv
   if (writes && standby) return base::fail(model::fence_error(0));
   if (writes && !drain) TRY(check_space());
   reads += !writes;
-  reserving_reads += reservation && reservation->hold_ms > 0;
+  if (reservation && reservation->hold_ms > 0) {
+    if (!may_reserve) return base::fail(base::Code::denied, "a reservation needs the writer role");
+    ++reserving_reads;
+    reserved_keys += ops.size();
+  }
   model::TxnReply reply{.committed = true, .ttl_from_ms = time_ms};
   size_t bytes = 0;
   for (const auto& op : ops) {

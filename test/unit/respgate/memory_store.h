@@ -50,6 +50,8 @@ class MemoryStore final : public Store {
   int64_t clock_error_ms = 0;                                       // of the gateway
   size_t reads = 0, commits = 0, batches = 0, reserving_reads = 0;  // requests
   size_t bytes_read = 0, renewals = 0;
+  size_t reserved_keys = 0;
+  bool may_reserve = true;
   bool full = false, has_large_deadline = false;
   base::Instant steady_time{};
   Ops last_commit;

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "lib/base/bytes.h"
+#include "lib/model/messages/txn_messages.h"
+
 namespace cantle::proto::quorum {
 
 Priority priority_of(const model::Reservation& reservation, base::WallMs now) {
@@ -23,6 +26,10 @@ base::Duration hold_time(const model::Reservation& reservation, base::Duration a
   return std::chrono::milliseconds(reservation.hold_ms) + std::min((kCommitsPerLock + 1) * allowance, kExtensionMax);
 }
 
+bool Reservations::Entry::has_key(std::string_view key) const {
+  return keys.contains(key) || (!key_hashes.empty() && key_hashes.contains(base::hash128(key).low));
+}
+
 std::span<const Reservations::Entry> Reservations::entries(const model::PartitionId& partition) const {
   const auto found = partitions_.find(partition);
   if (found == partitions_.end()) return {};
@@ -37,7 +44,7 @@ std::optional<Blocker> Reservations::blocker(const model::PartitionId& partition
                                              std::string_view key) const {
   const auto has_key = [&](const KeyRange& range) { return range.contains(key); };
   for (const auto& e : entries(partition))
-    if (e.precedes(priority) && (e.keys.contains(key) || std::ranges::any_of(e.ranges, has_key)))
+    if (e.precedes(priority) && (e.has_key(key) || std::ranges::any_of(e.ranges, has_key)))
       return Blocker{std::string(key), {}, e.priority.reservation};
   return std::nullopt;
 }
@@ -50,20 +57,31 @@ Reservations::Entry* Reservations::make_room(const Claim& claim, size_t bytes) {
   if (own == all.end()) {
     if (all.size() == kReservationsMax) return nullptr;
     own = all.insert(own, Entry{claim.priority, claim.until});
+    bytes += sizeof(Entry);
   }
   own->bytes += bytes;
   bytes_ += bytes;
   return &*own;
 }
 
+void Reservations::add_key(Entry& entry, std::string_view key) {
+  constexpr size_t kKeyCost = 80, kHashCost = 20;
+  const bool exact = entry.keys.size() < model::kTxnKeysMax && bytes_ < kReservedBytesMax / 3;
+  const size_t bytes = exact ? kKeyCost + key.size() : kHashCost;
+  if (bytes_ + bytes > kReservedBytesMax || entry.has_key(key)) return;
+  if (exact)
+    entry.keys.emplace(key);
+  else
+    entry.key_hashes.insert(base::hash128(key).low);
+  entry.bytes += bytes;
+  bytes_ += bytes;
+}
+
 std::optional<Blocker> Reservations::take(const Claim& claim, std::span<const std::string_view> keys) {
-  constexpr size_t kKeyCost = 80;
   for (const auto key : keys)
     if (auto older = blocker(claim.partition, claim.priority, key)) return older;
-  auto* own = make_room(claim, sizeof(Entry));
-  for (const auto key : keys)
-    if (own != nullptr && !own->keys.contains(key) && make_room(claim, kKeyCost + key.size()) != nullptr)
-      own->keys.emplace(key);
+  if (auto* own = make_room(claim, 0))
+    for (const auto key : keys) add_key(*own, key);
   return std::nullopt;
 }
 
@@ -73,8 +91,10 @@ std::optional<Blocker> Reservations::take(const Claim& claim, const KeyRange& ra
   for (const auto& e : entries(claim.partition))
     if (e.precedes(claim.priority) && (std::ranges::any_of(e.keys, has_key) || std::ranges::any_of(e.ranges, overlaps)))
       return Blocker{{}, {}, e.priority.reservation};
-  auto* own = make_room(claim, sizeof(Entry) + 4 * model::kRoutingKeyMax);
-  if (own != nullptr && own->ranges.size() < kReservedRangesMax) own->ranges.push_back(range);
+  auto* own = make_room(claim, sizeof(KeyRange) + 4 * model::kRoutingKeyMax);
+  if (own == nullptr) return std::nullopt;
+  own->ranges.push_back(range);
+  if (own->ranges.size() > kReservedRangesMax) own->ranges = {KeyRange{}};
   return std::nullopt;
 }
 

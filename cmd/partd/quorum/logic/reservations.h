@@ -5,6 +5,8 @@
 // A request waits only for older reservations, so they cannot deadlock.
 #pragma once
 
+#include <absl/container/flat_hash_set.h>
+
 #include <compare>
 #include <cstdint>
 #include <map>
@@ -22,8 +24,9 @@ namespace cantle::proto::quorum {
 
 // Beyond these limits, a read goes ahead without reserving.
 constexpr size_t kReservationsMax = 256;                // on a partition
-constexpr size_t kReservedRangesMax = 256;              // of one reservation on a partition
-constexpr size_t kReservedBytesMax = size_t{32} << 20;  // on a server
+constexpr size_t kReservedBytesMax = size_t{96} << 20;  // on a server
+// A reservation with more ranges on a partition covers the whole partition.
+constexpr size_t kReservedRangesMax = 256;
 
 constexpr int kCommitsPerLock = 3;  // a lock lasts through its prepare, the decision and its resolve
 
@@ -63,13 +66,17 @@ class Reservations {
     Priority priority;
     base::Instant until;
     std::set<std::string, std::less<>> keys{};
+    // Further keys of a large transaction. A younger reservation of a range does not wait for these.
+    absl::flat_hash_set<uint64_t> key_hashes{};
     std::vector<KeyRange> ranges{};
     size_t bytes = 0;
 
+    bool has_key(std::string_view key) const;
     bool precedes(const Priority& other) const { return priority < other && priority.reservation != other.reservation; }
   };
   std::span<const Entry> entries(const model::PartitionId& partition) const;
   Entry* make_room(const Claim& claim, size_t bytes);
+  void add_key(Entry& entry, std::string_view key);
 
   std::map<model::PartitionId, std::vector<Entry>> partitions_;
   size_t bytes_ = 0;
