@@ -134,6 +134,7 @@ struct AllFlags {
   backup::ArchiveFlags archive;
   backup::RestoreFlags restore;
   mirror::MirrorFlags mirror;
+  bool stored = false;
 };
 
 void add_record_verbs(Verbs& verbs, AllFlags& f) {
@@ -146,6 +147,7 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   add_timeout(get, f.get, "10s");
   add_key_options(get, f.get);
   add_show_ttl(get, f.get)->excludes("--raw");
+  get->add_flag("--stored", f.stored, "Print encoded Redis values as they are stored");
   get->footer("example: partc get packages bash");
 
   auto* put = verbs.add("put", "Write a record", f.put, partc::put);
@@ -182,6 +184,7 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
                  "With --prefix or --box: print the number of records and delete nothing")
       ->excludes(keys);
   remove->add_flag("--progress", f.remove.progress, "Show progress even if stderr is not a terminal");
+  remove->add_flag("--stored", f.stored, "Allow keys that respgate reserves; this can damage Redis values")->needs(keys);
   remove->footer("example: partc delete orders --prefix 2023-");
 
   auto* batch = verbs.add("batch", "Write several records in one partition atomically", f.batch, partc::batch);
@@ -292,6 +295,7 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
   scan->add_option("end", f.scan.end, "End key (exclusive)");
   scan->add_flag("--keys-only", f.scan.keys_only, "Omit the values");
   add_show_ttl(scan, f.scan);
+  scan->add_flag("--stored", f.stored, "Print encoded Redis values as they are stored");
   scan->footer("example: partc scan packages bash bat --keys-only");
 
   auto* count = verbs.add("count", "Print the number of records in a table or range", f.count, partc::count_records);
@@ -608,6 +612,15 @@ const char* interrupt_note(const std::string& verb, const AllFlags& f) {
   return "";
 }
 
+// The other subcommands copy or check stored records.
+bool guards_redis_values(const CLI::App& app, const AllFlags& f, daemon::Format format) {
+  if (f.stored) return false;
+  if (app.got_subcommand("scan")) return format != daemon::Format::name;
+  for (const char* name : {"get", "put", "delete", "batch", "cas", "touch", "append", "incr", "txn", "lock"})
+    if (app.got_subcommand(name)) return true;
+  return false;
+}
+
 // Other commands end when their terminal hangs up.
 bool runs_unattended(const CLI::App& app, const AllFlags& f) {
   if (app.got_subcommand("archive")) return !f.archive.list && !f.archive.verify;
@@ -649,6 +662,7 @@ int main(int argc, char** argv) {
     };
     if (!endpoints.empty() && source("--endpoints") >= source("--coord"))
       TRY(tool.use_endpoints(endpoints, app.count("--cluster") > 0 ? global.cluster : ""));
+    tool.guards_redis_values = guards_redis_values(app, flags, global.format);
     const auto reload = runs_unattended(app, flags) ? reload_on_hangup(tool) : nullptr;
     daemon::set_interrupt_note(interrupt_note(app.get_subcommands().front()->get_name(), flags));
     return verbs.run();

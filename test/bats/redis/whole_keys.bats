@@ -50,7 +50,7 @@ other_up() {
   assert_equal "$(cli get little)" new
   run -4 partc load source - --format jsonl < <(cat some.jsonl)
   run -4 partc batch source some.jsonl --per-partition
-  run -4 partc put source twin - < <(partc get source list --raw)
+  run -4 partc put source twin - < <(partc get source list --raw --stored)
   run -4 partc delete source --prefix %FF
   page=$(partc scan source --prefix %FF%FERESPp --limit 1 -o name)
   run -4 partc append source "$page" x
@@ -107,7 +107,7 @@ other_up() {
   fill bad
   partc dump broken before.jsonl
   partc archive archive broken --once
-  partc delete broken "$(partc scan broken --prefix %FF%FERESPp --limit 1 -o name)"
+  partc delete broken --stored "$(partc scan broken --prefix %FF%FERESPp --limit 1 -o name)"
   fill good
   partc archive archive broken --once
   local check
@@ -155,7 +155,7 @@ other_up() {
   create idle
   serve idle
   fill list
-  partc scan idle --prefix %FF%FERESPp -o name | xargs -d '\n' -n1 partc delete idle
+  partc scan idle --prefix %FF%FERESPp -o name | xargs -d '\n' -n1 partc delete --stored idle
   sleep 6
   refuses rpush list x
   cli del list
