@@ -8,8 +8,10 @@
 #include "lib/base/testing.h"
 #include "lib/model/expiry.h"
 #include "lib/model/fence.h"
+#include "lib/model/map/redis_guard.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
+#include "lib/wire/request_peek.h"
 
 namespace cantle::partd::quorum {
 
@@ -224,6 +226,10 @@ Writes::Batching& Writes::batching(const Replica& r) {
     return found ? model::quorum_lsn(found->version) : engine_.erased_through(id);
   };
   state.partition = r.partition;
+  state.is_redis_table = [this, table = r.name] {
+    const auto* map = tables_.map_of(table);
+    return map != nullptr && model::is_redis_table(*map);
+  };
   state.stamp_issued = hooks_.stamp_issued;
   entry = std::make_unique<Batching>(std::move(state));
   return *entry;
@@ -271,9 +277,11 @@ proto::quorum::Judged Writes::gather(const Replica& r, const wire::WriteRequest&
       request.blocker = reserved.blocker(r.partition, {}, op.key);
       if (request.blocker) return {0, 0, {}, false};
     }
-  const auto verdict = judge(r).judge({write.kind, write.ops, write.expect, write.by, write.client, write.series,
-                                       write.age_ms, request.ttl_ms, write.keep_ttl, write.keep_value, write.writer},
-                                      slot.epoch, slot.first);
+  const auto verdict =
+      judge(r).judge({write.kind, write.ops, write.expect, write.by, write.client, write.series, write.age_ms,
+                      request.ttl_ms, write.keep_ttl, write.keep_value, write.writer,
+                      write.expect.value && !wire::wants_stored(write.params, !write.table_uuid.none())},
+                     slot.epoch, slot.first);
   if (const auto* refusal = std::get_if<proto::quorum::Refusal>(&verdict)) {
     request.verdict = refusal->error;
     request.blocker = refusal->blocker;

@@ -7,6 +7,7 @@
 #include "lib/base/check.h"
 #include "lib/model/expiry.h"
 #include "lib/model/fence.h"
+#include "lib/model/map/redis_guard.h"
 
 namespace cantle::proto::quorum {
 
@@ -60,6 +61,10 @@ std::optional<Verdict> Judge::begin(const Write& write, model::Epoch epoch, Lsn 
 
 KeyLocks Judge::locks(std::string_view key) const {
   return txns_.overlay(key, state_.locks ? state_.locks(key) : std::span<const model::TxnEntry>());
+}
+
+bool Judge::is_redis_encoded(std::string_view value) const {
+  return model::is_redis_encoded(value) && state_.is_redis_table && state_.is_redis_table();
 }
 
 Lsn Judge::last_uncommitted(std::string_view key) const {
@@ -204,14 +209,15 @@ std::optional<base::WallMs> Judge::expiry_written(const Write& write, const mode
 Verdict Judge::judge_cas(const Write& write, const Key& key, model::Epoch epoch, Lsn first) {
   const auto& e = write.expect;
   const auto after = key.after;
-  const auto failed = [&](const char* text) -> Verdict {
-    auto error = condition_failed(text, key.held);
+  const auto refused = [&](base::Error error) -> Verdict {
     if (write.client != 0 && write.age_ms > 0) return refuse(write, std::move(error), epoch, first);
     return Refusal{std::move(error), after};
   };
+  const auto failed = [&](const char* text) { return refused(condition_failed(text, key.held)); };
   if (e.absent && key.held) return failed("the key already exists");
   if (needs_record(e) && !key.held) return failed("the key does not exist");
   if (e.version && key.held->version != *e.version) return failed("the key has a different version");
+  if (e.value && write.guarded && is_redis_encoded(key.held->value)) return refused(model::redis_encoded_error());
   if (e.value && key.held->value != *e.value) return failed("the key has a different value");
   auto op = write.ops[0];
   std::string value;  // the view of the held value ends with the next call to the store
@@ -229,6 +235,7 @@ Verdict Judge::judge_append(const Write& write, const Key& key, model::Epoch epo
                                                     " bytes; the limit is " + std::to_string(model::kValueMax)),
                    key.after};
   value += op.value;
+  if (is_redis_encoded(value)) return Refusal{model::redis_append_error(key.held ? key.held->value : ""), key.after};
   const model::WriteOp put{model::Op::put, op.key, value, kept_expiry(key.held)};
   return add(write, {&put, 1}, model::ResultKind::length, epoch, first);
 }

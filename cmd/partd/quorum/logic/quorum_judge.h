@@ -84,6 +84,7 @@ struct CommittedState {
   std::function<base::Result<model::Lsn>(std::string_view key)> last_write{};
   model::PartitionId partition{};
   std::function<void(const model::PartitionId&)> stamp_issued{};  // for an absent key; optional
+  std::function<bool()> is_redis_table{};
 };
 
 // A request whose fields were checked (lib/wire/client_request.h).
@@ -98,6 +99,7 @@ struct Write {
   bool keep_ttl = false;                // cas: an existing record keeps its expiry time
   bool keep_value = false;              // cas: write the existing value again; needs expect.present
   uint64_t writer = 0;                  // the closed fence that it names
+  bool guarded = false;                 // cas: refuse to compare with an encoded Redis value
 };
 
 struct NewWrite {
@@ -154,6 +156,7 @@ class Judge {
   };
   base::Result<Key> look(std::string_view key) const;
   KeyLocks locks(std::string_view key) const;
+  bool is_redis_encoded(std::string_view value) const;  // never on an ordinary table
   // The last uncommitted record of all, or of the key and its locks. Zero: none.
   model::Lsn last_uncommitted() const { return pending_.empty() ? model::Lsn{} : pending_.back().lsn; }
   model::Lsn last_uncommitted(std::string_view key) const;

@@ -8,6 +8,7 @@
 #include "lib/base/check.h"
 #include "lib/base/compare.h"
 #include "lib/model/expiry.h"
+#include "lib/model/map/redis_guard.h"
 #include "lib/model/read_stamp.h"
 #include "lib/model/txn_failure.h"
 
@@ -107,8 +108,8 @@ bool check_holds(const model::TxnOp& op, const Held& held) {
 
 // The first failed check, or else the first error that a value causes, or else the values of the gets.
 template <class Lookup, class Unchanged>
-base::Result<model::TxnReply> checks_and_gets(const model::TxnPartRequest& request, const Lookup& lookup,
-                                              const Unchanged& unchanged) {
+base::Result<model::TxnReply> checks_and_gets(const quorum::Judge& judge, const model::TxnPartRequest& request,
+                                              const Lookup& lookup, const Unchanged& unchanged) {
   model::TxnReply reply;
   std::optional<base::Error> error;
   size_t bytes = request.read_bytes.value_or(0);
@@ -116,6 +117,7 @@ base::Result<model::TxnReply> checks_and_gets(const model::TxnPartRequest& reque
     const auto& op = request.ops[i];
     if (model::is_write(op.op) || (op.op == TxnOpKind::get && (request.stamps_only || error))) continue;
     TRY_ASSIGN(const auto held, lookup(op));
+    const bool hidden = request.guarded && held && judge.is_redis_encoded(held->value);
     bool holds = true;
     if (op.op == TxnOpKind::get) {
       if (reply.values.empty()) reply.values.reserve(request.ops.size() - i);
@@ -132,7 +134,12 @@ base::Result<model::TxnReply> checks_and_gets(const model::TxnPartRequest& reque
       error = number.error();
       error->detail = std::to_string(i);
     }
-    if (holds) continue;
+    // A failed check would return the value too.
+    if (hidden && !error && (!holds || op.op == TxnOpKind::get || (op.expect && op.expect->value))) {
+      error = model::redis_encoded_error();
+      error->detail = std::to_string(i);
+    }
+    if (holds || hidden) continue;
     TRY_ASSIGN(const auto current, lookup(op));  // `unchanged` has called the store, which ends a view
     return model::TxnReply{false, i, value_of(current)};
   }
@@ -196,7 +203,7 @@ class PartEvaluator {
     if (with_writes && is_fenced()) return false;
     if (meets_lock()) return false;
     auto result = checks_and_gets(
-        request_, [this](const model::TxnOp& op) { return look(op.key); },
+        slot_.judge, request_, [this](const model::TxnOp& op) { return look(op.key); },
         std::bind_front(&PartEvaluator::is_unchanged, this));
     // The transaction has failed already, and only a failed check takes precedence.
     if (!with_writes && !result && model::is_operation_error(result.error())) result = model::TxnReply{true};
@@ -290,7 +297,10 @@ class PartEvaluator {
         TRY_ASSIGN(const auto held, look(op.key));
         if (held) record = {Op::put, op.key, std::string(held->value), {}, 0, 0, 0, held->expires_ms};
       }
+      const size_t old_size = record.value.size();
       auto applied = apply_op(op, record, now_, reply);
+      if (op.op == TxnOpKind::append && slot_.judge.is_redis_encoded(record.value))
+        applied = base::fail(model::redis_append_error(std::string_view(record.value).substr(0, old_size)));
       bytes += record.value.size();
       if (applied && bytes > model::kTxnBytesMax)
         applied = base::fail(Code::too_large, "the resulting values exceed " + std::to_string(model::kTxnBytesMax) +
@@ -342,7 +352,7 @@ class PartReader {
   base::Result<model::TxnPartReply> evaluate() {
     model::TxnPartReply reply;
     TRY_ASSIGN(reply.result, checks_and_gets(
-                                 request_, [this](const model::TxnOp& op) { return look(op); },
+                                 judge_, request_, [this](const model::TxnOp& op) { return look(op); },
                                  std::bind_front(&PartReader::is_unchanged, this)));
     add_stamps(judge_.store(), request_, {position_.partition, position_.epoch, position_.lsn}, reply.result);
     for (const auto i : skipped_)
