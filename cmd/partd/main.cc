@@ -155,7 +155,7 @@ int main(int argc, char** argv) {
   auto* restore = verb("restore", "Restore a snapshot from stdin into a partition of a stopped server",
                        "partd restore --data-dir /var/lib/cantle/p1 --partition 3f2a <FILE");
   for (auto* sub : {hash, dump, report, snapshot, restore})
-    sub->add_option("--partition", offline.partition, "Partition ID (at least four digits)");
+    sub->add_option("--partition", offline.partition, "Partition: ID (at least four digits) or '#REGION'");
   dump->add_flag("--records", offline.records, "Also list the records, one per line");
   snapshot->get_option("--partition")->required();
   restore->get_option("--partition")->required();
@@ -170,6 +170,7 @@ int main(int argc, char** argv) {
     offline.index_dir = config.index_dir;
     offline.index_map_bytes = uint64_t{config.index_map_mib} << 20;
     offline.format = flags.format;
+    TRY(partd::resolve_partition(offline));
     if (hash->parsed()) return partd::hash(offline);
     if (verify->parsed()) return partd::verify(offline);
     if (dump->parsed()) return partd::dump_journal(offline);

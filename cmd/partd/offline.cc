@@ -3,12 +3,14 @@
 #include <unistd.h>
 
 #include <iostream>
+#include <set>
 
 #include "lib/base/bytes.h"
 #include "lib/base/log.h"
 #include "lib/daemon/descriptor.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
+#include "lib/model/map/partition_name.h"
 #include "cmd/partd/engine/engine.h"
 #include "lib/store/index/direct_reader.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
@@ -35,7 +37,7 @@ bool named(const Offline& what, const store::TenureId& id) {
 
 base::Status check_digits(const Offline& what) {
   if (!what.partition.empty() && what.partition.size() < kDigitsMin)
-    return base::fail(Code::usage, "--partition needs at least four digits");
+    return base::fail(Code::usage, "--partition needs at least four digits of an ID, or '#REGION'");
   return base::ok();
 }
 
@@ -71,7 +73,39 @@ base::Status walk(store::DirectReader& reader, const store::TenureId& id,
   return base::ok();
 }
 
+// Region numbers are unique only within a table.
+base::Result<std::set<model::PartitionId>> partitions_with_region(const Offline& what, model::Region region) {
+  TRY_ASSIGN(auto reader, store::DirectReader::open(what.data_dir, what.index_dir));
+  TRY(reader->refresh());
+  TRY_ASSIGN(const auto tenures, reader->tenures());
+  std::set<model::PartitionId> ids;
+  for (const auto& t : tenures)
+    if (t.region == region && t.state != store::TenureState::trash) ids.insert(t.id.partition);
+  return ids;
+}
+
 }  // namespace
+
+base::Status resolve_partition(Offline& what) {
+  const auto name = what.partition;
+  const std::string use_id = "; give the partition ID from partc route --json or partd hash";
+  if (name.starts_with("key:") || name.starts_with("point:"))
+    return base::fail(Code::usage, "--partition cannot look up a key or point without the partition map" + use_id);
+  const auto region = model::parse_region_number(name);
+  if (!region) return base::ok();
+  const auto ids = partitions_with_region(what, *region);
+  if (!name.starts_with('#')) {  // the start of an ID, which must also work without a readable index
+    if (ids && !ids->empty())
+      std::cerr << "partd: hint: " << name << " is read as the start of an ID; the region is written '#" << name << "'\n";
+    return base::ok();
+  }
+  if (!ids) return base::fail(ids.error());
+  if (ids->empty()) return base::fail(Code::not_found, "this data directory has no region " + name);
+  if (ids->size() > 1)
+    return base::fail(Code::usage, "several tables in this data directory have a region " + name + use_id);
+  what.partition = to_string(*ids->begin());
+  return base::ok();
+}
 
 base::Result<store::ContentHash> content_of(store::DirectReader& reader, const store::TenureId& id) {
   store::ContentHash sum;

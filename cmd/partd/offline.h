@@ -21,6 +21,9 @@ struct Offline {
   uint64_t index_map_bytes = 0;  // restore; 0: the default
 };
 
+// Replaces #REGION in what.partition by the ID of that partition in the data directory.
+base::Status resolve_partition(Offline& what);
+
 base::Result<int> hash(const Offline& what);
 base::Result<int> verify(const Offline& what);
 base::Result<int> dump_journal(const Offline& what);

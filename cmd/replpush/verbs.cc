@@ -11,6 +11,7 @@
 #include "lib/host/system_host.h"
 #include "lib/io/loop.h"
 #include "lib/io/signal.h"
+#include "lib/model/map/partition_name.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
 
@@ -60,6 +61,17 @@ bool matches(const std::string& which, const model::PushStreamRow& r) {
   return mv::names(which, t);
 }
 
+// Streams span tables, so a region, key or point would select nothing.
+base::Status check_selector(const ToolFlags& flags) {
+  const auto& which = flags.which;
+  const std::string use_id = "replpush names a partition only by its ID; see replpush list or partc route --json";
+  if (which.starts_with('#') || which.starts_with("key:") || which.starts_with("point:"))
+    return base::fail(Code::usage, use_id);
+  if (model::parse_region_number(which))
+    std::fprintf(stderr, "replpush: hint: %s is not read as a region number; %s\n", which.c_str(), use_id.c_str());
+  return base::ok();
+}
+
 void say_what_is_missing(const model::PushList& list) {
   if (!list.paused.empty()) std::fprintf(stderr, "replication is paused: %s\n", list.paused.c_str());
   for (const auto& s : list.streams)
@@ -92,6 +104,7 @@ base::Result<int> once_beside(const ToolFlags& flags, base::Duration limit, bool
 }  // namespace
 
 base::Result<int> list(const daemon::GlobalFlags& global, const ToolFlags& flags) {
+  TRY(check_selector(flags));
   TRY_ASSIGN(const auto all, fetch(flags));
   daemon::Printer out(global.format,
                       {"target", "table", "partition", "server", "state", "confirmed", "end", "sent_bytes", "why"});
@@ -111,6 +124,7 @@ base::Result<int> list(const daemon::GlobalFlags& global, const ToolFlags& flags
 }
 
 base::Result<int> ask(const daemon::GlobalFlags& global, const ToolFlags& flags, const std::string& verb) {
+  if (verb != "release") TRY(check_selector(flags));  // any stored hold can be released
   TRY_ASSIGN(const auto bytes,
              call(flags, verb.c_str(), wire::encode(model::PushAsk{flags.which == "all" ? "" : flags.which})));
   TRY_ASSIGN(const auto reply, wire::decode<model::PushAsked>(bytes));

@@ -1,15 +1,14 @@
 #include "cmd/splitter/cluster.h"
 
 #include <algorithm>
-#include <charconv>
 #include <csignal>
+#include <cstdio>
 #include <list>
 #include <utility>
 
 #include "lib/base/bytes.h"
 #include "lib/daemon/access/access_control.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/space/point.h"
+#include "lib/model/map/partition_name.h"
 #include "lib/rpc/peer.h"
 
 namespace cantle::splitter {
@@ -147,55 +146,10 @@ std::vector<std::string> Cluster::call_all(const char* method, const std::string
 
 // --- Names ---------------------------------------------------------------------------------------------
 
-namespace {
-
-base::Result<const model::Partition*> by_key(const model::Metadata& map, const std::string& text) {
-  auto key = base::unescape(text);
-  if (!key) return base::fail(Code::usage, "key '" + text + "': " + key.error().text);
-  const auto* p = model::find_by_key(map, *key);
-  if (p == nullptr) return base::fail(Code::not_found, "no partition holds that key");
-  return p;
-}
-
-// 2, or #2 as zkctl explain writes it.
-const model::Partition* by_region(const model::Metadata& map, std::string_view word) {
-  if (word.starts_with('#')) word.remove_prefix(1);
-  uint32_t region = 0;
-  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), region);
-  if (error != std::errc{} || end != word.data() + word.size()) return nullptr;
-  return map.partitions.get(model::Region{region});
-}
-
-}  // namespace
-
 base::Result<const model::Partition*> find_partition(const model::Metadata& map, const std::string& word) {
-  if (word.starts_with("point:")) {
-    const auto code = model::parse_point_code(model::dimensions(map.keyspace), word.substr(6));
-    if (!code) return base::fail(Code::usage, word + ": " + code.error().text);
-    return map.find(*code);
-  }
-  if (word.starts_with("key:") && model::dimensions(map.keyspace) != 0)
-    return base::fail(Code::usage, map.name + " is a spatial table; select a partition with point:X,Y");
-  if (word.rfind("key:", 0) == 0) return by_key(map, word.substr(4));
-  if (const auto* p = by_region(map, word)) return p;
-  if (word.starts_with('#')) return base::fail(Code::not_found, "table " + map.name + " has no region " + word);
-  if (word.size() < 4)
-    return base::fail(Code::not_found, "'" + word + "' is not a region number of table " + map.name +
-                                           "; a partition ID needs at least four digits");
-  const model::Partition* found = nullptr;
-  for (const auto& p : map.partitions) {
-    if (to_string(p.id).compare(0, word.size(), word) != 0) continue;
-    if (found != nullptr)
-      return base::fail(Code::usage,
-                        "'" + word + "' matches more than one partition of table " + map.name + "; give more digits");
-    found = &p;
-  }
-  if (found != nullptr) return found;
-  for (const auto& e : map.ended)
-    if (to_string(e.id).compare(0, word.size(), word) == 0)
-      return base::fail(Code::conflict, "partition " + to_string(e.id) + " was split into " + to_string(e.low) +
-                                            " and " + to_string(e.high));
-  return base::fail(Code::not_found, "'" + word + "' matches no partition of table " + map.name + "; see zkctl tree");
+  TRY_ASSIGN(const auto named, model::resolve_partition_name(map, word, model::PartitionShorthand::number));
+  if (!named.hint.empty()) std::fprintf(stderr, "splitter: hint: %s\n", named.hint.c_str());
+  return named.partition;
 }
 
 namespace {

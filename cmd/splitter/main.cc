@@ -14,7 +14,7 @@ using namespace cantle::splitter;
 void add_choice(CLI::App* sub, SplitFlags& f) {
   sub->add_option("table", f.table, "Table")->required();
   sub->add_option("partition", f.partition,
-                  "Partition ID (at least four digits), region number (2 or #2), key:KEY or point:X,Y")
+                  "Partition: ID, '#REGION', key:KEY or point:X,Y")
       ->required();
   sub->add_option("--at", f.at,
                   "Key or point at which the high child begins (%XX for a byte); default: the median by bytes");
@@ -62,15 +62,15 @@ int main(int argc, char** argv) {
       "Ctrl-C detaches; the split continues.\nexample: splitter split packages key:libc6 --at libm --high p4,p5,p6");
   auto* plan = app.add_subcommand("plan", "Print a split plan for apply, and exit with status 2");
   add_choice(plan, f);
-  plan->footer("example: splitter plan packages 0 > FILE; splitter apply FILE");
+  plan->footer("example: splitter plan packages '#1' > FILE; splitter apply FILE");
   auto* apply =
       app.add_subcommand("apply", "Run a planned split if the partition map is unchanged, and wait until it is done");
-  apply->add_option("file", f.file, "Plan file; - for stdin")->required();
+  apply->add_option("file", f.file, "Plan file, as text or JSON; - for stdin")->required();
   add_following(apply, f);
   apply->footer("example: splitter apply FILE");
   auto* merge = app.add_subcommand("merge", "Merge two adjacent partitions, and wait until it is done");
   merge->add_option("table", m.table, "Table")->required();
-  merge->add_option("low", m.low, "First partition: ID (at least four digits), region number, key:KEY or point:X,Y")
+  merge->add_option("low", m.low, "First partition: ID, '#REGION', key:KEY or point:X,Y")
       ->required();
   merge->add_option("high", m.high, "Second partition; moved to the servers of the first if necessary")->required();
   add_following(merge, m);

@@ -9,7 +9,7 @@
 #include "cmd/splitter/group.h"
 #include "cmd/splitter/moves.h"
 #include "lib/base/bytes.h"
-#include "lib/daemon/descriptor.h"
+#include "lib/client/json/plan_file.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/exit.h"
 #include "lib/daemon/json.h"
@@ -268,10 +268,13 @@ base::Result<int> plan(const daemon::GlobalFlags& global, SplitFlags flags) {
         Code::conflict,
         "a plan cannot move the children of a quorum partition; use splitter split to split and move them");
   const auto& made = both.plan;
+  auto members = about(made);
+  const auto text = format_plan(made);
+  members.emplace_back("text", text);
   if (global.format == Format::json)
-    daemon::print_object(global.format, about(made));
-  else if (const int error = daemon::write_fully(STDOUT_FILENO, format_plan(made)))
-    return base::fail(base::errno_error("cannot write the plan", error));
+    daemon::print_object(global.format, members);
+  else
+    daemon::print_line(text.substr(0, text.find_last_not_of('\n') + 1));
   say("run splitter apply FILE before the partition map of %s changes; splitter abort %s rolls back an unfinished "
       "split\n",
       made.table, to_string(made.split.attempt));
@@ -332,9 +335,12 @@ base::Result<int> merge(const daemon::GlobalFlags& global, MergeFlags flags) {
 }
 
 base::Result<int> apply(const daemon::GlobalFlags& global, const SplitFlags& flags) {
-  TRY_ASSIGN(const auto text, daemon::read_text(flags.file, client::kSplitPlanMax));
-  auto made = client::parse_plan(text);
-  if (!made) return base::fail(std::move(made).error().wrap(flags.file));
+  TRY_ASSIGN(const auto text, daemon::read_text(flags.file, client::kPlanFileBytesMax));
+  const auto in_file = [&](base::Error error) { return std::move(error).wrap(flags.file); };
+  TRY_ASSIGN(const auto file, client::PlanFile::parse(text).map_error(in_file));
+  const auto made = client::parse_plan(file.text).map_error(in_file);
+  if (!made) return base::fail(made.error());
+  TRY(file.check_summary(about(*made)).map_error(in_file));
   Cluster cluster(global);
   TRY(cluster.connect());
   TRY_ASSIGN(const auto map, groups(cluster).primary(made->table));

@@ -1,6 +1,5 @@
 // explain: in words, what state something is in, what it waits for, and for whom.
 #include <algorithm>
-#include <charconv>
 
 #include "cmd/zkctl/explain_fields.h"
 #include "cmd/zkctl/fences.h"
@@ -13,6 +12,7 @@
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/map/partition_name.h"
 #include "lib/proto/reshape/merge_driver.h"
 #include "lib/proto/reshape/split_driver.h"
 
@@ -486,26 +486,13 @@ base::Result<int> explain_in_table(Tool& tool, const std::string& table, const s
                                    base::Duration timeout) {
   TRY_ASSIGN(const auto map, tool.map(table, timeout));
   if (map->dropped) return fail(Code::no_such_table, "table " + table + " was dropped");
-  uint32_t number = 0;
-  const auto digits = word.starts_with('#') ? std::string_view(word).substr(1) : std::string_view();
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number);
-  if (!digits.empty() && error == std::errc{} && end == digits.data() + digits.size()) {
-    if (const auto* p = map->partitions.get(model::Region{number})) return tell_partition(tool, {map, p}, "", timeout);
-    for (const auto& e : map->ended)
-      if (e.region.value == number) return tell_ended(tool, *map, e);
-    return fail(Code::not_found, "table " + table + " has no region " + word);
-  }
-  auto key = base::unescape(word);
-  if (!key) return fail(Code::usage, "key '" + word + "': " + key.error().text);
-  const auto* p = model::find_by_key(*map, *key);
-  if (!p) return fail(Code::corrupt, "the map has no partition for the key");
-  // A number is a key as well as any other word.
-  const bool number_too =
-      !word.empty() && std::all_of(word.begin(), word.end(), [](char c) { return c >= '0' && c <= '9'; });
-  return tell_partition(tool, {map, p},
-                        "Key \"" + base::escape(*key) + "\" of table " + table +
-                            (number_too ? " (region " + word + " is written #" + word + "):" : ":"),
-                        timeout);
+  for (const auto& e : map->ended)
+    if (word == to_string(e.id) || (word.starts_with('#') && model::parse_region_number(word) == e.region))
+      return tell_ended(tool, *map, e);
+  TRY_ASSIGN(const auto named, model::resolve_partition_name(*map, word, model::PartitionShorthand::key));
+  const auto hint = named.hint.empty() ? "" : " (" + named.hint + ")";
+  const auto heading = named.key ? "Key \"" + base::escape(*named.key) + "\" of table " + table + hint + ":" : "";
+  return tell_partition(tool, {map, named.partition}, heading, timeout);
 }
 
 }  // namespace

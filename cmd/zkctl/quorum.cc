@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <charconv>
 #include <iostream>
 
 #include "cmd/zkctl/recover/copies.h"
@@ -19,6 +18,8 @@
 #include "cmd/zkctl/ruling.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/base/bytes.h"
+#include "lib/base/printable.h"
+#include "lib/client/json/plan_file.h"
 #include "lib/client/timelines.h"
 #include "lib/coord/recovery_text.h"
 #include "lib/coord/ring.h"
@@ -26,7 +27,7 @@
 #include "lib/daemon/exit.h"
 #include "lib/daemon/json.h"
 #include "lib/daemon/text_input.h"
-#include "lib/model/key_mapping.h"
+#include "lib/model/map/partition_name.h"
 #include "cmd/zkctl/recover/logic/quorum_recovery.h"
 #include "lib/wire/codec.h"
 
@@ -52,20 +53,12 @@ base::Result<const model::Partition*> find_partition(const model::Metadata& map,
   if (map.dropped) return fail(Code::no_such_table, "table " + map.name + " was dropped");
   if (map.replication != model::Replication::quorum)
     return fail(Code::invalid, "this command requires a quorum table; " + map.name + " is a push table");
-  if (word.size() == 32)
-    if (const auto id = model::parse_id<model::PartitionId>(word))
-      if (const auto* p = map.find(*id)) return p;
-  if (word.starts_with('#')) {
-    model::Region region;
-    const auto [end, error] = std::from_chars(word.data() + 1, word.data() + word.size(), region.value);
-    if (error == std::errc{} && end == word.data() + word.size())
-      if (const auto* p = map.partitions.get(region)) return p;
+  if (word.starts_with('#') && !model::parse_region_number(word))
     return fail(Code::not_found, "table " + map.name + " has no region " + word);
-  }
-  auto key = base::unescape(word);
-  if (!key) return fail(Code::usage, "key '" + word + "': " + key.error().text);
-  if (const auto* p = model::find_by_key(map, *key)) return p;
-  return fail(Code::corrupt, "the map has no partition for the key");
+  TRY_ASSIGN(const auto named, model::resolve_partition_name(map, word, model::PartitionShorthand::key));
+  if (!named.hint.empty())
+    std::cerr << "zkctl: hint: " << base::excerpt(word) << " is read as a key; " << named.hint << "\n";
+  return named.partition;
 }
 
 // Everything that is seen of a partition now.
@@ -403,8 +396,13 @@ base::Status apply_recovery_plan(Tool& tool, const model::RecoveryPlan& plan, mo
 
 base::Result<int> recover_apply(Tool& tool, const RecoverApplyFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
-  TRY_ASSIGN(const auto text, read_text(flags.file, coord::kRecoveryPlanMax));
-  TRY_ASSIGN(const auto plan, coord::parse_recovery_plan(text));
+  TRY_ASSIGN(const auto text, read_text(flags.file, client::kPlanFileBytesMax));
+  TRY_ASSIGN(const auto file, client::PlanFile::parse(text));
+  TRY_ASSIGN(const auto plan, coord::parse_recovery_plan(file.text));
+  TRY(file.check_summary({{"plan", to_string(plan.id)},
+                          {"loss", coord::loss_name(plan.loss.kind)},
+                          {"lsn", plan.loss.end.lsn.value},
+                          {"epoch", plan.epoch.value}}));
   TRY_ASSIGN(const auto seen, see(tool, plan.table, to_string(plan.partition), {}, std::chrono::seconds(5)));
   if (seen.view.cluster != plan.cluster || seen.view.table_uuid != plan.table_uuid)
     return fail(Code::conflict, "the plan is for a different cluster or a dropped table");

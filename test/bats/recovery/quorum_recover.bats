@@ -149,6 +149,7 @@ two_wiped() {
   assert_output --partial "start partd on that data directory first"
   run -4 partd report --data-dir "$CLUSTER_DIR/$left"
   assert_output --partial "a server is running on"
+  plan --report "$BATS_TEST_TMPDIR/report" --json >"$PLAN"
   run -0 zkctl quorum recover apply "$PLAN"
   run -0 partc get q a
   assert_output 1
