@@ -117,6 +117,18 @@ start() { # PROGRAM ID FLAG...
 }
 
 # bats test_tags=full
+@test "a client reaches a distant server while a near one runs but does not serve" {
+  zkctl init
+  for reply in 'This ZooKeeper instance is not currently serving requests' 'Mode: read-only'; do
+    rm -f members
+    spawn members "$TEST_LIB/zookeeper/zk_members.py" "$PORT" "$reply"
+    PIDS+=("$SPAWN_PID")
+    wait_for 20 test -s members
+    run -0 zkctl cat format --log-level notice --coord "${CANTLE_COORD/127.0.0.1:$PORT/$(head -n 1 members)}"
+    refute_output --partial coord.silent
+  done
+}
+
 @test "the connection limit is named" {
   spawn hold.log /usr/bin/python3 -uc '
 import socket, struct, sys, time

@@ -9,7 +9,7 @@ namespace {
 
 constexpr base::Duration kEstablishedTick = std::chrono::milliseconds(100);
 constexpr base::Duration kConnectingTick = std::chrono::milliseconds(40);
-constexpr unsigned kProbeTick = 2, kGraceTicks = 2, kRoundTicks = 20;
+constexpr unsigned kProbeTick = 2, kGraceTicks = 2, kReprobeTicks = 4, kRoundTicks = 20;
 
 // The library writes an IPv6 address with or without brackets.
 io::Address server_address(std::string text) {
@@ -19,6 +19,11 @@ io::Address server_address(std::string text) {
           .host = text.substr(0, colon),
           .port = static_cast<uint16_t>(std::strtoul(text.substr(colon + 1).c_str(), nullptr, 10)),
           .path = {}};
+}
+
+bool refuses_sessions(std::string_view srvr_reply) {
+  return srvr_reply.find("not currently serving") != std::string_view::npos ||
+         srvr_reply.find("Mode: read-only") != std::string_view::npos;
 }
 
 }  // namespace
@@ -53,21 +58,32 @@ void Watchdog::tick() {
     return silent_();
   }
   if (ticks_ >= std::max(kRoundTicks, silent_at_)) ticks_ = silent_at_ = 0;
+  for (auto& probe : probes_)
+    if (!responded_ && probe.not_serving && ticks_ >= probe.sent_at + kReprobeTicks) send(probe);
   if (ticks_ != kProbeTick) return;
   probes_.clear();
   silent_at_ = 0;
   responded_ = false;
   current_probe_ = nullptr;
   for (const auto& server : servers_) {
-    probes_.push_back(io::Conn::connect(loop_, server, *this, nullptr));
-    if (server == server_address(current_)) current_probe_ = probes_.back().get();
+    send(probes_.emplace_back(Probe{server}));
+    if (server == server_address(current_)) current_probe_ = probes_.back().conn.get();
   }
 }
 
-// The server in use gets twice the time that the fastest other one took.
-void Watchdog::on_bytes(io::Conn& conn, std::string_view) {
+void Watchdog::send(Probe& probe) {
+  probe = {probe.server, io::Conn::connect(loop_, probe.server, *this, nullptr), ticks_};
+}
+
+// The server in use gets twice the time that the fastest serving one took.
+void Watchdog::on_bytes(io::Conn& conn, std::string_view reply) {
   if (&conn == current_probe_) responded_ = true;
-  if (silent_at_ == 0 && ticks_ >= kProbeTick) silent_at_ = 2 * ticks_ + kGraceTicks;
+  for (auto& probe : probes_) {
+    if (probe.conn.get() != &conn) continue;
+    probe.not_serving = probe.not_serving || refuses_sessions(reply);
+    if (!probe.not_serving && silent_at_ == 0 && ticks_ >= probe.sent_at)
+      silent_at_ = 2 * ticks_ - probe.sent_at + kProbeTick + kGraceTicks;
+  }
 }
 
 // A server at its connection limit accepts and closes.

@@ -1,8 +1,9 @@
-// Watchdog: notices that the ZooKeeper server in use is silent while another one responds.
+// Watchdog: notices that the ZooKeeper server in use is silent while another one serves.
 //
 // The client library waits two thirds of the session timeout for each silent server, which can cost the session.
 // A late reply is no evidence, because a session's replies queue behind the ensemble's disks. So the watchdog sends
 // `srvr` to every server on a new connection. A running server answers that at once, even if the word is disabled.
+// A member that would refuse the session is no reason to leave a distant one, so it is asked again until it serves.
 #pragma once
 
 #include <functional>
@@ -26,8 +27,16 @@ class Watchdog final : private io::ConnHandler {
   void reset();  // input has arrived, or the connection has ended
 
  private:
+  struct Probe {
+    io::Address server;
+    std::unique_ptr<io::Conn> conn{};
+    unsigned sent_at = 0;
+    bool not_serving = false;
+  };
+
+  void send(Probe& probe);
   void on_connected(io::Conn& conn) override { conn.write("srvr"); }
-  void on_bytes(io::Conn& conn, std::string_view) override;
+  void on_bytes(io::Conn& conn, std::string_view reply) override;
   void on_closed(io::Conn& conn, const base::Error&) override;
   void tick();
 
@@ -35,7 +44,7 @@ class Watchdog final : private io::ConnHandler {
   std::function<void()> silent_;
   std::vector<io::Address> servers_;
   std::string current_;
-  std::list<std::unique_ptr<io::Conn>> probes_;
+  std::list<Probe> probes_;
   const io::Conn* current_probe_ = nullptr;
   // Ticks rather than time, so that a pause of this process is not mistaken for silence.
   unsigned ticks_ = 0, silent_at_ = 0;
