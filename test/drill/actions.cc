@@ -203,19 +203,49 @@ bool limit(Drill& d) {
   return true;
 }
 
+client::MapPtr settled_map(Drill& d, Site site, const std::string& table) {
+  d.shell.run({site, "zkctl wait table:" + table + ":settled --timeout 60s"});
+  auto map = find_map(d, site, table);
+  require(map != nullptr, table + " is settled, but has no map");
+  return map;
+}
+
+void split_table(Drill& d, Site site, const client::MapPtr& map) {
+  // The suffix makes the key differ from every earlier split key.
+  auto line = "splitter split " + map->name + " key:" + draw_key(d.random) + "-" + std::to_string(d.shell.commands());
+  if (map->keyspace == model::Keyspace::range) line += " --at " + line.substr(line.find(':') + 1);
+  const auto finished = [&] { return settled_map(d, site, map->name)->partitions.size() > map->partitions.size(); };
+  d.shell.perform({site, line}, {0}, finished);
+}
+
 bool split(Drill& d) {
   const Site site = draw_site(d);
   const auto map = find_map(d, site, d.pick(kTableNames));
+  if (map) split_table(d, site, map);
+  return map != nullptr;
+}
+
+bool merge(Drill& d) {
+  const Site site = draw_site(d);
+  auto map = find_map(d, site, d.pick(kTableNames));
   if (!map) return false;
-  auto line =
-      "splitter split " + map->name + " key:" + draw_key(d.random) + "-" + std::to_string(map->partitions.size());
-  if (map->keyspace == model::Keyspace::range) line += " --at " + line.substr(line.find(':') + 1);
-  const auto finished = [&] {
-    d.shell.run({site, "zkctl wait table:" + map->name + ":settled --timeout 60s"});
-    return find_map(d, site, map->name)->partitions.size() > map->partitions.size();
-  };
-  d.shell.perform({site, line}, {0}, finished);
-  return true;
+  if (map->partitions.size() == 1) split_table(d, site, map);
+  map = settled_map(d, site, map->name);
+  const auto first = d.random.below(map->partitions.size() - 1);
+  const auto low = map->partitions[first].id, high = map->partitions[first + 1].id;
+  const auto line = "splitter merge " + map->name + " " + to_string(low) + " " + to_string(high);
+  const auto finished = [&] { return settled_map(d, site, map->name)->find(low) == nullptr; };
+  const auto output = d.shell.perform({site, line}, {0, daemon::kExitFailed, kExitNotThere, kExitConflict}, finished);
+  if (finished()) {
+    require(output.status == 0 || output.repeated, line + " fails, but has merged: " + output.errors);
+    return true;
+  }
+  const bool too_slow =
+      output.status == daemon::kExitFailed && d.slowness.steps_left != 0 && output.says("aborted", "paused writes");
+  // A replica may have to move first. An interrupted command can still start that move, and its target can be unfit.
+  const bool refused = output.status == kExitConflict && (output.repeated || output.says("cannot take a replica"));
+  require(too_slow || refused, line + " has not merged: " + output.errors);
+  return false;
 }
 
 // --- Servers
@@ -737,6 +767,7 @@ const std::vector<Action> kActions{
     {"recreate", 2, recreate},
     {"alter", 2, alter},
     {"split", 3, split},
+    {"merge", 3, merge},
     {"limit", 2, limit},
     {"move", 2, move_replicas},
     {"recover", 3, recover},
