@@ -50,8 +50,6 @@ merge_all() {
   # shellcheck disable=SC2046
   splitter merge q $(neighbours) || [ "$(partitions)" = 1 ]
 }
-# merge_detached: callers retry, because on a busy machine a leader can abort the merge first.
-merge_detached() { splitter wait "$(splitter merge q key:a key:x --no-wait --json | jq -r .attempt)"; }
 
 # bats test_tags=timed,full
 @test "split and merged again under load: every increment counts once, and the pauses are short" {
@@ -126,7 +124,8 @@ merge_detached() { splitter wait "$(splitter merge q key:a key:x --no-wait --jso
 @test "a metadata server finishes a merge started with --no-wait" {
   quorum_up
   run -0 splitter split q 1 --at m
-  wait_for 20 merge_detached
+  run -0 --separate-stderr splitter merge q key:a key:x --no-wait --json
+  run -0 splitter wait "$(jq -r .attempt <<<"$output")"
   [ "$(partitions)" = 1 ]
 }
 

@@ -179,12 +179,14 @@ TEST_F(QuorumMergeScenario, sim_s42_a_leader_that_finds_the_cut_in_its_log_is_pa
   EXPECT_EQ(again->outcome.value, 1);
 }
 
-// Nobody drives: one of the leaders has the merge aborted after a second, both take their cuts back, and what waited
+// Nobody drives: one of the leaders has the merge aborted after 5 s, both take their cuts back, and what waited
 // goes on.
 TEST_F(QuorumMergeScenario, a_merge_that_nothing_comes_of_is_aborted_and_writes_go_on_in_both) {
   auto* low_leader = world.leader(low);
   auto* high_leader = world.leader(high);
   cut_and_hold();
+  world.scheduler.run_for(4s);
+  ASSERT_TRUE(is_merging());
   std::vector<std::pair<QuorumHost*, QuorumWrite>> writes{{low_leader, incr("a", 7)}, {high_leader, incr("x", 9)}};
   std::vector<Answer> answers(2);
   for (size_t i = 0; i < 2; ++i) {
@@ -208,6 +210,7 @@ TEST_F(QuorumMergeScenario, a_merge_that_nothing_comes_of_is_aborted_and_writes_
 // S35: the coordination service goes away with the cuts in the logs. Neither time nor silence takes them back.
 TEST_F(QuorumMergeScenario, sim_s35_without_the_coordination_service_the_cuts_stand_and_nothing_is_cut) {
   cut_and_hold();
+  world.scheduler.run_for(4s);  // so that the pause limit passes during the outage
   world.coord.outage(4s);
   world.scheduler.run_for(3500ms);
   EXPECT_FALSE(world.leader(low));

@@ -1,6 +1,7 @@
 #include "cmd/partd/quorum/logic/quorum_cut.h"
 
 #include <algorithm>
+#include <string>
 
 namespace cantle::proto::quorum {
 
@@ -37,6 +38,21 @@ void add_holders(CutReport& report, const std::vector<model::ServerId>& more) {
   has.erase(std::unique(has.begin(), has.end()), has.end());
 }
 
+std::string unfinished_step(const Leader& leader, const model::CutMark& cut, bool committed, const ReshapeSeen* state,
+                            const Cut::Report& reported) {
+  if (state == nullptr) return "the partition map has not been read";
+  const auto holders = leader.holders(cut.at.lsn);
+  if (!committed || !on_majority({cut.attempt, cut.at, holders}, *state)) {
+    std::string text = "the marker is not durable on";
+    for (const auto& server : state->children.front())
+      if (std::find(holders.begin(), holders.end(), server) == holders.end()) text += " " + server.name;
+    return text;
+  }
+  if (!reported || reported->attempt != cut.attempt) return "the coordination service has not stored the leader record";
+  return state->merge ? "waiting for the other partition's marker, the driver or the metadata servers"
+                      : "waiting for the driver or the metadata servers";
+}
+
 }  // namespace
 
 ReshapeSeen reshape_of(const model::Metadata& map, const model::PartitionId& partition) {
@@ -65,7 +81,11 @@ ReshapeSeen reshape_of(const model::Metadata& map, const model::PartitionId& par
 void Cut::read(Instant now, uint64_t number, const base::Result<ReshapeSeen>& state) {
   if (!read_.out || number != read_.number) return;
   read_.out = false;
-  if (state) answer_ = Answer{*state, read_.sent, now};
+  if (state) answer_ = Answer{*state, read_.sent, now, read_.sent + kCutFresh + read_time()};
+}
+
+base::Duration Cut::read_time() const {
+  return answer_ ? std::min(answer_->came - answer_->sent, kReadReshapeMost) : base::Duration{};
 }
 
 void Cut::ask(Instant now, Effects& out) {
@@ -119,7 +139,7 @@ std::optional<Cut::Report> Cut::report(const Leader& leader, const model::CutMar
 
 void Cut::consider_cut(Instant now, Leader& leader, Effects& out) {
   if (!majority_joined(leader, seen_.children)) return;
-  const bool fresh = answer_ && now < answer_->sent + kCutFresh && answer_->state.may_cut &&
+  const bool fresh = answer_ && now < answer_->fresh_until && answer_->state.may_cut &&
                      answer_->state.attempt == seen_.attempt && majority_joined(leader, answer_->state.children);
   if (!fresh) return ask(now, out);
   out.emplace_back(Say{base::Level::notice, "cut", "attempt " + to_string(seen_.attempt)});
@@ -138,8 +158,10 @@ std::optional<Cut::Report> Cut::care(Instant now, Leader& leader, const model::C
     abort_at_ = now + kAbortAfter;
     open_since_ = now;
   }
+  const auto* state = known(cut.attempt);
+  const auto limit = state != nullptr && state->merge ? kAbortMergeAfter : kAbortAfter;
   // The cut, the leader record and the map each need a commit.
-  abort_at_ = std::max(abort_at_, open_since_ + kAbortAfter + 3 * leader.commit_allowance(now));
+  abort_at_ = std::max(abort_at_, open_since_ + limit + 3 * (leader.commit_allowance(now) + read_time()));
   if (answer_ && answer_->state.there && answer_->state.attempt != cut.attempt) over_ = cut.attempt;
   if (over_ == cut.attempt) {
     if (reported) return Report();
@@ -150,7 +172,10 @@ std::optional<Cut::Report> Cut::care(Instant now, Leader& leader, const model::C
   ask(now, out);
   if (now >= abort_at_) {
     abort_at_ = now + kAbortAfter;
-    const auto* state = known(cut.attempt);
+    out.emplace_back(Say{base::Level::notice, "pause-limit",
+                         "aborting attempt " + to_string(cut.attempt) + " after pausing writes for " +
+                             std::to_string(base::to_ms(now - open_since_)) +
+                             " ms: " + unfinished_step(leader, cut, committed, state, reported)});
     out.emplace_back(AskAbort{cut.attempt, state == nullptr ? std::nullopt : state->merge});
   }
   if (!committed) return std::nullopt;

@@ -22,13 +22,13 @@
 //
 // Invariants
 //   * A cut is appended only on a read, after a sync, that was asked for within the last kCutFresh and says that the
-//     attempt may be cut.
+//     attempt may be cut. The duration of the previous read extends that time, so steadily slow reads are accepted.
 //   * An uncut comes only after a read, after a sync, that was asked for while the log ended in the cut and says that
 //     the attempt is over without having ended the partition; and after the government reports no cut (S27). Neither
 //     time nor silence leads to one.
 //   * Reported is a cut that is committed, while the log ends in it.
 //   * After kAbortAfter in which a log ends in the cut, ABORT_SPLIT or ABORT_MERGE is asked for, again and again.
-//     Slow syncs and full links extend that time.
+//     A merge gets kAbortMergeAfter. Slow syncs, slow coordination reads and full links extend both times.
 //   * A report names a server only when its log has the cut, durable (S27: one that has not starts empty), and a
 //     majority of each child's servers, or of the target's (SimQuorum, a_cut_that_one_voter_of_one_has_ends_nothing).
 #pragma once
@@ -47,6 +47,9 @@ constexpr base::Duration kCutFresh = std::chrono::milliseconds(200);
 constexpr base::Duration kReadReshapeEvery = std::chrono::milliseconds(100);
 constexpr base::Duration kReadReshapeMost = std::chrono::seconds(1);  // then it is asked for again
 constexpr base::Duration kAbortAfter = std::chrono::seconds(1);
+// A merge also waits for the other partition's leader, whose delays this leader cannot measure, and FINALIZE_MERGE must
+// be repeated whenever either leader reports another holder of its cut.
+constexpr base::Duration kAbortMergeAfter = std::chrono::seconds(5);
 
 // What a map says of the split or merge of one partition.
 struct ReshapeSeen {
@@ -77,8 +80,9 @@ class Cut {
   };
   struct Answer {
     ReshapeSeen state;
-    base::Instant sent, came;
+    base::Instant sent, came, fresh_until;
   };
+  base::Duration read_time() const;
   void ask(base::Instant now, Effects& out);
   void consider_cut(base::Instant now, Leader& leader, Effects& out);
   std::optional<Report> care(base::Instant now, Leader& leader, const model::CutMark& cut, bool committed,

@@ -38,6 +38,8 @@ class CutRig : public testing::Test {
       } else if (const auto* a = std::get_if<AskAbort>(&e)) {
         aborts.push_back(a->attempt);
         abort_pair = a->merge;
+      } else if (const auto* say = std::get_if<Say>(&e)) {
+        logged = say->text;
       } else if (const auto* open = std::get_if<SendOpen>(&e)) {
         opens.push_back(*open);
       } else if (const auto* reply = std::get_if<Reply>(&e)) {
@@ -92,6 +94,7 @@ class CutRig : public testing::Test {
   std::vector<BlockKind> kinds;
   std::vector<Reply> replies;
   std::vector<SendOpen> opens;
+  std::string logged;
   uint32_t crc = 0;
   bool synced = true;
 };
@@ -111,6 +114,21 @@ TEST_F(CutRig, cuts_when_the_coordination_service_has_just_said_so) {
   EXPECT_EQ(log.open_cut()->attempt, attempt);
   EXPECT_EQ(kinds.back(), BlockKind::cut);
   EXPECT_TRUE(leader->parked());
+}
+
+TEST_F(CutRig, steadily_slow_reads_allow_a_cut_and_extend_the_pause_limit) {
+  lead(1);
+  cut.seen(under_way());
+  for (int i = 0; i < 3; ++i) {
+    think();
+    now = now + 400ms;
+    answer(under_way());
+  }
+  ASSERT_TRUE(log.open_cut());
+  pass(1500ms);
+  EXPECT_TRUE(aborts.empty());
+  pass(500ms);
+  EXPECT_EQ(aborts.size(), 1U);
 }
 
 TEST_F(CutRig, cuts_nothing_that_is_over_or_may_not_be_cut_yet) {
@@ -317,7 +335,10 @@ TEST_F(MergeCutRig, asks_for_the_end_of_the_merge_and_takes_it_back_only_when_th
   answer(merging());
   acknowledge(second);
   government = said;
+  pass(4s);
+  EXPECT_TRUE(aborts.empty());
   for (int i = 0; i < 5; ++i) pass(1s);
+  EXPECT_TRUE(logged.ends_with("the other partition's marker, the driver or the metadata servers")) << logged;
   EXPECT_GE(aborts.size(), 4U);
   ASSERT_TRUE(abort_pair);
   EXPECT_EQ(*abort_pair, pair);
@@ -328,6 +349,16 @@ TEST_F(MergeCutRig, asks_for_the_end_of_the_merge_and_takes_it_back_only_when_th
   think();
   EXPECT_FALSE(log.open_cut());
   EXPECT_EQ(kinds.back(), BlockKind::uncut);
+}
+
+TEST_F(MergeCutRig, an_abort_logs_the_servers_that_lack_the_marker) {
+  lead_three(1);
+  cut.seen(merging());
+  think();
+  answer(merging());
+  think();
+  pass(kAbortMergeAfter);
+  EXPECT_TRUE(logged.ends_with("5000 ms: the marker is not durable on p2 p3")) << logged;
 }
 
 TEST(CutTable, knows_what_the_log_ends_in_whatever_is_cut_away) {
