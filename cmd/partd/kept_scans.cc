@@ -1,8 +1,24 @@
 #include "cmd/partd/kept_scans.h"
 
+#include <set>
+
 #include "lib/base/log.h"
 
 namespace cantle::partd {
+
+base::Status KeptScans::admit(const std::string& principal) const {
+  constexpr size_t kShare = store::kPinsMax - store::kPinsMax / 4;
+  if (principal.empty()) return base::ok();
+  std::set<uint64_t> snapshots;
+  for (const auto& [number, kept] : kept_)
+    if (kept.principal == principal) snapshots.insert(kept.mark != 0 ? kept.mark : number);
+  if (snapshots.size() < kShare) return base::ok();
+  base::Error full(base::Code::overloaded, "too many consistent scans open on this server (limit " +
+                                               std::to_string(kShare) + " for principal " + principal +
+                                               "); retry later");
+  full.retry_after_ms = store::kPinRetryMs;
+  return base::fail(std::move(full));
+}
 
 uint64_t KeptScans::keep(Kept kept) {
   uint64_t number = 0;

@@ -30,9 +30,13 @@ class KeptScans {
     uint64_t index_bytes = 0;  // when it was taken
     base::Duration lifetime = model::kScanKeptMost;
     base::WallMs as_of = 0;  // records expire by this time on every page
+    std::string principal{};
+    uint64_t mark = 0;  // if not 0, the entries of this mark share one snapshot
   };
 
   explicit KeptScans(base::Random& random) : random_(random) {}
+  // overloaded: the principal has its share of the snapshots. An empty name has no limit of its own.
+  base::Status admit(const std::string& principal) const;
   uint64_t keep(Kept kept);
   // snapshot_too_old: it is not kept any more.
   base::Result<Kept*> find(uint64_t number, const std::string& table, base::Instant now);

@@ -15,6 +15,7 @@ constexpr size_t kSlowestBytesPerSecond = size_t{64} << 10;
 constexpr size_t kGatheredMax = size_t{16} << 10;
 // Once a loop iteration has served this many calls, each client gets only a few, so that heartbeats stay on time.
 constexpr size_t kLongTurnCalls = 8192, kCallsPerLongTurn = 16;
+constexpr size_t kHelloBytesMax = 1024;
 constexpr base::Duration kIdentifyWithin = std::chrono::seconds(3);
 
 // A connection usually repeats its last method. Handlers are never removed, so `last` stays valid.
@@ -113,9 +114,37 @@ void Session::claim_reserve(bool as_server, bool as_admin) {
   if (caller.server || (as_admin && (trusted || login_.principal->is_operator))) set_slot(Slot::reserve);
 }
 
+// If another principal's clients use more than half of a limit, closes the connection that uses most, or the newest.
+bool Session::displace(size_t limit, size_t (*usage)(const Session&)) {
+  if (!login_.principal || login_.principal->anonymous()) return false;
+  struct Share {
+    size_t used = 0;
+    Session* largest = nullptr;
+  };
+  std::map<std::string_view, Share> shares;
+  for (const auto& [number, other] : core->sessions) {
+    if (other->slot_ != Slot::client) continue;
+    const auto& who = other->login_.principal;
+    auto& share = shares[who ? std::string_view(who->name) : model::access::kAnonymous];
+    share.used += usage(*other);
+    if (share.largest == nullptr || usage(*other) >= usage(*share.largest)) share.largest = other.get();
+  }
+  // Two busy principals would otherwise keep closing each other's connections.
+  if (shares[login_.principal->name].used > limit / 4) return false;
+  for (const auto& [name, share] : shares) {
+    if (share.used <= limit / 2) continue;
+    if (core->full_gate.open(core->loop.now()))
+      base::log(base::Level::warn, "connection-displaced", {{"principal", name}, {"peer", share.largest->caller.peer}});
+    share.largest->drop();
+    return true;
+  }
+  return false;
+}
+
 base::Status Session::require_slot() {
   if (slot_ != Slot::unidentified) return base::ok();
-  if (core->clients >= core->client_limit(caller.local))
+  if (core->clients >= core->client_limit(caller.local) &&
+      !displace(core->limits.connections, [](const Session&) { return size_t{1}; }))
     return base::fail(base::Code::unavailable, "server " + core->identity.id + " has too many connections (limit " +
                                                    std::to_string(core->limits.connections) +
                                                    "); close idle clients or raise --max-connections");
@@ -152,7 +181,10 @@ void Session::serve() {
 // Half a frame, or frames that must wait.
 void Session::keep(std::string_view rest) {
   // Clients must not be able to break the links between servers.
-  if (core->input_bytes + rest.size() > core->limits.input_total * (caller.server ? 2 : 1)) {
+  // A new connection may exceed the limit by the size of a hello, to say who it is.
+  const bool greeting = !logged_in_ && pending_.size() + rest.size() <= kHelloBytesMax && core->enforces_roles();
+  while (!greeting && core->input_bytes + rest.size() > core->limits.input_total * (caller.server ? 2 : 1)) {
+    if (displace(core->limits.input_total, [](const Session& other) { return other.accounted_; })) continue;
     ++core->counters.refused;
     return say_last({base::Code::overloaded, "too many unfinished requests on this server; retry later"});
   }

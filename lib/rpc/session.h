@@ -86,6 +86,7 @@ struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
   base::Status authorize(const Call& call, bool registered);
   void claim_reserve(bool as_server, bool as_admin);
   base::Status require_slot();
+  bool displace(size_t limit, size_t (*usage)(const Session&));
   void reject(std::string_view problem);
   void say_last(const base::Error& error);
   void answered();

@@ -27,10 +27,10 @@ base::Status refuse(std::string text) {
 
 }  // namespace
 
-void Holder::step(const model::MarkStepRequest& request, Done done) {
+void Holder::step(const model::MarkStepRequest& request, Done done, const std::string& principal) {
   const auto it = attempts_.find(request.id);
   if (it == attempts_.end()) {
-    if (request.step == MarkStep::quiet) return open(request, std::move(done));
+    if (request.step == MarkStep::quiet) return open(request, std::move(done), principal);
     return done(base::fail(Code::unavailable, "the servers took too long to agree on an instant"));
   }
   if (request.step == MarkStep::cancel) {
@@ -44,7 +44,7 @@ void Holder::step(const model::MarkStepRequest& request, Done done) {
   check(request.id);
 }
 
-void Holder::open(const model::MarkStepRequest& request, Done done) {
+void Holder::open(const model::MarkStepRequest& request, Done done, const std::string& principal) {
   std::vector<model::MarkRange> ranges;
   std::vector<model::PartitionId> partitions;
   for (const auto& table : request.mark.tables) {
@@ -63,12 +63,13 @@ void Holder::open(const model::MarkStepRequest& request, Done done) {
   if (!unlocked && request.mark.fence == 0) return done(base::fail(unlocked.error()));
   if (const auto free = check_large_locks(partitions, ranges); !free && request.mark.fence == 0)
     return done(base::fail(free.error()));
-  if (const auto admitted = admit(request.mark); !admitted)
+  if (const auto admitted = admit(request.mark, principal); !admitted)
     return done(base::fail(unlocked ? model::with_needed_lapse(admitted.error(), needed_lapse_ms(partitions))
                                     : unlocked.error()));
   const auto now = loop_.refresh_now();
   const auto added = attempts_.emplace(
-      request.id, Attempt{{std::move(ranges), request.mark, now}, request.mark, partitions, now, std::move(done)});
+      request.id,
+      Attempt{{std::move(ranges), request.mark, now}, request.mark, partitions, now, std::move(done), principal});
   const auto& attempt = added.first->second;
   pause(attempt, attempt.hold.lapses_at(), false);
   for (size_t i = 0; i < partitions.size(); i++)
@@ -97,12 +98,13 @@ base::Status Holder::check_large_locks(const std::vector<model::PartitionId>& pa
   return blocked ? refuse("a large transaction is in progress") : base::ok();
 }
 
-base::Status Holder::admit(const model::MarkRequest& request) {
+base::Status Holder::admit(const model::MarkRequest& request, const std::string& principal) {
+  const auto waited = turns_.asked(principal, std::chrono::milliseconds(request.waited_ms), loop_.now());
   for (const auto& [id, attempt] : attempts_)
     for (const auto& busy : attempt.request.tables)
       for (const auto& table : request.tables)
         if (table.uuid == busy.uuid) return refuse("another mark of table " + table.name + " is being taken; retry");
-  if (!budget_.admit(loop_.now(), std::chrono::milliseconds(request.waited_ms)))
+  if (!budget_.admit(loop_.now(), waited))
     return refuse("marks have paused this server for a quarter of the time; take fewer");
   return base::ok();
 }
@@ -166,8 +168,9 @@ void Holder::check(uint64_t id) {
   model::Mark mark{loop_.wall_ms(), attempt.hold.ranges()};
   if (attempt.hold.step() != MarkStep::release) return std::exchange(attempt.waiting, nullptr)(std::move(mark));
   for (const auto& table : attempt.request.tables) transactions_.waiting_marks().taken(table.uuid);
+  turns_.taken(attempt.principal);
   if (attempt.request.snapshots)
-    if (const auto kept = keep_snapshots(attempt, mark); !kept) return close(id, base::fail(kept.error()));
+    if (const auto kept = keep_snapshots(id, attempt, mark); !kept) return close(id, base::fail(kept.error()));
   close(id, std::move(mark));
 }
 
@@ -180,16 +183,17 @@ void Holder::check_all() {
   if (!attempts_.empty()) timer_.start(std::ranges::all_of(attempts_, is_long) ? kCheckLongEvery : kCheckEvery);
 }
 
-base::Status Holder::keep_snapshots(const Attempt& attempt, model::Mark& mark) {
+base::Status Holder::keep_snapshots(uint64_t id, const Attempt& attempt, model::Mark& mark) {
   const auto map = tables_.by_uuid(mark.ranges.front().table);
   if (!map) return base::fail(Code::no_such_table, "the table was dropped");
+  TRY(scans_.admit(attempt.principal));
   TRY_ASSIGN(const auto pins, engine_.pin_together(attempt.partitions));
   const auto now = loop_.now();
   const auto index_bytes = engine_.status().index.file_bytes;
   const auto as_of = quorum_.hooks.expiry_time();
   for (size_t i = 0; i < pins.size(); i++)
-    mark.ranges[i].snapshot =
-        scans_.keep({pins[i], map->name, map->txnseq, now, now, index_bytes, store::kSnapshotMost, as_of});
+    mark.ranges[i].snapshot = scans_.keep(
+        {pins[i], map->name, map->txnseq, now, now, index_bytes, store::kSnapshotMost, as_of, attempt.principal, id});
   return base::ok();
 }
 

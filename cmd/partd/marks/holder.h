@@ -6,6 +6,7 @@
 
 #include "cmd/partd/kept_scans.h"
 #include "cmd/partd/marks/logic/hold.h"
+#include "cmd/partd/marks/logic/principal_turns.h"
 #include "cmd/partd/tables.h"
 #include "cmd/partd/txn/participant.h"
 
@@ -32,7 +33,7 @@ class Holder {
         scans_(parts.scans) {}
 
   // `done` may be called before this returns.
-  void step(const model::MarkStepRequest& request, Done done);
+  void step(const model::MarkStepRequest& request, Done done, const std::string& principal = {});
 
  private:
   struct Attempt {
@@ -41,9 +42,10 @@ class Holder {
     std::vector<model::PartitionId> partitions;  // one per range of `hold`
     base::Instant began;
     Done waiting;
+    std::string principal;
   };
-  void open(const model::MarkStepRequest& request, Done done);
-  base::Status admit(const model::MarkRequest& request);
+  void open(const model::MarkStepRequest& request, Done done, const std::string& principal);
+  base::Status admit(const model::MarkRequest& request, const std::string& principal);
   std::optional<proto::marks::LeaderState> leader_state(const model::PartitionId& partition,
                                                         const model::Interval& keys) const;
   base::Status check_stuck_locks(const std::vector<model::PartitionId>& partitions,
@@ -55,7 +57,7 @@ class Holder {
   void pause(const Attempt& attempt, base::Instant quiet_until, bool hold);
   void check(uint64_t id);
   void check_all();
-  base::Status keep_snapshots(const Attempt& attempt, model::Mark& mark);
+  base::Status keep_snapshots(uint64_t id, const Attempt& attempt, model::Mark& mark);
   void close(uint64_t id, base::Result<model::Mark> reply);
 
   io::Loop& loop_;
@@ -66,6 +68,7 @@ class Holder {
   KeptScans& scans_;
   std::map<uint64_t, Attempt> attempts_;
   proto::marks::PauseBudget budget_;
+  proto::marks::PrincipalTurns turns_;
   io::Timer timer_{loop_, [this] { check_all(); }};
 };
 

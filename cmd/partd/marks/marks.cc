@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "cmd/partd/marks/fenced_tables.h"
+#include "cmd/partd/requests/principal.h"
 #include "lib/base/printable.h"
 #include "lib/model/access/policy.h"
 #include "lib/model/fence.h"
@@ -67,6 +68,10 @@ void Marks::add_handlers(rpc::Server& server) {
     if (!request) return responder.fail(request.error());
     const auto& who = call.caller.principal;
     model::TableAccess access{.is_operator = !who || who->permissive || who->is_operator};
+    const bool unrestricted = !who || who->permissive || who->is_server;
+    access.may_read = unrestricted || who->reads.contains(request->table);
+    access.may_write = unrestricted || who->writes.contains(request->table);
+    access.principal = principal_name(call.caller);
     const auto states = fence_states(storage_.engine(), tables_);
     if (const auto map = tables_.installed(request->table); map && states.contains(map->table))
       access.closed = states.at(map->table);
@@ -87,8 +92,8 @@ base::Status Marks::take(const rpc::Call& call, const rpc::Responder& responder)
     return base::ok();
   }
   TRY_ASSIGN(auto servers, servers_of(request));
-  const auto taking =
-      std::make_shared<Taking>(Taking{{request.tables, std::move(servers)}, loop_.random().u64(), request, responder});
+  const auto taking = std::make_shared<Taking>(Taking{
+      {request.tables, std::move(servers)}, loop_.random().u64(), request, responder, principal_name(call.caller)});
   send(taking, taking->taker.start());
   return base::ok();
 }
@@ -126,9 +131,9 @@ void Marks::send(const std::shared_ptr<Taking>& taking, const std::vector<proto:
       if (const auto& result = taking->taker.result()) answer(taking->responder, for_client(taking->request, *result));
     });
     if (each.to == peers_.self())
-      loop_.defer(lifetime_.guard([this, request, done] { holder_.step(request, done); }));
+      loop_.defer(lifetime_.guard([this, taking, request, done] { holder_.step(request, done, taking->principal); }));
     else
-      peers_.links().call(each.to, "mark.step", wire::encode(request),
+      peers_.links().call(each.to, "mark.step", with_principal(wire::encode(request), taking->principal),
                           model::mark_round_limit(taking->request.lapse_ms, each.step) + kStepGrace,
                           [done](const base::Result<std::string_view>& bytes) {
                             done(bytes ? wire::decode<model::Mark>(*bytes) : base::fail(bytes.error()));
@@ -138,7 +143,9 @@ void Marks::send(const std::shared_ptr<Taking>& taking, const std::vector<proto:
 
 base::Status Marks::step(const rpc::Call& call, const rpc::Responder& responder) {
   TRY_ASSIGN(const auto request, wire::decode<model::MarkStepRequest>(call.params));
-  holder_.step(request, [responder](const base::Result<model::Mark>& mark) { answer(responder, mark); });
+  holder_.step(
+      request, [responder](const base::Result<model::Mark>& mark) { answer(responder, mark); },
+      original_principal(call));
   return base::ok();
 }
 

@@ -32,6 +32,7 @@ class Marks {
     uint64_t id = 0;
     model::MarkRequest request;
     rpc::Responder responder;
+    std::string principal;
   };
   base::Status take(const rpc::Call& call, const rpc::Responder& responder);
   base::Status check_fence(const model::MarkRequest& request, bool wanted) const;

@@ -1,7 +1,11 @@
 #include "cmd/partd/monitoring/process_list.h"
 
+#include <algorithm>
 #include <map>
+#include <tuple>
 
+#include "cmd/partd/requests/principal.h"
+#include "lib/base/quota.h"
 #include "lib/io/loop.h"
 #include "lib/model/messages/process_messages.h"
 #include "lib/wire/codec.h"
@@ -11,14 +15,18 @@ namespace {
 
 class GatewayReports {
  public:
-  base::Status add(std::string_view params, base::Instant now) {
+  base::Status add(const std::string& principal, std::string_view params, base::Instant now) {
     if (params.size() > model::kGatewayReportBytesMax)
       return base::fail(base::Code::too_large, "a gateway report can have at most " +
                                                    std::to_string(model::kGatewayReportBytesMax) + " bytes");
     TRY_ASSIGN(auto report, wire::decode<model::GatewayReport>(params));
     std::erase_if(entries_, [&](const auto& entry) { return entry.second.expires < now; });
-    const std::pair key(report.host, report.name);
-    if (entries_.size() >= model::kGatewaysMax && !entries_.contains(key))
+    const std::tuple key(report.host, report.name, principal);
+    const auto own = [&] {
+      return 1 +
+             std::ranges::count_if(entries_, [&](const auto& entry) { return std::get<2>(entry.first) == principal; });
+    };
+    if (!entries_.contains(key) && !base::within_quota(model::kGatewaysMax, entries_.size() + 1, own))
       return base::fail(base::Code::overloaded, "too many gateways have reported (limit " +
                                                     std::to_string(model::kGatewaysMax) + "); retry later");
     entries_[key] = {std::move(report), now + model::kGatewayReportLifetime};
@@ -37,7 +45,8 @@ class GatewayReports {
     model::GatewayReport report;
     base::Instant expires;
   };
-  std::map<std::pair<std::string, std::string>, Entry> entries_;  // by host and name
+  // By host, name and principal, so that no caller can replace another's warning.
+  std::map<std::tuple<std::string, std::string, std::string>, Entry> entries_;
 };
 
 }  // namespace
@@ -45,7 +54,7 @@ class GatewayReports {
 void serve_process_list(io::Loop& loop, rpc::Server& server, const client::Servers& servers) {
   const auto gateways = std::make_shared<GatewayReports>();
   server.handle("gateway.report", [&loop, gateways](const rpc::Call& call, const rpc::Responder& responder) {
-    const auto added = gateways->add(call.params, loop.now());
+    const auto added = gateways->add(principal_name(call.caller), call.params, loop.now());
     added ? responder.ok() : responder.fail(added.error());
   });
   server.handle("processes", [&loop, &servers, gateways](const rpc::Call&, const rpc::Responder& responder) {

@@ -1,5 +1,7 @@
 #include "cmd/partd/requests/parked_requests.h"
 
+#include "lib/base/quota.h"
+
 namespace cantle::partd {
 
 namespace {
@@ -12,7 +14,20 @@ constexpr size_t kParkedBytesMax = size_t{32} << 20;
 void ParkedRequests::park(const std::string& table, model::TxnSeq at_least, base::Instant deadline, size_t bytes,
                           std::function<void()> again, std::function<void()> give_up) {
   maps_.hint(table, at_least);
-  if (parked_count_ >= kParkedMax || parked_bytes_ + bytes > kParkedBytesMax) return give_up();
+  // The quotas are by table. Callers can invent names, so all unknown tables count as one.
+  const auto own = [&] {
+    std::pair<size_t, size_t> count_and_bytes(1, bytes);
+    const bool known = maps_.follows(table);
+    for (const auto& [name, requests] : parked_) {
+      if (known ? name != table : maps_.follows(name)) continue;
+      count_and_bytes.first += requests.size();
+      for (const auto& request : requests) count_and_bytes.second += request.bytes;
+    }
+    return count_and_bytes;
+  };
+  if (!base::within_quota(kParkedMax, parked_count_ + 1, [&] { return own().first; }) ||
+      !base::within_quota(kParkedBytesMax, parked_bytes_ + bytes, [&] { return own().second; }))
+    return give_up();
   parked_count_++;
   parked_bytes_ += bytes;
   parked_[table].push_back({deadline, at_least, bytes, std::move(again), std::move(give_up)});

@@ -2,6 +2,7 @@
 
 #include "cmd/partd/quorum/logic/quorum_read.h"
 #include "cmd/partd/requests/asking.h"
+#include "cmd/partd/requests/principal.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/expiry.h"
 #include "lib/model/read_stamp.h"
@@ -30,6 +31,7 @@ struct Scans::ScanPlan {
   std::optional<store::Engine::Pin> pin;
   uint64_t kept = 0;
   model::ServerId server;
+  std::string principal;
   bool tombstones = false, quorum = false;
   base::WallMs as_of = 0;        // the time by which records expire
   proto::quorum::KeyRange keys;  // only its filter of user keys is set
@@ -181,7 +183,8 @@ void Scans::expire() {
 }
 
 void Scans::serve_scan(const rpc::Call& call, rpc::Responder responder) {
-  scan(call.params, std::move(responder), false);
+  if (!call.caller.principal) return scan(call.params, std::move(responder), false);
+  scan(with_principal(call.params, original_principal(call)), std::move(responder), false);
 }
 
 void Scans::scan(std::string_view params, rpc::Responder responder, bool parked, base::WallMs as_of) {
@@ -322,6 +325,8 @@ void Scans::scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder r
 // must have held until it was taken.
 void Scans::scan_anew(ScanPlan plan, rpc::Responder responder) {
   const auto log = plan.log;
+  plan.principal = principal_field(plan.params);
+  if (const auto room = kept_scans_.admit(plan.principal); !room) return responder.fail(room.error());
   engine_.pin(
       log, lifetime_.guard([this, plan = std::move(plan), responder](base::Result<store::Engine::Pin> pin) mutable {
         if (!pin && pin.error().code == Code::not_found)  // divided, or set aside, since the map was looked at
@@ -332,10 +337,12 @@ void Scans::scan_anew(ScanPlan plan, rpc::Responder responder) {
         if (plan.may_answer)
           if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
         plan.may_answer = nullptr;
+        // Its other scans may have started meanwhile.
+        if (const auto room = kept_scans_.admit(plan.principal); !room) return responder.fail(room.error());
         const auto now = loop_.now();
         plan.kept =
             kept_scans_.keep({*pin, plan.request.table, plan.txnseq, now, now, engine_.status().index.file_bytes,
-                              plan.backup() ? store::kSnapshotMost : model::kScanKeptMost, plan.as_of});
+                              plan.backup() ? store::kSnapshotMost : model::kScanKeptMost, plan.as_of, plan.principal});
         plan.pin = std::move(*pin);
         plan.server = peers_.self();
         // A division between the question and the state: what is not in this state any more is another partition's.

@@ -4,11 +4,10 @@
 #include <utility>
 
 #include "cmd/partd/engine/index/trash_reader.h"
+#include "cmd/partd/requests/principal.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
-
-constexpr size_t kTrashReadsMax = 8;
 
 void TrashRequests::add_handlers(rpc::Server& server) {
   server.handle("trash.list", std::bind_front(&TrashRequests::serve_list, this));
@@ -43,12 +42,15 @@ void TrashRequests::serve_read(const rpc::Call& call, const rpc::Responder& resp
 
 void TrashRequests::respond_with(const rpc::Responder& responder,
                                  std::function<base::Result<std::string>(store::Source&)> read) {
-  if (reading_ == kTrashReadsMax)
+  const auto principal = principal_name(responder.caller());
+  if (!reading_.take(principal, 1))
     return responder.fail({base::Code::overloaded,
                            "too many reads of the trash (limit " + std::to_string(kTrashReadsMax) + "); retry later"});
   const std::shared_ptr<store::Reader> reader = storage_.engine().index().reader();
-  if (const auto opened = reader->renew(); !opened) return responder.fail(opened.error());
-  ++reading_;
+  if (const auto opened = reader->renew(); !opened) {
+    reading_.release(principal, 1);
+    return responder.fail(opened.error());
+  }
   const auto reply = std::make_shared<base::Result<std::string>>();
   storage_.executor().run(
       store::Lane::read,
@@ -56,8 +58,8 @@ void TrashRequests::respond_with(const rpc::Responder& responder,
         *reply = read(*reader);
         reader->reset();
       },
-      lifetime_.guard([this, reply, responder] {
-        --reading_;
+      lifetime_.guard([this, reply, responder, principal] {
+        reading_.release(principal, 1);
         *reply ? responder.ok(**reply) : responder.fail(reply->error());
       }));
 }

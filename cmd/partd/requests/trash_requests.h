@@ -6,6 +6,7 @@
 
 #include "cmd/partd/storage.h"
 #include "lib/base/lifetime.h"
+#include "lib/base/quota.h"
 #include "lib/coord/coord.h"
 #include "lib/coord/layout.h"
 #include "lib/rpc/server.h"
@@ -20,6 +21,8 @@ class TrashRequests {
   void add_handlers(rpc::Server& server);
 
  private:
+  static constexpr size_t kTrashReadsMax = 8;
+
   void serve_list(const rpc::Call& call, const rpc::Responder& responder);
   void serve_read(const rpc::Call& call, const rpc::Responder& responder);
   // Runs `read` on a read thread, and responds with its encoded reply.
@@ -28,7 +31,7 @@ class TrashRequests {
   Storage& storage_;
   coord::Session& session_;
   const coord::Layout& layout_;
-  size_t reading_ = 0;
+  base::Quota reading_{kTrashReadsMax};
   base::Lifetime lifetime_;
 };
 

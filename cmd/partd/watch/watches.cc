@@ -1,7 +1,9 @@
 #include "cmd/partd/watch/watches.h"
 
+#include "cmd/partd/requests/principal.h"
 #include "cmd/partd/watch/range_reader.h"
 #include "lib/base/lifetime.h"
+#include "lib/base/quota.h"
 #include "lib/model/shifted_lsn.h"
 #include "lib/wire/codec.h"
 
@@ -50,6 +52,7 @@ void shift_lsns(model::WatchResult& result) {
 struct Watches::Impl : Parts {
   struct Poll {
     uint64_t number = 0, connection = 0, id = 0;
+    std::string principal;
     size_t bytes = 0;
     rpc::Responder responder;
     watch::Page page;
@@ -67,7 +70,7 @@ struct Watches::Impl : Parts {
   ~Impl() { changes.on_visible(nullptr); }
 
   void handle(const rpc::Call& call, const rpc::Responder& responder);
-  base::Status accept(uint64_t connection, std::string_view params, const rpc::Responder& responder);
+  base::Status accept(const rpc::Caller& caller, std::string_view params, const rpc::Responder& responder);
   void run(Poll& poll);
   void read_done(Poll& poll);
   void wait(Poll& poll);
@@ -84,7 +87,8 @@ struct Watches::Impl : Parts {
   std::map<uint64_t, Poll> polls;                                           // by number
   std::map<uint64_t, std::set<std::pair<uint64_t, uint64_t>>> connections;  // the (ID, number) of their polls
   std::deque<Poll*> disk_queue;
-  size_t disk_reads = 0, bytes = 0;
+  size_t disk_reads = 0;
+  base::Quota memory{kPollBytesMax};
   uint64_t poll_count = 0, event_count = 0, checked_generation = 0;
   base::Instant check_at{};
   bool upgraded = false, stopped = false;
@@ -93,8 +97,7 @@ struct Watches::Impl : Parts {
 
 void Watches::Impl::handle(const rpc::Call& call, const rpc::Responder& responder) {
   if (upgraded || storage.identity().format >= model::kWatchFormat) {
-    if (const auto accepted = accept(call.caller.connection, call.params, responder); !accepted)
-      responder.fail(accepted.error());
+    if (const auto accepted = accept(call.caller, call.params, responder); !accepted) responder.fail(accepted.error());
     return;
   }
   // The data directory follows the cluster's format with a delay.
@@ -109,7 +112,8 @@ void Watches::Impl::handle(const rpc::Call& call, const rpc::Responder& responde
   }));
 }
 
-base::Status Watches::Impl::accept(uint64_t connection, std::string_view params, const rpc::Responder& responder) {
+base::Status Watches::Impl::accept(const rpc::Caller& caller, std::string_view params,
+                                   const rpc::Responder& responder) {
   if (stopped) return base::fail(Code::unavailable, "the server is shutting down");
   TRY_ASSIGN(auto request, wire::decode<model::WatchRequest>(params));
   auto map = tables.installed(request.table);
@@ -119,6 +123,7 @@ base::Status Watches::Impl::accept(uint64_t connection, std::string_view params,
   const auto timeline = requested_timeline(request, timeline_of(*map));
   if (timeline > timeline_of(*map))
     return base::fail(Code::unavailable, "the server does not have timeline " + to_string(timeline) + " yet; retry");
+  const auto connection = caller.connection;
   if (const auto known = connections.find(connection); known != connections.end()) {
     const auto& own = known->second;
     for (auto it = own.lower_bound({request.id, 0}); request.id != 0 && it != own.end() && it->first == request.id;
@@ -129,14 +134,14 @@ base::Status Watches::Impl::accept(uint64_t connection, std::string_view params,
                                               std::to_string(kConnectionPollsMax) + "); use another connection");
   }
   const size_t size = sizeof(Poll) + params.size() + request.positions.size() * sizeof(model::WatchResult);
-  if (bytes + size > kPollBytesMax)
+  if (!memory.take(principal_name(caller), size))
     return base::fail(Code::overloaded, "too many watches on this server (limit " +
                                             std::to_string(kPollBytesMax >> 20) + " MiB of requests); retry later");
-  bytes += size;
   auto& poll = polls[++poll_count];
   poll.number = poll_count;
   poll.connection = connection;
   poll.id = request.id;
+  poll.principal = principal_name(caller);
   poll.bytes = size;
   poll.responder = responder;
   poll.may_wait = request.wait_ms > 0 && !request.positions.empty();
@@ -236,7 +241,7 @@ void Watches::Impl::answer(Poll& poll) {
       rollbacks.stamp(*source, !result.changes.empty());
   }
   const auto node = polls.extract(poll.number);
-  bytes -= poll.bytes;
+  memory.release(poll.principal, poll.bytes);
   auto& own = connections.at(poll.connection);
   own.erase({poll.id, poll.number});
   if (own.empty()) connections.erase(poll.connection);
