@@ -179,4 +179,5 @@ def reload(address, command):
     unchanged.ok("put", record)
 
 
-globals()[sys.argv[1]](*sys.argv[2:])
+if __name__ == "__main__":
+    globals()[sys.argv[1]](*sys.argv[2:])

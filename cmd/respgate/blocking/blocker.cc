@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "lib/base/quota.h"
 #include "lib/base/retryable.h"
 #include "lib/io/loop.h"
 #include "lib/model/fence.h"
@@ -19,12 +20,18 @@ constexpr base::Duration kRefusedCheckInterval = std::chrono::minutes(1);
 }  // namespace
 
 base::Result<Blocker::Ticket> Blocker::add(Waiter waiter, const Wait& wait) {
-  if (queue_.places() + wait.seen.size() > kAwaitedKeysMax)
+  const auto own_keys = [&] {
+    size_t keys = wait.seen.size();
+    for (const auto& [id, other] : blocked_)
+      if (other.waiter.table.principal() == waiter.table.principal()) keys += other.keys;
+    return keys;
+  };
+  if (!base::within_quota(kAwaitedKeysMax, queue_.places() + wait.seen.size(), own_keys))
     return base::fail(base::Code::overloaded,
                       "TRYAGAIN the blocked clients of a gateway can wait for 100000 keys in total; add a gateway");
   const auto ticket = wait.yielded.empty() ? queue_.add(wait.seen, wait.group)
                                            : queue_.add_yielded(wait.seen, wait.group, wait.yielded, wait.once);
-  auto& entry = blocked_.emplace(ticket, Blocked{std::move(waiter), wait.once}).first->second;
+  auto& entry = blocked_.emplace(ticket, Blocked{std::move(waiter), wait.once, wait.seen.size()}).first->second;
   if (wait.timeout_ms > 0) {
     entry.timer = std::make_unique<io::Timer>(loop_, [this, ticket] { interrupt(ticket, Reply::null_array()); });
     entry.timer->start(std::chrono::milliseconds(std::min(wait.timeout_ms, kLongestWaitMs)));

@@ -39,6 +39,7 @@ class Blocker {
   struct Blocked {
     Waiter waiter;
     bool once = false;
+    size_t keys = 0;
     std::unique_ptr<io::Timer> timer{};
     std::optional<Reply> ending{};
   };

@@ -100,7 +100,7 @@ void hello(const std::shared_ptr<Caller>& caller, const Args& args, const Respon
     checked && caller->gateway.loop.now() - *checked < kGreetingRoleAge ? answer() : refresh_access(caller, answer);
   };
   if (options->token) return log_in(caller, *options->token, greet);
-  caller->table ? greet(Reply::ok()) : authenticate(caller, "", greet);
+  authenticate(caller, caller->token, greet);
 }
 
 }  // namespace

@@ -36,7 +36,13 @@ void confirm_subscription(Caller& caller, ChannelKind kind, const Args& args, co
 Outcome add_subscriptions(Caller& caller, ChannelKind kind, const Args& args) {
   auto& subscriptions = caller.gateway.broker.subscriptions;
   const auto names = std::span(args).subspan(1);
-  TRY(subscriptions.check(caller.id, kind, names));
+  const auto same_principal = [&](uint64_t id) {
+    const auto other = caller.gateway.clients.find(id);
+    if (other == caller.gateway.clients.end()) return false;
+    const auto& table = other->second->table;
+    return table && caller.table && table->principal() == caller.table->principal();
+  };
+  TRY(subscriptions.check(caller.id, kind, names, same_principal));
   for (const auto& name : names) {
     subscriptions.add(caller.id, kind, name);
     confirm_subscription(caller, kind, args, &name);

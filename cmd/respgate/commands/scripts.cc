@@ -20,20 +20,21 @@ Outcome eval(const Call& call) {
 }
 
 Outcome script_load(Caller& caller, const Args& args) {
-  TRY_ASSIGN(const auto compiled, caller.gateway.scripts.add(args[2]));
+  TRY_ASSIGN(const auto compiled, caller.gateway.scripts.add(args[2], caller.table->principal()));
   return Reply::bulk(compiled->digest);
 }
 
 Outcome script_exists(Caller& caller, const Args& args) {
   auto out = Reply::array();
   for (const auto& digest : std::span(args).subspan(2))
-    out.add(Reply::integer(caller.gateway.scripts.find(lower(digest)) != nullptr));
+    out.add(Reply::integer(caller.gateway.scripts.find(lower(digest), caller.table->principal()) != nullptr));
   return out;
 }
 
 Outcome script_flush(Caller& caller, const Args& args) {
   if (!is_flush_mode(std::span(args).subspan(2))) return refuse("SCRIPT FLUSH only support SYNC|ASYNC option");
-  caller.gateway.scripts.clear();
+  auto& scripts = caller.gateway.scripts;
+  caller.is_operator ? scripts.clear() : scripts.release(caller.table->principal());
   return Reply::ok();
 }
 

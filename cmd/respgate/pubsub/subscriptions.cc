@@ -1,6 +1,9 @@
 #include "cmd/respgate/pubsub/subscriptions.h"
 
+#include <algorithm>
+
 #include "cmd/respgate/commands/arguments.h"
+#include "lib/base/quota.h"
 
 namespace cantle::respgate {
 
@@ -19,16 +22,24 @@ base::Status check_channel(std::string_view name) {
   return base::ok();
 }
 
-base::Status Subscriptions::check(uint64_t client, Kind kind, std::span<const std::string> names) const {
+base::Status Subscriptions::check(uint64_t client, Kind kind, std::span<const std::string> names,
+                                  const std::function<bool(uint64_t)>& same_principal) const {
   const auto& own = of(client);
-  size_t bytes = own.bytes, patterns = indexes_[pattern].size();
+  size_t bytes = own.bytes, added = 0;
   for (const auto& name : names) {
     TRY(kind == pattern ? check_pattern(name) : check_channel(name));
     if (!own.names[kind].contains(name)) bytes += subscription_bytes(name);
-    if (kind == pattern && !indexes_[pattern].contains(name)) ++patterns;
+    if (kind == pattern && !indexes_[pattern].contains(name)) ++added;
   }
   if (bytes > kSubscriberBytesMax) return refuse("the subscriptions of a connection are limited to 32 MiB");
-  if (patterns > kSubscribedPatternsMax) return refuse("a gateway is limited to 10000 different patterns");
+  const auto own_patterns = [&] {
+    size_t count = added;
+    for (const auto& [glob, clients] : indexes_[pattern])
+      if (!same_principal || std::ranges::any_of(clients, std::cref(same_principal))) ++count;
+    return count;
+  };
+  if (added > 0 && !base::within_quota(kSubscribedPatternsMax, indexes_[pattern].size() + added, own_patterns))
+    return refuse("a gateway is limited to 10000 different patterns");
   return base::ok();
 }
 

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <array>
+#include <functional>
 #include <map>
 #include <set>
 #include <span>
@@ -27,7 +28,9 @@ class Subscriptions {
   };
 
   // Whether adding the names stays within the limits. The error is a reply.
-  base::Status check(uint64_t client, Kind kind, std::span<const std::string> names) const;
+  // `same_principal` selects the clients whose patterns count as this one's; the default is all.
+  base::Status check(uint64_t client, Kind kind, std::span<const std::string> names,
+                     const std::function<bool(uint64_t)>& same_principal = {}) const;
   void add(uint64_t client, Kind kind, const std::string& name);
   void remove(uint64_t client, Kind kind, const std::string& name);
   void remove_all(uint64_t client);

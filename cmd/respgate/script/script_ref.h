@@ -2,6 +2,7 @@
 #pragma once
 
 #include <memory>
+#include <string>
 
 #include "cmd/respgate/protocol/parser.h"
 
@@ -17,6 +18,7 @@ struct ScriptRef {
 };
 
 // Call it once, when the command is admitted. The error is a reply.
-base::Result<ScriptRef> resolve_script(ScriptCache& cache, const Command& command, const Args& args);
+base::Result<ScriptRef> resolve_script(ScriptCache& cache, const Command& command, const Args& args,
+                                       const std::string& principal = {});
 
 }  // namespace cantle::respgate

@@ -61,7 +61,7 @@ void prepare(Caller& caller, std::optional<uint8_t>& db, Step& step) {
     step.ready = reply_of((*local)(caller, step.args));
     track_select(db, step);
   } else if (step.command->has(Command::script)) {
-    if (auto script = resolve_script(caller.gateway.scripts, *step.command, step.args))
+    if (auto script = resolve_script(caller.gateway.scripts, *step.command, step.args, caller.table->principal()))
       step.script = std::move(*script);
     else
       step.ready = Reply::error(script.error().text);
@@ -117,7 +117,8 @@ void reject_request(Caller& caller, Step step, const base::Error& error, Unit& u
   if (unit.name != "exec" || !caller.table) return;
   caller.multi.reset();
   caller.unwatch();
-  unit.reply.text = "EXECABORT Transaction discarded because of: " + error.text.substr(4);
+  unit.reply.text =
+      "EXECABORT Transaction discarded because of: " + error.text.substr(error.text.starts_with("ERR ") ? 4 : 0);
 }
 
 }  // namespace

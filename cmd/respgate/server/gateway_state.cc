@@ -1,6 +1,7 @@
 #include "cmd/respgate/server/gateway_state.h"
 
 #include "cmd/respgate/server/caller.h"
+#include "lib/client/gateway/table_rights.h"
 #include "lib/io/loop.h"
 #include "lib/model/messages/error_phrases.h"
 
@@ -38,7 +39,8 @@ void GatewayState::record(const Caller& caller, const Unit& unit, base::Duration
       (error == "OOM" || (error == "TRYAGAIN" && model::phrase::has(unit.reply.text, model::phrase::kNoSpace)));
   if (full) short_of_space_until = loop.now() + kSpaceShortage;
   if (unit.wrote || full) {
-    sweeper.offer(caller.token);
+    // A write that changes nothing may succeed for a reader, whose token could not sweep.
+    if (caller.table && caller.table->rights()->may_write()) sweeper.offer(caller.token);
     if (unit.left_garbage || loop.now() < short_of_space_until) sweeper.hurry();
   }
   if (unit.wrote || (unit.aborted && error == "READONLY")) standby = !unit.wrote;

@@ -67,12 +67,17 @@ void Pipeline::end_with(const std::string& error) {
 }
 
 void Pipeline::fill_batch() {
-  if (!prerequisite_met_) batch_start_ = caller_.gateway.loop.now();
+  if (!prerequisite_met_ && !rights_refreshed_) batch_start_ = caller_.gateway.loop.now();
   bool after_blocking = false;
   while (batch_.size() < kUnitsPerTransaction && batch_bytes_ < kBatchBytes && read_request()) {
     if (command_ == nullptr || !is_word(request_.front(), command_->name)) command_ = find_command(request_.front());
     const auto* command = command_;
     if (after_blocking && !is_plain_data_command(command)) return;
+    if (!rights_refreshed_ && !rights_known(caller_, command, request_)) return await_rights();
+    if (const auto allowed = check_rights(caller_, command, request_); !allowed) {
+      add_unit(admit(caller_, command, take_request(), allowed));
+      continue;
+    }
     const bool admitted = caller_.table || (command != nullptr && command->has(Command::no_auth));
     const auto prerequisite = prerequisite_met_ ? nullptr : prerequisite_of(caller_, command, request_);
     const bool async = runs_async(caller_, command, request_);
@@ -93,7 +98,7 @@ void Pipeline::fill_batch() {
 }
 
 Args Pipeline::take_request() {
-  prerequisite_met_ = false;
+  prerequisite_met_ = rights_refreshed_ = false;
   return std::exchange(request_, {});
 }
 
@@ -119,6 +124,16 @@ void Pipeline::log_in_without_token(const Command* command) {
       if (!outcome.error().text.starts_with("NOAUTH")) caller_.quit = true;
     }
     batch_ran();
+  });
+}
+
+// Earlier requests run first.
+void Pipeline::await_rights() {
+  if (!batch_.empty()) return;
+  refresh_rights(start_async(), [self = shared_from_this()] {
+    self->rights_refreshed_ = true;
+    self->batch_ran();
+    self->rights_refreshed_ = false;  // a congested connection resumes later, and must check again
   });
 }
 

@@ -47,6 +47,7 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
   Args take_request();
   CallerPtr start_async();
   void log_in_without_token(const Command* command);
+  void await_rights();
   void run_async(const Command& command);
   void submit(size_t count);
   void batch_ran();
@@ -67,7 +68,7 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
   const Command* command_ = nullptr;  // of the last request
   bool large_replies_ = false;        // in the last batch that read keys
   bool busy_ = false;
-  bool prerequisite_met_ = false;  // of request_
+  bool prerequisite_met_ = false, rights_refreshed_ = false;  // of request_
   bool draining_ = false, input_ended_ = false, closed_ = false;
 };
 

@@ -1,7 +1,10 @@
 #include "cmd/respgate/server/prerequisites.h"
 
+#include <algorithm>
+
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/commands/info.h"
+#include "lib/client/gateway/table_rights.h"
 #include "lib/io/loop.h"
 
 namespace cantle::respgate {
@@ -28,7 +31,48 @@ void in_parallel(const CallerPtr& caller, const std::function<void()>& done) {
   (kEach(caller, one_done), ...);
 }
 
+using Need = gateway::TableRights::Need;
+
+bool needs_reader(const Command& command, const Args& args) {
+  return command.uses_data() || command.has(Command::pubsub) ||
+         (command.name == "script" && args.size() > 1 && !is_word(args[1], "flush"));
+}
+
+// MULTI is never refused, or the commands after it could run outside a transaction. The servers check WATCH.
+std::optional<Need> need_of(const Caller& caller, const Command* command, const Args& args) {
+  if (!caller.table || command == nullptr || command->has(Command::no_auth)) return std::nullopt;
+  if (!command->has(Command::unqueued)) return needs_reader(*command, args) ? Need::reader : Need::any_role;
+  if (command->name != "exec" || !caller.multi) return std::nullopt;
+  const auto reads = [](const Step& step) { return needs_reader(*step.command, step.args); };
+  return std::ranges::any_of(caller.multi->steps, reads) ? Need::reader : Need::any_role;
+}
+
+// The session's cached map shows only that the token was once valid.
+void verify_login(const Table& table, Need need, const client::Done<base::Nothing>& done) {
+  table.verify([table, need, done](const base::Status& verified) {
+    if (!verified) return done(verified);
+    const auto answer = [table, need, done] { done(table.rights()->allows(need)); };
+    table.rights()->ready(need) ? answer() : table.rights()->refresh(answer);
+  });
+}
+
 }  // namespace
+
+base::Status check_rights(const Caller& caller, const Command* command, const Args& args) {
+  const auto need = need_of(caller, command, args);
+  const auto allowed = need ? caller.table->rights()->allows(*need) : base::ok();
+  return allowed ? base::ok() : base::fail(resp_error(allowed.error(), false));
+}
+
+bool rights_known(const Caller& caller, const Command* command, const Args& args) {
+  const auto need = need_of(caller, command, args);
+  return !need || caller.table->rights()->ready(*need);
+}
+
+// The copy of the table keeps the session open.
+void refresh_rights(const CallerPtr& caller, const std::function<void()>& done) {
+  caller->table->rights()->refresh([table = *caller->table, done] { done(); });
+}
 
 Prerequisite prerequisite_of(const Caller& caller, const Command* command, const Args& args) {
   if (command == nullptr || !std::holds_alternative<LocalHandler>(command->handler) || !command->accepts(args.size()))
@@ -46,7 +90,7 @@ Prerequisite prerequisite_of(const Caller& caller, const Command* command, const
   if (is("latency", "latest")) return refresh_clock;
   if (name == "reset") return await_earlier_requests;  // they still need the token
   if (name == "role" || is("config", "resetstat") || is("client", "list") || is("client", "kill") ||
-      is("client", "unblock"))
+      is("client", "unblock") || is("script", "flush"))
     return refresh_access;
   return name == "wait" ? await_earlier_requests : nullptr;
 }
@@ -56,7 +100,9 @@ void authenticate(const CallerPtr& caller, const std::string& token, const Respo
   const auto session = caller->gateway.sessions.open(token);
   if (!session) return done(base::fail(resp_error(session.error(), false)));
   const Table table(**session, options.table, options.timeout);
-  table.verify([caller, table, token, done](const base::Status& verified) {
+  (*session)->track_rights(options.table, report_timeout(table));
+  const auto need = token.empty() ? Need::any_role : Need::login;
+  verify_login(table, need, [caller, table, token, done](const base::Status& verified) {
     if (!verified) return done(base::fail(resp_error(verified.error(), false)));
     if (const auto id = base::sha256(token); caller->token_id != id) {
       if (caller->subscribed()) return done(refuse("unsubscribe before you change the token of a connection"));

@@ -13,6 +13,13 @@ using Prerequisite = void (*)(const CallerPtr&, const std::function<void()>& don
 
 Prerequisite prerequisite_of(const Caller& caller, const Command* command, const Args& args);  // null if it has none
 
+// Whether the caller's token may run the command, as far as the gateway must decide that itself: the servers do not see
+// its use of cached values, scripts and subscriptions. The error is a reply. Unless rights_known(), call
+// refresh_rights() first.
+base::Status check_rights(const Caller& caller, const Command* command, const Args& args);
+bool rights_known(const Caller& caller, const Command* command, const Args& args);
+void refresh_rights(const CallerPtr& caller, const std::function<void()>& done);
+
 // Sets caller->table if the servers accept the token. The error is a reply.
 void authenticate(const CallerPtr& caller, const std::string& token, const Respond& done);
 // Updates GatewayState::standby and Caller::is_operator.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "lib/client/gateway/table_rights.h"
 #include "lib/io/loop.h"
 #include "lib/model/map/redis_format.h"
 
@@ -87,6 +88,11 @@ void Table::transact(std::vector<model::TxnOp> ops, const client::TxnOptions& op
     if (reply && std::ssize(reply->values) != gets) reply = base::fail(Code::malformed, "incomplete read");
     done(std::move(reply));
   });
+}
+
+const std::string& Table::principal() const {
+  static const std::string unknown;
+  return rights() != nullptr ? rights()->principal() : unknown;
 }
 
 bool Table::upgraded() const {

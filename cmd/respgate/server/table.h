@@ -32,6 +32,9 @@ class Table {
   base::Status require_upgrade(std::string_view feature) const;
 
   client::Client& client() const { return session_.client(); }
+  // Null outside a gateway, where a process has only one token.
+  gateway::TableRights* rights() const { return session_.rights(); }
+  const std::string& principal() const;  // empty if unknown, and without roles
   const std::string& name() const { return name_; }
   base::Duration timeout() const { return timeout_; }
 

@@ -5,6 +5,7 @@
 #include "cmd/respgate/protocol/reply.h"
 #include "cmd/respgate/server/access.h"
 #include "lib/base/log.h"
+#include "lib/client/gateway/table_rights.h"
 #include "lib/client/marker.h"
 #include "lib/client/scan/read_ahead.h"
 #include "lib/io/loop.h"
@@ -34,6 +35,11 @@ bool is_single_swap(const std::vector<model::TxnOp>& ops) {
          (ops[0].op == model::TxnOpKind::put && (!ops[0].expires_ms || ops[0].keep_ttl));
 }
 
+// A token that cannot read the damage list would use up the polls of those that can.
+bool may_poll_damage(const Table& table) {
+  return table.rights() == nullptr || table.rights()->allows(gateway::TableRights::Need::reader);
+}
+
 }  // namespace
 
 ClusterStore::ClusterStore(const Table& served, Fiber& fiber, TxnResources& resources, base::Instant deadline)
@@ -60,7 +66,10 @@ model::PartitionId ClusterStore::partition_of(const std::string& key) const {
   const auto* partition = map_ ? model::find_by_key(*map_, key) : nullptr;
   return partition != nullptr ? partition->id : model::PartitionId();
 }
+// Predictions hold what other tokens have read, and lead to their cached pages. The servers would refuse the commit of
+// a caller without the reader role, but the running time of its script would already have revealed the values.
 ValuePredictor* ClusterStore::predictor() {
+  if (fiber_.cancelled() || (table_.rights() != nullptr && !table_.rights()->confirmed())) return nullptr;
   return small_writes() && resources_.damage.is_current(now()) ? &resources_.predictor : nullptr;
 }
 base::Random& ClusterStore::random() { return loop_.random(); }
@@ -77,7 +86,8 @@ base::Result<T> ClusterStore::await(const Start& start) {
   resumed_ = loop_.refresh_now();
   if (!fiber_.cancelled())
     if (auto map = table_.client().map_in_hand(table())) map_ = std::move(map);
-  if (!fiber_.cancelled() && map_) resources_.damage.update(table_.client(), *map_, page_cache());
+  if (!fiber_.cancelled() && map_ && may_poll_damage(table_))
+    resources_.damage.update(table_.client(), *map_, page_cache());
   return result;
 }
 

@@ -45,6 +45,7 @@ bool ReadSet::lacks(const KeyRead& read) const {
 // A contended run must read its first keys, because that reserves them.
 void ReadSet::predict(std::span<const KeyRead> keys) {
   if (predictor_ == nullptr || !first_run_ || (reserver.active() && keys_.empty())) return;
+  if (store_.predictor() == nullptr) return;  // the caller may have lost its role during the run
   const auto now = store_.wall_ms();
   for (const auto& wanted : keys) {
     if (bytes_ > kPredictedBytesMax) return;

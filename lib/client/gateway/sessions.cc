@@ -5,6 +5,7 @@
 
 #include "lib/base/lifetime.h"
 #include "lib/client/endpoints/endpoints.h"
+#include "lib/client/gateway/table_rights.h"
 #include "lib/client/route_maps.h"
 #include "lib/io/loop.h"
 
@@ -44,9 +45,10 @@ class SharedDirectory final : public client::Servers, public client::MapSource {
 
 }  // namespace
 
-Session::Session(io::Loop& loop, const Discovery& discovery, std::string_view token) {
+Session::Session(io::Loop& loop, const Discovery& discovery, std::string_view token)
+    : identity_{.cluster = discovery.cluster, .token = std::string(token), .role = "client", .token_only = true} {
   client::ClientOptions options;
-  options.identity = {.cluster = discovery.cluster, .token = std::string(token), .role = "client", .token_only = true};
+  options.identity = identity_;
   if (discovery.endpoints.empty()) {
     auto directory = std::make_unique<SharedDirectory>(*discovery.servers);
     client_ = std::make_unique<client::Client>(loop, *directory, *directory, options);
@@ -57,6 +59,10 @@ Session::Session(io::Loop& loop, const Discovery& discovery, std::string_view to
     client_ = std::make_unique<client::Client>(loop, *directory, *directory, options);
     directory_ = std::move(directory);
   }
+}
+
+void Session::track_rights(const std::string& table, base::Duration timeout) {
+  if (!rights_) rights_ = std::make_shared<TableRights>(*client_, identity_, table, timeout);
 }
 
 Sessions::Sessions(io::Loop& loop, Discovery discovery, size_t limit)

@@ -10,6 +10,8 @@
 
 namespace cantle::gateway {
 
+class TableRights;
+
 constexpr size_t kTokenMax = 4096;  // bytes
 
 // How clients find the servers.
@@ -26,6 +28,9 @@ class Session {
   Session(io::Loop& loop, const Discovery& discovery, std::string_view token);
 
   client::Client& client() { return *client_; }
+  // For a gateway that serves one table. rights() is null until the first call.
+  void track_rights(const std::string& table, base::Duration timeout);
+  TableRights* rights() const { return rights_.get(); }
   Lease lease() const { return leases_; }
   size_t leases() const { return static_cast<size_t>(leases_.use_count() - 1); }
 
@@ -36,6 +41,8 @@ class Session {
   Lease leases_ = std::make_shared<const bool>();
   std::unique_ptr<client::Servers> directory_;  // also the client's MapSource
   std::unique_ptr<client::Client> client_;
+  rpc::Identity identity_;
+  std::shared_ptr<TableRights> rights_;
 };
 
 class Sessions {

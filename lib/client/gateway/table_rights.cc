@@ -1,0 +1,138 @@
+#include "lib/client/gateway/table_rights.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "lib/client/transport/connections.h"
+#include "lib/client/transport/hedge.h"
+#include "lib/io/loop.h"
+#include "lib/model/messages/unknown_method.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::gateway {
+
+namespace {
+
+constexpr base::Duration kRightsRefresh = std::chrono::seconds(1), kRightsAgeMax = std::chrono::seconds(5);
+constexpr base::Duration kRefusalAgeMax = std::chrono::milliseconds(250);
+constexpr base::Duration kWitnessDelay = std::chrono::milliseconds(500);  // before other servers are asked too
+constexpr size_t kRefusalsNeeded = 2;                                     // one server may have an old roles file
+
+}  // namespace
+
+TableRights::TableRights(client::Client& client, rpc::Identity identity, std::string table, base::Duration timeout)
+    : client_(client),
+      identity_(std::move(identity)),
+      table_(std::move(table)),
+      timeout_(std::max(timeout, 2 * kWitnessDelay)) {}
+
+bool TableRights::ready(Need need) {
+  if (!checked_ || (witness_ && !witness_->connected())) return false;
+  const auto age = client_.loop().now() - *checked_;
+  if (!allows(need)) return age < kRefusalAgeMax;
+  if (need == Need::login) return witness_ && age < kRightsRefresh;
+  if (age >= kRightsRefresh) start_check();
+  return true;
+}
+
+void TableRights::refresh(std::function<void()> done) {
+  waiting_.push_back(std::move(done));
+  start_check();
+}
+
+base::Status TableRights::allows(Need need) const {
+  if (refusal_) return base::fail(*refusal_);
+  if (need != Need::reader || access_.may_read != false) return base::ok();
+  base::Error error(base::Code::denied, "permission denied for " + principal() +
+                                            ": the command requires the reader role on table '" + table_ + "'");
+  error.detail = rpc::kForbidden;
+  return base::fail(std::move(error));
+}
+
+// An older server does not report the role, but of the callers that it answers, only an operator can lack it.
+bool TableRights::confirmed() const {
+  return witness_ && witness_->connected() && checked_ && client_.loop().now() - *checked_ < kRightsAgeMax &&
+         access_.may_read.value_or(!access_.is_operator);
+}
+
+void TableRights::start_check() {
+  if (std::exchange(checking_, true)) return;
+  refusals_ = 0;
+  if (identity_.cluster.none()) identity_.cluster = client_.servers().cluster();
+  const bool reuse = witness_ && witness_->connected();
+  std::vector<io::Address> addresses;
+  for (const auto& server : client_.connections().partition_servers())
+    if (auto address = client_.servers().find(server)->address()) addresses.push_back(std::move(*address));
+  if (addresses.empty()) return client_.defer([this] { finish(nullptr); });
+  // A check may time out before it has tried all servers.
+  std::ranges::rotate(addresses, addresses.begin() + static_cast<ptrdiff_t>(unanswered_checks_ % addresses.size()));
+  if (reuse) {
+    std::ranges::stable_partition(addresses, [this](const auto& address) { return address != witness_->address(); });
+    addresses.insert(addresses.begin(), witness_->address());
+    candidates_.push_back(witness_);
+  }
+  client::Hedge hedge{.servers = addresses.size(),
+                      .deadline = client_.loop().now() + timeout_,
+                      .delay = reuse ? kWitnessDelay : client::kHedgeDelay};
+  hedge.ask = [this, addresses](size_t i, base::Duration time_left, const client::Hedge::Done& done) {
+    if (i == candidates_.size())
+      candidates_.push_back(
+          std::make_shared<rpc::Peer>(client_.loop(), addresses[i], rpc::PeerOptions{.identity = identity_}));
+    ask(*candidates_[i], time_left, done);
+  };
+  hedge.settles = std::bind_front(&TableRights::settles, this);
+  hedge.exhausted = [this] {
+    ++unanswered_checks_;
+    client_.connections().review_servers();
+    finish(nullptr);
+  };
+  client::run_hedged(client_.connections().timers(), std::move(hedge));
+}
+
+// Servers of release 0.5.0 lack table.access, and may deny it for that reason. `route` needs the same roles, but does
+// not tell a reader from an operator.
+void TableRights::ask(rpc::Peer& peer, base::Duration timeout, const rpc::Peer::Done& done) const {
+  const auto on_reply = [this, &peer, deadline = client_.loop().now() + timeout,
+                         done](const client::Hedge::Reply& reply) {
+    if (reply || !peer.connected() ||
+        (reply.error().code != base::Code::denied && !model::is_unknown_method(reply.error())))
+      return done(reply);
+    model::RouteRequest request;
+    request.table = table_;
+    request.key = table_;  // any key keeps the reply small
+    const auto time_left = std::max<base::Duration>(deadline - client_.loop().now(), std::chrono::milliseconds(1));
+    peer.call("route", wire::encode(request), time_left, [done](const client::Hedge::Reply& route) {
+      const auto assumed = wire::encode(model::TableAccess{.is_operator = true});
+      done(route ? client::Hedge::Reply(assumed) : route);
+    });
+  };
+  peer.request("table.access", wire::encode(model::TableAccessRequest{table_}), {.timeout = timeout, .read_only = true},
+               on_reply);
+}
+
+bool TableRights::settles(size_t candidate, const base::Result<std::string_view>& reply) {
+  auto access = reply.and_then(wire::decode<model::TableAccess>);
+  if (access) {
+    access_ = std::move(*access);
+    refusal_.reset();
+    finish(candidates_[candidate]);
+    return true;
+  }
+  if (access.error().detail != rpc::kUnauthenticated && access.error().detail != rpc::kForbidden) return false;
+  refusal_ = access.error();
+  witness_.reset();
+  checked_.reset();  // callers wait for the end of this check
+  if (++refusals_ < kRefusalsNeeded) return false;
+  finish(nullptr);
+  return true;
+}
+
+void TableRights::finish(std::shared_ptr<rpc::Peer> accepting) {
+  witness_ = std::move(accepting);
+  checked_ = client_.loop().now();
+  checking_ = false;
+  candidates_.clear();
+  for (const auto& done : std::exchange(waiting_, {})) done();
+}
+
+}  // namespace cantle::gateway
