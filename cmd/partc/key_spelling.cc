@@ -27,7 +27,9 @@ base::Result<std::optional<std::string>> first_existing_key(Tool& tool, const Co
                                                             std::vector<std::string> keys) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto level, parse_level(flags.level));
-  TRY_ASSIGN(auto* cluster, tool.client({.deadline = timeout}));
+  TRY(tool.client({.deadline = timeout}));
+  // Unlike the main client, this one may read encoded Redis values.
+  TRY_ASSIGN(const auto cluster, tool.another_client({.deadline = timeout}));
   TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, keys));
   const auto send = [&](size_t i, client::Done<model::GetReply> done) {
     cluster->get(flags.table, keys[i], {.level = level, .timeout = timeout}, std::move(done));

@@ -117,7 +117,8 @@ interrupt() { # SIGNAL
     run -0 unread partc "${words[@]}" < <(yes 1 3>&-)
     assert_output ""
   done
-  run -0 unread partc scan streamed --json --stats
+  seq -f $'%g\t1,2\tv' 5000 | partc load places
+  run -0 unread partc scan places --box :,: --json --stats
   assert_output --partial "requests=1 "
   run -1 partc dump streamed >(head -c 1 >/dev/null)
   assert_output --partial "Broken pipe"
@@ -134,7 +135,7 @@ interrupt() { # SIGNAL
 @test "delete does not silently miss keys that contain percent signs" {
   zkctl table create urls --replicas 1
   printf '%s\tv\n' 'a b' a%20b a%2520b >rows
-  partc load urls rows
+  partc load urls rows --format tsv
   partc put urls %ff binary
   partc scan urls --json | jq -r .key >keys
   run -64 partc delete urls - <keys
@@ -144,7 +145,7 @@ interrupt() { # SIGNAL
   assert_output --partial "binary key"
   assert_equal "$(partc count urls)" 1
 
-  partc load urls rows
+  partc load urls rows --format tsv
   partc delete urls - --escaped <<<a%20b
   run -3 partc get urls 'a b'
   run -0 partc delete urls a%20b
@@ -152,4 +153,10 @@ interrupt() { # SIGNAL
   assert_equal "$(partc count urls)" 3
   partc scan urls -o name | partc delete urls -
   assert_equal "$(partc count urls)" 0
+}
+
+@test "delete also finds percent signs in keys with encoded Redis values" {
+  zkctl table create cache --replicas 1 --replication quorum --keyspace hash --buckets 1 --option redis_format=3
+  partc load cache <<<'{"key": "a%20b", "value_b64": "//5SRVNQc3g="}'
+  run -64 partc delete cache - <<<a%20b
 }
