@@ -7,15 +7,15 @@
 namespace cantle::partd {
 
 base::Status KeptScans::admit(const std::string& principal) const {
-  constexpr size_t kShare = store::kPinsMax - store::kPinsMax / 4;
-  if (principal.empty()) return base::ok();
+  constexpr size_t kShare = 8;
+  static_assert(kShare < store::kPinsMax);
   std::set<uint64_t> snapshots;
   for (const auto& [number, kept] : kept_)
     if (kept.principal == principal) snapshots.insert(kept.mark != 0 ? kept.mark : number);
   if (snapshots.size() < kShare) return base::ok();
-  base::Error full(base::Code::overloaded, "too many consistent scans open on this server (limit " +
-                                               std::to_string(kShare) + " for principal " + principal +
-                                               "); retry later");
+  base::Error full(base::Code::overloaded,
+                   "too many consistent scans open on this server (limit " + std::to_string(kShare) +
+                       (principal.empty() ? "" : " for principal " + principal) + "); retry later");
   full.retry_after_ms = store::kPinRetryMs;
   return base::fail(std::move(full));
 }

@@ -35,7 +35,7 @@ class KeptScans {
   };
 
   explicit KeptScans(base::Random& random) : random_(random) {}
-  // overloaded: the principal has its share of the snapshots. An empty name has no limit of its own.
+  // overloaded: the principal has its share of the snapshots. Without roles, all callers have the empty name.
   base::Status admit(const std::string& principal) const;
   uint64_t keep(Kept kept);
   // snapshot_too_old: it is not kept any more.

@@ -87,7 +87,7 @@ struct StorageUsage;
 namespace cantle::store {
 
 constexpr size_t kSweepPageRows = 1024;
-constexpr size_t kPinsMax = 8;
+constexpr size_t kPinsMax = 10;
 constexpr uint32_t kPinRetryMs = 200;
 
 struct EngineConfig {

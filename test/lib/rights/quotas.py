@@ -29,7 +29,7 @@ def snapshots(*partds):
     mark = {"tables": [{"name": "plain", "uuid": uuid}], "snapshots": True, "lapse_ms": 2000, "principal": "modest"}
     codes = [code(Client(partd, who), *request) for who in ("greedy", "greedy2") * 2 for partd in partds
              for request in (("scan", scan), ("mark", mark))]
-    assert codes.count(None) == 6 and "OVERLOADED" in codes, codes
+    assert codes.count(None) == 8 and "OVERLOADED" in codes, codes
     for partd in partds:
         assert Client(partd, "modest").ok("scan", scan)["cursor"]
 
