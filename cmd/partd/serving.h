@@ -2,6 +2,7 @@
 // Each part refers only to those declared before it; events travel the other way through callbacks.
 #pragma once
 
+#include "cmd/partd/admission/request_gate.h"
 #include "cmd/partd/cluster/log_ends.h"
 #include "cmd/partd/expiry/expiry_sweeper.h"
 #include "cmd/partd/health/health.h"
@@ -20,8 +21,6 @@
 #include "lib/base/lifetime.h"
 
 namespace cantle::partd {
-
-class RequestGate;
 
 class Serving {
  public:
@@ -57,6 +56,9 @@ class Serving {
   Quorum& quorum() { return quorum_; }
 
  private:
+  txn::GrowthCheck growth_check() {
+    return [this](const std::string& table, bool drains) { return gate_->limits().admit_growth(table, drains); };
+  }
   push::Self push_self() const;
   proto::quorum_tables::Self quorum_self() const;
   MapTracker::Events map_events();
@@ -103,7 +105,7 @@ class Serving {
   Expiry expiry_{loop_, peers_.links(), tables_, push_, quorum_};
   ExpirySweeper expiry_sweeper_{loop_, engine_, tables_, quorum_, expiry_};
   Writes writes_{loop_, tables_, parked_, push_, quorum_, guard_, storage_};
-  Transactions transactions_{loop_, storage_, maps_, tables_, parked_, quorum_};
+  Transactions transactions_{loop_, storage_, maps_, tables_, parked_, quorum_, growth_check()};
   Gets gets_{loop_,
              engine_,
              peers_,

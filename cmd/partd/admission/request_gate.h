@@ -23,6 +23,7 @@ class RequestGate {
   // Wraps the handlers of client requests, which must be registered by now.
   void start();
   void map_installed(const std::string& table) { limits_.map_installed(table); }
+  TableLimits& limits() { return limits_; }
   void tick();
   void report(model::StatusReply& status) const;
   // Clients have recently had to wait, so background work should slow down.

@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "cmd/partd/admission/logic/table_growth.h"
 #include "lib/model/messages/txn_messages.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/request_peek.h"
@@ -22,22 +23,6 @@ std::string raise_limit(const std::string& table, const std::string& setting) {
 
 // Consumers of a queue have to write in order to empty it.
 uint64_t drain_margin(uint64_t max_bytes) { return std::max(max_bytes / 10, uint64_t{16} << 20); }
-
-// Whether a transaction writes fewer bytes to the table than it replaces. Only a check of a value proves its size.
-bool shrinks_table(const std::vector<model::TxnOp>& ops, const std::string& table) {
-  std::map<std::string_view, size_t> checked;
-  for (const auto& op : ops)
-    if (op.table == table && op.op == model::TxnOpKind::check && op.expect && op.expect->value)
-      checked[op.key] = op.key.size() + op.expect->value->size();
-  size_t added = 0, freed = 0;
-  for (const auto& op : ops) {
-    if (op.table != table || !model::is_write(op.op)) continue;
-    if (op.op == model::TxnOpKind::incr || op.op == model::TxnOpKind::append) return false;
-    if (op.op == model::TxnOpKind::put) added += op.key.size() + op.value.size();
-    freed += std::exchange(checked[op.key], 0);
-  }
-  return added == 0 || added < freed;
-}
 
 }  // namespace
 
@@ -97,12 +82,20 @@ base::Status TableLimits::admit_txn(std::string_view params) {
     const auto found = limited_.find(op.table);
     if (found == limited_.end() || !named.insert(found->second.get()).second) continue;
     const auto& table = *found->second;
-    const bool full =
-        table.full() && !(request->drain == true && table.bytes - table.max_bytes < drain_margin(table.max_bytes));
-    TRY(check(table, full && !shrinks_table(request->ops, op.table)));
+    proto::admission::TableGrowth growth;
+    if (table.full() && !request->piece) growth.add(request->ops, op.table);
+    if (growth.may_grow()) TRY(admit_growth(op.table, request->drain == true));
+    TRY(check(table, false));
   }
   for (auto* table : named) charge(*table);
   return base::ok();
+}
+
+base::Status TableLimits::admit_growth(const std::string& name, bool drains) {
+  const auto found = limited_.find(name);
+  if (found == limited_.end() || !found->second->full()) return base::ok();
+  const auto& table = *found->second;
+  return drains && table.bytes - table.max_bytes < drain_margin(table.max_bytes) ? base::ok() : check(table, true);
 }
 
 base::Status TableLimits::check(const Limited& table, bool grows) {

@@ -31,6 +31,9 @@ class TableLimits {
   // These count the request against max_rate. They pass a malformed request, which its handler then refuses.
   base::Status admit(std::string_view params, DecodeWrite decode, bool scan);  // `decode` is null for reads
   base::Status admit_txn(std::string_view params);
+  // Applies max_bytes to a transaction that may make the table larger. admit_txn() does not call it for a piece of a
+  // large transaction, because another piece may free more than this one adds.
+  base::Status admit_growth(const std::string& name, bool drains);
 
  private:
   struct Limited {

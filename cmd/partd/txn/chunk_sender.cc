@@ -43,7 +43,7 @@ void locate_error(base::Error& error, const model::TxnOp& op, const QuorumReques
 }
 
 void ChunkSender::start() {
-  for (const auto& chunk : chunks()) queue_.add_chunk(chunk.count);
+  for (const auto& chunk : chunks()) queue_.add_chunk(chunk.count, chunk.guard);
   advance();
 }
 

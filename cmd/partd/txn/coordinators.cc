@@ -274,9 +274,11 @@ void Coordinators::receive(std::string_view params, const rpc::Responder& respon
 
 std::shared_ptr<Upload> Coordinators::add_piece(model::TxnRequest& txn, std::string_view params,
                                                 const rpc::Responder& responder) {
+  if (!responder.alive()) return nullptr;  // the caller left while the piece was parked
   txn.hop = false;
   if (txn.piece->index == 0 && route_to_home(txn, params, responder) == nullptr) return nullptr;
-  const auto added = uploads_.add(*txn.piece, std::exchange(txn.ops, {}), parts_.loop.now());
+  const auto added =
+      uploads_.add(responder.caller().principal, *txn.piece, std::exchange(txn.ops, {}), parts_.loop.now());
   if (added && added->upload) {
     if (added->next == txn.piece->count) added->upload->renew_at = {};  // only now are all its tables known
     renew_reservation(txn, *added->upload);
@@ -285,9 +287,19 @@ std::shared_ptr<Upload> Coordinators::add_piece(model::TxnRequest& txn, std::str
     added ? responder.ok(wire::encode(model::TxnReply{.next_piece = added->next})) : responder.fail(added.error());
     return nullptr;
   }
+  if (const auto fits = check_growth(*added->upload, txn.drain == true); !fits) {
+    responder.fail(fits.error());
+    return nullptr;
+  }
   txn.ops = std::move(added->upload->home);
   txn.txnseq = {};
   return added->upload;
+}
+
+base::Status Coordinators::check_growth(const Upload& upload, bool drains) const {
+  for (const auto& [table, growth] : upload.growth)
+    if (parts_.check_growth && growth.may_grow()) TRY(parts_.check_growth(table, drains));
+  return base::ok();
 }
 
 const quorum::Replica* Coordinators::route_to_home(model::TxnRequest& txn, std::string_view params,
@@ -346,7 +358,8 @@ void Coordinators::begin_attempt(const RequestPtr& request) {
   // A reserving read needs no locks to get through.
   const proto::txn::Coordinator::Options options{
       txn.client.value_or(0) != 0 && txn.age_ms.value_or(0) > 0, takes_reservation(txn) ? 0 : request->conflicts,
-      parts_.identity.format >= model::kTxnExtendedFormat && !txn.reservation, txn.partial == true};
+      parts_.identity.format >= model::kTxnExtendedFormat && !txn.reservation, txn.partial == true,
+      upload && proto::txn::is_guard(txn.ops)};
   const auto part_limit = part_time_limit(txn, request->params.size(), r->machine->commit_allowance(parts_.loop.now()));
   auto machine = upload ? proto::txn::Coordinator(upload->kinds, txn.ops.size(), upload->range_checks, options)
                         : proto::txn::Coordinator(txn.ops, std::move(*parts), options);

@@ -2,7 +2,10 @@
 // attempts (cmd/partd/txn/logic/coordinator.h) until one gives an answer or the deadline passes.
 #pragma once
 
+#include <functional>
 #include <memory>
+#include <string>
+#include <utility>
 
 #include "cmd/partd/txn/logic/coordinator.h"
 #include "cmd/partd/txn/logic/seen_positions.h"
@@ -16,6 +19,9 @@ namespace cantle::partd::txn {
 constexpr size_t kTxnsMax = 16384;  // in progress on a server
 constexpr size_t kTxnsBytesMax = size_t{128} << 20;
 
+// Fails if a large transaction may not make the table larger.
+using GrowthCheck = std::function<base::Status(const std::string& table, bool drains)>;
+
 struct CoordinatorParts {
   io::Loop& loop;
   const store::Identity& identity;
@@ -26,11 +32,12 @@ struct CoordinatorParts {
   PeerCalls& calls;
   Resolver& resolver;
   Attempts& attempts;
+  GrowthCheck check_growth{};  // optional
 };
 
 class Coordinators {
  public:
-  explicit Coordinators(const CoordinatorParts& parts) : parts_(parts), timers_(parts.loop) {}
+  explicit Coordinators(CoordinatorParts parts) : parts_(std::move(parts)), timers_(parts_.loop) {}
 
   // `waited`: how many of the operations have already waited for their table's map.
   void serve(std::string_view params, const rpc::Responder& responder, size_t waited = 0) {
@@ -50,6 +57,7 @@ class Coordinators {
   std::shared_ptr<Upload> add_piece(model::TxnRequest& txn, std::string_view params, const rpc::Responder& responder);
   const quorum::Replica* route_to_home(model::TxnRequest& txn, std::string_view params,
                                        const rpc::Responder& responder);
+  base::Status check_growth(const Upload& upload, bool drains) const;
   bool waits_for_map(const model::TxnRequest& request, std::string_view params, const rpc::Responder& responder,
                      size_t waited);
   base::Status bind_tables(model::TxnRequest& request) const;

@@ -33,6 +33,15 @@ bool adds_entries(const Job& job) {
   return job.action == Action::prepare || (job.action == Action::decide && !job.request.locks.empty());
 }
 
+// How much the locks of large transactions may take of a disk that is full: a quarter of what is left of its reserve.
+// If only followers are full, their disks are assumed to be as large as this one.
+uint64_t lock_bytes_when_full(const store::EngineStatus& store) {
+  if (store.index_map_full) return 0;
+  uint64_t reserve = std::min(store.disk.free, store.disk.total / 20);
+  if (store.index.disk_total != 0) reserve = std::min({reserve, store.index.disk_free, store.index.disk_total / 20});
+  return std::min(kTxnEntryBytesMax, reserve / 4);
+}
+
 base::Error about_to_be_dropped(const std::string& table) {
   base::Error error(Code::unavailable, "table " + table + " is about to be dropped");
   error.retry_after_ms = 200;
@@ -165,13 +174,24 @@ base::Status Participant::admit(const quorum::Replica& r, const Job& job) const 
     if (!op.expires_ms) writes.ttl_ms = std::max(writes.ttl_ms, op.ttl_ms);
   }
   TRY(quorum_.hooks.check_ttl(writes));
-  // Even for deletes, the locks of a large transaction could use up the reserve of a full disk.
-  if (job.request.large && job.action == Action::prepare)
-    writes.ops.push_back({model::Op::put, job.request.ops.front().key, {}});
+  if (job.request.large && job.action == Action::prepare) TRY(check_lock_space(r, job.request.ops.front().key));
   if (writes.ops.empty()) return base::ok();
   const auto where = quorum_.tables.where(r.name, writes.ops.front().key, {});
   return where.partition != nullptr ? quorum::check_space(engine_, quorum_.hooks, *where.partition, writes)
                                     : base::ok();
+}
+
+// Even for deletes and checks, the locks of a large transaction could use up the reserve of a full disk.
+base::Status Participant::check_lock_space(const quorum::Replica& r, const std::string& key) const {
+  const auto where = quorum_.tables.where(r.name, key, {});
+  if (where.partition == nullptr) return base::ok();
+  wire::WriteRequest put;
+  put.ops.push_back({model::Op::put, key, {}});
+  auto space = quorum::check_space(engine_, quorum_.hooks, *where.partition, put);
+  if (space || !engine_.txn_entries().live_large_bytes_exceed(lock_bytes_when_full(engine_.status()), loop_.now()))
+    return base::ok();
+  space.error().text += "; the transaction's locks do not fit, so divide it";
+  return space;
 }
 
 base::Status Participant::admit_large(const model::TxnPartRequest& prepare) const {

@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <string>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -70,6 +71,7 @@ class Participant {
   using RunningPtr = std::shared_ptr<Running>;
   void step(const RunningPtr& running);
   base::Status admit(const quorum::Replica& r, const Job& job) const;
+  base::Status check_lock_space(const quorum::Replica& r, const std::string& key) const;
   base::Status admit_large(const model::TxnPartRequest& prepare) const;
   proto::txn::Evaluation resolve(const Running& running, const proto::txn::Slot& slot) const;
   bool refuses_prepares(const model::PartitionId& partition) const;

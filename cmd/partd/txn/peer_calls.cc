@@ -68,6 +68,7 @@ struct PeerCalls::SpanRound {
   size_t awaited = 0;
   std::vector<model::TxnKey> left{};
   std::set<model::PartitionId> failed{};  // skipped, so that they do not delay the others
+  bool retrying = false;
 };
 
 void PeerCalls::call(std::string_view method, model::TxnPartRequest request, base::Duration timeout, PartDone done) {
@@ -235,21 +236,40 @@ void PeerCalls::resolve_spans(const std::shared_ptr<SpanRound>& round) {
       round->left.push_back(std::move(span));
       continue;
     }
-    round->awaited++;
-    const auto replied = [this, round, span, id](const base::Result<model::TxnPartReply>& reply) {
-      round->awaited--;
-      if (!reply && reply.error().code != Code::no_such_table) {
-        round->left.push_back(span);
-        if (reply.error().code != Code::overloaded) round->failed.insert(id);
-      }
-      resolve_spans(round);
-    };
-    model::TxnPartRequest request{.table = span.table, .table_uuid = span.table_uuid, .attempt = round->attempt};
-    request.locks.push_back(std::move(span));
-    request.commit = round->commit;
-    call(kResolve, std::move(request), kPeerCallMost, replied);
+    resolve_span(round, std::move(span), id, false);
   }
   if (round->awaited == 0 && round->done) round->done(std::move(round->left));
+}
+
+void PeerCalls::resolve_span(const std::shared_ptr<SpanRound>& round, model::TxnKey span,
+                             const model::PartitionId& partition, bool is_retry) {
+  round->awaited++;
+  const auto replied = [this, round, span, partition, is_retry](const base::Result<model::TxnPartReply>& reply) {
+    round->awaited--;
+    if (is_retry) round->retrying = false;
+    if (!reply && reply.error().code != Code::no_such_table) {
+      round->left.push_back(span);
+      if (reply.error().code != Code::overloaded && !is_retry) round->failed.insert(partition);
+    }
+    if (reply) retry_guard(round);
+    resolve_spans(round);
+  };
+  model::TxnPartRequest request{.table = span.table, .table_uuid = span.table_uuid, .attempt = round->attempt};
+  request.locks.push_back(std::move(span));
+  request.commit = round->commit;
+  call(kResolve, std::move(request), kPeerCallMost, replied);
+}
+
+// A span of one key may be a guard, which must not stay locked for a whole round. Only one is retried at a time, so
+// that a silent partition cannot occupy every slot.
+void PeerCalls::retry_guard(const std::shared_ptr<SpanRound>& round) {
+  if (round->retrying || round->unsent.empty()) return;
+  const auto found = std::ranges::find_if(round->left, [](const auto& span) { return span.end == span.key + '\0'; });
+  if (found == round->left.end()) return;
+  auto span = std::move(*found);
+  round->left.erase(found);
+  round->retrying = true;
+  resolve_span(round, std::move(span), {}, true);
 }
 
 // One try is enough, because every wait for a lock has a deadline.

@@ -44,6 +44,9 @@ class PeerCalls {
   struct Batch;
   struct SpanRound;
   void resolve_spans(const std::shared_ptr<SpanRound>& round);
+  void resolve_span(const std::shared_ptr<SpanRound>& round, model::TxnKey span, const model::PartitionId& partition,
+                    bool is_retry);
+  void retry_guard(const std::shared_ptr<SpanRound>& round);
   // Starts the call, or adds it to one of `batches` if that is not null.
   void route(const CallPtr& pending, std::vector<Batch>* batches);
   void send_batch(Batch batch);

@@ -30,13 +30,14 @@ void list_at_risk(const store::TxnEntries& entries, const quorum::Replica& r, co
 }  // namespace
 
 Transactions::Transactions(io::Loop& loop, Storage& storage, MapTracker& maps, const Tables& tables,
-                           ParkedRequests& parked, Quorum& quorum)
+                           ParkedRequests& parked, Quorum& quorum, const txn::GrowthCheck& check_growth)
     : loop_(loop),
       engine_(storage.engine()),
       quorum_(quorum.requests()),
       server_(loop, engine_, quorum_, parked, participant_, attempts_),
       calls_(loop, storage.identity(), quorum_, maps, server_),
-      coordinators_({loop, storage.identity(), tables, parked, quorum_, participant_, calls_, resolver_, attempts_}) {}
+      coordinators_({loop, storage.identity(), tables, parked, quorum_, participant_, calls_, resolver_, attempts_,
+                     check_growth}) {}
 
 void Transactions::add_handlers(rpc::Server& server) {
   for (const auto method :

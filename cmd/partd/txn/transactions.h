@@ -16,7 +16,7 @@ namespace cantle::partd {
 class Transactions {
  public:
   Transactions(io::Loop& loop, Storage& storage, MapTracker& maps, const Tables& tables, ParkedRequests& parked,
-               Quorum& quorum);
+               Quorum& quorum, const txn::GrowthCheck& check_growth = nullptr);
 
   void add_handlers(rpc::Server& server);
   void serve(std::string_view method, std::string_view params, const rpc::Responder& responder);

@@ -1,21 +1,57 @@
 #include "cmd/partd/txn/uploads.h"
 
+#include <algorithm>
 #include <tuple>
 
+#include "cmd/partd/txn/logic/coordinator.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd::txn {
 
 using base::Code;
 
-base::Result<Uploads::Added> Uploads::add(const model::TxnPiece& piece, std::vector<model::TxnOp> ops,
-                                          base::Instant now) {
+namespace {
+
+// The earlier pieces were authorized with the earlier roles.
+bool has_lost_roles(const model::access::PrincipalPtr& before, const model::access::PrincipalPtr& now) {
+  return before != now && !now->permissive && (before->permissive || !now->has_roles_of(*before));
+}
+
+struct UploadUsage {
+  void add(const Upload& upload) {
+    count++;
+    bytes += upload.bytes;
+  }
+  bool exceeds(const UploadUsage& limit) const { return count > limit.count || bytes > limit.bytes; }
+
+  size_t count = 0, bytes = 0;
+};
+
+base::Status too_many_uploads(const std::string& scope, const UploadUsage& limit) {
+  constexpr uint32_t kRetryMs = 500;
+  base::Error full(Code::overloaded, "too many large transactions in progress" + scope + " (limit " +
+                                         std::to_string(limit.count) + " or " + std::to_string(limit.bytes >> 20) +
+                                         " MiB); retry later");
+  full.retry_after_ms = kRetryMs;
+  return base::fail(std::move(full));
+}
+
+}  // namespace
+
+base::Result<Uploads::Added> Uploads::add(const model::access::PrincipalPtr& sender, const model::TxnPiece& piece,
+                                          std::vector<model::TxnOp> ops, base::Instant now) {
+  const std::string owner = sender ? sender->name : "";
   if (piece.index == 0) {
-    const auto& begun = partial_[piece.upload] = {std::make_shared<Upload>(), piece.count};
+    const auto& begun = partial_[{owner, piece.upload}] = {
+        .upload = std::make_shared<Upload>(Upload{owner}), .count = piece.count, .sender = sender};
     all_.push_back(begun.upload);
   }
-  const auto found = partial_.find(piece.upload);
+  const auto found = partial_.find({owner, piece.upload});
   if (found == partial_.end() || found->second.count != piece.count) return Added{};
+  if (has_lost_roles(std::exchange(found->second.sender, sender), sender)) {
+    partial_.erase(found);
+    return Added{};
+  }
   auto& partial = found->second;
   if (piece.index != partial.next) return Added{partial.upload, partial.next};
   auto status = partial.add(std::move(ops));
@@ -23,7 +59,7 @@ base::Result<Uploads::Added> Uploads::add(const model::TxnPiece& piece, std::vec
   partial.next = piece.index + 1;
   Added added{partial.upload, partial.next};
   const bool complete = partial.next == piece.count;
-  if (status) status = check_budget();
+  if (status) status = make_room(owner);
   if (status && complete && !partial.size.writes)
     status = base::fail(Code::invalid, "a large transaction needs a write; read with the method txn");
   if (!status || complete) partial_.erase(found);
@@ -35,36 +71,65 @@ void Uploads::expire(base::Instant now) {
   std::erase_if(partial_, [&](const auto& entry) { return now - entry.second.used > kUploadIdleMax; });
 }
 
-base::Status Uploads::check_budget() {
-  constexpr uint32_t kRetryMs = 500;
-  std::erase_if(all_, [](const auto& ended) { return ended.expired(); });
-  size_t bytes = 0;
-  for (const auto& upload : all_) bytes += upload.lock()->bytes;
-  if (all_.size() <= kUploadsMax && bytes <= kUploadsBytesMax) return base::ok();
-  base::Error full(Code::overloaded, "too many large transactions in progress (limit " + std::to_string(kUploadsMax) +
-                                         " or " + std::to_string(kUploadsBytesMax >> 20) + " MiB); retry later");
-  full.retry_after_ms = kRetryMs;
-  return base::fail(std::move(full));
+// Discards only the uploads of other principals.
+base::Status Uploads::make_room(const std::string& owner) {
+  const UploadUsage budget{kUploadsMax, bytes_max_}, share{kUploadsMax / 4 * 3, bytes_max_ / 4 * 3};
+  while (true) {
+    std::erase_if(all_, [](const auto& ended) { return ended.expired(); });
+    UploadUsage total;
+    std::map<std::string, UploadUsage> by_owner;
+    for (const auto& weak : all_) {
+      const auto upload = weak.lock();
+      total.add(*upload);
+      by_owner[upload->owner].add(*upload);
+    }
+    if (!owner.empty() && by_owner[owner].exceeds(share)) return too_many_uploads(" for " + owner, share);
+    if (!total.exceeds(budget)) return base::ok();
+    const auto scarce = total.count > budget.count ? &UploadUsage::count : &UploadUsage::bytes;
+    const auto victim = std::ranges::max_element(partial_, {}, [&](const auto& entry) {
+      return std::pair(by_owner[entry.first.first].*scarce, entry.second.upload->bytes);
+    });
+    if (by_owner[victim->first.first].*scarce <= by_owner[owner].*scarce) return too_many_uploads("", budget);
+    partial_.erase(victim);
+  }
 }
 
 base::Status Uploads::Partial::add(std::vector<model::TxnOp> ops) {
-  constexpr size_t kChunkBytes = size_t{512} << 10;
   if (next == 0) {
     upload->home = ops;
     for (const auto& op : ops) upload->bytes += sizeof op + model::txn_op_bytes(op);
   }
   for (const auto& op : ops) TRY(note(op, &op == ops.data()));
-  for (auto first = ops.begin(); next != 0 && first != ops.end();) {
-    auto end = first;
-    for (size_t keys = 0, bytes = 0; end != ops.end(); bytes += model::txn_op_bytes(*end++)) {
-      if (end->table != first->table || model::is_range_check(*end) != model::is_range_check(*first)) break;
-      const bool begins_key = end == first || end->key != (end - 1)->key;
-      if (begins_key && (keys++ == kChunkKeys || bytes >= kChunkBytes)) break;
-    }
-    add_chunk({first, end});
-    first = end;
-  }
+  if (next == 0)
+    upload->growth[ops.front().table].add(ops, ops.front().table);
+  else
+    for (std::span<model::TxnOp> rest = ops; !rest.empty();) rest = take_chunk(rest);
   return size.check();
+}
+
+// Returns the operations after the chunk.
+std::span<model::TxnOp> Uploads::Partial::take_chunk(std::span<model::TxnOp> ops) {
+  constexpr size_t kChunkBytes = size_t{512} << 10;
+  const auto& first = ops.front();
+  const auto belongs = [&](const model::TxnOp& op) {
+    return op.table == first.table && model::is_range_check(op) == model::is_range_check(first);
+  };
+  auto& guard_count = guards[first.table];
+  auto end = ops.begin();
+  for (size_t keys = 0, bytes = 0; end != ops.end() && belongs(*end) && keys < kChunkKeys && bytes < kChunkBytes;
+       keys++) {
+    const auto key_end =
+        std::find_if(end + 1, ops.end(), [&](const auto& op) { return op.key != end->key || !belongs(op); });
+    if (guard_count < kGuardsPerTable && proto::txn::is_guard({end, key_end})) {
+      if (keys != 0) break;
+      guard_count++;
+      add_chunk({end, key_end}, true);
+      return {key_end, ops.end()};
+    }
+    while (end != key_end) bytes += model::txn_op_bytes(*end++);
+  }
+  add_chunk({ops.begin(), end}, false);
+  return {end, ops.end()};
 }
 
 // A key in two prepares would conflict with itself, and a late prepare of the home key would replace the decision.
@@ -96,9 +161,11 @@ base::Status Uploads::Partial::note(const model::TxnOp& op, bool begins_piece) {
   return base::ok();
 }
 
-void Uploads::Partial::add_chunk(std::span<model::TxnOp> ops) const {
+void Uploads::Partial::add_chunk(std::span<model::TxnOp> ops, bool guard) const {
   auto& chunk = (model::is_range_check(ops.front()) ? upload->ranges : upload->keys)
                     .emplace_back(Chunk{ops.front().table, static_cast<uint32_t>(ops.size())});
+  chunk.guard = guard;
+  upload->growth[chunk.table].add(ops, chunk.table);
   wire::Writer(chunk.ops).array(chunk.count);
   for (auto& op : ops) {
     op.table.clear();

@@ -43,6 +43,12 @@ bool is_unchanged_since(const model::TxnPosition& seen, const model::TxnPartRepl
 
 }  // namespace
 
+bool is_guard(std::span<const model::TxnOp> ops) {
+  return std::ranges::all_of(ops, [](const model::TxnOp& op) {
+    return op.op == model::TxnOpKind::check && op.expect && op.expect->value && !op.expires_ms;
+  });
+}
+
 Coordinator::Coordinator(const std::vector<model::TxnOp>& ops, std::vector<std::vector<uint32_t>> parts,
                          Options options)
     : parts_(std::move(parts)), options_(options), replies_(parts_.size()) {
@@ -92,17 +98,25 @@ Next Coordinator::start() {
 
 Next Coordinator::prepare_or_commit() {
   if (parts_.size() == 1) return send(Step::commit, 0, 1, false);
+  if (options_.home_is_guard) {
+    if (has_ranges()) prepares_next_ = 0;
+    return prepare_large(1, true);
+  }
   if (large_) {
     // Without other locks it may wait for any transaction, so those with the same home key take turns.
-    prepares_rest_ = key_parts_ > 1;
-    auto home = send(Step::prepare, 0, 1, false);
-    home.sends.front().step = Step::prepare_home;
-    return home;
+    if (key_parts_ > 1) prepares_next_ = 1;
+    return prepare_large(0, false);
   }
   // Without locks at their homes, two transactions could each insert into the other's range.
   const size_t first = (writes_ && has_ranges()) || (queues_ && key_parts_ >= kPrepareHomeParts) ? 0 : 1;
   auto next = send(Step::prepare, first, key_parts_, key_parts_ - first > 1);
   if (first == 0) next.sends.front().step = Step::prepare_home;
+  return next;
+}
+
+Next Coordinator::prepare_large(size_t part, bool holds_locks) {
+  auto next = send(Step::prepare, part, part + 1, holds_locks);
+  if (part == 0) next.sends.front().step = Step::prepare_home;
   return next;
 }
 
@@ -179,7 +193,8 @@ bool Coordinator::needs_second_round() const {
 Next Coordinator::round_ended() {
   // A failed check stands on its own. Any other failure counts only if all checks hold.
   if (error_ && (!failure_ || !*failure_)) return end(base::fail(*error_));
-  if (std::exchange(prepares_rest_, false) && (!failure_ || !*failure_)) return send(Step::prepare, 1, 2, true);
+  if (const auto index = std::exchange(prepares_next_, std::nullopt); index && (!failure_ || !*failure_))
+    return prepare_large(*index, true);
   if (!failure_ && step_ == Step::prepare && !writes_) return send(Step::read_locked, 0, 1, true);
   if (!failure_ && step_ == Step::read && needs_second_round()) return send(Step::read_again, 0, key_parts_, false);
   if (has_ranges() && step_ != Step::check_ranges && step_ != Step::commit && (!failure_ || !*failure_))

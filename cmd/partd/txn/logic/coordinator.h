@@ -11,6 +11,9 @@
 // A read-only transaction checks its ranges last. A queueing one (evaluate.h) with kPrepareHomeParts or more parts
 // also prepares its home. Otherwise a later transaction could lock the home's keys and then have to yield.
 //
+// A large transaction locks its guards (is_guard()) last and unlocks them first, so that they are locked no longer than
+// in a small one. If its home key is a guard, the decision checks it, and it is prepared only for range checks.
+//
 // The caller performs each Send and passes its result to replied(). Steps at the home (`at_home`) must run in the epoch
 // in which the attempt began, and are never forwarded.
 //
@@ -22,6 +25,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -65,13 +69,18 @@ struct Next {
   bool retry = false;  // `answer` is the reason
 };
 
+// True if the operations on one key only check its value. Such a key may be the record of a client's lock, which the
+// client must be able to renew while the transaction runs.
+bool is_guard(std::span<const model::TxnOp> ops);
+
 class Coordinator {
  public:
   struct Options {
-    bool resent = false;     // the client may have sent it before
-    uint32_t conflicts = 0;  // of earlier attempts
-    bool may_queue = false;  // if it only writes
-    bool partial = false;    // it has only gets, and skips the keys that change
+    bool resent = false;         // the client may have sent it before
+    uint32_t conflicts = 0;      // of earlier attempts
+    bool may_queue = false;      // if it only writes
+    bool partial = false;        // it has only gets, and skips the keys that change
+    bool home_is_guard = false;  // of a large transaction
   };
   // `parts`: the indexes in `ops` for each partition, ascending. The first part is the home. Range checks are in
   // parts of their own, after all others.
@@ -96,6 +105,7 @@ class Coordinator {
  private:
   Next send(Step step, size_t first, size_t end, bool holds_locks);
   Next prepare_or_commit();
+  Next prepare_large(size_t part, bool holds_locks);
   void note_failure(size_t part, const base::Result<model::TxnPartReply>& reply);
   void keep(size_t part, model::TxnPartReply reply);
   void compare_stamps(size_t part, const std::vector<model::Version>& stamps);
@@ -111,7 +121,7 @@ class Coordinator {
   std::vector<std::vector<uint32_t>> parts_;
   Options options_;
   bool writes_ = false, queues_ = false, large_ = false;
-  bool prepares_rest_ = false;  // after the home
+  std::optional<size_t> prepares_next_;  // a part of a large transaction
   Step step_ = Step::read;
   size_t awaited_ = 0, key_parts_ = 0, read_bytes_ = 0;
   std::vector<model::TxnPartReply> replies_;  // by part

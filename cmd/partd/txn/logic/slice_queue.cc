@@ -11,11 +11,14 @@ namespace cantle::proto::txn {
 
 using base::Code;
 
-void SliceQueue::add_chunk(uint32_t count) {
-  unsent_.push_back({unsent_.size(), unsent_.empty() ? 0 : unsent_.back().offset + unsent_.back().end, 0, count});
+void SliceQueue::add_chunk(uint32_t count, bool guard) {
+  const Slice whole{.chunk = unsent_.size() + guards_.size(), .offset = operations_, .end = count, .guard = guard};
+  (guard ? guards_ : unsent_).push_back(whole);
+  operations_ += count;
 }
 
 std::optional<Slice> SliceQueue::next() {
+  if (unsent_.empty() && awaited_ == 0) unsent_.swap(guards_);
   if (paused_ || unsent_.empty() || stopped() || awaited_ >= kSlicesAtOnce) return std::nullopt;
   paused_ = true;
   const auto slice = unsent_.front();
@@ -26,7 +29,7 @@ std::optional<Slice> SliceQueue::next() {
 void SliceQueue::replied(Slice slice, base::Result<model::TxnPartReply> reply, base::Instant now) {
   awaited_--;
   if (!reply) return refused(slice, std::move(reply.error()), now);
-  std::ranges::move(reply->locks, std::back_inserter(locks_));
+  std::ranges::move(reply->locks, std::inserter(locks_, slice.guard ? locks_.begin() : locks_.end()));
   auto& result = reply->result;
   const auto first = slice.offset + slice.begin;
   if (!result.committed) {

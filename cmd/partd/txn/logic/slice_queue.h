@@ -23,11 +23,13 @@ struct Slice {
   uint32_t begin = 0, end = 0;  // within the chunk
   uint32_t middle = 0;          // where it can be divided between two keys; 0: nowhere
   std::optional<base::Instant> refused_at{};
+  bool guard = false;
 };
 
 class SliceQueue {
  public:
-  void add_chunk(uint32_t count);
+  // Guards are sent once all other slices have their replies, and their locks are listed first.
+  void add_chunk(uint32_t count, bool guard = false);
   // The caller divides the slice among partitions, calls sent(), and later replied() for each request.
   // The queue pauses until resume(), because several slices in one turn of the loop could delay heartbeats.
   std::optional<Slice> next();
@@ -36,7 +38,7 @@ class SliceQueue {
   void replied(Slice slice, base::Result<model::TxnPartReply> reply, base::Instant now);
   void fail(base::Error error);
 
-  bool done() const { return !paused_ && awaited_ == 0 && (unsent_.empty() || stopped()); }
+  bool done() const { return !paused_ && awaited_ == 0 && ((unsent_.empty() && guards_.empty()) || stopped()); }
   base::Result<model::TxnPartReply> take_reply();
   // The locks that take_reply() has not returned, because it failed.
   std::vector<model::TxnKey> take_locks() { return std::exchange(locks_, {}); }
@@ -45,7 +47,8 @@ class SliceQueue {
   bool stopped() const { return error_ || failed_check_; }
   void refused(Slice slice, base::Error error, base::Instant now);
 
-  std::deque<Slice> unsent_;
+  std::deque<Slice> unsent_, guards_;
+  uint32_t operations_ = 0;
   bool paused_ = false;
   size_t awaited_ = 0, read_bytes_ = 0;
   std::vector<model::TxnKey> locks_;
