@@ -172,6 +172,7 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   auto* drop = verbs.add(table, "drop", "Drop a table and all its records", f.drop, zkctl::table_drop);
   drop->add_option("name", f.drop.name, "Table")->required();
   drop->add_flag("--accept-loss", f.drop.accept_loss, "Confirm that all records in the table will be deleted");
+  drop->add_flag("--force", f.drop.force, "Drop it even if other tables may lose writes of committed transactions");
   add_timeout(drop, f.drop.timeout);
   drop->footer("example: zkctl table drop orders --accept-loss");
 }

@@ -657,7 +657,7 @@ base::Result<int> table_drop(Tool& tool, const TableDropFlags& flags) {
   TRY_ASSIGN(const auto table, tool.table(flags.name));
   if (!flags.accept_loss)
     return fail(daemon::unsafe("dropping " + flags.name + " deletes all its records", "--accept-loss"));
-  const auto drained_until = drain_transactions(tool, flags.name);
+  TRY_ASSIGN(const auto drained_until, finish_transactions(tool, flags.name, timeout, flags.force));
   client::ChangeSpec spec;
   spec.table = flags.name;
   spec.operations = {model::ops::DropTable{true}};

@@ -1,7 +1,10 @@
 #include "cmd/zkctl/txn_drain.h"
 
+#include <algorithm>
 #include <cstdio>
 #include <set>
+#include <utility>
+#include <vector>
 
 #include "cmd/zkctl/poll.h"
 #include "lib/base/printable.h"
@@ -15,42 +18,90 @@ namespace {
 
 constexpr base::Duration kDrainWait = std::chrono::seconds(5), kDrainCall = std::chrono::seconds(1);
 
-// Every server must answer, because any of them can become a leader. Each partition needs the answer of its leader,
-// because a follower may lack a committed decision.
-base::Result<bool> drain_once(Tool& tool, const model::Metadata& map, const std::set<model::ServerId>& servers) {
-  bool finished = true;
-  std::set<model::PartitionId> led;
-  for (const auto& server : servers) {
-    const auto bytes = tool.ask(server, "txn.drain", wire::encode(model::TxnDrainRequest{map.name}), kDrainCall);
-    const auto reply = bytes ? wire::decode<model::TxnDrainReply>(*bytes) : base::fail(bytes.error());
-    if (!reply && reply.error().code == base::Code::denied) return base::fail(reply.error());
-    finished = finished && reply && reply->unfinished == 0;
-    if (reply) led.insert(reply->led.begin(), reply->led.end());
+// One round of txn.drain. Every live server of the table has an entry in `replies`.
+struct DrainSurvey {
+  client::MdClient::MapPtr map;
+  std::map<model::ServerId, base::Result<model::TxnDrainReply>> replies{};
+  std::set<model::PartitionId> led{};
+  std::vector<model::ServerId> silent{};
+};
+
+// The locks on other servers reveal a transaction even if its home partition does not answer.
+base::Result<DrainSurvey> survey_drain(Tool& tool, client::MdClient::MapPtr map, bool all_servers) {
+  TRY_ASSIGN(const auto nodes, tool.nodes());
+  std::set<model::ServerId> holders;
+  for (const auto& partition : map->partitions)
+    for (const auto& a : partition.assignments) holders.insert(a.server);
+  DrainSurvey survey{std::move(map)};
+  {
+    Poll poll(tool, all_servers ? kDrainWait : kDrainCall);
+    for (const auto& [id, node] : nodes)
+      if (node.live() && node.active->role == coord::Role::partd && (all_servers || holders.contains(id)))
+        poll.ask(node, "txn.drain", wire::encode(model::TxnDrainRequest{survey.map->name}), survey.replies);
+    poll.wait();
   }
-  for (const auto& partition : map.partitions) finished = finished && led.contains(partition.id);
-  return finished;
+  for (const auto& [id, reply] : survey.replies) {
+    if (!reply && reply.error().code == base::Code::denied) return base::fail(reply.error());
+    if (reply)
+      survey.led.insert(reply->led.begin(), reply->led.end());
+    else
+      survey.silent.push_back(id);
+  }
+  return survey;
 }
 
-base::Instant wait_for_transactions(Tool& tool, const std::string& table) {
-  constexpr base::Instant kForever{base::Duration::max()};
-  if (const auto cluster = tool.cluster(); cluster && cluster->format < model::kTxnFormat) return kForever;
-  const auto map = tool.map(table, kDrainWait);
-  if (map && (*map)->replication != model::Replication::quorum) return kForever;
-  const auto nodes = tool.nodes();
-  if (!map || !nodes) return {};
-  std::set<model::ServerId> servers;
-  for (const auto& partition : (*map)->partitions)
+// Every live server of the table must answer, because any of them can become a leader. Each partition needs the answer
+// of its leader, because a follower may lack a committed decision.
+bool is_drained(const DrainSurvey& survey) {
+  for (const auto& partition : survey.map->partitions) {
+    if (!survey.led.contains(partition.id)) return false;
     for (const auto& a : partition.assignments)
-      if (const auto node = nodes->find(a.server); node != nodes->end() && node->second.live())
-        servers.insert(a.server);
-  const auto deadline = tool.loop().refresh_now() + kDrainWait;
-  for (auto now = tool.loop().now(); !servers.empty() && now < deadline; now = tool.loop().refresh_now()) {
-    const auto finished = drain_once(tool, **map, servers);
-    if (!finished) return now;  // denied; the drop probably is too, so any warning can wait
-    if (*finished) return now + model::kTxnDrainTime;
-    tool.pause(std::chrono::milliseconds(50));
+      if (const auto reply = survey.replies.find(a.server);
+          reply != survey.replies.end() && (!reply->second || reply->second->unfinished != 0))
+        return false;
   }
-  return {};
+  return true;
+}
+
+bool has_live_majority(const DrainSurvey& survey, const model::Partition& partition) {
+  size_t voters = 0, live = 0;
+  for (const auto& a : partition.assignments) {
+    if (!model::answers_reads(a.state)) continue;
+    voters++;
+    live += survey.replies.count(a.server);
+  }
+  return live > voters / 2;
+}
+
+// Whether another table may need a decision in this one. It needs a survey of all servers. If a partition has lost its
+// majority, its remaining replicas are trusted, because dropping the table is a way to release undecided locks.
+bool needs_decisions(const DrainSurvey& survey) {
+  std::set<model::AttemptId> decided, locked;
+  for (const auto& [id, reply] : survey.replies) {
+    if (!reply) continue;
+    if (reply->unlisted != 0) return true;
+    for (const auto& one : reply->at_risk)
+      if (one.lock.table != survey.map->name) (one.committed ? decided : locked).insert(one.attempt);
+  }
+  bool unconfirmed = false, lost_majority = false;
+  const auto is_live = [&](const model::Assignment& a) { return survey.replies.contains(a.server); };
+  for (const auto& partition : survey.map->partitions) {
+    if (survey.led.contains(partition.id)) continue;
+    if (!locked.empty() && std::ranges::none_of(partition.assignments, is_live)) return true;
+    (has_live_majority(survey, partition) ? unconfirmed : lost_majority) = true;
+  }
+  if (unconfirmed && (!locked.empty() || !survey.silent.empty())) return true;
+  // Without a majority, a decision stays after its locks are gone.
+  return std::ranges::any_of(decided, [&](const model::AttemptId& attempt) {
+    return !lost_majority || !survey.silent.empty() || locked.contains(attempt);
+  });
+}
+
+base::Error drop_refusal(const DrainSurvey& survey) {
+  return {base::Code::unavailable,
+          "table " + survey.map->name + " was not dropped, because its transactions may be unfinished in other tables" +
+              (survey.silent.empty() ? "" : " (no answer from " + join(survey.silent, ", ") + ")") +
+              "; check zkctl status and retry, or add --force to lose their remaining writes"};
 }
 
 void warn_not_drained(const std::string& table) {
@@ -60,20 +111,11 @@ void warn_not_drained(const std::string& table) {
                table.c_str());
 }
 
-// Asks all servers, because the locks in other tables name a transaction even if its home partition is down.
-void name_transactions(Tool& tool, const std::string& table) {
-  const auto nodes = tool.nodes();
-  if (!nodes) return;
-  std::map<model::ServerId, base::Result<model::TxnDrainReply>> replies;
-  Poll poll(tool, kDrainWait);
-  for (const auto& [id, node] : *nodes)
-    if (node.live() && node.active->role == coord::Role::partd)
-      poll.ask(node, "txn.drain", wire::encode(model::TxnDrainRequest{table}), replies);
-  poll.wait();
+void name_transactions(Tool& tool, const DrainSurvey& survey) {
   LockNames names(tool);
   std::map<model::AttemptId, std::set<std::string>> locks;
   std::set<model::AttemptId> committed;
-  for (const auto& [id, reply] : replies) {
+  for (const auto& [id, reply] : survey.replies) {
     if (!reply) continue;
     for (const auto& one : reply->at_risk) {
       locks[one.attempt].insert(names.describe(one.lock));
@@ -91,12 +133,38 @@ void name_transactions(Tool& tool, const std::string& table) {
 
 }  // namespace
 
+base::Result<base::Instant> finish_transactions(Tool& tool, const std::string& table, base::Duration timeout,
+                                                bool force) {
+  constexpr base::Instant kForever{base::Duration::max()};
+  if (const auto cluster = tool.cluster(); cluster && cluster->format < model::kTxnFormat) return kForever;
+  const auto began = tool.loop().refresh_now();
+  for (bool all_servers = false;;) {
+    TRY_ASSIGN(auto map, tool.map(table, timeout));
+    if (map->replication != model::Replication::quorum) return kForever;
+    const auto asked = tool.loop().refresh_now();
+    const auto survey = survey_drain(tool, std::move(map), all_servers);
+    // The drop is probably denied too, so any warning can wait.
+    if (!survey && survey.error().code == base::Code::denied) return asked;
+    if (!survey) return base::fail(survey.error());
+    if (is_drained(*survey)) return asked + model::kTxnDrainTime;
+    const auto now = tool.loop().refresh_now();
+    if (all_servers && (force || !needs_decisions(*survey))) {
+      warn_not_drained(table);
+      name_transactions(tool, *survey);
+      return base::Instant{};
+    }
+    if (all_servers && now - began >= timeout) return base::fail(drop_refusal(*survey));
+    all_servers = all_servers || survey->replies.empty() || now - began >= std::min(timeout, kDrainWait);
+    // A server visits all its locks for each answer, and needs time to resolve them too.
+    tool.loop().run_for(std::clamp<base::Duration>(2 * (now - asked), std::chrono::milliseconds(50), kDrainCall),
+                        [] { return false; });
+  }
+}
+
 base::Instant drain_transactions(Tool& tool, const std::string& table) {
-  const auto until = wait_for_transactions(tool, table);
-  if (until != base::Instant{}) return until;
-  warn_not_drained(table);
-  name_transactions(tool, table);
-  return until;
+  const auto until = finish_transactions(tool, table, kDrainWait, true);
+  if (!until) warn_not_drained(table);
+  return until.value_or(base::Instant{});
 }
 
 bool confirm_drained(Tool& tool, const std::string& table, base::Instant drained_until) {

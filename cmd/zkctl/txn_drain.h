@@ -10,11 +10,15 @@
 
 namespace cantle::zkctl {
 
-// Waits a few seconds at most. Returns the time until which the table has no unfinished transaction. If that cannot be
-// confirmed, it prints a warning that names the transactions, and returns Instant{}.
+// Returns the time until which the table has no unfinished transaction. Fails if other tables may still need a decision
+// in it after `timeout`. If no server shows such a need, or with `force`, it waits only a few seconds, prints a
+// warning that names the transactions, and returns Instant{}.
+base::Result<base::Instant> finish_transactions(Tool& tool, const std::string& table, base::Duration timeout,
+                                                bool force);
+// The same with `force`.
 base::Instant drain_transactions(Tool& tool, const std::string& table);
 
-// Call it after the drop. If `drained_until` has passed, returns false, and warns unless drain_transactions() did.
+// Call it after the drop. If `drained_until` has passed, returns false, and warns unless finish_transactions() did.
 bool confirm_drained(Tool& tool, const std::string& table, base::Instant drained_until);
 
 // Describes locked keys as users know them, which depends on each table's keyspace.

@@ -73,8 +73,8 @@ struct TableSetFlags {
   bool fallback = false;
 };
 struct TableDropFlags {
-  std::string name, timeout = "15s";
-  bool accept_loss = false;
+  std::string name, timeout = "60s";
+  bool accept_loss = false, force = false;
 };
 struct NodeFlags {
   std::string id, timeout = "15s";
