@@ -14,6 +14,7 @@
 #include "lib/base/backoff.h"
 #include "lib/base/random.h"
 #include "lib/client/txn/reads.h"
+#include "lib/model/messages/large_txn.h"
 #include "lib/model/space/point.h"
 
 namespace cantle {
@@ -193,7 +194,7 @@ void Transaction::append(std::string table, Key key, std::string bytes, std::opt
 Status Client::transact(const std::function<Status(Transaction&)>& body, const TxnOptions& options) {
   using Clock = std::chrono::steady_clock;
   const auto time_limit = api::to_internal(options.timeout.value_or(timeout()));
-  const auto deadline = Clock::now() + time_limit;
+  const auto began = Clock::now();
   std::shared_ptr<client::TxnReads> reads;
   for (uint64_t runs = 1;; ++runs) {
     const auto started = Clock::now();
@@ -218,12 +219,16 @@ Status Client::transact(const std::function<Status(Transaction&)>& body, const T
     }
 
     const auto now = Clock::now();
+    const bool large = reads->is_large();
+    const auto deadline =
+        began + (large && !options.timeout ? std::max(time_limit, model::kLargeTxnTimeout) : time_limit);
     if (now >= deadline)
       return api::to_public({base::Code::unavailable,
                              "the transaction conflicted with other writes until its timeout (" + std::to_string(runs) +
-                                 " runs); nothing was applied" + starvation_hint(now - started)});
+                                 " runs); nothing was applied" + (large ? "" : starvation_hint(now - started))});
     // A run that reserves waits at the servers instead. If conflicts continue, reserving has no effect.
-    if (runs < client::kConflictsBeforeReserving || runs >= client::kConflictsBeforeReserving + kUnpausedRuns)
+    if ((!large && runs < client::kConflictsBeforeReserving) ||
+        runs >= client::kConflictsBeforeReserving + kUnpausedRuns)
       std::this_thread::sleep_until(std::min(deadline, now + pause_after_conflict(now - started, runs, time_limit)));
   }
 }

@@ -150,6 +150,31 @@ TEST_F(Api, runs_transactions_across_tables) {
   EXPECT_EQ(code(client.txn({TxnOp::get("missing", "k")})), ErrorCode::no_such_table);
 }
 
+TEST_F(Api, one_writer_does_not_starve_a_large_transaction) {
+  std::vector<std::vector<Key>> batches(3);
+  for (size_t i = 0; i < 12000; ++i) batches[i / 4000].emplace_back("many/" + std::to_string(i));
+  const std::jthread writer([&](const std::stop_token& stop) {
+    for (; !stop.stop_requested(); std::this_thread::sleep_for(10ms))
+      EXPECT_TRUE(client.increment("ledger", "many/11000"));
+  });
+  for (const std::string ending : {"slow write", "check", "failed check", "read"}) {
+    int runs = 0;
+    const auto body = [&](Transaction& txn) -> Status {
+      for (const auto& keys : batches) txn.get_many("ledger", keys).value();
+      if (++runs == 1) client.increment("ledger", "many/11000").value();
+      if (runs > 1 && ending == "slow write") std::this_thread::sleep_for(5s);  // longer than a reservation
+      if (ending.ends_with("check"))
+        txn.check(TxnOp::check("ledger", ending == "check" ? "many/none" : "many/result", Expect::absent()));
+      if (ending != "read") txn.put("ledger", "many/result", ending);
+      return std::monostate();
+    };
+    const auto expected = ending == "failed check" ? std::optional(ErrorCode::condition_failed) : std::nullopt;
+    EXPECT_EQ(code(client.transact(body)), expected) << ending;
+    EXPECT_GE(runs, 2) << ending;
+  }
+  EXPECT_EQ(client.get("ledger", "many/result")->value, "check");
+}
+
 TEST_F(Api, a_transaction_reads_its_own_writes) {
   client.put("ledger", "own/n", "5").value();
   client.put("ledger", "own/gone", "x").value();

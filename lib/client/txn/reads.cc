@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "lib/base/retryable.h"
+#include "lib/client/txn/read_pieces.h"
+#include "lib/client/txn/renewer.h"
 #include "lib/coord/format_survey.h"
 #include "lib/io/loop.h"
 #include "lib/model/map/table_config.h"
@@ -36,27 +38,45 @@ void TxnReads::get(const TxnBuilder& gets, const Done<std::vector<model::TxnValu
 
 void TxnReads::fetch(const TxnBuilder& gets, bool must_reserve, const Done<base::Nothing>& done) {
   if (gets.ops.empty()) return done(base::ok());
-  const auto keep = [self = shared_from_this(), ops = gets.ops, done](base::Result<model::TxnReply> reply) {
+  const auto keep = [self = shared_from_this(), ops = gets.ops, must_reserve,
+                     done](base::Result<model::TxnReply> reply) {
     if (!reply) return done(base::fail(reply.error()));
     if (reply->values.size() != ops.size()) return done(base::fail(base::Code::malformed, "incomplete read"));
-    ++self->requests_;
+    if (!must_reserve) ++self->requests_;  // otherwise each piece counts
     for (size_t i = 0; i < ops.size(); ++i)
       self->keys_[{ops[i].table, ops[i].key, ops[i].head}].state = std::move(reply->values[i]);
     done(base::ok());
   };
   if (!must_reserve) return send(gets, true, keep);
-  client_.txn(gets.ops, {.timeout = timeout_, .reservation = contention_.for_read(client_.loop().wall_ms())}, keep);
+  const auto send_piece = [self = shared_from_this()](std::vector<model::TxnOp> piece,
+                                                      const Done<model::TxnReply>& then) {
+    self->reserve({std::move(piece)}, [self, then](base::Result<model::TxnReply> reply) {
+      if (reply) ++self->requests_;
+      then(std::move(reply));
+    });
+  };
+  read_in_pieces(gets.ops, send_piece, keep);
+}
+
+void TxnReads::reserve(const TxnBuilder& reads, const Done<model::TxnReply>& done) {
+  const TxnOptions options{.timeout = timeout_,
+                           .dimensions = reads.dimensions,
+                           .reservation = contention_.for_read(client_.loop().wall_ms())};
+  if (!renewer_) return client_.txn(reads.ops, options, done);
+  client_.txn(reads.ops, options, [renewer = renewer_, ops = reads.ops, done](base::Result<model::TxnReply> reply) {
+    if (reply) renewer->add(ops);
+    done(std::move(reply));
+  });
 }
 
 // Reserving needs the writer role; a reader goes on without.
 void TxnReads::send(TxnBuilder txn, bool hold, const Done<model::TxnReply>& done) {
-  const auto now = client_.loop().wall_ms();
   const TxnOptions options{.timeout = timeout_,
                            .dimensions = txn.dimensions,
-                           .reservation = hold ? contention_.for_read(now) : contention_.for_commit(now),
+                           .reservation = contention_.for_commit(client_.loop().wall_ms()),
                            .timeout_is_default = timeout_is_default_};
   if (!hold || !options.reservation) return client_.txn(std::move(txn.ops), options, done);
-  client_.txn(txn.ops, options, [self = shared_from_this(), txn, done](base::Result<model::TxnReply> reply) {
+  reserve(txn, [self = shared_from_this(), txn, done](base::Result<model::TxnReply> reply) {
     if (reply || reply.error().code != base::Code::denied) return done(std::move(reply));
     self->client_.txn(txn.ops, {.timeout = self->timeout_, .dimensions = txn.dimensions}, done);
   });
@@ -103,6 +123,7 @@ base::Status TxnReads::add_page(const model::ScanRequest& request, model::ScanRe
     return base::fail(base::Code::too_large, "the transaction's scans exceed " + std::to_string(model::kTxnKeysMax) +
                                                  " pages; scan fewer ranges or partitions");
   ranges_.push_back({.op = model::TxnOpKind::unchanged, .table = request.table, .stamp = page.stamp});
+  if (renewer_ && request.reservation) renewer_->add({ranges_.back()});
   for (auto& record : page.records) {
     scan_bytes_ += record.key.size() + record.value.size() + kScannedRecordOverhead;
     result.page.records.push_back(std::move(record));
@@ -134,12 +155,26 @@ void TxnReads::finish(const TxnBuilder& txn, bool hold, const Done<Verdict>& don
   // One request of gets is consistent by itself, but a scan page is not.
   if (all.ops.empty() || (txn.ops.empty() && requests_ <= 1 && ranges_.empty() && (hold || !contention_.reserves())))
     return done(Verdict(model::TxnReply{.committed = true}));
-  auto held = hold && contention_.reserves() ? all.ops : std::vector<model::TxnOp>();
-  send(std::move(all), hold,
-       [self = shared_from_this(), own = txn.ops.size(), hold, held, done](base::Result<model::TxnReply> reply) {
-         if (!hold || !reply || !reply->committed) self->release(held);
-         reply ? self->conclude(std::move(*reply), own, done) : done(base::fail(reply.error()));
-       });
+  const auto fits = model::check_txn(all.ops);
+  const bool large = !fits && fits.error().code == base::Code::too_large;
+  large_ = large_ || large;
+  auto held = hold && contention_.reserves() && !large ? all.ops : std::vector<model::TxnOp>();
+  const auto answered = [self = shared_from_this(), own = txn.ops.size(), hold, held,
+                         done](base::Result<model::TxnReply> reply) {
+    if (!hold || !reply || !reply->committed) self->release(held);
+    reply ? self->conclude(std::move(*reply), own, done) : done(base::fail(reply.error()));
+  };
+  if (large && txn.ops.empty()) return check_large(std::move(all.ops), answered);
+  if (renewer_ && !hold) renewer_->stop();
+  send(std::move(all), hold, answered);
+}
+
+void TxnReads::check_large(std::vector<model::TxnOp> ops, const Done<model::TxnReply>& done) {
+  const auto send_piece = [self = shared_from_this()](std::vector<model::TxnOp> piece,
+                                                      const Done<model::TxnReply>& then) {
+    self->client_.txn(std::move(piece), {.timeout = self->timeout_}, then);
+  };
+  check_in_pieces(std::move(ops), send_piece, done);
 }
 
 void TxnReads::conclude(model::TxnReply reply, size_t own_ops, const Done<Verdict>& done) {
@@ -157,6 +192,7 @@ void TxnReads::conclude(model::TxnReply reply, size_t own_ops, const Done<Verdic
 
 // A request ends the reservations only on the partitions that it names.
 void TxnReads::release(std::vector<model::TxnOp> reads) {
+  if (renewer_) return std::exchange(renewer_, nullptr)->release();
   for (const auto& [name, read] : keys_)
     if (!read.used) reads.push_back({.table = std::get<0>(name), .key = std::get<1>(name), .head = 0});
   if (contention_.reserves() && !reads.empty())
@@ -165,6 +201,11 @@ void TxnReads::release(std::vector<model::TxnOp> reads) {
 
 void TxnReads::next_run() {
   contention_.conflict(client_.loop().wall_ms(), client_.loop().random());
+  if (large_) {
+    contention_.conflicts = std::max(contention_.conflicts, kConflictsBeforeReserving);
+    contention_.last_run_ms = model::kReservationMaxMs;  // selects the longest hold
+    renewer_ = std::make_shared<Renewer>(client_, timeout_, contention_);
+  }
   expected_.clear();
   for (const auto& [name, read] : keys_)
     if (read.used && contention_.reserves())

@@ -1,5 +1,5 @@
 // TxnReads: the reads of a read-then-write transaction, and a commit that depends on them. After repeated conflicts it
-// reserves what it reads.
+// reserves what it reads. A large one, whose commit exceeds one request, does so after its first conflict.
 //
 //   auto txn = std::make_shared<TxnReads>(client, timeout);
 //   txn->get({gets}, ...);  txn->scan(range, ...);  txn->commit({writes}, ...);   // after a conflict, read again
@@ -21,6 +21,8 @@
 namespace cantle::client {
 
 constexpr size_t kTxnScanBytesMax = size_t{64} << 20;
+
+class Renewer;
 
 class TxnReads : public std::enable_shared_from_this<TxnReads> {
  public:
@@ -47,6 +49,7 @@ class TxnReads : public std::enable_shared_from_this<TxnReads> {
 
   std::vector<model::TxnOp> checks() const;
   const Contention& contention() const { return contention_; }
+  bool is_large() const { return large_; }  // known once a run has tried to commit
 
  private:
   using Name = std::tuple<std::string, std::string, std::optional<uint32_t>>;  // table, key and head
@@ -56,11 +59,13 @@ class TxnReads : public std::enable_shared_from_this<TxnReads> {
   };
 
   void fetch(const TxnBuilder& gets, bool must_reserve, const Done<base::Nothing>& done);
+  void reserve(const TxnBuilder& reads, const Done<model::TxnReply>& done);
   void send(TxnBuilder txn, bool hold, const Done<model::TxnReply>& done);
   void scan_pages(const model::ScanRequest& request, const std::shared_ptr<TxnScanResult>& result,
                   const Done<TxnScanResult>& done);
   base::Status add_page(const model::ScanRequest& request, model::ScanReply page, TxnScanResult& result);
   void finish(const TxnBuilder& txn, bool hold, const Done<Verdict>& done);
+  void check_large(std::vector<model::TxnOp> ops, const Done<model::TxnReply>& done);
   void conclude(model::TxnReply reply, size_t own_ops, const Done<Verdict>& done);
   void release(std::vector<model::TxnOp> reads);
   void next_run();
@@ -68,11 +73,12 @@ class TxnReads : public std::enable_shared_from_this<TxnReads> {
   Client& client_;
   const base::Duration timeout_;
   const size_t scan_bytes_max_;
-  bool timeout_is_default_ = false;
+  bool timeout_is_default_ = false, large_ = false;
+  std::shared_ptr<Renewer> renewer_;  // while a large run reserves
   Contention contention_;
   std::map<Name, Read> keys_;
   std::vector<model::TxnOp> ranges_;    // a check for each page
-  std::vector<model::TxnOp> expected_;  // the previous run's gets, to reserve in one request
+  std::vector<model::TxnOp> expected_;  // the previous run's gets, to reserve together
   size_t requests_ = 0, scan_bytes_ = 0;
 };
 
