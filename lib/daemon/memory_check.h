@@ -12,7 +12,8 @@
 namespace cantle::daemon {
 
 // The limit is `ulimit -m`, or three quarters of the host's or cgroup's memory if that is less. Reads /proc.
-inline base::Status check_memory_use(const std::string& advice) {
+// `planned` bytes are about to be allocated.
+inline base::Status check_memory_use(const std::string& advice, size_t planned = 0) {
   static const uint64_t limit = [] {
     rlimit resident{RLIM_INFINITY, RLIM_INFINITY};
     ::getrlimit(RLIMIT_RSS, &resident);
@@ -22,7 +23,7 @@ inline base::Status check_memory_use(const std::string& advice) {
     return least;
   }();
   size_t used = 0;
-  if (uv_resident_set_memory(&used) != 0 || used <= limit) return base::ok();
+  if (uv_resident_set_memory(&used) != 0 || used + planned <= limit) return base::ok();
   return base::fail(base::Code::too_large,
                     "the input needs more than " + std::to_string(limit >> 20) + " MiB of memory; " + advice);
 }

@@ -72,7 +72,8 @@ base::Status Database::load(rdb::RecordReader& key) {
   TRY(with_view([&](View& view) {
     return key.read_value([&](const rdb::Item& item) {
       if (appended) appended = append_item(view, loaded.value, item);
-      return base::ok();
+      store_->memory.add(rdb::bytes_of(item));
+      return store_->memory.status();
     });
   }));
   if (!appended) set_placeholder(record.text, appended.error().text);
@@ -123,7 +124,8 @@ base::Status Database::execute(const Command& command, const Args& args, const S
 
 void Database::transfer(const std::string& name, Database& target, const std::string& new_name, Transfer how) {
   auto &from = entry(name), &to = target.entry(new_name);
-  if (is_present(from.value) && (how == Transfer::copy_over || !is_present(to.value)))
+  const bool applies = is_present(from.value) && (how == Transfer::copy_over || !is_present(to.value));
+  if (applies && (how == Transfer::move || store_->memory.add(0, memory_of(from.value))))
     to = how == Transfer::move ? std::exchange(from, {}) : Entry{copy_value(from.value), from.expiry};
   if (!placeholder_reason(to).empty()) target.had_placeholders_ = true;
   erase_if_absent(name);
@@ -174,6 +176,7 @@ base::Status Database::with_view(const std::function<base::Status(View&)>& body,
   } catch (const RunStopped&) {  // the workspace has the reason
   }
   if (keys != nullptr) workspace.slots.swap(*keys);
+  store_->use_memory(workspace.memory());
   if (const auto& stop = workspace.stopped()) return base::fail(stop->error);
   return status;
 }

@@ -1,9 +1,12 @@
 // EmptyStore: a table without records or deadlines, for commands whose keys are all in their Workspace.
 #pragma once
 
+#include <algorithm>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "cmd/respgate/replay/memory_meter.h"
 #include "cmd/respgate/tree/page_cache.h"
 #include "cmd/respgate/txn/store.h"
 #include "lib/redis/keys.h"
@@ -45,13 +48,20 @@ class EmptyStore final : public Store {
     return std::vector<base::Status>(key_sets.size());
   }
   base::Result<base::Duration> pause() override { return base::Duration(0); }
-  bool use_memory(size_t) override { return true; }
-  base::Status wait_for_memory() override { return base::ok(); }
+  bool use_memory(size_t bytes) override {
+    return memory.add(bytes - std::min(bytes, std::exchange(run_bytes_, bytes)));
+  }
+  base::Status wait_for_memory() override {
+    run_bytes_ = 0;
+    return base::ok();
+  }
 
   int64_t time_ms = 0;
+  MemoryMeter memory;
 
  private:
   const std::string table_ = "replay";
+  size_t run_bytes_ = 0;  // as last reported
   PageCache cache_;
   base::SeededRandom random_{1};
 };

@@ -29,6 +29,7 @@ class Replayer {
   base::Status load(rdb::RecordReader& reader);
   void begin_file(int64_t created_ms);
   base::Status apply(const Args& args);
+  MemoryMeter& memory() { return store_.memory; }  // once it has failed, the data is incomplete
 
   std::optional<uint64_t> final_database(const rdb::Record& record) const;
   base::Status each_library(const VisitRecord& visit) const;

@@ -1,5 +1,7 @@
 #include "cmd/respgate/transfer/dataset.h"
 
+#include <utility>
+
 #include "cmd/respgate/rdb/aof.h"
 #include "cmd/respgate/replay/replayer.h"
 #include "lib/base/printable.h"
@@ -35,8 +37,12 @@ base::Status Dataset::load() {
   for (auto& file : files_)
     if (auto status = check(file); !status) return base::fail(std::move(status).error().wrap(file.name));
   if (!replayer_) return base::ok();
+  replayer_->memory().set_check([](size_t planned) {
+    return daemon::check_memory_use("run BGREWRITEAOF first, or import from the server's URL", planned);
+  });
   for (const auto& file : files_)
     if (auto status = replay_file(file); !status) return base::fail(std::move(status).error().wrap(file.name));
+  replayer_->memory().set_check(nullptr);  // from here on, stopping would leave a partial import
   return base::ok();
 }
 
@@ -75,29 +81,30 @@ base::Status Dataset::check(File& file) {
 
 base::Status Dataset::replay_file(const File& file) {
   rdb::FileReader snapshot(daemon::decompressed(file.bytes->read()));
-  auto check_memory = [&snapshot, next = uint64_t{0}]() mutable -> base::Status {
-    constexpr uint64_t kBytesPerCheck = uint64_t{1} << 20;
-    if (snapshot.input().offset() < next) return base::ok();
-    next = snapshot.input().offset() + kBytesPerCheck;
-    return daemon::check_memory_use("run BGREWRITEAOF first, or import from the server's URL");
+  auto check_memory = [&snapshot, &memory = replayer_->memory(), counted = uint64_t{0}]() mutable {
+    const auto offset = snapshot.input().offset();
+    memory.add(offset - std::exchange(counted, offset));
+    return memory.status();
   };
   if (file.has_snapshot) {
     TRY(each_in_snapshot(snapshot, [&](rdb::RecordReader& record) {
       show("loading", file);
+      const auto loaded = replayer_->load(record);
       const auto fits = check_memory();
-      return fits ? replayer_->load(record) : fits;
+      return fits ? loaded : fits;
     }));
   }
   replayer_->begin_file(properties_.created_ms);
   for (rdb::CommandReader log(snapshot.input());;) {
     TRY_ASSIGN(const auto command, log.next());
     if (!command || log.offset() >= file.complete_bytes) return base::ok();
-    if (const auto status = replayer_->apply(*command); !status)
+    const auto status = replayer_->apply(*command);
+    TRY(check_memory());
+    if (!status)
       return base::fail(base::Code::invalid, "cannot replay " + base::excerpt(command->front()) + " at offset " +
                                                  std::to_string(log.offset()) + ": " + status.error().text +
                                                  "; start Redis on these files and import from its URL");
     show("replaying", file);
-    TRY(check_memory());
   }
 }
 

@@ -111,6 +111,12 @@ rewrite() { old bgrewriteaof && wait_for 60 rewritten; }
   done
 }
 
+# bats test_tags=full
+@test "short commands that create large values stop at the memory limit" {
+  if grep -qa '__[at]san_init' "$(command -v respgate)"; then skip "needs a build without sanitizers"; fi
+  resp_python resp/aof_memory.py
+}
+
 @test "a stale snapshot or append-only file is not taken for the current data" {
   redis_up old --appendonly yes --dbfilename dump.rdb
   old mset balance 100 revoked 1
