@@ -5,10 +5,12 @@
 #include "cmd/partd/requests/principal.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/expiry.h"
+#include "lib/model/map/redis_guard.h"
 #include "lib/model/read_stamp.h"
 #include "lib/model/scan_filter.h"
 #include "lib/wire/client_request.h"
 #include "lib/wire/codec.h"
+#include "lib/wire/request_peek.h"
 
 namespace cantle::partd {
 
@@ -33,6 +35,7 @@ struct Scans::ScanPlan {
   model::ServerId server;
   std::string principal;
   bool tombstones = false, quorum = false;
+  bool guarded = false;          // refuse a page with an encoded Redis string
   base::WallMs as_of = 0;        // the time by which records expire
   proto::quorum::KeyRange keys;  // only its filter of user keys is set
   model::Epoch epoch;
@@ -90,6 +93,14 @@ base::Error no_states() {
 }
 
 uint32_t limited(uint32_t asked, uint32_t most) { return asked == 0 ? most : std::min(asked, most); }
+
+base::Status check_redis_page(std::string_view page) {
+  if (page.find(model::kRedisReservedPrefix) == std::string_view::npos) return base::ok();
+  TRY_ASSIGN(const auto reply, wire::decode<model::ScanReply>(page));
+  for (const auto& record : reply.records)
+    if (model::is_redis_encoded_string(record.value)) return base::fail(model::redis_scan_error(record.key));
+  return base::ok();
+}
 
 // Records are encoded straight from the store's views.
 class ScanAnswer {
@@ -223,6 +234,7 @@ void Scans::scan(std::string_view params, rpc::Responder responder, bool parked,
   }
   if (map && !map->dropped && map->replication == model::Replication::quorum) {
     plan.quorum = true;
+    plan.guarded = !r.keys_only && !r.backup.has_value() && model::is_redis_table(*map) && !wire::wants_stored(params);
     const bool has_map = parked || r.txnseq <= map->txnseq;
     return scan_quorum(std::move(plan), params, std::move(responder), has_map);
   }
@@ -430,6 +442,10 @@ void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
 void Scans::send_page(const ScanPlan& plan, const Expiry::Rows& expired, std::string page,
                       const rpc::Responder& responder) {
   const auto& request = plan.request;
+  if (const auto readable = plan.guarded ? check_redis_page(page) : base::ok(); !readable) {
+    if (plan.pin) kept_scans_.let_go(plan.kept);
+    return responder.fail(readable.error());
+  }
   // A quorum table is read without its leader at levels session and any.
   if (expired.empty() || (plan.quorum && !model::is_linearizable(request.level))) return responder.ok(page);
   // The deletes invalidate the page's stamp, so it is read again. On a full disk, nothing is deleted.

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "cmd/partd/requests/format_check.h"
+#include "cmd/partd/requests/redis_checks.h"
 #include "cmd/partd/txn/chunk_sender.h"
 #include "lib/base/backoff.h"
 #include "lib/model/expiry.h"
@@ -134,6 +135,7 @@ struct Coordinators::Request {
   base::Instant deadline{};
   base::WallMs started_ms = 0;
   uint32_t conflicts = 0;
+  bool guarded = false;            // see TxnPartRequest
   std::shared_ptr<Upload> upload;  // of a large transaction; `txn` then has only the operations on its home key
   size_t releases = 0;             // of a large transaction's locks, in progress
 };
@@ -170,6 +172,7 @@ struct Coordinators::Attempt {
     model::TxnPartRequest part;
     part.large = request->upload != nullptr;
     part.renew = request->txn.renew == true && takes_reservation(request->txn);
+    part.guarded = request->guarded;
     part.attempt = id;
     part.started_ms = request->started_ms;
     part.holds_locks = step.holds_locks;
@@ -249,6 +252,8 @@ void Coordinators::receive(std::string_view params, const rpc::Responder& respon
   if (const auto valid = (is_piece ? check_piece : check_request)(*txn, parts_.identity.format); !valid)
     return responder.fail(valid.error());
   if (waited != kWaitedForAll && waits_for_map(*txn, params, responder, waited)) return;
+  const auto guarded = check_redis_txn(*txn, params, parts_.tables);
+  if (!guarded) return responder.fail(guarded.error());
   if (const auto bound = bind_tables(*txn); !bound) return responder.fail(bound.error());
   if (load_->requests >= kTxnsMax || load_->bytes + params.size() > kTxnsBytesMax) {
     base::Error full(Code::overloaded, "too many transactions in progress (limit " + std::to_string(kTxnsMax) + " or " +
@@ -261,6 +266,7 @@ void Coordinators::receive(std::string_view params, const rpc::Responder& respon
   // Without its parameters, a request is neither forwarded nor held for a leader.
   const auto request = std::make_shared<Request>(load_, is_piece ? std::string_view() : params);
   request->upload = std::move(upload);
+  request->guarded = *guarded;
   request->responder = responder;
   // A little early, so that a server that forwarded the request still gets the answer.
   request->deadline = parts_.loop.now() + timeout_of(*txn) * 9 / 10;
