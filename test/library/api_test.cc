@@ -404,6 +404,22 @@ TEST_F(Api, watches_resume_and_show_expiry) {
   EXPECT_EQ(events.at(2).type, Event::Type::expire);
 }
 
+TEST_F(Api, encoded_redis_strings_are_refused) {
+  shell(
+      "zkctl table create redis --replication quorum --keyspace hash --buckets 1 --replicas 1 --option redis_format=3");
+  auto watch = client.watch("redis", {});
+  next_events(watch, 0);
+  // The record of a string that starts with the reserved prefix.
+  shell(R"(echo '{"key": "k", "value_b64": "//5SRVNQc//+UkVTUA=="}' | partc load redis - --format jsonl)");
+  EXPECT_EQ(code(client.get("redis", "k")), ErrorCode::invalid);
+  EXPECT_EQ(code(client.append("redis", "k", "x")), ErrorCode::invalid);
+  EXPECT_EQ(code(client.scan("redis", {})), ErrorCode::invalid);
+  client.put("redis", "k", "plain").value();
+  ASSERT_EQ(code(watch.next(60s)), ErrorCode::invalid);
+  EXPECT_EQ(next_events(watch, 1).events.at(0).record.value, "plain");
+  shell("zkctl table drop redis --accept-loss");
+}
+
 TEST_F(Api, destruction_finishes_requests_and_cancels_watches) {
   std::optional other(Client::connect(options()).value());
   auto watch = other->watch("orders", {.prefix = "quiet"});
