@@ -509,7 +509,7 @@ void add_checks(CLI::App& app, Verbs& verbs, AllFlags& f) {
 
   auto* explain =
       verbs.add(&app, "explain", "Explain an object's state and what it is waiting for", f.explain, zkctl::explain);
-  explain->add_option("what", f.explain.what, "PARTITION | ATTEMPT | TASK | SERVER | TABLE | TABLE KEY | TABLE #REGION")
+  explain->add_option("what", f.explain.what, "PARTITION | ATTEMPT | TASK | SERVER | TABLE | TABLE {ID,#REGION,KEY}")
       ->required()
       ->expected(1, 2);
   add_timeout(explain, f.explain.timeout);
