@@ -3,7 +3,7 @@
 
 Usage: header_uses.py COMMIT[+cmd]... >uses.cc
 
-It reads the headers in lib, and with +cmd also those of the programs.
+It reads the headers in lib, and with +cmd also those of the programs. Internal headers (see lib/README.md) are skipped.
 
 Each use is one line that ends with "// COMMIT NAME": the first commit with that form of the declaration, and its name
 within namespace cantle. The program
@@ -15,6 +15,7 @@ Members of class templates and the parameters of function templates are not chec
 """
 import contextlib
 import functools
+import os
 import pathlib
 import re
 import subprocess
@@ -163,18 +164,26 @@ class Scope:
                 yield from Scope(member, self).uses()
 
 
+def internal_headers(commit):
+    """Those added outside lib/api after release 0.6.0."""
+    command = ['git', 'diff', '--name-only', '--diff-filter=A', f'{os.environ["RELEASE_060"]}...{commit}', '--', '*.h']
+    return subprocess.check_output([*command, ':!lib/api'], text=True).split()
+
+
 def read_release(commit, folders):
     """Returns the #include lines and the uses."""
     with tempfile.TemporaryDirectory() as tree:
         archive = subprocess.check_output(['git', 'archive', commit, 'lib', *folders])
         subprocess.run(['tar', '-xC', tree], input=archive, check=True)
-        includes = sorted(f'#include "{path.relative_to(tree)}"' for path in pathlib.Path(tree).rglob('*.h'))
+        headers = set(pathlib.Path(tree).rglob('*.h')) - {pathlib.Path(tree, name) for name in internal_headers(commit)}
+        includes = sorted(f'#include "{path.relative_to(tree)}"' for path in headers)
         flags = ['-std=c++20', '-DMSGPACK_NO_BOOST', f'-I{tree}', f'-I{tree}/lib/api', '-I/usr/include/lua5.1']
         unit = Index.create().parse(f'{tree}/all.cc', flags, [(f'{tree}/all.cc', '\n'.join(includes))])
         errors = [str(d) for d in unit.diagnostics if d.severity >= Diagnostic.Error]
         if errors:
             sys.exit(f'cannot parse the headers of {commit}:\n' + '\n'.join(errors))
-        namespaces = [n for n in children(unit.cursor, CursorKind.NAMESPACE) if n.spelling == 'cantle']
+        namespaces = [n for n in children(unit.cursor, CursorKind.NAMESPACE)
+                      if n.spelling == 'cantle' and pathlib.Path(n.location.file.name) in headers]
         return includes, [line for namespace in namespaces for line in Scope(namespace).uses()]
 
 

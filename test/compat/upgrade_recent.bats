@@ -92,6 +92,7 @@ refuses_compressed_index() {
 }
 
 @test "clients of $OLD_VERSION read compressed values through a server, unless the table option is set" {
+  [[ $OLD_VERSION == 0.[56].0 ]] || skip "this release supports compression"
   wait_for 30 refuses_compressed_index
   works compressed
   partc dump json-push --direct "$CLUSTER_DIR/p1" --format tsv | cmp - json
