@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Credentials and limits of a real, standalone ZooKeeper.
+# shellcheck disable=SC2030,SC2031  # setup assigns PIDS for each test
 load ../lib/cluster
 load ../lib/zk.sh
 

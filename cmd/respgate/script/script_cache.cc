@@ -14,7 +14,8 @@ size_t cached_bytes(const Script& script) { return script.bytecode.size() + 320;
 
 void ScriptLru::insert(const ScriptPtr& script, const std::string& principal) {
   auto& own = shares_[principal];
-  if (own.index.contains(script->digest)) return;
+  if (const auto found = own.index.find(script->digest); found != own.index.end())
+    return own.scripts.splice(own.scripts.begin(), own.scripts, found->second);
   const size_t added = cached_bytes(*script);
   while (bytes_ > 0 && bytes_ + added > bytes_max_) evict();
   bytes_ += added;
