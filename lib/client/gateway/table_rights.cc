@@ -65,9 +65,11 @@ void TableRights::start_check() {
     if (auto address = client_.servers().find(server)->address()) addresses.push_back(std::move(*address));
   if (addresses.empty()) return client_.defer([this] { finish(nullptr); });
   // A check may time out before it has tried all servers.
-  std::ranges::rotate(addresses, addresses.begin() + static_cast<ptrdiff_t>(unanswered_checks_ % addresses.size()));
+  const auto first = static_cast<ptrdiff_t>(unanswered_checks_ % addresses.size());
+  std::rotate(addresses.begin(), addresses.begin() + first, addresses.end());
   if (reuse) {
-    std::ranges::stable_partition(addresses, [this](const auto& address) { return address != witness_->address(); });
+    std::stable_partition(addresses.begin(), addresses.end(),
+                          [this](const auto& address) { return address != witness_->address(); });
     addresses.insert(addresses.begin(), witness_->address());
     candidates_.push_back(witness_);
   }
