@@ -84,7 +84,7 @@ base::Result<std::vector<std::string>> read_keys(const std::vector<std::string>&
   const auto add = [&](std::string_view text) -> base::Status {
     TRY_ASSIGN(auto key, parse_key(std::string(text), flags));
     TRY(wire::check_key(key));
-    spelling(text);
+    if (spelling) spelling(text);
     bytes += key.size();
     if (keys.size() == kListedKeysMax || bytes > kKeyListBytesMax)
       return base::fail(base::Code::too_large, "the key list exceeds the limit of " + std::to_string(kListedKeysMax) +

@@ -19,12 +19,13 @@ struct InputFlags {
   std::vector<std::string> point_fields{};
   std::string records{}, ttl_field{};
   std::vector<std::string> base64{};
-  bool decimal_comma = false, short_rows = false;
+  bool decimal_comma = false;
   // Not flags; see prepare_input().
   size_t dimensions = 0;
   bool exports_are_permanent = false;
   std::function<void(const std::string&)> warn{};
   bool far_expiry = false;
+  bool short_rows = false;  // a flag; last, so that released positional initializers keep working
 };
 
 // Completes `input` with what the parser must know about the table, and with a way to warn.
@@ -39,7 +40,7 @@ base::Status read_records(const std::string& path, const InputFlags& flags, clie
 // Decodes and validates key arguments; "-" stands for the lines of stdin. All keys are read before any is used, so
 // a bad list deletes nothing. `spelling` receives each key as it was written.
 base::Result<std::vector<std::string>> read_keys(const std::vector<std::string>& arguments, const CommonFlags& flags,
-                                                 const std::function<void(std::string_view)>& spelling);
+                                                 const std::function<void(std::string_view)>& spelling = {});
 
 // The same for lists of any length: passes the keys on in chunks. Only a list of one key gives a first chunk of one.
 // Stops after the chunk during which stdout is closed.
