@@ -330,8 +330,6 @@ test-san: deps ## what is run with sanitizers, with both sorts of them (SAN=thre
 # The sanitizer builds, and the suites that run with each.
 SANS := $(or $(SAN),address$(comma)undefined thread)
 SAN_SEEDS := $(QUICK_SEEDS)
-# This limits only the duration of test/bats/redis/jobs.bats.
-test-san test-long: export QUEUE_JOBS ?= $(if $(filter thread,$(SANS)),10000)
 test-long: SAN_SEEDS := $(TEST_SEEDS)
 build_san = for san in $(SANS); do $(BUILD) SAN=$$san test-build; done
 SAN_SUITES = $(foreach san,$(SANS),build/$(subst $(comma),-,$(san)) $(if $(filter thread,$(san)),,beside=sim:$(SAN_SEEDS)) beside=unit conformance 'bats:san,!timed' timed:san)

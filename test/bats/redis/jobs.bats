@@ -6,6 +6,8 @@ load ../../lib/recovery
 load ../../lib/resp
 
 export BATS_TEST_TIMEOUT=900
+# The smaller count limits only the duration.
+[[ $CANTLE_BIN != */thread/bin ]] || QUEUE_JOBS=${QUEUE_JOBS:-10000}
 QUEUE_JOBS=${QUEUE_JOBS:-100000}
 
 setup() {
