@@ -6,6 +6,7 @@
 #include "lib/client/gateway/expiry_reporter.h"
 #include "lib/client/gateway/setup.h"
 #include "lib/daemon/config.h"
+#include "lib/daemon/output_stream.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/io/loop.h"
 #include "lib/io/tls.h"
@@ -96,6 +97,7 @@ void add_gateway_flags(CLI::App& app, Flags& f) {
 }  // namespace
 
 int main(int argc, char** argv) {
+  daemon::continue_after_closed_output();
   CLI::App app("Serve the tables of a cantle cluster over HTTP.");
   Flags flags;
   daemon::add_global_flags(app, flags.global);

@@ -4,6 +4,7 @@
 #include "cmd/mdserver/daemon.h"
 #include "lib/base/ownership.h"
 #include "lib/daemon/access/access_flags.h"
+#include "lib/daemon/output_stream.h"
 #include "lib/model/ids.h"
 
 namespace {
@@ -36,6 +37,7 @@ base::Result<int> serve(const daemon::GlobalFlags& flags, mdserver::Config& conf
 }  // namespace
 
 int main(int argc, char** argv) {
+  daemon::continue_after_closed_output();
   CLI::App app("Store, serve and update the partition maps of tables.");
   app.footer(
       "Example:\n  mdserver run --id m1 --data-dir /var/lib/cantle/m1 --coord zk://h1:2181,h2:2181,h3:2181/cantle");

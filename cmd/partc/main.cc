@@ -13,6 +13,7 @@
 #include "lib/daemon/config.h"
 #include "lib/daemon/help.h"
 #include "lib/daemon/interrupt.h"
+#include "lib/daemon/output_stream.h"
 
 namespace {
 
@@ -630,6 +631,7 @@ bool runs_unattended(const CLI::App& app, const AllFlags& f) {
 }  // namespace
 
 int main(int argc, char** argv) {
+  daemon::continue_after_closed_output();
   CLI::App app("Read, write, load and verify records in a cantle cluster.");
   daemon::GlobalFlags global;
   global.log_level = "warn";  // what a person typed is answered, not logged

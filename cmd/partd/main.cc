@@ -12,6 +12,7 @@
 #include "lib/base/ownership.h"
 #include "lib/coord/layout.h"
 #include "lib/daemon/access/access_flags.h"
+#include "lib/daemon/output_stream.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/store/disk/lane_monitor.h"
 
@@ -121,6 +122,7 @@ void add_run_flags(CLI::App& app, partd::Config& config) {
 }  // namespace
 
 int main(int argc, char** argv) {
+  daemon::continue_after_closed_output();
   CLI::App app("Store partition replicas and serve client requests.");
   app.footer("Example:\n  partd run --id p1 --data-dir /var/lib/cantle/p1 --coord zk://h1:2181,h2:2181,h3:2181/cantle");
   daemon::GlobalFlags flags;

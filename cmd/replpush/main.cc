@@ -5,6 +5,7 @@
 #include "cmd/replpush/verbs.h"
 #include "lib/base/ownership.h"
 #include "lib/daemon/access/access_flags.h"
+#include "lib/daemon/output_stream.h"
 #include "lib/daemon/sockets.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/host/system_host.h"
@@ -98,6 +99,7 @@ CLI::App* add_verb(CLI::App& app, Flags& f, const char* name, const char* says, 
 }  // namespace
 
 int main(int argc, char** argv) {
+  daemon::continue_after_closed_output();
   CLI::App app(
       "Replicate this server's push partitions in the background, and verify old replicas before dropping them.");
   Flags f;

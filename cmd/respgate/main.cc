@@ -7,6 +7,7 @@
 #include "lib/client/gateway/setup.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/duration.h"
+#include "lib/daemon/output_stream.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/metrics/endpoint.h"
 #include "lib/metrics/requests.h"
@@ -201,6 +202,7 @@ void add_export_command(CLI::App& app, transfer::Flags& f) {
 }  // namespace
 
 int main(int argc, char** argv) {
+  daemon::continue_after_closed_output();
   CLI::App app("Serve a table of a cantle cluster to Redis clients.");
   Flags flags;
   daemon::add_global_flags(app, flags.global);

@@ -3,6 +3,7 @@
 
 #include "cmd/routegen/commands.h"
 #include "lib/daemon/access/access_flags.h"
+#include "lib/daemon/output_stream.h"
 #include "lib/model/map/operation.h"
 #include "lib/route/topology.h"
 
@@ -101,6 +102,7 @@ void add_simulate(CLI::App& app, routegen::SimulateFlags& f) {
 }  // namespace
 
 int main(int argc, char** argv) {
+  daemon::continue_after_closed_output();
   CLI::App app("Plan replica placement and rebalance tables while they stay online.");
   daemon::GlobalFlags global;
   global.log_level = "notice";

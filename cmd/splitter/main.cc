@@ -5,6 +5,7 @@
 #include "cmd/splitter/double_buckets.h"
 #include "cmd/splitter/verbs.h"
 #include "lib/daemon/access/access_flags.h"
+#include "lib/daemon/output_stream.h"
 
 namespace {
 
@@ -42,6 +43,7 @@ CLI::App* add_attempt(CLI::App& app, AttemptFlags& f, const char* name, const ch
 }  // namespace
 
 int main(int argc, char** argv) {
+  daemon::continue_after_closed_output();
   CLI::App app("Split or merge partitions while the table stays online.");
   daemon::GlobalFlags global;
   global.log_level = "warn";  // what a person typed is answered, not logged

@@ -16,6 +16,7 @@
 #include "lib/daemon/access/access_flags.h"
 #include "lib/daemon/help.h"
 #include "lib/daemon/interrupt.h"
+#include "lib/daemon/output_stream.h"
 
 namespace {
 
@@ -519,6 +520,7 @@ void add_checks(CLI::App& app, Verbs& verbs, AllFlags& f) {
 }  // namespace
 
 int main(int argc, char** argv) {
+  daemon::continue_after_closed_output();
   CLI::App app("Set up, inspect and repair a cantle cluster through its coordination service.");
   daemon::GlobalFlags global;
   global.log_level = "warn";  // what a person typed is answered, not logged

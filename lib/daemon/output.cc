@@ -22,7 +22,7 @@ namespace cantle::daemon {
 namespace {
 
 std::string* g_capture = nullptr;
-bool g_output_closed = false;
+bool g_output_closed = false, g_continue_after_close = false;
 
 std::function<void()>& closed_output_action() {
   static std::function<void()> action;
@@ -48,8 +48,9 @@ void write_stdout(std::string_view text) {
   if (g_output_closed) return;
   const int error = write_fully(STDOUT_FILENO, text);
   g_output_closed = error == EPIPE;
-  if (error == 0 || g_output_closed) return;
+  if (error == 0 || (g_output_closed && g_continue_after_close)) return;
   if (const auto action = std::exchange(closed_output_action(), nullptr)) action();
+  if (g_output_closed) std::_Exit(kExitDone);
   std::fprintf(stderr, "%s\n", base::errno_error("cannot write the output", error).text.c_str());
   std::_Exit(kExitFailed);
 }
@@ -250,6 +251,7 @@ void StreamingPrinter::print_block() {
   block_bytes_ = 0;
 }
 
+void continue_after_closed_output() { g_continue_after_close = true; }
 bool output_closed() { return g_output_closed; }
 
 void before_closed_output_exit(std::function<void()> action) { closed_output_action() = std::move(action); }

@@ -77,7 +77,7 @@ class Printer {
 };
 
 void print_object(Format format, const std::vector<std::pair<std::string, Cell>>& members);
-// One line on stdout. Output to a closed pipe is discarded (see output_closed()); other write errors exit with 1.
+// One line on stdout; exits 1 when stdout is gone (a closed pipe is not an error of ours: exits 0).
 void print_line(std::string_view line);
 
 // For tests: what print_* writes goes to `to` instead; null: stdout again.

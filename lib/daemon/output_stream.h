@@ -31,8 +31,10 @@ class StreamingPrinter {
   size_t block_bytes_ = 0;
 };
 
-// True once a write has found stdout to be a closed pipe. The program keeps running, so that it finishes its change or
-// check and exits with the real status. A command that only streams output must poll this and stop.
+// By default, a write to a closed pipe ends the program with status 0. After this call the output is discarded instead,
+// so that the program finishes its change or check and exits with the real status.
+void continue_after_closed_output();
+// True once a write has found stdout to be a closed pipe. A command that only streams output must poll this and stop.
 bool output_closed();
 
 // Sets what runs before the program exits because a write to stdout failed. Null: nothing.
