@@ -33,7 +33,7 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
     run -78 partd verify --data-dir "$CLUSTER_DIR/p1"
     assert_equal "$(cksum "$CLUSTER_DIR"/p1/journal/{root,*.seg})" "$before"
     case $what in
-      id) set_format id p1 7 ;;
+      id) set_format id p1 8 ;;
       index) set_format index p1 2 ;;
       *) set_format "$what" p1 1 ;;
     esac
@@ -60,7 +60,7 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   server start m1
   run -0 zkctl table show t
   server stop r1 p1 m1
-  edit_format 's/^format: 7/format: 9/'
+  edit_format 's/^format: 8/format: 9/'
   run -78 start_by_hand mdserver m1
   assert_output --partial "the cluster has format 9"
   run -78 start_by_hand partd p1
@@ -74,10 +74,10 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   set_format id p1 1
   server start p1 r1
   zkctl table create t --replicas 1 --servers p1
-  wait_for 20 format_has "p2=7 p3=7"
+  wait_for 20 format_has "p2=8 p3=8"
   server stop r2 p2 r3 p3
   wait_for 20 unregistered p3
-  edit_format 's/ p3=7//'
+  edit_format 's/ p3=8//'
   run -4 zkctl table set t split_bytes 1000000
   assert_output --partial "needs cluster format 2, which is not supported by p3 (down);"
   for flag in --keyspace=space:2 --group=g; do
@@ -101,5 +101,5 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   assert_equal "$(head -n 1 "$CLUSTER_DIR/p1/id")" "cantle-id 2"
   server start p2 r2
   zkctl upgrade
-  wait_for 20 grep -qx "cantle-id 7" "$CLUSTER_DIR/p1/id"
+  wait_for 20 grep -qx "cantle-id 8" "$CLUSTER_DIR/p1/id"
 }
