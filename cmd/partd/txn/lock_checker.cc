@@ -51,10 +51,24 @@ void LockChecker::tick() {
   for (const auto& [id, watched] : watched_)
     if (watched.unanswered || (watched.busy && now > watched.check_at + kStatusOverdue)) stuck.insert(id.second);
   quorum_.waits.set_stuck(std::move(stuck));
-  for (const auto& [id, locks] : due) check(id, watched_.at(id), locks);
+  // A lock that its transaction has left behind soon becomes the oldest.
+  std::multimap<base::Instant, Id> by_age;
+  for (const auto& [id, locks] : due) by_age.emplace(watched_.at(id).since, id);
+  for (const auto& [since, id] : by_age)
+    if (const auto coordinator = coordinator_of(watched_.at(id).home); pacer_.may_ask(coordinator, now))
+      check(id, due.at(id), coordinator);
 }
 
-void LockChecker::check(const Id& id, Watched& watched, const Due& due) {
+model::ServerId LockChecker::coordinator_of(const model::TxnKey& home) const {
+  const auto map = quorum_.tables.installed(home.table);
+  const auto* partition = map && !map->dropped ? map->find(home.key) : nullptr;
+  return partition != nullptr ? quorum_.router.remote_leader(partition->id).value_or(model::ServerId())
+                              : model::ServerId();
+}
+
+void LockChecker::check(const Id& id, const Due& due, const model::ServerId& coordinator) {
+  auto& watched = watched_.at(id);
+  checks_++;
   const bool large = id.first.none();
   watched.busy = true;
   watched.check_at = loop_.now();
@@ -62,27 +76,29 @@ void LockChecker::check(const Id& id, Watched& watched, const Due& due) {
   request.attempt = id.second;
   request.home = watched.home;
   if (!large) request.locks = due.locks;
-  calls_.call(kStatus, std::move(request), kPeerCallMost,
-              [this, &watched, attempt = id.second, due, large](const base::Result<model::TxnPartReply>& status) {
-                watched.busy = false;
-                watched.unanswered = !status;
-                watched.check_at = loop_.now() + kLockCheckAfter;
-                if (status ? status->pending : status.error().code != base::Code::no_such_table) return;
-                if (!status)
-                  base::log(base::Level::warn, "txn-discarded",
-                            {{"transaction", to_string(attempt)},
-                             {"table", watched.table},
-                             {"locks", std::to_string(due.count)},
-                             {"dropped_table", watched.home.table}});
-                watched.releasing = large;
-                if (large)
-                  return calls_.resolve(attempt, due.locks, false,
-                                        [&watched](const auto&) { watched.releasing = false; });
-                const auto [committed, aborted] =
-                    proto::txn::split_locks(due.locks, status ? status->locks : std::vector<model::TxnKey>());
-                calls_.resolve(attempt, committed, true, nullptr);
-                calls_.resolve(attempt, aborted, false, nullptr);
-              });
+  calls_.call(
+      kStatus, std::move(request), kPeerCallMost,
+      [this, &watched, attempt = id.second, due, large, coordinator](const base::Result<model::TxnPartReply>& status) {
+        watched.busy = false;
+        watched.unanswered = !status;
+        const bool pending = status && status->pending;
+        watched.check_at = loop_.now() + (pending ? watched.delay.next() : kLockCheckAfter);
+        if (pending) pacer_.still_pending(coordinator, loop_.now());
+        if (status ? status->pending : status.error().code != base::Code::no_such_table) return;
+        if (!status)
+          base::log(base::Level::warn, "txn-discarded",
+                    {{"transaction", to_string(attempt)},
+                     {"table", watched.table},
+                     {"locks", std::to_string(due.count)},
+                     {"dropped_table", watched.home.table}});
+        watched.releasing = large;
+        if (large)
+          return calls_.resolve(attempt, due.locks, false, [&watched](const auto&) { watched.releasing = false; });
+        const auto [committed, aborted] =
+            proto::txn::split_locks(due.locks, status ? status->locks : std::vector<model::TxnKey>());
+        calls_.resolve(attempt, committed, true, nullptr);
+        calls_.resolve(attempt, aborted, false, nullptr);
+      });
 }
 
 void LockChecker::report(model::StatusReply& reply) const {
@@ -100,6 +116,7 @@ void LockChecker::report(model::StatusReply& reply) const {
              " s, because its home partition in table " + watched.home.table + " does not answer",
          "start or reconnect the servers of table " + watched.home.table + "; if they are lost, run zkctl recover"});
   }
+  reply.counts.push_back({"txn_lock_checks", checks_});
   reply.counts.push_back({"txn_oldest_lock_ms", static_cast<uint64_t>(base::to_ms(oldest))});
 }
 

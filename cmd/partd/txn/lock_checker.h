@@ -1,5 +1,8 @@
 // LockChecker: asks the home about each lock that has been held for a while on a partition that this server leads, and
 // resolves the lock if its transaction has ended. So no lock outlives its transaction, whoever crashes.
+//
+// Transactions are slow when servers are overloaded, and the questions must not add to that. So they become rarer while
+// the answer is "pending", both for each transaction and for each coordinating server.
 #pragma once
 
 #include <map>
@@ -7,11 +10,14 @@
 #include <utility>
 #include <vector>
 
+#include "cmd/partd/txn/logic/status_pacer.h"
 #include "cmd/partd/txn/peer_calls.h"
+#include "lib/base/backoff.h"
 
 namespace cantle::partd::txn {
 
 constexpr base::Duration kLockCheckAfter = std::chrono::milliseconds(200);
+constexpr base::Duration kLockCheckDelayMax = std::chrono::seconds(1);
 constexpr base::Duration kLockOld = std::chrono::seconds(35);  // no attempt runs that long; status reports it
 
 class LockChecker {
@@ -34,6 +40,7 @@ class LockChecker {
     bool releasing = false;   // its spans
     bool unanswered = false;  // the last status request failed
     uint64_t seen = 0;        // the last tick that found it
+    base::Backoff delay{2 * kLockCheckAfter, kLockCheckDelayMax};
   };
   struct Due {
     void add(const quorum::Replica& r, const std::string& key, const model::TxnEntry& lock);
@@ -43,14 +50,16 @@ class LockChecker {
     model::PartitionId partition;  // of the last lock
   };
   std::map<Id, Due> find_due();
-  void check(const Id& id, Watched& watched, const Due& due);
+  model::ServerId coordinator_of(const model::TxnKey& home) const;  // empty if it is this server, or unknown
+  void check(const Id& id, const Due& due, const model::ServerId& coordinator);
 
   io::Loop& loop_;
   store::Engine& engine_;
   QuorumRequests quorum_;
   PeerCalls& calls_;
   std::map<Id, Watched> watched_;
-  uint64_t ticks_ = 0;
+  StatusPacer pacer_{kLockCheckAfter};
+  uint64_t ticks_ = 0, checks_ = 0;
   base::Instant search_at_{};
 };
 
