@@ -10,6 +10,7 @@
 #include "lib/base/random.h"
 #include "lib/model/map/buckets.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/map/hash_slots.h"
 #include "lib/model/record.h"
 #include "lib/model/space/point.h"
 #include "lib/model/map/validate.h"
@@ -148,6 +149,8 @@ base::Result<std::string> median(const model::Partition& p, const Sample& sample
 
 base::Result<std::string> choose_point(Cluster& cluster, const SplitFlags& flags, const model::Metadata& map,
                                        const model::Partition& p) {
+  if (model::is_single_slot(map, p))
+    return base::fail(Code::invalid, name_of(p) + " covers a single hash slot and cannot be split");
   if (flags.at.empty() && map.keyspace == model::Keyspace::hash) {
     if (!flags.data_dir.empty())
       return base::fail(Code::usage,
@@ -168,6 +171,10 @@ base::Result<std::string> choose_point(Cluster& cluster, const SplitFlags& flags
                       "the split key is too long (limit " + std::to_string(model::kKeyMax) + " bytes)");
   const auto& mapping = model::key_mapping(map);
   auto point = mapping.boundary(*key);
+  if (model::has_slots(mapping)) {
+    point.clear();
+    base::put_u32_be(point, model::slots_hash(*key) / model::kSlotWidth * model::kSlotWidth);
+  }
   if (point <= p.interval.begin || !p.interval.contains(point))
     return base::fail(Code::invalid, "split key " + (dimensions != 0 ? flags.at : base::escape(*key)) +
                                          " is not inside " + mapping.describe(p.interval) + ", the key range of " +

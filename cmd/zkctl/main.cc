@@ -127,7 +127,7 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
       ->capture_default_str();
   create->add_option("--buckets", f.create.buckets, "Partitions of a hash table, a power of two (default: 16)")
       ->check(CLI::Range(size_t{1}, model::kPartitionsAtCreation));
-  create->add_option("--hash", f.create.hash, "Hash function of a hash table: murmur3 (default) or xxhash");
+  create->add_option("--hash", f.create.hash, "Hash function: murmur3 (default), xxhash, or slots for {tags}");
   create
       ->add_option("--replication", f.create.replication,
                    "Replication mode: push, or quorum (a leader per partition; 1, 3, 5 or 7 replicas)")

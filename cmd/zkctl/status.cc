@@ -11,6 +11,7 @@
 #include "cmd/zkctl/poll.h"
 #include "cmd/zkctl/problems.h"
 #include "cmd/zkctl/recover/redis_keys.h"
+#include "cmd/zkctl/space/large_tags.h"
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
 #include "lib/base/printable.h"
@@ -350,6 +351,7 @@ base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(auto o, look_until_steady(tool, timeout, flags.html));
   find_redis_problems(tool, o, timeout);
+  find_large_tags(tool, o, timeout);
   const auto concerns_data = [](const auto& c) {
     return c.problem.kind != "connections-full" && c.problem.kind != "merges-behind" &&
            c.problem.kind != "blocking-reads" &&

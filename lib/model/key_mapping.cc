@@ -6,6 +6,7 @@
 #include "lib/base/bytes.h"
 #include "lib/base/compare.h"
 #include "lib/model/map/buckets.h"
+#include "lib/model/map/hash_slots.h"
 #include "lib/model/record.h"
 #include "lib/model/space/point.h"
 
@@ -67,7 +68,14 @@ uint32_t murmur3_of(std::string_view key) {
 
 uint32_t xxhash_of(std::string_view key) { return XXH32(key.data(), key.size(), 0); }
 
+const KeyMapping& slots_mapping() {
+  static const HashMapping slots(slots_hash);
+  return slots;
+}
+
 }  // namespace
+
+bool has_slots(const KeyMapping& mapping) { return &mapping == &slots_mapping(); }
 
 const KeyMapping& identity_mapping() {
   static const RangeMapping range;
@@ -80,8 +88,11 @@ const KeyMapping& key_mapping(const Metadata& map) {
   if (dimensions(map.keyspace) != 0) return space;
   static const HashMapping murmur3(murmur3_of), xxhash(xxhash_of);
   // This runs for every request. A table has few options, and find() would need a copy of the name.
-  for (const auto& [name, value] : map.options)
-    if (base::equal_bytes(name, kHashOption)) return base::equal_bytes(value, "xxhash") ? xxhash : murmur3;
+  for (const auto& [name, value] : map.options) {
+    if (!base::equal_bytes(name, kHashOption)) continue;
+    if (base::equal_bytes(value, kSlotsHash)) return slots_mapping();
+    return base::equal_bytes(value, "xxhash") ? xxhash : murmur3;
+  }
   return murmur3;
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/model/map/buckets.h"
+#include "lib/model/map/hash_slots.h"
 #include "lib/model/map/table_config.h"
 
 namespace cantle::proto {
@@ -132,6 +133,8 @@ size_t AutoSplit::add_splits(const auto_split::Measured& in, const Policy& polic
       warn(p.id, "a single record exceeds split_bytes", out);
     else if (!large && state.records < auto_split::kHotRecordsMin)
       warn(p.id, "writes exceed split_writes, but they go to too few keys for a split to help", out);
+    else if (model::is_single_slot(*in.map, p))
+      warn(p.id, "a single hash slot exceeds a split threshold; zkctl status names its tag", out);
     else if (in.map->partitions.size() >= auto_split::kPartitionsMax)
       warn(p.id, "the table has reached " + std::to_string(auto_split::kPartitionsMax) + " partitions", out);
     else

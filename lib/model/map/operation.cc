@@ -7,6 +7,7 @@
 #include "lib/model/map/apply_parts.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/map/compression.h"
+#include "lib/model/map/hash_slots.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/model/restore_marker.h"
 #include "lib/model/map/table_config.h"
@@ -183,6 +184,9 @@ static uint32_t format_with(const Operation& operation, uint32_t (*of_option)(st
   if (const auto* create = std::get_if<ops::CreateTable>(&operation)) {
     uint32_t format = create->keyspace == Keyspace::range ? 1 : 2;
     if (dimensions(create->keyspace) != 0) format = 4;
+    if (const auto hash = create->options.find(std::string(kHashOption));
+        hash != create->options.end() && hash->second == kSlotsHash)
+      format = kSlotsFormat;
     for (const auto& entry : create->options) format = std::max(format, of_option(entry.first));
     return format;
   }

@@ -8,6 +8,7 @@
 #include "lib/base/bytes.h"
 #include "lib/model/expiry.h"
 #include "lib/model/map/compression.h"
+#include "lib/model/map/hash_slots.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/model/restore_marker.h"
 #include "lib/model/timeline.h"
@@ -162,7 +163,7 @@ namespace {
 constexpr std::array<std::string_view, 3> kWriteLevels = {"one", "majority", "all"};
 constexpr std::array<std::string_view, 2> kPipelines = {"chain", "star"};
 constexpr std::array<std::string_view, 2> kReadLevels = {"one", "majority"};
-constexpr std::array<std::string_view, 2> kHashFunctions = {"murmur3", "xxhash"};
+constexpr std::array<std::string_view, 3> kHashFunctions = {"murmur3", "xxhash", kSlotsHash};
 constexpr std::array<std::string_view, 2> kPlacements = {"spread", "ring"};
 constexpr std::array<std::string_view, 4> kRedisFormats = {kRedisPlainValue, kRedisUpgradingValue, kRedisPagedValue,
                                                            kRedisSmallWritesValue};

@@ -6,6 +6,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/model/map/buckets.h"
+#include "lib/model/map/hash_slots.h"
 #include "lib/model/map/operation.h"
 #include "lib/model/record.h"
 #include "lib/model/map/table_config.h"
@@ -281,6 +282,10 @@ base::Status check_partition(const Metadata& file, const Partition& p) {
   if (file.keyspace == Keyspace::hash && ((!p.interval.end.empty() && !is_bucket_boundary(p.interval.end)) ||
                                           (p.split && !is_bucket_boundary(p.split->point))))
     return broken("limits", name_of(p) + ": a bucket boundary must be a nonzero 4-byte hash value");
+  if (has_slots(key_mapping(file)) && (hash_range(p.interval).begin % kSlotWidth != 0 ||
+                                       (p.split && hash_range({p.split->point, ""}).begin % kSlotWidth != 0)))
+    return broken("limits", name_of(p) + ": a hash slot cannot be split; a table with hash=slots has at most " +
+                                std::to_string(kHashSlots) + " buckets");
   if (p.interval.begin.size() > kKeyMax || p.interval.end.size() > kKeyMax)
     return broken("limits",
                   name_of(p) + ": a range boundary is too long (limit " + std::to_string(kKeyMax) + " bytes)");
