@@ -129,7 +129,7 @@ SCRIPTS := $(notdir $(wildcard cmd/cantle-local/cantle-local))
 CORE_PROGRAMS := $(filter-out httpgate respgate,$(BINARIES)) $(SCRIPTS)
 UNIT_DIRS := $(sort $(patsubst %/,%,$(dir $(filter test/unit/%,$(GROUPED)))))
 
-.PHONY: all programs deps demo-deps peers-deps queue-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-queues test-soak test-mutants test-long bench bench-aging bench-peers lint fmt install clean help
+.PHONY: all programs deps demo-deps peers-deps queue-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-queues test-soak test-mutants test-long bench bench-aging bench-scale bench-peers lint fmt install clean help
 all: ## build every binary
 	+@$(BUILD) programs
 programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS)) build/include
@@ -340,6 +340,9 @@ bench: peers-deps ## the figures, as ratios in one run
 bench-aging: deps ## compare an aged cluster with a new one; takes SCALE, PARTS and AGING_DIR
 	+@$(BUILD) programs
 	@CANTLE_BIN=$(B)/bin test/bench/aging/run.py
+bench-scale: deps ## compare one table on 3, 6 and 12 servers with equal CPU quotas (needs root)
+	+@$(BUILD) programs
+	@CANTLE_BIN=$(B)/bin test/bench/scale/run.py
 bench-peers: peers-deps queue-deps ## compare with etcd and Redis, which it installs, and with Valkey and Kvrocks if they are on PATH
 	+@$(BUILD) programs $(B)/test/peers
 	@export CANTLE_BIN=$(B)/bin; status=0; for script in silent_host jobs; do test/peers/$$script.sh || status=$$?; done; \
