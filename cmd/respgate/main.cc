@@ -23,7 +23,8 @@ struct Flags {
   Options options;
   std::vector<std::string> listen{"127.0.0.1:6379"}, endpoints;
   gateway::ListenerCertificate certificate{"resp", "", ""};
-  std::string timeout = "10s", idle_timeout = "0", sweep_interval = "10m";
+  std::string timeout = "10s", idle_timeout = "0", sweep_interval = "10m", full_sweep_interval = "0";
+  std::string pipeline_order = "connection";
   size_t max_buffer_mib = Options().buffered_bytes_max >> 20;
   uint32_t drain_seconds = 30;
   std::string drain_delay = "3s";
@@ -41,6 +42,8 @@ base::Result<Options> server_options(const Flags& flags) {
   TRY_ASSIGN(options.timeout, gateway::positive_duration("--timeout", flags.timeout));
   TRY_ASSIGN(options.idle_timeout, duration_flag("--idle-timeout", flags.idle_timeout));
   TRY_ASSIGN(options.sweep_interval, duration_flag("--sweep-interval", flags.sweep_interval));
+  TRY_ASSIGN(options.full_sweep_interval, duration_flag("--full-sweep-interval", flags.full_sweep_interval));
+  options.order_by_slot = flags.pipeline_order == "slot";
   return options;
 }
 
@@ -142,6 +145,11 @@ void add_gateway_flags(CLI::App& app, Flags& f) {
   setting("--timeout", f.timeout, "Time limit of a command, including retries");
   setting("--idle-timeout", f.idle_timeout, "Close a connection that is idle for this long; 0: never");
   setting("--sweep-interval", f.sweep_interval, "Time between searches for the pages of deleted collections; 0: never");
+  setting("--full-sweep-interval", f.full_sweep_interval,
+          "Time over which the sweeps search the whole table once; 0: every sweep does");
+  setting("--pipeline-order", f.pipeline_order,
+          "Run pipelined single-key commands in the order of the whole connection, or only of each hash slot")
+      ->check(CLI::IsMember({"connection", "slot"}));
   setting("--max-connections", f.options.connections_max, "Maximum number of connections")
       ->check(CLI::Range(1, 1000000));
   setting("--max-buffer-mib", f.max_buffer_mib, "Maximum buffered requests and replies of all connections together")

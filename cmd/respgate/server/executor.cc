@@ -16,6 +16,8 @@ constexpr int kQueueGraceDivisor = 4;
 constexpr std::chrono::seconds kContendedTime{5};
 constexpr std::chrono::milliseconds kCommitDelay{2}, kContendedCommitDelay{8};
 constexpr size_t kContendedKeysMax = 65536, kContendedKeysPerJob = 64;
+constexpr size_t kRunningPartsMax = kFibersMax / 4;  // each may need a fiber
+constexpr size_t kReplyingPartsMax = 16;             // of one job; each may collect kGroupReplyBytes
 
 bool only_overwrites(const Unit* unit) {
   return !unit->exec && !unit->steps[0].ready && is_blind_write(*unit->steps[0].command, unit->steps[0].args);
@@ -37,11 +39,36 @@ bool read_one_key(const std::vector<Unit*>& units) {
 void Executor::submit(const Table& table, std::vector<Unit*> units, std::function<void()> done) {
   trim_to_group(units);
   UnitJob job{table, std::move(units), table.client().loop().now() + table.timeout(), std::move(done)};
-  if (job.units.size() == 1) {
-    if (auto request = unqueued_request(table, *job.units[0])) return send_plain(std::move(job), std::move(*request));
-  } else if (auto requests = mergeable_requests(job); !requests.empty()) {
-    return groups_.submit(std::move(job), std::move(requests));
-  }
+  if (const auto map = order_by_slot && job.units.size() > 1 ? table.client().map_in_hand(table.name()) : nullptr)
+    if (auto parts = divide_by_slot(*map, job.units);
+        !parts.empty() && (parts.size() <= kReplyingPartsMax || std::ranges::all_of(job.units, only_overwrites)))
+      return submit_parts(job, std::move(parts));
+  submit_in_order(std::move(job));
+}
+
+// The caller submits the parts that find no room again.
+void Executor::submit_parts(const UnitJob& job, std::vector<PipelinePart> parts) {
+  struct Join {
+    size_t left;
+    std::function<void()> done;
+  };
+  parts.resize(std::min(parts.size(), running_parts_ < kRunningPartsMax ? kRunningPartsMax - running_parts_ : 1));
+  running_parts_ += parts.size();
+  const auto join = std::make_shared<Join>(Join{parts.size(), job.done});
+  const auto done = [this, join] {
+    --running_parts_;
+    if (--join->left == 0) join->done();
+  };
+  for (auto& part : parts) submit_in_order({job.table, std::move(part.units), job.deadline, done}, part.partition);
+}
+
+void Executor::submit_in_order(UnitJob job, const model::PartitionId& partition) {
+  if (job.units.size() > 1 || !partition.none())
+    if (auto requests = mergeable_requests(job); !requests.empty())
+      return groups_.submit(std::move(job), std::move(requests), partition);
+  if (job.units.size() == 1)
+    if (auto request = unqueued_request(job.table, *job.units[0]))
+      return send_plain(std::move(job), std::move(*request));
   if (read_one_key(job.units)) return batch_read(std::move(job));
   queue_or_start(std::move(job));
 }

@@ -10,6 +10,8 @@
 // Readers never wait for a transaction. Those of one key that arrive in the same loop iteration share one.
 //
 // Plain requests bypass all this: a single one is sent directly, and a pipeline of them goes to GroupCommit.
+//
+// If pipelines are ordered by slot, a job of single-key commands is first divided into one job per partition.
 #pragma once
 
 #include <absl/container/flat_hash_map.h>
@@ -19,6 +21,7 @@
 
 #include "cmd/respgate/server/group_commit.h"
 #include "cmd/respgate/server/logic/commit_delay.h"
+#include "cmd/respgate/server/pipeline_parts.h"
 #include "cmd/respgate/server/table.h"
 #include "cmd/respgate/server/transaction.h"
 #include "cmd/respgate/server/unit.h"
@@ -37,6 +40,7 @@ class Executor {
 
   std::function<void(const std::string& stored_key)> on_written;  // called for each Redis key of a commit
   TxnResources resources;
+  bool order_by_slot = false;
 
  private:
   // The hash of a key. Jobs with different tokens cannot share a transaction.
@@ -56,6 +60,9 @@ class Executor {
     std::vector<std::function<void()>> others_done{};
   };
 
+  void submit_parts(const UnitJob& job, std::vector<PipelinePart> parts);
+  // `partition` is set for a part of a divided job.
+  void submit_in_order(UnitJob job, const model::PartitionId& partition = {});
   static Key key_of(const Table& table, std::string_view key);
   std::optional<PlainRequest> unqueued_request(const Table& table, const Unit& unit) const;
   std::vector<PlainRequest> mergeable_requests(const UnitJob& job) const;
@@ -74,6 +81,7 @@ class Executor {
   std::vector<ReadBatch> reads_;                 // not yet started
   absl::flat_hash_map<Key, size_t> open_reads_;  // indexes in reads_
   GroupCommit groups_{[this](UnitJob job) { queue_or_start(std::move(job)); }, on_written};
+  size_t running_parts_ = 0;
   Fibers fibers_ = Fibers();
   base::Lifetime lifetime_;
 };

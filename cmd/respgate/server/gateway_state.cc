@@ -18,11 +18,17 @@ GatewayState::GatewayState(io::Loop& event_loop, const gateway::Discovery& disco
       options(std::move(settings)),
       started(loop.now()),
       sessions(loop, discovery, options.tokens_max),
-      sweeper(loop, discovery, {options.table, options.timeout, options.sweep_interval}),
+      sweeper(loop, discovery,
+              {.table = options.table,
+               .timeout = options.timeout,
+               .interval = options.sweep_interval,
+               .full_interval = options.full_sweep_interval}),
       readiness(loop, discovery) {
   while (run_id.size() < kRunIdBytes) base::put_u64_be(run_id, loop.random().u64());
   run_id = base::to_hex(run_id.substr(0, kRunIdBytes));
   executor.resources.staging_bytes = options.staging_bytes;
+  executor.resources.on_garbage = [this](const Garbage& garbage) { sweeper.note(garbage); };
+  executor.order_by_slot = options.order_by_slot;
   executor.on_written = [this](const std::string& key) { blocker.written(key); };
 }
 
@@ -41,7 +47,9 @@ void GatewayState::record(const Caller& caller, const Unit& unit, base::Duration
   if (unit.wrote || full) {
     // A write that changes nothing may succeed for a reader, whose token could not sweep.
     if (caller.table && caller.table->rights()->may_write()) sweeper.offer(caller.token);
-    if (unit.left_garbage || loop.now() < short_of_space_until) sweeper.hurry();
+    const bool short_of_space = loop.now() < short_of_space_until;
+    if (short_of_space) sweeper.note({});
+    if (unit.left_garbage || short_of_space) sweeper.hurry();
   }
   if (unit.wrote || (unit.aborted && error == "READONLY")) standby = !unit.wrote;
 }

@@ -23,6 +23,8 @@ struct Options {
   size_t staging_bytes = model::kTxnBytesMax;
   // Called for each reply. `error` is from a fixed set, and empty on success.
   std::function<void(std::string_view command, std::string_view error, base::Duration took)> observe{};
+  base::Duration full_sweep_interval{0};  // 0: every sweep searches the whole table
+  bool order_by_slot = false;             // a pipeline's single-key commands keep their order only within a slot
 };
 
 struct GatewayState {

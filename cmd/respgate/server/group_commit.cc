@@ -22,8 +22,8 @@ uint64_t replica_set_of(const model::Metadata& map, const std::string& key) {
 }
 
 // A transaction on one partition is cheap and takes no locks, so it gains nothing by waiting.
-GroupQueue::Job describe_job(uint64_t id, const Table& table, const std::vector<PlainRequest>& requests) {
-  const auto map = table.client().map_in_hand(table.name());
+GroupQueue::Job describe_job(uint64_t id, const Table& table, const std::vector<PlainRequest>& requests, bool is_part) {
+  const auto map = is_part ? nullptr : table.client().map_in_hand(table.name());
   GroupQueue::Job job{.id = id, .ops = requests.size(), .may_wait = map && map->partitions.size() > 1};
   for (const auto& request : requests)
     job.bytes += request.key.size() + (request.value != nullptr ? request.value->size() : 0);
@@ -50,7 +50,7 @@ struct GroupCommit::Group {
   std::vector<size_t> op_of{};                 // for each request of each member
   std::vector<const PlainRequest*> last_of{};  // for each operation, the last request with its key
 
-  bool writes() const { return queue.second; }
+  bool writes() const { return queue.writes; }
   const Table& table() const { return members[0].job.table; }
 
   // One operation per key.
@@ -79,12 +79,12 @@ struct GroupCommit::Group {
   }
 };
 
-void GroupCommit::submit(UnitJob job, std::vector<PlainRequest> requests) {
+void GroupCommit::submit(UnitJob job, std::vector<PlainRequest> requests, const model::PartitionId& partition) {
   if (paused(job.table)) return run_separately(std::move(job), false);
   auto& client = job.table.client();
-  const QueueId id{&client, requests[0].value != nullptr};
+  const QueueId id{&client, requests[0].value != nullptr, partition};
   auto& queue = queues_[id];
-  queue.schedule.add(describe_job(++last_job_, job.table, requests), client.loop().now());
+  queue.schedule.add(describe_job(++last_job_, job.table, requests, !partition.none()), client.loop().now());
   queue.waiting.emplace(last_job_, Member{std::move(job), std::move(requests)});
   start_soon(client, id);
 }

@@ -8,7 +8,7 @@
 //     with an unknown outcome never runs again.
 //   * Nothing is merged until those jobs have finished, or while jobs time out. So an unavailable partition delays
 //     other connections only once.
-//   * It holds at most one job per connection.
+//   * Jobs that name a partition are merged only with others of that partition, so they commit without locks.
 #pragma once
 
 #include <functional>
@@ -39,14 +39,19 @@ class GroupCommit {
   GroupCommit(RunSeparately run, const OnWritten& on_written) : run_(std::move(run)), on_written_(on_written) {}
 
   // `requests` has one entry per unit. They are all reads or all writes.
-  void submit(UnitJob job, std::vector<PlainRequest> requests);
+  void submit(UnitJob job, std::vector<PlainRequest> requests, const model::PartitionId& partition = {});
 
  private:
   struct Member {
     UnitJob job;
     std::vector<PlainRequest> requests;
   };
-  using QueueId = std::pair<const client::Client*, bool>;  // a token's client, and whether the jobs write
+  struct QueueId {
+    const client::Client* client = nullptr;  // of a token
+    bool writes = false;
+    model::PartitionId partition{};
+    auto operator<=>(const QueueId&) const = default;
+  };
   struct Queue {
     GroupQueue schedule;
     std::map<uint64_t, Member> waiting;

@@ -70,7 +70,11 @@ class Transaction {
   }
 
   std::vector<std::string> run() {
-    for (drop_abandoned(); !units_.empty(); drop_abandoned()) attempt();
+    for (drop_abandoned(); !units_.empty(); drop_abandoned()) {
+      attempt();
+      // Only now, or a sweep could come before the commit.
+      for (const auto& garbage : std::exchange(garbage_, {})) store_.note_garbage(garbage);
+    }
     reads_.clear();
     return std::move(written_);
   }
@@ -129,6 +133,8 @@ class Transaction {
     }
     result.wrote = workspace.write_uses > 0 || workspace.deleted_directly;
     result.left_garbage = workspace.left_garbage || workspace.deleted_directly;
+    garbage_ = std::move(workspace.garbage);
+    if (workspace.deleted_directly) garbage_.push_back({});
     traits_.large = traits_.large || workspace.is_large();
     return result;
   }
@@ -317,6 +323,7 @@ class Transaction {
   std::vector<Ran> ran_;           // in the last run
   std::optional<size_t> running_;  // the unit in which it stopped
   std::vector<std::string> written_;
+  std::vector<Garbage> garbage_;  // of the last run
 };
 
 }  // namespace

@@ -5,7 +5,7 @@
 
 #include "cmd/respgate/server/access.h"
 #include "lib/io/loop.h"
-#include "lib/model/key_mapping.h"
+#include "lib/model/map/hash_slots.h"
 
 namespace cantle::respgate {
 
@@ -63,7 +63,7 @@ base::Status KeyCounter::add_page(const Table& table, const model::ScanReply& pa
   for (const auto& record : page.records) {
     const auto hash = leading_hash(mapping.boundary(record.key));
     const auto db = upgraded ? database_of(record.key) : std::optional<uint8_t>(0);
-    if (db && hash < next) sample_.add(hash, *db, record.expires_ms.value_or(0));
+    if (db && hash < next) sample_.add(hash, *db, record.expires_ms.value_or(0), model::has_slots(mapping));
   }
   sample_.advance(next);
   cost_ += kCountPageCost + page.records.size();

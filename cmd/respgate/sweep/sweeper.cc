@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cmd/respgate/sweep/tree_sweep.h"
+#include "lib/base/bytes.h"
 #include "lib/base/log.h"
 #include "lib/io/loop.h"
 #include "lib/metrics/scrape.h"
@@ -21,6 +22,8 @@ constexpr size_t kTreeSweepsMax = 16;  // at a time
 constexpr int kSweepRestFactor = 10;   // a pause lasts at least this many times as long as the listing
 constexpr base::Duration kSweepRestMin = std::chrono::seconds(2);  // before an early pass
 constexpr base::Duration kSweepLockMax = std::chrono::hours(24);
+
+uint64_t hash_of(const std::string& routing_key) { return model::hash_range({routing_key, ""}).begin; }
 
 }  // namespace
 
@@ -43,7 +46,8 @@ class Sweeper::Pass {
       const auto& settings = (*map)->options;
       if (model::redis_format(settings) != model::RedisFormat::paged || settings.contains(model::kRestoringOption))
         return finish(base::ok());
-      early ? list() : take_lock();
+      mapping_ = &model::key_mapping(**map);
+      early ? plan(true) : take_lock();
     });
   }
 
@@ -60,12 +64,15 @@ class Sweeper::Pass {
     model::Expect unlocked;
     unlocked.absent = true;
     const auto taken = [this](const base::Result<model::WriteReply>& reply) {
-      if (!reply && reply.error().code == base::Code::condition_failed) return finish(base::ok());
+      if (!reply && reply.error().code == base::Code::condition_failed) {
+        sweeper_.searched_until_ = sweeper_.loop_.wall_ms() - static_cast<uint64_t>(base::to_ms(options_.interval));
+        return plan(false);
+      }
       // A full table or server takes no lock, but needs the sweep most.
       if (!reply && (reply.error().code != base::Code::read_only || reply.error().detail == model::kStandbyDetail))
         return finish(base::fail(reply.error()));
       if (reply) renewal_.start(options_.interval / 2);
-      list();
+      plan(true);
     };
     session_.client().cas(options_.table, lock_key_, unlocked, std::string(),
                           {.timeout = options_.timeout, .ttl_ms = lock_ms()}, taken);
@@ -76,18 +83,40 @@ class Sweeper::Pass {
                           [this](const base::Result<model::WriteReply>&) { renewal_.start(options_.interval / 2); });
   }
 
+  void plan(bool search) {
+    if (options_.full_interval.count() > 0) {
+      ranges_ = sweeper_.list_.take(sweeper_.loop_.now());
+      const auto now = sweeper_.loop_.wall_ms();
+      if (search) ranges_.add_search(std::exchange(sweeper_.searched_until_, now), now, options_.full_interval);
+    } else if (search) {
+      ranges_.add({});
+    }
+    if (ranges_.empty()) return finish(base::ok());
+    list();
+  }
+
   void list() {
     const auto began = sweeper_.loop_.now();
+    model::ScanCursor start;
+    base::put_u32_be(start.bound, static_cast<uint32_t>(ranges_.all().begin()->first));
+    if (auto last = model::decode_cursor(scan_.cursor); !last || last->bound < start.bound)
+      scan_.cursor = model::encode_cursor(start);
     session_.client().scan(scan_, options_.timeout, [this, began](const base::Result<model::ScanReply>& page) {
-      if (!page) return finish(base::fail(page.error()));
+      if (!page) {
+        postpone_rest();
+        return finish(base::fail(page.error()));
+      }
       listing_time_ += sweeper_.loop_.now() - began;
       for (const auto& record : page->records) {
+        if (!ranges_.contains(hash_of(mapping_->boundary(record.key)))) continue;
         if (const auto key = parse_page_key(record.key)) waiting_[key->tree].list(key->page, key->part);
         if (const auto tree = parse_owner_key(record.key)) waiting_.try_emplace(*tree);
       }
       scan_.cursor = page->cursor;
+      const auto next = model::decode_cursor(scan_.cursor);
+      ranges_.erase_below(next ? hash_of(next->bound) : model::kHashValues);
       listed_ += page->records.size();
-      if (listed_ < options_.listed_max && !scan_.cursor.empty()) return list();
+      if (listed_ < options_.listed_max && !ranges_.empty()) return list();
       listed_ = 0;
       sweep_trees();
     });
@@ -101,7 +130,7 @@ class Sweeper::Pass {
                            [this, tree = next.key()](const base::Status& status) { swept(tree, status); });
     }
     if (!running_.empty()) return;
-    if (!scan_.cursor.empty()) return list();
+    if (!ranges_.empty()) return list();
     if (status_) sweeper_.counts_.passes++;
     finish(status_);
   }
@@ -111,13 +140,18 @@ class Sweeper::Pass {
     running_.erase(tree);
     if (!status) {
       if (status_ || status.error().code == base::Code::corrupt) status_ = status;
+      if (status.error().code != base::Code::corrupt) sweeper_.note(garbage_of(*mapping_, tree));
       if (status.error().code == base::Code::denied || status.error().code == base::Code::cancelled ||
-          status.error().detail == model::kStandbyDetail) {
-        waiting_.clear();
-        scan_.cursor.clear();
-      }
+          status.error().detail == model::kStandbyDetail)
+        postpone_rest();
     }
     sweep_trees();
+  }
+
+  void postpone_rest() {
+    for (const auto& [tree, marks] : std::exchange(waiting_, {})) sweeper_.note(garbage_of(*mapping_, tree));
+    for (const auto& [begin, end] : ranges_.all()) sweeper_.note({{begin, end}});
+    ranges_ = {};
   }
 
   // The delay lets the last release of a reservation leave before the session is closed.
@@ -134,6 +168,8 @@ class Sweeper::Pass {
   gateway::Session session_;
   io::Timer renewal_;
   model::ScanRequest scan_;
+  const model::KeyMapping* mapping_ = nullptr;
+  HashRanges ranges_;  // not yet listed
   size_t listed_ = 0;
   base::Duration listing_time_{};
   std::map<TreeId, PageMarks> waiting_;
@@ -146,11 +182,16 @@ Sweeper::Sweeper(io::Loop& loop, gateway::Discovery discovery, SweepOptions opti
       discovery_(std::move(discovery)),
       options_(std::move(options)),
       regular_at_(loop.now() + options_.interval),
+      searched_until_(loop.wall_ms()),
       timer_(loop, [this] { start_pass(); }) {
   schedule();
 }
 
 Sweeper::~Sweeper() = default;
+
+void Sweeper::note(const Garbage& garbage) {
+  if (options_.full_interval.count() > 0) list_.add(garbage, loop_.now());
+}
 
 void Sweeper::hurry() {
   if (!std::exchange(hurried_, true) && !pass_) schedule();

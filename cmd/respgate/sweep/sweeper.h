@@ -2,6 +2,9 @@
 //
 // A gateway has no rights, so each pass opens a session with the token of the latest writer. A lock record with a TTL
 // keeps other gateways from repeating the work; safety does not depend on it. An early pass ignores the lock.
+//
+// With `full_interval`, a pass lists only the ranges of its SweepList and, if it gets the lock, the next part of the
+// table. Any subset of a tree's records is safe to sweep.
 #pragma once
 
 #include <memory>
@@ -9,6 +12,7 @@
 #include <string>
 #include <string_view>
 
+#include "cmd/respgate/sweep/logic/sweep_list.h"
 #include "lib/client/gateway/sessions.h"
 #include "lib/io/timer.h"
 
@@ -20,9 +24,10 @@ namespace cantle::respgate {
 
 struct SweepOptions {
   std::string table{};
-  base::Duration timeout{};     // of each request
-  base::Duration interval{};    // 0: never sweep
-  size_t listed_max = 100'000;  // records to list before their trees are swept
+  base::Duration timeout{};        // of each request
+  base::Duration interval{};       // 0: never sweep
+  size_t listed_max = 100'000;     // records to list before their trees are swept
+  base::Duration full_interval{};  // 0: every pass lists the whole table
 };
 
 class Sweeper {
@@ -34,6 +39,7 @@ class Sweeper {
   void offer(std::string_view token) {
     if (token_ != token) token_ = token;
   }
+  void note(const Garbage& garbage);
   // Requests an early pass. It is rate-limited, and starts after any pass that is running.
   void hurry();
   void collect(metrics::Scrape& scrape) const;
@@ -53,7 +59,9 @@ class Sweeper {
   const SweepOptions options_;
   std::optional<std::string> token_;
   Counts counts_;
+  SweepList list_;
   base::Instant regular_at_{}, early_at_{};  // when the next pass may start
+  base::WallMs searched_until_ = 0;          // the parts of the table that were due before this time have been listed
   bool hurried_ = false;
   io::Timer timer_;
   std::unique_ptr<Pass> pass_;

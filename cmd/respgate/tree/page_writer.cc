@@ -3,7 +3,7 @@
 #include <boost/endian/conversion.hpp>
 
 #include "cmd/respgate/tree/page_cache.h"
-#include "lib/model/key_mapping.h"
+#include "lib/model/map/hash_slots.h"
 
 namespace cantle::respgate {
 
@@ -34,7 +34,13 @@ PageRef PageWriter::write(Page page, const PageRef& old) {
 
 uint64_t PageWriter::generate_id(std::string key, size_t offset) {
   const auto& mapping = target_.mapping;
-  const bool anywhere = mapping.is_identity();
+  const bool slots = model::has_slots(mapping);
+  // With slots, the tree ID alone places the records.
+  if (slots && offset == kOwnerKeyPrefix.size()) {
+    constexpr uint64_t kTreesPerSlot = uint64_t{model::kSlotWidth} << 32;
+    return (model::hash_slot(target_.head_key) * kTreesPerSlot) + 1 + random_.below(kTreesPerSlot - 1);
+  }
+  const bool anywhere = slots || mapping.is_identity();
   const char slice = mapping.boundary(target_.head_key)[0];
   for (;;) {
     const uint64_t id = random_.u64();

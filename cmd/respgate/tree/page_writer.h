@@ -19,7 +19,7 @@ struct PageTarget {
   PageSource& source;
   base::Random& random;
   const model::KeyMapping& mapping;
-  std::string_view head_key;  // as stored; new records get keys in the same 256th of a hash table
+  std::string_view head_key;  // as stored; new records get keys in the same slot or 256th of a hash table
   // Give every changed page a fresh ID, so that the records can be written before the commit of the head.
   bool staged = false;
   // Called once before any put, unless the value needs no pages. A created tree has no owner record yet.

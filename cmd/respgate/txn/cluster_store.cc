@@ -72,6 +72,9 @@ ValuePredictor* ClusterStore::predictor() {
   if (fiber_.cancelled() || (table_.rights() != nullptr && !table_.rights()->confirmed())) return nullptr;
   return small_writes() && resources_.damage.is_current(now()) ? &resources_.predictor : nullptr;
 }
+void ClusterStore::note_garbage(const Garbage& garbage) {
+  if (!fiber_.cancelled() && resources_.on_garbage) resources_.on_garbage(garbage);
+}
 base::Random& ClusterStore::random() { return loop_.random(); }
 base::WallMs ClusterStore::wall_ms() { return loop_.wall_ms(); }
 base::Instant ClusterStore::now() { return loop_.now(); }

@@ -34,6 +34,7 @@ struct TxnResources {
   DamageWatch damage{};
   size_t piece_ops = 0;  // see client::TxnOptions
   ValuePredictor predictor{};
+  std::function<void(const Garbage&)> on_garbage{};
 };
 
 class ClusterStore final : public Store {
@@ -49,6 +50,7 @@ class ClusterStore final : public Store {
   PageCache& page_cache() override { return resources_.page_cache; }
   ValuePredictor* predictor() override;
   size_t staging_bytes() const override { return resources_.staging_bytes; }
+  void note_garbage(const Garbage& garbage) override;
   base::Random& random() override;
   base::WallMs wall_ms() override;
   base::Instant now() override;

@@ -8,6 +8,7 @@
 #include "lib/client/txn/logic/read_stamp.h"
 #include "lib/model/expiry.h"
 #include "lib/model/far_expiry.h"
+#include "lib/model/map/hash_slots.h"
 #include "lib/model/messages/large_txn.h"
 
 namespace cantle::respgate {
@@ -69,6 +70,10 @@ class CommitBuilder {
     }
     flush_staged();
     if ((!freed_.empty() || !displaced.empty()) && !delete_garbage(displaced)) run_.left_garbage = true;
+    if (run_.left_garbage) {
+      for (const auto& each : displaced) suspect(each.tree);
+      for (const auto tree : shrunk_) suspect(tree);
+    }
     return std::move(ops_);
   }
 
@@ -86,6 +91,8 @@ class CommitBuilder {
   static std::string header_of(const std::string& key, const Workspace::Slot& slot) {
     return is_digest_key(key) ? name_header(slot.name) : std::string();
   }
+
+  void suspect(TreeId tree, uint64_t ttl_ms = 0) { run_.garbage.push_back(garbage_of(store_.mapping(), tree, ttl_ms)); }
 
   SaveLimits limits_after(const std::string& header) const { return {model::kValueMax - header.size(), small_writes_}; }
 
@@ -144,6 +151,8 @@ class CommitBuilder {
     const auto at = static_cast<uint64_t>(slot.entry.expiry.at_ms);
     if (model::is_far_expiry(at) && !run_.is_upgraded())
       run_.refuse("invalid expire time: " + upgrade_advice(model::kFarExpiryFeature, store_.table()));
+    if (const auto tree = tree_of(slot.entry.value); tree != 0 && at != 0)
+      suspect(tree, at - static_cast<uint64_t>(std::min(run_.now_ms, slot.entry.expiry.at_ms - 1)));
     op.ttl_ms = at == 0 ? 0 : at - static_cast<uint64_t>(run_.now_ms);
     if (at != 0 && (!slot.entry.expiry.relative || op.ttl_ms > model::kTtlMaxMs)) {
       op.ttl_ms.reset();
@@ -175,6 +184,12 @@ class CommitBuilder {
     PageTarget target{run_, store_.random(), store_.mapping(), key, staging_ == Staging::all_pages};
     target.begin = [&](TreeId tree, bool created) {
       if (staged) check_owner(tree, created, key);
+      // The trees of one slot differ in only 50 bits, so a new ID may be in use.
+      if (created && !staged && model::has_slots(store_.mapping()))
+        ops_.push_back(client::check_of_read(store_.table(), owner_key(tree), {}));
+      // SET does not read the value that it replaces, which may be a tree near the new one.
+      if (created && std::holds_alternative<LongString>(slot.entry.value))
+        run_.garbage.push_back(garbage_near(store_.mapping(), key));
     };
     target.put = [this](std::string page, std::string record) { put_page(std::move(page), std::move(record), false); };
     target.put_fresh = [this, staged](std::string page, std::string record) {
@@ -183,6 +198,7 @@ class CommitBuilder {
     const auto old_tree = tree_of(slot.entry.value);
     auto saved = save_value(slot.entry.value, target, limits);
     if (saved.freed.size() > kFreedPagesMax) run_.left_garbage = true;
+    if (old_tree != 0 && !saved.freed.empty()) shrunk_.push_back(old_tree);
     std::ranges::move(saved.freed, std::back_inserter(freed_));
     if (old_tree != 0 && tree_of(slot.entry.value) == 0) freed_.push_back(owner_key(old_tree));
     if (!saved.record) return std::nullopt;
@@ -201,12 +217,14 @@ class CommitBuilder {
 
   void check_owner(TreeId tree, bool created, const std::string& head_key) {
     const auto key = owner_key(tree);
+    suspect(tree);  // the commit may fail
     const auto read = [&] { return run_.require(store_.transact({get_op(store_.table(), {key})}, {})).values[0]; };
     auto owner = created ? model::TxnValue() : read();
     if (!owner.found) {
       const auto* stored_head = run_.head_of(tree);
       const auto create = put(key, stored_head != nullptr ? *stored_head : head_key);
-      run_.require(store_.transact({create, client::check_of_read(store_.table(), key, owner)}, {}));
+      const auto reply = run_.require(store_.transact({create, client::check_of_read(store_.table(), key, owner)}, {}));
+      if (created && !reply.committed) run_.stop({});  // the ID is in use
       owner = read();
       if (!owner.found) run_.stop({});
     }
@@ -251,6 +269,7 @@ class CommitBuilder {
   Staging staging_ = Staging::none;
   std::vector<model::TxnOp> ops_;
   std::vector<std::string> freed_;
+  std::vector<TreeId> shrunk_;  // the trees with pages in freed_
   std::vector<model::BatchOp> batch_;
   size_t batch_bytes_ = 0;
 };

@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "lib/base/bytes.h"
+#include "lib/model/map/hash_slots.h"
+#include "lib/redis/page_records.h"
 
 namespace cantle::respgate {
 
@@ -12,6 +14,16 @@ constexpr size_t kAtomicScanRecordsMax = 100'000;
 constexpr uint32_t kSparsePageRecords = 1000;
 
 uint32_t leading_hash(std::string routing_key) { return base::get_u32_be(routing_key.append(4, '\0').data()); }
+
+// With slots, all pages of a tree have the same hash, and SCAN could not pause among them.
+std::string skip_pages(const model::KeyMapping& mapping, const std::string& encoded) {
+  if (!model::has_slots(mapping) || encoded.empty()) return encoded;
+  auto cursor = model::decode_cursor(encoded);
+  if (!cursor || !mapping.user_key(cursor->bound).starts_with(kPageKeyPrefix)) return encoded;
+  cursor->bound.resize(model::kKeyHashBytes + kPageKeyPrefix.size());
+  cursor->bound.back()++;
+  return model::encode_cursor(*cursor);
+}
 
 }  // namespace
 
@@ -39,8 +51,8 @@ std::vector<ScannedKey> KeyScan::next_page() {
   run_.scanned += page.records.size();
   if (options_.atomic && run_.scanned > kAtomicScanRecordsMax)
     run_.refuse("a transaction can scan at most 100000 records; use SCAN outside MULTI and scripts");
-  request_.cursor = page.cursor;
-  const auto begin = std::exchange(bound_, at_end() ? "" : run_.require(model::decode_cursor(page.cursor)).bound);
+  request_.cursor = skip_pages(run_.store.mapping(), page.cursor);
+  const auto begin = std::exchange(bound_, at_end() ? "" : run_.require(model::decode_cursor(request_.cursor)).bound);
 
   std::vector<ScannedKey> keys;
   for (auto& record : page.records) {

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/respgate/sweep/logic/sweep_list.h"
 #include "lib/base/random.h"
 #include "lib/base/time.h"
 #include "lib/model/key_mapping.h"
@@ -35,6 +36,7 @@ class Store {
   virtual PageCache& page_cache() = 0;
   virtual ValuePredictor* predictor() { return nullptr; }  // null if predictions cannot be used
   virtual size_t staging_bytes() const = 0;                // a larger transaction writes its pages before its commit
+  virtual void note_garbage(const Garbage&) {}
   virtual base::Random& random() = 0;
   virtual base::WallMs wall_ms() = 0;
   virtual base::Instant now() = 0;

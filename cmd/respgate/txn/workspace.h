@@ -87,6 +87,7 @@ class Workspace final : public PageSource {
   std::map<std::string, Slot> slots;
   std::map<std::string, std::string> records;  // writes of internal records; an empty value deletes
   std::vector<model::TxnOp> watch_checks;      // of watched keys that are absent
+  std::vector<Garbage> garbage;                // what the run and its commit may leave to the sweeper
   uint64_t write_uses = 0;                     // grows with each write, and each read of one
   size_t scanned = 0;                          // records
   size_t script_bytes = 0;                     // of the Lua heap

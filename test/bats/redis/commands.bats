@@ -23,12 +23,14 @@ teardown() {
   cluster_diagnose
 }
 
-# differential MODE SEEDS COMMANDS: uses a new table, because the pages of earlier runs would slow down its scans.
+# [HASH=murmur3] differential MODE SEEDS COMMANDS [FLAG...]
+# It uses a new table, because the pages of earlier runs would slow down its scans.
 differential() {
   local table=$1_$3 format=(--option redis_format=2)
   [ "$1" != plain ] || format=()
-  zkctl table create "$table" --replication quorum --keyspace hash --buckets 4 --replicas 1 "${format[@]}"
-  resp_up --table "$table" --timeout 120s
+  zkctl table create "$table" --replication quorum --keyspace hash --buckets 4 --replicas 1 "${format[@]}" \
+    --hash "${HASH:-murmur3}"
+  resp_up --table "$table" --timeout 120s "${@:4}"
   resp_python resp/differential.py "$RESP_URL" "unix://$PWD/redis.sock" --modes "$1" --seed "${SEED:-1}" \
     --seeds "${SEEDS:-$2}" --commands "$3"
   resp_down
@@ -48,6 +50,11 @@ differential() {
 
 @test "random commands get the same replies on a table that has not been upgraded" {
   differential plain 2 1000
+}
+
+@test "random commands get the same replies with hash slots and divided pipelines" {
+  HASH=slots differential small 2 2000 --pipeline-order slot
+  HASH=slots differential large 1 300 --pipeline-order slot
 }
 
 # bats test_tags=full

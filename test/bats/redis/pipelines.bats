@@ -26,6 +26,15 @@ check() { resp_python resp/pipelines.py "$1" "$RESP_PID" "${@:2}"; }
   check replies
 }
 
+@test "divided pipelines keep their replies, and the order of each slot" {
+  resp_up --timeout 120s --pipeline-order slot
+  cli -e flushall
+  check order '{%d}:%d'
+  check replies
+  check large
+  cli -e flushall
+}
+
 @test "values that exceed one transaction fail no pipeline" {
   resp_up --timeout 120s
   check large
@@ -38,6 +47,9 @@ check() { resp_python resp/pipelines.py "$1" "$RESP_PID" "${@:2}"; }
   server kill p3
   for command in get set; do
     resp_up --table single --timeout 3s
+    check outage "$command"
+    resp_down
+    resp_up --table single --timeout 3s --pipeline-order slot
     check outage "$command"
     resp_down
   done

@@ -71,6 +71,26 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
   intact kept
 }
 
+@test "with --full-sweep-interval, a sweep frees what its gateway has listed, and the slow search frees the rest" {
+  for hash in slots murmur3; do
+    create "$hash" --option redis_format=3 --hash "$hash"
+    serve "$hash" --full-sweep-interval 3650d
+    fill '{a}kept'
+    pages=$(reserved "$hash" p)
+    fill '{b}unlisted'
+    fill '{c}expired'
+    partc delete "$hash" '{b}unlisted'
+    cli pexpire '{c}expired' 1
+    wait_for 60 has "$hash" p $((2 * pages))
+    has "$hash" o 2
+    serve "$hash" --full-sweep-interval 2s
+    cli set k v
+    wait_for 60 has "$hash" p "$pages"
+    has "$hash" o 1
+    intact '{a}kept'
+  done
+}
+
 # bats test_tags=full
 @test "deleting or expiring a collection makes room in a table at max_bytes without a scheduled sweep" {
   create limited --option redis_format=3 --option max_bytes=100K

@@ -34,7 +34,7 @@ def gets(*keys):
     return [["get", key] for key in keys]
 
 
-def order():
+def order(name="%d:%d"):
     """Writers set their keys from first to last, and readers on two gateways get them from last to first."""
     urls, writers, keys, rounds = [URL, os.environ["CANTLE_RESP"]], 8, 12, 40
     acknowledged = [0] * writers
@@ -42,7 +42,7 @@ def order():
     def write(w):
         c = Connection(urls[w % 2])
         for n in range(1, rounds + 1):
-            commands = [["set", f"{w}:{k}", n] for k in range(keys)] + [["set", f"shared{n % 5}", w]]
+            commands = [["set", name % (w, k), n] for k in range(keys)] + [["set", f"shared{n % 5}", w]]
             assert set(replies := c.pipeline(commands)) == {OK}, replies
             acknowledged[w] = n
 
@@ -50,7 +50,7 @@ def order():
         c, least, last = Connection(url), 0, False
         while not last:
             last, least = writer.done(), max(least, acknowledged[w])
-            replies = c.pipeline(gets(*[f"{w}:{k}" for k in reversed(range(keys))]))
+            replies = c.pipeline(gets(*[name % (w, k) for k in reversed(range(keys))]))
             seen = [least] + [int(value or 0) for _, value in replies]
             assert seen == sorted(seen), seen
             least = seen[1]

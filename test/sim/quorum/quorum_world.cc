@@ -168,7 +168,7 @@ QuorumWorld::QuorumWorld(uint64_t seed, const QuorumChaos& chaos)
     auto points = chaos_.points;
     if (chaos_.last_table_hashed && p + 1 == chaos_.partitions) {
       create.keyspace = model::Keyspace::hash;
-      create.options["hash"] = "xxhash";
+      create.options["hash"] = chaos_.hash_function;
       if (!points.empty()) points = model::bucket_boundaries(2);
     }
     std::string begin;

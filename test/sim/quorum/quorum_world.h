@@ -90,6 +90,7 @@ struct QuorumChaos {
   model::Keyspace keyspace = model::Keyspace::range;
   std::vector<std::string> split_keys{};  // if set, partitions are split only at these
   bool last_table_hashed = false;         // its keyspace is hash, and it is split into buckets
+  const char* hash_function = "xxhash";   // of that table
   uint16_t first_port = 1;                // lets a tool tell two worlds apart
 
   static QuorumChaos draw(base::Random& random);

@@ -20,8 +20,9 @@ namespace cantle::sim {
 
 class RespPipelines {
  public:
-  RespPipelines(QuorumWorld& world, base::Random& random, std::deque<RespGateway>& gateways, Duration patience)
-      : world_(world), random_(random), gateways_(gateways), patience_(patience) {}
+  RespPipelines(QuorumWorld& world, base::Random& random, std::deque<RespGateway>& gateways, Duration patience,
+                bool tagged)
+      : world_(world), random_(random), gateways_(gateways), patience_(patience), tagged_(tagged) {}
 
   void start() {
     for (size_t writer = 0; writer < kWriters; ++writer) {
@@ -46,7 +47,9 @@ class RespPipelines {
   static constexpr size_t kWriters = 5, kReaders = 8, kKeys = 5;
   static constexpr size_t kKeySetsMax = 150;  // the final comparison of replicas is limited to 1,000 rows
 
-  static std::string key_name(size_t set, size_t key) { return std::to_string(set) + ":" + std::to_string(key); }
+  std::string key_name(size_t set, size_t key) const {
+    return (tagged_ ? "{" + std::to_string(set) + "}" : std::to_string(set)) + ":" + std::to_string(key);
+  }
   static std::string value_of(uint64_t number) { return test::numbered_element(number, 24); }
   int64_t now() const { return world_.scheduler.now().since_boot.count(); }
 
@@ -148,6 +151,7 @@ class RespPipelines {
   base::Random& random_;
   std::deque<RespGateway>& gateways_;
   const Duration patience_;
+  const bool tagged_;  // a writer's keys share a hash slot
   std::array<size_t, kWriters> key_set_{};
   std::vector<uint64_t> acknowledged_;  // the last round, by key set
   std::vector<std::pair<size_t, Rounds>> reads_;

@@ -22,15 +22,19 @@ namespace {
 
 class RespWorld {
  public:
-  explicit RespWorld(uint64_t seed, bool large = false)
+  // `by_slot`: with pipelines ordered by slot and a paced search for garbage, mostly on a table with hash slots.
+  explicit RespWorld(uint64_t seed, bool large = false, bool by_slot = false)
       : random_((seed * 71) + 5),
         upgrades_(random_.chance(0.2)),
         large_(large),
+        by_slot_(by_slot),
         world_(seed, draw_chaos()),
         workload_(world_, random_, !upgrades_, large) {
     options_.table = QuorumWorld::table_name(0);
     options_.timeout = 1s;
     options_.sweep_interval = random_.chance(0.5) ? 30ms : 300ms;
+    options_.order_by_slot = by_slot;
+    if (by_slot) options_.full_sweep_interval = 2s;
     world_.engine.segment_bytes = 256 << 10;
     world_.ledger.accept_any_records();
     world_.network.faults().late_max = kLateMax;
@@ -104,6 +108,7 @@ class RespWorld {
     chaos.clients = 0;
     chaos.partitions = 1;
     chaos.last_table_hashed = true;
+    if (by_slot_ && random_.chance(0.7)) chaos.hash_function = "slots";
     chaos.collects = true;  // the final comparison of replicas is limited to 1,000 rows
     return chaos;
   }
@@ -250,11 +255,12 @@ class RespWorld {
   base::SeededRandom random_;
   const bool upgrades_;  // the table gets redis_format 2 only during the faults
   const bool large_;     // with trial runs and commits in pieces, which leave time for fewer commands
+  const bool by_slot_;
   QuorumWorld world_;
   RespWorkload workload_;
   respgate::Options options_;
   std::deque<RespGateway> gateways_;
-  RespPipelines pipelines_{world_, random_, gateways_, kPatience};
+  RespPipelines pipelines_{world_, random_, gateways_, kPatience, by_slot_};
   size_t pages_ = 0;
 };
 
@@ -267,6 +273,11 @@ Verdict run_resp_large(uint64_t seed) { return RespWorld(seed, true).run(); }
 const Simulation resp_large_simulation("resp_large", run_resp_large);
 
 TEST(SimResp, large_runs_are_serializable) { run_seeds("resp_large", 100, run_resp_large); }
+
+Verdict run_resp_slots(uint64_t seed) { return RespWorld(seed, seed % 4 == 0, true).run(); }
+const Simulation resp_slots_simulation("resp_slots", run_resp_slots);
+
+TEST(SimResp, hash_slots_and_the_paced_sweep_lose_and_leak_no_page) { run_seeds("resp_slots", 100, run_resp_slots); }
 
 TEST(SimResp, the_workload_makes_progress_under_the_faults) {
   RespWorkload::Counts sum;
@@ -294,6 +305,11 @@ Verdict run_resp_pipelines(uint64_t seed) { return RespWorld(seed).run_pipelines
 const Simulation resp_pipelines_simulation("resp_pipelines", run_resp_pipelines);
 
 TEST(SimResp, pipelines_take_effect_in_order) { run_seeds("resp_pipelines", 100, run_resp_pipelines); }
+
+Verdict run_resp_slot_order(uint64_t seed) { return RespWorld(seed, false, true).run_pipelines(); }
+const Simulation resp_slot_order_simulation("resp_slot_order", run_resp_slot_order);
+
+TEST(SimResp, divided_pipelines_keep_the_order_of_each_slot) { run_seeds("resp_slot_order", 100, run_resp_slot_order); }
 
 TEST(SimResp, pipelines_make_progress_under_the_faults) {
   size_t reads = 0, writes = 0;

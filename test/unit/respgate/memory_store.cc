@@ -20,6 +20,7 @@ model::RedisFormat MemoryStore::format() const {
 const model::KeyMapping& MemoryStore::mapping() const {
   model::Metadata map;
   map.keyspace = model::Keyspace::hash;
+  map.options["hash"] = hash_function;
   return model::key_mapping(map);
 }
 
@@ -108,6 +109,7 @@ base::Result<model::ScanReply> MemoryStore::scan(model::ScanRequest request) {
   auto next = ordered.lower_bound(cursor.bound);
   for (; next != ordered.end() && page.records.size() < request.limit; ++next)
     page.records.push_back({next->second, request.keys_only ? "" : records[next->second].value, {}});
+  if (on_scan) on_scan(page);
   if (next == ordered.end()) return page;
   cursor.bound = next->first;
   page.cursor = model::encode_cursor(cursor);

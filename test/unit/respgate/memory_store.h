@@ -25,6 +25,7 @@ class MemoryStore final : public Store {
   PageCache& page_cache() override { return cache_ ? *cache_ : cache_.emplace(); }
   ValuePredictor* predictor() override { return values; }
   size_t staging_bytes() const override { return model::kTxnBytesMax; }
+  void note_garbage(const Garbage& garbage) override { sweep_list.add(garbage, steady_time); }
   base::Random& random() override { return random_; }
   base::WallMs wall_ms() override { return static_cast<base::WallMs>(time_ms + clock_error_ms); }
   base::Instant now() override { return steady_time; }
@@ -58,6 +59,9 @@ class MemoryStore final : public Store {
   // Called before each transaction, except those that it runs itself. Its error fails the request.
   std::function<base::Status(const Ops&)> before_request;
   std::function<bool(size_t)> on_memory;
+  std::function<void(const model::ScanReply&)> on_scan;
+  std::string hash_function = "murmur3";
+  SweepList sweep_list;
 
  private:
   model::TxnValue state_of(const std::string& key) const;

@@ -3,10 +3,20 @@
 #include <algorithm>
 #include <cmath>
 
+#include "lib/model/map/hash_slots.h"
+
 namespace cantle::respgate {
 
-void KeySample::add(uint32_t hash, uint8_t db, uint64_t expires_ms) {
-  keys_.push_back({end_ / kLap * kLap + hash, expires_ms, db});
+void KeySample::add(uint32_t hash, uint8_t db, uint64_t expires_ms, bool has_slots) {
+  const auto position = end_ / kLap * kLap + hash;
+  const auto from = std::max(end_, position / model::kSlotWidth * model::kSlotWidth);
+  Key* entry = nullptr;
+  for (auto it = keys_.rbegin(); has_slots && it != keys_.rend() && it->position >= from; ++it)
+    if (it->db == db) entry = &*it;
+  if (entry == nullptr) entry = &keys_.emplace_back(Key{position, db});
+  ++entry->keys;
+  entry->expires += expires_ms != 0;
+  entry->expiry_sum_ms += static_cast<double>(expires_ms);
 }
 
 void KeySample::advance(uint64_t next_hash) {
@@ -18,12 +28,12 @@ void KeySample::advance(uint64_t next_hash) {
 
 std::map<uint8_t, KeySample::Counts> KeySample::counts(uint64_t now_ms) const {
   std::map<uint8_t, Counts> all;
-  std::map<uint8_t, double> ttl_sums;  // far expiry times would overflow an integer
+  std::map<uint8_t, double> ttl_sums;
   for (const auto& key : keys_) {
     auto& db = all[key.db];
-    ++db.keys;
-    if (key.expires_ms != 0) ++db.expires;
-    ttl_sums[key.db] += static_cast<double>(std::max(key.expires_ms, now_ms) - now_ms);
+    db.keys += key.keys;
+    db.expires += key.expires;
+    ttl_sums[key.db] += std::max(0.0, key.expiry_sum_ms - (static_cast<double>(now_ms) * key.expires));
   }
   const auto scaled = [this](uint64_t n) {
     return static_cast<uint64_t>(std::round(static_cast<double>(n) / coverage()));

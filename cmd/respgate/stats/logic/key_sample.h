@@ -2,6 +2,9 @@
 //
 // It keeps the keys of the last lap, or only the last `limit` keys. The counts are exact if these cover a whole lap,
 // and are otherwise scaled by the share that they cover.
+//
+// Hash tags make the density of keys uneven, so a short window could be far from typical. In such a table, the keys of
+// one slot and page count as one towards the limit, and the window grows to about a whole lap.
 #pragma once
 
 #include <cstddef>
@@ -22,7 +25,7 @@ class KeySample {
 
   uint64_t position() const { return end_; }  // the scan continues at the hash position() % kLap
   // Add the keys of a page in order, then advance to the first hash after them, or to kLap.
-  void add(uint32_t hash, uint8_t db, uint64_t expires_ms);
+  void add(uint32_t hash, uint8_t db, uint64_t expires_ms, bool has_slots = false);
   void advance(uint64_t next_hash);
 
   double coverage() const { return static_cast<double>(end_ - begin_) / kLap; }
@@ -30,8 +33,10 @@ class KeySample {
 
  private:
   struct Key {
-    uint64_t position = 0, expires_ms = 0;
+    uint64_t position = 0;  // of the first one
     uint8_t db = 0;
+    uint32_t keys = 0, expires = 0;
+    double expiry_sum_ms = 0;  // far expiry times would overflow an integer
   };
 
   size_t limit_;
