@@ -10,10 +10,8 @@ namespace {
 constexpr base::Duration kProbeEvery = std::chrono::seconds(10), kProbeTimeout = std::chrono::seconds(3);
 
 hosts::ServerHosts known_hosts(const meta::NodeWatch& nodes) {
-  std::map<model::ServerId, hosts::ServerHosts::Server> servers;
-  for (const auto& [id, info] : nodes.view().infos)
-    servers[id] = {info.role, nodes.actives().contains(id) ? nodes.actives().at(id).tcp : "", info.host};
-  return hosts::ServerHosts(servers);
+  auto infos = nodes.view().infos;
+  return hosts::locate(infos, nodes.actives());
 }
 
 void add_weakest(metrics::Scrape& scrape, const metrics::Scrape::Labels& labels,

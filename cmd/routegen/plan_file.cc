@@ -20,6 +20,8 @@ using rapidjson::Value;
 constexpr uint32_t kPlanFormat = 1;
 // Planned each table by itself. Its files have no background, and an empty one gives the same plan.
 constexpr uint32_t kSingleTableAlgorithm = 1;
+// Separated racks before hosts, which gives the same plan for up to three replicas.
+constexpr uint32_t kRacksFirstAlgorithm = 2;
 constexpr int kPlanDepthMax = 8;
 
 std::string string_of(const Value& v) { return {v.GetString(), v.GetStringLength()}; }
@@ -209,8 +211,8 @@ base::Result<PlanHeader> parse_plan(std::string_view text) {
   if (field("routegen_plan").IsNull()) return refuse(kInvalid, "not a routegen plan: it has no routegen_plan member");
   if (number("routegen_plan") <= kPlanFormat && word("checksum") != digest(canonical(document)))
     return refuse(kInvalid, "the plan was edited: its checksum does not match");
-  if (number("routegen_plan") != kPlanFormat ||
-      (number("algorithm") != route::kAlgorithm && number("algorithm") != kSingleTableAlgorithm))
+  if (number("routegen_plan") != kPlanFormat || number("algorithm") < kSingleTableAlgorithm ||
+      number("algorithm") > route::kAlgorithm)
     return refuse(kInvalid, "the plan was made by another version of routegen");
   return PlanHeader{.table = word("table"),
                     .table_uuid = word("table_uuid"),
@@ -233,6 +235,8 @@ base::Status check_current(const PlanHeader& header, const Proposal& recomputed)
   if (header.input_hash != input_hash(recomputed))
     return refuse(kConflict, "the plan is stale: a server has joined, left, or changed its state, weight or rack");
   auto document = document_of(recomputed);
+  if (header.checksum == digest(canonical(document))) return base::ok();
+  document["algorithm"].SetUint(kRacksFirstAlgorithm);
   if (header.checksum == digest(canonical(document))) return base::ok();
   document["algorithm"].SetUint(kSingleTableAlgorithm);
   document.RemoveMember("background");

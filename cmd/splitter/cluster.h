@@ -10,6 +10,7 @@
 
 #include "lib/base/result.h"
 #include "lib/client/metadata/md_client.h"
+#include "lib/client/rebalancer.h"
 #include "lib/client/servers.h"
 #include "lib/coord/sync_session.h"
 #include "lib/daemon/app.h"
@@ -44,6 +45,11 @@ class Cluster {
   base::Result<std::string> distribution(const std::string& table);
   // Partition servers that are registered now.
   base::Result<std::set<model::ServerId>> live();
+  // All partition servers, as placement sees them.
+  base::Result<std::vector<route::Server>> partition_servers() {
+    if (!rebalancer_) rebalancer_.emplace(*coord_, *md_);
+    return rebalancer_->servers();
+  }
   base::Result<std::map<model::ServerId, model::TxnSeq>> observed(const std::string& table);
   // Empty if the server is not registered.
   base::Result<std::optional<coord::Active>> registration(const model::ServerId& server);
@@ -63,6 +69,7 @@ class Cluster {
   std::unique_ptr<coord::SyncSession> coord_;
   std::unique_ptr<client::CoordServers> servers_;
   std::unique_ptr<client::MdClient> md_;
+  std::optional<client::Rebalancer> rebalancer_;
 };
 
 // The one partition that a word names: an id or at least four digits of one, a region number, or key:K (%XX for a

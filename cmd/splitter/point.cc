@@ -217,10 +217,9 @@ base::Status check_servers(Cluster& cluster, const model::Metadata& map, const m
                            const model::ops::SplitPartition& split) {
   TRY_ASSIGN(const auto live, cluster.live());
   model::Racks racks;
-  for (const auto& server : live) {
-    auto info = cluster.info(server);
-    if (info) racks[server] = info->rack;
-  }
+  TRY_ASSIGN(const auto servers, cluster.partition_servers());
+  for (const auto& server : servers)
+    if (server.live) racks[server.id] = server.rack;
   size_t parents_live = 0;
   for (const auto& a : parent.assignments) parents_live += live.contains(a.server) ? 1 : 0;
   if (parents_live < map.replicas / 2 + 1)

@@ -264,6 +264,9 @@ base::Result<int> node_set(Tool& tool, const NodeSetFlags& flags) {
       info.rack = flags.value;
   }));
   TRY_ASSIGN(const auto server, partition_server(*cluster, flags.id));
+  if (!is_weight && !flags.fallback && server.rack != flags.value)
+    std::fprintf(stderr, "zkctl: warning: %s stays in rack %s with its host; set the host's other servers too\n",
+                 flags.id.c_str(), base::printable(server.rack).c_str());
   daemon::print_object(tool.format(), {{"server", flags.id}, {"rack", server.rack}, {"weight", server.weight}});
   return daemon::kExitDone;
 }

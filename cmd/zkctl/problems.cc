@@ -172,7 +172,7 @@ void check_ensemble(Overview& o) {
     if (server.mode.empty())
       report(o, {"zookeeper-down", "", "", server.name() + " " + server.error,
                  "start it, or check its log and network; --coord should list exactly the ensemble's servers",
-                 server.address.host});
+                 o.server_hosts.of_address(server.address.host)});
 }
 
 // A server that is only down has its own problem.

@@ -73,7 +73,7 @@ base::Result<ServerId> target_of(const model::Partition& p, const ServerId& from
     const auto it = nodes.find(a.server);
     if (a.server == from || it == nodes.end() || !it->second.info) continue;
     racks.push_back(it->second.info->rack);
-    hosts.push_back(it->second.info->host);
+    hosts.push_back(it->second.host);
   }
   auto fitting = free;
   std::erase_if(fitting,

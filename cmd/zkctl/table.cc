@@ -112,7 +112,7 @@ base::Result<std::vector<Candidate>> candidates(Tool& tool, base::Duration timeo
       base::log(base::Level::warn, "server-skipped", {{"server", id.name}, {"error", to_string(status.error())}});
       continue;
     }
-    list.push_back({id, info.rack, info.weight, assignments[id], free_bytes(*status), info.host,
+    list.push_back({id, info.rack, info.weight, assignments[id], free_bytes(*status), node.host,
                     node.active->verdict.slow});
   }
   return list;

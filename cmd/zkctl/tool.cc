@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <csignal>
 
+#include "lib/client/hosts/server_hosts.h"
 #include "lib/daemon/access/access_control.h"
 #include "lib/daemon/descriptor.h"
 #include "lib/daemon/text_input.h"
@@ -134,11 +135,18 @@ base::Result<std::map<ServerId, NodeEntry>> Tool::nodes() {
     return e;
   };
   TRY_ASSIGN(const auto active, values_under(*coord_, layout_.active()));
+  std::map<ServerId, coord::Active> actives;
   for (const auto& [name, text] : active)
-    if (const auto a = coord::parse_active(text)) entry(name).active = *a;
-  TRY_ASSIGN(const auto infos, values_under(*coord_, layout_.infos()));
-  for (const auto& [name, text] : infos)
-    if (const auto i = coord::parse_info(text)) entry(name).info = *i;
+    if (const auto a = coord::parse_active(text)) entry(name).active = actives[{name}] = *a;
+  TRY_ASSIGN(const auto info_texts, values_under(*coord_, layout_.infos()));
+  std::map<ServerId, coord::NodeInfo> infos;
+  for (const auto& [name, text] : info_texts)
+    if (const auto i = coord::parse_info(text)) infos[{name}] = *i;
+  const auto located = hosts::locate(infos, actives);
+  for (const auto& [id, info] : infos) {
+    entry(id.name).info = info;
+    entry(id.name).host = located.for_placement(id);
+  }
   TRY_ASSIGN(const auto versions, values_under(*coord_, layout_.versions()));
   for (const auto& [name, text] : versions)
     if (const auto v = coord::parse_version(text)) entry(name).version = *v;

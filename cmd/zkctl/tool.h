@@ -37,8 +37,9 @@ struct TableEntry {
 struct NodeEntry {
   model::ServerId id;
   std::optional<coord::Active> active;
-  std::optional<coord::NodeInfo> info;
+  std::optional<coord::NodeInfo> info;  // with the rack of the server's host
   std::optional<coord::NodeVersion> version;
+  std::string host{};  // as placement sees it
   bool live() const { return active.has_value(); }
 };
 

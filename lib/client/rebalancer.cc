@@ -8,6 +8,7 @@
 
 #include "lib/base/retryable.h"
 #include "lib/client/groups.h"
+#include "lib/client/hosts/server_hosts.h"
 #include "lib/io/loop.h"
 
 namespace cantle::client {
@@ -44,25 +45,31 @@ base::Result<std::vector<route::Server>> Rebalancer::servers() {
         wait_for<base::Nothing>(md_.loop(), 2 * kRebalancerRead, [&](auto done) { cache->refresh(done); });
     if (!read && read.error().code != Code::not_found) return base::fail(read.error());
   }
-  std::vector<route::Server> list;
+  std::map<model::ServerId, coord::NodeInfo> infos;
+  std::map<model::ServerId, coord::Active> actives;
   for (const auto& [name, node] : infos_.nodes()) {
-    const model::ServerId id{name};
     auto info = coord::parse_info(node.value);
-    if (!info) return base::fail(std::move(info).error().wrap(at.info(id)));
-    if (info->role != coord::Role::partd) continue;
-    const auto active = active_.nodes().find(name);
-    const bool live = active != active_.nodes().end();
-    const auto state = live ? coord::parse_active(active->second.value).value_or(coord::Active{}) : coord::Active{};
+    if (!info) return base::fail(std::move(info).error().wrap(at.info({name})));
+    infos[{name}] = std::move(*info);
+  }
+  for (const auto& [name, node] : active_.nodes())
+    actives[{name}] = coord::parse_active(node.value).value_or(coord::Active{});
+  const auto located = hosts::locate(infos, actives);
+  std::vector<route::Server> list;
+  for (const auto& [id, info] : infos) {
+    if (info.role != coord::Role::partd) continue;
+    const bool live = actives.contains(id);
+    const auto state = live ? actives.at(id) : coord::Active{};
     list.push_back({.id = id,
-                    .rack = info->rack,
-                    .host = info->host,
-                    .weight = info->weight,
-                    .number = info->number.value,
+                    .rack = info.rack,
+                    .host = located.for_placement(id),
+                    .weight = info.weight,
+                    .number = info.number.value,
                     .live = live,
-                    .drain = info->drain,
-                    .dead = info->dead,
-                    .reserve = info->reserve,
-                    .timed_out = info->timed_out,
+                    .drain = info.drain,
+                    .dead = info.dead,
+                    .reserve = info.reserve,
+                    .timed_out = info.timed_out,
                     .readonly = state.readonly,
                     .verdict = state.verdict});
   }

@@ -43,7 +43,7 @@ base::Result<std::vector<model::ServerId>> place(std::vector<Candidate> candidat
   for (auto& rack : racks_taken) ++in_rack[std::move(rack)];
   for (const auto& host : hosts_taken) ++on_host[host];
   const auto crowding = [&](const Candidate& c) {
-    return std::pair(c.rack.empty() ? 0 : in_rack[c.rack], c.host.empty() ? 0 : on_host[c.host]);
+    return std::pair(c.host.empty() ? 0 : on_host[c.host], c.rack.empty() ? 0 : in_rack[c.rack]);
   };
   std::vector<model::ServerId> chosen;
   while (chosen.size() < count) {

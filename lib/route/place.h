@@ -21,7 +21,7 @@ struct Candidate {
   bool in_leader_rack = false;
 };
 
-// Chooses `count` servers, spread over as many racks and then hosts as possible. Prefers leader racks, then servers
+// Chooses `count` servers, spread over as many hosts and then racks as possible. Prefers leader racks, then servers
 // that are not slow, then empty ones, then the fewest assignments per weight, then free space.
 // `racks_taken` are the racks of the replicas that stay.
 // unavailable: too few candidates.

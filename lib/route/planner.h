@@ -17,7 +17,7 @@
 
 namespace cantle::route {
 
-constexpr uint32_t kAlgorithm = 2;
+constexpr uint32_t kAlgorithm = 3;
 
 // One row of servers per partition. kNone is an empty slot or an unknown leader.
 struct Table {

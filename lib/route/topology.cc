@@ -5,7 +5,7 @@
 
 namespace cantle::route {
 
-Topology::Topology(std::span<const Server> servers, uint32_t replicas) : replicas_(replicas), host_limit_(replicas) {
+Topology::Topology(std::span<const Server> servers, uint32_t replicas) : replicas_(replicas), rack_limit_(replicas) {
   const auto count = static_cast<Index>(servers.size());
   std::map<std::string_view, Index> racks;
   std::map<std::pair<std::string_view, std::string_view>, Index> hosts;
@@ -20,9 +20,9 @@ Topology::Topology(std::span<const Server> servers, uint32_t replicas) : replica
                       s.receives(), !s.rack.empty()});
     if (s.member()) members_.push_back(i);
   }
-  while (rack_limit_ < replicas_ && capacity() < replicas_) ++rack_limit_;
-  host_limit_ = 1;
   while (host_limit_ < replicas_ && capacity() < replicas_) ++host_limit_;
+  rack_limit_ = 1;
+  while (rack_limit_ < replicas_ && capacity() < replicas_) ++rack_limit_;
 }
 
 // Any two domains are disjoint or nested, so a greedy choice finds the largest legal set.

@@ -1,7 +1,8 @@
 // Topology: the servers a table may use, their failure domains, and each server's share of the replicas.
 //
 // A partition has at most one replica per server. The limits per rack and per host are the smallest that still leave
-// room for all replicas, racks first. Servers without a rack are constrained by their host only.
+// room for all replicas, hosts first. Servers without a rack are constrained by their host only. A host's servers must
+// all have the same rack, as hosts::locate() ensures.
 #pragma once
 
 #include <cstdint>
@@ -89,7 +90,7 @@ class Topology {
 
   std::vector<Node> nodes_;
   std::vector<Index> members_;
-  uint32_t replicas_, rack_limit_ = 1, host_limit_;
+  uint32_t replicas_, rack_limit_, host_limit_ = 1;
 };
 
 }  // namespace cantle::route

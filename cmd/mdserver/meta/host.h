@@ -23,7 +23,8 @@ namespace cantle::meta {
 // Who is there, as last read. A hint for placing and for taking turns; never proof that somebody is dead.
 struct NodesView {
   std::set<model::ServerId> mdservers, partds;       // nodes/active
-  std::map<model::ServerId, coord::NodeInfo> infos;  // nodes/info
+  std::map<model::ServerId, coord::NodeInfo> infos;  // nodes/info, with the rack of each server's host
+  std::map<model::ServerId, std::string> hosts{};    // as placement sees them
 };
 
 class Host {

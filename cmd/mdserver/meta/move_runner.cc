@@ -60,6 +60,7 @@ void MoveRunner::read_nodes() {
     if (round.expired()) return;
     if (!read) return retry({base::Code::unavailable, "cannot read the list of servers"});
     round_->world.live = host_.nodes().partds;
+    round_->hosts = host_.nodes().hosts;
     for (const auto& [server, info] : host_.nodes().infos) {
       if (info.dead) round_->dead.insert(server);
       round_->racks[server] = info.rack;

@@ -3,6 +3,8 @@
 #include <optional>
 #include <utility>
 
+#include "lib/client/hosts/server_hosts.h"
+
 namespace cantle::meta {
 
 NodeWatch::NodeWatch(coord::Session& session, coord::Layout layout, coord::Timers& timers)
@@ -57,6 +59,8 @@ void NodeWatch::finish(bool read) {
     }
     for (const auto& [name, node] : infos_.nodes())
       if (auto info = coord::parse_info(node.value)) view.infos[{name}] = std::move(*info);
+    const auto located = hosts::locate(view.infos, actives_);
+    for (const auto& [id, info] : view.infos) view.hosts[id] = located.for_placement(id);
     view_ = std::move(view);
   }
   const auto alive = lifetime_.token();

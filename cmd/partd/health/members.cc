@@ -1,5 +1,7 @@
 #include "cmd/partd/health/members.h"
 
+#include "lib/client/hosts/server_hosts.h"
+
 namespace cantle::partd {
 
 void Members::live_read(const Peers::Live& live) {
@@ -14,16 +16,19 @@ void Members::live_read(const Peers::Live& live) {
 void Members::update() {
   Servers members = running_;
   written_off_.clear();
-  racks_.clear();
+  std::map<model::ServerId, coord::NodeInfo> infos;
   for (const auto& [name, node] : infos_.nodes()) {
     const model::ServerId id{name};
     const auto info = coord::parse_info(node.value);
     if (!info) continue;
-    racks_[id] = info->rack;
+    infos[id] = *info;
     if (id == peers_.self() || running_.contains(id)) continue;
     if (info->role == coord::Role::partd && !info->dead) members.insert(id);
     if (info->dead && !info->timed_out) written_off_.insert(id);
   }
+  hosts::locate(infos, {});
+  racks_.clear();
+  for (const auto& [id, info] : infos) racks_[id] = info.rack;
   changed_(members, running_);
 }
 

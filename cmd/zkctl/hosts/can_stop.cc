@@ -15,7 +15,7 @@ constexpr base::Duration kStopCheckTimeout = std::chrono::seconds(3);
 
 // The URL may name a ZooKeeper server differently from the other servers on its host, such as by IP address.
 base::Result<std::set<std::string>> names_of_host(Tool& tool, const Overview& o, const std::string& host) {
-  std::set<std::string> advertised, zookeeper, names{host};
+  std::set<std::string> advertised, zookeeper, names = o.server_hosts.names_of(host);
   for (const auto& [id, node] : o.nodes)
     if (node.live()) advertised.insert(o.server_hosts.of(id));
   for (const auto& server : o.ensemble.servers)
@@ -44,7 +44,7 @@ base::Result<std::set<std::string>> names_of_host(Tool& tool, const Overview& o,
 
 base::Result<std::string> why_host_is_needed(Tool& tool, const std::string& host, PushBacklog& backlog) {
   TRY_ASSIGN(const auto o, collect_overview(tool, kStopCheckTimeout));
-  const auto name = hosts::canonical_name(host);
+  const auto name = o.server_hosts.of_address(hosts::canonical_name(host));
   // A misspelt name holds no replicas, and would always pass.
   if (const auto known = summarize_hosts(o); !known.contains(name)) {
     const auto list = absl::StrJoin(known, ", ", [](std::string* out, const auto& entry) { *out += entry.first; });

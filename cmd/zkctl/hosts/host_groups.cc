@@ -56,7 +56,7 @@ void locate_servers(Overview& o) {
   for (const auto& [id, node] : o.nodes) {
     auto& server = servers[id];
     server.role = is_partd(node) ? coord::Role::partd : coord::Role::mdserver;
-    if (node.info) server.system_name = node.info->host;
+    if (node.info) server = {server.role, "", node.info->host, node.info->rack, node.info->dead};
     if (node.active) server.address = node.active->tcp;
     for (const auto& [peer, reply] : o.processes)
       if (server.address.empty() && reply && reply->last_addresses.contains(id.name))
@@ -77,7 +77,8 @@ std::map<std::string, HostSummary> summarize_hosts(const Overview& o) {
     add(o.server_hosts.of(id), id.name,
         has_replied(o.partds, id) || has_replied(o.mdservers, id) || o.stale.contains(id),
         node.info && node.info->dead);
-  for (const auto& server : o.ensemble.servers) add(server.address.host, server.name(), server.answered);
+  for (const auto& server : o.ensemble.servers)
+    add(o.server_hosts.of_address(server.address.host), server.name(), server.answered);
   for (const auto& problem : o.problems)
     if (all.contains(problem.host)) all[problem.host].has_problem = true;
   return all;

@@ -55,6 +55,14 @@ save_plan() { routegen plan "$T" >plan.json || [ $? = 2 ]; }
 }
 
 # bats test_tags=full
+@test "a plan file of algorithm 2 is applied" {
+  save_plan
+  jq -cjS 'del(.checksum) | .algorithm = 2' plan.json >old
+  jq --arg sum "$(sha256sum <old | cut -c-64)" '.checksum = $sum' old | routegen apply -
+  assert_equal "$(replicas)" 'p1=12 p2=12 p3=12 p4=12'
+}
+
+# bats test_tags=full
 @test "a damaged, edited or stale plan is refused with its cause and changes nothing" {
   save_plan
   local before bytes

@@ -34,7 +34,7 @@ class GoalWorld : public DriverWorld {
     for (const auto& p : map->partitions) op.goals.push_back({p.id, numbered_servers(servers)});
     must(op);
   }
-  std::vector<model::Operation> batch() { return next_move_batch({world(), dead}, random); }
+  std::vector<model::Operation> batch() { return next_move_batch({world(), dead, {}, {}, hosts}, random); }
   size_t round() {
     const auto operations = batch();
     for (const auto& op : operations) must(op);
@@ -58,6 +58,7 @@ class GoalWorld : public DriverWorld {
   }
 
   std::set<ServerId> dead;
+  std::map<ServerId, std::string> hosts;
 };
 
 TEST(MoveBatch, each_phase_takes_one_round_for_all_partitions) {
@@ -79,6 +80,20 @@ TEST(MoveBatch, move_copies_also_limits_replacements_ordered_by_hand) {
   EXPECT_EQ(w.round(), 3U);
   EXPECT_EQ(w.round(), 0U);
   EXPECT_EQ(w.converge(), 4);
+}
+
+TEST(MoveBatch, no_step_towards_a_goal_puts_two_replicas_on_one_host) {
+  GoalWorld w(1, model::Replication::quorum);
+  w.hosts = {{{"p1"}, "a"}, {{"p2"}, "b"}, {{"p3"}, "c"}, {{"p4"}, "b"}, {{"p5"}, "a"}};
+  w.aim({4, 5, 3});
+  for (int i = 0; i < 10; i++) {
+    w.leaders_act();
+    w.round();
+    std::set<std::string> hosts;
+    for (const auto& id : model::settled_servers(*w.map->partitions.begin())) hosts.insert(w.hosts.at(id));
+    ASSERT_EQ(hosts.size(), 3U);
+  }
+  EXPECT_FALSE(has_moves(*w.map));
 }
 
 TEST(MoveBatch, only_a_small_batch_waits_to_grow) {

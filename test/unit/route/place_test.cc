@@ -16,5 +16,10 @@ TEST(Place, separates_racks_and_hosts_before_it_considers_load) {
   EXPECT_EQ(place(candidates, 5).error().code, base::Code::unavailable);
 }
 
+TEST(Place, uses_every_host_before_it_evens_out_the_racks) {
+  const std::vector<Candidate> candidates{{{"a"}, "r1", 100, 0, 0, "h1"}, {{"b"}, "r2", 100, 1, 0, "h4"}};
+  EXPECT_EQ(place(candidates, 1, {"r1", "r2", "r2"}, {"h1", "h2", "h3"}).value().front().name, "b");
+}
+
 }  // namespace
 }  // namespace cantle::route

@@ -137,7 +137,7 @@ TEST(Planner, the_algorithm_number_identifies_the_results) {
     for (const auto* list : {&table.cells, &table.leaders})
       for (const Index s : *list) base::put_u32_be(history, s);
   }
-  EXPECT_EQ(std::pair(kAlgorithm, base::crc32c(history)), std::pair(2U, 2413585955U));
+  EXPECT_EQ(std::pair(kAlgorithm, base::crc32c(history)), std::pair(3U, 2413585955U));
 }
 
 TEST(Planner, no_balanced_table_needs_fewer_copies) {
@@ -196,6 +196,20 @@ TEST(Planner, shares_follow_weight_up_to_the_limit_of_each_domain) {
   for (auto& s : servers) s.host = "only";
   servers[3].rack = "named";
   EXPECT_EQ(loads(servers), (Loads{90, 90, 90, 90}));
+}
+
+TEST(Planner, replicas_share_a_rack_rather_than_a_host) {
+  auto servers = equal_servers(10);
+  for (size_t s = 0; s < servers.size(); ++s) {
+    servers[s].host = std::to_string(s / 2);
+    servers[s].rack = s < 2 ? "small" : "large";
+  }
+  const Table table = plan(Table(20, 0), servers, {.replicas = 5}).table;
+  for (size_t p = 0; p < table.size(); ++p) {
+    std::set<Index> hosts;
+    for (const Index s : table.row(p)) hosts.insert(s / 2);
+    EXPECT_EQ(hosts.size(), 5U);
+  }
 }
 
 TEST(Planner, a_repair_moves_only_lost_replicas_and_none_to_a_server_that_is_down) {

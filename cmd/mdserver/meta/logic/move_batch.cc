@@ -114,17 +114,24 @@ class MoveBatch {
     return source;
   }
 
-  // A live server of the goal that has no replica yet. One in the source's rack keeps racks distinct on the way.
+  // A live server of the goal that has no replica yet. The one that shares a host, and then a rack, with the fewest of
+  // the other replicas keeps them apart between moves.
   const model::ServerId* target_of(const model::Partition& p, const model::Assignment* from) const {
-    const auto rack = [&](const model::ServerId& server) {
-      const auto it = view_.racks.find(server);
-      return it == view_.racks.end() ? std::string_view() : std::string_view(it->second);
+    const auto share = [](const model::Racks& domains, const model::ServerId& a, const model::ServerId& b) {
+      return domains.contains(a) && domains.contains(b) && !domains.at(a).empty() && domains.at(a) == domains.at(b);
+    };
+    const auto crowding = [&](const model::ServerId& server) {
+      int on_host = 0, in_rack = 0;
+      for (const auto& a : p.assignments) {
+        on_host += &a != from && share(view_.hosts, a.server, server) ? 1 : 0;
+        in_rack += &a != from && share(view_.racks, a.server, server) ? 1 : 0;
+      }
+      return std::tuple(on_host, in_rack, from == nullptr || !share(view_.racks, from->server, server));
     };
     const model::ServerId* target = nullptr;
     for (const auto& server : p.goal) {
       if (find_assignment(p, server) != nullptr || !live(server)) continue;
-      if (from != nullptr && rack(server) == rack(from->server)) return &server;
-      if (target == nullptr) target = &server;
+      if (target == nullptr || crowding(server) < crowding(*target)) target = &server;
     }
     return target;
   }

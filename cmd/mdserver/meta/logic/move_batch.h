@@ -29,6 +29,7 @@ struct MoveView {
   std::set<model::ServerId> dead = {};  // marked dead
   model::Racks racks = {};
   std::set<model::AttemptId> driven_elsewhere = {};  // left to the tool that started them
+  std::map<model::ServerId, std::string> hosts = {};
 };
 
 // True if a partition has a move or a goal.
