@@ -93,7 +93,7 @@ void add_simulate(CLI::App& app, routegen::SimulateFlags& f) {
   sub->add_option("--servers", f.servers, "Servers at the start")->check(CLI::Range(1U, uint32_t{route::kServersMax}));
   sub->add_option("--replicas", f.replicas, "Replicas per partition")->check(CLI::Range(1U, model::kReplicasMax));
   sub->add_option("--racks", f.racks, "Racks (0: none)");
-  sub->add_option("--placement", f.placement, "Placement policy")->check(CLI::IsMember({"spread", "ring"}));
+  sub->add_option("--placement", f.placement, "Placement policy")->check(CLI::IsMember({"spread", "ring", "copysets"}));
   sub->add_option("--events", f.events, "Number of events")->check(CLI::Range(1U, kSimulatedEventsMax));
   sub->add_option("--kind", f.kind, "Kind of event")->check(CLI::IsMember({"mixed", "arrival", "departure", "weight"}));
   sub->add_option("--seed", f.seed, "Random seed");

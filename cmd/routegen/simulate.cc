@@ -46,6 +46,7 @@ class History {
     auto it = std::find_if(servers_.begin(), servers_.end(), [](const auto& s) { return s.dead; });
     if (it == servers_.end()) it = servers_.emplace(it);
     *it = {.id = {"p" + std::to_string(++arrivals_)}};
+    it->number = arrivals_;
     if (flags_.racks > 0) it->rack = std::to_string((it - servers_.begin()) % flags_.racks);
     return it->id.name;
   }
@@ -76,9 +77,8 @@ std::string table_hash(const route::Table& routes) {
 
 base::Result<int> simulate(const daemon::GlobalFlags& global, const SimulateFlags& flags) {
   if (flags.servers < flags.replicas) return base::fail(base::Code::usage, "--servers must be at least --replicas");
-  const route::Policy policy{.replicas = flags.replicas,
-                             .placement = flags.placement == "ring" ? route::Placement::ring : route::Placement::spread,
-                             .seed = flags.seed};
+  const route::Policy policy{
+      .replicas = flags.replicas, .placement = route::placement_named(flags.placement), .seed = flags.seed};
   History history(flags);
   auto routes = route::plan(route::Table(flags.buckets, 0), history.servers(), policy).table;
   std::optional<daemon::Printer> rows;

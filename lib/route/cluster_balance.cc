@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <map>
 #include <tuple>
 #include <utility>
 
@@ -64,6 +65,30 @@ class ClusterBalancer {
     return changed;
   }
 
+  // The same for rows that must be copysets.
+  bool balance_rows(std::span<const Copyset> sets, Freedom freedom) {
+    std::map<std::vector<Index>, Index> index;
+    for (Index j = 0; j < sets.size(); ++j) index[sets[j].servers] = j;
+    std::vector<Index> set_of;
+    for (size_t p = 0; p < table_.size(); ++p) set_of.push_back(index.at({table_.row(p).begin(), table_.row(p).end()}));
+    auto smallest = smallest_on_each(sets.size(), set_of);
+    bool changed = false;
+    for (bool progress = true; std::exchange(progress, false);)
+      for (uint32_t p = 0; p < table_.size(); ++p) {
+        const Index from = set_of[p];
+        Step step;
+        for (Index to = 0; to < sets.size(); ++to)
+          if (to != from) consider_row(step, p, sets[from], to, sets[to], smallest[to], freedom);
+        if (step.gain <= 0) continue;
+        put_row(p, sets[set_of[p] = step.to]);
+        if (step.back != kNone) put_row(step.back, sets[set_of[step.back] = from]);
+        byte_steps_ += step.for_bytes ? 1 : 0;
+        smallest = smallest_on_each(sets.size(), set_of);
+        changed = progress = true;
+      }
+    return changed;
+  }
+
   void balance_leaders(Freedom freedom) {
     auto own = tally(table_.leaders, accounts_.size());
     const auto cost = [&](Index s, int64_t change) {
@@ -89,12 +114,14 @@ class ClusterBalancer {
   }
 
  private:
-  // `cell` goes to `to`. In a swap, that server's cell `back` goes the other way.
+  // `cell` goes to `to`. In a swap, that server's cell `back` goes the other way. For copysets, `cell` and
+  // `back` are partitions and `to` is a set.
   struct Step {
     int64_t gain = 0;
     int copies = 0;
     uint32_t cell = kNone, back = kNone;
     Index to = kNone;
+    bool for_bytes = false;
     void keep_better(const Step& other) {
       if (other.gain > 0 && (gain <= 0 || std::pair(-other.copies, other.gain) > std::pair(-copies, gain)))
         *this = other;
@@ -182,6 +209,49 @@ class ClusterBalancer {
     return best;
   }
 
+  std::vector<uint32_t> smallest_on_each(size_t sets, const std::vector<Index>& set_of) const {
+    std::vector<uint32_t> smallest(sets, kNone);
+    for (uint32_t p = 0; p < set_of.size(); ++p)
+      if (auto& known = smallest[set_of[p]]; known == kNone || sizes_[p] < sizes_[known]) known = p;
+    return smallest;
+  }
+
+  // Considers moving partition `p` to another set, and exchanging it for that set's partition `back`. The rules are
+  // those of best_move() and best_swap(), for all servers that differ between the sets.
+  void consider_row(Step& best, uint32_t p, const Copyset& own, Index set, const Copyset& other, uint32_t back,
+                    Freedom freedom) const {
+    const auto lists = [](const Copyset& c, Index s) { return std::count(c.servers.begin(), c.servers.end(), s) != 0; };
+    const uint32_t cell = p * table_.width;
+    const int64_t kib = sizes_[p], surplus = back != kNone ? kib - sizes_[back] : 0;
+    Step move{.cell = p, .to = set}, swap{.cell = p, .back = back, .to = set, .for_bytes = true};
+    int64_t by_count = 0;
+    bool within_shares = true, by_bytes = false;
+    auto next = other.servers.begin();
+    for (const Index from : own.servers) {
+      if (lists(other, from)) continue;
+      while (lists(own, *next)) ++next;
+      const Index to = *next++;
+      if (!has_room(cell, to)) return;
+      within_shares &= d_.load[from] > d_.shares[from].low && d_.load[to] < d_.shares[to].high;
+      by_bytes |= bytes_call_for(from, to);
+      by_count += count_gain(from, to);
+      move.copies += d_.cost(cell, to) - d_.cost(cell, from);
+      move.gain += byte_gain(from, to, kib);
+      swap.gain += byte_gain(from, to, surplus) - margin(kib);
+    }
+    move.gain += by_count - std::max(move.copies, 0) * margin(kib);
+    move.for_bytes = by_count <= 0;
+    const bool free = move.copies <= 0, any = freedom == Freedom::any;
+    const bool wanted = by_count > 0 || (by_bytes && (free || kib >= average_kib_ / kSmallDivisor));
+    if (within_shares && wanted && (free || any)) best.keep_better(move);
+    swap.copies = 2 * static_cast<int>(table_.width);
+    if (any && by_bytes && surplus >= std::max(kib / 4, average_kib_ / kSmallDivisor)) best.keep_better(swap);
+  }
+
+  void put_row(uint32_t p, const Copyset& set) {
+    for (uint32_t slot = 0; slot < table_.width; ++slot) put(p * table_.width + slot, set.servers[slot]);
+  }
+
   void book(uint32_t cell, int64_t times) {
     const Index s = table_.cells[cell];
     accounts_[s].load.add({1, 0, size(cell)}, times);
@@ -209,13 +279,16 @@ class ClusterBalancer {
 }  // namespace
 
 void balance_cluster(Plan& plan, const Table& before, std::span<const Server> servers, const Background& background,
-                     Freedom freedom, bool leaders) {
+                     Freedom freedom, bool leaders, std::span<const Copyset> copysets) {
   const Topology topology(servers, plan.table.width);
   Draft draft{before, topology, topology.shares(before.size()), tally(plan.table.cells, servers.size()),
               std::move(plan)};
   ClusterBalancer balancer(draft, servers, background, leaders);
-  bool moved = balancer.balance_replicas(Freedom::new_copies);
-  if (freedom == Freedom::any) moved |= balancer.balance_replicas(freedom);
+  const auto balance = [&](Freedom f) {
+    return copysets.empty() ? balancer.balance_replicas(f) : balancer.balance_rows(copysets, f);
+  };
+  bool moved = balance(Freedom::new_copies);
+  if (freedom == Freedom::any) moved |= balance(freedom);
   if (moved) choose_leaders(draft, !draft.plan.repair_only || topology.can_balance());
   if (leaders) balancer.balance_leaders(freedom);
   plan = std::move(draft.plan);

@@ -22,8 +22,9 @@ enum class Freedom : uint8_t {
   any,
 };
 
-// `plan` was made from `before`. `leaders`: the table has leaders.
+// `plan` was made from `before`. `leaders`: the table has leaders. With `copysets`, every row is one of them,
+// and partitions move as a whole.
 void balance_cluster(Plan& plan, const Table& before, std::span<const Server> servers, const Background& background,
-                     Freedom freedom, bool leaders);
+                     Freedom freedom, bool leaders, std::span<const Copyset> copysets = {});
 
 }  // namespace cantle::route

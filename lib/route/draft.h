@@ -26,10 +26,15 @@ struct Draft {
     ++load[server];
     slot = server;
   }
+  void put_row(size_t p, std::span<const Index> servers) {
+    for (size_t slot = 0; slot < servers.size(); ++slot) put(p * servers.size() + slot, servers[slot]);
+  }
 };
 
 // Turns a legal draft into an optimal one: best balance first, then fewest copies.
 void refine(Draft& draft);
+// Replaces every row by one of `sets`, which must not be empty.
+void place_on_copysets(Draft& draft, std::span<const Copyset> sets, uint64_t seed);
 
 inline Share leader_share(const Share& replicas, uint32_t width) {
   return {replicas.low / width, (replicas.high + width - 1) / width};

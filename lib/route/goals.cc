@@ -8,6 +8,7 @@
 #include "lib/base/bytes.h"
 #include "lib/model/map/table_config.h"
 #include "lib/route/cluster_balance.h"
+#include "lib/route/copysets.h"
 #include "lib/route/leader_racks.h"
 
 namespace cantle::route {
@@ -60,7 +61,7 @@ class TablePlanner {
   TablePlan run(const PlanOptions& options) && {
     room_ = options.background.room;
     Policy policy{.replicas = options.replicas != 0 ? options.replicas : map_.replicas,
-                  .placement = model::option(map_, "placement") == "ring" ? Placement::ring : Placement::spread,
+                  .placement = placement_named(model::option(map_, "placement")),
                   .repair_only = options.repair_only,
                   .heirs = choose_members(),
                   .seed = base::crc32c(map_.name),
@@ -167,7 +168,20 @@ class TablePlanner {
     return kNone;
   }
 
-  Plan plan_once(const Policy& policy, const Background& background) const {
+  // The list includes the servers that are down, so that a restart changes no other table's sets.
+  std::vector<Copyset> usable_copysets(const Policy& policy) const {
+    auto members = members_;
+    favor_leader_racks(members, policy);
+    auto sets = list_copysets(members, policy.replicas);
+    std::erase_if(sets, [&](const Copyset& set) {
+      return std::any_of(set.servers.begin(), set.servers.end(), [&](Index s) { return !servers_[s].receives(); });
+    });
+    return sets;
+  }
+
+  Plan plan_once(Policy policy, const Background& background) const {
+    if (policy.placement == Placement::copysets) policy.copysets = usable_copysets(policy);
+    if (policy.placement == Placement::copysets && policy.copysets.empty()) policy.placement = Placement::spread;
     const Table* before = &stored_;
     auto weighted = servers_;
     const bool favored = favor_leader_racks(weighted, policy);
@@ -178,9 +192,10 @@ class TablePlanner {
     }
     if (policy.placement == Placement::ring || !policy.heirs.empty() || favored) return next;
     const bool any = !next.repair_only && out_.goals.replicas == 0 && may_move_for_others(background);
+    if (next.repair_only) policy.copysets.clear();
     if (any || next.copies > 0)
       balance_cluster(next, *before, servers_, background, any ? Freedom::any : Freedom::new_copies,
-                      map_.replication == model::Replication::quorum);
+                      map_.replication == model::Replication::quorum, policy.copysets);
     return next;
   }
 
@@ -230,6 +245,7 @@ class TablePlanner {
     for (Index i = 0; i < servers_.size(); ++i) {
       auto& s = servers_[i];
       if (planned[i] > 0) s.reserve = false;
+      members_.push_back({s.id, s.rack, s.host, s.member() ? s.weight : 0, s.number});
       if (!s.member() || s.receives()) continue;
       if (planned[i] + held[i] == 0)
         s.weight = 0;
@@ -334,6 +350,7 @@ class TablePlanner {
 
   const model::Metadata& map_;
   std::vector<Server> servers_;
+  std::vector<Server> members_;  // the same, as if all were up and fit
   std::map<ServerId, Index> index_;
   Table stored_, holders_;  // the stored target; the servers that have or are receiving the data
   std::vector<int64_t> sizes_;
@@ -462,9 +479,11 @@ base::Result<std::vector<ServerIds>> place_new_table(std::vector<Server> servers
   sort_by_arrival(servers);
   const Table empty(partitions, 0);
   const bool favored = favor_leader_racks(servers, policy);
-  Plan next = plan(empty, servers, policy);
-  if (policy.placement == Placement::spread && !favored)
-    balance_cluster(next, empty, servers, background, Freedom::new_copies, true);
+  auto listed = policy;
+  if (policy.placement == Placement::copysets) listed.copysets = list_copysets(servers, policy.replicas);
+  Plan next = plan(empty, servers, listed);
+  if (policy.placement != Placement::ring && !favored)
+    balance_cluster(next, empty, servers, background, Freedom::new_copies, true, listed.copysets);
   choose_leaders_in_racks(next, empty, servers, policy);
   const Table& table = next.table;
   std::vector<ServerIds> rows(partitions);

@@ -10,8 +10,9 @@
 namespace cantle::route {
 namespace {
 
-constexpr std::array<std::string_view, 7> kLayoutOptions = {
-    "min_partitions", "move_copies", "move_rate", "placement", "split_bytes", "split_cooldown", "split_writes"};
+constexpr auto kLayoutOptions =
+    std::to_array<std::string_view>({"buckets_per_server", "min_partitions", "move_copies", "move_rate", "placement",
+                                     "split_bytes", "split_bytes_max", "split_cooldown", "split_writes"});
 
 std::optional<std::string> stored_option(const std::map<std::string, std::string>& options, std::string_view name) {
   const auto it = options.find(std::string(name));

@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "lib/base/random.h"
+#include "lib/model/map/scale_options.h"
+#include "lib/route/copysets.h"
 #include "lib/route/draft.h"
 
 namespace cantle::route {
@@ -130,6 +132,22 @@ Plan plan_spread(Draft d, const Policy& policy) {
   return std::move(d.plan);
 }
 
+// The replicas that the servers gain.
+int64_t net_gain(const Draft& d) {
+  const auto held = tally(d.before.cells, d.load.size());
+  int64_t gain = 0;
+  for (Index s = 0; s < held.size(); ++s) gain += std::max<int64_t>(0, d.load[s] - held[s]);
+  return gain;
+}
+
+Plan plan_copysets(Draft d, std::span<const Copyset> sets, uint64_t seed) {
+  place_on_copysets(d, sets, seed);
+  d.plan.table.leaders = d.before.leaders;
+  choose_leaders(d, true);
+  d.plan.minimum = net_gain(d);
+  return std::move(d.plan);
+}
+
 // Row s lists server s and its nearest neighbours, right and left in turn, skipping those in a full domain.
 Table ring_groups(const Topology& topology) {
   const auto ring = receivers_of(topology);
@@ -164,13 +182,15 @@ Plan plan_ring(Draft d, std::span<const Server> servers, const Policy& policy) {
   d.plan.table.leaders = plan(owners, servers, {.replicas = 1, .seed = policy.seed}).table.cells;
   for (size_t cell = 0; cell < d.plan.table.cells.size(); ++cell)
     d.put(cell, groups.row(d.plan.table.leaders[cell / groups.width])[cell % groups.width]);
-  const auto held = tally(d.before.cells, servers.size());
-  d.plan.minimum = 0;
-  for (Index s = 0; s < servers.size(); ++s) d.plan.minimum += std::max<int64_t>(0, d.load[s] - held[s]);
+  d.plan.minimum = net_gain(d);
   return std::move(d.plan);
 }
 
 }  // namespace
+
+Placement placement_named(std::string_view name) {
+  return name == "ring" ? Placement::ring : name == model::kCopysetsValue ? Placement::copysets : Placement::spread;
+}
 
 std::vector<int64_t> tally(std::span<const Index> cells, size_t servers) {
   std::vector<int64_t> counts(servers);
@@ -184,6 +204,10 @@ Plan plan(const Table& before, std::span<const Server> servers, const Policy& po
   const bool repair_only = policy.repair_only || !policy.heirs.empty() || !topology.can_balance();
   Draft draft = start_draft(before, topology, repair_only);
   if (policy.placement == Placement::ring && !repair_only) return plan_ring(std::move(draft), servers, policy);
+  if (policy.placement == Placement::copysets && !repair_only) {
+    const auto sets = policy.copysets.empty() ? list_copysets(servers, policy.replicas) : policy.copysets;
+    if (!sets.empty()) return plan_copysets(std::move(draft), sets, policy.seed);
+  }
   return plan_spread(std::move(draft), policy);
 }
 

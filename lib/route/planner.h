@@ -11,6 +11,7 @@
 
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "lib/route/topology.h"
@@ -39,8 +40,16 @@ struct Table {
 };
 
 enum class Placement : uint8_t {
-  spread,  // each partition's servers are chosen independently
-  ring,    // followers are the leader's neighbours in the server list; only leaders are balanced by weight
+  spread,    // each partition's servers are chosen independently
+  ring,      // followers are the leader's neighbours in the server list; only leaders are balanced by weight
+  copysets,  // each partition is on one of the sets of copysets.h
+};
+// `name` is a value of the table option.
+Placement placement_named(std::string_view name);
+
+struct Copyset {
+  std::vector<Index> servers;
+  int64_t weight = 0;  // its part of the partitions, relative to the other sets
 };
 
 struct Policy {
@@ -50,6 +59,7 @@ struct Policy {
   std::vector<Index> heirs = {};  // servers that get every empty slot they fit; implies repair_only
   uint64_t seed = 0;              // breaks ties, so that small tables do not all choose the same servers
   std::vector<std::string> leader_racks = {};  // applied by goals.h, not by plan()
+  std::vector<Copyset> copysets = {};          // for Placement::copysets; empty: list_copysets() of the servers
 };
 
 struct Plan {

@@ -39,7 +39,7 @@ void Rebalancer::operate() {
   auto& some = servers_[random.below(servers_.size())];
   const auto map = hooks_.map();
   route::PlanOptions options;
-  switch (random.below(8)) {
+  switch (random.below(10)) {
     case 0: watch_ = route::Watch(watch_.options()); return;
     case 1:
       if (const auto goals = route::cancel_goals(*map)) submit({*goals}, true);
@@ -48,6 +48,8 @@ void Rebalancer::operate() {
     case 3: some.drain = true; break;
     case 4: some.weight = 50 << random.below(3); [[fallthrough]];
     case 5: some.drain = some.reserve = false; break;
+    case 6:
+    case 7: return submit({model::ops::SetOption{"placement", random.chance(0.7) ? "copysets" : "spread"}}, false);
     default:
       options.replicas = replica_counts_[random.below(replica_counts_.size())];
       if (options.replicas > map->replicas)

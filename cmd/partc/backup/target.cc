@@ -78,9 +78,8 @@ base::Status place_table(client::Rebalancer& cluster, model::ops::CreateTable cr
     return base::fail(base::Code::unavailable, "too few partition servers for " + std::to_string(create.replicas) +
                                                    " replicas (" + std::to_string(servers.size()) +
                                                    " usable); add servers, or pass a lower --replicas");
-  const bool ring = model::option(manifest.table, "placement") == "ring";
   const route::Policy policy{.replicas = create.replicas,
-                             .placement = ring ? route::Placement::ring : route::Placement::spread,
+                             .placement = route::placement_named(model::option(manifest.table, "placement")),
                              .seed = base::crc32c(create.name),
                              .leader_racks = create.options.contains(model::kLeaderRacksOption)
                                                  ? model::leader_racks(manifest.table)

@@ -10,6 +10,7 @@
 #include "lib/model/map/hash_slots.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/model/restore_marker.h"
+#include "lib/model/map/scale_options.h"
 #include "lib/model/map/table_config.h"
 #include "lib/model/map/validate.h"
 #include "lib/model/timeline.h"
@@ -174,7 +175,7 @@ base::Result<Draft> begin(const Metadata* before, std::span<const Operation> ope
 
 // Old clients can use a table with a timeline, and any table again once its marker, limits or compression are unset.
 static uint32_t option_format_for_clients(std::string_view name) {
-  if (name == kCompressionOption) return kFormatMin;
+  if (name == kCompressionOption || is_scale_option(name)) return kFormatMin;
   const auto format = option_format(name);
   return is_system_setting(name) || name == kRestoringOption || format == kLimitsFormat ? kFormatMin : format;
 }
@@ -196,6 +197,8 @@ static uint32_t format_with(const Operation& operation, uint32_t (*of_option)(st
 uint32_t format_needed(const Operation& operation) {
   const auto* set = std::get_if<ops::SetOption>(&operation);
   const auto* create = std::get_if<ops::CreateTable>(&operation);
+  if (set != nullptr ? is_scale_option(set->name, set->value.value_or("")) : create && has_scale_option(create->options))
+    return kScaleFormat;
   const bool small_writes = set != nullptr ? set->name == kRedisFormatOption && set->value == kRedisSmallWritesValue
                                            : create != nullptr && has_redis_small_writes(create->options);
   return std::max(format_with(operation, option_format), small_writes ? kRedisSmallWritesClusterFormat : kFormatMin);

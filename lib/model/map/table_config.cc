@@ -10,6 +10,7 @@
 #include "lib/model/map/compression.h"
 #include "lib/model/map/hash_slots.h"
 #include "lib/model/map/redis_format.h"
+#include "lib/model/map/scale_options.h"
 #include "lib/model/restore_marker.h"
 #include "lib/model/timeline.h"
 
@@ -164,7 +165,7 @@ constexpr std::array<std::string_view, 3> kWriteLevels = {"one", "majority", "al
 constexpr std::array<std::string_view, 2> kPipelines = {"chain", "star"};
 constexpr std::array<std::string_view, 2> kReadLevels = {"one", "majority"};
 constexpr std::array<std::string_view, 3> kHashFunctions = {"murmur3", "xxhash", kSlotsHash};
-constexpr std::array<std::string_view, 2> kPlacements = {"spread", "ring"};
+constexpr std::array<std::string_view, 3> kPlacements = {"spread", "ring", kCopysetsValue};
 constexpr std::array<std::string_view, 4> kRedisFormats = {kRedisPlainValue, kRedisUpgradingValue, kRedisPagedValue,
                                                            kRedisSmallWritesValue};
 constexpr std::array<std::string_view, 2> kCompressions = {kCompressionZstd, kCompressionNone};
@@ -178,6 +179,8 @@ constexpr std::array kOptions = {
     OptionRule{"placement", "spread", "how routegen chooses the followers of a partition", kPlacements, 2},
     OptionRule{"hash", "murmur3", "hash function of a hash table, fixed at creation", kHashFunctions, 2},
     OptionRule{"split_bytes", "1G", "size above which splitter auto splits a partition (0: no limit)", {}, 2},
+    OptionRule{kSplitBytesMaxOption, "0", "limit up to which that size grows with the table", {}, kScaleFormat},
+    OptionRule{kBucketsPerServerOption, "0", "buckets that it keeps for each server", {}, kScaleFormat, 0, 64},
     OptionRule{"split_writes", "0", "writes per second above which it splits a partition (0: no limit)", {}, 2},
     OptionRule{"split_cooldown", "300", "seconds that it waits before and after a merge", {}, 2, 0, 604800},
     OptionRule{"group", "", "distribution group whose split points and servers the table shares", {}, 4},

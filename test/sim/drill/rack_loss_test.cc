@@ -1,8 +1,8 @@
 // A cluster of production servers loses a rack. Every partition must take writes again, and the decisions of routegen
 // watch must bring it back to three replicas in distinct racks, each with all acknowledged writes.
 //
-// Environment: SERVERS and PARTITIONS set the size, and PLACEMENT=ring the tables' option. A rack has up to 10 servers
-// and a table up to 1,000 partitions. One table uses push replication.
+// Environment: SERVERS and PARTITIONS set the size, and PLACEMENT the tables' option, which small runs otherwise
+// choose at random. A rack has up to 10 servers and a table up to 1,000 partitions. One table uses push replication.
 //
 // `test/run.sh build/release large` simulates 300 servers and 30,000 partitions, and silences one rack of 10. Each
 // partition gets two records, and repair starts right after the writes. Computation takes no simulated time. Every
@@ -108,14 +108,15 @@ class RackWorld final : RackParts, ClusterUser {
   void create_tables(client::Rebalancer& cluster, client::MdClient& metadata) {
     const auto servers = checked(cluster.servers());
     const char* placement = std::getenv("PLACEMENT");
+    if (placement == nullptr)
+      placement = std::getenv("SERVERS") == nullptr && scheduler.random().chance(0.5) ? "copysets" : "spread";
     for (size_t table = 0; table < tables_; table++) {
       model::ops::CreateTable create;
       create.name = table_name(table);
       create.table = model::TableUuid::draw(scheduler.random());
       create.replication = table == 0 ? model::Replication::push : model::Replication::quorum;
-      create.options["placement"] = placement != nullptr ? placement : "spread";
-      route::Policy policy{.seed = scheduler.random().u64()};
-      if (create.options["placement"] == "ring") policy.placement = route::Placement::ring;
+      create.options["placement"] = placement;
+      const route::Policy policy{.placement = route::placement_named(placement), .seed = scheduler.random().u64()};
       const auto rows = checked(route::place_new_table(servers, table_size_, policy));
       for (size_t i = 0; i < table_size_; i++) {
         auto& partition = create.partitions.emplace_back();

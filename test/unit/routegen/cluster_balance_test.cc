@@ -27,6 +27,7 @@ struct ManyTables {
     op.name = "t" + std::to_string(tables.size());
     op.table = model::TableUuid::draw(random);
     op.replication = model::Replication::quorum;
+    op.options["placement"] = placement;
     op.replicas = static_cast<uint32_t>(rows.front().size());
     for (size_t i = 0; i < rows.size(); ++i) {
       auto& p = op.partitions.emplace_back();
@@ -103,6 +104,7 @@ struct ManyTables {
   Maps tables;
   Sizes sizes;
   base::Instant now;
+  std::string placement = "spread";  // of the tables added from now on
   bool moves_finish = true;
   int64_t moves = 0, warnings = 0;
 };
@@ -202,6 +204,67 @@ TEST(ClusterBalance, racks_and_weights_hold_and_noise_in_the_sizes_causes_no_osc
       ASSERT_TRUE(c.settle());
     }
     EXPECT_EQ(c.moves, 0);
+  }
+}
+
+size_t most_peers(const ManyTables& c) {
+  std::map<model::ServerId, std::set<model::ServerId>> partners;
+  for (const auto& table : c.tables)
+    for (const auto& p : table->partitions)
+      for (const auto& a : p.assignments)
+        for (const auto& b : p.assignments) partners[a.server].insert(b.server);
+  size_t most = 0;
+  for (const auto& [server, list] : partners) most = std::max(most, list.size() - 1);
+  return most;
+}
+
+TEST(ClusterBalance, small_tables_share_the_copysets_evenly_and_a_restart_moves_none) {
+  auto c = with_servers(12);
+  c.placement = "copysets";
+  c.add_tables(24);
+  ASSERT_TRUE(c.settle());
+  EXPECT_EQ(c.totals(&Load::replicas), Counts(12, 6));
+  EXPECT_EQ(c.totals(&Load::leaders), Counts(12, 2));
+  EXPECT_EQ(most_peers(c), 2U);
+  while (c.servers.size() < 24) c.add_server();
+  ASSERT_TRUE(c.settle());
+  EXPECT_EQ(c.totals(&Load::replicas), Counts(24, 3));
+  EXPECT_EQ(most_peers(c), 2U);
+  c.servers[4].live = false;
+  EXPECT_EQ(c.run(20), 0);
+  c.servers[4].dead = true;
+  ASSERT_TRUE(c.settle());
+  EXPECT_EQ(c.totals(&Load::replicas)[4], 0);
+  EXPECT_LE(most_peers(c), 4U);
+}
+
+TEST(ClusterBalance, copysets_exchange_large_partitions_for_small_ones) {
+  auto c = with_servers(6);
+  c.placement = "copysets";
+  c.add_tables(1, 16);
+  ASSERT_TRUE(c.settle());
+  for (const auto& p : c.tables[0]->partitions)
+    c.sizes.partitions[p.id] = model::find_assignment(p, {"p1"}) != nullptr ? 900 * kMib : 100 * kMib;
+  ASSERT_TRUE(c.settle());
+  EXPECT_EQ(c.totals(&Load::kib), Counts(6, 4000 * kMib));
+  EXPECT_EQ(most_peers(c), 2U);
+}
+
+TEST(ClusterBalance, copysets_beside_other_tables_come_to_rest_after_any_change) {
+  for (uint64_t seed = 1; seed <= 30; ++seed) {
+    SCOPED_TRACE(seed);
+    auto c = random_cluster(seed, seed % 3 == 0);
+    if (seed % 4 == 0) c.tables.clear();
+    c.placement = "copysets";
+    for (auto n = 2 + c.random.below(8); n > 0; --n) c.add_tables(1, 1 + c.random.below(30));
+    for (auto& [id, kib] : c.sizes.partitions)
+      kib = static_cast<int64_t>(c.random.below(2 * kMib << c.random.below(9)));
+    for (int event = 0; event < 4; ++event) {
+      ASSERT_TRUE(c.settle());
+      ASSERT_EQ(c.run(30), 0);
+      c.add_server();
+      c.servers[c.random.below(c.servers.size())].drain = c.random.chance(0.5);
+    }
   }
 }
 
