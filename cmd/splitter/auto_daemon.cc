@@ -12,6 +12,7 @@
 #include "lib/daemon/supervisor.h"
 #include "lib/io/signal.h"
 #include "lib/metrics/endpoint.h"
+#include "lib/route/sizing.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::splitter {
@@ -159,6 +160,7 @@ class AutoDaemon {
     TRY_ASSIGN(const auto tables, cluster_.tables());
     std::erase_if(machines_,
                   [&](const auto& entry) { return std::count(tables.begin(), tables.end(), entry.first) == 0; });
+    TRY_ASSIGN(const auto servers, cluster_.partition_servers());
     const auto now = cluster_.loop().refresh_now();
     auto loads = measure();
     std::set<std::string> secondaries;
@@ -172,7 +174,7 @@ class AutoDaemon {
           status = base::fail(std::move(maps).error().wrap("table " + table));
         continue;
       }
-      auto_split::Measured measured{now, maps->front(), loads[maps->front()->table]};
+      auto_split::Measured measured{now, maps->front(), loads[maps->front()->table], route::count_members(servers)};
       for (const auto& map : std::span(*maps).subspan(1)) {
         secondaries.insert(map->name);
         auto_split::add_secondary(measured, {now, map, loads[map->table]});

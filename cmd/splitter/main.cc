@@ -93,7 +93,8 @@ int main(int argc, char** argv) {
     app.get_option("--log-level")->capture_default_str();  // a reload falls back to this
   });
   watch->footer(
-      "The table options split_bytes, split_writes, split_cooldown and min_partitions set the thresholds.\nexample: "
+      "The table options split_bytes, split_bytes_max, split_writes, split_cooldown, buckets_per_server and\n"
+      "min_partitions set the thresholds.\nexample: "
       "zkctl table set packages split_bytes 256MiB; splitter auto");
   auto* status =
       app.add_subcommand("status", "List splits and merges in progress and the servers they are waiting for");

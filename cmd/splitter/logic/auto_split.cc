@@ -5,7 +5,9 @@
 
 #include "lib/model/map/buckets.h"
 #include "lib/model/map/hash_slots.h"
+#include "lib/model/map/scale_options.h"
 #include "lib/model/map/table_config.h"
+#include "lib/route/sizing.h"
 
 namespace cantle::proto {
 namespace auto_split {
@@ -21,6 +23,19 @@ uint64_t minus(uint64_t a, uint64_t b) { return a - std::min(a, b); }
 
 bool is_settled(const model::Partition& p) {
   return !model::being_reshaped(p) && p.moves.empty() && p.goal.empty() && !model::being_filled(p);
+}
+
+// Partitions without a measurement count as average, so that a restart does not shrink the table.
+uint64_t table_bytes(const Measured& in) {
+  uint64_t sum = 0, measured = 0;
+  for (const auto& p : in.map->partitions) {
+    std::vector<uint64_t> bytes;
+    for (const auto& a : p.assignments)
+      if (const auto it = in.replicas.find(a.id); it != in.replicas.end()) bytes.push_back(it->second.bytes);
+    measured += bytes.empty() ? 0 : 1;
+    sum += median_of(std::move(bytes));
+  }
+  return measured == 0 ? 0 : sum / measured * in.map->partitions.size();
 }
 
 // Buckets are merged only as they are split: the two halves of one larger bucket.
@@ -50,17 +65,30 @@ void add_secondary(Measured& primary, const Measured& secondary) {
 }  // namespace auto_split
 
 struct AutoSplit::Policy {
-  explicit Policy(const model::Metadata& map)
+  Policy(const model::Metadata& map, const auto_split::Measured& in)
       : bytes(model::number_option(map, "split_bytes")),
         writes(model::number_option(map, "split_writes")),
         min_partitions(model::number_option(map, "min_partitions")),
         cooldown(std::chrono::seconds(model::number_option(map, "split_cooldown"))),
-        merges((bytes != 0 && map.options.contains("split_bytes")) || writes != 0) {}
+        merges((bytes != 0 && map.options.contains("split_bytes")) || writes != 0) {
+    if (const uint64_t most = model::number_option(map, model::kSplitBytesMaxOption); bytes != 0 && most > bytes)
+      bytes = route::split_size(auto_split::table_bytes(in), map.replicas, in.servers, bytes, most);
+    const uint64_t per_server = model::number_option(map, model::kBucketsPerServerOption);
+    if (map.keyspace != model::Keyspace::hash || per_server == 0) return;
+    buckets = route::buckets_for(in.servers, per_server);
+    min_partitions = std::max(min_partitions, 2 * buckets);
+  }
+
+  bool too_wide(const model::Partition& p) const {
+    const auto point = buckets != 0 ? model::bucket_split_point(p.interval) : std::nullopt;
+    return point && model::bucket_count_at(*point) <= buckets;
+  }
 
   uint64_t bytes, writes;  // 0: no threshold
   uint64_t min_partitions;
   base::Duration cooldown;
   bool merges;
+  uint64_t buckets = 0;  // the count that the cluster's size asks for
 };
 
 auto_split::Effects AutoSplit::step(const auto_split::Input& input) {
@@ -71,7 +99,7 @@ auto_split::Effects AutoSplit::step(const auto_split::Input& input) {
 
 void AutoSplit::on(const auto_split::Measured& in, auto_split::Effects& out) {
   using auto_split::minus;
-  const Policy policy(*in.map);
+  const Policy policy(*in.map, in);
   std::erase_if(partitions_, [&](const auto& entry) { return in.map->find(entry.first) == nullptr; });
   size_t splitting = 0, merging = 0;
   for (const auto& p : in.map->partitions) {
@@ -127,11 +155,12 @@ size_t AutoSplit::add_splits(const auto_split::Measured& in, const Policy& polic
   for (const auto& p : in.map->partitions) {
     const auto& state = partitions_.at(p.id);
     const bool large = policy.bytes != 0 && state.bytes > policy.bytes;
-    if (!state.measured || (!large && state.hot < auto_split::kHotMeasurements) || in.now < state.retry_at) continue;
+    const bool wide = policy.too_wide(p), hot = state.hot >= auto_split::kHotMeasurements;
+    if (!state.measured || !(large || wide || hot) || in.now < state.retry_at) continue;
     if (p.made_by_merge() && in.now < state.first_seen + policy.cooldown) continue;
-    if (large && state.records < 2)
+    if (!wide && large && state.records < 2)
       warn(p.id, "a single record exceeds split_bytes", out);
-    else if (!large && state.records < auto_split::kHotRecordsMin)
+    else if (!wide && !large && state.records < auto_split::kHotRecordsMin)
       warn(p.id, "writes exceed split_writes, but they go to too few keys for a split to help", out);
     else if (model::is_single_slot(*in.map, p))
       warn(p.id, "a single hash slot exceeds a split threshold; zkctl status names its tag", out);

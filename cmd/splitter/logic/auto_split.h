@@ -6,6 +6,8 @@
 //   * Neighbours are merged only after each stayed below a third of both thresholds for the cooldown. The result is
 //     thus below the thresholds, and it is not split before another cooldown has passed.
 //   * A table that sets neither threshold is never merged, so that a layout made by hand is kept.
+//   * A hash table is split into the buckets that buckets_per_server asks for. Merges leave twice as many, so that a
+//     server that leaves and returns undoes nothing.
 //   * Losing the state only delays decisions: a restarted daemon needs nothing from its predecessor.
 #pragma once
 
@@ -40,6 +42,7 @@ struct Measured {
   base::Instant now;
   std::shared_ptr<const model::Metadata> map;
   std::map<model::AssignmentId, ReplicaLoad> replicas;  // those that are serving and answered
+  uint64_t servers = 0;                                 // that may hold replicas, even if they are down
 };
 // Adds the load of another table in the same distribution group. A replica without a counterpart there, as during a
 // split, counts as not measured.

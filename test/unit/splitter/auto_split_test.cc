@@ -40,7 +40,7 @@ struct SplitRig {
   Effects measure() {
     now = now + std::chrono::seconds(1);
     for (auto& s : slices) s.lsn += s.writes;
-    Measured in{now, table.map, {}};
+    Measured in{now, table.map, {}, servers};
     for (const auto& p : table.map->partitions)
       for (const auto& a : p.assignments)
         if (!down.contains(a.server.name)) in.replicas[a.id] = load_of(p);
@@ -62,6 +62,7 @@ struct SplitRig {
   std::vector<Slice> slices = std::vector<Slice>(32);
   std::set<std::string> down;
   base::Instant now;
+  uint64_t servers = 3;
   int warnings = 0;
 };
 
@@ -146,6 +147,33 @@ TEST(AutoSplit, keeps_min_partitions_and_layouts_without_thresholds) {
   SplitRig rig(8);
   ASSERT_TRUE(rig.table.apply(model::ops::SetOption{"split_bytes", std::nullopt}));
   EXPECT_EQ(rig.run(60), 8U);
+}
+
+TEST(AutoSplit, buckets_follow_the_servers_and_merges_do_not_undo_that) {
+  SplitRig rig(4, {{"buckets_per_server", "4"}});
+  for (const auto& [servers, buckets] : {std::pair(3, 16), {4, 16}, {5, 32}, {4, 32}, {9, 64}, {3, 32}}) {
+    rig.servers = servers;
+    EXPECT_EQ(rig.run(60), static_cast<size_t>(buckets)) << servers << " servers";
+    const auto settled = rig.table.map->txnseq;
+    rig.run(30);
+    EXPECT_EQ(rig.table.map->txnseq, settled);
+  }
+  EXPECT_EQ(rig.warnings, 0);
+  EXPECT_FALSE(SplitRig(1, {}, model::Keyspace::range).table.apply(model::ops::SetOption{"buckets_per_server", "4"}));
+}
+
+TEST(AutoSplit, the_split_size_grows_with_the_table_up_to_its_limit) {
+  SplitRig rig(1, {{"split_bytes_max", std::to_string(16 * kLimit)}});
+  rig.slices.resize(512);
+  for (const auto& [size, partitions] : {std::pair(3, 4), {12, 16}, {60, 16}, {250, 16}, {500, 32}}) {
+    rig.spread(size * kLimit);
+    EXPECT_EQ(rig.run(30), static_cast<size_t>(partitions)) << size << " times split_bytes";
+  }
+  rig.spread(100 * kLimit);
+  rig.servers = 12;
+  EXPECT_EQ(rig.run(30), 64U);
+  ASSERT_TRUE(rig.table.apply(model::ops::SetOption{"split_bytes_max", std::nullopt}));
+  EXPECT_EQ(rig.run(30), 128U);
 }
 
 TEST(AutoSplit, settles_below_the_thresholds_for_any_steady_load) {
