@@ -125,7 +125,7 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
       ->add_option("--keyspace", f.create.keyspace,
                    "range (keys in order), hash (keys spread evenly) or space:N (points in 1 to 8 dimensions)")
       ->capture_default_str();
-  create->add_option("--buckets", f.create.buckets, "Partitions of a hash table, a power of two (default: 16)")
+  create->add_option("--buckets", f.create.buckets, "Partitions of a hash table, a power of two (default: 16, or by cluster size)")
       ->check(CLI::Range(size_t{1}, model::kPartitionsAtCreation));
   create->add_option("--hash", f.create.hash, "Hash function: murmur3 (default), xxhash, or slots for {tags}");
   create
@@ -151,6 +151,7 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   create->add_flag("--dry-run", f.create.dry_run, "Print the placement without creating the table");
   create->add_flag("--no-wait,--detach", f.create.no_wait, "Do not wait until the table is available");
   add_timeout(create, f.create.timeout);
+  app.add_flag("--scale-out", f.create.scale_out, "Give new tables the options that let them grow with the cluster");
   create->footer("example: zkctl table create orders --replication quorum --replicas 3");
 
   verbs.add(table, "list", "List the tables", f.none, zkctl::table_list)->footer("example: zkctl table list -o name");

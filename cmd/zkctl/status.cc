@@ -5,6 +5,7 @@
 
 #include "cmd/zkctl/fences.h"
 #include "cmd/zkctl/hosts/host_groups.h"
+#include "cmd/zkctl/hosts/idle_servers.h"
 #include "cmd/zkctl/hosts/tolerance.h"
 #include "cmd/zkctl/jobs.h"
 #include "cmd/zkctl/page/status_page.h"
@@ -245,7 +246,7 @@ void print_nodes(const Overview& o) {
   }
 }
 
-void print_json(const Overview& o, const std::string& cluster) {
+void print_json(const Overview& o, const std::string& cluster, const std::vector<Problem>& advice) {
   daemon::Json j;
   j.object()
       .member("cluster", cluster)
@@ -264,6 +265,9 @@ void print_json(const Overview& o, const std::string& cluster) {
         .member("text", p.text)
         .member("fix", p.fix)
         .end();
+  j.end().key("advice").array();
+  for (const auto& a : advice)
+    j.object().member("kind", a.kind).member("table", a.table).member("text", a.text).member("fix", a.fix).end();
   j.end().key("conditions").array();
   for (const auto& [server, p] : o.conditions)
     j.object()
@@ -362,7 +366,8 @@ base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   const bool damaged_keys = std::ranges::any_of(o.problems, [](const auto& p) { return p.kind == kRedisDamagedKind; });
   const int exit = findings || damaged_keys ? daemon::kExitFindings : daemon::kExitDone;
   if (flags.html) return daemon::print_line(status_page(o, tool.flags().cluster, o.now)), exit;
-  if (tool.format() == daemon::Format::json) return print_json(o, tool.flags().cluster), exit;
+  const auto advice = flags.problems_only ? std::vector<Problem>() : find_idle_servers(tool, o, timeout);
+  if (tool.format() == daemon::Format::json) return print_json(o, tool.flags().cluster, advice), exit;
   const bool several_hosts = summarize_hosts(o).size() > 1;
   const auto tolerance = "the cluster " + tolerance_text(o.tolerance);
   if (flags.problems_only) {
@@ -381,6 +386,8 @@ base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   for (const auto& op : o.operations)
     daemon::print_line("  " + op.what + " " + op.table + " region " + to_string(op.region) + " " + op.detail + "  " +
                        op.phase + "  " + to_string(op.attempt) + (op.driver.empty() ? "" : "  run by " + op.driver));
+  if (!advice.empty()) daemon::print_line("advice");
+  for (const auto& a : advice) daemon::print_line("  " + a.text + "\n    fix: " + a.fix);
   if (several_hosts) daemon::print_line(tolerance);
   daemon::print_line(o.problems.empty() ? "all is well" : "problems");
   print_problems(o, "  ");

@@ -13,6 +13,7 @@
 #include "cmd/zkctl/verbs.h"
 #include "lib/base/log.h"
 #include "lib/base/printable.h"
+#include "lib/client/rebalancer.h"
 #include "lib/client/timelines.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
@@ -23,9 +24,11 @@
 #include "lib/model/map/compression.h"
 #include "lib/model/map/operation.h"
 #include "lib/model/map/redis_format.h"
+#include "lib/model/map/scale_options.h"
 #include "lib/model/restore_marker.h"
 #include "lib/model/space/point.h"
 #include "lib/route/goals.h"
+#include "lib/route/sizing.h"
 
 namespace cantle::zkctl {
 
@@ -36,6 +39,7 @@ using model::ServerId;
 namespace {
 
 constexpr uint32_t kBucketsDefault = 16;
+constexpr const char* kScaleOutSplitBytesMax = "16G";
 
 base::Result<model::Keyspace> parse_keyspace(const std::string& word) {
   const auto keyspace = model::parse_keyspace(word);
@@ -126,6 +130,11 @@ base::Result<route::ClusterLoad> cluster_load(Tool& tool, base::Duration timeout
   return route::ClusterLoad(maps, std::nullopt);
 }
 
+route::Placement placement_of(const model::ops::CreateTable& op) {
+  const auto it = op.options.find(model::kPlacementOption);
+  return route::placement_named(it != op.options.end() ? it->second : "");
+}
+
 std::vector<std::string> leader_racks_of(const model::ops::CreateTable& op) {
   model::Metadata map;
   map.options = op.options;
@@ -172,8 +181,30 @@ base::Result<std::vector<std::string>> read_points(const std::string& path, size
   return points;
 }
 
+// An explicit bucket count stays as it is.
+void add_scale_out_options(const TableCreateFlags& flags, model::ops::CreateTable& op) {
+  op.options.try_emplace(model::kPlacementOption, model::kCopysetsValue);
+  op.options.try_emplace(model::kSplitBytesMaxOption, kScaleOutSplitBytesMax);
+  if (op.keyspace == model::Keyspace::hash && flags.buckets == 0)
+    op.options.try_emplace(model::kBucketsPerServerOption, std::to_string(route::kBucketsPerServerAdvised));
+}
+
+base::Result<uint32_t> initial_buckets(Tool& tool, const TableCreateFlags& flags, const model::ops::CreateTable& op) {
+  if (flags.buckets != 0) return flags.buckets;
+  model::Metadata map;
+  map.options = op.options;
+  const uint64_t per_server = model::number_option(map, model::kBucketsPerServerOption);
+  if (per_server == 0) return kBucketsDefault;
+  TRY(model::validate_option(model::kBucketsPerServerOption, map.options.at(model::kBucketsPerServerOption)));
+  TRY_ASSIGN(auto* session, tool.coord());
+  TRY_ASSIGN(auto* md, tool.md());
+  TRY_ASSIGN(const auto servers, client::Rebalancer(*session, *md).servers());
+  return static_cast<uint32_t>(route::buckets_for(route::count_members(servers), per_server));
+}
+
 // Returns the partition boundaries, and adds the options that the keyspace needs.
-base::Result<std::vector<std::string>> lay_out_keyspace(const TableCreateFlags& flags, model::ops::CreateTable& op) {
+base::Result<std::vector<std::string>> lay_out_keyspace(Tool& tool, const TableCreateFlags& flags,
+                                                        model::ops::CreateTable& op) {
   if (flags.boundaries) return *flags.boundaries;
   if (op.keyspace != model::Keyspace::hash) {
     if (flags.buckets != 0 || !flags.hash.empty())
@@ -181,7 +212,7 @@ base::Result<std::vector<std::string>> lay_out_keyspace(const TableCreateFlags& 
     return read_points(flags.points, model::dimensions(op.keyspace));
   }
   if (!flags.points.empty()) return fail(Code::usage, "--points is for range tables; use --buckets for a hash table");
-  const uint32_t buckets = flags.buckets != 0 ? flags.buckets : kBucketsDefault;
+  TRY_ASSIGN(const uint32_t buckets, initial_buckets(tool, flags, op));
   if (!std::has_single_bit(buckets))
     return fail(Code::usage, "--buckets must be a power of two, such as " + std::to_string(std::bit_floor(buckets)) +
                                  " or " + std::to_string(std::bit_ceil(buckets)));
@@ -219,7 +250,7 @@ base::Result<model::ops::CreateTable> make_operation(Tool& tool, const TableCrea
 
 base::Status add_partitions(Tool& tool, const TableCreateFlags& flags, const std::vector<ServerId>& servers,
                             model::ops::CreateTable& op) {
-  TRY_ASSIGN(const auto points, lay_out_keyspace(flags, op));
+  TRY_ASSIGN(const auto points, lay_out_keyspace(tool, flags, op));
   for (size_t i = 0; i <= points.size(); ++i) {
     model::ops::NewPartition p;
     p.id = model::PartitionId::draw(tool.random());
@@ -233,7 +264,7 @@ base::Status add_partitions(Tool& tool, const TableCreateFlags& flags, const std
   return base::ok();
 }
 
-// Spreads the buckets of a new hash table over all usable servers. Returns the servers that got any.
+// Spreads the partitions of a new table over all usable servers. Returns the servers that got any.
 base::Result<std::vector<ServerId>> spread_buckets(Tool& tool, model::ops::CreateTable& op, base::Duration timeout) {
   TRY_ASSIGN(auto nodes, tool.nodes());
   TRY_ASSIGN(const auto usable, candidates(tool, timeout));
@@ -242,9 +273,8 @@ base::Result<std::vector<ServerId>> spread_buckets(Tool& tool, model::ops::Creat
     servers.push_back({c.id, c.rack, c.host, c.weight, nodes[c.id].info.value_or(coord::NodeInfo{}).number.value});
     servers.back().verdict.slow = c.slow;
   }
-  const bool ring = op.options.contains("placement") && op.options.at("placement") == "ring";
   const route::Policy policy{.replicas = op.replicas,
-                             .placement = ring ? route::Placement::ring : route::Placement::spread,
+                             .placement = placement_of(op),
                              .seed = base::crc32c(op.name),
                              .leader_racks = leader_racks_of(op)};
   TRY_ASSIGN(const auto load, cluster_load(tool, timeout));
@@ -264,6 +294,7 @@ base::Result<std::vector<ServerId>> lay_out(Tool& tool, const TableCreateFlags& 
   TRY_ASSIGN(const auto groups, open_groups(tool));
   TRY_ASSIGN(const auto members, groups->members(flags.group));
   if (members.empty()) {
+    if (flags.scale_out) add_scale_out_options(flags, op);
     TRY_ASSIGN(auto servers, choose_servers(tool, flags, leader_racks_of(op), timeout));
     auto slots = servers;
     if (flags.servers.empty() && op.replication == model::Replication::quorum) {
@@ -271,7 +302,8 @@ base::Result<std::vector<ServerId>> lay_out(Tool& tool, const TableCreateFlags& 
       std::ranges::stable_sort(slots, {}, [&](const ServerId& id) { return load.on(id).leaders; });
     }
     TRY(add_partitions(tool, flags, slots, op));
-    if (op.keyspace == model::Keyspace::hash && flags.servers.empty()) return spread_buckets(tool, op, timeout);
+    const bool planned = op.keyspace == model::Keyspace::hash || placement_of(op) == route::Placement::copysets;
+    if (planned && flags.servers.empty()) return spread_buckets(tool, op, timeout);
     return servers;
   }
   TRY(adopt_layout(tool, flags, members, op));
@@ -645,6 +677,9 @@ base::Result<int> table_set(Tool& tool, const TableSetFlags& flags) {
   if (op.value && (flags.option == model::kCompressionOption || (redis && op.value == model::kRedisSmallWritesValue)))
     base::log(base::Level::warn, "old-clients",
               {{"problem", "clients without cluster format 7 cannot use the table while this option is set"}});
+  if (op.value && model::is_scale_option(flags.option, *op.value))
+    base::log(base::Level::warn, "old-clients",
+              {{"problem", "clients without cluster format 8 cannot use the table while this option is set"}});
   daemon::print_object(tool.format(), {{"table", flags.name},
                                        {"option", flags.option},
                                        {"value", op.value.value_or(model::default_option(flags.option))},

@@ -64,6 +64,7 @@ struct TableCreateFlags {
   bool has_keyspace = false, has_replicas = false;  // given, and so not to be taken from the group
   bool has_replication = false, if_not_exists = false;
   std::optional<std::vector<std::string>> boundaries{};  // routing keys, in place of `points` or `buckets`
+  bool scale_out = false;
 };
 struct TableFlags {
   std::string name, timeout = "15s";

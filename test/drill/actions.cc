@@ -74,6 +74,7 @@ void create_table(Drill& d, Site site, const std::string& table) {
   if (d.random.chance(0.3)) line += " --replicas 1";
   if (d.random.chance(0.3) || table == kRedisTable) line += " --keyspace hash --buckets 2";
   if (table == kRedisTable) line += " --option redis_format=3";
+  if (d.random.chance(0.5)) line += " --scale-out";
   d.shell.perform({site, line});
 }
 

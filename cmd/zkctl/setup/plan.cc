@@ -18,6 +18,7 @@ namespace cantle::zkctl::setup {
 namespace {
 
 constexpr size_t kMetadataHosts = 3;
+constexpr const char* kScaleOutSetting = "zkctl.scale-out = true\n";
 
 tl::unexpected<base::Error> bad_plan(std::string why) { return base::fail(base::Code::usage, std::move(why)); }
 
@@ -191,14 +192,14 @@ std::string Plan::host_config(size_t index, std::string existing) const {
   auto text = std::move(existing);
   const std::string heading = "# systemd units: ";
   if (text.empty())
-    text =
-        with_coord("# Settings for " + host.address + "; see cantle.conf(5).\n" + heading + "\n" +
-                       setting("coord", coord) + setting("cluster", cluster) +
-                       setting("roles-file", config_dir + "/roles.conf") + setting("tls-ca", config_dir + "/ca.pem") +
-                       setting("tls-cert", config_dir + "/host.pem") + setting("tls-key", config_dir + "/host.key") +
-                       (host.metadata ? server_section("mdserver", host, daemon::kPortMdserver) : "") +
-                       server_section("partd", host, daemon::kPortPartd),
-                   config_dir);
+    text = with_coord("# Settings for " + host.address + "; see cantle.conf(5).\n" + heading + "\n" +
+                          setting("coord", coord) + setting("cluster", cluster) +
+                          setting("roles-file", config_dir + "/roles.conf") +
+                          setting("tls-ca", config_dir + "/ca.pem") + setting("tls-cert", config_dir + "/host.pem") +
+                          setting("tls-key", config_dir + "/host.key") + (scale_out ? kScaleOutSetting : "") +
+                          (host.metadata ? server_section("mdserver", host, daemon::kPortMdserver) : "") +
+                          server_section("partd", host, daemon::kPortPartd),
+                      config_dir);
   if (const auto at = text.find(heading); at != std::string::npos)
     replace_line(text, at, heading + units(index) + "\n");
   const auto lacks = [&](const char* program) { return line_of(text, {program}, "listen") == 0; };
@@ -218,7 +219,7 @@ base::Result<std::string> Plan::admin_config(const std::string& directory, std::
                           setting("cluster", cluster) + setting("roles-file", directory + "/roles.conf") +
                           setting("tls-ca", certificates.certificate_path(kCaName)) +
                           setting("tls-cert", certificates.certificate_path(kAdminName)) +
-                          setting("tls-key", certificates.key_path(kAdminName)),
+                          setting("tls-key", certificates.key_path(kAdminName)) + (scale_out ? kScaleOutSetting : ""),
                       directory);
   // replpush listens only on a Unix socket, which carries no certificate. The dotted name opens no section, so
   // settings that are appended to the file still apply to every tool.
@@ -274,6 +275,7 @@ std::string Plan::text() const {
   if (own_ensemble) lines.word("zookeeper");
   if (http) lines.word("http");
   if (resp) lines.word("resp");
+  if (scale_out) lines.word("scale-out");
   for (size_t i = 0; i < names.size(); ++i) lines.add("name" + std::to_string(i + 1), names[i]);
   if (!backup.empty()) lines.add("backup", backup);
   return lines.text();
@@ -295,6 +297,7 @@ base::Result<Plan> Plan::parse(std::string_view text) {
   plan.own_ensemble = lines.has_word("zookeeper");
   plan.http = lines.has_word("http");
   plan.resp = lines.has_word("resp");
+  plan.scale_out = lines.has_word("scale-out");
   for (size_t n = 1; const auto* name = lines.find("name" + std::to_string(n)); ++n) plan.names.push_back(*name);
   plan.backup = lines.get("backup");
   if (std::ranges::count(text, '\n') != std::ranges::count(plan.text(), '\n'))

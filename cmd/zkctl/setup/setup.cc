@@ -43,6 +43,7 @@ base::Status apply_settings(Plan& plan, const daemon::GlobalFlags& global, const
     return base::fail(base::Code::conflict, "--zookeeper conflicts with the coord setting " + plan.coord +
                                                 "; it is for a new site without one, or an existing file:// site");
   plan.own_ensemble |= flags.zookeeper || plan.coord.empty();
+  plan.scale_out |= first;
   plan.http |= flags.http;
   plan.resp |= flags.resp;
   for (const auto& name : flags.names)

@@ -77,6 +77,18 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
   assert_output --partial 'more than one'
 }
 
+@test "a new site creates tables with scale-out, and an earlier site does not" {
+  zkctl setup site db1 db2 db3
+  zkctl setup site db4
+  local file
+  for file in admin.conf hosts/db1/cantle.conf hosts/db4/cantle.conf; do
+    assert_equal "$(setting zkctl "site/$file" scale-out)" true
+  done
+  sed -i /scale-out/d site/plan site/admin.conf site/hosts/*/cantle.conf
+  zkctl setup site db5
+  run -1 grep -r scale-out site
+}
+
 # bats test_tags=full
 @test "setup can be repeated to add hosts, and keeps secrets, edits and server IDs" {
   zkctl setup site db1=r1 DB2 2001:db8::3 --coord zk://db1,db2 --user "$UID"
