@@ -77,5 +77,5 @@ advice() { zkctl status --json | jq -er ".advice[] | select(.table == \"$1\") | 
   zkctl status -x
   splitter double busy --buckets 16
   routegen apply --table busy
-  run -4 advice busy
+  assert_equal "$(zkctl status --json | jq -c .advice)" '[]'
 }
