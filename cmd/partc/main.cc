@@ -2,6 +2,7 @@
 #include <CLI/CLI.hpp>
 
 #include "cmd/partc/backup/commands.h"
+#include "cmd/partc/backup/manifest.h"
 #include "cmd/partc/lock/run_locked.h"
 #include "cmd/partc/mirror/commands.h"
 #include "cmd/partc/reload.h"
@@ -518,6 +519,14 @@ void add_mirror_verbs(Verbs& verbs, mirror::MirrorFlags& f) {
   open->add_flag("--accept-loss", f.accept_loss, "Confirm that the tables may be incomplete or inconsistent");
 }
 
+// Global, so that cantle.conf can set it.
+void add_backup_range_option(CLI::App& app, AllFlags& f) {
+  app.add_option_function<uint32_t>(
+         "--backup-range-mib", [&f](uint32_t mib) { f.backup.range_mib = f.archive.range_mib = mib; },
+         "Write backups in format 2, as key ranges of this size; 0: format 1 (default: as the previous backup)")
+      ->check(CLI::Range(0U, backup::kRangeMibMax));
+}
+
 void add_backup_verbs(Verbs& verbs, AllFlags& f) {
   auto* save = verbs.add("backup", "Back up one table or all to a directory, online", f.backup, backup::run_backup);
   add_table(save, f.backup);
@@ -642,6 +651,7 @@ int main(int argc, char** argv) {
   app.require_subcommand(1);  // exactly: a table that is called like a verb is an argument
   Tool tool(global);
   AllFlags flags;
+  add_backup_range_option(app, flags);
   Verbs verbs(app, tool);
   add_record_verbs(verbs, flags);
   add_update_verbs(verbs, flags);

@@ -512,7 +512,11 @@ bool store_instant(Drill& d, bool continuous, const std::string& flags) {
   return true;
 }
 
-bool back_up(Drill& d) { return store_instant(d, false, d.pick(std::array{"", " --verify", " --full"})); }
+bool back_up(Drill& d) {
+  const std::string format =
+      d.pick(std::array{"", " --backup-range-mib 1", " --backup-range-mib 1", " --backup-range-mib 0"});
+  return store_instant(d, false, format + d.pick(std::array{"", " --verify", " --full"}));
+}
 bool archive(Drill& d) { return store_instant(d, true, ""); }
 bool prune(Drill& d) {
   const bool continuous = d.random.chance(0.6);

@@ -36,6 +36,19 @@ void read_segment(const std::string& bytes) {
     (void)reader->for_each_change(table, [](const backup::Record&) { return base::ok(); });
 }
 
+// The input follows a valid manifest of format 2, and so replaces its last lines.
+void read_ranges(const std::string& input) {
+  backup::Manifest valid;
+  valid.number = valid.range_mib = 9;
+  valid.table.name = "t";
+  valid.ranges.emplace_back();
+  const auto text = manifest_text(valid);
+  CHECK(backup::parse_manifest(text).has_value());
+  for (const char* key : {"ranges: ,0 ", "unread: "})
+    if (const auto manifest = backup::parse_manifest(backup::with_checksum(text + key + input)))
+      CHECK(backup::parse_manifest(manifest_text(*manifest)) == manifest);
+}
+
 std::string as_trailer(std::string description) {
   const auto crc = base::crc32c(description);
   base::put_u32_be(description, static_cast<uint32_t>(description.size()));
@@ -50,6 +63,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   (void)backup::parse_manifest(input);
   if (const auto manifest = backup::parse_manifest(backup::with_checksum(input)))
     CHECK(backup::parse_manifest(manifest_text(*manifest)) == manifest);
+  read_ranges(input);
   read_data(input, {size, 0});
   backup::DataSummary summary;
   const auto block = backup::pack_block(input, summary);

@@ -119,7 +119,9 @@ class ArchiveSurvey {
   }
 
   base::Status read_backup(const Archive::Base& backup) {
-    TRY_ASSIGN(const auto keys, audit_backup(backup.directory, backup.manifest, false));
+    auto& intact = last_intact_[backup.directory.path()];
+    TRY_ASSIGN(const auto keys, audit_backup(backup.directory, backup.manifest, false, intact ? &*intact : nullptr));
+    if (keys.empty()) intact = backup.manifest;
     for (const auto& key : keys) findings.emplace_back(base::Code::corrupt, key.text);
     return base::ok();
   }
@@ -128,7 +130,7 @@ class ArchiveSurvey {
     for (auto link = backup.manifest;;) {
       TRY(backup.directory.require_files(link.number));
       const auto known = bases_.find(link.base_id);
-      if (link.base == 0 || (known != bases_.end() && known->second)) return base::ok();
+      if (link.base == 0 || link.has_ranges() || (known != bases_.end() && known->second)) return base::ok();
       TRY_ASSIGN(link, backup.directory.manifest(link.base));
     }
   }
@@ -159,6 +161,7 @@ class ArchiveSurvey {
   uint64_t usable_from_;                     // no segment from here on is missing or unreadable so far
   std::map<std::string, uint64_t> damaged_;  // the last segment with damaged changes of a table
   std::map<std::string, std::optional<model::Replication>> bases_;  // by ID
+  std::map<std::string, std::optional<Manifest>> last_intact_;      // by directory
 };
 
 // The other formats keep their four columns, and get notes instead.

@@ -39,8 +39,14 @@ class Archiver final : public Destination {
  public:
   // `failure` ended the previous session. It stays the job's problem until an instant is stored.
   Archiver(partc::Tool& tool, Archive& archive, Audit& audit, partc::Job& job, const ArchiveTimes& times,
-           base::Status failure)
-      : tool_(tool), archive_(archive), audit_(audit), job_(job), times_(times), failure_(std::move(failure)) {}
+           std::optional<uint32_t> range_mib, base::Status failure)
+      : tool_(tool),
+        archive_(archive),
+        audit_(audit),
+        job_(job),
+        times_(times),
+        range_mib_(range_mib),
+        failure_(std::move(failure)) {}
 
   uint64_t next_number() const override { return archive_.newest() + 1; }
   base::Status problem() const override { return failure_; }
@@ -69,6 +75,7 @@ class Archiver final : public Destination {
     auto entry = back_up(map);
     archive_.folder()->set_tick({});
     if (entry) copied_ = now();
+    if (entry || is_damage(entry.error())) bases_[map->name].suspect = !entry;
     return entry;
   }
 
@@ -125,6 +132,7 @@ class Archiver final : public Destination {
   struct KnownBase {
     std::string id{};
     uint64_t started_ms = 0;
+    bool suspect = false;  // it may be damaged
     base::Instant repair_at{};
     base::Backoff repairs{kMaintenancePause, kPruneEvery};
   };
@@ -135,14 +143,19 @@ class Archiver final : public Destination {
   bool needs_repair(KnownBase& known) {
     if (now() < known.repair_at) return false;
     known.repair_at = now() + known.repairs.next();
+    known.suspect = true;
     job_.gap();
     return true;
   }
 
   base::Result<SegmentTable> back_up(const client::MapPtr& map) {
     const auto folder = archive_.folder()->folder(map->name);
-    TableBackup::Options options{
-        .cluster = tool_.cluster_uuid(), .in_archive = true, .versions = true, .timeout = times_.timeout};
+    TableBackup::Options options{.cluster = tool_.cluster_uuid(),
+                                 .in_archive = true,
+                                 .versions = true,
+                                 .timeout = times_.timeout,
+                                 .range_mib = range_mib_,
+                                 .read_base = bases_[map->name].suspect};
     auto backup = TableBackup::open(map, folder, options);
     if (!backup && is_damage(backup.error())) {
       tool_.report(backup.error().code, "warning: the last backup of " + map->name + " is damaged; taking a full one");
@@ -163,6 +176,7 @@ class Archiver final : public Destination {
   Audit& audit_;
   partc::Job& job_;
   ArchiveTimes times_;
+  std::optional<uint32_t> range_mib_;
   base::Status failure_;
   PeriodicTask auditing_, pruning_;
   std::map<std::string, KnownBase> bases_;  // by table
@@ -206,7 +220,7 @@ base::Status archive_session(partc::Tool& tool, const ArchiveFlags& flags, partc
   TRY_ASSIGN(auto* client, tool.client());
   TRY_ASSIGN(auto archive, Archive::open_for_writing(folder, tool.cluster_uuid()));
   Audit audit(archive, audited);
-  Archiver archiver(tool, archive, audit, job, times, previous);
+  Archiver archiver(tool, archive, audit, job, times, flags.range_mib, previous);
   const auto poll = [&]() -> base::Status {
     job.report_if_due({&tool});
     TRY(job.check());

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "cmd/partc/backup/ranges/range_reader.h"
+
 namespace cantle::backup {
 
 Audit::Audit(const Archive& archive, Progress earlier) : archive_(archive), tables_(std::move(earlier)) {
@@ -12,11 +14,12 @@ Audit::Audit(const Archive& archive, Progress earlier) : archive_(archive), tabl
 
 base::Status Audit::run() {
   TRY_ASSIGN(const auto last, archive_.last());
-  std::erase_if(tables_, [&](const auto& known) {
-    const auto* table = last.find(known.first);
-    return table == nullptr || table->base_id != known.second.base_id;
-  });
-  for (const auto& table : last.tables) tables_.try_emplace(table.name, Checked{table.base_id});
+  std::erase_if(tables_, [&](const auto& known) { return last.find(known.first) == nullptr; });
+  for (const auto& table : last.tables) {
+    auto& known = tables_[table.name];
+    if (known.base_id != table.base_id)
+      known = {.base_id = table.base_id, .intact_id = known.status && !known.chain.empty() ? known.base_id : ""};
+  }
 
   // The newest segment may be replaced during the listing. It is read below.
   TRY_ASSIGN(const auto names, archive_.folder()->list());
@@ -51,7 +54,10 @@ base::Status Audit::run() {
 base::Status Audit::check_base(const SegmentTable& table, Checked& checked) const {
   TRY_ASSIGN(const auto found, archive_.base_of(table));
   if (checked.chain.empty()) {
-    TRY(found.directory.verify(found.manifest, [](const Record&) { return base::ok(); }));
+    const auto& backup = found.manifest;
+    TRY(backup.has_ranges() && backup.base != 0 && backup.base_id == checked.intact_id
+            ? verify_new_ranges(*found.directory.folder(), backup)
+            : found.directory.verify(backup, [](const Record&) { return base::ok(); }));
     TRY_ASSIGN(checked.chain, found.directory.open_chain(found.manifest));
   }
   for (const auto number : checked.chain) TRY(found.directory.require_files(number));

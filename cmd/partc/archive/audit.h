@@ -1,6 +1,7 @@
 // Audit: checks for an archive's writer that the newest instant can be restored.
 //
-// It reads each base and segment back once, and afterwards checks only that they still exist.
+// It reads each base and segment back once, and afterwards checks only that they still exist. The same holds for the
+// ranges that a base shares with the previous one.
 #pragma once
 
 #include "cmd/partc/archive/archive.h"
@@ -14,6 +15,7 @@ class Audit {
     std::vector<uint64_t> chain{};  // empty: not read yet
     uint64_t through = 0;           // the last segment that was read
     base::Status status = base::ok();
+    std::string intact_id{};  // of the previous base, if it was read back
   };
   using Progress = std::map<std::string, Checked>;  // by table
 

@@ -5,6 +5,7 @@
 #include "cmd/partc/archive/logic/retention.h"
 #include "cmd/partc/archive/pin.h"
 #include "cmd/partc/archive/table_state.h"
+#include "cmd/partc/backup/ranges/range_writer.h"
 #include "lib/base/random.h"
 #include "lib/model/map/table_config.h"
 
@@ -28,6 +29,24 @@ base::Result<Retention::Plan> plan_pruning(const Archive& archive, uint64_t keep
   return retention.plan(archive.oldest());
 }
 
+// Stores `state` as the ranges of the full backup `manifest`.
+base::Status write_ranges(storage::Storage& folder, Manifest& manifest, const TableState& state) {
+  manifest.ranges = {Range{}};
+  manifest.depth = 1;
+  manifest.puts = manifest.deletes = 0;
+  manifest.positions.clear();
+  manifest.verified = false;
+  RangeWriter writer(folder, manifest, uint64_t{manifest.range_mib} << 20);
+  const auto add = [&](const Record& record) -> base::Status {
+    TRY(writer.apply(record));
+    return folder.tick();
+  };
+  TRY(state.for_each(add));
+  TRY(writer.finish());
+  count_ranges(manifest);
+  return base::ok();
+}
+
 // Damage in the result is always that of `state`.
 base::Status save_final(const StoragePtr& folder, const TableState& state) {
   const auto ignore = [](const Record&) { return base::ok(); };
@@ -42,6 +61,12 @@ base::Status save_final(const StoragePtr& folder, const TableState& state) {
   manifest.id = model::Id128<Manifest>::draw(random).view();
   manifest.instant_ms = state.instant_ms;
   manifest.consistent = manifest.consistent && state.marked;
+  if (manifest.has_ranges()) {
+    auto written = write_ranges(*folder, manifest, state);
+    if (written) written = directory.verify(manifest, ignore).map_error(not_saved);
+    if (!written) (void)directory.remove_unused_files(manifest.number, {});
+    return written ? directory.commit(manifest) : written;
+  }
   const auto copy = [&](ChainWriter& writer) {
     return state.for_each([&](const Record& record) -> base::Status {
       TRY(writer.add(record));

@@ -20,9 +20,7 @@ static bool selects_key(const TableState& state, std::string_view key) {
 base::Status TableState::for_each(const RecordSink& sink) const {
   const auto& mapping = model::key_mapping(manifest.table);
   const auto read = [this](const RecordSink& each) -> base::Status {
-    if (changes.empty()) return directory.verify(manifest, each);
-    TRY_ASSIGN(auto chain, directory.read(manifest, changes));
-    return chain.for_each(each);
+    return changes.empty() ? directory.verify(manifest, each) : directory.for_each(manifest, changes, each);
   };
   if (prefix.empty()) return read(sink);
   std::set<respgate::TreeId> trees;

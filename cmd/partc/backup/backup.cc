@@ -32,10 +32,13 @@ base::Result<int> verify_directory(partc::Tool& tool, const BackupFlags& flags) 
   daemon::Printer out(tool.flags().format,
                       {"backup", "table", "kind", "started", "records", "bytes", "state", "instant"});
   bool intact = true;
+  std::optional<Manifest> last_intact;
   for (const auto number : directory.backups()) {
     const auto m = directory.manifest(number);
-    const auto status =
-        m.and_then([&](const Manifest& found) { return audit_backup(directory, found, flags.progress); });
+    const auto status = m.and_then([&](const Manifest& found) {
+      return audit_backup(directory, found, flags.progress, last_intact ? &*last_intact : nullptr);
+    });
+    if (status && status->empty()) last_intact = *m;
     if (!status) {
       tool.report(status.error().code, "backup " + std::to_string(number) + ": " + status.error().text);
     } else {
@@ -95,9 +98,9 @@ class BackupRun {
     for (size_t i = 0; i < cut.changes.size(); i++) {
       const auto& table = cut.segment.tables[i];
       if (table.standby) tool_.report(base::Code::read_only, standby_warning(table.name));
-      TRY(backups_.at(table.name)->roll_forward(cut.changes[i], cut.segment.time_ms, table.standby));
+      TRY(backups_.at(table.name)->roll_forward(cut.changes[i], cut.segment.time_ms, table.standby, table.cursor));
     }
-    for (const auto& [name, backup] : backups_) TRY(backup->commit(flags_.verify));
+    for (const auto& [name, backup] : backups_) TRY(commit(*backup));
     if (archive_) TRY(append_set(*archive_, cut.segment));
     report_backups(tool_, backups_, flags_.all);
     for (const auto& [name, backup] : backups_) {
@@ -114,12 +117,28 @@ class BackupRun {
   base::Status remove_older(base::Duration keep) {
     if (!archive_) return base::ok();
     auto& archive = *archive_;
-    const auto verify = [&](const auto&) { return flags_.verify ? base::ok() : Audit(archive).run(); };
+    const auto verify = [&](const std::vector<std::string>& shrinking) {
+      if (flags_.verify && with_ranges_.empty()) return base::ok();
+      Audit audit(archive, read_back_);
+      // Files that earlier backups wrote may have been damaged since.
+      for (const auto& table : shrinking)
+        if (with_ranges_.contains(table)) audit.forget(table);
+      return audit.run();
+    };
     const auto notify = [&](const std::string& text) { tool_.report(base::Code::exists, text); };
     return prune(archive, {keep_since(archive.newest_time_ms(), keep), verify, notify});
   }
 
  private:
+  // For --keep, format 2 is verified here, because that reads only its new files.
+  base::Status commit(TableBackup& backup) {
+    const auto& m = backup.manifest();
+    const bool verify = flags_.verify || (m.has_ranges() && !flags_.keep.empty());
+    if (verify) read_back_[m.table.name] = {.base_id = m.id, .chain = {m.number}};
+    if (m.has_ranges()) with_ranges_.insert(m.table.name);
+    return backup.commit(verify);
+  }
+
   // Checks every directory before any table is read.
   base::Status open_tables() {
     client::Rebalancer tables(tool_.coordination(), tool_.metadata());
@@ -148,7 +167,8 @@ class BackupRun {
                                        .full = flags_.full,
                                        .progress = flags_.progress,
                                        .level = level,
-                                       .timeout = timeout_};
+                                       .timeout = timeout_,
+                                       .range_mib = flags_.range_mib};
     backups_.erase(map->name);
     TRY_ASSIGN(auto backup, TableBackup::open(map, flags_.all ? folder_->folder(map->name) : folder_, options));
     backups_.emplace(map->name, std::move(backup));
@@ -223,6 +243,8 @@ class BackupRun {
   base::Duration timeout_;
   std::optional<Archive> archive_;
   TableBackups backups_;
+  Audit::Progress read_back_;
+  std::set<std::string> with_ranges_;
   bool has_damaged_keys_ = false;
 };
 

@@ -11,6 +11,7 @@ struct BackupFlags : partc::CommonFlags {
   bool full = false, verify = false, progress = false, all = false;
   std::string keep{};
   partc::JobFlags job{};
+  std::optional<uint32_t> range_mib{};
 };
 base::Result<int> run_backup(partc::Tool& tool, const BackupFlags& flags);
 
@@ -20,6 +21,7 @@ struct ArchiveFlags : partc::CommonFlags {
   std::string interval = "10s", backup_every = "24h", keep = "7d";
   bool once = false, list = false, verify = false;
   partc::JobFlags job{};
+  std::optional<uint32_t> range_mib{};
 };
 base::Result<int> run_archive(partc::Tool& tool, const ArchiveFlags& flags);
 

@@ -1,15 +1,34 @@
 #include "cmd/partc/backup/directory.h"
 
 #include <algorithm>
+#include <charconv>
 
+#include "cmd/partc/backup/ranges/range_reader.h"
 #include "cmd/partc/backup/segment.h"
 
 namespace cantle::backup {
 
-constexpr std::string_view kManifestSuffix = ".manifest", kDataSuffix = ".zst";
+constexpr std::string_view kManifestSuffix = ".manifest", kDataSuffix = ".zst", kProgressSuffix = ".progress";
+
+static std::map<uint64_t, std::set<std::string>> range_files_in(const storage::Names& names) {
+  std::map<uint64_t, std::set<std::string>> files;
+  for (const auto& name : names) {
+    const char* end = name.data() + name.size();
+    uint32_t number = 0;
+    uint64_t id = 0;
+    if (const char* dash = std::from_chars(name.data(), end, number).ptr; dash != end)
+      std::from_chars(dash + 1, end, id);
+    if (number != 0 && (name == range_file_name({number, id}) || name == numbered_name(number, kProgressSuffix)))
+      files[number].insert(name);
+  }
+  return files;
+}
 
 Directory::Directory(StoragePtr folder, const storage::Names& names)
-    : folder_(std::move(folder)), backups_(numbers_in(names, kManifestSuffix)), data_(numbers_in(names, kDataSuffix)) {}
+    : folder_(std::move(folder)),
+      backups_(numbers_in(names, kManifestSuffix)),
+      data_(numbers_in(names, kDataSuffix)),
+      range_files_(range_files_in(names)) {}
 
 base::Result<Directory> Directory::open(const StoragePtr& folder) {
   TRY_ASSIGN(const auto names, folder->list());
@@ -33,6 +52,11 @@ base::Result<Directory> Directory::open_for_writing(const StoragePtr& folder) {
   return directory;
 }
 
+uint64_t Directory::highest_number() const {
+  return std::max(
+      {newest(), data_.empty() ? 0 : *data_.rbegin(), range_files_.empty() ? 0 : range_files_.rbegin()->first});
+}
+
 std::string Directory::data_path(uint64_t number) const { return folder_->path_of(numbered_name(number, kDataSuffix)); }
 std::string Directory::manifest_path(uint64_t number) const {
   return folder_->path_of(numbered_name(number, kManifestSuffix));
@@ -40,17 +64,42 @@ std::string Directory::manifest_path(uint64_t number) const {
 
 base::Status Directory::require_files(uint64_t number) const {
   if (backups_.contains(number) && data_.contains(number)) return base::ok();
-  return base::fail(base::Code::not_found,
-                    (data_.contains(number) ? manifest_path(number) : data_path(number)) + " is missing");
+  TRY_ASSIGN(const auto backup, manifest(number));
+  if (backup.has_ranges()) return require_range_files(backup);
+  return base::fail(base::Code::not_found, data_path(number) + " is missing");
+}
+
+base::Status Directory::require_range_files(const Manifest& backup) const {
+  for (const auto& range : backup.ranges)
+    for (const auto& file : range.files) {
+      const auto name = range_file_name(file);
+      if (const auto listed = range_files_.find(file.backup);
+          listed == range_files_.end() || !listed->second.contains(name))
+        return base::fail(base::Code::corrupt, folder_->path_of(name) + " is missing");
+    }
+  return base::ok();
+}
+
+base::Result<Manifest> Directory::load(const std::string& name) const {
+  TRY_ASSIGN(const auto file, folder_->get(name));
+  TRY_ASSIGN(const auto text, file.read(0, std::min(file.size, kRangeManifestBytesMax)));
+  return parse_manifest(text).map_error([&](base::Error e) { return std::move(e).wrap(folder_->path_of(name)); });
+}
+
+base::Status Directory::store(const std::string& name, const Manifest& manifest) {
+  const auto text = manifest_text(manifest);
+  if (text.size() <= kRangeManifestBytesMax) return folder_->put_bytes(name, text);
+  return base::fail(base::Code::too_large, "table " + manifest.table.name +
+                                               " has too many ranges for a manifest (limit 256 MiB); raise "
+                                               "--backup-range-mib and take a full backup in a new directory");
 }
 
 base::Result<Manifest> Directory::manifest(uint64_t number) const {
   const auto name = manifest_path(number);
   if (!backups_.contains(number)) return base::fail(base::Code::not_found, name + " is missing");
-  TRY_ASSIGN(const auto file, folder_->get(numbered_name(number, kManifestSuffix)));
-  TRY_ASSIGN(const auto text, file.read(0, std::min(file.size, kManifestBytesMax)));
-  auto parsed = parse_manifest(text);
-  if (!parsed) return base::fail(std::move(parsed).error().wrap(name));
+  auto parsed = load(numbered_name(number, kManifestSuffix));
+  if (!parsed) return parsed;
+  if (!parsed->unread.empty()) return base::fail(base::Code::corrupt, name + " describes an incomplete backup");
   if (parsed->number != number)
     return base::fail(base::Code::corrupt, name + " was renamed; it must be " + manifest_path(parsed->number));
   return parsed;
@@ -63,6 +112,10 @@ base::Result<Directory::Link> Directory::open_link(const Manifest& backup) const
 }
 
 base::Result<std::vector<uint64_t>> Directory::open_chain(const Manifest& last) const {
+  if (last.has_ranges()) {
+    TRY(require_range_files(last));
+    return std::vector{last.number};
+  }
   std::vector<uint64_t> numbers;
   auto id = last.id;
   for (auto number = last.number; number != 0;) {
@@ -86,19 +139,28 @@ base::Result<std::vector<uint64_t>> Directory::open_chain(const Manifest& last) 
 }
 
 base::Result<ChainReader> Directory::read(const Manifest& last, std::vector<DataReader> files) const {
+  if (last.has_ranges()) return base::fail(base::Code::invalid, manifest_path(last.number) + " is not of format 1");
   TRY_ASSIGN(const auto numbers, open_chain(last));
   for (const auto number : numbers) files.push_back(chain_.at(number).data);
   return ChainReader::open(std::move(files));
 }
 
+base::Status Directory::for_each(const Manifest& last, std::vector<DataReader> changes, const RecordSink& sink) const {
+  if (last.has_ranges()) {
+    TRY_ASSIGN(auto later, ChainReader::open(std::move(changes), true));
+    return read_ranges(*folder_, last, std::move(later), sink);
+  }
+  TRY_ASSIGN(auto chain, read(last, std::move(changes)));
+  return chain.for_each(sink);
+}
+
 base::Status Directory::verify(const Manifest& last, const RecordSink& sink) const {
-  TRY_ASSIGN(auto chain, read(last));
   uint64_t records = 0;
   const auto count = [&](const Record& record) -> base::Status {
     if (++records % 16 == 0) TRY(folder_->tick());
     return sink(record);
   };
-  TRY(chain.for_each(count));
+  TRY(for_each(last, {}, count));
   if (records == last.records) return base::ok();
   return base::fail(base::Code::corrupt, manifest_path(last.number) + " lists " + std::to_string(last.records) +
                                              " records, but the data files hold " + std::to_string(records));
@@ -114,7 +176,10 @@ base::Result<std::unique_ptr<storage::Upload>> Directory::write_data(Manifest& n
 }
 
 base::Status Directory::commit(const Manifest& next) {
-  return folder_->put_bytes(numbered_name(next.number, kManifestSuffix), manifest_text(next));
+  TRY(store(numbered_name(next.number, kManifestSuffix), next));
+  // The backup is complete, and pruning removes whatever is left.
+  if (next.has_ranges()) (void)remove_unused_files(next.number, next.ranges);
+  return base::ok();
 }
 
 base::Status Directory::remove_data(uint64_t number) { return folder_->remove({numbered_name(number, kDataSuffix)}); }
@@ -131,6 +196,8 @@ base::Result<std::vector<uint64_t>> Directory::unused_below(uint64_t number) con
   }
   std::set<uint64_t> unused(backups_.begin(), backups_.lower_bound(first));
   unused.insert(data_.begin(), data_.lower_bound(first));
+  for (const auto& files : range_files_)
+    if (files.first < first) unused.insert(files.first);
   return std::vector(unused.rbegin(), unused.rend());
 }
 
@@ -141,8 +208,39 @@ base::Status Directory::remove(const std::vector<uint64_t>& numbers) {
     TRY(folder_->tick());
     TRY(folder_->remove({numbered_name(number, kManifestSuffix)}));
     data.push_back(numbered_name(number, kDataSuffix));
+    if (const auto files = range_files_.find(number); files != range_files_.end())
+      data.insert(data.end(), files->second.begin(), files->second.end());
   }
   return folder_->remove(data);
+}
+
+uint64_t Directory::next_range_number() const {
+  const auto highest = highest_number();
+  return highest == newest() || data_.contains(highest) ? highest + 1 : highest;
+}
+
+base::Result<std::optional<Manifest>> Directory::progress() const {
+  const auto number = next_range_number();
+  const auto name = numbered_name(number, kProgressSuffix);
+  if (const auto files = range_files_.find(number); files == range_files_.end() || !files->second.contains(name))
+    return std::nullopt;
+  auto saved = load(name);
+  if (!saved && !is_damage(saved.error()) && saved.error().code != base::Code::invalid)
+    return base::fail(saved.error());
+  if (!saved || saved->number != number || !saved->has_ranges() || !require_range_files(*saved)) return std::nullopt;
+  return std::move(*saved);
+}
+
+base::Status Directory::save_progress(const Manifest& next) {
+  return store(numbered_name(next.number, kProgressSuffix), next);
+}
+
+base::Status Directory::remove_unused_files(uint64_t number, const std::vector<Range>& used) {
+  TRY_ASSIGN(const auto names, folder_->list());
+  auto unused = std::move(range_files_in(names)[number]);
+  for (const auto& range : used)
+    for (const auto& file : range.files) unused.erase(range_file_name(file));
+  return folder_->remove({unused.begin(), unused.end()});
 }
 
 }  // namespace cantle::backup

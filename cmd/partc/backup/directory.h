@@ -17,22 +17,26 @@ class Directory {
   // Creates the directory if necessary and locks out other writers.
   static base::Result<Directory> open_for_writing(const StoragePtr& folder);
 
+  const StoragePtr& folder() const { return folder_; }
   const std::string& path() const { return folder_->path(); }
   const std::set<uint64_t>& backups() const { return backups_; }
   uint64_t newest() const { return backups_.empty() ? 0 : *backups_.rbegin(); }
   // Also counts data files that have no manifest.
-  uint64_t highest_number() const { return std::max(newest(), data_.empty() ? 0 : *data_.rbegin()); }
+  uint64_t highest_number() const;
   std::string data_path(uint64_t number) const;
   std::string manifest_path(uint64_t number) const;
-  // Fails unless both files of the backup were listed.
+  // Fails unless the manifest and the data files that it names were listed.
   base::Status require_files(uint64_t number) const;
 
   base::Result<Manifest> manifest(uint64_t number) const;
   // Returns the numbers of the backups that `last` needs, newest first. Their files stay open until another chain is
-  // opened, so they are downloaded once and survive pruning.
+  // opened, so they are downloaded once and survive pruning. A backup of format 2 needs no other manifest, and its
+  // files are only checked to exist.
   base::Result<std::vector<uint64_t>> open_chain(const Manifest& last) const;
-  // `files` has later changes, newest first.
+  // For format 1. `files` has later changes, newest first.
   base::Result<ChainReader> read(const Manifest& last, std::vector<DataReader> files = {}) const;
+  // Passes the records to `sink`, after applying `changes`, which is newest first.
+  base::Status for_each(const Manifest& last, std::vector<DataReader> changes, const RecordSink& sink) const;
   // Reads and checks every byte that a restore would use, and passes the records to `sink`.
   base::Status verify(const Manifest& last, const RecordSink& sink) const;
 
@@ -45,6 +49,14 @@ class Directory {
   base::Result<std::vector<uint64_t>> unused_below(uint64_t number) const;
   base::Status remove(const std::vector<uint64_t>& numbers);
 
+  // For format 2. A backup takes the number of an interrupted one, and with it the duty to remove its files.
+  uint64_t next_range_number() const;
+  // What the interrupted backup has saved, if that and all its files exist.
+  base::Result<std::optional<Manifest>> progress() const;
+  base::Status save_progress(const Manifest& next);
+  // Removes the progress of this backup, and those of its files that `used` does not name.
+  base::Status remove_unused_files(uint64_t number, const std::vector<Range>& used);
+
  private:
   struct Link {
     std::string id, base_id;
@@ -53,10 +65,14 @@ class Directory {
   };
   Directory(StoragePtr folder, const storage::Names& names);
   base::Result<Link> open_link(const Manifest& backup) const;
+  base::Result<Manifest> load(const std::string& name) const;
+  base::Status store(const std::string& name, const Manifest& manifest);
+  base::Status require_range_files(const Manifest& backup) const;
 
   StoragePtr folder_;
   storage::Storage::Lock lock_;
   std::set<uint64_t> backups_, data_;
+  std::map<uint64_t, std::set<std::string>> range_files_;  // by backup; includes its progress
   mutable std::map<uint64_t, Link> chain_;
 };
 

@@ -49,6 +49,7 @@ void Feed::collect() {
     status_ = add(event);
   }
   backlog_ = bytes >= kBacklogBytes;
+  received_bytes_ += bytes;
   check_end();
   collected_();
 }

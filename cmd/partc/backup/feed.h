@@ -21,6 +21,8 @@ class Feed {
   const base::Status& status() const { return status_; }
   size_t memory() const { return changes_.memory() + later_.memory(); }
   void spill();
+  // Of all changes so far, with an overhead for each.
+  uint64_t received_bytes() const { return received_bytes_; }
 
   // A paused feed collects nothing, so that it holds no change that is later than a mark that is being taken.
   void pause(bool paused);
@@ -57,6 +59,7 @@ class Feed {
   std::optional<proto::watch::Cursor> end_;
   std::string begin_cursor_, end_cursor_;  // of the batch
   base::Status status_ = base::ok();
+  uint64_t received_bytes_ = 0;
   bool paused_ = false, caught_up_ = false, complete_ = false, backlog_ = false;
   bool confirmed_ = false;  // the servers have accepted the first cursor
   std::unique_ptr<client::Watch> watch_;

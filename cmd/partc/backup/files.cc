@@ -26,6 +26,10 @@ std::string numbered_name(uint64_t number, std::string_view suffix) {
   return std::string(6 - std::min<size_t>(6, digits.size()), '0').append(digits).append(suffix);
 }
 
+std::string range_file_name(const RangeFile& file) {
+  return numbered_name(file.backup, "-" + std::to_string(file.id) + ".zst");
+}
+
 std::set<uint64_t> numbers_in(const storage::Names& names, std::string_view suffix) {
   std::set<uint64_t> numbers;
   for (const auto& name : names) {

@@ -34,6 +34,8 @@ const char* wrong_password_hint(const storage::Storage& folder);
 
 // Such as "000012.zst".
 std::string numbered_name(uint64_t number, std::string_view suffix);
+// Such as "000012-5871360112849.zst".
+std::string range_file_name(const RangeFile& file);
 std::set<uint64_t> numbers_in(const storage::Names& names, std::string_view suffix);
 
 // conflict: `stored` is known and is another cluster.

@@ -1,5 +1,7 @@
 #include "cmd/partc/backup/manifest.h"
 
+#include <charconv>
+
 #include "lib/base/bytes.h"
 #include "lib/base/printable.h"
 #include "lib/coord/layout.h"
@@ -71,7 +73,98 @@ base::Status parse_table(const coord::Lines& lines, Manifest& m) {
   return base::ok();
 }
 
+// Removes and returns the text before the first `separator`.
+std::string_view take_until(std::string_view& text, char separator) {
+  const auto word = text.substr(0, text.find(separator));
+  text.remove_prefix(std::min(text.size(), word.size() + 1));
+  return word;
+}
+
+template <class Number>
+bool take_number(std::string_view& text, char separator, Number& number) {
+  const auto word = take_until(text, separator);
+  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), number);
+  return error == std::errc() && end == word.data() + word.size();
+}
+
+bool take_key(std::string_view& text, std::string& key) {
+  const auto bytes = base::from_hex(take_until(text, ','));
+  key = bytes.value_or("");
+  return bytes && key.size() <= model::kRoutingKeyMax;
+}
+
+bool parse_range(std::string_view text, uint64_t number, Range& range) {
+  if (!take_key(text, range.begin) || !take_number(text, ',', range.records)) return false;
+  while (!text.empty()) {
+    auto word = take_until(text, ',');
+    auto& file = range.files.emplace_back();
+    if (!take_number(word, '-', file.backup) || !take_number(word, '-', file.id) ||
+        !take_number(word, '-', file.data.bytes) || !take_number(word, ',', file.data.crc) || file.backup > number ||
+        range.files.size() > kRangeFilesMax)
+      return false;
+  }
+  return true;
+}
+
+base::Status parse_ranges(const coord::Lines& lines, Manifest& m) {
+  TRY_ASSIGN(m.range_mib, u32_field(lines, "range_mib"));
+  TRY_ASSIGN(m.depth, u32_field(lines, "depth"));
+  if (m.range_mib == 0 || m.range_mib > kRangeMibMax)
+    return base::fail(base::Code::invalid, "range_mib is out of range");
+  m.verified = lines.get("verified") == "yes";
+  m.positions = lines.get("positions");
+  TRY_ASSIGN(const auto ranges, lines.need("ranges"));
+  for (std::string_view rest = ranges; m.ranges.empty() || !rest.empty();) {
+    Range range;
+    if (!parse_range(take_until(rest, ' '), m.number, range) ||
+        (m.ranges.empty() ? !range.begin.empty() : range.begin <= m.ranges.back().begin))
+      return base::fail(base::Code::invalid, "range " + std::to_string(m.ranges.size() + 1) + " is invalid");
+    m.ranges.push_back(std::move(range));
+  }
+  const auto unread = lines.get("unread");
+  for (std::string_view rest = unread; !rest.empty();) {
+    auto word = take_until(rest, ' ');
+    model::Interval keys;
+    if (!take_key(word, keys.begin) || !take_key(word, keys.end) || keys.empty() ||
+        (!m.unread.empty() && (m.unread.back().end.empty() || keys.begin < m.unread.back().end)))
+      return base::fail(base::Code::invalid, "the list of unread keys is invalid");
+    m.unread.push_back(std::move(keys));
+  }
+  return base::ok();
+}
+
+std::string ranges_text(const Manifest& m) {
+  coord::Lines lines;
+  lines.add("range_mib", m.range_mib).add("depth", m.depth);
+  if (m.verified) lines.add("verified", "yes");
+  if (!m.positions.empty()) lines.add("positions", m.positions);
+  auto text = lines.text() + "ranges:";
+  for (const auto& range : m.ranges) {
+    text += " " + base::to_hex(range.begin) + "," + std::to_string(range.records);
+    for (const auto& file : range.files)
+      text += "," + std::to_string(file.backup) + "-" + std::to_string(file.id) + "-" +
+              std::to_string(file.data.bytes) + "-" + std::to_string(file.data.crc);
+  }
+  if (!m.unread.empty()) text += "\nunread:";
+  for (const auto& keys : m.unread) text += " " + base::to_hex(keys.begin) + "," + base::to_hex(keys.end);
+  return text + "\n";
+}
+
 }  // namespace
+
+std::string range_end(const Manifest& manifest, size_t index) {
+  return index + 1 < manifest.ranges.size() ? manifest.ranges[index + 1].begin : "";
+}
+
+void count_ranges(Manifest& manifest) {
+  manifest.records = 0;
+  manifest.data = {};
+  for (const auto& range : manifest.ranges) {
+    manifest.records += range.records;
+    for (const auto& file : range.files)
+      if (file.backup == manifest.number) manifest.data.bytes += file.data.bytes;
+  }
+}
 
 void describe_table(const model::Metadata& map, Manifest& manifest) {
   auto& table = manifest.table;
@@ -96,7 +189,8 @@ std::string with_checksum(std::string text) {
 
 std::string manifest_text(const Manifest& m) {
   coord::Lines lines;
-  lines.add("cantle-backup", kBackupFormat).add("number", m.number).add("id", base::to_hex(m.id));
+  lines.add("cantle-backup", m.has_ranges() ? kRangeBackupFormat : kBackupFormat);
+  lines.add("number", m.number).add("id", base::to_hex(m.id));
   if (m.has_ttl) lines.add("requires", "ttl");
   if (m.base != 0) lines.add("base", m.base).add("base_id", base::to_hex(m.base_id));
   lines.add("started_ms", m.started_ms).add("consistent", m.consistent ? "yes" : "no");
@@ -114,6 +208,7 @@ std::string manifest_text(const Manifest& m) {
   text += "\nboundaries:";
   for (const auto& key : m.boundaries) text += " " + base::escape(key);
   text += "\n";
+  if (m.has_ranges()) text += ranges_text(m);
   return with_checksum(std::move(text));
 }
 
@@ -129,7 +224,8 @@ base::Result<Manifest> parse_manifest(std::string_view text) {
   TRY_ASSIGN(const auto body, without_checksum(text));
   const auto lines = coord::Lines::parse(body);
   TRY_ASSIGN(const auto format, lines.need_number("cantle-backup"));
-  if (format != kBackupFormat) return unsupported("backup format " + std::to_string(format));
+  if (format != kBackupFormat && format != kRangeBackupFormat)
+    return unsupported("backup format " + std::to_string(format));
   const auto features = lines.get("requires");
   if (!features.empty() && features != "ttl") return unsupported("feature " + base::excerpt(features));
   Manifest m;
@@ -154,6 +250,7 @@ base::Result<Manifest> parse_manifest(std::string_view text) {
   TRY_ASSIGN(m.data.bytes, lines.need_number("data_bytes"));
   TRY_ASSIGN(m.data.crc, u32_field(lines, "data_crc"));
   TRY(parse_table(lines, m));
+  if (format == kRangeBackupFormat) TRY(parse_ranges(lines, m));
   return m;
 }
 

@@ -13,11 +13,28 @@ namespace cantle::backup {
 
 constexpr uint32_t kBackupFormat = 1;
 constexpr size_t kManifestBytesMax = size_t{25} << 20;  // fits the most boundaries, all escaped
+// Format 2 stores key ranges in separate files, which the backups of a chain share.
+constexpr uint32_t kRangeBackupFormat = 2, kRangeMibMax = 4096;
+constexpr size_t kRangeManifestBytesMax = size_t{256} << 20, kRangeFilesMax = 32;
 
 struct DataSummary {
   uint64_t bytes = 0;
   uint32_t crc = 0;
   friend bool operator==(const DataSummary&, const DataSummary&) = default;
+};
+
+struct RangeFile {
+  uint64_t backup = 0, id = 0;  // the number of the backup that wrote it, and a random ID
+  DataSummary data{};
+  friend bool operator==(const RangeFile&, const RangeFile&) = default;
+};
+
+// The routing keys from `begin` to the next range.
+struct Range {
+  std::string begin{};
+  uint64_t records = 0;
+  std::vector<RangeFile> files{};  // newest first; their entries with other keys do not count
+  friend bool operator==(const Range&, const Range&) = default;
 };
 
 struct Manifest {
@@ -36,8 +53,23 @@ struct Manifest {
   uint64_t timeline = 0;
   bool standby = false;     // the table was fenced, so it may hold part of a transaction
   bool in_archive = false;  // segments refer to this backup
+
+  // The rest is for format 2, in which `data` has only the size of the files that this backup has added.
+  uint32_t range_mib = 0;                 // 0: format 1
+  uint32_t depth = 0;                     // the length of the chain up to this backup
+  bool verified = false;                  // all files have been read back, and no Redis key was damaged
+  std::vector<Range> ranges{};            // ascending; they cover all keys
+  std::string positions{};                // a watch cursor, see RangeBackup; empty: unknown
+  std::vector<model::Interval> unread{};  // only while the backup is incomplete
+
+  bool has_ranges() const { return range_mib != 0; }
   friend bool operator==(const Manifest&, const Manifest&) = default;
 };
+
+// Empty for the last range.
+std::string range_end(const Manifest& manifest, size_t index);
+// Sets `records` and `data` from the ranges.
+void count_ranges(Manifest& manifest);
 
 // Sets `table` and `boundaries`. Keeps no more boundaries than a new table can have.
 void describe_table(const model::Metadata& map, Manifest& manifest);

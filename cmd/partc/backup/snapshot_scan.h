@@ -29,6 +29,8 @@ class SnapshotScan {
   const client::RecordView* record() const { return done() ? nullptr : &record_; }
   // Once done: where the next partition begins, or empty after the last.
   const std::string& end() const { return cursor_.bound; }
+  // Names the snapshot while the server keeps it.
+  const model::ScanCursor& cursor() const { return cursor_; }
   const model::ServerId& server() const { return server_; }
 
  private:

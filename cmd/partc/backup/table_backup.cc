@@ -2,6 +2,7 @@
 
 #include "cmd/partc/backup/meter.h"
 #include "cmd/partc/backup/table_reader.h"
+#include "lib/client/copy/redis_table.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/timeline.h"
 
@@ -19,7 +20,19 @@ base::Status verify_backup(const Directory& directory, const Manifest& manifest,
   });
 }
 
-base::Result<partc::DamagedKeys> audit_backup(const Directory& directory, const Manifest& manifest, bool progress) {
+// A Redis key has records in any range, so one change requires a check of all.
+static bool may_skip_shared_ranges(const Manifest& manifest, const Manifest& intact) {
+  if (!manifest.has_ranges() || manifest.base != intact.number || manifest.base_id != intact.id) return false;
+  return !client::has_redis_pages(manifest.table) ||
+         (manifest.puts + manifest.deletes == 0 && intact.instant_ms != 0 && client::has_redis_pages(intact.table));
+}
+
+base::Result<partc::DamagedKeys> audit_backup(const Directory& directory, const Manifest& manifest, bool progress,
+                                              const Manifest* intact) {
+  if (intact != nullptr && may_skip_shared_ranges(manifest, *intact)) {
+    TRY(verify_new_ranges(*directory.folder(), manifest));
+    return partc::DamagedKeys{};
+  }
   Meter meter(progress, "checked", manifest.records);
   partc::KeyAudit audit(manifest.table);
   TRY(directory.verify(manifest, [&](const Record& record) {
@@ -38,6 +51,11 @@ base::Result<std::unique_ptr<TableBackup>> TableBackup::open(client::MapPtr map,
   TRY_ASSIGN(auto directory, Directory::open_for_writing(folder));
   auto backup = std::make_unique<TableBackup>(std::move(map), folder, std::move(directory), options);
   TRY(backup->choose_base());
+  if (backup->manifest_.has_ranges()) {
+    TRY_ASSIGN(backup->ranges_,
+               RangeBackup::open(backup->directory_, backup->manifest_, backup->base_ ? &*backup->base_ : nullptr,
+                                 {backup->stores_versions(), options.progress, options.timeout}));
+  }
   return backup;
 }
 
@@ -50,6 +68,7 @@ TableBackup::TableBackup(client::MapPtr map, StoragePtr folder, Directory direct
   manifest_.cluster = options_.cluster;
   manifest_.timeline = model::timeline_of(*map_).value;
   manifest_.in_archive = options_.in_archive;
+  manifest_.range_mib = options_.range_mib.value_or(0);
   describe_table(*map_, manifest_);
   if (options_.level == model::Level::unspecified)
     options_.level =
@@ -84,13 +103,19 @@ base::Status TableBackup::choose_base() {
     TRY(readable);
     TRY(check_owner(*readable));
     previous_instant_ms_ = readable->instant_ms;
+    manifest_.range_mib = options_.range_mib.value_or(readable->range_mib);
   }
   if (options_.full || (last && !is_same_history(*last, *map_))) return base::ok();
-  const auto intact = last.and_then([&](const Manifest& m) { return verify_backup(directory_, m, options_.progress); });
+  if (last && last->has_ranges() != manifest_.has_ranges()) return base::ok();
+  const auto intact = last.and_then([&](const Manifest& m) -> base::Status {
+    if (!m.has_ranges() || options_.read_base) return verify_backup(directory_, m, options_.progress);
+    TRY(directory_.open_chain(m));
+    return base::ok();
+  });
   if (!intact)
     return base::fail(intact.error().code, intact.error().text + "; pass --full to take an independent backup");
   TRY_ASSIGN(const auto chain, directory_.open_chain(*last));
-  if (chain.size() == kChainMax) return base::ok();
+  if (std::max<size_t>(chain.size(), last->depth) >= kChainMax) return base::ok();
   base_ = *last;
   manifest_.base = last->number;
   manifest_.base_id = last->id;
@@ -105,7 +130,21 @@ base::Status TableBackup::scan(partc::Tool& tool) {
   TRY_ASSIGN(auto* client, tool.client());
   client::Rebalancer cluster(tool.coordination(), tool.metadata());
   TableReader table(*client, cluster, map_, options_.level, options_.timeout, folder_->scratch_directory());
-  const bool versions = options_.versions && map_->replication == model::Replication::push;
+  TRY(ranges_ ? ranges_->scan(tool, map_, table) : write_data_file(table));
+  manifest_.consistent = table.consistent();
+  for (const auto& server : table.skipped_servers())
+    tool.report(base::Code::unavailable,
+                "warning: server " + server.name +
+                    " could not be read; writes that reached no other replica are not in the backup");
+  if (!table.consistent())
+    tool.report(base::Code::invalid,
+                "warning: a server is too old for snapshots of push tables; a batch written during the backup may be "
+                "incomplete");
+  return base::ok();
+}
+
+base::Status TableBackup::write_data_file(TableReader& table) {
+  const bool versions = stores_versions();
   const auto read_all = [&](ChainWriter& writer) -> base::Status {
     Meter meter(options_.progress, "read", 0);
     const auto add = [&](Record record) -> base::Status {
@@ -125,21 +164,14 @@ base::Status TableBackup::scan(partc::Tool& tool) {
   };
   TRY_ASSIGN(auto previous, read_base({}));
   TRY_ASSIGN(upload_, directory_.write_data(manifest_, std::move(previous), read_all));
-  manifest_.consistent = table.consistent();
-  for (const auto& server : table.skipped_servers())
-    tool.report(base::Code::unavailable,
-                "warning: server " + server.name +
-                    " could not be read; writes that reached no other replica are not in the backup");
-  if (!table.consistent())
-    tool.report(base::Code::invalid,
-                "warning: a server is too old for snapshots of push tables; a batch written during the backup may be "
-                "incomplete");
   return base::ok();
 }
 
-base::Status TableBackup::roll_forward(const ChangeSet& changes, uint64_t instant_ms, bool standby) {
+base::Status TableBackup::roll_forward(const ChangeSet& changes, uint64_t instant_ms, bool standby,
+                                       const std::string& cursor) {
   manifest_.instant_ms = instant_ms;
   manifest_.standby = standby;
+  if (ranges_) return ranges_->roll_forward(changes, cursor);
   if (changes.empty()) return base::ok();
   TRY_ASSIGN(auto files, changes.files());
   orphan_ = true;
@@ -159,6 +191,7 @@ base::Status TableBackup::roll_forward(const ChangeSet& changes, uint64_t instan
 }
 
 base::Status TableBackup::commit(bool verify) {
+  if (ranges_) return commit_ranges(verify);
   orphan_ = true;
   TRY(upload_->commit(manifest_.data.bytes));
   upload_.reset();
@@ -166,6 +199,16 @@ base::Status TableBackup::commit(bool verify) {
     TRY_ASSIGN(damaged_keys_, audit_backup(directory_, manifest_, options_.progress));
   }
   orphan_ = false;  // the manifest may be in place even after an error
+  return directory_.commit(manifest_);
+}
+
+base::Status TableBackup::commit_ranges(bool verify) {
+  if (verify) {
+    auto damaged = audit_backup(directory_, manifest_, options_.progress, base_ && base_->verified ? &*base_ : nullptr);
+    if (!damaged) return ranges_->checked(base::fail(damaged.error()));
+    damaged_keys_ = std::move(*damaged);
+    manifest_.verified = damaged_keys_.empty();
+  }
   return directory_.commit(manifest_);
 }
 

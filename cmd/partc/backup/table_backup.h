@@ -3,6 +3,7 @@
 
 #include "cmd/partc/backup/change_set.h"
 #include "cmd/partc/backup/directory.h"
+#include "cmd/partc/backup/ranges/range_backup.h"
 #include "cmd/partc/redis/key_audit.h"
 #include "cmd/partc/tool.h"
 
@@ -16,6 +17,8 @@ class TableBackup {
     bool versions = false;  // store the versions of a push table's records
     model::Level level = model::Level::unspecified;
     base::Duration timeout{};
+    std::optional<uint32_t> range_mib{};  // 0: format 1; unset: as the previous backup
+    bool read_base = false;               // in format 2 also, check all data of the base first
   };
 
   // Locks the directory and checks the backup that the new one builds on.
@@ -27,9 +30,10 @@ class TableBackup {
   TableBackup& operator=(const TableBackup&) = delete;
 
   base::Status scan(partc::Tool& tool);
-  bool scanned() const { return upload_ != nullptr; }
-  // Applies the changes from before the scan up to a later instant.
-  base::Status roll_forward(const ChangeSet& changes, uint64_t instant_ms, bool standby);
+  bool scanned() const { return ranges_ ? ranges_->scanned() : upload_ != nullptr; }
+  // Applies the changes from before the scan up to a later instant, whose watch cursor is `cursor`.
+  base::Status roll_forward(const ChangeSet& changes, uint64_t instant_ms, bool standby,
+                            const std::string& cursor = "");
   void set_options(const std::map<std::string, std::string>& options) { manifest_.table.options = options; }
   // With `verify`, reads the stored data back first.
   base::Status commit(bool verify);
@@ -41,6 +45,9 @@ class TableBackup {
 
  private:
   base::Status choose_base();
+  base::Status write_data_file(TableReader& table);
+  base::Status commit_ranges(bool verify);
+  bool stores_versions() const { return options_.versions && map_->replication == model::Replication::push; }
   base::Status check_owner(const Manifest& earlier) const;
   // `files` on top of the base, if there is one.
   base::Result<ChainReader> read_base(std::vector<DataReader> files) const;
@@ -52,7 +59,8 @@ class TableBackup {
   Manifest manifest_;
   std::optional<Manifest> base_;
   uint64_t previous_instant_ms_ = 0;
-  std::unique_ptr<storage::Upload> upload_;
+  std::unique_ptr<storage::Upload> upload_;  // format 1
+  std::unique_ptr<RangeBackup> ranges_;      // format 2
   partc::DamagedKeys damaged_keys_;
   bool orphan_ = false;  // the data file may be stored, and the manifest is not
 };
@@ -61,6 +69,8 @@ class TableBackup {
 bool is_same_history(const Manifest& manifest, const model::Metadata& map);
 base::Status verify_backup(const Directory& directory, const Manifest& manifest, bool progress);
 // Also checks its Redis keys. Damaged keys do not keep the others from being restored.
-base::Result<partc::DamagedKeys> audit_backup(const Directory& directory, const Manifest& manifest, bool progress);
+// `intact` is a backup that has passed this check. If it is the base, the ranges that they share may be skipped.
+base::Result<partc::DamagedKeys> audit_backup(const Directory& directory, const Manifest& manifest, bool progress,
+                                              const Manifest* intact = nullptr);
 
 }  // namespace cantle::backup

@@ -6,6 +6,7 @@
 #include "lib/client/transport/connections.h"
 #include "lib/client/transport/hedge.h"
 #include "lib/io/loop.h"
+#include "lib/model/messages/mark_messages.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::backup {
@@ -16,6 +17,7 @@ constexpr base::Duration kRetryPause = std::chrono::milliseconds(200);
 // The other replicas' snapshots must not expire while one replica is awaited.
 constexpr base::Duration kReplicaTimeout = model::kScanKeptIdle * 4 / 5;
 constexpr base::Duration kReaderStopWait = std::chrono::seconds(2);
+constexpr base::Duration kKeepSnapshotEvery = model::kScanKeptIdle / 5;
 
 }  // namespace
 
@@ -34,12 +36,13 @@ base::Status TableReader::read_partition(const RecordSink& sink, const std::func
     if (status) return done_ ? refresh_map() : status;
     stop_readers();
     if (sink_failed || status.error().code == base::Code::denied) return status;
-    if (!deadline) deadline = loop.refresh_now() + timeout_;
+    const auto failed_at = position_;
+    undo();
+    if (!deadline || position_ != failed_at) deadline = loop.refresh_now() + timeout_;
     if (loop.refresh_now() >= *deadline)
       return base::fail(std::move(status).error().wrap("cannot read region " +
                                                        to_string(map_->find(position_)->region) + " of table " +
                                                        map_->name + " (see zkctl status)"));
-    undo();
     loop.run_for(kRetryPause, [] { return false; });
     if (auto fresh = refresh_map(); !fresh && fresh.error().code == base::Code::no_such_table) return fresh;
   }
@@ -67,7 +70,20 @@ base::Status TableReader::attempt(const RecordSink& sink) {
   }
   for (auto& scan : scans) TRY(advance(scan));
   const auto newer = [](const Record& a, const Record& b) { return a.version > b.version; };
-  TRY(client::merge_live(scans, newer, sink, [this](SnapshotScan& scan) { return advance(scan); }));
+  // The sink may wait for remote storage for longer than a server keeps an idle snapshot.
+  bool in_sink = false;
+  io::Timer keep_alive(client_.loop(), [&] {
+    for (const auto& scan : scans)
+      if (in_sink) keep_snapshot(scan.cursor());
+  });
+  keep_alive.start(kKeepSnapshotEvery, kKeepSnapshotEvery);
+  const auto pass = [&](const Record& record) {
+    in_sink = true;
+    auto status = sink(record);
+    in_sink = false;
+    return status;
+  };
+  TRY(client::merge_live(scans, newer, pass, [this](SnapshotScan& scan) { return advance(scan); }));
   for (const auto& scan : scans) {
     if (scan.end() != scans.front().end())
       return base::fail(base::Code::stale_route, "the partition was split or merged while it was being read");
@@ -105,6 +121,12 @@ void TableReader::read_replica(size_t index, const model::ScanRequest& request, 
       [done](const base::Result<std::string_view>& reply) {
         done(reply.and_then([](auto bytes) { return wire::decode<model::ScanReply>(bytes); }));
       });
+}
+
+void TableReader::keep_snapshot(const model::ScanCursor& cursor) {
+  if (cursor.kept == 0) return;
+  client_.call(cursor.server, "scan.keep", wire::encode(model::ScanKeepRequest{map_->name, {cursor.kept}}),
+               kKeepSnapshotEvery, [](const base::Result<std::string_view>&) {});
 }
 
 // A server has few snapshot slots. Any that are not released in time expire by themselves.

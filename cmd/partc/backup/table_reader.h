@@ -31,7 +31,14 @@ class TableReader {
   TableReader& operator=(const TableReader&) = delete;
 
   bool done() const { return done_; }
-  // Passes the live records of the next partition to `sink`. Before a retry, `undo` must discard them.
+  // The routing key at which the next partition, or the retry of this one, is read from.
+  const std::string& position() const { return position_; }
+  void seek(std::string key) {
+    position_ = std::move(key);
+    done_ = false;
+  }
+  // Passes the live records of the next partition to `sink`. Before a retry, `undo` must discard them or seek past
+  // them.
   base::Status read_partition(const RecordSink& sink, const std::function<void()>& undo);
 
   // False if a server was too old to provide a snapshot.
@@ -45,6 +52,7 @@ class TableReader {
   void read_replica(size_t index, const model::ScanRequest& request, base::Duration timeout,
                     client::Done<model::ScanReply> done);
   void stop_readers();
+  void keep_snapshot(const model::ScanCursor& cursor);
   base::Status advance(SnapshotScan& scan);
   base::Status refresh_map();
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# An archive and a mirror that fall behind the journal of their source. The tests share one outage.
+# A backup, an archive and a mirror that fall behind the journal of their source. The tests share one outage.
 # bats file_tags=full
 load ../../lib/cluster
 load ../../lib/clock
@@ -19,6 +19,7 @@ setup_file() {
   for key in kept changed deleted; do partc put t "$key" old; done
   contents t >before
   partc archive archive t --once --json | jq -er .instant >instant
+  partc backup t ranges --backup-range-mib 1
   partc mirror run mirror t --once --from "$CANTLE_COORD" --coord "$WEST"
   partc watch t --until-synced --json | jq -ers '.[-1].cursor' >cursor
   partc put t changed new --ttl 1d
@@ -50,6 +51,13 @@ cursor_is_lost() { partc put filler k v && partc watch t --from @cursor --limit 
   assert_equal "$(contents newest)" "$(contents t)"
   partc restore archive --at "$(<instant)" --as earlier
   assert_equal "$(contents earlier)" "$(<before)"
+}
+
+@test "an incremental backup of ranges scans the partition instead" {
+  run -0 partc backup t ranges --progress
+  assert_output --partial 'read 3 records'
+  partc restore ranges --as from_ranges
+  assert_equal "$(contents from_ranges)" "$(contents t)"
 }
 
 @test "a mirror copies the table again, including deletes, and can then be promoted" {

@@ -111,7 +111,7 @@ TEST(Backup, optional_additions_are_skipped_and_required_ones_refused) {
     return parse_manifest(with_checksum(text.substr(0, text.rfind("sha256: ")) + line + "\n"));
   };
   EXPECT_TRUE(with("comment: x").value() == sample_manifest());
-  for (const auto* line : {"cantle-backup: 2", "requires: x", "keyspace: x", "options: x=1"}) {
+  for (const auto* line : {"cantle-backup: 3", "requires: x", "keyspace: x", "options: x=1"}) {
     ASSERT_FALSE(with(line));
     EXPECT_TRUE(with(line).error().text.ends_with("use a newer partc")) << line;
   }

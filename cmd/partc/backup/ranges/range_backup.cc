@@ -1,0 +1,235 @@
+#include "cmd/partc/backup/ranges/range_backup.h"
+
+#include <utility>
+
+#include "cmd/partc/backup/feed.h"
+#include "cmd/partc/backup/logic/positions.h"
+#include "cmd/partc/backup/meter.h"
+#include "cmd/partc/backup/ranges/push_positions.h"
+#include "cmd/partc/catalog.h"
+#include "lib/io/loop.h"
+
+namespace cantle::backup {
+namespace {
+
+// Each save lists all ranges, so a large table is saved less often.
+constexpr size_t kSavesPerPass = 1000;
+constexpr base::Duration kCatchUpTick = std::chrono::milliseconds(20);
+
+// An interrupted full backup is worth finishing even if an incremental one is possible.
+bool can_resume(const Manifest& saved, const Manifest& next) {
+  return saved.cluster == next.cluster && saved.table.table == next.table.table && saved.timeline == next.timeline &&
+         (saved.base == 0 || (saved.base == next.base && saved.base_id == next.base_id));
+}
+
+// Replaces intervals of the ranges with what the table has.
+class IntervalCopy {
+ public:
+  IntervalCopy(TableReader& table, RangeWriter& writer, bool quorum, RecordSink replace)
+      : table_(table), writer_(writer), quorum_(quorum), replace_(std::move(replace)) {}
+
+  base::Status run(const model::Interval& keys) {
+    TRY(writer_.begin_replace(keys.begin));
+    table_.seek(keys.begin);
+    bool passed_end = false, copy_failed = false;
+    const auto add = [&](const Record& record) -> base::Status {
+      passed_end = !keys.end.empty() && record.key >= keys.end;
+      auto status = passed_end ? base::fail(base::Code::cancelled, "the interval is complete") : copy(record);
+      copy_failed = !status;
+      return status;
+    };
+    while (!passed_end && !table_.done() && keys.contains(table_.position())) {
+      last_key_.clear();
+      auto status = table_.read_partition(add, [this] { prepare_retry(); });
+      table_failed_ = !status && !copy_failed;
+      if (!status && !passed_end) return status;
+      TRY(rewind());
+    }
+    return writer_.end_replace(keys.end);
+  }
+  // True if the error of run() is the cluster's, and says nothing about the backup's files.
+  bool table_failed() const { return table_failed_; }
+
+ private:
+  base::Status copy(const Record& record) {
+    TRY(rewind());
+    if (record.key == last_key_) return base::ok();
+    last_key_ = record.key;
+    return replace_(record);
+  }
+
+  // Later changes make a quorum partition consistent, so it continues where it failed. A push partition must come from
+  // one snapshot.
+  void prepare_retry() {
+    if (last_key_.empty()) return;
+    if (quorum_) return table_.seek(last_key_);
+    rewind_to_ = table_.position();
+    last_key_.clear();
+  }
+
+  // What has been stored is compared with the new snapshot, and not stored again.
+  base::Status rewind() {
+    if (!rewind_to_) return base::ok();
+    const auto begin = *std::exchange(rewind_to_, std::nullopt);
+    TRY(writer_.finish());
+    return writer_.begin_replace(begin);
+  }
+
+  TableReader& table_;
+  RangeWriter& writer_;
+  bool quorum_, table_failed_ = false;
+  RecordSink replace_;
+  std::string last_key_;
+  std::optional<std::string> rewind_to_;
+};
+
+}  // namespace
+
+base::Result<std::unique_ptr<RangeBackup>> RangeBackup::open(Directory& directory, Manifest& manifest,
+                                                             const Manifest* base, const Options& options) {
+  auto backup = std::make_unique<RangeBackup>(directory, manifest, options);
+  TRY_ASSIGN(const auto saved, directory.progress());
+  backup->resumed_ = saved && can_resume(*saved, manifest);
+  const auto* start = backup->resumed_ ? &*saved : base;
+  manifest.number = directory.next_range_number();
+  manifest.depth = base != nullptr ? base->depth + 1 : 1;
+  manifest.ranges = start != nullptr ? start->ranges : std::vector{Range{}};
+  manifest.positions = start != nullptr ? start->positions : "";
+  if (backup->resumed_) {
+    manifest.base = saved->base;
+    manifest.base_id = saved->base_id;
+    manifest.depth = saved->depth;
+    manifest.unread = saved->unread;
+    manifest.puts = saved->puts;
+    manifest.deletes = saved->deletes;
+  }
+  return backup;
+}
+
+RangeBackup::RangeBackup(Directory& directory, Manifest& manifest, const Options& options)
+    : directory_(directory), folder_(*directory.folder()), manifest_(manifest), options_(options) {}
+
+base::Status RangeBackup::scan(partc::Tool& tool, const client::MapPtr& map, TableReader& table) {
+  if (std::exchange(resumed_, false))
+    tool.report(base::Code::exists, "resuming backup " + std::to_string(manifest_.number) + " of table " + map->name);
+  const bool quorum = map->replication == model::Replication::quorum;
+  TRY(checked(quorum ? plan_quorum(tool, map) : plan_push(tool, map)));
+  TRY(read_unread(table, quorum));
+  count_ranges(manifest_);
+  scanned_ = true;
+  return base::ok();
+}
+
+base::Status RangeBackup::plan_quorum(partc::Tool& tool, const client::MapPtr& map) {
+  TRY_ASSIGN(auto* client, tool.client());
+  tool.loop().refresh_now();
+  const auto mark = partc::mark_table(tool, *client, map, options_.timeout);
+  if (!mark && mark.error().code != base::Code::invalid) return base::fail(mark.error());
+  const auto now = proto::marks::cursor_at(mark.value_or(model::Mark{}), map->table);
+  const auto before = proto::watch::parse_cursor(manifest_.positions);
+  auto changed = mark && before ? changed_keys(*before, now) : KeyIntervals(1);
+  if (mark && before && !changed.empty()) {
+    TRY_ASSIGN(const auto changes, changes_until(*client, map, *mark));
+    if (changes) {
+      TRY(apply(*changes));
+      changed.clear();
+    }
+  }
+  manifest_.unread = unite(std::move(changed), manifest_.unread);
+  manifest_.positions = mark ? proto::watch::format_cursor(now) : "";
+  return base::ok();
+}
+
+base::Status RangeBackup::plan_push(partc::Tool& tool, const client::MapPtr& map) {
+  TRY_ASSIGN(auto* client, tool.client());
+  tool.loop().refresh_now();
+  TRY_ASSIGN(const auto current, client::Rebalancer(tool.coordination(), tool.metadata()).map(map->name));
+  if (current->table != map->table)
+    return base::fail(base::Code::no_such_table, "table " + map->name + " was dropped while it was being read");
+  // Records without versions cannot stand in for those with them.
+  const auto now = push_positions(*client, *current, options_.versions ? "versions" : "");
+  const auto before = proto::watch::parse_cursor(manifest_.positions);
+  manifest_.unread =
+      unite(before ? changed_keys(*before, now) : KeyIntervals(1), whole_partitions(manifest_.unread, now));
+  manifest_.positions = proto::watch::format_cursor(now);
+  return base::ok();
+}
+
+// Empty if the journals no longer have the changes since the manifest's positions, or if they exceed the range size or
+// the timeout.
+base::Result<std::optional<ChangeSet>> RangeBackup::changes_until(client::Client& client, const client::MapPtr& map,
+                                                                  const model::Mark& mark) {
+  auto& loop = client.loop();
+  Feed feed(client, map, manifest_.positions, folder_.scratch_directory(), [] {});
+  feed.end_at(mark);
+  const auto ended = [&] { return feed.complete() || !feed.status() || feed.received_bytes() > range_bytes(); };
+  for (const auto deadline = loop.refresh_now() + options_.timeout; !ended() && loop.refresh_now() < deadline;) {
+    loop.run_for(kCatchUpTick, ended);
+    TRY(folder_.tick());
+  }
+  if (!feed.complete() || !feed.status()) return std::nullopt;
+  return feed.take().changes;
+}
+
+base::Status RangeBackup::apply(const ChangeSet& changes) {
+  RangeWriter writer(folder_, manifest_, range_bytes(), [this](const std::string&) { return range_stored(); });
+  const auto apply_change = [&](const Record& change) -> base::Status {
+    const std::string key(change.key);
+    if (!overlaps(manifest_.unread, {key, key + '\0'})) TRY(writer.apply(change));
+    return folder_.tick();
+  };
+  TRY(changes.for_each(apply_change));
+  return writer.finish();
+}
+
+base::Status RangeBackup::read_unread(TableReader& table, bool quorum) {
+  Meter meter(options_.progress, "read", 0);
+  if (manifest_.unread.empty()) return base::ok();
+  const auto wanted = manifest_.unread;
+  const auto set_unread = [&](KeyIntervals keys) {
+    manifest_.unread = std::move(keys);
+    // The next backup must not rely on records that lack a replica or a snapshot.
+    if (!table.consistent() || !table.skipped_servers().empty()) manifest_.positions.clear();
+  };
+  RangeWriter writer(folder_, manifest_, range_bytes(), [&](const std::string& key) {
+    set_unread(keys_from(wanted, key));
+    return range_stored();
+  });
+  IntervalCopy copy(table, writer, quorum, [&](Record record) -> base::Status {
+    meter.count();
+    if (!options_.versions) record.version = {};
+    TRY(writer.replace(record));
+    return folder_.tick();
+  });
+  for (const auto& keys : wanted)
+    if (auto status = copy.run(keys); !status) return copy.table_failed() ? status : checked(status);
+  TRY(checked(writer.finish()));
+  set_unread({});
+  return checked(directory_.save_progress(manifest_));
+}
+
+base::Status RangeBackup::roll_forward(const ChangeSet& changes, const std::string& positions) {
+  TRY(checked(apply(changes)));
+  if (!positions.empty()) manifest_.positions = positions;
+  count_ranges(manifest_);
+  return base::ok();
+}
+
+base::Status RangeBackup::range_stored() {
+  if (++unsaved_ranges_ * kSavesPerPass < manifest_.ranges.size()) return base::ok();
+  unsaved_ranges_ = 0;
+  return directory_.save_progress(manifest_);
+}
+
+// On a local disk, the files would also take the space that an archive needs for its segments.
+base::Status RangeBackup::checked(base::Status status) {
+  if (status) return status;
+  auto& error = status.error();
+  const bool damaged = error.code == base::Code::corrupt;
+  if (damaged || (error.code == base::Code::no_space && !folder_.remote()))
+    (void)directory_.remove_unused_files(manifest_.number, {});
+  if (damaged && manifest_.base != 0) error.text += "; pass --full to take an independent backup";
+  return status;
+}
+
+}  // namespace cantle::backup

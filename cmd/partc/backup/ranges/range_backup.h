@@ -1,0 +1,55 @@
+// RangeBackup: brings the ranges of a backup of format 2 up to date with the table, and saves its progress.
+//
+// It starts from the ranges of the base or of an interrupted run, and treats both alike. The invariant is that each key
+// outside `unread` has a value that it had at or after the manifest's `positions`. Such a key is therefore current if
+// its partition is still at that position, and becomes current when the changes since then are applied.
+#pragma once
+
+#include "cmd/partc/backup/change_set.h"
+#include "cmd/partc/backup/directory.h"
+#include "cmd/partc/backup/logic/changed_keys.h"
+#include "cmd/partc/backup/ranges/range_writer.h"
+#include "cmd/partc/backup/table_reader.h"
+#include "cmd/partc/tool.h"
+
+namespace cantle::backup {
+
+class RangeBackup {
+ public:
+  struct Options {
+    bool versions = false, progress = false;
+    base::Duration timeout{};
+  };
+  // `manifest` describes the new backup. Sets its number and ranges, from an interrupted run if possible, and otherwise
+  // from `base`, which may be null. Does not own `directory` and `manifest`.
+  static base::Result<std::unique_ptr<RangeBackup>> open(Directory& directory, Manifest& manifest, const Manifest* base,
+                                                         const Options& options);
+  RangeBackup(Directory& directory, Manifest& manifest, const Options& options);
+
+  // Afterwards, each key has a value that it had during this call.
+  base::Status scan(partc::Tool& tool, const client::MapPtr& map, TableReader& table);
+  bool scanned() const { return scanned_; }
+  // Applies the changes from before scan() up to a mark. `positions` is the mark's cursor, or empty.
+  base::Status roll_forward(const ChangeSet& changes, const std::string& positions);
+  // Returns `status`, after discarding the progress if the error would otherwise repeat.
+  base::Status checked(base::Status status);
+
+ private:
+  base::Status plan_quorum(partc::Tool& tool, const client::MapPtr& map);
+  base::Status plan_push(partc::Tool& tool, const client::MapPtr& map);
+  base::Result<std::optional<ChangeSet>> changes_until(client::Client& client, const client::MapPtr& map,
+                                                       const model::Mark& mark);
+  base::Status apply(const ChangeSet& changes);
+  base::Status read_unread(TableReader& table, bool quorum);
+  base::Status range_stored();
+  uint64_t range_bytes() const { return uint64_t{manifest_.range_mib} << 20; }
+
+  Directory& directory_;
+  storage::Storage& folder_;
+  Manifest& manifest_;
+  Options options_;
+  size_t unsaved_ranges_ = 0;
+  bool resumed_ = false, scanned_ = false;
+};
+
+}  // namespace cantle::backup
