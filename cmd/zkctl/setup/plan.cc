@@ -207,6 +207,8 @@ std::string Plan::host_config(size_t index, std::string existing) const {
     text += server_section("mdserver", host, daemon::kPortMdserver);
   if (http && lacks("httpgate")) text += listen_section("httpgate", host, kPortHttp);
   if (resp && lacks("respgate")) text += listen_section("respgate", host, kPortResp);
+  if (scale_out && host.address == backup && line_of(text, {"partc"}, "backup-range-mib") == 0)
+    text += "\n[partc]\nbackup-range-mib = 128\n";
   return text;
 }
 

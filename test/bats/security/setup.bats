@@ -127,6 +127,7 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
   assert_line --regexp '^db5.*cantle-zookeeper mdserver@m5 partd@p5 .*respgate partc-backup@daily.timer'
   assert_equal "$(setting partd site/hosts/db5/cantle.conf rack)" r2
   assert_equal "$(setting partd site/hosts/db1/cantle.conf weight)" 50
+  assert_equal "$(grep -lx 'backup-range-mib = 128' site/hosts/*/cantle.conf)" site/hosts/db5/cantle.conf
   assert_equal "$(setting zkctl site/admin.conf coord)" zk://db1:2181,db3:2181,db5:2181
   run -1 grep -w db2 site/*.conf site/hosts/*/{*.conf,zoo.members}
   [ ! -e site/certs/db2.key ]
