@@ -22,6 +22,7 @@
 #include "lib/model/expiry.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/map/compression.h"
+#include "lib/model/map/hash_slots.h"
 #include "lib/model/map/operation.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/model/map/scale_options.h"
@@ -187,6 +188,8 @@ void add_scale_out_options(const TableCreateFlags& flags, model::ops::CreateTabl
   op.options.try_emplace(model::kSplitBytesMaxOption, kScaleOutSplitBytesMax);
   if (op.keyspace == model::Keyspace::hash && flags.buckets == 0)
     op.options.try_emplace(model::kBucketsPerServerOption, std::to_string(route::kBucketsPerServerAdvised));
+  if (op.keyspace == model::Keyspace::hash && flags.hash.empty() && op.options.contains(model::kRedisFormatOption))
+    op.options.try_emplace(std::string(model::kHashOption), model::kSlotsHash);
 }
 
 base::Result<uint32_t> initial_buckets(Tool& tool, const TableCreateFlags& flags, const model::ops::CreateTable& op) {

@@ -19,6 +19,7 @@ namespace {
 
 constexpr size_t kMetadataHosts = 3;
 constexpr const char* kScaleOutSetting = "zkctl.scale-out = true\n";
+constexpr const char* kScaleOutGateway = "pipeline-order = \"slot\"\nfull-sweep-interval = \"7d\"\n";
 
 tl::unexpected<base::Error> bad_plan(std::string why) { return base::fail(base::Code::usage, std::move(why)); }
 
@@ -206,7 +207,8 @@ std::string Plan::host_config(size_t index, std::string existing) const {
   if (host.metadata && host.number > kMetadataHosts && lacks("mdserver"))
     text += server_section("mdserver", host, daemon::kPortMdserver);
   if (http && lacks("httpgate")) text += listen_section("httpgate", host, kPortHttp);
-  if (resp && lacks("respgate")) text += listen_section("respgate", host, kPortResp);
+  if (resp && lacks("respgate"))
+    text += listen_section("respgate", host, kPortResp) + (scale_out ? kScaleOutGateway : "");
   if (scale_out && host.address == backup && line_of(text, {"partc"}, "backup-range-mib") == 0)
     text += "\n[partc]\nbackup-range-mib = 128\n";
   return text;

@@ -8,6 +8,8 @@
 #include "lib/client/metadata/md_maps.h"
 #include "lib/model/map/hash_slots.h"
 #include "lib/model/map/redis_format.h"
+#include "lib/model/map/scale_options.h"
+#include "lib/route/sizing.h"
 
 namespace cantle::zkctl {
 namespace {
@@ -15,27 +17,25 @@ namespace {
 constexpr std::chrono::milliseconds kTagRateTime{500};
 constexpr uint32_t kTagSampleKeys = 1000;
 
-Partds read_slot_loads(Tool& tool, const Overview& o, const std::string& table, base::Duration timeout) {
+struct SlotLoad {
+  uint64_t bytes = 0, lsn = 0;  // the highest of the replicas
+};
+
+std::map<model::PartitionId, SlotLoad> read_slot_loads(Tool& tool, const Overview& o, const std::string& table,
+                                                       base::Duration timeout) {
   Partds replies;
   Poll poll(tool, timeout);
   for (const auto& [id, earlier] : o.partds)
     if (earlier) poll.ask(o.nodes.at(id), "status", wire::encode(model::StatusRequest{table, true}), replies);
   poll.wait();
-  return replies;
-}
-
-struct SlotLoad {
-  uint64_t bytes = 0, lsn = 0;
-};
-
-// The highest of its replicas.
-SlotLoad slot_load(const Partds& replies, const model::PartitionId& partition) {
-  SlotLoad load;
+  std::map<model::PartitionId, SlotLoad> loads;
   for (const auto& [id, reply] : replies)
-    for (const auto& table : reply ? std::span(reply->tables) : std::span<const model::StatusTable>())
-      for (const auto& p : table.partitions)
-        if (p.id == partition) load = {std::max(load.bytes, p.bytes.value_or(0)), std::max(load.lsn, p.end.lsn.value)};
-  return load;
+    if (reply && !reply->tables.empty())
+      for (const auto& p : reply->tables.front().partitions) {
+        auto& load = loads[p.id];
+        load = {std::max(load.bytes, p.bytes.value_or(0)), std::max(load.lsn, p.end.lsn.value)};
+      }
+  return loads;
 }
 
 // Fails without the reader role.
@@ -64,16 +64,20 @@ base::Result<std::string> commonest_tag(Tool& tool, const std::string& table, co
 void check_tags(Tool& tool, Overview& o, const model::Metadata& map, base::Duration timeout) {
   const auto is_slot = [&](const model::Partition& p) { return model::is_single_slot(map, p); };
   if (std::none_of(map.partitions.begin(), map.partitions.end(), is_slot)) return;
-  const auto bytes_max = model::number_option(map, "split_bytes");
   const auto writes_max = model::number_option(map, "split_writes");
   const auto began = tool.loop().refresh_now();
-  const auto first = read_slot_loads(tool, o, map.name, timeout);
+  auto first = read_slot_loads(tool, o, map.name, timeout);
   if (writes_max != 0) tool.loop().run_for(kTagRateTime, [] { return false; });
-  const auto second = writes_max != 0 ? read_slot_loads(tool, o, map.name, timeout) : first;
+  auto second = writes_max != 0 ? read_slot_loads(tool, o, map.name, timeout) : first;
   const auto elapsed_ms = static_cast<uint64_t>(std::max<int64_t>(1, base::to_ms(tool.loop().refresh_now() - began)));
+  uint64_t table_bytes = 0, bytes_max = model::number_option(map, "split_bytes");
+  for (const auto& p : map.partitions) table_bytes += second[p.id].bytes;
+  if (bytes_max != 0)
+    bytes_max = route::split_size(table_bytes, map.replicas, o.partds.size(), bytes_max,
+                                  model::number_option(map, model::kSplitBytesMaxOption));
   for (const auto& p : map.partitions) {
     if (!is_slot(p)) continue;
-    const auto before = slot_load(first, p.id), load = slot_load(second, p.id);
+    const auto before = first[p.id], load = second[p.id];
     const auto writes = before.lsn != 0 && load.lsn > before.lsn ? (load.lsn - before.lsn) * 1000 / elapsed_ms : 0;
     const bool large = bytes_max != 0 && load.bytes > bytes_max;
     if (!large && (writes_max == 0 || writes <= writes_max)) continue;

@@ -31,6 +31,8 @@ advice() { zkctl status --json | jq -er ".advice[] | select(.table == \"$1\") | 
   zkctl table create plain --keyspace hash --scale-out=false
   assert_equal "$(option grows placement) $(option grows split_bytes_max) $(option plain placement)" 'copysets 16G null'
   assert_equal "$(buckets grows)" 16
+  zkctl table create redis --replication quorum --keyspace hash --buckets 1 --option redis_format=3
+  assert_equal "$(option grows hash) $(option redis hash)" 'murmur3 slots'
   records data 500
   partc load grows data --format tsv
   for _ in 4 5 6; do cantle-local add; done

@@ -78,15 +78,18 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
 }
 
 @test "a new site creates tables with scale-out, and an earlier site does not" {
-  zkctl setup site db1 db2 db3
+  zkctl setup site db1 db2 db3 --resp
   zkctl setup site db4
   local file
   for file in admin.conf hosts/db1/cantle.conf hosts/db4/cantle.conf; do
     assert_equal "$(setting zkctl "site/$file" scale-out)" true
   done
+  assert_equal "$(setting respgate site/hosts/db4/cantle.conf pipeline-order)" slot
+  assert_equal "$(setting respgate site/hosts/db4/cantle.conf full-sweep-interval)" 7d
   sed -i /scale-out/d site/plan site/admin.conf site/hosts/*/cantle.conf
   zkctl setup site db5
   run -1 grep -r scale-out site
+  assert_equal "$(setting respgate site/hosts/db5/cantle.conf pipeline-order)" connection
 }
 
 # bats test_tags=full

@@ -27,7 +27,7 @@ GROUP = 3  # servers per gateway and per load
 KEYS = 20000
 QUOTA_PERIOD_US = 20000
 TARGET = 0.9  # of the control's gain
-TABLE_FLAGS = ["--hash", "slots"]
+TABLE_FLAGS = ["--scale-out"]
 GATEWAY_FLAGS = ["--pipeline-order", "slot", "--full-sweep-interval", "7d"]
 
 
