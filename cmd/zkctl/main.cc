@@ -125,7 +125,9 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
       ->add_option("--keyspace", f.create.keyspace,
                    "range (keys in order), hash (keys spread evenly) or space:N (points in 1 to 8 dimensions)")
       ->capture_default_str();
-  create->add_option("--buckets", f.create.buckets, "Partitions of a hash table, a power of two (default: 16, or by cluster size)")
+  create
+      ->add_option("--buckets", f.create.buckets,
+                   "Partitions of a hash table, a power of two (default: 16, or by cluster size with --scale-out)")
       ->check(CLI::Range(size_t{1}, model::kPartitionsAtCreation));
   create->add_option("--hash", f.create.hash, "Hash function: murmur3 (default), xxhash, or slots for {tags}");
   create

@@ -20,6 +20,7 @@ class CopysetPlanner {
         spare_(std::ssize(chosen_)) {
     int64_t total = 0;
     for (const auto& set : sets) total += set.weight;
+    total = std::max<int64_t>(total, 1);
     for (Index j = 0; j < sets.size(); ++j) {
       const int64_t scaled = std::ssize(chosen_) * sets[j].weight;
       quotas_.push_back({scaled / total, (scaled + total - 1) / total});

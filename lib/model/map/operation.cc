@@ -197,8 +197,8 @@ static uint32_t format_with(const Operation& operation, uint32_t (*of_option)(st
 uint32_t format_needed(const Operation& operation) {
   const auto* set = std::get_if<ops::SetOption>(&operation);
   const auto* create = std::get_if<ops::CreateTable>(&operation);
-  if (set != nullptr ? is_scale_option(set->name, set->value.value_or("")) : create && has_scale_option(create->options))
-    return kScaleFormat;
+  if (set != nullptr && is_scale_option(set->name, set->value.value_or(""))) return kScaleFormat;
+  if (create != nullptr && has_scale_option(create->options)) return kScaleFormat;
   const bool small_writes = set != nullptr ? set->name == kRedisFormatOption && set->value == kRedisSmallWritesValue
                                            : create != nullptr && has_redis_small_writes(create->options);
   return std::max(format_with(operation, option_format), small_writes ? kRedisSmallWritesClusterFormat : kFormatMin);

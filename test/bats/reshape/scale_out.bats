@@ -81,3 +81,33 @@ advice() { zkctl status --json | jq -er ".advice[] | select(.table == \"$1\") | 
   routegen apply --table busy
   assert_equal "$(zkctl status --json | jq -c .advice)" '[]'
 }
+
+# bats test_tags=full
+@test "the advice for a range table names its busiest partition" {
+  cluster_up --servers 4 --mdservers 1
+  zkctl table create busy --replication quorum
+  spawn bench.log partc bench put busy --rate 500 --duration 5m --keep-going
+  wait_for 30 advice busy
+  run -0 advice busy
+  assert_output --regexp '^run splitter split busy .*, then routegen apply --table busy$'
+  local commands=${output#run }
+  eval "${commands%, then*}"
+  eval "${commands#*, then}"
+  assert_equal "$(routegen table busy --json | jq -s 'map(.servers[]) | unique | length')" 4
+}
+
+# bats test_tags=full
+@test "each option needs cluster format 8 and leaves the table's own format alone" {
+  cluster_up --servers 1 --mdservers 1
+  local setting table=0
+  for setting in placement=copysets buckets_per_server=1 split_bytes_max=2G; do
+    zkctl set format "$(zkctl cat format | sed 's/^format: .*/format: 7/')" --force
+    zkctl table create "t$((++table))" --keyspace hash --buckets 1 --replicas 1 --option placement=ring
+    run -0 zkctl cat format
+    assert_line 'format: 7'
+    zkctl table set "t$table" "${setting%=*}" "${setting#*=}"
+    run -0 zkctl cat format
+    assert_line 'format: 8'
+    assert_equal "$(zkctl table show "t$table" --json | jq .format)" 2
+  done
+}

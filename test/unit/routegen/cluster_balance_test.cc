@@ -244,7 +244,7 @@ TEST(ClusterBalance, copysets_exchange_large_partitions_for_small_ones) {
   c.add_tables(1, 16);
   ASSERT_TRUE(c.settle());
   for (const auto& p : c.tables[0]->partitions)
-    c.sizes.partitions[p.id] = model::find_assignment(p, {"p1"}) != nullptr ? 900 * kMib : 100 * kMib;
+    c.sizes.partitions[p.id] = model::find_assignment(p, model::ServerId{"p1"}) != nullptr ? 900 * kMib : 100 * kMib;
   ASSERT_TRUE(c.settle());
   EXPECT_EQ(c.totals(&Load::kib), Counts(6, 4000 * kMib));
   EXPECT_EQ(most_peers(c), 2U);
