@@ -512,10 +512,11 @@ bool store_instant(Drill& d, bool continuous, const std::string& flags) {
   return true;
 }
 
+// Later backups in the directory keep the format.
 bool back_up(Drill& d) {
-  const std::string format =
-      d.pick(std::array{"", " --backup-range-mib 1", " --backup-range-mib 1", " --backup-range-mib 0"});
-  return store_instant(d, false, format + d.pick(std::array{"", " --verify", " --full"}));
+  return store_instant(d, false,
+                       d.pick(std::array{"", " --verify", " --full", " --backup-range-mib 1",
+                                         " --backup-range-mib 1 --verify", " --backup-range-mib 0"}));
 }
 bool archive(Drill& d) { return store_instant(d, true, ""); }
 bool prune(Drill& d) {

@@ -177,9 +177,7 @@ base::Result<std::unique_ptr<storage::Upload>> Directory::write_data(Manifest& n
 
 base::Status Directory::commit(const Manifest& next) {
   TRY(store(numbered_name(next.number, kManifestSuffix), next));
-  // The backup is complete, and pruning removes whatever is left.
-  if (next.has_ranges()) (void)remove_unused_files(next.number, next.ranges);
-  return base::ok();
+  return next.has_ranges() ? remove_unused_files(next.number, next.ranges) : base::ok();
 }
 
 base::Status Directory::remove_data(uint64_t number) { return folder_->remove({numbered_name(number, kDataSuffix)}); }

@@ -90,7 +90,7 @@ checkpoint() { partc archive dir --once --json "$@" | jq -er .instant; }
   gcc -shared -fPIC -o faults.so "$TEST_LIB/storage_faults.c"
   partc backup --all good
   partc put t k second
-  for command in 'backup --all --full' 'archive --once --backup-every 0s'; do
+  for command in 'backup --all --full' 'archive --once --backup-every 0s' 'backup --all --backup-range-mib 1'; do
     for ((at = 1; ; at++)); do
       rm -rf dir fault
       cp -r good dir
