@@ -302,6 +302,12 @@ constexpr Metric kCatalog[] = {
      "partd",
      "Age of the oldest lock in a partition that this server leads."},
     {"cantle_records_with_ttl", gauge, {}, "partd", "Records that have a time to live.", "records_with_ttl"},
+    {"cantle_expiry_unindexed_extents",
+     gauge,
+     {},
+     "partd",
+     "Extents whose expiry index is still being built.",
+     "expiry_unindexed_extents"},
     {"cantle_tombstones_collected_total", counter, {}, "partd", "Tombstones erased.", "tombstones_collected"},
     // Repairs
     {"cantle_damaged_ranges_total", counter, {}, "partd", "Key ranges that failed their checksum.", "damage_found"},

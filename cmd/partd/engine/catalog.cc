@@ -23,6 +23,7 @@ base::Status Catalog::open_index(RecoveryReport& report) {
     lookup_.clear();
     while (!others_.empty()) erase_other(others_.begin()->first);
     extents_.clear();
+    expiries_ = {};
     quorum_logs_ = 0;
     index_applied_ = {};
     report.index_rebuilt = true;
@@ -53,7 +54,7 @@ base::Status Catalog::load_rows() {
   index_applied_ = meta->applied;
   highest_ = std::max(highest_, meta->highest);
   for (const auto& [extent, row] : pieces) extents_[extent] = row;
-  for (const auto& [extent, row] : pieces) expiries_.add_unsearched(extent, row);
+  for (const auto& [extent, row] : pieces) expiries_.apply({extent, row});
   for (const auto& row : rows) {
     if (row.tombstones) raise_highest(row.tombstones->floor);
     if (row.state != RowState::live) {
@@ -170,7 +171,11 @@ std::vector<const TenureRow*> Catalog::parents_of(const model::PartitionId& part
 }
 
 void Catalog::update_extent(model::ExtentId extent, ExtentRow row) {
-  if (row.pieces.empty()) expiries_.drop(extent);
+  expiries_.apply({extent, row});
+  store_extent(extent, std::move(row));
+}
+
+void Catalog::store_extent(model::ExtentId extent, ExtentRow row) {
   extent_updates_++;
   if (row.pieces.empty())
     extents_.erase(extent);
@@ -197,7 +202,8 @@ void Catalog::job_applied(const ApplyJob& done) {
   index_applied_ = std::max(index_applied_, done.pending().upto);
   for (const auto& [partition, point] : done.pending().points)
     if (Log* log = find_log(partition)) log->point_applied(point.at, point.begins);
-  update_extents(done.changed());
+  // A later transaction may have reported by now, so `expiries_` takes the job's changes after each step instead.
+  for (const auto& [extent, row] : done.changed()) store_extent(extent, row);
   for (const auto& reshape : done.pending().reshapes)
     for (const auto& made : made_by(reshape))
       if (Log* log = find_log(made)) log->reshape_applied();

@@ -70,9 +70,11 @@ class Catalog {
   TxnEntries& txn_entries() { return txn_entries_; }
   CompressionPolicy<model::TableUuid>& compression() { return compression_; }
   ExpiryRanges& expiries() { return expiries_; }
+  const ExpiryRanges& expiries() const { return expiries_; }
 
  private:
   base::Status load_rows();
+  void store_extent(model::ExtentId extent, ExtentRow row);
 
   const Environment& env_;
 

@@ -316,7 +316,7 @@ std::map<model::PartitionId, base::WallMs> Engine::next_expiries() const {
   return impl_->expiry_finder.next_expiries();
 }
 void Engine::find_expired(const model::PartitionId& partition, std::string from, base::WallMs now, Swept done) {
-  impl_->expiry_finder.find(partition, std::move(from), now, std::move(done));
+  impl_->expiry_finder.find(partition, from, now, std::move(done));
 }
 void Engine::on_push_expiry(ExpiryListener listener) { impl_->memtable.on_push_expiry(std::move(listener)); }
 const model::TombstoneState& Engine::tombstone_state(const model::PartitionId& partition) const {

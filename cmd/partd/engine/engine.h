@@ -213,6 +213,7 @@ struct EngineStatus {
   uint64_t runs = 0, run_bytes = 0, merge_bytes = 0;  // sorted runs; merge_bytes are still to be merged
   bool merges_behind = false;
   uint64_t reads = 0;  // calls of get() and scan()
+  uint64_t expiry_unindexed = 0;  // extents whose expiry index is being built
 };
 
 // A block for the leader to build. Of a kind other than data: it takes one LSN, and the payload says what it is.
@@ -559,8 +560,8 @@ class Engine {
   std::map<model::PartitionId, Expiring> expiring() const;
   // For live replicas that may hold records with a TTL: the time from which find_expired() has rows to read.
   std::map<model::PartitionId, base::WallMs> next_expiries() const;
-  // Like a sweep() that selects the index's expired records, but it reads only the key ranges that are due. A record
-  // that the caller does not delete is returned again, from two seconds after its expiry.
+  // Like a sweep() that selects the index's expired records, but it reads only those, roughly in the order of their
+  // expiry. `from` is empty or the last page's `next`. A record that the caller does not delete is in the next pass.
   void find_expired(const model::PartitionId& partition, std::string from, base::WallMs now, Swept done);
   // Push tables: called just before the tombstone of an expired record becomes visible, also if it is a duplicate.
   using ExpiryListener = std::function<void(const model::TableUuid&, const model::PartitionId&, const Offer&)>;

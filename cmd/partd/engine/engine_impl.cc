@@ -52,6 +52,7 @@ base::Status Engine::Impl::open() {
   TRY(replay_journal({env, catalog, journal, segments, superblock, memtable, log_reader, log_trash, tails, applier,
                       checkpoints, reshaper, report}));
   if (health.failed()) return base::fail(*health.failed());
+  TRY(expiry_indexer.start());
   catalog.count_quorum_logs();
   health.check_space(false);
   last_second = env.clock.now();
@@ -85,6 +86,7 @@ void Engine::Impl::tick() {
   if (!health.index_full()) applier.resume();
   reclaimer.tick();
   maintenance.background([this] { return queue.appended_blocks(); });
+  expiry_indexer.tick();
   compactor.tick();
   if (!health.closing()) readers.tick();
   if (now - last_second < kSecond) return;
@@ -145,6 +147,7 @@ EngineStatus Engine::Impl::status() const {
   for (const auto& [extent, row] : catalog.extents())
     s.freeing_extents +=
         std::any_of(row.pieces.begin(), row.pieces.end(), [](const Piece& p) { return p.freeing(); }) ? 1 : 0;
+  s.expiry_unindexed = catalog.expiries().unindexed().size();
   s.trash_tenures = catalog.trash().size();
   s.lost_places = tenures.lost_places();
   s.mended_blocks = quorum.mended_blocks();

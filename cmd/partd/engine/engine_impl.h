@@ -77,7 +77,8 @@ struct Engine::Impl {
   Applier applier{env, catalog, journal, health, superblock, queue, memtable, index_writer, readers, tails};
   Checkpoints checkpoints{env, catalog, journal, health, superblock, queue, tails};
   Sweeper sweeper{env, catalog, cache, index_writer, readers, applier, checkpoints};
-  ExpiryFinder expiry_finder{env, catalog, readers};
+  ExpiryIndexer expiry_indexer{env, catalog, health, index_writer};
+  ExpiryFinder expiry_finder{env, catalog, memtable, readers, expiry_indexer};
   Appender appender{env, catalog, journal, health, queue, memtable, tails, applier};
   QuorumLogs quorum{env, catalog, journal, health, superblock, queue, memtable, log_reader, tails, applier};
   Tenures tenures{env, catalog, journal, health, segments, queue, index_writer, readers, tails, applier, checkpoints};

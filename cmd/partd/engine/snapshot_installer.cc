@@ -118,7 +118,6 @@ base::Status SnapshotInstaller::refill(const model::PartitionId& partition, Quor
       CRASH_POINT("snapshot.part_durable");
       catalog_.update_metadata(id, [&](TenureRow& row) { row.refill = result->row.refill; });
       catalog_.update_extents(result->extents);
-      catalog_.expiries().add_records({{result->row.refill->extent, result->row.interval}}, shared->records);
       wire::RecordReader in(shared->records);
       for (model::RecordView r; in.next(r);)
         if (r.op == model::Op::txn_put) catalog_.txn_entries().apply(result->row.refill->extent, r);

@@ -361,7 +361,7 @@ void Tenures::ingest_now(const TenureId& id, std::shared_ptr<Engine::Chunk> chun
     CRASH_POINT("ingest.before_commit");
     return write_tenure(txn, row);
   };
-  auto ingested = [this, id, chunk, result, done = std::move(done)](const base::Status& s) {
+  auto ingested = [this, id, result, done = std::move(done)](const base::Status& s) {
     bool first = false;
     if (s) {
       catalog_.update_metadata(id, [&](TenureRow& row) {
@@ -372,7 +372,6 @@ void Tenures::ingest_now(const TenureId& id, std::shared_ptr<Engine::Chunk> chun
         row.fill_all = result->row.fill_all;
       });
       catalog_.update_extents(result->extents);
-      catalog_.expiries().add_records(result->row.parts, chunk->records);
     }
     // A lost index is made again from the journal: that the journal does not have all of it must stand there first.
     if (first) return checkpoints_.write_images_soon(done);

@@ -9,7 +9,6 @@ namespace {
 
 constexpr base::Duration kExpiryTick = std::chrono::milliseconds(750);
 constexpr base::Duration kExpiryTickPerReplica = std::chrono::milliseconds(1);
-constexpr base::Duration kStandbyPausePerPage = std::chrono::milliseconds(20);
 constexpr size_t kExpiryBatchPages = 32, kSmallPageExpiries = 32;
 constexpr uint64_t kDelayPerReplicaMs = 3000;
 
@@ -42,6 +41,7 @@ void ExpirySweeper::report(model::StatusReply& reply) const {
   for (const auto& [partition, expiring] : engine_.expiring()) with_ttl += expiring.count;
   reply.counts.push_back({"records_with_ttl", with_ttl});
   reply.counts.push_back({"records_expired", expiry_.removed()});
+  reply.counts.push_back({"expiry_unindexed_extents", engine_.status().expiry_unindexed});
 }
 
 std::shared_ptr<ExpirySweeper::Job> ExpirySweeper::job_for(const model::PartitionId& partition) const {
@@ -52,21 +52,16 @@ std::shared_ptr<ExpirySweeper::Job> ExpirySweeper::job_for(const model::Partitio
   const auto* own = p != nullptr ? model::find_assignment(*p, tenure->id.assignment) : nullptr;
   if (own == nullptr) return nullptr;
   const bool push = tenure->mode == store::LogMode::push;
+  if (push ? !model::answers_reads(own->state) : !quorum_.leads(partition).value_or(false)) return nullptr;
   const auto known = jobs_.find(partition);
   auto job = known != jobs_.end() ? known->second : std::make_shared<Job>(Job{partition, map->name, push});
-  job->standby = push ? !model::answers_reads(own->state) : !quorum_.leads(partition).value_or(false);
-  job->delay_ms = job->standby ? kDelayPerReplicaMs : push ? own->slot * kDelayPerReplicaMs : 0;
+  job->delay_ms = push ? own->slot * kDelayPerReplicaMs : 0;
   return job;
 }
 
 base::WallMs ExpirySweeper::cutoff(const Job& job) {
   const auto now = expiry_.now();
   return now - std::min(now, job.delay_ms);
-}
-
-bool ExpirySweeper::may_start(const Job& job) const {
-  const auto pause = kStandbyPausePerPage * (job.standby ? job.pages : 0);
-  return !job.running && loop_.now() >= job.finished + pause;
 }
 
 void ExpirySweeper::tick() {
@@ -76,15 +71,11 @@ void ExpirySweeper::tick() {
     const auto job = job_for(partition);
     if (!job) continue;
     jobs.emplace(partition, job);
-    if (due_ms > cutoff(*job) || !may_start(*job)) continue;
+    if (due_ms > cutoff(*job) || job->running) continue;
     job->running = true;
     job->from.clear();
-    job->pages = 0;
     enqueue(job);
   }
-  // A replica is not listed while all its ranges are being read.
-  for (const auto& [partition, job] : jobs_)
-    if (job->running && job_for(partition)) jobs.emplace(partition, job);
   jobs_ = std::move(jobs);
   tick_timer_.start(kExpiryTick + kExpiryTickPerReplica * std::ssize(replicas));
 }
@@ -111,8 +102,7 @@ void ExpirySweeper::page_read(base::Result<store::Engine::SweepPage> page) {
     page_done(job, base::fail(page.error()));
   } else if (job) {
     job->from = std::move(page->next);
-    job->pages++;
-    batch_.emplace_back(job, job->standby ? Expiry::Rows() : std::move(page->rows));
+    batch_.emplace_back(job, std::move(page->rows));
   }
   if (small && batch_.size() < kExpiryBatchPages) return read_next();
   if (!queue_.empty()) read_timer_.start(page_pause_());
@@ -137,7 +127,6 @@ void ExpirySweeper::page_done(const JobRef& ref, const base::Status& status) {
   const bool ok = status || status.error().code == base::Code::conflict;
   if (ok && !job->from.empty()) return enqueue(job);
   job->running = false;
-  job->finished = loop_.now();
 }
 
 }  // namespace cantle::partd

@@ -2,7 +2,6 @@
 //
 // In a quorum table the leader does this. In a push table every replica does, each with a longer delay than the one
 // before it in the map, so that normally only the first finds any. All replicas share one paced queue of index pages.
-// Replicas that may not delete still search, at a low rate, so that they know what is due when they take over.
 #pragma once
 
 #include <deque>
@@ -31,20 +30,16 @@ class ExpirySweeper {
     model::PartitionId partition;
     std::string table;
     bool push = false;
-    bool standby = false;  // this server may not delete the partition's records now
     uint64_t delay_ms = 0;
     bool running = false;
     std::string from{};  // of the next page
-    int64_t pages = 0;   // of the current or last pass
-    base::Instant finished{};
   };
   // Only `jobs_` owns a job, so erasing it there cancels its pass.
   using JobRef = std::weak_ptr<Job>;
 
-  // Null if the partition is not assigned to this server.
+  // Null if this server may not delete the partition's records now.
   std::shared_ptr<Job> job_for(const model::PartitionId& partition) const;
   base::WallMs cutoff(const Job& job);
-  bool may_start(const Job& job) const;
   void tick();
   void enqueue(JobRef job);
   void read_next();

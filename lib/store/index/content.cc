@@ -6,6 +6,7 @@
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
 #include "lib/store/index/checked_index.h"
+#include "lib/store/index/expiry_index.h"
 
 namespace cantle::store {
 namespace {
@@ -273,11 +274,16 @@ base::Result<std::optional<Found>> read_record(Source& source, RecordKey& keys, 
   return Found{row.deleted, row.version, value, row.flags, row.expires_ms};
 }
 
-base::Result<std::optional<Version>> read_version(Source& source, RecordKey& keys, std::string_view key) {
+base::Result<std::optional<StoredRow>> read_row(Source& source, RecordKey& keys, std::string_view key) {
   TRY_ASSIGN(const auto bytes, source.get(Db::records, keys.of(key)));
   if (!bytes) return std::nullopt;
-  TRY_ASSIGN(const auto row, decode_stored(*bytes));
-  return row.version;
+  return decode_stored(*bytes);
+}
+
+base::Result<std::optional<Version>> read_version(Source& source, RecordKey& keys, std::string_view key) {
+  TRY_ASSIGN(const auto row, read_row(source, keys, key));
+  if (!row) return std::nullopt;
+  return row->version;
 }
 
 base::Result<bool> put_record(WriteTxn& txn, RecordKey& keys, const RecordView& r, Counts& counts,
@@ -288,6 +294,7 @@ base::Result<bool> put_record(WriteTxn& txn, RecordKey& keys, const RecordView& 
   bool same_weight = false;
   uint32_t old_weight = 0;
   uint16_t old_pieces = 0;
+  base::WallMs old_expiry = 0;
   const bool counted = counts.covers(r.key);
   if (old_bytes) {
     TRY_ASSIGN(const auto old, decode_stored(*old_bytes));
@@ -296,12 +303,14 @@ base::Result<bool> put_record(WriteTxn& txn, RecordKey& keys, const RecordView& 
     same_weight = old.deleted == deleted && old.length == r.value.size();
     if (!old.deleted && !same_weight) old_weight = sample_weight(r.key, old.length);
     old_pieces = pieces_of(old);
+    old_expiry = old.live_expiry();
   }
   const auto value_hash = base::hash128(r.value);
   const auto stored = bytes_to_store(txn, r.value, compression);
   const auto layout = layout_of(stored.size());
   TRY(txn.put(Db::records, index_key, encode_stored(r, stored, layout, value_hash)));
   if (!same_weight) TRY(update_sample(txn, index_key, old_weight, deleted ? 0 : sample_weight(r.key, r.value.size())));
+  if (old_expiry != 0 || r.expires_ms != 0) TRY(move_expiry(txn, index_key, old_expiry, deleted ? 0 : r.expires_ms));
   if (counted) {
     StoredRow now;
     now.version = r.version;
@@ -324,6 +333,7 @@ base::Status erase_record(WriteTxn& txn, RecordKey& keys, std::string_view key, 
   if (counts.covers(key)) take_from(counts, key, old);
   TRY(txn.del(Db::records, keys.of(key)));
   TRY(update_sample(txn, keys.of(key), old.deleted ? 0 : sample_weight(key, old.length), 0));
+  TRY(move_expiry(txn, keys.of(key), old.live_expiry(), 0));
   return del_pieces(txn, keys, key, 0, pieces_of(old));
 }
 
@@ -362,17 +372,19 @@ base::Result<std::optional<std::string>> free_records(WriteTxn& txn, model::Exte
     std::string key;
     uint16_t pieces = 0;
     bool sampled = false;
+    base::WallMs expires_ms = 0;
   };
   std::vector<Victim> victims;
   TRY(each_row(txn, {extent, {std::string(from), std::string(to)}}, false, [&](const RowAt& at) -> base::Result<bool> {
-    victims.push_back(
-        {std::string(at.key), pieces_of(at.row), !at.row.deleted && sample_weight(at.key, at.row.length) > 0});
+    victims.push_back({std::string(at.key), pieces_of(at.row),
+                       !at.row.deleted && sample_weight(at.key, at.row.length) > 0, at.row.live_expiry()});
     return victims.size() < max;
   }));
   RecordKey keys(extent);
   for (const auto& v : victims) {
     TRY(del_pieces(txn, keys, v.key, 0, v.pieces));
     if (v.sampled) TRY(txn.del(Db::samples, keys.of(v.key)));
+    TRY(move_expiry(txn, keys.of(v.key), v.expires_ms, 0));
     TRY(txn.del(Db::records, keys.of(v.key)));
   }
   if (victims.size() < max) return std::nullopt;

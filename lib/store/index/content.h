@@ -9,6 +9,7 @@
 // Invariants
 //   * put_record never replaces a version by an older one, and changes nothing for an equal one.
 //   * The Counts passed in are those of the piece that holds the key; they change exactly with the records.
+//   * The expiry index (expiry_index.h) changes with the records too.
 //   * Counts, hashes and samples describe the original value, whether or not it is stored compressed.
 //   * Whatever the bytes in the index are, reading gives a record or `corrupt`.
 //
@@ -62,13 +63,16 @@ struct StoredRow {
   std::string_view tail;  // the part of the stored bytes that is in the row
   bool compressed = false;
   uint32_t stored_length = 0;  // of the pieces and the tail
+  // The tombstone of an expired record keeps its expiry time.
+  base::WallMs live_expiry() const { return deleted ? 0 : expires_ms; }
 };
 base::Result<StoredRow> decode_stored(std::string_view row);
 
 // Views into the source, or into `buffer` for a value that is compressed or in pieces.
 base::Result<std::optional<Found>> read_record(Source& source, RecordKey& keys, std::string_view key,
                                                std::string& buffer);
-// Only the version; cheaper.
+// Without the value, or only the version; cheaper.
+base::Result<std::optional<StoredRow>> read_row(Source& source, RecordKey& keys, std::string_view key);
 base::Result<std::optional<model::Version>> read_version(Source& source, RecordKey& keys, std::string_view key);
 
 // Returns whether it was newer.

@@ -103,7 +103,12 @@ std::string encode_row(const TenureRow& row) { return sealed(row); }
 std::string encode_row(const ExtentRow& row) { return sealed(row); }
 std::string encode_row(const MetaRow& row) { return sealed(MetaFields{row}); }
 base::Result<TenureRow> decode_tenure_row(std::string_view bytes) { return opened<TenureRow>(bytes, "partition"); }
-base::Result<ExtentRow> decode_extent_row(std::string_view bytes) { return opened<ExtentRow>(bytes, "extent"); }
+base::Result<ExtentRow> decode_extent_row(std::string_view bytes) {
+  TRY_ASSIGN(auto row, opened<ExtentRow>(bytes, "extent"));
+  const auto has_no_ttl = [](const Piece& piece) { return piece.counts.all && !piece.counts.expiring; };
+  if (std::all_of(row.pieces.begin(), row.pieces.end(), has_no_ttl)) row.expiry_indexed = true;
+  return row;
+}
 base::Result<MetaRow> decode_meta_row(std::string_view bytes) {
   TRY_ASSIGN(auto fields, opened<MetaFields>(bytes, "state"));
   return std::move(fields.row);

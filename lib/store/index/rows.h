@@ -159,7 +159,11 @@ struct Piece {
 
 struct ExtentRow {
   std::vector<Piece> pieces;  // in key order
-  CANTLE_FIELDS(pieces)
+  // Whether the expiry index (expiry_index.h) has all of the extent's records, and if not, the key before which it has.
+  // Older releases drop both fields whenever they change the extent, which restarts the indexing.
+  bool expiry_indexed = false;
+  std::string expiry_indexed_to{};
+  CANTLE_FIELDS(pieces, expiry_indexed, expiry_indexed_to)
   Piece* find(std::string_view key);
 };
 

@@ -4,6 +4,7 @@
 
 #include "lib/base/testing.h"
 #include "lib/store/index/content.h"
+#include "lib/store/index/expiry_index.h"
 #include "cmd/partd/engine/index/flush_plan.h"
 
 namespace cantle::store {
@@ -31,7 +32,6 @@ struct ApplyJob::Slice {
   uint32_t records = 0, windows = 0, records_max = 0;
   bool full = false;
   std::map<model::ExtentId, ExtentRow> changed;
-  std::vector<ExpiryRanges::Change> expiries;
 };
 
 ApplyJob::ApplyJob(std::shared_ptr<Index> index, std::shared_ptr<Half> half, Pending pending, Identity identity,
@@ -67,7 +67,8 @@ base::Result<bool> ApplyJob::step(uint32_t parts) {
   CRASH_POINT("apply.after_commit");
   place_ = std::move(slice.place);
   records_ += slice.records;
-  expiries_ = std::move(slice.expiries);
+  expiries_.clear();
+  for (const auto& [extent, row] : slice.changed) expiries_.emplace_back(extent, row);
   for (auto& [extent, row] : slice.changed) changed_[extent] = std::move(row);
   txn.reset();
   if (!touched.empty()) {
@@ -96,6 +97,7 @@ base::Status ApplyJob::apply_extent(WriteTxn& txn, Slice& slice) {
   const Entry* entry = walk.seek(slice.place.key.empty() ? std::string() : slice.place.key + '\0');
   const Entry* last = nullptr;
   Piece* piece = nullptr;
+  std::vector<Piece*> with_ttl;
   std::string buffer;
   // The pages of the next records are read while these are written.
   constexpr int kPrefetchRecords = 128;
@@ -123,9 +125,10 @@ base::Status ApplyJob::apply_extent(WriteTxn& txn, Slice& slice) {
     auto put = put_record(txn, keys, {op, entry->key(), value, entry->version, 0, 0, entry->flags, entry->expires_ms()},
                           piece->counts, compression);
     if (!put) return base::fail(std::move(put).error());
-    if (*put && entry->expires_ms() != 0)
-      slice.expiries.push_back({extent, std::string(entry->key()), entry->expires_ms(), op == model::Op::del});
+    if (piece->counts.expiring && (with_ttl.empty() || with_ttl.back() != piece)) with_ttl.push_back(piece);
   }
+  if (row.expiry_indexed)
+    for (Piece* changed : with_ttl) TRY(raise_earliest_expiry(txn, extent, *changed));
   if (last != nullptr) slice.place.key = last->key();
   TRY(write_extent(txn, extent, row));
   slice.changed[extent] = std::move(row);

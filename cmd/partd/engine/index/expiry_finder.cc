@@ -4,105 +4,131 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/bytes.h"
 #include "lib/store/index/content.h"
 
 namespace cantle::store {
+namespace {
+
+// SweepPage::next. The key selects the part, and a time of 0 means its start.
+std::string encode_expiry_position(const ExpiryEntry& at) {
+  std::string out;
+  base::put_u64_be(out, at.expires_ms);
+  return out + at.key;
+}
+
+ExpiryEntry decode_expiry_position(const std::string& text) {
+  if (text.size() < sizeof(base::WallMs)) return {};
+  return {base::get_u64_be(text.data()), text.substr(sizeof(base::WallMs))};
+}
+
+}  // namespace
 
 struct ExpiryFinder::Search {
-  using Range = ExpiryRanges::Range;
-  static constexpr uint64_t kRowsPerRange = 64;
-  // An expired record stays covered in case its delete fails. The delay lets a successful one reach the index first.
-  static constexpr uint64_t kRecheckMs = 2000;
-
   model::PartitionId partition;
-  model::Interval keys;
+  ExpiryEntry from;
   base::WallMs now = 0;
   Engine::Swept done;
+  Part part;                     // a page stays within one part
   std::shared_ptr<Index> index;  // outlives the reader
   std::shared_ptr<Reader> reader;
-  std::vector<Range> due, kept;
-  uint64_t examined = 0;
+  std::vector<ExpiryEntry> due, stale;
+  bool needs_tidy = false;
   base::Status status = base::ok();
   Engine::SweepPage page;
 
-  void read_all() {
-    uint64_t estimate = 0;
-    for (const auto& range : due) {
-      estimate += range.rows;
-      const bool reads = status && page.next.empty();
-      if (reads) status = read(range);
-      if (!reads || !status) kept.push_back(range);
-    }
-    if (page.next.empty() && estimate >= kSweepPageRows && due.back().part.interval.end != keys.end)
-      page.next = due.back().part.interval.end;
-    reader->reset();
+  base::Status read_entries(bool bound_is_exact) {
+    TRY_ASSIGN(auto read, read_expiries(*reader, part, from, now, kSweepPageRows));
+    needs_tidy = read.damaged || (bound_is_exact && read.entries.empty());
+    if (read.next)
+      page.next = encode_expiry_position({std::max<base::WallMs>(read.next->expires_ms, 1), read.next->key});
+    due = std::move(read.entries);
+    std::erase_if(due, [this](const ExpiryEntry& entry) { return entry.expires_ms > now; });
+    return base::ok();
   }
 
-  base::Status read(const Range& range) {
-    uint64_t first_row = 0;  // of kept.back(), if that lies in this range
-    return each_row(*reader, range.part, false, [&](const RowAt& at) -> base::Result<bool> {
-      if (examined++ == kSweepPageRows) {
-        page.next = at.key;
-        kept.emplace_back(range).part.interval.begin = at.key;
-        return false;
-      }
-      const auto expires_ms = at.row.expires_ms;
-      if (at.row.deleted || expires_ms == 0) return true;
-      if (expires_ms <= now) page.rows.push_back({std::string(at.key), at.row.version, false, expires_ms});
-      if (first_row == 0 || examined - first_row >= kRowsPerRange) {
-        first_row = examined;
-        kept.push_back({{range.part.extent, {std::string(at.key), ""}}, ExpiryRanges::kNever});
-      }
-      auto& last = kept.back();
-      last.part.interval.end.assign(at.key).push_back('\0');
-      last.due_ms = std::min(last.due_ms, expires_ms <= now ? expires_ms + kRecheckMs : expires_ms);
-      last.rows = examined - first_row + 1;
-      return true;
-    });
+  base::Status read_records() {
+    RecordKey keys(part.extent);
+    if (index->cold())
+      for (const auto& entry : due) reader->prefetch(Db::records, keys.of(entry.key));
+    for (auto& entry : due) {
+      const auto row = read_row(*reader, keys, entry.key);
+      if (!row && is_record_damage(row.error())) continue;  // the entry waits for the repair
+      if (!row) return base::fail(row.error());
+      if (*row && (*row)->live_expiry() == entry.expires_ms)
+        page.rows.push_back({std::move(entry.key), (*row)->version, false, entry.expires_ms});
+      else
+        stale.push_back(std::move(entry));
+    }
+    return base::ok();
   }
 };
 
 std::map<model::PartitionId, base::WallMs> ExpiryFinder::next_expiries() const {
   std::map<model::PartitionId, base::WallMs> found;
-  if (catalog_.expiries().bytes() == 0) return found;
   for (const auto& [partition, log] : catalog_.live()) {
-    auto due_ms = ExpiryRanges::kNever;
+    auto due_ms = kNoExpiry;
     for (const auto& part : log->row().parts) due_ms = std::min(due_ms, catalog_.expiries().next_due(part));
-    if (due_ms != ExpiryRanges::kNever) found[partition] = due_ms;
+    if (due_ms != kNoExpiry) found[partition] = due_ms;
   }
   return found;
 }
 
-void ExpiryFinder::find(const model::PartitionId& partition, std::string from, base::WallMs now, Engine::Swept done) {
+void ExpiryFinder::find(const model::PartitionId& partition, const std::string& from, base::WallMs now,
+                        Engine::Swept done) {
   const auto search = std::make_shared<Search>();
   search->partition = partition;
-  search->keys.begin = std::move(from);
+  search->from = decode_expiry_position(from);
   search->now = now;
   search->done = std::move(done);
   readers_.read_async([this, search] {
-    if (const auto started = start(search); !started)
-      env_.executor.defer(env_.lifetime.guard([search, started] { search->done(base::fail(started.error())); }));
+    search->status = start(search);
+    if (!search->reader) env_.executor.defer(env_.lifetime.guard([this, search] { finish(*search); }));
   });
 }
 
-// The ranges and the snapshot are taken together, so the snapshot has every record that the ranges stand for.
+// Takes no reader if nothing is due.
 base::Status ExpiryFinder::start(const std::shared_ptr<Search>& search) {
   TRY_ASSIGN(const Log* log, catalog_.readable(search->partition));
+  const auto& ranges = catalog_.expiries();
+  const auto& parts = log->row().parts;
+  auto& from = search->from;
+  const auto is_due = [&](const Part& p) {
+    return (p.interval.end.empty() || from.key < p.interval.end) && ranges.next_due(p) <= search->now;
+  };
+  const auto part = std::find_if(parts.begin(), parts.end(), is_due);
+  if (part == parts.end()) return base::ok();
+  if (const auto next = std::find_if(std::next(part), parts.end(), is_due); next != parts.end())
+    search->page.next = encode_expiry_position({0, next->interval.begin});
+  const auto due_ms = ranges.next_due(*part);
+  const bool first_page = from.expires_ms == 0 || !part->interval.contains(from.key);
+  if (first_page) from = {due_ms, part->interval.begin};
+  const bool bound_is_exact = first_page && due_ms != 0 && !ranges.unindexed().contains(part->extent);
+  search->part = *part;
   search->index = catalog_.index();
   TRY_ASSIGN(search->reader, readers_.pooled_reader());
-  search->keys.end = log->row().interval.end;
-  auto parts = log->row().parts;
-  for (auto& part : parts) part.interval = part.interval.intersect(search->keys);
-  search->due = catalog_.expiries().take_due(parts, search->now, kSweepPageRows);
   env_.executor.run(
-      Lane::read, [search] { search->read_all(); }, env_.lifetime.guard([this, search] { finish(*search); }));
+      Lane::read, [search, bound_is_exact] { search->status = search->read_entries(bound_is_exact); },
+      env_.lifetime.guard([this, search] { look_up(search); }));
   return base::ok();
 }
 
+void ExpiryFinder::look_up(const std::shared_ptr<Search>& search) {
+  std::erase_if(search->due, [&](const ExpiryEntry& entry) {
+    return memtable_.overlay().find(search->part.extent, entry.key).entry != nullptr;
+  });
+  if (search->due.empty()) return finish(*search);
+  env_.executor.run(
+      Lane::read, [search] { search->status = search->read_records(); },
+      env_.lifetime.guard([this, search] { finish(*search); }));
+}
+
 void ExpiryFinder::finish(Search& search) {
-  for (auto& range : search.kept)
-    if (catalog_.extents().contains(range.part.extent)) catalog_.expiries().add(std::move(range));
-  readers_.give_back(std::move(search.reader));
+  if (search.reader) {
+    search.reader->reset();
+    readers_.give_back(std::move(search.reader));
+  }
+  if (search.needs_tidy || !search.stale.empty()) indexer_.tidy(search.part, search.from, std::move(search.stale));
   search.status ? search.done(std::move(search.page)) : search.done(base::fail(search.status.error()));
 }
 

@@ -136,16 +136,14 @@ base::Status IndexIntegrity::replace(const model::PartitionId& partition, const 
     return write_meta(txn, *meta);
   };
   readers_.begin_ingest();
-  index_writer_.index_txn(std::move(task),
-                          [this, parts, payload, changed, done = std::move(done)](const base::Status& s) {
-                            if (s) catalog_.update_extents(*changed);
-                            if (s) catalog_.expiries().add_records(parts, *payload);
-                            // Reads in this loop iteration may still use a snapshot from before the commit.
-                            env_.executor.defer(env_.lifetime.guard([this, done, s] {
-                              readers_.end_ingest();
-                              if (done) done(s);
-                            }));
-                          });
+  index_writer_.index_txn(std::move(task), [this, changed, done = std::move(done)](const base::Status& s) {
+    if (s) catalog_.update_extents(*changed);
+    // Reads in this loop iteration may still use a snapshot from before the commit.
+    env_.executor.defer(env_.lifetime.guard([this, done, s] {
+      readers_.end_ingest();
+      if (done) done(s);
+    }));
+  });
   return base::ok();
 }
 

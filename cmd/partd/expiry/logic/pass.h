@@ -1,6 +1,6 @@
 // Pass: decides when a replica is searched for expired records, and which of them to delete.
 //
-// partd uses store::ExpiryRanges instead; this class remains for programs that were written against it.
+// partd uses an expiry index instead; this class remains for programs that were written against it.
 // A pass reads every key of the replica. One starts only if a record can have expired, and the pause after it grows
 // with the number of pages in which it found nothing.
 #pragma once

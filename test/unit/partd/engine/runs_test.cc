@@ -302,6 +302,17 @@ TEST(SortedRuns, only_large_scattered_flushes_go_to_runs) {
   EXPECT_EQ(s.hash(1).hash.record_count, 4000U);
 }
 
+TEST(SortedRuns, a_small_flush_of_scattered_expiries_goes_to_a_run) {
+  RunStore s(kRunsClusterFormat);
+  s.load(2000, 4000, 1, 600);
+  std::vector<model::Record> expiries;
+  for (int n = 0; n < 4000; n += 40) expiries.emplace_back(del("k" + std::to_string(100000 + n), s.ms)).expires_ms = 1;
+  ASSERT_TRUE(s.append(1, expiries));
+  s.run();
+  EXPECT_EQ(s.hash(1).hash.tombstone_count, 100U);
+  EXPECT_GT(s.flushed(), 0U);
+}
+
 TEST(SortedRuns, on_a_full_disk_tombstones_replace_only_older_rows_and_go_to_a_run) {
   RunStore s(kRunsClusterFormat);
   s.config.reserve_bytes = UINT64_MAX / 2;
