@@ -12,8 +12,8 @@ MergeConditions Compactor::conditions() const {
           env_.clock.now() - last_flush_ >= kIdleAfter, health_.wants_space()};
 }
 
-// A step runs once per tick. During a flush, steps alternate with its slices, and they grow when runs pile up, which
-// slows the writers down.
+// A step runs once per tick. During a flush, steps alternate with its slices, and several run in a row when runs
+// pile up, which slows the writers down.
 void Compactor::tick() {
   const auto list = catalog_.index()->runs();
   const bool crowded = list && list->runs.size() >= kSortedRunsMax / 2;
@@ -27,16 +27,17 @@ void Compactor::tick() {
   constexpr uint64_t kReaderLagMax = 32;
   if (health_.reader_lag() > kReaderLagMax && (step.conditions.low_space || !crowded)) return;
   // A transaction needs new pages before it releases the old ones.
-  if (step.conditions.low_space)
-    step.bytes = step.bytes / 16 + 1;
-  else if (crowded)
-    step.bytes *= 4;
+  if (step.conditions.low_space) step.bytes = step.bytes / 16 + 1;
+  // A transaction keeps its pages in memory, so more work takes more transactions instead of a larger one.
+  constexpr int kCrowdedSteps = 4;
+  const auto merge = [step](WriteTxn& txn) { return txn.merge_runs(step); };
+  if (crowded && !step.conditions.low_space)
+    for (int i = 1; i < kCrowdedSteps; i++) index_writer_.index_txn(merge, nullptr);
   busy_ = true;
-  index_writer_.index_txn([step](WriteTxn& txn) { return txn.merge_runs(step); },
-                          [this](const base::Status& merged) {
-                            busy_ = false;
-                            if (merged && memtable_.job()) tick();
-                          });
+  index_writer_.index_txn(merge, [this](const base::Status& merged) {
+    busy_ = false;
+    if (merged && memtable_.job()) tick();
+  });
 }
 
 void Compactor::report(EngineStatus& status) const {
