@@ -7,6 +7,7 @@
 #include <string>
 
 #include "lib/daemon/app.h"
+#include "cmd/partd/admission/logic/memory_plan.h"
 #include "cmd/partd/push/logic/push_types.h"
 #include "cmd/partd/repair/logic/scrub_schedule.h"
 #include "cmd/partd/engine/engine.h"
@@ -53,6 +54,10 @@ struct Config {
   std::optional<store::EngineConfig> engine{};                       // replaces the settings derived from the flags
   std::function<void(const proto::push::Effect&)> on_push_effect{};  // called before each effect is performed
   bool report_tombstones = false;  // a multi-replica get puts the version of the delete in the detail of NOT_FOUND
+
+  // main() sets these from --memory-mib or the cgroup's limit.
+  proto::admission::MemoryPlan memory{};
+  std::function<uint64_t()> memory_used{};  // in bytes; null without a budget
 };
 
 }  // namespace cantle::partd

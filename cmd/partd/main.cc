@@ -3,9 +3,11 @@
 #include <sys/stat.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 
+#include "cmd/partd/admission/memory_use.h"
 #include "cmd/partd/monitoring/monitor.h"
 #include "cmd/partd/offline.h"
 #include "cmd/partd/service.h"
@@ -15,18 +17,33 @@
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/store/disk/lane_monitor.h"
+#include "lib/store/index/lmdb/prefetcher.h"
 
 namespace {
 
 using namespace cantle;
 
+constexpr uint32_t kMemoryMibMax = 1 << 24;
+
 // The state of hundreds of replicas spans more pages than the TLB holds. tcmalloc serves later allocations from the
 // freed block, which takes no memory until it is used.
-void put_heap_in_huge_pages() {
+void put_heap_in_huge_pages(uint64_t budget) {
   constexpr size_t kHugePage = size_t{2} << 20, kHeapBytes = size_t{64} << 20;
+  if (budget != 0 && budget < 8 * kHeapBytes) return;  // the kernel would refill the parts that are released
   void* heap = std::aligned_alloc(kHugePage, kHeapBytes);
   if (heap != nullptr) ::madvise(heap, kHeapBytes, MADV_HUGEPAGE);
   std::free(heap);
+}
+
+// `memory_mib` is 0 without the flag.
+void set_memory_budget(partd::Config& config, uint32_t memory_mib, bool has_overlay_flag) {
+  using proto::admission::kMemoryMibMin;
+  if (const uint64_t limit = store::cgroup_memory_limit(); memory_mib == 0 && limit != 0)
+    memory_mib = static_cast<uint32_t>(std::clamp<uint64_t>(limit >> 20, kMemoryMibMin, kMemoryMibMax));
+  if (memory_mib == 0) return;
+  config.memory = proto::admission::plan_memory(memory_mib);
+  if (has_overlay_flag) config.memory.memtable = UINT64_MAX;
+  config.memory_used = [budget = config.memory.budget] { return partd::trim_and_measure_memory(budget); };
 }
 
 base::Status check(partd::Config& config, const daemon::GlobalFlags& flags) {
@@ -52,7 +69,7 @@ base::Status check(partd::Config& config, const daemon::GlobalFlags& flags) {
 base::Result<int> serve(const daemon::GlobalFlags& flags, partd::Config& config, const metrics::Flags& monitoring) {
   TRY(check(config, flags));
   TRY(daemon::load_access(flags, config.own));
-  put_heap_in_huge_pages();
+  put_heap_in_huge_pages(config.memory.budget);
   io::Loop loop;
   partd::Service service(loop, config);
   TRY(service.open());
@@ -94,7 +111,7 @@ void add_run_flags(CLI::App& app, partd::Config& config) {
   app.add_option("--index-map-mib", config.index_map_mib, "Maximum size of the index; default: the size of its disk")
       ->check(CLI::Range(16, 1 << 25));
   app.add_option("--cache-mib", config.cache_mib,
-                 "Largest index to preload into the page cache; 0: half of the available memory")
+                 "Largest index to preload into the page cache; 0: half of the memory budget or the available memory")
       ->check(CLI::Range(0, 1 << 24))
       ->capture_default_str();
   app.add_option("--runs-from-mib", config.runs_from_mib,
@@ -133,6 +150,9 @@ int main(int argc, char** argv) {
   daemon::add_roles_flag(app, config.own.roles_file);
   daemon::add_admin_flags(app, flags);
   add_run_flags(app, config);
+  uint32_t memory_mib = 0;
+  app.add_option("--memory-mib", memory_mib, "Memory budget of the server; default: its cgroup's limit, if any")
+      ->check(CLI::Range(proto::admission::kMemoryMibMin, kMemoryMibMax));
   metrics::Flags monitoring;
   metrics::add_flags(app, monitoring, "partd");
   metrics::add_slow_request_flag(app, monitoring);
@@ -166,7 +186,10 @@ int main(int argc, char** argv) {
   snapshot->add_option("--after", offline.after, "Resume after this key (%XX for unprintable bytes)");
   return daemon::run(app, argc, argv, flags, [&]() -> base::Result<int> {
     const base::OwnershipScope data_files(config.own.data_dir), index_files(config.index_dir);
-    if (run->parsed()) return serve(flags, config, monitoring);
+    if (run->parsed()) {
+      set_memory_budget(config, memory_mib, app.count("--overlay-mib") != 0);
+      return serve(flags, config, monitoring);
+    }
     if (config.own.data_dir.empty()) return base::fail(base::Code::usage, "--data-dir is required");
     offline.data_dir = config.own.data_dir;
     offline.index_dir = config.index_dir;

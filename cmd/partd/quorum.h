@@ -126,6 +126,7 @@ class Quorum {
 
   // Blocks in memory that its leaders may have to send again.
   size_t kept_bytes() const { return kept_room_.bytes; }
+  void limit_kept_bytes(size_t bytes) { kept_room_.most = std::min(kept_room_.most, bytes); }
   // Gives every partition that it leads to the replica that is most level with it; then, or at the deadline, done().
   void hand_over(base::Instant deadline, std::function<void()> done);
 

@@ -1,5 +1,6 @@
 #include "cmd/partd/service.h"
 
+#include <algorithm>
 #include <array>
 
 #include "cmd/partd/health/published_versions.h"
@@ -36,11 +37,22 @@ rpc::Identity identity_of(const Config& config) {
   return identity;
 }
 
+// 0: half of the available memory.
+uint64_t preload_bytes(const Config& config) {
+  return config.cache_mib != 0 ? uint64_t{config.cache_mib} << 20 : config.memory.budget / 2;
+}
+
 }  // namespace
+
+rpc::ServerLimits Service::server_limits() const {
+  rpc::ServerLimits limits;
+  limits.input_total = std::min(limits.input_total, config_.memory.partial_frames);
+  return limits;
+}
 
 Service::Service(io::Loop& loop, Config config)
     : own_host_(std::make_unique<host::SystemHost>(loop, config.own.data_dir, config.index_dir,
-                                                   uint64_t{config.index_map_mib} << 20, uint64_t{config.cache_mib} << 20)),
+                                                   uint64_t{config.index_map_mib} << 20, preload_bytes(config))),
       host_(*own_host_),
       config_(std::move(config)) {}
 

@@ -64,6 +64,7 @@ class Service {
   size_t unanswered() const;  // writes to push tables
 
  private:
+  rpc::ServerLimits server_limits() const;
   void on_coord(coord::Event event);
   void check_cluster();
   void cluster_known(const model::ClusterUuid& cluster);
@@ -85,7 +86,7 @@ class Service {
   std::unique_ptr<Peers> peers_;
   std::unique_ptr<Membership> membership_;
   std::unique_ptr<DirectoryGuard> guard_;
-  rpc::Server server_{loop_};
+  rpc::Server server_{loop_, {}, server_limits()};
   std::unique_ptr<Serving> serving_;
   io::Timer tick_timer_{loop_, [this] { tick(); }};
   base::Instant store_tick_at_;

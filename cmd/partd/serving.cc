@@ -91,6 +91,7 @@ QuorumHooks Serving::quorum_hooks() {
   hooks.verdict_of = [this](const model::ServerId& server) {
     return server == peers_.self() ? run_.verdict() : run_.health().verdict_of(server);
   };
+  hooks.check_memory = [this] { return gate_->check_memory(); };
   hooks.check_ttl = std::bind_front(&PushHost::check_ttl, &push_);
   hooks.expiry_time = std::bind_front(&Expiry::now, &expiry_);
   hooks.confirm_expiry = std::bind_front(&Expiry::confirm, &expiry_);
@@ -113,6 +114,7 @@ RepairParts Serving::repair_parts() {
 }
 
 void Serving::start() {
+  quorum_.limit_kept_bytes(config_.memory.kept_blocks);
   quorum_.add_handlers(server_);
   writes_.add_handlers(server_);
   transactions_.add_handlers(server_);
@@ -129,6 +131,7 @@ void Serving::start() {
   health_.add_handlers(server_);
   gate_ = std::make_shared<RequestGate>(loop_, server_, storage_, peers_, tables_);
   gate_->start();
+  gets_.check_memory_with([this] { return gate_->check_memory(); });
   pusher_.start();
   const auto page_pause = [this] { return proto::admission::sweep_pause(gate_->overloaded()); };
   collector_.start(server_, page_pause, config_.timing.early_grace);

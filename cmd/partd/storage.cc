@@ -17,11 +17,18 @@ using base::Level;
 store::EngineConfig Storage::engine_config() const {
   if (config_.engine) return *config_.engine;
   store::EngineConfig engine;
-  engine.overlay_bytes = uint64_t{config_.overlay_mib} << 20;
+  const auto& memory = config_.memory;
+  engine.overlay_bytes = std::min(uint64_t{config_.overlay_mib} << 20, memory.memtable);
+  engine.queue_bytes_max = std::min(engine.queue_bytes_max, memory.journal_queue);
+  engine.tail_bytes = std::min(engine.tail_bytes, memory.uncommitted);
+  if (memory.index_step < engine.slice_bytes) {
+    engine.slice_records = static_cast<uint32_t>(engine.slice_records * memory.index_step / engine.slice_bytes);
+    engine.slice_bytes = memory.index_step;
+  }
   engine.retention_time = std::chrono::hours(config_.retention_hours);
   engine.retention_bytes = uint64_t{config_.retention_mib} << 20;
-  if (config_.cache_mib != 0)
-    engine.record_cache_bytes = std::min(engine.record_cache_bytes, (uint64_t{config_.cache_mib} << 20) / 4);
+  const uint64_t cache_max = config_.cache_mib != 0 ? (uint64_t{config_.cache_mib} << 20) / 4 : memory.record_cache;
+  engine.record_cache_bytes = std::min(engine.record_cache_bytes, cache_max);
   engine.runs_from = uint64_t{config_.runs_from_mib} << 20;
   engine.read_threads = config_.read_threads;
   engine.trash_time = std::chrono::hours(config_.trash_hours);

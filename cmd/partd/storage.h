@@ -33,6 +33,7 @@ class Storage {
   // Reopens the engine under an incarnation above `used`, if necessary. Only before the server starts serving.
   void raise_incarnation(model::Incarnation used, std::function<void()> done);
 
+  const Config& config() const { return config_; }
   bool has_dir() const { return dir_ != nullptr; }
   const store::Identity& identity() const { return dir_->identity(); }
   bool first_start() const { return dir_->first_start(); }

@@ -358,7 +358,7 @@ base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   find_large_tags(tool, o, timeout);
   const auto concerns_data = [](const auto& c) {
     return c.problem.kind != "connections-full" && c.problem.kind != "merges-behind" &&
-           c.problem.kind != "blocking-reads" &&
+           c.problem.kind != "blocking-reads" && c.problem.kind != "memory-short" &&
            c.problem.kind != "clock" && c.problem.kind != "cut-off" && c.problem.kind != "slow";
   };
   const bool findings =

@@ -50,6 +50,14 @@ groups:
           summary: "{{ $labels.instance }} is much slower than the other servers, or its disk hangs"
           description: "Run zkctl status -x for the cause."
 
+      - alert: CantleMemoryShort
+        expr: cantle_conditions{kind="memory-short"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} slows or refuses requests for lack of memory"
+          description: "Run zkctl status -x for the fix."
+
       - alert: CantleSlowIndex
         expr: cantle_conditions{kind=~"merges-behind|blocking-reads"} > 0
         for: 5m
@@ -187,7 +195,7 @@ groups:
           description: "Run zkctl status -x for the reason."
 
       - alert: CantleDataCondition
-        expr: cantle_conditions{kind!~"rebuilding|clock|cut-off|slow|merges-behind|blocking-reads"} > 0
+        expr: cantle_conditions{kind!~"rebuilding|clock|cut-off|slow|merges-behind|blocking-reads|memory-short"} > 0
         for: 5m
         labels: {severity: critical}
         annotations:

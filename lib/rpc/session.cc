@@ -403,7 +403,10 @@ void Session::say_last(const base::Error& error) {
 }
 
 void Session::answer(uint32_t msgid, std::string_view result) {
-  if (core) ++core->counters.answers;
+  if (core) {
+    ++core->counters.answers;
+    core->counters.bytes_out += result.size();
+  }
   if (conn_ && !conn_->finishing()) {
     wire::append_result(conn_->output(), msgid, result);
     conn_->wrote();

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# More writes, connections or disk space than a server has by default.
+# More writes, connections, memory or disk space than a server has by default.
 load ../lib/cluster
 load ../lib/slow_disks
 
@@ -68,6 +68,22 @@ hold() {
   assert_output --partial 'p1: connections-full'
   kill "$SPAWN_PID"
   partc put only k v
+}
+
+@test "a server near its memory budget refuses requests, says so, and serves again" {
+  cluster_up --servers 1 --mdservers 1 --partd-arg --memory-mib=256
+  zkctl table create q --replication quorum --replicas 1
+  head -c 1000000 /dev/zero | partc put q large -
+  assert_equal "$(count_of p1 memory_budget_bytes)" $((256 << 20))
+  # The replies would take at least 400 MB.
+  spawn "$BATS_TEST_TMPDIR/unread" "$LIB/flood.py" "$CLUSTER_DIR/run/p1.sock" --unread q large 400 3
+  wait_for 30 fails_with 'short of memory \([0-9]+ MiB in use, budget 256 MiB\)' partc put q k v --timeout 300ms
+  (($(count_of p1 memory_refusals) > 0))
+  (($(count_of p1 memory_used_bytes) < 256 << 20))
+  run -0 zkctl status
+  assert_output --partial 'p1: memory-short'
+  kill "$SPAWN_PID"
+  partc put q k v --timeout 30s
 }
 
 # bats test_tags=full

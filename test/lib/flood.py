@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """flood.py ADDRESS TABLE COUNT BYTES [DEADLINE_MS]: sends COUNT puts at once, without retries; counts the outcomes.
 flood.py ADDRESS --hold COUNT: opens connections, prints how many were served, and keeps them until it is killed.
+flood.py ADDRESS --unread TABLE KEY CONNECTIONS GETS: sends gets and reads no reply until it is killed.
 """
 import collections
 import itertools
@@ -27,6 +28,13 @@ def put_all(address, table, count, size, deadline_ms=30000):
         print(n, outcome)
 
 
+def unread(address, table, key, connections, gets):
+    held = [rpc.connect(address) for _ in range(connections)]
+    for connection in held:
+        connection.sendall(b"".join(msgpack.packb([0, n, "get", [{"table": table, "key": key}]]) for n in range(gets)))
+    signal.pause()
+
+
 def hold(address, count):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     held = []
@@ -41,5 +49,7 @@ def hold(address, count):
 
 if sys.argv[2] == "--hold":
     hold(sys.argv[1], int(sys.argv[3]))
+elif sys.argv[2] == "--unread":
+    unread(sys.argv[1], *sys.argv[3:5], *map(int, sys.argv[5:]))
 else:
     put_all(sys.argv[1], sys.argv[2], *map(int, sys.argv[3:]))

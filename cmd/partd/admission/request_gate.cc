@@ -4,11 +4,15 @@
 #include <memory>
 #include <utility>
 
+#include "lib/base/log.h"
 #include "lib/model/expiry.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/request_peek.h"
 
 namespace cantle::partd {
+
+using proto::admission::MemoryPressure;
+
 namespace {
 
 // Small requests skip the accounting while the server has no more than this many in progress.
@@ -18,6 +22,10 @@ constexpr base::Duration kGateFresh = std::chrono::milliseconds(100);
 constexpr base::Duration kGateTick = std::chrono::milliseconds(50);
 constexpr size_t kGateStartsPerTurn = 2048;
 constexpr base::Duration kOverloadMemory = std::chrono::seconds(2);
+
+constexpr size_t kMeasureEveryBytes = size_t{4} << 20;
+constexpr base::Duration kMeasureIdle = std::chrono::milliseconds(250);
+constexpr base::Duration kShortOfMemoryFor = std::chrono::seconds(10);  // in the status
 
 constexpr base::Duration kActivityPeriod = std::chrono::milliseconds(250);
 constexpr base::Duration kActivityPerPeer = std::chrono::milliseconds(25);
@@ -39,7 +47,9 @@ RequestGate::RequestGate(io::Loop& loop, rpc::Server& server, Storage& storage, 
       peers_(peers),
       tables_(tables),
       limits_(loop, storage.engine(), peers, tables),
-      pacing_timer_(loop, [this] { pump(); }) {}
+      pacing_timer_(loop, [this] { pump(); }) {
+  queue_.limit_bytes(storage.config().memory.request_queues);
+}
 
 void RequestGate::start() {
   using proto::admission::RequestKind;
@@ -75,6 +85,7 @@ void RequestGate::start() {
 
 void RequestGate::serve(const Route& route, const rpc::Call& call, rpc::Responder&& responder) {
   using proto::admission::RequestKind;
+  if (const auto room = check_memory(); !room) return responder.fail(room.error());
   if (!call.caller.server) {
     if (!limits_.empty()) {
       const auto allowed = route.txn ? limits_.admit_txn(call.params)
@@ -176,11 +187,48 @@ void RequestGate::pump() {
 void RequestGate::tick() {
   if (loop_.now() < tick_at_) return;
   tick_at_ = loop_.now() + kGateTick;
+  if (loop_.now() >= measure_at_) update_memory();
   limits_.tick();
   for (const auto& expired : queue_.tick(loop_.now())) resume(expired);
   update_pacing();
   ask_peers();
   pump_soon();
+}
+
+uint64_t RequestGate::traffic() const {
+  const auto counters = server_.counters();
+  return counters.bytes_in + counters.bytes_out;
+}
+
+void RequestGate::update_memory() {
+  const auto& config = storage_.config();
+  if (!config.memory_used) return;
+  measured_traffic_ = traffic();
+  memory_used_ = config.memory_used();
+  pressure_ = proto::admission::memory_pressure(memory_used_, config.memory.budget);
+  queue_.set_throttled(pressure_ != MemoryPressure::none);
+  measure_at_ = loop_.now() + (server_.inflight() == 0 && pressure_ == MemoryPressure::none ? kMeasureIdle : kGateTick);
+  if (pressure_ == MemoryPressure::none) return;
+  if (loop_.now() >= short_of_memory_until_)
+    base::log(base::Level::warn, "memory-short", {{"used", memory_used_}, {"budget", config.memory.budget}});
+  short_of_memory_until_ = loop_.now() + kShortOfMemoryFor;
+  overloaded_until_ = loop_.now() + kOverloadMemory;
+}
+
+std::string RequestGate::memory_text() const {
+  return std::to_string(memory_used_ >> 20) + " MiB in use, budget " +
+         std::to_string(storage_.config().memory.budget >> 20) + " MiB";
+}
+
+base::Status RequestGate::check_memory() {
+  // A burst of requests or replies can take much memory between two ticks.
+  if (memory_used_ != 0 && traffic() - measured_traffic_ > kMeasureEveryBytes) update_memory();
+  if (pressure_ != MemoryPressure::refuse) return base::ok();
+  constexpr uint64_t kRetryMs = 100;
+  base::Error error(base::Code::overloaded, "server " + peers_.self().name + " is short of memory (" + memory_text() +
+                                                "); lower the concurrency, or raise its --memory-mib");
+  error.retry_after_ms = static_cast<uint32_t>(kRetryMs + ++refused_for_memory_ * 7919 % (2 * kRetryMs));
+  return base::fail(std::move(error));
 }
 
 void RequestGate::update_pacing() {
@@ -214,7 +262,16 @@ void RequestGate::report(model::StatusReply& status) const {
   status.counts.push_back({"requests_queued", queue_.size()});
   status.counts.push_back({"requests_shed", refused_});
   status.counts.push_back({"move_parts_delayed", moves_.delayed()});
+  status.counts.push_back({"memory_budget_bytes", storage_.config().memory.budget});
+  status.counts.push_back({"memory_used_bytes", memory_used_});
+  status.counts.push_back({"memory_refusals", refused_for_memory_});
   limits_.report(status);
+  if (loop_.now() < short_of_memory_until_)
+    status.problems.push_back({"memory-short",
+                               {},
+                               {},
+                               "the server has slowed or refused requests for lack of memory (" + memory_text() + ")",
+                               "raise its --memory-mib or its cgroup's limit, or move replicas to other servers"});
   if (server_.full())
     status.problems.push_back(
         {"connections-full",

@@ -1,7 +1,7 @@
-// RequestGate applies table limits and the FairQueue to clients' requests before their handlers see them.
+// RequestGate applies table limits, the memory budget and the FairQueue to clients' requests before their handlers.
 //
 // A request that it refuses has had no effect. A request forwarded by another server has already passed that server's
-// gate. Replication, elections and administration never pass through it.
+// gate, so only the memory budget applies. Replication, elections and administration never pass through it.
 #pragma once
 
 #include <list>
@@ -26,6 +26,8 @@ class RequestGate {
   TableLimits& limits() { return limits_; }
   void tick();
   void report(model::StatusReply& status) const;
+  // overloaded: the server is too close to its memory budget to take a request or to send a large reply.
+  base::Status check_memory();
   // Clients have recently had to wait, so background work should slow down.
   bool overloaded() const { return loop_.now() < overloaded_until_; }
 
@@ -48,6 +50,9 @@ class RequestGate {
   void resume(const Queue::Popped& popped);
   void pump_soon();
   void pump();
+  uint64_t traffic() const;  // bytes of requests and replies so far
+  void update_memory();
+  std::string memory_text() const;
   void update_pacing();
   void ask_peers();
 
@@ -65,6 +70,9 @@ class RequestGate {
   uint64_t interactive_requests_ = 0, refused_ = 0;
   base::Instant tick_at_, sample_at_, batch_at_, ask_peers_at_, peer_interactive_until_;
   base::Instant overloaded_until_, peer_overloaded_until_;
+  uint64_t memory_used_ = 0, measured_traffic_ = 0, refused_for_memory_ = 0;
+  proto::admission::MemoryPressure pressure_ = proto::admission::MemoryPressure::none;
+  base::Instant measure_at_, short_of_memory_until_;
   io::Timer pacing_timer_;
   base::Lifetime lifetime_;
 };

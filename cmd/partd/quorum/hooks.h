@@ -50,6 +50,8 @@ struct QuorumHooks {
   std::function<void(bool busy, std::function<void()>)> close_batches = [](bool, const auto& close) { close(); };
   // A read is about to return the stamp of a range or an absent key.
   std::function<void(const model::PartitionId&)> stamp_issued = [](const model::PartitionId&) {};
+  // RequestGate::check_memory(), before a get is answered.
+  std::function<base::Status()> check_memory = [] { return base::ok(); };
 };
 
 }  // namespace cantle::partd

@@ -1,5 +1,6 @@
 #include "cmd/partd/requests/gets.h"
 
+#include "cmd/partd/admission/logic/memory_plan.h"
 #include "cmd/partd/quorum/logic/quorum_read.h"
 #include "cmd/partd/requests/asking.h"
 #include "lib/base/bytes.h"
@@ -96,6 +97,8 @@ void Gets::get(std::string_view params, rpc::Responder responder, bool parked, b
 void Gets::answer_with(std::string_view params, model::Level level, const store::Found& record,
                        const rpc::Responder& responder) {
   if (!record.deleted && !expiry_.has_expired(record.expires_ms)) {
+    if (record.value.size() >= proto::admission::kLargeReplyBytes)
+      if (const auto room = check_memory_(); !room) return responder.fail(room.error());
     encode_get(answer_, record.value, record.version, record.expires_ms);
     return responder.ok(answer_);
   }

@@ -28,6 +28,7 @@ class Gets {
         report_tombstones_(report_tombstones) {}
 
   void add_handlers(rpc::Server& server);
+  void check_memory_with(std::function<base::Status()> check) { check_memory_ = std::move(check); }
   uint64_t count() const { return count_; }
 
  private:
@@ -56,6 +57,7 @@ class Gets {
   PeerReads peer_reads_{loop_, peers_.links()};
   std::string answer_;  // answers are built here
   uint64_t count_ = 0;
+  std::function<base::Status()> check_memory_ = [] { return base::ok(); };
   base::Lifetime lifetime_;
 };
 

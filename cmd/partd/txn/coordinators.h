@@ -33,6 +33,7 @@ struct CoordinatorParts {
   Resolver& resolver;
   Attempts& attempts;
   GrowthCheck check_growth{};  // optional
+  size_t upload_bytes = kUploadsBytesMax;
 };
 
 class Coordinators {
@@ -79,7 +80,7 @@ class Coordinators {
 
   CoordinatorParts parts_;
   coord::LoopTimers timers_;
-  Uploads uploads_;
+  Uploads uploads_{parts_.upload_bytes};
   proto::txn::SeenPositions seen_;
   struct Load {
     size_t requests = 0, bytes = 0;

@@ -37,7 +37,7 @@ Transactions::Transactions(io::Loop& loop, Storage& storage, MapTracker& maps, c
       server_(loop, engine_, quorum_, parked, participant_, attempts_),
       calls_(loop, storage.identity(), quorum_, maps, server_),
       coordinators_({loop, storage.identity(), tables, parked, quorum_, participant_, calls_, resolver_, attempts_,
-                     check_growth}) {}
+                     check_growth, std::min(txn::kUploadsBytesMax, storage.config().memory.uploads)}) {}
 
 void Transactions::add_handlers(rpc::Server& server) {
   for (const auto method :

@@ -116,6 +116,22 @@ TEST(FairQueue, refuses_at_once_what_would_expire_and_drops_what_has) {
   EXPECT_EQ(rig.send("t"), QueueRig::Outcome::queued);
 }
 
+TEST(FairQueue, a_server_that_is_short_of_memory_starts_one_request_per_table_and_queues_less) {
+  QueueRig rig;
+  rig.queue.limit_bytes(100000);
+  rig.queue.set_throttled(true);
+  EXPECT_EQ(rig.send("a", 30000), QueueRig::Outcome::started);
+  EXPECT_EQ(rig.send("b", 30000), QueueRig::Outcome::started);
+  EXPECT_EQ(rig.send("a", 30000), QueueRig::Outcome::queued);
+  EXPECT_EQ(rig.send("a", 30000), QueueRig::Outcome::queued);
+  EXPECT_EQ(rig.send("a", 30000), QueueRig::Outcome::refused);
+  rig.advance(1ms, 1);
+  EXPECT_EQ(rig.started["a"], 2U);
+  rig.queue.set_throttled(false);
+  rig.advance(1ms);
+  EXPECT_EQ(rig.started["a"], 3U);
+}
+
 TEST(FairQueue, stalled_requests_stop_counting) {
   QueueRig rig;
   rig.flood("t", 4096);

@@ -69,6 +69,12 @@ TEST_F(UploadsTest, the_principal_that_uses_the_most_gives_way) {
   EXPECT_EQ(add({"b"}, 1, 1).value().next, 2U);
 }
 
+TEST_F(UploadsTest, an_upload_that_can_never_fit_is_too_large) {
+  EXPECT_EQ(add({"a"}, 1, 0, 80).error().code, base::Code::too_large);
+  ASSERT_TRUE(add({"a"}, 1, 0, 70));
+  EXPECT_EQ(add({"a"}, 2, 0, 10).error().code, base::Code::overloaded);
+}
+
 TEST_F(UploadsTest, running_transactions_count_against_a_share) {
   ASSERT_TRUE(add({"a"}, 1, 0, 70));
   auto running = add({"a"}, 1, 1).value().upload;

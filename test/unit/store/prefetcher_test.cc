@@ -37,6 +37,14 @@ TEST_F(PrefetcherTest, AvailableMemoryIsTheLowestLimit) {
   EXPECT_EQ(available_memory(root), 8000U);
 }
 
+TEST_F(PrefetcherTest, CgroupLimitOfVersion1) {
+  write("/proc/self/cgroup", "4:memory:/a/b\n0::/\n");
+  write("/sys/fs/cgroup/memory/a/b/memory.limit_in_bytes", "9223372036854771712\n");
+  EXPECT_EQ(cgroup_memory_limit(root), 0U);
+  write("/sys/fs/cgroup/memory/a/memory.limit_in_bytes", "7000\n");
+  EXPECT_EQ(cgroup_memory_limit(root), 7000U);
+}
+
 TEST_F(PrefetcherTest, ReadsAColdFileIntoThePageCache) {
   constexpr size_t kBytes = size_t{9} << 20;
   write("/data", std::string(kBytes, 'x'));

@@ -13,7 +13,6 @@ constexpr size_t kAlwaysAdmitted = 32;                 // requests of one lane, 
 constexpr size_t kScanReplyBytes = size_t{128} << 10;  // charged for each scan
 constexpr base::Duration kGeneration = 500ms;
 
-constexpr size_t kQueueBytes = size_t{64} << 20;
 constexpr size_t kEntryOverhead = 512;
 
 constexpr size_t kLoadBytes = size_t{32} << 10;  // of outstanding batches
@@ -66,6 +65,7 @@ bool FairQueue::may_start(const Lane& lane, bool may_pace, base::Instant now) co
   // Pacing would also delay the other writes in the lane.
   const bool paced = pacing_ && may_pace && now < lane.loading_until && lane.queued_batches == lane.queue.size();
   if (paced && (now < lane.pause_ends || lane.round_bytes >= kRoundBytes)) return false;
+  if (throttled_) return lane.used.requests[0] + lane.used.requests[1] == 0;
   const auto& window = windows_[lane.window];
   return window.used.below_share(1) || lane.used.below_share(window.lanes.size());
 }
@@ -106,7 +106,7 @@ void FairQueue::finish(const Request& request, base::Instant now) {
 bool FairQueue::may_wait(const Request& request, base::Instant expires, base::Instant now) const {
   const auto& lane = *request.lane;
   // A lane may take only as much as stays free, which leaves room for other tables.
-  if (now >= expires || lane.queued_bytes + request.bytes + kEntryOverhead > kQueueBytes - queued_bytes_) return false;
+  if (now >= expires || lane.queued_bytes + request.bytes + kEntryOverhead > bytes_max_ - queued_bytes_) return false;
   const auto oldest = lane.queue.empty() ? base::Duration::zero() : now - lane.queue.front().queued;
   return oldest <= std::max((expires - now) * 3 / 4, kPacingDelayMax);
 }

@@ -9,6 +9,7 @@
 //   * A request stops counting after a second, so a stalled partition cannot block the rest of its table.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <deque>
@@ -62,6 +63,10 @@ class FairQueue {
   // While this is on, bulk loads are paced, and pop() must be polled.
   void set_pacing(bool on) { pacing_ = on; }
   bool pacing() const { return pacing_; }
+  // While this is on, a table starts a request only if it has no other of that kind in progress.
+  void set_throttled(bool on) { throttled_ = on; }
+  // Lowers the size of all queues together. Call it while they are empty.
+  void limit_bytes(size_t bytes) { bytes_max_ = std::min(bytes_max_, bytes); }
   size_t size() const { return size_; }
 
  private:
@@ -86,7 +91,8 @@ class FairQueue {
   size_t size_ = 0, queued_bytes_ = 0;
   uint64_t generation_ = 0;
   base::Instant generation_ends_{}, loading_until_{};
-  bool pacing_ = false;
+  size_t bytes_max_ = size_t{64} << 20;
+  bool pacing_ = false, throttled_ = false;
 };
 
 }  // namespace cantle::proto::admission

@@ -26,23 +26,30 @@ constexpr off_t kPrefetchRequest = off_t{128} << 10, kPrefetchWindow = off_t{4} 
 
 }  // namespace
 
+uint64_t cgroup_memory_limit(const std::string& root) {
+  constexpr uint64_t kUnlimited = uint64_t{1} << 60;  // v1 shows nearly 2^63
+  uint64_t bytes = kUnlimited;
+  std::ifstream cgroups(root + "/proc/self/cgroup");
+  for (std::string line; std::getline(cgroups, line);) {
+    const bool v1 = line.find(":memory:/") != std::string::npos;
+    if (!v1 && !line.starts_with("0::/")) continue;
+    std::filesystem::path dir = root + "/sys/fs";
+    for (const auto& name : std::filesystem::path(v1 ? "cgroup/memory" : "cgroup") / line.substr(line.find('/') + 1)) {
+      dir /= name;
+      for (const char* file : {"memory.max", "memory.high", "memory.limit_in_bytes"})
+        if (uint64_t limit = 0; std::ifstream(dir / file) >> limit) bytes = std::min(bytes, limit);
+    }
+  }
+  return bytes == kUnlimited ? 0 : bytes;
+}
+
 uint64_t available_memory(const std::string& root) {
   uint64_t kib = 0;
   std::ifstream meminfo(root + "/proc/meminfo");
   for (std::string word; meminfo >> word;)
     if (word == "MemAvailable:") meminfo >> kib;
-  uint64_t bytes = kib << 10;
-  std::ifstream cgroups(root + "/proc/self/cgroup");
-  for (std::string line; std::getline(cgroups, line);) {
-    if (!line.starts_with("0::/")) continue;
-    std::filesystem::path dir = root + "/sys/fs";
-    for (const auto& name : std::filesystem::path("cgroup") / line.substr(4)) {
-      dir /= name;
-      for (const char* file : {"memory.max", "memory.high"})
-        if (uint64_t limit = 0; std::ifstream(dir / file) >> limit) bytes = std::min(bytes, limit);
-    }
-  }
-  return bytes;
+  const uint64_t limit = cgroup_memory_limit(root);
+  return limit != 0 ? std::min(kib << 10, limit) : kib << 10;
 }
 
 void Prefetcher::check_faults() {

@@ -13,7 +13,10 @@
 
 namespace cantle::store {
 
-// MemAvailable, or the lowest cgroup v2 limit of this process if that is less. `root` is prefixed to /proc and /sys.
+// The lowest memory limit of this process's cgroups, v1 or v2; 0 if there is none. `root` is prefixed to /proc and
+// /sys.
+uint64_t cgroup_memory_limit(const std::string& root = "");
+// MemAvailable, or that limit if it is less.
 uint64_t available_memory(const std::string& root = "");
 
 class Prefetcher {

@@ -1,0 +1,48 @@
+// Divides a server's memory budget, and tells when the server is close to it. See "Memory" in partd(8).
+//
+// No share exceeds the size that it has without a budget. The shares may add up to more than the budget, because they
+// are rarely all full; memory_pressure() covers the rest.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+namespace cantle::proto::admission {
+
+constexpr uint32_t kMemoryMibMin = 128;
+// Gets that wait for the disk are admitted before their size is known, so from this size they are checked again.
+constexpr uint64_t kLargeReplyBytes = uint64_t{16} << 10;
+
+// In bytes. Each is an upper limit for a setting that has its own default.
+struct MemoryPlan {
+  uint64_t budget = 0;  // 0: none
+  uint64_t memtable = UINT64_MAX, record_cache = UINT64_MAX, index_step = UINT64_MAX;
+  uint64_t journal_queue = UINT64_MAX, uncommitted = UINT64_MAX, kept_blocks = UINT64_MAX;
+  uint64_t request_queues = UINT64_MAX, partial_frames = UINT64_MAX, uploads = UINT64_MAX;
+};
+
+constexpr MemoryPlan plan_memory(uint32_t budget_mib) {
+  if (budget_mib == 0) return {};
+  constexpr uint64_t kTwoFrames = uint64_t{16} << 20;  // the largest request and block must still fit
+  const uint64_t budget = uint64_t{budget_mib} << 20;
+  return {.budget = budget,
+          .memtable = budget / 8,
+          .record_cache = budget / 16,
+          .index_step = budget / 128,
+          .journal_queue = std::max(budget / 32, kTwoFrames),
+          .uncommitted = budget / 32,
+          .kept_blocks = budget / 16,
+          .request_queues = budget / 16,
+          .partial_frames = std::max(budget / 16, kTwoFrames),
+          .uploads = budget / 4};
+}
+
+enum class MemoryPressure : uint8_t { none, throttle, refuse };
+
+// `used` excludes the page cache, which the kernel can reclaim but the index cannot do without.
+constexpr MemoryPressure memory_pressure(uint64_t used, uint64_t budget) {
+  if (budget == 0 || used < budget / 8 * 5) return MemoryPressure::none;
+  return used < budget / 4 * 3 ? MemoryPressure::throttle : MemoryPressure::refuse;
+}
+
+}  // namespace cantle::proto::admission
