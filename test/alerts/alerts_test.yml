@@ -82,19 +82,6 @@ tests:
 
   - interval: 1m
     input_series:
-      - {series: 'cantle_conditions{instance="bad",kind="merges-behind"}', values: 1x90}
-      - {series: 'cantle_conditions{instance="good",kind="blocking-reads"}', values: 0x32 1 0x50}
-    alert_rule_test:
-      - alertname: CantleSlowIndex
-        eval_time: 33m
-        exp_alerts:
-          - exp_labels: {kind: merges-behind, instance: bad, severity: warning}
-            exp_annotations:
-              summary: "bad has a slow index: merges-behind"
-              description: Run zkctl status -x for the fix.
-
-  - interval: 1m
-    input_series:
       - {series: 'cantle_conditions{instance="bad",kind="memory-short"}', values: 1x90}
       - {series: 'cantle_conditions{instance="good",kind="memory-short"}', values: 0x32 1 0x50}
     alert_rule_test:
@@ -104,6 +91,19 @@ tests:
           - exp_labels: {kind: memory-short, instance: bad, severity: warning}
             exp_annotations:
               summary: bad slows or refuses requests for lack of memory
+              description: Run zkctl status -x for the fix.
+
+  - interval: 1m
+    input_series:
+      - {series: 'cantle_conditions{instance="bad",kind="merges-behind"}', values: 1x90}
+      - {series: 'cantle_conditions{instance="good",kind="blocking-reads"}', values: 0x32 1 0x50}
+    alert_rule_test:
+      - alertname: CantleSlowIndex
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {kind: merges-behind, instance: bad, severity: warning}
+            exp_annotations:
+              summary: "bad has a slow index: merges-behind"
               description: Run zkctl status -x for the fix.
 
   - interval: 1m
