@@ -35,10 +35,11 @@ void put_heap_in_huge_pages(uint64_t budget) {
   std::free(heap);
 }
 
-// `memory_mib` is 0 without the flag.
-void set_memory_budget(partd::Config& config, uint32_t memory_mib, bool has_overlay_flag) {
+// `flag` is empty, "auto" or a valid number.
+void set_memory_budget(partd::Config& config, const std::string& flag, bool has_overlay_flag) {
   using proto::admission::kMemoryMibMin;
-  if (const uint64_t limit = store::cgroup_memory_limit(); memory_mib == 0 && limit != 0)
+  auto memory_mib = static_cast<uint32_t>(std::strtoul(flag.c_str(), nullptr, 0));
+  if (const uint64_t limit = flag == "auto" ? store::cgroup_memory_limit() : 0; limit != 0)
     memory_mib = static_cast<uint32_t>(std::clamp<uint64_t>(limit >> 20, kMemoryMibMin, kMemoryMibMax));
   if (memory_mib == 0) return;
   config.memory = proto::admission::plan_memory(memory_mib);
@@ -150,9 +151,9 @@ int main(int argc, char** argv) {
   daemon::add_roles_flag(app, config.own.roles_file);
   daemon::add_admin_flags(app, flags);
   add_run_flags(app, config);
-  uint32_t memory_mib = 0;
-  app.add_option("--memory-mib", memory_mib, "Memory budget of the server; default: its cgroup's limit, if any")
-      ->check(CLI::Range(proto::admission::kMemoryMibMin, kMemoryMibMax));
+  std::string memory_mib;
+  app.add_option("--memory-mib", memory_mib, "Memory budget of the server, or auto for its cgroup's limit")
+      ->check(CLI::Range(proto::admission::kMemoryMibMin, kMemoryMibMax) | CLI::IsMember({"auto"}));
   metrics::Flags monitoring;
   metrics::add_flags(app, monitoring, "partd");
   metrics::add_slow_request_flag(app, monitoring);

@@ -146,7 +146,7 @@ measure_budget() {
   local step n=$((records / 5)) pid before flags costs=() restarts=()
   read -ra flags <<<"${LOAD_FLAGS:-}"
   printf 'echo $$ >%q && exec "$@"\n' "${CGROUP:?name a memory cgroup}/cgroup.procs" >"$work/enter"
-  up --servers 1
+  up --servers 1 --partd-arg --memory-mib=auto
   restart_in_cgroup
   zkctl table create t --replication quorum --replicas 1 --keyspace hash >/dev/null
   for step in 1 2 3 4 5; do

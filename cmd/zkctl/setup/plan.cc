@@ -19,6 +19,7 @@ namespace {
 
 constexpr size_t kMetadataHosts = 3;
 constexpr const char* kScaleOutSetting = "zkctl.scale-out = true\n";
+constexpr const char* kScaleOutServer = "memory-mib = \"auto\"\n";
 constexpr const char* kScaleOutGateway = "pipeline-order = \"slot\"\nfull-sweep-interval = \"7d\"\n";
 
 tl::unexpected<base::Error> bad_plan(std::string why) { return base::fail(base::Code::usage, std::move(why)); }
@@ -199,7 +200,7 @@ std::string Plan::host_config(size_t index, std::string existing) const {
                           setting("tls-ca", config_dir + "/ca.pem") + setting("tls-cert", config_dir + "/host.pem") +
                           setting("tls-key", config_dir + "/host.key") + (scale_out ? kScaleOutSetting : "") +
                           (host.metadata ? server_section("mdserver", host, daemon::kPortMdserver) : "") +
-                          server_section("partd", host, daemon::kPortPartd),
+                          server_section("partd", host, daemon::kPortPartd) + (scale_out ? kScaleOutServer : ""),
                       config_dir);
   if (const auto at = text.find(heading); at != std::string::npos)
     replace_line(text, at, heading + units(index) + "\n");

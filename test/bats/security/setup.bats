@@ -86,6 +86,7 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
   done
   assert_equal "$(setting respgate site/hosts/db4/cantle.conf pipeline-order)" slot
   assert_equal "$(setting respgate site/hosts/db4/cantle.conf full-sweep-interval)" 7d
+  assert_equal "$(setting partd site/hosts/db4/cantle.conf memory-mib)" auto
   sed -i /scale-out/d site/plan site/admin.conf site/hosts/*/cantle.conf
   zkctl setup site db5
   run -1 grep -r scale-out site
