@@ -48,18 +48,18 @@ load_keys() {
 }
 
 @test "a gateway's new options work with old servers, and the table options wait for the upgrade" {
-  local create=(zkctl table create --replication quorum --keyspace hash --buckets 4 --replicas 1 --option redis_format=3)
-  "${create[@]}" resp
+  create() { zkctl table create "$@" --replication quorum --keyspace hash --replicas 1 --option redis_format=3; }
+  create resp
   resp_up --timeout 120s --pipeline-order slot --full-sweep-interval 7d
   resp_python resp/pipelines.py replies "$RESP_PID"
-  run ! "${create[@]}" tagged --hash slots
+  run ! create tagged --hash slots
   assert_output --partial 'format 8'
   run ! zkctl table set resp placement copysets
   assert_output --partial 'format 8'
 
   server stop r1 p1 m1
   server start m1 p1 r1
-  "${create[@]}" tagged --hash slots
+  create tagged --hash slots
   partc put tagged '{a}k' v
   run ! old partc get tagged '{a}k' --timeout 2s
   assert_output --partial 'format 8'
