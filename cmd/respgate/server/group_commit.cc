@@ -50,7 +50,7 @@ struct GroupCommit::Group {
   std::vector<size_t> op_of{};                 // for each request of each member
   std::vector<const PlainRequest*> last_of{};  // for each operation, the last request with its key
 
-  bool writes() const { return queue.writes; }
+  bool writes() const { return std::get<bool>(queue); }
   const Table& table() const { return members[0].job.table; }
 
   // One operation per key.

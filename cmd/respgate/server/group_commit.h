@@ -14,6 +14,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <tuple>
 #include <vector>
 
 #include "cmd/respgate/server/logic/group_queue.h"
@@ -46,12 +47,8 @@ class GroupCommit {
     UnitJob job;
     std::vector<PlainRequest> requests;
   };
-  struct QueueId {
-    const client::Client* client = nullptr;  // of a token
-    bool writes = false;
-    model::PartitionId partition{};
-    auto operator<=>(const QueueId&) const = default;
-  };
+  // A token's client, whether the jobs write, and their partition if they name one.
+  using QueueId = std::tuple<const client::Client*, bool, model::PartitionId>;
   struct Queue {
     GroupQueue schedule;
     std::map<uint64_t, Member> waiting;
