@@ -32,9 +32,9 @@ struct Plan {
   std::vector<Host> hosts{};  // removed hosts stay, so that their numbers are never reused
   bool own_ensemble = false;  // `coord` is derived from the hosts
   bool http = false, resp = false;
-  bool scale_out = false;            // set for every new site
   std::vector<std::string> names{};  // further names in every host's certificate
   std::string backup{};              // the address of the host that runs the backup jobs
+  bool scale_out = false;            // set for every new site
 
   bool uses_zookeeper() const { return coord.starts_with("zk://"); }
   std::vector<Host> current_hosts() const;
