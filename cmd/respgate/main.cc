@@ -1,4 +1,6 @@
 // respgate: a stateless gateway that serves one table to Redis clients.
+#include <unistd.h>
+
 #include <CLI/CLI.hpp>
 
 #include "cmd/respgate/server/server.h"
@@ -28,6 +30,7 @@ struct Flags {
   size_t max_buffer_mib = Options().buffered_bytes_max >> 20;
   uint32_t drain_seconds = 30;
   std::string drain_delay = "3s";
+  std::string announce, cluster_listen;
 };
 
 base::Result<base::Duration> duration_flag(const char* name, const std::string& text) {
@@ -44,7 +47,49 @@ base::Result<Options> server_options(const Flags& flags) {
   TRY_ASSIGN(options.sweep_interval, duration_flag("--sweep-interval", flags.sweep_interval));
   TRY_ASSIGN(options.full_sweep_interval, duration_flag("--full-sweep-interval", flags.full_sweep_interval));
   options.order_by_slot = flags.pipeline_order == "slot";
+  for (const auto& name : options.sentinel_names)
+    if (name.empty() || !std::ranges::all_of(name, [](char c) { return c > ' ' && c <= '~'; }))
+      return base::fail(base::Code::usage, "--sentinel-names: '" + base::escape(name) + "' must be one word of ASCII");
+  if (!flags.announce.empty() && !io::is_numeric_host(flags.announce) && !io::parse_address(flags.announce + ":1"))
+    return base::fail(base::Code::usage, "--announce must be a host name or an IP address, without a port");
+  // The file may be meant for other programs, and callers do not need it.
+  if (auto token = daemon::read_token(flags.global))
+    options.own_token = std::move(*token);
+  else
+    base::log(base::Level::warn, "token_not_read", {{"error", token.error().text}});
   return options;
+}
+
+std::string announced_host(const Flags& flags, const io::Address& listener) {
+  if (!flags.announce.empty()) return flags.announce;
+  if (!io::is_wildcard(listener)) return listener.host;
+  std::array<char, 256> name{};
+  ::gethostname(name.data(), name.size() - 1);
+  return name.data();
+}
+
+base::Status listen(const Flags& flags, const std::vector<io::Address>& addresses, const std::shared_ptr<io::Tls>& tls,
+                    Server& server) {
+  auto& state = server.state();
+  io::Address first, cluster;
+  for (const auto& address : addresses) {
+    TRY_ASSIGN(const auto bound, server.connections().listen(address, tls));
+    if (first.port == 0) first = bound;
+    gateway::log_listener(bound, tls.get(), "redis", "resp");
+  }
+  if (!flags.cluster_listen.empty()) {
+    const auto address = io::parse_address(flags.cluster_listen);
+    if (!address || address->kind != io::Address::Kind::tcp)
+      return base::fail(base::Code::usage,
+                        "--cluster-listen must be host:port, not " + base::escape(flags.cluster_listen));
+    TRY_ASSIGN(cluster, server.connections().listen(*address, tls, &Connection::use_cluster_protocol));
+    gateway::log_listener(cluster, tls.get(), "redis-cluster", "resp");
+  }
+  state.tcp_port = first.port;
+  state.tls = tls != nullptr;
+  state.membership.advertise(announced_host(flags, cluster.port != 0 ? cluster : first), first.port, cluster.port,
+                             !flags.announce.empty());
+  return base::ok();
 }
 
 std::set<std::string_view> logged_as_slow() {
@@ -74,6 +119,10 @@ void collect_gateway(const GatewayState& state, metrics::Scrape& scrape) {
   scrape.add("cantle_gateway_predictions_total", state.executor.resources.predictor.right_runs);
   scrape.add("cantle_gateway_mispredictions_total", state.executor.resources.predictor.wrong_runs);
   scrape.add("cantle_redis_refusals_total", state.refusals.total);
+  const auto primary = sentinel_gateways(state.membership.live());
+  scrape.add("cantle_gateway_peers", state.membership.live().size() - 1);
+  scrape.add("cantle_gateway_primary", size_t{!primary.empty() && primary[0].id == state.membership.self().id});
+  scrape.add("cantle_gateway_tracked_keys", state.tracker.keys());
   state.sweeper.collect(scrape);
 }
 
@@ -107,7 +156,11 @@ base::Result<int> serve(const Flags& flags) {
   daemon::Life about;
   about.name = "respgate";
   about.drain = [&](std::function<void()> done) {
-    server.state().readiness.shut_down(drain_delay, [&, done = std::move(done)] { connections.drain(done); });
+    const auto drain = [&, done = std::move(done), pending = std::make_shared<int>(2)] {
+      if (--*pending == 0) connections.drain(done);
+    };
+    server.state().membership.leave(drain);
+    server.state().readiness.shut_down(drain_delay, drain);
   };
   about.reload = [&]() -> base::Status {
     TRY(reload(flags, tls.get()));
@@ -117,11 +170,7 @@ base::Result<int> serve(const Flags& flags) {
   about.status = [&] { return std::to_string(connections.size()) + " connections"; };
   about.drain_limit = std::chrono::seconds(flags.drain_seconds);
   daemon::Supervisor life(loop, std::move(about));
-  for (const auto& address : addresses) {
-    TRY_ASSIGN(const auto bound, connections.listen(address, tls));
-    if (server.state().tcp_port == 0) server.state().tcp_port = bound.port;
-    gateway::log_listener(bound, tls.get(), "redis", "resp");
-  }
+  TRY(listen(flags, addresses, tls, server));
   gateway::ExpiryReporter expiry(loop, cluster.discovery, "respgate " + flags.listen.front(), "--resp-cert",
                                  flags.certificate.cert.empty() ? nullptr : tls.get());
   life.ready();
@@ -139,6 +188,11 @@ void add_gateway_flags(CLI::App& app, Flags& f) {
   setting("--table", f.options.table, "Quorum hash table to serve");
   list("--listen", f.listen,
        "Comma-separated addresses to listen on: host:port or unix:path (default: 127.0.0.1:6379)");
+  setting("--cluster-listen", f.cluster_listen, "Address for Redis Cluster clients: host:port (default: none)");
+  setting("--announce", f.announce, "Host name or IP address that Sentinel and Cluster clients are sent to");
+  list("--sentinel-names", f.options.sentinel_names,
+       "Comma-separated service names of Sentinel clients (default: mymaster)");
+  app.add_flag("--open-discovery", f.options.open_discovery, "Answer Sentinel queries without a token");
   list("--endpoints", f.endpoints, "Comma-separated partd addresses to use instead of the coordination service");
   setting("--resp-cert", f.certificate.cert, "PEM certificate chain for client connections (default: --tls-cert)");
   setting("--resp-key", f.certificate.key, "PEM private key of --resp-cert");
@@ -214,7 +268,6 @@ int main(int argc, char** argv) {
   CLI::App app("Serve a table of a cantle cluster to Redis clients.");
   Flags flags;
   daemon::add_global_flags(app, flags.global);
-  app.get_option("--token-file")->group("");  // tolerated in the configuration and environment that programs share
   add_gateway_flags(app, flags);
   metrics::add_flags(app, flags.monitoring, "respgate");
   metrics::add_slow_request_flag(app, flags.monitoring);
@@ -239,8 +292,7 @@ int main(int argc, char** argv) {
         copy.timeout = flags.timeout;
       return (importing ? transfer::run_import : transfer::run_export)(flags.global, copy);
     }
-    if (source("--token-file") == daemon::Source::command_line)
-      return base::fail(base::Code::usage, "respgate has no token of its own; remove --token-file and send AUTH TOKEN");
+    if (source("--token-file") == daemon::Source::command_line) TRY(daemon::read_token(flags.global));
     if (source("--endpoints") < source("--coord")) flags.endpoints.clear();
     return serve(flags);
   });

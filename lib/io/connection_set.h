@@ -44,9 +44,14 @@ class ConnectionSet {
     };
   }
 
-  // Returns the address with its actual port. A null `tls` means plaintext.
-  base::Result<Address> listen(const Address& address, std::shared_ptr<Tls> tls) {
-    auto listener = std::make_unique<Listener>(loop_, [this](auto conn) { accept(std::move(conn)); });
+  // Returns the address with its actual port. A null `tls` means plaintext. `prepare` is called for each new
+  // connection.
+  base::Result<Address> listen(const Address& address, std::shared_ptr<Tls> tls,
+                               std::function<void(Connection&)> prepare = {}) {
+    auto listener = std::make_unique<Listener>(loop_, [this, prepare](auto conn) {
+      auto& accepted = accept(std::move(conn));
+      if (prepare) prepare(accepted);
+    });
     listener->set_tls(std::move(tls));
     listener->set_room([this] { return connections_.size() < limit_ + kRefusedMax; });
     TRY(listener->listen(address));
@@ -67,12 +72,12 @@ class ConnectionSet {
   static constexpr base::Duration kTick = std::chrono::milliseconds(250);
   static constexpr size_t kRefusedMax = 64;  // connections over the limit that get an error; further ones are closed
 
-  void accept(std::unique_ptr<Conn> conn) {
+  Connection& accept(std::unique_ptr<Conn> conn) {
     if (connections_.empty()) timer_.start(kTick, kTick);
     const auto id = next_id_++;
     const bool refuse = connections_.size() >= limit_;
     const auto closed = [this, id] { remove(id); };
-    connections_.emplace(id, factory_(std::move(conn), closed, refuse));
+    return *connections_.emplace(id, factory_(std::move(conn), closed, refuse)).first->second;
   }
 
   void remove(uint64_t id) {

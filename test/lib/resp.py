@@ -1,4 +1,5 @@
 """A minimal RESP client that keeps each reply's wire type."""
+import random
 import socket
 from urllib.parse import urlsplit
 
@@ -9,10 +10,13 @@ def encode(args):
 
 
 class Connection:
-    """A reply is (type character, content). Content is bytes, a list of replies, or None."""
+    """A reply is (type character, content). Content is bytes, a list of replies, or None.
+
+    Of several URLs, separated by commas, it uses a random one.
+    """
 
     def __init__(self, url):
-        parts = urlsplit(url)
+        parts = urlsplit(random.choice(url.split(",")))
         self.socket = socket.socket(socket.AF_UNIX if parts.scheme == "unix" else socket.AF_INET)
         self.socket.settimeout(240)
         self.socket.connect(parts.path if parts.scheme == "unix" else (parts.hostname, parts.port))

@@ -5,7 +5,10 @@
 #include <set>
 
 #include "cmd/respgate/commands/dispatch.h"
-#include "cmd/respgate/server/caller.h"
+#include "cmd/respgate/commands/tracking.h"
+#include "cmd/respgate/server/access.h"
+#include "cmd/respgate/server/prerequisites.h"
+#include "cmd/respgate/shared/records.h"
 #include "lib/io/loop.h"
 
 namespace cantle::respgate {
@@ -51,6 +54,8 @@ std::string describe_client(const Caller& peer) {
   if (peer.subscribed()) flags += 'P';
   if (peer.multi) flags += 'x';
   if (peer.ticket != 0) flags += 'b';
+  if (peer.tracking) flags += 't';
+  if (peer.tracking && peer.tracking->broadcast) flags += 'B';
   if (peer.quit) flags += 'c';
   if (peer.peer.starts_with("unix:")) flags += 'U';
   const auto number = [](const char* field, auto value) { return field + std::to_string(value); };
@@ -68,6 +73,44 @@ std::string describe_client(const Caller& peer) {
          number(" tot-mem=", peer.link.input_bytes() + queued + peer.link.output_bytes()) +
          " cmd=" + std::string(peer.last_command) + " user=default" + number(" resp=", peer.resp3 ? 3 : 2) +
          " lib-name=" + peer.library + " lib-ver=" + peer.library_version + "\n";
+}
+
+// A named client, as other gateways list it.
+struct ListedClient {
+  uint64_t id = 0;
+  std::string principal{}, address{}, name{};
+  bool subscribed = false;
+  base::WallMs connected_ms = 0;
+  CANTLE_FIELDS(id, principal, address, name, subscribed, connected_ms)
+};
+
+std::string describe_listed(const ListedClient& client, base::WallMs now) {
+  return "id=" + std::to_string(client.id) + " addr=" + client.address + " name=" + client.name +
+         " age=" + std::to_string((now - std::min(now, client.connected_ms)) / 1000) +
+         " flags=" + (client.subscribed ? "P" : "N") + " user=default\n";
+}
+
+std::string list_other_gateways(const Caller& caller, const ClientFilter& filter) {
+  std::map<uint64_t, std::string> lines;
+  for (const auto& entry : caller.remote_clients) {
+    const auto client = decode_shared<ListedClient>(entry);
+    if ((caller.is_operator || client.principal == caller.table->principal()) &&
+        (filter.ids.empty() || filter.ids.contains(client.id)) &&
+        (!filter.type || filter.type == (client.subscribed ? "pubsub" : "normal")))
+      lines[client.id] = describe_listed(client, caller.gateway.loop.wall_ms());
+  }
+  std::string text;
+  for (const auto& line : lines) text += line.second;
+  return text;
+}
+
+// CLIENT LIST shows such a client, so "not found" would mislead.
+base::Status check_own_client(const Caller& caller, uint64_t id) {
+  for (const auto& entry : caller.remote_clients)
+    if (const auto client = decode_shared<ListedClient>(entry);
+        client.id == id && (caller.is_operator || client.principal == caller.table->principal()))
+      return refuse("client " + std::to_string(id) + " is connected to another gateway; send the command there");
+  return base::ok();
 }
 
 Outcome client_info(Caller& caller, const Args&) {
@@ -91,6 +134,7 @@ Outcome client_list(Caller& caller, const Args& args) {
     out.text += describe_client(*caller.gateway.clients.at(id));
     if (out.oversized()) return refuse("the reply is larger than 64 MiB; select clients with TYPE or ID");
   }
+  out.text += list_other_gateways(caller, filter);
   return out;
 }
 
@@ -120,6 +164,7 @@ base::Result<ClientFilter> kill_filter(const Args& args) {
 
 Outcome client_kill(Caller& caller, const Args& args) {
   TRY_ASSIGN(const auto filter, kill_filter(args));
+  for (const auto id : filter.ids) TRY(check_own_client(caller, id));
   const auto ids = find_clients(caller, filter);
   for (const auto id : ids) {
     if (id == caller.id)
@@ -136,6 +181,7 @@ Outcome client_unblock(Caller& caller, const Args& args) {
   const bool with_error = args.size() == 4 && !is_word(args[3], "timeout");
   if (with_error && !is_word(args[3], "error")) return refuse("CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
   TRY_ASSIGN(const auto id, integer_arg(args[2]));
+  TRY(check_own_client(caller, static_cast<uint64_t>(id)));
   const auto ids = find_clients(caller, {.ids = {static_cast<uint64_t>(id)}});
   const auto ticket = ids.empty() ? 0 : caller.gateway.clients.at(ids[0])->ticket;
   if (ticket != 0)
@@ -159,14 +205,20 @@ Outcome client_setinfo(Caller& caller, const Args& args) {
 }
 
 Outcome client_id(Caller& caller, const Args&) { return Reply::integer(caller.id); }
-Outcome client_setname(Caller& caller, const Args& args) { return set_label(caller.name, args[2]); }
+Outcome client_setname(Caller& caller, const Args& args) {
+  TRY(set_label(caller.name, args[2]));
+  caller.announce();
+  return Reply::ok();
+}
 Outcome client_getname(Caller& caller, const Args&) {
   return Reply::bulk_or_null(caller.name.empty() ? nullptr : &caller.name);
 }
 
 Outcome client_command(Caller& caller, const Args& args) {
   static constexpr SubcommandRow<LocalHandler> kRows[] = {
+      {"CACHING YES|NO", 3, client_caching},
       {"GETNAME", 2, client_getname},
+      {"GETREDIR", 2, client_getredir},
       {"ID", 2, client_id},
       {"INFO", 2, client_info},
       {"KILL address | [ID id] [ADDR address] [TYPE type] [USER default] [SKIPME YES|NO]", -3, client_kill},
@@ -174,9 +226,13 @@ Outcome client_command(Caller& caller, const Args& args) {
       {"REPLY ON|OFF|SKIP", 3, client_reply},
       {"SETINFO LIB-NAME|LIB-VER value", 4, client_setinfo},
       {"SETNAME name", 3, client_setname},
+      {"TRACKING ON|OFF [REDIRECT id] [BCAST] [PREFIX prefix ...] [OPTIN|OPTOUT] [NOLOOP]", -3, client_tracking},
+      {"TRACKINGINFO", 2, client_trackinginfo},
       {"UNBLOCK id [TIMEOUT|ERROR]", -3, client_unblock},
   };
-  return dispatch_subcommand(kRows, args, caller, args);
+  auto outcome = dispatch_subcommand(kRows, args, caller, args);
+  caller.remote_clients = {};
+  return outcome;
 }
 
 }  // namespace
@@ -187,6 +243,26 @@ Outcome set_label(std::string& label, const std::string& text) {
   if (text.size() > kClientNameMax) return refuse("Client names are limited to 1024 bytes.");
   label = text;
   return Reply::ok();
+}
+
+std::string census_entry(const Caller& caller) {
+  if (caller.name.empty() || !caller.table || !caller.gateway.clients.contains(caller.id)) return {};
+  return wire::encode(ListedClient{caller.id, caller.table->principal(), client_address(caller), caller.name,
+                                   caller.subscribed(), caller.connected_ms});
+}
+
+// Without an answer, the list has only this gateway's clients.
+void read_remote_clients(const CallerPtr& caller, const std::function<void()>& done) {
+  if (caller->cluster) return done();
+  auto& gateway = caller->gateway;
+  const auto read = [caller, self = gateway.membership.self().id](View& view) {
+    caller->remote_clients.clear();
+    for (const auto& entry : RemoteCensus(view.workspace, self).all(kClientItem))
+      caller->remote_clients.push_back(entry.first);
+    return Reply::ok();
+  };
+  const auto table = caller->table->with_timeout(report_timeout(*caller->table));
+  transact_shared(gateway.executor, table, read, [done](const Outcome&) { done(); });
 }
 
 Commands client_commands() { return {{"client", -2, 0, kNoKeys, client_command}}; }

@@ -1,4 +1,5 @@
 #include "cmd/respgate/commands/command.h"
+#include "cmd/respgate/changes/keyspace_events.h"
 
 #include <algorithm>
 #include <unordered_map>
@@ -7,6 +8,29 @@
 #include "cmd/respgate/txn/prefetch.h"
 
 namespace cantle::respgate {
+
+namespace {
+
+// Runs the handler, and reports its keys to keyspace notifications and client tracking.
+Outcome run_observed(const Call& call, const Command::Positions& positions) {
+  auto& view = call.view;
+  auto& log = view.workspace.write_log;
+  log.emplace();
+  auto outcome = std::get<DataHandler>(call.command.handler)(call);
+  const auto written = std::exchange(log, std::nullopt).value_or(std::vector<WrittenKey>());
+  if (!written.empty() && !view.event_classes.empty()) publish_events(call, written);
+  if (view.accesses == nullptr) return outcome;
+  const auto note = [&](uint8_t db, const std::string& name, bool wrote) {
+    view.charge(sizeof(KeyAccess) + 2 * name.size());
+    view.accesses->push_back({locate_key(view.workspace.format, db, name), name, wrote});
+  };
+  for (const auto& key : written) note(key.db, key.name, true);
+  if (call.command.has(Command::read))
+    for (const auto at : positions) note(view.db, call.args[at], false);
+  return outcome;
+}
+
+}  // namespace
 
 Command::Positions Command::key_positions(const Args& args) const {
   Positions positions;
@@ -27,7 +51,8 @@ std::span<const Command> all_commands() {
                               server_commands,   keyspace_commands,    bit_commands,          lcs_commands,
                               sort_commands,     stream_commands,      stream_group_commands, stream_info_commands,
                               geo_commands,      hyperloglog_commands, dump_commands,         function_commands,
-                              pubsub_commands,   client_commands,      info_commands,         introspection_commands})
+                              pubsub_commands,   client_commands,      info_commands,         introspection_commands,
+                              sentinel_commands, cluster_commands})
       for (const auto& command : family()) all.push_back(command);
     return all;
   }();
@@ -53,7 +78,9 @@ Outcome run_handler(const Call& call) {
     prefetch.run();
   }
   const auto write_uses = call.view.workspace.write_uses;
-  auto outcome = std::get<DataHandler>(command.handler)(call);
+  const bool observed =
+      !command.has(Command::script) && (!call.view.event_classes.empty() || call.view.accesses != nullptr);
+  auto outcome = observed ? run_observed(call, positions) : std::get<DataHandler>(command.handler)(call);
   if (call.view.workspace.write_uses != write_uses && (command.has(Command::write) || command.name == "function")) {
     const bool found = outcome && outcome->kind > Reply::Kind::null_array &&
                        (outcome->kind != Reply::Kind::integer || outcome->number != 0);

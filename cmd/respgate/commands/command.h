@@ -53,6 +53,7 @@ struct Command {
     keyspace = 512,    // scans the table
     no_script = 1024,  // not allowed in scripts
     pubsub = 2048,
+    internal = 4096,  // the gateway's own work on shared records
   };
   struct Keys {
     int first = 0, last = 0, step = 0;                   // a negative `last` counts from the end
@@ -117,5 +118,7 @@ Commands pubsub_commands();
 Commands client_commands();
 Commands info_commands();
 Commands introspection_commands();
+Commands sentinel_commands();
+Commands cluster_commands();
 
 }  // namespace cantle::respgate

@@ -35,6 +35,9 @@ Outcome reset(Caller& caller, const Args&) {
   caller.token.clear();
   caller.token_id.reset();
   caller.gateway.broker.leave(caller.id);
+  caller.gateway.expiry_events.remove(caller.id);
+  caller.stop_tracking();
+  caller.announce();
   caller.db = caller.replies_to_skip = 0;
   caller.resp3 = caller.muted = false;
   return Reply::status("RESET");
@@ -84,8 +87,8 @@ Reply hello_reply(const Caller& caller) {
   const auto text = Reply::bulk;
   return Reply::map({text("server"), text("redis"), text("version"), text(kRedisVersion), text("proto"),
                      Reply::integer(caller.resp3 ? 3 : 2), text("id"), Reply::integer(caller.id), text("mode"),
-                     text("standalone"), text("role"), text(caller.gateway.standby ? "replica" : "master"),
-                     text("modules"), Reply::array()});
+                     text(caller.cluster ? "cluster" : "standalone"), text("role"),
+                     text(caller.gateway.standby ? "replica" : "master"), text("modules"), Reply::array()});
 }
 
 void hello(const std::shared_ptr<Caller>& caller, const Args& args, const Respond& done) {
@@ -95,6 +98,7 @@ void hello(const std::shared_ptr<Caller>& caller, const Args& args, const Respon
     if (!admitted) return done(admitted);
     caller->resp3 = greeting.resp3.value_or(caller->resp3);
     caller->name = greeting.name.value_or(caller->name);
+    caller->announce();
     const auto answer = [caller, done] { done(hello_reply(*caller)); };
     const auto checked = caller->gateway.standby_checked;
     checked && caller->gateway.loop.now() - *checked < kGreetingRoleAge ? answer() : refresh_access(caller, answer);

@@ -39,6 +39,7 @@ struct InfoText {
     text(name + "_human", (unit == 0 ? std::to_string(value) : two_decimals(scaled)) + "BKMGTPE"[unit]);
   }
 
+  const Caller& caller;
   std::string out{};
 };
 
@@ -52,7 +53,7 @@ base::WallMs to_server_time(const GatewayState& state, base::WallMs local_ms) {
 
 void server_section(const GatewayState& state, InfoText& info) {
   info.text("redis_version", kRedisVersion);
-  info.text("redis_mode", "standalone");
+  info.text("redis_mode", info.caller.cluster ? "cluster" : "standalone");
   info.text("server_name", "respgate");
   info.text("cantle_version", CANTLE_VERSION);
   if (utsname host{}; ::uname(&host) == 0)
@@ -60,7 +61,7 @@ void server_section(const GatewayState& state, InfoText& info) {
   info.number("arch_bits", 8 * sizeof(void*));
   info.number("process_id", ::getpid());
   info.text("run_id", state.run_id);
-  info.number("tcp_port", state.tcp_port);
+  info.number("tcp_port", info.caller.port());
   info.number("server_time_usec", to_server_time(state, state.loop.wall_ms()) * 1000);
   const auto uptime = state.loop.now() - state.started;
   info.number("uptime_in_seconds", uptime / std::chrono::seconds(1));
@@ -113,6 +114,7 @@ void stats_section(const GatewayState& state, InfoText& info) {
   info.number("pubsub_channels", state.broker.subscriptions.index(Subscriptions::channel).size());
   info.number("pubsub_patterns", state.broker.subscriptions.index(Subscriptions::pattern).size());
   info.number("pubsubshard_channels", state.broker.subscriptions.index(Subscriptions::shard).size());
+  info.number("tracking_total_keys", state.tracker.keys());
   uint64_t errors = 0;
   for (const auto& entry : stats.errors) errors += entry.second;
   info.number("total_error_replies", errors);
@@ -152,7 +154,7 @@ void errors_section(const GatewayState& state, InfoText& info) {
     info.text("errorstat_" + std::string(code), "count=" + std::to_string(count));
 }
 
-void cluster_section(const GatewayState&, InfoText& info) { info.number("cluster_enabled", 0); }
+void cluster_section(const GatewayState&, InfoText& info) { info.number("cluster_enabled", int{info.caller.cluster}); }
 
 void keyspace_section(const GatewayState& state, InfoText& info) {
   for (const auto& [db, counts] : state.key_counter.sample().counts(to_server_time(state, state.loop.wall_ms())))
@@ -169,7 +171,7 @@ Outcome info_command(Caller& caller, const Args& args) {
       {"CPU", cpu_section},           {"Commandstats", commands_section},
       {"Errorstats", errors_section}, {"Cluster", cluster_section},
       {"Keyspace", keyspace_section}};
-  InfoText info;
+  InfoText info{caller};
   for (const auto& [name, fill] : kSections) {
     if (!wants_info_section(args, lower(name))) continue;
     info.out.append(info.out.empty() ? "# " : "\r\n# ").append(name).append("\r\n");

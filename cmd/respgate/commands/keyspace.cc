@@ -12,6 +12,22 @@ namespace {
 // SCAN returns fewer keys than requested once it has read this many records.
 constexpr size_t kScanEffort = 20'000;
 
+KeyScan::Options scan_of(const View& view, uint8_t db, uint32_t from_hash = 0, uint32_t page_records = 1000) {
+  return {db, !view.standalone, from_hash, page_records, false, view.standalone ? view.slots : nullptr};
+}
+
+// A script that has just changed a matching key will probably change the next ones too.
+void prefetch_matches(View& view, const std::string& pattern) {
+  auto& run = view.workspace;
+  if (!run.scans().take_new_page() || run.written_keys.empty()) return;
+  if (!glob_matches(pattern, run.slots.at(*run.written_keys.back()).name)) return;
+  std::vector<KeyRead> keys;
+  for (const auto& record : run.scans().records())
+    if (const auto named = database_of(record.key) == view.db ? split_record(record.key, "") : std::nullopt)
+      if (glob_matches(pattern, named->name)) keys.push_back({record.key, false});
+  run.prefetch(std::move(keys));
+}
+
 // The cursor is the hash of the next key. A reply never ends between two keys with the same hash.
 Outcome scan_keyspace(const Call& call) {
   auto& view = call.view;
@@ -20,9 +36,14 @@ Outcome scan_keyspace(const Call& call) {
   TRY_ASSIGN(const auto options, scan_options(call.args, 2));
   const auto count = static_cast<uint32_t>(std::min<int64_t>(options.count, model::kScanRecordsMax - 1));
   auto hash = static_cast<uint32_t>(*cursor);
-  KeyScan keys(view.workspace, {view.db, !view.standalone, hash, count + 1, options.type.has_value()});
+  auto scan = scan_of(view, view.db, hash, count + 1);
+  scan.with_types = options.type.has_value();
+  KeyScan keys(view.workspace, scan);
   auto found = Reply::array();
-  const auto finish = [&](uint32_t next) { return Reply::array({Reply::bulk(std::to_string(next)), found}); };
+  const auto finish = [&](uint32_t next) {
+    if (!view.standalone) prefetch_matches(view, options.pattern);
+    return Reply::array({Reply::bulk(std::to_string(next)), found});
+  };
   for (size_t seen = 0, effort = view.workspace.scanned + kScanEffort; !keys.at_end();) {
     if (view.workspace.scanned >= effort && keys.next_hash() > hash) return finish(keys.next_hash());
     for (auto& key : keys.next_page()) {
@@ -39,7 +60,7 @@ Outcome scan_keyspace(const Call& call) {
 Outcome matching_keys(const Call& call) {
   TRY(check_pattern(call.args[1]));
   auto found = Reply::array();
-  for (KeyScan keys(call.view.workspace, {call.view.db, !call.view.standalone}); !keys.at_end();)
+  for (KeyScan keys(call.view.workspace, scan_of(call.view, call.view.db)); !keys.at_end();)
     for (auto& key : keys.next_page()) {
       call.view.check_time();
       if (glob_matches(call.args[1], key.name) && !found.add(Reply::bulk(std::move(key.name))))
@@ -50,14 +71,14 @@ Outcome matching_keys(const Call& call) {
 
 Outcome dbsize(const Call& call) {
   size_t count = 0;
-  KeyScan keys(call.view.workspace, {call.view.db, !call.view.standalone, 0, model::kScanRecordsMax});
+  KeyScan keys(call.view.workspace, scan_of(call.view, call.view.db, 0, model::kScanRecordsMax));
   while (!keys.at_end()) count += keys.next_page().size();
   return Reply::integer(count);
 }
 
 Outcome randomkey(const Call& call) {
   for (const auto hash : {static_cast<uint32_t>(call.view.random.u64()), 0U})
-    for (KeyScan keys(call.view.workspace, {call.view.db, !call.view.standalone, hash, 1}); !keys.at_end();)
+    for (KeyScan keys(call.view.workspace, scan_of(call.view, call.view.db, hash, 1)); !keys.at_end();)
       if (const auto page = keys.next_page(); !page.empty()) return Reply::bulk(page[0].name);
   return Reply::null();
 }
@@ -65,8 +86,9 @@ Outcome randomkey(const Call& call) {
 Outcome flush_keys(const Call& call) {
   if (!is_flush_mode(std::span(call.args).subspan(1))) return syntax_error();
   auto& workspace = call.view.workspace;
-  const auto db = call.command.name == "flushdb" ? std::optional(call.view.db) : std::nullopt;
-  for (KeyScan keys(workspace, {db, !call.view.standalone}); !keys.at_end();) {
+  auto scan = scan_of(call.view, call.view.db);
+  if (call.command.name == "flushall") scan.db.reset();
+  for (KeyScan keys(workspace, scan); !keys.at_end();) {
     std::vector<model::BatchOp> deletes;
     for (auto& key : keys.next_page()) {
       if (call.view.standalone)

@@ -1,6 +1,9 @@
 // Publish/subscribe.
+#include "cmd/respgate/changes/keyspace_events.h"
 #include "cmd/respgate/commands/dispatch.h"
 #include "cmd/respgate/server/prerequisites.h"
+#include "cmd/respgate/txn/workspace.h"
+#include "lib/base/log.h"
 
 namespace cantle::respgate {
 
@@ -13,11 +16,24 @@ const Subscriptions& subscriptions_of(const Call& call) {
   return call.view.subscriptions != nullptr ? *call.view.subscriptions : none;
 }
 
+RemoteCensus& other_gateways(const Call& call) {
+  auto& census = call.view.workspace.censuses[call.view.gateway];
+  if (!census) census = std::make_shared<RemoteCensus>(call.view.workspace, call.view.gateway);
+  return *census;
+}
+
+// The names with subscribers on any gateway.
+RemoteCensus::Counts subscribed_names(const Call& call, ChannelKind kind) {
+  auto names = other_gateways(call).all(kind);
+  for (const auto& entry : subscriptions_of(call).index(kind)) names[entry.first] += entry.second.size();
+  return names;
+}
+
 Outcome publish_message(const Call& call) {
   TRY(check_channel(call.args[1]));
   const Message message{call.args[1], call.args[2], call.command.name == "spublish"};
   TRY(call.view.publish(message));
-  size_t receivers = 0;
+  size_t receivers = other_gateways(call).receivers(message);
   for (const auto& match : subscriptions_of(call).matches(message)) receivers += match.clients.size();
   return Reply::integer(receivers);
 }
@@ -35,6 +51,7 @@ void confirm_subscription(Caller& caller, ChannelKind kind, const Args& args, co
 
 Outcome add_subscriptions(Caller& caller, ChannelKind kind, const Args& args) {
   auto& subscriptions = caller.gateway.broker.subscriptions;
+  if (!caller.gateway.clients.contains(caller.id)) return Reply{.kind = Reply::Kind::sequence};  // it has closed
   const auto names = std::span(args).subspan(1);
   const auto same_principal = [&](uint64_t id) {
     const auto other = caller.gateway.clients.find(id);
@@ -45,18 +62,41 @@ Outcome add_subscriptions(Caller& caller, ChannelKind kind, const Args& args) {
   TRY(subscriptions.check(caller.id, kind, names, same_principal));
   for (const auto& name : names) {
     subscriptions.add(caller.id, kind, name);
+    caller.announce();
     confirm_subscription(caller, kind, args, &name);
   }
   return Reply{.kind = Reply::Kind::sequence};
 }
 
+// Prepares for subscriptions that may get keyspace notifications. The error is a reply.
+void expect_events(const CallerPtr& caller, ChannelKind kind, const Args& args,
+                   const client::Done<base::Nothing>& done) {
+  const auto names = std::span(args).subspan(1);
+  const auto matches = [kind](const auto& name) { return may_receive_events(name, kind == Subscriptions::pattern); };
+  if (kind == Subscriptions::shard || std::ranges::none_of(names, matches)) return done(base::ok());
+  const bool by_name = std::ranges::any_of(names, [](const auto& name) { return name.starts_with("__key"); });
+  caller->gateway.settings.refresh(*caller->table, [caller, by_name, done] {
+    auto& gateway = caller->gateway;
+    if (by_name && gateway.executor.event_classes.empty() && gateway.events_off_log.open(gateway.loop.now()))
+      base::log(base::Level::warn, "keyspace_events_off",
+                {{"peer", caller->peer}, {"hint", "a client waits for them; use CONFIG SET notify-keyspace-events"}});
+    gateway.expiry_events.add(*caller, done);
+  });
+}
+
 template <ChannelKind kKind>
 void subscribe(const CallerPtr& caller, const Args& args, const Respond& done) {
+  if (!caller->table) return done(add_subscriptions(*caller, kKind, args));  // Sentinel events come from the gateway
   refresh_format(caller, [=] {
     if (const auto upgraded = caller->table->require_upgrade("publish/subscribe"); !upgraded)
       return done(base::fail(upgraded.error()));
     caller->gateway.broker.join(caller->id, caller->link, *caller->table, [=](const base::Status& joined) {
-      done(joined ? add_subscriptions(*caller, kKind, args) : base::fail(resp_error(joined.error(), false)));
+      if (!joined) return done(base::fail(resp_error(joined.error(), false)));
+      expect_events(caller, kKind, args, [=](const base::Status& ready) {
+        // The watch of the messages may have failed meanwhile.
+        if (ready && !caller->gateway.broker.has_joined(caller->id)) return subscribe<kKind>(caller, args, done);
+        done(ready ? add_subscriptions(*caller, kKind, args) : base::fail(ready.error()));
+      });
     });
   });
 }
@@ -69,8 +109,10 @@ void unsubscribe(const CallerPtr& caller, const Args& args, const Respond& done)
   if (names.empty()) confirm_subscription(*caller, kKind, args, nullptr);
   for (const auto& name : names) {
     subscriptions.remove(caller->id, kKind, name);
+    caller->announce();
     confirm_subscription(*caller, kKind, args, &name);
   }
+  if (!caller->subscribed()) caller->gateway.expiry_events.remove(caller->id);
   done(Reply{.kind = Reply::Kind::sequence});
 }
 
@@ -79,7 +121,7 @@ Outcome list_channels(const Call& call) {
   if (call.args.size() > 3) return arity_error("pubsub|" + lower(call.args[1]));
   TRY(check_pattern(call.args.back()));
   auto out = Reply::array();
-  for (const auto& entry : subscriptions_of(call).index(kKind))
+  for (const auto& entry : subscribed_names(call, kKind))
     if (call.args.size() == 2 || glob_matches(call.args[2], entry.first)) out.add(Reply::bulk(entry.first));
   return out;
 }
@@ -88,13 +130,15 @@ template <ChannelKind kKind>
 Outcome count_subscribers(const Call& call) {
   const auto& index = subscriptions_of(call).index(kKind);
   auto out = Reply::array();
-  for (const auto& name : std::span(call.args).subspan(2))
-    out.add_pair(Reply::bulk(name), Reply::integer(index.contains(name) ? index.at(name).size() : 0), false);
+  for (const auto& name : std::span(call.args).subspan(2)) {
+    const size_t remote = other_gateways(call).count(kKind, name);
+    out.add_pair(Reply::bulk(name), Reply::integer(remote + (index.contains(name) ? index.at(name).size() : 0)), false);
+  }
   return out;
 }
 
 Outcome count_patterns(const Call& call) {
-  return Reply::integer(subscriptions_of(call).index(Subscriptions::pattern).size());
+  return Reply::integer(subscribed_names(call, Subscriptions::pattern).size());
 }
 
 Outcome pubsub_command(const Call& call) {

@@ -1,4 +1,5 @@
 // EVAL, SCRIPT, FCALL and FUNCTION.
+#include "cmd/respgate/shared/scripts.h"
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/commands/dispatch.h"
 #include "cmd/respgate/rdb/payload.h"
@@ -21,6 +22,7 @@ Outcome eval(const Call& call) {
 
 Outcome script_load(Caller& caller, const Args& args) {
   TRY_ASSIGN(const auto compiled, caller.gateway.scripts.add(args[2], caller.table->principal()));
+  share_script(caller, args[2], true);
   return Reply::bulk(compiled->digest);
 }
 
@@ -35,6 +37,7 @@ Outcome script_flush(Caller& caller, const Args& args) {
   if (!is_flush_mode(std::span(args).subspan(2))) return refuse("SCRIPT FLUSH only support SYNC|ASYNC option");
   auto& scripts = caller.gateway.scripts;
   caller.is_operator ? scripts.clear() : scripts.release(caller.table->principal());
+  flush_shared_scripts(caller);
   return Reply::ok();
 }
 

@@ -1,8 +1,10 @@
 // Settings, replication and other small server commands.
 #include <algorithm>
 
+#include "cmd/respgate/changes/keyspace_events.h"
 #include "cmd/respgate/commands/dispatch.h"
-#include "cmd/respgate/server/caller.h"
+#include "cmd/respgate/server/prerequisites.h"
+#include "cmd/respgate/shared/records.h"
 #include "cmd/respgate/txn/workspace.h"
 
 namespace cantle::respgate {
@@ -16,14 +18,14 @@ Outcome config_get(Caller& caller, const Args& args) {
   const std::pair<std::string, std::string> settings[] = {
       {"appendfsync", "always"},
       {"appendonly", "yes"},
-      {"cluster-enabled", "no"},
+      {"cluster-enabled", caller.cluster ? "yes" : "no"},
       {"databases", std::to_string(caller.table->upgraded() ? kDatabases : 1)},
       {"maxclients", std::to_string(state.options.connections_max)},
       {"maxmemory", "0"},
       {"maxmemory-clients", std::to_string(state.options.buffered_bytes_max)},
       {"maxmemory-policy", "noeviction"},
-      {"notify-keyspace-events", ""},
-      {"port", std::to_string(state.tcp_port)},
+      {"notify-keyspace-events", state.settings.current().keyspace_events},
+      {"port", std::to_string(caller.port())},
       {"proto-max-bulk-len", std::to_string(kRequestBytesMax)},
       {"replica-read-only", "yes"},
       {"save", ""},
@@ -38,6 +40,33 @@ Outcome config_get(Caller& caller, const Args& args) {
   return out;
 }
 
+// It answers when no gateway can still be using the previous value.
+void store_event_classes(const CallerPtr& caller, const std::string& classes, const Respond& done) {
+  const auto store = [classes](View& view) {
+    auto settings = decode_shared<Settings>(view.internal(kSettingsRecord));
+    if (std::exchange(settings.keyspace_events, classes) == classes) return Reply::integer(0);
+    view.put_internal(kSettingsRecord, wire::encode(settings));
+    return Reply::integer(1);
+  };
+  transact_shared(caller->gateway.executor, *caller->table, store, [caller, done](const Outcome& changed) {
+    if (!changed) return done(changed);
+    caller->table->client().after(changed->number * kSettingsLease, [caller, done] {
+      caller->gateway.settings.reload(*caller->table, [done] { done(Reply::ok()); });
+    });
+  });
+}
+
+Outcome config_set(Caller& caller, const Args& args) {
+  if (args.size() % 2 != 0) return syntax_error();
+  for (size_t i = 2; i < args.size(); i += 2)
+    if (!is_word(args[i], "notify-keyspace-events"))
+      return refuse("Unknown option or number of arguments for CONFIG SET - '" + args[i].substr(0, 128) + "'");
+  TRY_ASSIGN(const auto classes, canonical_event_classes(args.back()));
+  caller.followups.emplace_back(
+      [classes](const CallerPtr& self, const Respond& done) { store_event_classes(self, classes, done); });
+  return Reply::ok();
+}
+
 Outcome config_resetstat(Caller& caller, const Args&) {
   if (!caller.is_operator) return base::fail(base::Code::denied, "NOPERM CONFIG RESETSTAT requires the operator role");
   caller.gateway.statistics = Statistics();
@@ -46,7 +75,8 @@ Outcome config_resetstat(Caller& caller, const Args&) {
 
 Outcome config_command(Caller& caller, const Args& args) {
   static constexpr SubcommandRow<LocalHandler> kRows[] = {{"GET pattern [pattern ...]", -3, config_get},
-                                                          {"RESETSTAT", 2, config_resetstat}};
+                                                          {"RESETSTAT", 2, config_resetstat},
+                                                          {"SET notify-keyspace-events classes", -4, config_set}};
   return dispatch_subcommand(kRows, args, caller, args);
 }
 
@@ -97,20 +127,13 @@ Outcome current_time(const Call& call) {
 
 Outcome last_save(const Call& call) { return Reply::integer(reported_time_ms(call) / 1000); }
 
-// Clients recognise a standalone server by this error.
-Outcome cluster_disabled(const Call&) { return refuse("This instance has cluster support disabled"); }
-
 }  // namespace
 
 Commands server_commands() {
   return {
-      {"asking", 1, 0, kNoKeys, cluster_disabled},
-      {"cluster", -2, 0, kNoKeys, cluster_disabled},
       {"config", -2, 0, kNoKeys, config_command},
       {"lastsave", 1, 0, kNoKeys, last_save},
       {"memory", -2, kRead, {.find = memory_keys}, memory_command},
-      {"readonly", 1, 0, kNoKeys, cluster_disabled},
-      {"readwrite", 1, 0, kNoKeys, cluster_disabled},
       {"role", 1, 0, kNoKeys, role_command},
       {"time", 1, 0, kNoKeys, current_time},
       {"wait", 3, 0, kNoKeys, wait_for_replicas},

@@ -74,11 +74,28 @@ void View::put_internal(std::string_view name, std::string value) {
 base::Status View::publish(const Message& message) {
   TRY(require_upgrade("publish/subscribe"));
   const auto encoded = encode_message(message);
-  charge(encoded.size());
-  if (workspace.records[message_key(message_slot(message.channel))].append(encoded).size() > model::kValueMax)
+  const auto slot = message_slot(message.channel);
+  if ((workspace.published[slot] += encoded.size()) > model::kValueMax)
     workspace.refuse("the messages of one command, MULTI block or script exceed 1 MiB");
-  ++workspace.write_uses;
+  append_message(message.shard ? slot : workspace.ordered_slot, encoded);
   return base::ok();
+}
+
+void View::publish_event(const Message& message) { append_message(workspace.ordered_slot, encode_message(message)); }
+
+void View::add_event(char kind, std::string_view name, const std::string& key) {
+  if (!event_classes.empty()) further_events.push_back({kind, std::string(name), db, key});
+}
+
+// Messages in different records are not ordered, so a group of units is divided before one record is full.
+void View::append_message(uint8_t slot, const std::string& encoded) {
+  const auto is_full = [&] { return workspace.records[message_key(slot)].size() + encoded.size() > model::kValueMax; };
+  for (const bool ordered = slot == workspace.ordered_slot; is_full(); workspace.ordered_slot += ordered)
+    if (!workspace.has_one_unit() || ++slot == 0)
+      workspace.refuse("the messages and keyspace events of one transaction are too large; divide it");
+  charge(encoded.size());
+  workspace.records[message_key(slot)].append(encoded);
+  ++workspace.write_uses;
 }
 
 void View::block(Wait awaited) {

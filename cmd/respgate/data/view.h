@@ -24,6 +24,7 @@
 namespace cantle::respgate {
 
 class Workspace;  // cmd/respgate/txn/workspace.h
+class SlotMap;    // cmd/respgate/shared/logic/directory.h
 
 using Snapshot = std::map<std::string, model::TxnValue>;  // by stored key
 
@@ -38,6 +39,22 @@ struct Expiry {
 struct Entry {
   Value value{};
   Expiry expiry{};
+};
+
+struct WrittenKey {
+  uint8_t db = 0;
+  std::string name{};
+  const Entry* entry = nullptr;
+};
+struct KeyEvent {
+  char kind = 0;  // its class in notify-keyspace-events
+  std::string name{};
+  uint8_t db = 0;
+  std::string key{};
+};
+struct KeyAccess {
+  std::string stored{}, name{};
+  bool written = false;
 };
 
 class View {
@@ -77,6 +94,9 @@ class View {
   const std::string& internal(std::string_view name);
   void put_internal(std::string_view name, std::string value);
   base::Status publish(const Message& message);
+  void publish_event(const Message& message);  // has no limit of its own
+  // Adds a keyspace event that the command's arguments do not show.
+  void add_event(char kind, std::string_view name, const std::string& key);
 
   void block(Wait awaited);
   // Call it before a pop. True: earlier waiters of this Wait::group come first, so act as if nothing had been found.
@@ -104,7 +124,12 @@ class View {
   std::optional<Wait> wait;
   Args undo;
   DrainRule drain;
-  ScriptRef script{};  // of the current step
+  ScriptRef script{};                          // of the current step
+  std::string_view event_classes{};            // see enabled_event_classes()
+  std::vector<KeyEvent> further_events{};      // of the current command
+  std::vector<KeyAccess>* accesses = nullptr;  // if not null, gets the keys that commands read and write
+  uint64_t gateway = 0;                        // its ID; 0: count only this gateway's subscribers
+  const SlotMap* slots = nullptr;              // if not null, scans are limited to this gateway's slots
 
  private:
   template <class T>
@@ -112,6 +137,7 @@ class View {
     if (auto* value = std::get_if<T>(&found.value)) return value;
     return base::fail(base::Code::invalid, "WRONGTYPE Operation against a key holding the wrong kind of value");
   }
+  void append_message(uint8_t slot, const std::string& encoded);
   Entry& fill_absent(const std::string& key, Value empty);
 };
 

@@ -16,6 +16,8 @@ namespace {
 constexpr size_t kDeliveredPerTurn = size_t{1} << 20;
 constexpr size_t kEarlyMessageBytesMax = size_t{32} << 20;
 
+}  // namespace
+
 Reply message_push(const Message& message, const Subscriptions::Match& match) {
   const bool by_pattern = match.kind == Subscriptions::pattern;
   const auto* type = message.shard ? "smessage" : "message";
@@ -25,8 +27,6 @@ Reply message_push(const Message& message, const Subscriptions::Match& match) {
   push.add(Reply::bulk(message.payload));
   return push;
 }
-
-}  // namespace
 
 struct Broker::Feed {
   explicit Feed(Table served) : table(std::move(served)) {}
@@ -119,7 +119,7 @@ void Broker::deliver(const Feed& feed, const Message& message) {
     const auto push = message_push(message, match);
     for (const auto id : match.clients) {
       const auto link = feed.links.find(id);
-      if (link == feed.links.end()) continue;
+      if (link == feed.links.end() || (accepts && !accepts(id, message))) continue;
       turn_bytes_ += push.bytes();
       ++counts.delivered;
       link->second->push(push);

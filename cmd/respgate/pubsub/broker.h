@@ -12,6 +12,8 @@
 
 namespace cantle::respgate {
 
+Reply message_push(const Message& message, const Subscriptions::Match& match);
+
 class Broker {
  public:
   struct Counts {
@@ -22,9 +24,11 @@ class Broker {
   // leave(), which may not be called before `done`.
   void join(uint64_t id, ClientLink& link, const Table& table, const client::Done<base::Nothing>& done);
   void leave(uint64_t id);
+  bool has_joined(uint64_t id) const { return joined_.contains(id); }
 
   Subscriptions subscriptions;
   Counts counts;
+  std::function<bool(uint64_t id, const Message&)> accepts;  // if set, it selects among the subscribers
 
  private:
   struct Feed;

@@ -19,7 +19,7 @@ struct Message {
   friend bool operator==(const Message&, const Message&) = default;
 };
 
-// Which of the 256 message records carries the channel.
+// Which of the 256 message records carries a shard channel. All other channels share record 0, which orders them.
 uint8_t message_slot(std::string_view channel);
 // A record's value is the concatenation of one transaction's encoded messages.
 std::string encode_message(const Message& message);

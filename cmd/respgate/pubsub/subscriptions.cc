@@ -47,12 +47,15 @@ void Subscriptions::add(uint64_t client, Kind kind, const std::string& name) {
   auto& own = subscribers_[client];
   if (!own.names[kind].insert(name).second) return;
   own.bytes += subscription_bytes(name);
-  indexes_[kind][name].insert(client);
+  auto& clients = indexes_[kind][name];
+  clients.insert(client);
+  if (on_count) on_count(kind, name, clients.size());
 }
 
 void Subscriptions::remove(uint64_t client, Kind kind, const std::string& name) {
   const auto entry = indexes_[kind].find(name);
   if (entry == indexes_[kind].end() || entry->second.erase(client) == 0) return;
+  if (on_count) on_count(kind, name, entry->second.size());
   if (entry->second.empty()) indexes_[kind].erase(entry);
   auto& own = subscribers_.at(client);
   own.bytes -= subscription_bytes(name);

@@ -41,6 +41,8 @@ class Subscriptions {
   bool has(uint64_t client) const { return subscribers_.contains(client); }
   size_t subscribers() const { return subscribers_.size(); }
 
+  std::function<void(Kind kind, const std::string& name, size_t clients)> on_count;  // called for each change
+
  private:
   std::array<Index, 3> indexes_;
   std::map<uint64_t, Subscriber> subscribers_;

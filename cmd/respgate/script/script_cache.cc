@@ -60,6 +60,7 @@ base::Result<ScriptPtr> ScriptCache::add(const std::string& source, const std::s
   if (auto known = find(script_digest(source), principal)) return known;
   TRY_ASSIGN(auto script, compile_script(source));
   insert(script, principal);
+  ++added;
   return script;
 }
 

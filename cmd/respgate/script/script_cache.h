@@ -1,5 +1,5 @@
 // ScriptCache: one gateway's compiled scripts and libraries by digest. Above its limit it drops the least recently used
-// ones. Clients then get NOSCRIPT and send the script again; a library is read from the table again.
+// ones, which are then read from the table again.
 //
 // Each principal holds the scripts that it has used. Eviction takes from the principal that holds most, so one cannot
 // push out the others' scripts.
@@ -53,6 +53,7 @@ class ScriptCache : public ScriptLru {
   ScriptLru libraries{size_t{16} << 20};
   size_t memory_in_use = 0;  // by the scripts that are running or suspended
   LuaImages images;
+  uint64_t added = 0;  // counts the scripts that add() has compiled
 };
 
 }  // namespace cantle::respgate

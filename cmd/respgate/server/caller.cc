@@ -3,6 +3,9 @@
 #include <algorithm>
 
 #include "cmd/respgate/commands/arguments.h"
+#include "cmd/respgate/commands/clients.h"
+#include "cmd/respgate/commands/discovery.h"
+#include "cmd/respgate/shared/scripts.h"
 
 namespace cantle::respgate {
 
@@ -34,6 +37,9 @@ base::Status check_request(const Caller& caller, const Command* command, const A
     return refuse("Can't execute '" + std::string(command->name) +
                   "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context");
   if (!caller.db && command->uses_data()) return no_database_error();
+  if (caller.cluster) TRY(check_slot(caller, *command, args));
+  if (awaits_tracking(caller, *command))
+    return base::fail(base::Code::unavailable, "TRYAGAIN cannot track keys while the table cannot be watched");
   if (!caller.multi || command->has(Command::unqueued)) return base::ok();
   if (std::holds_alternative<AsyncHandler>(command->handler)) return refuse("Command not allowed inside a transaction");
   if (caller.multi->bytes + size_of(args) > multi_limit(caller))
@@ -61,12 +67,17 @@ void prepare(Caller& caller, std::optional<uint8_t>& db, Step& step) {
     step.ready = reply_of((*local)(caller, step.args));
     track_select(db, step);
   } else if (step.command->has(Command::script)) {
-    if (auto script = resolve_script(caller.gateway.scripts, *step.command, step.args, caller.table->principal()))
+    auto& cache = caller.gateway.scripts;
+    const auto added = cache.added;
+    if (auto script = resolve_script(cache, *step.command, step.args, caller.table->principal()))
       step.script = std::move(*script);
     else
       step.ready = Reply::error(script.error().text);
+    if (cache.added != added) share_script(caller, step.args[1], false);
   } else if (step.command->name == "ping" && step.args.size() <= 2 && only_receives(caller)) {
     step.ready = Reply::bulks(Args{"pong", step.args.size() == 2 ? step.args[1] : ""});
+  } else if (!caller.table) {
+    step.ready = Reply::status("PONG");  // open discovery admits no other DataHandler
   }
 }
 
@@ -123,13 +134,42 @@ void reject_request(Caller& caller, Step step, const base::Error& error, Unit& u
 
 }  // namespace
 
+void Caller::announce() {
+  auto& membership = gateway.membership;
+  if (auto entry = census_entry(*this); entry != announced) {
+    if (!announced.empty()) membership.count(kClientItem, announced, 0);
+    if (!entry.empty()) membership.count(kClientItem, entry, 1);
+    announced = std::move(entry);
+  } else if (last_command == "hello" || last_command == "client") {
+    return;
+  }
+  link.await_announcement();
+}
+
+void Caller::stop_tracking() {
+  tracking.reset();
+  gateway.tracker.leave(id);
+}
+
+bool awaits_tracking(const Caller& caller, const Command& command) {
+  return caller.tracking && caller.tracking->tracks_reads() && !caller.gateway.tracker.covers(caller.id) &&
+         (command.has(Command::read) || command.has(Command::script) || command.name == "exec");
+}
+
 Unit admit(Caller& caller, const Command* command, Args args, const base::Status& allowed) {
   Unit unit{.client = caller.id, .subscriptions = &caller.gateway.broker.subscriptions};
   if (command != nullptr) caller.last_command = unit.name = command->name;
+  unit.tracked = caller.tracking && caller.tracking->tracks_reads();
+  // In Redis Cluster, counts and scans are per node.
+  unit.by_slot = caller.cluster;
+  unit.gateway = caller.cluster ? 0 : caller.gateway.membership.self().id;
+  if (caller.cluster && command != nullptr && command->has(Command::keyspace))
+    unit.slots = caller.gateway.membership.slots();
   if (const auto valid = allowed ? check_request(caller, command, args) : allowed; !valid || command == nullptr)
     reject_request(caller, {command, std::move(args)}, valid.error(), unit);
   else if (const auto filled = fill_unit(caller, {command, std::move(args)}, unit); !filled)
     unit.reply = Reply::error(filled.error().text);
+  if (caller.tracking && !caller.multi && unit.name != "client") caller.tracking->caching = false;
   unit.resp3 = caller.resp3;
   unit.finished = !unit.exec && unit.steps.empty();
   return unit;

@@ -12,6 +12,9 @@ struct Multi {
   bool failed = false;
 };
 
+// Work that a LocalHandler leaves to be done before its reply is sent. An error replaces the reply.
+using Followup = std::function<void(const std::shared_ptr<Caller>&, const Respond&)>;
+
 struct Caller {
   GatewayState& gateway;
   ClientLink& link;
@@ -35,6 +38,20 @@ struct Caller {
   bool watch_failed = false;   // a WATCH got an error, so the next EXEC must not commit
   Blocker::Ticket ticket = 0;  // 0 unless it is blocked
 
+  const Args* request = nullptr;  // the next one, for prerequisites
+  std::vector<Followup> followups{};
+  std::optional<Tracking> tracking{};
+  bool cluster = false;  // it uses the cluster port
+  base::Instant knew_slots_at{};
+  bool discovery_only = false;  // it has no token and needs one, but discovery is open
+  base::WallMs connected_ms = 0;
+  std::string announced{};                    // its entry in the census
+  std::vector<std::string> remote_clients{};  // census entries, for the current CLIENT command
+
+  // Call it after a change of its name or subscriptions. Later replies wait until other gateways can see the change.
+  void announce();
+  void stop_tracking();
+  uint16_t port() const { return cluster ? gateway.membership.self().cluster_port : gateway.tcp_port; }
   void unwatch() {
     watched.clear();
     watch_failed = false;
@@ -47,6 +64,8 @@ struct Caller {
 // Turns a request into a unit, in the order of the connection: it checks the request, queues it in MULTI, or runs it
 // if it has a LocalHandler. If `allowed` is an error, the request is refused with it.
 Unit admit(Caller& caller, const Command* command, Args args, const base::Status& allowed = base::ok());
+// Whether the command may read keys that must be tracked, and no watch covers the caller yet.
+bool awaits_tracking(const Caller& caller, const Command& command);
 // Whether the request goes to its AsyncHandler instead.
 bool runs_async(const Caller& caller, const Command* command, const Args& args);
 

@@ -57,7 +57,7 @@ void Connection::process() {
     gateway_.loop.next_turn([weak = weak_from_this()] {
       if (const auto connection = weak.lock()) connection->process();
     });
-  else if (pipeline_->idle() && !conn_->finishing() && (caller_.quit || (eof_ && !congested())))
+  else if (pipeline_->idle() && held_.empty() && !conn_->finishing() && (caller_.quit || (eof_ && !congested())))
     conn_->finish();
   // While it is not congested, a client gains nothing by sending far ahead. A blocked client is always read, because
   // its disconnection must be noticed.
@@ -68,6 +68,7 @@ void Connection::process() {
 }
 
 bool Connection::congested() {
+  if (held_bytes_ >= io::kOutputHigh) return true;
   if (conn_->unsent() < io::kOutputHigh || (input_bytes() >= kRequestBytesMax && budget_.used <= budget_.limit))
     return false;
   conn_->request_drained();
@@ -76,18 +77,37 @@ bool Connection::congested() {
 
 void Connection::send(const Reply& reply, bool resp3) {
   if (!conn_) return;
-  auto& output = conn_->output();
+  auto& output = held_.empty() ? conn_->output() : held_.back();
   const size_t before = output.size();
   encode_reply(reply, resp3, output);
   gateway_.statistics.bytes_out += output.size() - before;
-  conn_->wrote();
+  held_.empty() ? conn_->wrote() : void(held_bytes_ += output.size() - before);
+}
+
+void Connection::await_announcement() {
+  auto& membership = gateway_.membership;
+  if (!conn_ || awaited_round_ == membership.next_round()) return;
+  const auto release = [weak = weak_from_this()] {
+    if (const auto connection = weak.lock()) connection->release_output();
+  };
+  if (!membership.await_announcement(release)) return;
+  awaited_round_ = membership.next_round();
+  held_.emplace_back();
+}
+
+void Connection::release_output() {
+  if (!conn_) return;
+  held_bytes_ -= held_.front().size();
+  conn_->write(held_.front());
+  held_.pop_front();
+  process();
 }
 
 void Connection::push(const Reply& message) {
   if (!conn_ || conn_->finishing()) return;
   // One message to many subscribers can overshoot the budget before the set closes anything.
   const size_t limit = budget_.used > 2 * budget_.limit ? kCountedBytesMin : kSubscriberBacklogMax;
-  if (conn_->unsent() + message.bytes() > limit) {
+  if (output_bytes() + message.bytes() > limit) {
     ++gateway_.broker.counts.dropped_subscribers;
     base::log(base::Level::warn, "slow_subscriber_closed", {{"peer", caller_.peer}, {"unsent_bytes", conn_->unsent()}});
     return close();
@@ -103,7 +123,7 @@ void Connection::check_budget() {
 }
 
 size_t Connection::count_buffered() {
-  const size_t bytes = conn_ ? conn_->unsent() + pipeline_->held_bytes() : 0;
+  const size_t bytes = conn_ ? output_bytes() + pipeline_->held_bytes() : 0;
   budget_.recount(buffered_, bytes < kCountedBytesMin ? 0 : bytes);
   return buffered_;
 }
@@ -129,6 +149,9 @@ void Connection::close() {
   count_buffered();
   gateway_.clients.erase(caller_.id);
   gateway_.broker.subscriptions.remove_all(caller_.id);
+  gateway_.expiry_events.remove(caller_.id);
+  gateway_.tracker.leave(caller_.id);
+  caller_.announce();
   pipeline_->close();
   release_when_done();
 }

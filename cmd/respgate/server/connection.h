@@ -7,6 +7,8 @@
 //   it.
 #pragma once
 
+#include <list>
+
 #include "cmd/respgate/server/pipeline.h"
 #include "lib/io/connection_set.h"
 
@@ -16,6 +18,8 @@ class Connection final : public io::ConnHandler, public ClientLink, public std::
  public:
   Connection(GatewayState& state, io::BufferBudget& budget, std::unique_ptr<io::Conn> conn,
              std::function<void()> closed, bool refused);
+
+  void use_cluster_protocol() { caller_.cluster = true; }
 
   // For io::ConnectionSet.
   void check_deadlines();
@@ -34,8 +38,10 @@ class Connection final : public io::ConnHandler, public ClientLink, public std::
   void push(const Reply& message) override;
   void process() override;
   size_t input_bytes() const override { return pipeline_->unparsed_bytes(); }
-  size_t output_bytes() const override { return conn_ ? conn_->unsent() : 0; }
+  size_t output_bytes() const override { return conn_ ? conn_->unsent() + held_bytes_ : 0; }
+  void await_announcement() override;
 
+  void release_output();
   bool congested();
   void release_when_done();
   void check_budget();
@@ -46,7 +52,10 @@ class Connection final : public io::ConnHandler, public ClientLink, public std::
   std::function<void()> closed_;
   const std::shared_ptr<Pipeline> pipeline_;
   Caller& caller_;
-  size_t buffered_ = 0;  // this connection's share of the budget
+  size_t buffered_ = 0;          // this connection's share of the budget
+  std::list<std::string> held_;  // output, in one part for each announcement that it waits for
+  size_t held_bytes_ = 0;
+  uint64_t awaited_round_ = 0;
   bool refused_ = false, processing_ = false, eof_ = false;
 };
 

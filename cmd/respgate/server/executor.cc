@@ -20,7 +20,13 @@ constexpr size_t kRunningPartsMax = kFibersMax / 4;  // each may need a fiber
 constexpr size_t kReplyingPartsMax = 16;             // of one job; each may collect kGroupReplyBytes
 
 bool only_overwrites(const Unit* unit) {
-  return !unit->exec && !unit->steps[0].ready && is_blind_write(*unit->steps[0].command, unit->steps[0].args);
+  return !unit->exec && !unit->steps[0].ready && unit->event_classes.empty() &&
+         is_blind_write(*unit->steps[0].command, unit->steps[0].args);
+}
+
+bool publishes(const Unit* unit) {
+  return !unit->event_classes.empty() ||
+         std::ranges::any_of(unit->steps, [](const Step& step) { return step.command->name == "publish"; });
 }
 
 bool made_progress(const UnitJob& job) { return std::ranges::any_of(job.units, &Unit::finished); }
@@ -38,8 +44,12 @@ bool read_one_key(const std::vector<Unit*>& units) {
 
 void Executor::submit(const Table& table, std::vector<Unit*> units, std::function<void()> done) {
   trim_to_group(units);
+  if (!event_classes.empty())
+    for (auto* unit : units)
+      if (may_write(*unit) && !unit->steps[0].command->has(Command::internal)) unit->event_classes = event_classes;
   UnitJob job{table, std::move(units), table.client().loop().now() + table.timeout(), std::move(done)};
-  if (const auto map = order_by_slot && job.units.size() > 1 ? table.client().map_in_hand(table.name()) : nullptr)
+  const bool divides = (order_by_slot || job.units[0]->by_slot) && event_classes.empty();
+  if (const auto map = divides && job.units.size() > 1 ? table.client().map_in_hand(table.name()) : nullptr)
     if (auto parts = divide_by_slot(*map, job.units);
         !parts.empty() && (parts.size() <= kReplyingPartsMax || std::ranges::all_of(job.units, only_overwrites)))
       return submit_parts(job, std::move(parts));
@@ -152,6 +162,8 @@ void Executor::queue_or_start(UnitJob job) {
   for (const auto* unit : job.units)
     if (may_write(*unit))
       for (const auto& key : declared_keys(*unit, true)) keys.push_back(key_of(job.table, key));
+  if (!keys.empty() && std::ranges::any_of(job.units, publishes))
+    keys.insert(keys.begin(), key_of(job.table, message_key(0)));
   const auto* const held = std::ranges::find_if(keys, [this](const Key& key) { return holders_.contains(key); });
   const bool wait = held != keys.end();
   // A blind write cannot be aborted, so nothing needs to wait for it.

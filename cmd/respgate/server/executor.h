@@ -4,6 +4,8 @@
 // it, and the jobs that waited then commit together as one transaction. This affects only speed: the version checks
 // keep every order correct. A job never waits for a second transaction's keys.
 //
+// All ordered messages and keyspace events go through one record, which counts as a key of the jobs that write it.
+//
 // Other gateways are not part of this queue. After a conflict, the keys count as contended for a while. Their
 // transactions then reserve them, so the gateways take turns.
 //
@@ -41,6 +43,7 @@ class Executor {
   std::function<void(const std::string& stored_key)> on_written;  // called for each Redis key of a commit
   TxnResources resources;
   bool order_by_slot = false;
+  std::string event_classes;  // see enabled_event_classes()
 
  private:
   // The hash of a key. Jobs with different tokens cannot share a transaction.

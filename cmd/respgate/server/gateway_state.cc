@@ -1,6 +1,9 @@
 #include "cmd/respgate/server/gateway_state.h"
+#include "cmd/respgate/changes/keyspace_events.h"
+#include "cmd/respgate/commands/discovery.h"
 
 #include "cmd/respgate/server/caller.h"
+#include "cmd/respgate/shared/scripts.h"
 #include "lib/client/gateway/table_rights.h"
 #include "lib/io/loop.h"
 #include "lib/model/messages/error_phrases.h"
@@ -13,9 +16,9 @@ constexpr size_t kRunIdBytes = 20;
 constexpr std::chrono::minutes kSpaceShortage{1};
 }  // namespace
 
-GatewayState::GatewayState(io::Loop& event_loop, const gateway::Discovery& discovery, Options settings)
+GatewayState::GatewayState(io::Loop& event_loop, const gateway::Discovery& discovery, Options chosen)
     : loop(event_loop),
-      options(std::move(settings)),
+      options(std::move(chosen)),
       started(loop.now()),
       sessions(loop, discovery, options.tokens_max),
       sweeper(loop, discovery,
@@ -23,13 +26,39 @@ GatewayState::GatewayState(io::Loop& event_loop, const gateway::Discovery& disco
                .timeout = options.timeout,
                .interval = options.sweep_interval,
                .full_interval = options.full_sweep_interval}),
-      readiness(loop, discovery) {
+      readiness(loop, discovery),
+      membership(loop, discovery, executor, options.table, options.own_token) {
   while (run_id.size() < kRunIdBytes) base::put_u64_be(run_id, loop.random().u64());
   run_id = base::to_hex(run_id.substr(0, kRunIdBytes));
   executor.resources.staging_bytes = options.staging_bytes;
   executor.resources.on_garbage = [this](const Garbage& garbage) { sweeper.note(garbage); };
   executor.order_by_slot = options.order_by_slot;
   executor.on_written = [this](const std::string& key) { blocker.written(key); };
+  last_client_id = membership.self().first_client_id();
+  membership.on_change = [this](const Gateways& live, const SlotMap& slots) { gateways_changed(*this, live, slots); };
+  broker.subscriptions.on_count = [this](Subscriptions::Kind kind, const std::string& name, size_t count) {
+    if (!is_sentinel_event(name)) membership.count(kind, name, count);
+  };
+  // Clients of Redis Cluster subscribe to the keyspace events of every node.
+  broker.accepts = [this](uint64_t id, const Message& message) {
+    const auto key = key_of_event(message);
+    const auto client = key ? clients.find(id) : clients.end();
+    return client == clients.end() || !client->second->cluster || membership.slots()->owns(*key);
+  };
+  settings.on_read = [this](const Settings& previous) {
+    executor.event_classes = enabled_event_classes(settings.current().keyspace_events);
+    apply_script_flushes(scripts, previous, settings.current());
+  };
+}
+
+void GatewayState::deliver(const Message& message, const std::function<bool(uint64_t)>& selects) {
+  for (const auto& match : broker.subscriptions.matches(message))
+    for (const auto id : match.clients) {
+      const auto client = clients.find(id);
+      if (client == clients.end() || (selects && !selects(id)) || !broker.accepts(id, message)) continue;
+      ++broker.counts.delivered;
+      client->second->link.push(message_push(message, match));
+    }
 }
 
 void GatewayState::record(const Caller& caller, const Unit& unit, base::Duration took) {

@@ -2,13 +2,18 @@
 #pragma once
 
 #include "cmd/respgate/blocking/blocker.h"
+#include "cmd/respgate/changes/expiry_events.h"
+#include "cmd/respgate/changes/tracker.h"
 #include "cmd/respgate/pubsub/broker.h"
 #include "cmd/respgate/script/script_cache.h"
 #include "cmd/respgate/server/executor.h"
+#include "cmd/respgate/shared/membership.h"
+#include "cmd/respgate/shared/settings.h"
 #include "cmd/respgate/stats/key_counter.h"
 #include "cmd/respgate/stats/statistics.h"
 #include "cmd/respgate/sweep/sweeper.h"
 #include "lib/client/gateway/readiness.h"
+#include "lib/io/log_gate.h"
 
 namespace cantle::respgate {
 
@@ -25,13 +30,18 @@ struct Options {
   std::function<void(std::string_view command, std::string_view error, base::Duration took)> observe{};
   base::Duration full_sweep_interval{0};  // 0: every sweep searches the whole table
   bool order_by_slot = false;             // a pipeline's single-key commands keep their order only within a slot
+  std::vector<std::string> sentinel_names{"mymaster"};
+  bool open_discovery = false;  // Sentinel queries need no token
+  std::string own_token{};      // for the gateway's own records; if empty, its certificate or Unix user counts
 };
 
 struct GatewayState {
-  GatewayState(io::Loop& event_loop, const gateway::Discovery& discovery, Options settings);
+  GatewayState(io::Loop& event_loop, const gateway::Discovery& discovery, Options chosen);
 
   // Counts a command that is being answered.
   void record(const Caller& caller, const Unit& unit, base::Duration took);
+  // Sends a message that does not come from the table to this gateway's subscribers, or to those that `selects`.
+  void deliver(const Message& message, const std::function<bool(uint64_t id)>& selects = {});
 
   io::Loop& loop;
   const Options options;
@@ -57,6 +67,13 @@ struct GatewayState {
   KeyCounter key_counter;
   Sweeper sweeper;
   gateway::Readiness readiness;
+  SharedSettings settings;
+  Membership membership;
+  Tracker tracker{clients};
+  ExpiryEvents expiry_events{loop, *this};
+  base::Instant next_eval_store{};  // see share_script()
+  io::LogGate events_off_log;
+  bool tls = false;
 };
 
 }  // namespace cantle::respgate

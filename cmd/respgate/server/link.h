@@ -15,6 +15,8 @@ class ClientLink {
   virtual void close() = 0;  // may destroy the link and its Caller
   virtual size_t input_bytes() const = 0;
   virtual size_t output_bytes() const = 0;
+  // Holds back later output until the gateway has announced its census.
+  virtual void await_announcement() {}
 
  protected:
   ~ClientLink() = default;

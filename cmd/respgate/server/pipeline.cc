@@ -4,6 +4,7 @@
 
 #include "cmd/respgate/blocking/push_back.h"
 #include "cmd/respgate/commands/arguments.h"
+#include "cmd/respgate/commands/discovery.h"
 #include "lib/io/loop.h"
 
 namespace cantle::respgate {
@@ -34,6 +35,9 @@ bool is_plain_data_command(const Command* command) {
 Pipeline::Pipeline(GatewayState& gateway, ClientLink& link, std::string peer)
     : caller_{gateway, link, ++gateway.last_client_id, std::move(peer)} {
   caller_.connected = caller_.active = gateway.loop.now();
+  caller_.knew_slots_at = caller_.connected;
+  caller_.connected_ms = gateway.loop.wall_ms();
+  caller_.request = &request_;
 }
 
 bool Pipeline::advance() {
@@ -42,7 +46,10 @@ bool Pipeline::advance() {
     if (!read_request() && batch_.empty()) return false;
     fill_batch();
   }
-  if (!batch_.empty()) submit(window_);
+  if (!caller_.followups.empty())
+    follow_up();
+  else if (!batch_.empty())
+    submit(window_);
   return true;
 }
 
@@ -78,7 +85,8 @@ void Pipeline::fill_batch() {
       add_unit(admit(caller_, command, take_request(), allowed));
       continue;
     }
-    const bool admitted = caller_.table || (command != nullptr && command->has(Command::no_auth));
+    const bool admitted =
+        caller_.table || (command != nullptr && command->has(Command::no_auth)) || may_discover(command);
     const auto prerequisite = prerequisite_met_ ? nullptr : prerequisite_of(caller_, command, request_);
     const bool async = runs_async(caller_, command, request_);
     if ((!admitted || prerequisite != nullptr || async) && !batch_.empty()) return;
@@ -93,8 +101,28 @@ void Pipeline::fill_batch() {
     auto& unit = batch_.back().unit;
     after_blocking = after_blocking || may_block(unit);
     unit.abandoned = after_blocking && input_ended_;
-    if (selects_in_exec(unit)) return;
+    if (selects_in_exec(unit) || !caller_.followups.empty()) return;
   }
+}
+
+bool Pipeline::may_discover(const Command* command) const {
+  return caller_.gateway.options.open_discovery && is_discovery_request(command, request_) &&
+         (caller_.discovery_only || command->name == "sentinel");
+}
+
+// They belong to the last unit of the batch.
+void Pipeline::follow_up() {
+  const auto next = std::move(caller_.followups.front());
+  caller_.followups.erase(caller_.followups.begin());
+  next(start_async(), [this, self = shared_from_this(), at = batch_.size() - 1](const Outcome& outcome) {
+    if (!outcome) {
+      fail_unit(batch_[at].unit, outcome.error().text);
+      caller_.followups.clear();
+    }
+    if (!caller_.followups.empty()) return follow_up();
+    busy_ = false;
+    submit(window_);
+  });
 }
 
 Args Pipeline::take_request() {
@@ -118,10 +146,15 @@ CallerPtr Pipeline::start_async() {
 // If this succeeds, the request is still waiting.
 void Pipeline::log_in_without_token(const Command* command) {
   authenticate(start_async(), "", [this, self = shared_from_this(), command](const Outcome& outcome) {
-    if (!outcome) {
-      add_unit(admit(caller_, command, take_request(), base::fail(outcome.error())));
+    const bool needs_token = !outcome && outcome.error().text.starts_with("NOAUTH");
+    caller_.discovery_only = needs_token && caller_.gateway.options.open_discovery;
+    if (!outcome && !may_discover(command)) {
+      auto error = outcome.error();
+      if (needs_token && command != nullptr && command->name == "sentinel")
+        error.text += " Give the client the token as its Sentinel password, or start respgate with --open-discovery.";
+      add_unit(admit(caller_, command, take_request(), base::fail(error)));
       // Otherwise a pipelined transaction could lose its MULTI or WATCH and run without it.
-      if (!outcome.error().text.starts_with("NOAUTH")) caller_.quit = true;
+      if (!needs_token) caller_.quit = true;
     }
     batch_ran();
   });
@@ -153,7 +186,9 @@ void Pipeline::submit(size_t count) {
     if (units.size() == count || (request.unit.finished && request.unit.wait)) break;
     request.unit.expects_large_reply = large_replies_;
     request.unit.turn = request.unit.had_turn ? WaitQueue::Turn() : caller_.gateway.blocker.turn(caller_.ticket);
-    if (!request.unit.finished) units.push_back(&request.unit);
+    if (request.unit.finished) continue;
+    if (caller_.tracking) caller_.gateway.tracker.starting(caller_, request.unit);
+    units.push_back(&request.unit);
   }
   if (units.empty() || !caller_.table) return batch_ran();
   busy_ = true;
@@ -177,9 +212,11 @@ void Pipeline::send_replies() {
     conclude_select(caller_, unit);
     caller_.gateway.record(caller_, unit, caller_.active - batch_start_);
     if (!next->silent) caller_.link.send(unit.reply, unit.resp3);
+    if (caller_.tracking) caller_.gateway.tracker.answered(caller_, unit);
     keys_read += unit.hits + unit.misses;
     if (unit.hits > 0) bytes_read += unit.reply.text.size();
   }
+  if (caller_.tracking) caller_.gateway.tracker.idle(caller_);
   if (keys_read > 0) large_replies_ = bytes_read > keys_read * kLargeReplyBytes;
   if (next == batch_.end()) {
     batch_ = std::vector<Request>();  // an idle connection keeps no memory
@@ -207,7 +244,8 @@ bool Pipeline::block(Unit& unit) {
     batch_start_ = caller_.gateway.loop.now();
     batch_.front().unit.finished = false;
     batch_.front().unit.timeouts = 0;
-    submit(1);
+    busy_ = true;
+    caller_.gateway.settings.refresh(*caller_.table, [self] { self->submit(1); });
   };
   const auto end = [this, self = shared_from_this()](Reply reply) {
     batch_start_ = caller_.gateway.loop.now();
@@ -246,6 +284,7 @@ bool Pipeline::still_blocked() {
     return false;
   }
   busy_ = false;
+  if (caller_.tracking) caller_.gateway.tracker.idle(caller_);
   const auto wait = std::exchange(unit.wait, std::nullopt).value_or(Wait());
   caller_.gateway.blocker.found_nothing(caller_.ticket, wait.seen, wait.yielded);
   return true;

@@ -43,6 +43,8 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
 
   bool read_request();
   void fill_batch();
+  bool may_discover(const Command* command) const;
+  void follow_up();
   void add_unit(Unit&& unit);
   Args take_request();
   CallerPtr start_async();

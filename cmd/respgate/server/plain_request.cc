@@ -31,8 +31,9 @@ std::optional<PlainRequest> plain_request(const Table& table, const Unit& unit) 
   if (unit.exec || unit.abandoned || unit.steps[0].ready) return std::nullopt;
   const auto& step = unit.steps[0];
   PlainRequest request;
-  if (step.command->name != "get" && (!parse_plain_set(step.command->name, step.args, request) ||
-                                      request.value->size() > model::kValueMax || is_tagged(*request.value)))
+  if (step.command->name != "get" &&
+      (!unit.event_classes.empty() || !parse_plain_set(step.command->name, step.args, request) ||
+       request.value->size() > model::kValueMax || is_tagged(*request.value)))
     return std::nullopt;
   request.key = stored_key(step.db, step.args[1]);
   if (request.key.starts_with(kReservedPrefix) && (is_digest_key(request.key) || !table.upgraded()))
@@ -42,7 +43,7 @@ std::optional<PlainRequest> plain_request(const Table& table, const Unit& unit) 
 
 void finish_plain_set(Unit& unit) {
   unit.reply = Reply::ok();
-  unit.finished = unit.wrote = true;
+  unit.finished = unit.wrote = unit.plain = true;
 }
 
 bool finish_plain_get(Unit& unit, bool found, std::string record) {
@@ -50,7 +51,7 @@ bool finish_plain_get(Unit& unit, bool found, std::string record) {
   unit.reply = found ? Reply::bulk(std::move(record)) : Reply::null();
   unit.hits = found;
   unit.misses = !found;
-  unit.finished = true;
+  unit.finished = unit.plain = true;
   return true;
 }
 

@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "cmd/respgate/commands/arguments.h"
+#include "cmd/respgate/commands/clients.h"
 #include "cmd/respgate/commands/info.h"
+#include "cmd/respgate/shared/scripts.h"
 #include "lib/client/gateway/table_rights.h"
 #include "lib/io/loop.h"
 
@@ -21,6 +23,20 @@ void refresh_key_counts(const CallerPtr& caller, const std::function<void()>& do
 void refresh_clock(const CallerPtr& caller, const std::function<void()>& done) {
   const auto unit = std::make_shared<Unit>(Unit{.steps = {{.command = find_command("time"), .args = {"time"}}}});
   caller->gateway.executor.submit(*caller->table, {unit.get()}, [unit, done] { done(); });
+}
+
+// admit() refuses the request if this fails.
+void start_tracking(const CallerPtr& caller, const std::function<void()>& done) {
+  caller->gateway.tracker.join(*caller, [done](const base::Status&) { done(); });
+}
+
+void reload_settings(const CallerPtr& caller, const std::function<void()>& done) {
+  caller->gateway.settings.reload(*caller->table, done);
+}
+
+template <bool kSentinel>
+void find_gateways(const CallerPtr& caller, const std::function<void()>& done) {
+  caller->gateway.membership.discover(kSentinel, done);
 }
 
 template <Prerequisite... kEach>
@@ -47,6 +63,21 @@ std::optional<Need> need_of(const Caller& caller, const Command* command, const 
   return std::ranges::any_of(caller.multi->steps, reads) ? Need::reader : Need::any_role;
 }
 
+// Writes depend on the setting for keyspace events, and scripts on the last flush.
+bool needs_settings(const Caller& caller, const Command* command) {
+  return caller.table && command != nullptr &&
+         (command->has(Command::write) || command->has(Command::script) || command->name == "exec" ||
+          command->name == "script") &&
+         caller.table->rights()->allows(Need::reader);
+}
+
+Prerequisite data_prerequisite(const Caller& caller, const Command& command, const Args& args) {
+  const bool tracks = awaits_tracking(caller, command);
+  const bool named = command.has(Command::script) || command.name == "script";
+  if (!named || uncached_scripts(caller, command, args).empty()) return tracks ? start_tracking : nullptr;
+  return tracks ? in_parallel<start_tracking, fetch_scripts> : fetch_scripts;
+}
+
 // The session's cached map shows only that the token was once valid.
 void verify_login(const Table& table, Need need, const client::Done<base::Nothing>& done) {
   table.verify([table, need, done](const base::Status& verified) {
@@ -61,23 +92,34 @@ void verify_login(const Table& table, Need need, const client::Done<base::Nothin
 base::Status check_rights(const Caller& caller, const Command* command, const Args& args) {
   const auto need = need_of(caller, command, args);
   const auto allowed = need ? caller.table->rights()->allows(*need) : base::ok();
-  return allowed ? base::ok() : base::fail(resp_error(allowed.error(), false));
+  if (!allowed) return base::fail(resp_error(allowed.error(), false));
+  const auto& known = caller.gateway.settings.known();
+  return known || !needs_settings(caller, command) || !caller.table->upgraded() ? base::ok() : known;
 }
 
 bool rights_known(const Caller& caller, const Command* command, const Args& args) {
   const auto need = need_of(caller, command, args);
-  return !need || caller.table->rights()->ready(*need);
+  return (!need || caller.table->rights()->ready(*need)) &&
+         (!needs_settings(caller, command) || caller.gateway.settings.ready(*caller.table));
 }
 
 // The copy of the table keeps the session open.
 void refresh_rights(const CallerPtr& caller, const std::function<void()>& done) {
-  caller->table->rights()->refresh([table = *caller->table, done] { done(); });
+  const auto* command = caller->request != nullptr ? find_command(caller->request->front()) : nullptr;
+  const auto then = [caller, table = *caller->table, command, done] {
+    needs_settings(*caller, command) ? caller->gateway.settings.refresh(table, done) : done();
+  };
+  const auto need = command != nullptr ? need_of(*caller, command, *caller->request) : std::nullopt;
+  need && caller->table->rights()->ready(*need) ? then() : caller->table->rights()->refresh(then);
 }
 
 Prerequisite prerequisite_of(const Caller& caller, const Command* command, const Args& args) {
-  if (command == nullptr || !std::holds_alternative<LocalHandler>(command->handler) || !command->accepts(args.size()))
-    return nullptr;
+  if (command == nullptr || !command->accepts(args.size())) return nullptr;
+  if (const auto needed = caller.table ? data_prerequisite(caller, *command, args) : nullptr) return needed;
+  if (!std::holds_alternative<LocalHandler>(command->handler)) return nullptr;
   const auto name = command->name;
+  if (name == "sentinel") return find_gateways<true>;
+  if (name == "cluster") return caller.cluster ? find_gateways<false> : nullptr;
   const auto is = [&](std::string_view first, std::string_view second) {
     return name == first && is_word(args[1], second);
   };
@@ -89,10 +131,12 @@ Prerequisite prerequisite_of(const Caller& caller, const Command* command, const
   if (name == "info") return wants_info_section(args, "server") ? refresh_clock : await_earlier_requests;
   if (is("latency", "latest")) return refresh_clock;
   if (name == "reset") return await_earlier_requests;  // they still need the token
-  if (name == "role" || is("config", "resetstat") || is("client", "list") || is("client", "kill") ||
-      is("client", "unblock") || is("script", "flush"))
-    return refresh_access;
-  return name == "wait" ? await_earlier_requests : nullptr;
+  if (is("client", "list") || is("client", "kill") || is("client", "unblock"))
+    return in_parallel<refresh_access, read_remote_clients>;
+  if (name == "role" || is("config", "resetstat") || is("script", "flush")) return refresh_access;
+  if (is("config", "get"))
+    return caller.table && caller.table->rights()->allows(Need::reader) ? reload_settings : nullptr;
+  return name == "wait" || is("config", "set") || is("client", "tracking") ? await_earlier_requests : nullptr;
 }
 
 void authenticate(const CallerPtr& caller, const std::string& token, const Respond& done) {
@@ -106,7 +150,10 @@ void authenticate(const CallerPtr& caller, const std::string& token, const Respo
     if (!verified) return done(base::fail(resp_error(verified.error(), false)));
     if (const auto id = base::sha256(token); caller->token_id != id) {
       if (caller->subscribed()) return done(refuse("unsubscribe before you change the token of a connection"));
+      if (caller->gateway.tracker.covers(caller->id))
+        return done(refuse("turn tracking off before you change the token of a connection"));
       caller->gateway.broker.leave(caller->id);
+      caller->gateway.expiry_events.remove(caller->id);
       caller->token_id = id;
     }
     caller->table.emplace(table);

@@ -15,7 +15,7 @@ Prerequisite prerequisite_of(const Caller& caller, const Command* command, const
 
 // Whether the caller's token may run the command, as far as the gateway must decide that itself: the servers do not see
 // its use of cached values, scripts and subscriptions. The error is a reply. Unless rights_known(), call
-// refresh_rights() first.
+// refresh_rights() first. These also cover the shared settings.
 base::Status check_rights(const Caller& caller, const Command* command, const Args& args);
 bool rights_known(const Caller& caller, const Command* command, const Args& args);
 void refresh_rights(const CallerPtr& caller, const std::function<void()>& done);

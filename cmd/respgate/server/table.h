@@ -37,6 +37,7 @@ class Table {
   const std::string& principal() const;  // empty if unknown, and without roles
   const std::string& name() const { return name_; }
   base::Duration timeout() const { return timeout_; }
+  Table with_timeout(base::Duration limit) const { return {session_, name_, limit}; }
 
  private:
   void read_each(model::TxnOp get, std::vector<std::string> keys, const client::TxnOptions& options,

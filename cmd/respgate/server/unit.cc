@@ -68,6 +68,12 @@ void run_unit(Unit& unit, Workspace& workspace) {
   view.standalone = !unit.exec && !unit.steps[0].ready && !unit.steps[0].command->has(Command::script);
   view.turn = unit.turn;
   view.subscriptions = unit.subscriptions;
+  view.gateway = unit.gateway;
+  view.slots = unit.slots.get();
+  if (workspace.format == model::RedisFormat::paged) view.event_classes = unit.event_classes;
+  unit.accesses.clear();
+  if (unit.lists_keys) view.accesses = &unit.accesses;
+  workspace.write_log.reset();
   unit.aborted = false;
   unit.reply = unit.exec ? run_exec(unit, view) : run_step(unit.steps[0], view, unit.resp3);
   if (unit.reply.oversized()) workspace.refuse("the reply size is out of range: the limit is 64 MiB");

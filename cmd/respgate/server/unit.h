@@ -41,6 +41,18 @@ struct Unit {
 
   WaitQueue::Turn turn{};
   bool had_turn = false;  // it has waited for its turn, and does not yield again
+
+  std::string event_classes{};             // see enabled_event_classes()
+  uint64_t gateway = 0;                    // see View
+  std::shared_ptr<const SlotMap> slots{};  // likewise
+  bool by_slot = false;  // it came through the cluster port, which orders a pipeline only within a slot
+
+  // For Tracker.
+  bool tracked = false;     // its client may cache what it reads
+  bool lists_keys = false;  // run_unit() fills `accesses`
+  bool plain = false;       // it ran as a plain request instead
+  uint64_t read_at = 0;
+  std::vector<KeyAccess> accesses{};
 };
 
 bool may_write(const Unit& unit);

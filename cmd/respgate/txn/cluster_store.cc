@@ -10,6 +10,7 @@
 #include "lib/client/scan/read_ahead.h"
 #include "lib/io/loop.h"
 #include "lib/model/read_stamp.h"
+#include "lib/model/timeline.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::respgate {
@@ -74,6 +75,11 @@ ValuePredictor* ClusterStore::predictor() {
 }
 void ClusterStore::note_garbage(const Garbage& garbage) {
   if (!fiber_.cancelled() && resources_.on_garbage) resources_.on_garbage(garbage);
+}
+std::string ClusterStore::site() const {
+  if (!map_) return {};
+  return wire::encode(table_.client().servers().cluster()) + wire::encode(map_->table) +
+         wire::encode(model::timeline_of(*map_));
 }
 base::Random& ClusterStore::random() { return loop_.random(); }
 base::WallMs ClusterStore::wall_ms() { return loop_.wall_ms(); }

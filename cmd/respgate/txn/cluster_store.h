@@ -51,6 +51,7 @@ class ClusterStore final : public Store {
   ValuePredictor* predictor() override;
   size_t staging_bytes() const override { return resources_.staging_bytes; }
   void note_garbage(const Garbage& garbage) override;
+  std::string site() const override;
   base::Random& random() override;
   base::WallMs wall_ms() override;
   base::Instant now() override;

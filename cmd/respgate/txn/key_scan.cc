@@ -1,4 +1,5 @@
 #include "cmd/respgate/txn/key_scan.h"
+#include "cmd/respgate/shared/logic/directory.h"
 
 #include <algorithm>
 
@@ -10,7 +11,6 @@ namespace cantle::respgate {
 
 namespace {
 
-constexpr size_t kAtomicScanRecordsMax = 100'000;
 constexpr uint32_t kSparsePageRecords = 1000;
 
 uint32_t leading_hash(std::string routing_key) { return base::get_u32_be(routing_key.append(4, '\0').data()); }
@@ -46,11 +46,9 @@ uint32_t KeyScan::next_hash() const { return leading_hash(bound_); }
 std::vector<ScannedKey> KeyScan::next_page() {
   if (!options_.atomic) run_.store.renew_deadline();
   run_.check_time();
-  auto page = run_.require(options_.atomic ? run_.reads.scan(request_) : run_.store.scan(request_));
+  auto page = options_.atomic ? run_.scans().read(run_, request_) : run_.require(run_.store.scan(request_));
   run_.check_format();
   run_.scanned += page.records.size();
-  if (options_.atomic && run_.scanned > kAtomicScanRecordsMax)
-    run_.refuse("a transaction can scan at most 100000 records; use SCAN outside MULTI and scripts");
   request_.cursor = skip_pages(run_.store.mapping(), page.cursor);
   const auto begin = std::exchange(bound_, at_end() ? "" : run_.require(model::decode_cursor(request_.cursor)).bound);
 
@@ -62,6 +60,8 @@ std::vector<ScannedKey> KeyScan::next_page() {
   // Small requests would make little progress among the pages of large collections.
   if (2 * keys.size() < page.records.size() && request_.limit < kSparsePageRecords) request_.limit *= 4;
   if (run_.write_uses > 0) add_written(begin, keys);
+  if (options_.slots != nullptr)
+    std::erase_if(keys, [this](const auto& key) { return !options_.slots->owns(key.name); });
   return keys;
 }
 
@@ -86,10 +86,10 @@ bool KeyScan::describe(ScannedKey& key, std::string record) {
 }
 
 void KeyScan::add_written(const std::string& begin, std::vector<ScannedKey>& keys) {
-  for (const auto& [stored, slot] : run_.slots) {
-    if (!slot.written || !is_present(slot.entry.value)) continue;
-    const auto position = run_.store.mapping().routing_key(stored);
-    auto key = position >= begin && (at_end() || position < bound_) ? select(stored) : std::nullopt;
+  const auto& written = run_.scans().written(run_);
+  for (auto next = written.lower_bound(begin); next != written.end() && (at_end() || next->first < bound_); ++next) {
+    const auto& slot = run_.slots.at(*next->second);
+    auto key = is_present(slot.entry.value) ? select(*next->second) : std::nullopt;
     if (!key) continue;
     key->name = slot.name;
     key->type = type_name(slot.entry.value);

@@ -23,6 +23,7 @@ class KeyScan {
     bool atomic = false;
     uint32_t from_hash = 0, page_records = 1000;
     bool with_types = false;
+    const SlotMap* slots = nullptr;  // if not null, only the keys of this gateway's slots
   };
 
   // These throw RunStopped.

@@ -60,6 +60,11 @@ class ReadSet {
   bool trial_is_over();
   // The run has proved large. If its keys should have been reserved, it becomes a trial run that is over.
   void note_large_run();
+  // A trial run would repeat the scan, so there will be none.
+  void note_large_scan() {
+    trials_left_ = 0;
+    reserver.expect_long_run();
+  }
 
   // Each of these ends a run.
   void clear();

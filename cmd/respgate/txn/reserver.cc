@@ -67,7 +67,7 @@ base::Result<model::TxnReply> Reserver::read(std::span<const KeyRead> keys) {
 
 base::Result<model::ScanReply> Reserver::scan(model::ScanRequest request) {
   // A reserved range stops the writers of unrelated keys, so it is a last resort.
-  request.reservation = conflicts_ >= client::kConflictsBeforeReserving ? for_read() : std::nullopt;
+  request.reservation = conflicts_ >= (long_run_ ? 1 : client::kConflictsBeforeReserving) ? for_read() : std::nullopt;
   auto page = store_.scan(request);
   if (!page) return lacks_writer_role(page.error()) ? scan(std::move(request)) : page;
   if (request.reservation && page->stamp)

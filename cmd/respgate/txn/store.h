@@ -37,6 +37,7 @@ class Store {
   virtual ValuePredictor* predictor() { return nullptr; }  // null if predictions cannot be used
   virtual size_t staging_bytes() const = 0;                // a larger transaction writes its pages before its commit
   virtual void note_garbage(const Garbage&) {}
+  virtual std::string site() const { return {}; }  // identifies the cluster, the table and its timeline
   virtual base::Random& random() = 0;
   virtual base::WallMs wall_ms() = 0;
   virtual base::Instant now() = 0;

@@ -103,9 +103,11 @@ Workspace::Slot& Workspace::modify(uint8_t db, const std::string& name) {
     refuse("the key has " + std::to_string(name.size()) + " bytes; " +
            (name.size() > kKeyNameMax ? "the limit is " + std::to_string(kKeyNameMax)
                                       : upgrade_advice("an empty, long or reserved key", store.table())));
-  auto& slot = slots[std::move(key)];
+  auto& [stored, slot] = *slots.try_emplace(std::move(key)).first;
+  if (write_log) write_log->push_back({db, name, &slot.entry});
   if (!std::exchange(slot.written, true)) {
     slot.name = name;
+    if (scan_window) written_keys.push_back(&stored);
     charge(sizeof(Slot) + name.size());
   }
   ++write_uses;
@@ -173,6 +175,19 @@ void Workspace::check_size() {
   large_ = true;
   store.use_large_deadline();
   reads.note_large_run();
+}
+
+void Workspace::note_large_scan() {
+  large_ = true;
+  store.use_large_deadline();
+  reads.note_large_scan();
+}
+
+ScanWindow& Workspace::scans() {
+  if (scan_window) return *scan_window;
+  for (const auto& [key, slot] : slots)
+    if (slot.written) written_keys.push_back(&key);
+  return *(scan_window = std::make_unique<ScanWindow>());
 }
 
 void Workspace::charge(size_t bytes) {

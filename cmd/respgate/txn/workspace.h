@@ -11,11 +11,14 @@
 #include "cmd/respgate/data/view.h"
 #include "cmd/respgate/tree/page_source.h"
 #include "cmd/respgate/txn/read_set.h"
+#include "cmd/respgate/txn/scan_window.h"
 
 namespace cantle::respgate {
 
 // The stored key of a name, or "" if it has none.
 std::string locate_key(model::RedisFormat format, uint8_t db, const std::string& name);
+
+class RemoteCensus;  // cmd/respgate/shared/census.h
 
 struct Stop {
   enum class Cause : uint8_t {
@@ -65,6 +68,9 @@ class Workspace final : public PageSource {
   void release(size_t bytes) { charged_ -= std::min(charged_, bytes); }
   size_t memory() const { return charged_ + reads.bytes(); }
   bool is_large() const { return large_; }  // it has more time
+  void note_large_scan();
+  ScanWindow& scans();
+  bool has_one_unit() const { return may_divide_reads_; }
 
   void set_stop(Stop reason);  // the first one counts
   [[noreturn]] void stop(Stop reason);
@@ -96,6 +102,13 @@ class Workspace final : public PageSource {
 
   // The keys and groups on which commands have blocked in this run.
   std::set<std::pair<std::string, std::string>> awaited;
+
+  std::vector<const std::string*> written_keys;                // of `slots`, once there is a scan window
+  std::optional<std::vector<WrittenKey>> write_log;            // if set, modify() appends to it
+  std::map<uint8_t, size_t> published;                         // bytes, by message_slot()
+  uint8_t ordered_slot = 0;                                    // the message record that is being filled
+  std::map<uint64_t, std::shared_ptr<RemoteCensus>> censuses;  // by View::gateway
+  std::unique_ptr<ScanWindow> scan_window;                     // see scans()
 
  private:
   void throw_if_stopped() const;

@@ -32,10 +32,18 @@ base::Status check_quotable(const std::string& value) {
 
 std::string setting(const char* name, const std::string& value) { return name + (" = \"" + value + "\"\n"); }
 
+// A name may resolve to a loopback address on its own host.
+std::string listen_address(const Host& host, uint16_t port) {
+  return io::is_numeric_host(host.address) ? host.endpoint(port) : ":" + std::to_string(port);
+}
+
 std::string listen_section(const char* program, const Host& host, uint16_t port) {
-  // A name may resolve to a loopback address on its own host.
-  const auto listen = io::is_numeric_host(host.address) ? host.endpoint(port) : ":" + std::to_string(port);
-  return std::string("\n[") + program + "]\n" + setting("listen", listen);
+  return std::string("\n[") + program + "]\n" + setting("listen", listen_address(host, port));
+}
+
+std::string discovery_settings(const Host& host) {
+  constexpr uint16_t kPortRespCluster = 7379;
+  return setting("announce", host.address) + setting("cluster-listen", listen_address(host, kPortRespCluster));
 }
 
 std::string server_section(const char* program, const Host& host, uint16_t port) {
@@ -209,7 +217,8 @@ std::string Plan::host_config(size_t index, std::string existing) const {
     text += server_section("mdserver", host, daemon::kPortMdserver);
   if (http && lacks("httpgate")) text += listen_section("httpgate", host, kPortHttp);
   if (resp && lacks("respgate"))
-    text += listen_section("respgate", host, kPortResp) + (scale_out ? kScaleOutGateway : "");
+    text +=
+        listen_section("respgate", host, kPortResp) + (scale_out ? kScaleOutGateway + discovery_settings(host) : "");
   if (scale_out && host.address == backup && line_of(text, {"partc"}, "backup-range-mib") == 0)
     text += "\n[partc]\nbackup-range-mib = 128\n";
   return text;

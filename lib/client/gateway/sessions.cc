@@ -18,7 +18,7 @@ constexpr base::Duration kSessionIdle = std::chrono::minutes(1);
 // One session's view of the shared server list. Maps come from the partition servers, which check the token.
 class SharedDirectory final : public client::Servers, public client::MapSource {
  public:
-  explicit SharedDirectory(client::Servers& servers) : servers_(servers) {}
+  SharedDirectory(client::Servers& servers, model::ClusterUuid cluster) : servers_(servers), cluster_(cluster) {}
   void attach(client::Client& client) { maps_.attach(client); }
 
   const client::ServerEntry* find(const model::ServerId& id) const override { return servers_.find(id); }
@@ -28,6 +28,7 @@ class SharedDirectory final : public client::Servers, public client::MapSource {
     if (!all.empty()) std::rotate(all.begin(), all.begin() + static_cast<ptrdiff_t>(fetches_ % all.size()), all.end());
     return all;
   }
+  model::ClusterUuid cluster() const override { return cluster_; }
   void refresh(std::function<void()> done) override { servers_.refresh(lifetime_.guard(std::move(done))); }
   // The cached map is withheld: it would win over that of a recreated table, which counts from 1 again.
   void fetch(const std::string& table, client::MapPtr, model::TxnSeq at_least, base::Duration timeout,
@@ -38,6 +39,7 @@ class SharedDirectory final : public client::Servers, public client::MapSource {
 
  private:
   client::Servers& servers_;
+  model::ClusterUuid cluster_;
   client::RouteMaps maps_;
   size_t fetches_ = 0;
   base::Lifetime lifetime_;
@@ -47,10 +49,19 @@ class SharedDirectory final : public client::Servers, public client::MapSource {
 
 Session::Session(io::Loop& loop, const Discovery& discovery, std::string_view token)
     : identity_{.cluster = discovery.cluster, .token = std::string(token), .role = "client", .token_only = true} {
+  connect(loop, discovery);
+}
+
+Session::Session(io::Loop& loop, const Discovery& discovery, std::string_view token, Own)
+    : identity_{.cluster = discovery.cluster, .token = std::string(token), .role = "client"} {
+  connect(loop, discovery);
+}
+
+void Session::connect(io::Loop& loop, const Discovery& discovery) {
   client::ClientOptions options;
   options.identity = identity_;
   if (discovery.endpoints.empty()) {
-    auto directory = std::make_unique<SharedDirectory>(*discovery.servers);
+    auto directory = std::make_unique<SharedDirectory>(*discovery.servers, discovery.cluster);
     client_ = std::make_unique<client::Client>(loop, *directory, *directory, options);
     directory->attach(*client_);
     directory_ = std::move(directory);

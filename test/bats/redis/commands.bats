@@ -2,6 +2,7 @@
 # respgate's commands, compared with those of redis-server.
 # bats file_tags=san
 load ../../lib/cluster
+load ../../lib/recovery
 load ../../lib/resp
 
 setup_file() {
@@ -19,6 +20,7 @@ setup() {
 teardown() {
   kill "$REDIS_PID"
   wait "$REDIS_PID"
+  stop_background
   resp_down
   cluster_diagnose
 }
@@ -55,6 +57,17 @@ differential() {
 @test "random commands get the same replies with hash slots and divided pipelines" {
   HASH=slots differential small 2 2000 --pipeline-order slot
   HASH=slots differential large 1 300 --pipeline-order slot
+}
+
+@test "replies, keyspace events and shared state match with each connection on one of three gateways" {
+  local urls=$CANTLE_RESP
+  for name in second third; do
+    background "$name.log" respgate run --listen "unix:$PWD/$name.sock" --timeout 120s
+    wait_for 60 redis-cli -e -s "$name.sock" ping
+    urls+=,unix://$PWD/$name.sock
+  done
+  resp_python resp/differential.py "$urls" "unix://$PWD/redis.sock" --modes events --seed "${SEED:-1}" \
+    --seeds "${SEEDS:-2}" --commands 1500
 }
 
 # bats test_tags=full

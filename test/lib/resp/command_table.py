@@ -9,7 +9,7 @@ import sys
 from resp import Connection
 
 LATER_ARITY = {"zrank": -3, "zrevrank": -3}  # they take WITHSCORE, as in Redis 7.2
-EXTENSIONS = {"dumppart", "expiryclock", "ready", "restorepart"}
+EXTENSIONS = {"dumppart", "expiryclock", "ready", "restorepart", "sentinel"}
 
 
 def command_rows(rows):

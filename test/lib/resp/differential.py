@@ -4,6 +4,7 @@ Odd seeds use RESP2 and even seeds RESP3. The modes are:
   small    small values in several databases
   large    values that span many pages, in several databases
   plain    small values in database 0, for a table that has not been upgraded
+  events   as small, and it also compares the keyspace notifications
 Modes small and large must send every command in each protocol. Nothing depends on timing: an expiry time is in the past
 or hours away, and no two TTLs are close to each other.
 
@@ -113,6 +114,7 @@ class Run:
     """One seed. `servers` are the connections to respgate and to Redis, and `urls` their addresses."""
 
     def __init__(self, urls, modules, mode, seed):
+        random.seed(seed)  # chooses the gateways
         self.urls, self.servers = urls, [Connection(url) for url in urls]
         self.large, self.plain, self.protocol = mode == "large", mode == "plain", 3 - seed % 2
         self.modules = [m for m in modules if not (self.plain and getattr(m, "UPGRADED", None) is True)]
@@ -125,6 +127,7 @@ class Run:
         self.data, self.top_level = self.templates("TEMPLATES"), self.templates("TOP_LEVEL")
         self.sequences = self.gather("SEQUENCES")
         self.used = set()
+        self.listeners, self.markers = ([Connection(url) for url in urls if mode == "events"] for _ in range(2))
 
     def gather(self, name):
         return [item for module in self.modules for item in getattr(module, name, [])]
@@ -182,7 +185,22 @@ class Run:
         self.used.update(command[0] for command in commands)
         ours, theirs = (server.pipeline(commands) for server in self.servers)
         assert_same(commands, ours, theirs)
+        if self.listeners:
+            self.compare_events(commands)
         return ours
+
+    def take_events(self):
+        """Returns the notifications of each server since the last call."""
+        for server in self.markers:
+            server.call("publish", "__keyend", "")
+        return [list(iter(lambda: [text for _, text in listener.read()[1][2:]], [b"__keyend", b""]))
+                for listener in self.listeners]
+
+    def compare_events(self, commands):
+        ours, theirs = self.take_events()
+        only = [[e for e in a if a.count(e) > b.count(e)] for a, b in ((ours, theirs), (theirs, ours))]
+        assert ours == theirs, "{!s:.1500}\n  events of respgate: {!s:.600}\n  events of redis:    {!s:.600}".format(
+            commands, *(only if any(only) else (ours, theirs)))
 
     def compare_data(self):
         keys = [key for _, key in self.compare([["keys", "*"]])[0][1]]
@@ -198,6 +216,8 @@ class Run:
     def play(self, count):
         for server in self.servers:
             server.pipeline([["hello", self.protocol], ["flushall"], *self.gather("SETUP")])
+        for listener in self.listeners:
+            listener.pipeline([["config", "set", "notify-keyspace-events", "KEg$lshzt"], ["psubscribe", "__key*"]])
         # Every template and sequence runs at least once, so coverage does not depend on the seed.
         groups = [[self.expand(*template)] for template in self.data + self.top_level]
         groups += [sequence(self) for sequence in self.sequences]
@@ -211,6 +231,10 @@ class Run:
                 self.compare(sum(rest[:size], []))
                 del rest[:size]
             self.compare_data()
+        for listener, marker in zip(self.listeners, self.markers):
+            listener.call("punsubscribe")
+            marker.call("config", "set", "notify-keyspace-events", "")
+        self.listeners = []
         for module in self.modules:
             if hasattr(module, "check"):
                 module.check(self)
@@ -229,8 +253,9 @@ def check_coverage(url, used):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
-    parser.add_argument("urls", nargs=2, metavar="URL", help="of respgate, then of Redis; both are flushed")
-    parser.add_argument("--modes", nargs="+", choices=["small", "large", "plain"], default=["small", "large"])
+    parser.add_argument("urls", nargs=2, metavar="URL",
+                        help="of the gateways, with commas, then of Redis; both are flushed")
+    parser.add_argument("--modes", nargs="+", choices=["small", "large", "plain", "events"], default=["small", "large"])
     parser.add_argument("--only", nargs="+", choices=MODULES, help="use only these generators")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--seeds", type=int, default=2)

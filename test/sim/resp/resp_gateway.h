@@ -17,11 +17,13 @@ namespace cantle::sim {
 using RedisPipeline = std::vector<std::vector<std::string>>;
 using RedisReplies = std::optional<std::string>;  // as sent by the gateway; none if the connection was lost
 
-// The server end of a connection that carries one pipeline. It bypasses Network, which may duplicate messages.
+// The server end of a connection. It bypasses Network, which may duplicate messages.
 class RespSocket final : public Socket {
  public:
-  RespSocket(io::Loop& loop, Network::Link& link, std::function<void(const RedisReplies&)> done)
-      : Socket(loop, context_of(loop), "redis/client", link, End::server), done_(std::move(done)) {}
+  using OnOutput = std::function<void(RespSocket&, std::string& unread)>;
+
+  RespSocket(io::Loop& loop, Network::Link& link, OnOutput on_output)
+      : Socket(loop, context_of(loop), "redis/client", link, End::server), on_output_(std::move(on_output)) {}
 
   void request(const RedisPipeline& pipeline) {
     std::string bytes;
@@ -33,14 +35,12 @@ class RespSocket final : public Socket {
  private:
   void flush() override {
     replies_ += std::exchange(output(), {});
-    if (!replies_.ends_with("finished\r\n") || !process_.effect()) return;
-    hang_up();
-    done_(replies_);
+    if (process_.alive()) on_output_(*this, replies_);
   }
   void send(const wire::Frame&) override {}
 
   std::string replies_;
-  std::function<void(const RedisReplies&)> done_;
+  OnOutput on_output_;
 };
 
 class RespGateway {
@@ -66,6 +66,14 @@ class RespGateway {
     node_->server->state().executor.resources.predictor.matches_needed = process.random().chance(0.5) ? 0 : 2;
   }
 
+  // Call it in the process. The gateway owns the socket.
+  std::shared_ptr<RespSocket> connect(RespSocket::OnOutput on_output) {
+    auto& link = world_.network.shared_link("redis/client", process.name());
+    auto socket = std::make_shared<RespSocket>(node_->loop, link, std::move(on_output));
+    context_of(node_->loop).acceptor->accept(socket);
+    return socket;
+  }
+
   // The client disconnects after `patience`.
   void send(const RedisPipeline& pipeline, Duration patience, const std::function<void(const RedisReplies&)>& done) {
     const auto once = [done, called = std::make_shared<bool>()](const RedisReplies& replies) {
@@ -74,9 +82,11 @@ class RespGateway {
     world_.scheduler.after(process.alive() ? patience : 1ms, [once] { once(std::nullopt); });
     if (!process.alive()) return;
     process.after(50us, [=, this] {
-      auto& link = world_.network.shared_link("redis/client", process.name());
-      const auto socket = std::make_shared<RespSocket>(node_->loop, link, once);
-      context_of(node_->loop).acceptor->accept(socket);
+      const auto socket = connect([this, once](RespSocket& self, const std::string& replies) {
+        if (!replies.ends_with("finished\r\n") || !process.effect()) return;
+        self.hang_up();
+        once(replies);
+      });
       process.after(patience, [weak = std::weak_ptr(socket)] {
         if (const auto open = weak.lock()) open->hang_up();
       });

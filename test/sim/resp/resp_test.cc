@@ -13,6 +13,7 @@
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "lib/model/map/redis_format.h"
 #include "test/sim/quorum/quorum_observer.h"
+#include "test/sim/resp/resp_listeners.h"
 #include "test/sim/resp/resp_pipelines.h"
 #include "test/sim/resp/resp_workload.h"
 #include "test/sim/rpc.h"
@@ -86,6 +87,31 @@ class RespWorld {
     return world_.verdict();
   }
 
+  Verdict run_listeners() {
+    set_format(model::kRedisSmallWritesValue);
+    options_.sweep_interval = {};
+    world_.set_up();
+    start_gateways();
+    complete([] { return RespWorkload::Request{{{"CONFIG", "SET", "notify-keyspace-events", "E$x"}}}; });
+    world_.scheduler.run_for(2s);
+    listeners_.start();
+    plan_strike();
+    world_.run_faults();
+    for (auto& host : world_.hosts) host->clock->wall_offset_ms = 0;
+    world_.unsettled = [this, checked = false]() mutable {
+      if (std::exchange(checked, true)) return "";
+      world_.scheduler.run_for(kPatience + kLateMax);
+      settle([this] { return listeners_.missing(); });
+      for (auto& gateway : gateways_) gateway.process.kill();
+      world_.scheduler.run_for(kPatience + kLateMax);
+      settle([this] { return has_expiring_records() || has_locks() ? "a record or lock does not expire" : ""; });
+      return "";
+    };
+    world_.finish();
+    return world_.verdict();
+  }
+
+  const RespListeners& listeners() const { return listeners_; }
   const RespPipelines& pipelines() const { return pipelines_; }
   const RespWorkload::Counts& counts() const { return workload_.counts(); }
   size_t pages() const { return pages_; }
@@ -261,6 +287,7 @@ class RespWorld {
   respgate::Options options_;
   std::deque<RespGateway> gateways_;
   RespPipelines pipelines_{world_, random_, gateways_, kPatience, by_slot_};
+  RespListeners listeners_{world_, random_, gateways_, kPatience};
   size_t pages_ = 0;
 };
 
@@ -310,6 +337,24 @@ Verdict run_resp_slot_order(uint64_t seed) { return RespWorld(seed, false, true)
 const Simulation resp_slot_order_simulation("resp_slot_order", run_resp_slot_order);
 
 TEST(SimResp, divided_pipelines_keep_the_order_of_each_slot) { run_seeds("resp_slot_order", 100, run_resp_slot_order); }
+
+Verdict run_resp_listeners(uint64_t seed) { return RespWorld(seed).run_listeners(); }
+const Simulation resp_listeners_simulation("resp_listeners", run_resp_listeners);
+
+TEST(SimResp, no_event_or_invalidation_is_missed) { run_seeds("resp_listeners", 100, run_resp_listeners); }
+
+TEST(SimResp, listeners_hear_of_changes_under_the_faults) {
+  size_t events = 0, invalidations = 0;
+  for (uint64_t seed = 1; seed <= 6; ++seed) {
+    RespWorld world(seed);
+    ASSERT_EQ(world.run_listeners().violation, "") << "seed " << seed;
+    events += world.listeners().events();
+    invalidations += world.listeners().invalidations();
+  }
+  std::printf("resp_listeners: %zu events, %zu invalidations\n", events, invalidations);
+  EXPECT_GT(events, 100U);
+  EXPECT_GT(invalidations, 20U);
+}
 
 TEST(SimResp, pipelines_make_progress_under_the_faults) {
   size_t reads = 0, writes = 0;

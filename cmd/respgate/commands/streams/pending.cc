@@ -96,7 +96,7 @@ ClaimResult claim_entry(const Call& call, const StreamGroup& target, const Claim
   if (!options.ids_only) ++pending.deliveries;
   if (options.deliveries >= 0) pending.deliveries = options.deliveries;
   record_delivery(call.view, target, pending);
-  if (out.items.empty()) target.stream.put_consumer(target.group.name, {pending.consumer, now_ms});
+  if (out.items.empty()) touch_consumer(call.view, call.key(), target, {pending.consumer, now_ms});
   call.view.changed(call.key());
   out.add(options.ids_only ? stream_id_reply(id) : stream_entry_reply(id, std::move(*fields)));
   return ClaimResult::claimed;
@@ -190,6 +190,12 @@ Outcome xautoclaim(const Call& call) {
 }
 
 }  // namespace
+
+void touch_consumer(View& view, const std::string& key, const StreamGroup& target, const Stream::Consumer& consumer) {
+  if (!view.event_classes.empty() && !target.stream.has_consumer(target.group.name, consumer.name))
+    view.add_event('t', "xgroup-createconsumer", key);
+  target.stream.put_consumer(target.group.name, consumer);
+}
 
 std::vector<Stream::Pending> pending_batch(const StreamGroup& target, std::optional<Stream::Name> consumer,
                                            StreamId first, size_t limit) {

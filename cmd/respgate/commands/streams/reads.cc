@@ -178,7 +178,7 @@ Outcome xreadgroup(const Call& call) {
     auto entries =
         after ? redeliver_entries(call.view, request, target, *after) : deliver_new_entries(call.view, request, target);
     if (!after && !has_stream_results(entries)) continue;
-    target.stream.put_consumer(*request.group, {*request.consumer, stream_now_ms(call.view, request.keys[0])});
+    touch_consumer(call.view, request.keys[i], target, {*request.consumer, stream_now_ms(call.view, request.keys[0])});
     call.view.changed(request.keys[i]);
     add_stream_result(out, request.keys[i], std::move(entries));
   }

@@ -101,7 +101,7 @@ Outcome xadd(const Call& call) {
   const auto id = std::max(*lowest, allowed.first);
   if (id > allowed.last) return refuse("The ID specified in XADD is equal or smaller than the target stream top item");
   stream->append(id, rest.subspan(1));
-  trim_stream(*stream, trim);
+  if (trim_stream(*stream, trim) > 0) call.view.add_event('t', "xtrim", call.key());
   call.view.changed(call.key());
   return stream_id_reply(id);
 }

@@ -58,6 +58,8 @@ base::Result<StreamGroup> find_stream_group(View& view, const std::string& key, 
 std::vector<Stream::Pending> pending_batch(const StreamGroup& target, std::optional<Stream::Name> consumer,
                                            StreamId first, size_t limit);
 // Stream::put_pending(), within the transaction's limits of memory and time.
+// Creates the consumer, or updates the time at which it was last seen.
+void touch_consumer(View& view, const std::string& key, const StreamGroup& target, const Stream::Consumer& consumer);
 void record_delivery(View& view, const StreamGroup& target, const Stream::Pending& pending);
 
 // XGROUP and XINFO.

@@ -14,6 +14,7 @@ client unblock x|999999 [timeout|error|x]; client reply on|x; client id x; slowl
 latency histogram none; memory usage K [samples,5|samples,-1|x]; wait 0|x 0|-1|x; role
 asking; cluster info; readonly; readwrite; unsubscribe [M]; punsubscribe [GLOB]; sunsubscribe [M]
 """
+ELSEWHERE = {"sentinel": "gateways.py"}
 NORMALISE = {"time": shape, "lastsave": shape, "memory": shape}
 EXACT = {"pubsub"}  # in MULTI and scripts, Redis checks the arity of a subcommand earlier
 UPGRADED = {"publish", "spublish"}

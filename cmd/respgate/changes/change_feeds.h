@@ -1,0 +1,41 @@
+// ChangeFeeds: follows all changes of the table for some clients, with one watch per token.
+//
+// Invariant: once join() has succeeded, every later change is reported for the client, or its loss is.
+#pragma once
+
+#include <map>
+#include <set>
+
+#include "cmd/respgate/server/table.h"
+#include "lib/model/watch_event.h"
+
+namespace cantle::respgate {
+
+class ChangeFeeds {
+ public:
+  using Clients = std::set<uint64_t>;
+  using OnChange = std::function<void(const model::WatchEvent&, const Clients&)>;  // may call leave()
+  using OnLoss = std::function<void(uint64_t client)>;
+
+  ChangeFeeds(OnChange on_change, OnLoss on_loss) : on_change_(std::move(on_change)), on_loss_(std::move(on_loss)) {}
+
+  // Calls `done`, possibly from inside the call, when the token's watch has caught up. The error is a reply.
+  void join(uint64_t id, const Table& table, const client::Done<base::Nothing>& done);
+  void leave(uint64_t id);
+  bool covers(uint64_t id) const;  // it has joined successfully
+  bool empty() const { return joined_.empty(); }
+
+ private:
+  struct Feed;
+  using FeedPtr = std::shared_ptr<Feed>;
+
+  void pump(const FeedPtr& feed);
+  void fail(const FeedPtr& feed, const base::Error& error);
+
+  OnChange on_change_;
+  OnLoss on_loss_;
+  std::map<const client::Client*, FeedPtr> feeds_;
+  std::map<uint64_t, FeedPtr> joined_;
+};
+
+}  // namespace cantle::respgate

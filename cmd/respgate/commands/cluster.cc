@@ -1,0 +1,119 @@
+// The commands of Redis Cluster, on the cluster port. Every gateway is a primary without replicas.
+#include "cmd/respgate/commands/discovery.h"
+#include "cmd/respgate/commands/dispatch.h"
+#include "lib/io/loop.h"
+#include "lib/model/map/hash_slots.h"
+
+namespace cantle::respgate {
+
+namespace {
+
+// Clients recognise a standalone server by this error.
+auto cluster_disabled() { return refuse("This instance has cluster support disabled"); }
+
+// A client that gets an error asks another gateway.
+base::Result<const SlotMap*> slots_for(Caller& caller) {
+  const auto& membership = caller.gateway.membership;
+  if (membership.cut_off() || membership.slots()->nodes().empty())
+    return base::fail(base::Code::unavailable, "CLUSTERDOWN the gateway cannot reach the cluster or is shutting down");
+  caller.knew_slots_at = caller.gateway.loop.now();
+  return membership.slots().get();
+}
+
+Outcome cluster_slots(Caller& caller, const Args&) {
+  TRY_ASSIGN(const auto* slots, slots_for(caller));
+  auto out = Reply::array();
+  for (const auto& [first, last, node] : slots->runs())
+    out.add(Reply::array(
+        {Reply::integer(first), Reply::integer(last),
+         Reply::array({Reply::bulk(node->host), Reply::integer(node->port), Reply::bulk(node->name), Reply::map()})}));
+  return out;
+}
+
+Outcome cluster_shards(Caller& caller, const Args&) {
+  TRY_ASSIGN(const auto* slots, slots_for(caller));
+  const auto text = Reply::bulk;
+  auto out = Reply::array();
+  for (const auto& node : slots->nodes()) {
+    auto ranges = Reply::array();
+    for (const auto& run : slots->runs())
+      if (run.node == &node) ranges.add_pair(Reply::integer(run.first), Reply::integer(run.last), false);
+    auto fields = Reply::map({text("id"), text(node.name), text("port"), Reply::integer(node.port), text("ip"),
+                              text(node.host), text("endpoint"), text(node.host), text("role"), text("master"),
+                              text("replication-offset"), Reply::integer(0), text("health"), text("online")});
+    if (caller.gateway.tls) fields.add_pair(text("tls-port"), Reply::integer(node.port), false);
+    out.add(Reply::map({text("slots"), ranges, text("nodes"), Reply::array({fields})}));
+  }
+  return out;
+}
+
+Outcome cluster_nodes(Caller& caller, const Args&) {
+  TRY_ASSIGN(const auto* slots, slots_for(caller));
+  Reply out{.kind = Reply::Kind::verbatim, .text = "txt:"};
+  for (const auto& node : slots->nodes()) {
+    out.text += node.name + ' ' + node.host + ':' + std::to_string(node.port) + "@0 " + (node.self ? "myself," : "") +
+                "master - 0 0 0 connected";
+    for (const auto& run : slots->runs())
+      if (run.node == &node) out.text += ' ' + std::to_string(run.first) + '-' + std::to_string(run.last);
+    out.text += '\n';
+  }
+  return out;
+}
+
+Outcome cluster_info(Caller& caller, const Args&) {
+  const auto& membership = caller.gateway.membership;
+  const auto nodes = std::to_string(membership.slots()->nodes().size());
+  return Reply{.kind = Reply::Kind::verbatim,
+               .text = std::string("txt:cluster_state:") + (membership.cut_off() ? "fail" : "ok") +
+                       "\r\ncluster_slots_assigned:16384\r\ncluster_slots_ok:16384\r\ncluster_slots_pfail:0\r\n"
+                       "cluster_slots_fail:0\r\ncluster_known_nodes:" +
+                       nodes + "\r\ncluster_size:" + nodes + "\r\n"};
+}
+
+Outcome cluster_myid(Caller& caller, const Args&) {
+  return Reply::bulk(SlotMap::node_name(caller.gateway.membership.self()));
+}
+
+Outcome cluster_keyslot(Caller&, const Args& args) { return Reply::integer(model::hash_slot(args[2])); }
+Outcome cluster_replicas(Caller&, const Args&) { return Reply::array(); }
+
+Outcome cluster_command(Caller& caller, const Args& args) {
+  if (!caller.cluster) return cluster_disabled();
+  static constexpr SubcommandRow<LocalHandler> kRows[] = {
+      {"INFO", 2, cluster_info},   {"KEYSLOT key", 3, cluster_keyslot},    {"MYID", 2, cluster_myid},
+      {"NODES", 2, cluster_nodes}, {"REPLICAS node", 3, cluster_replicas}, {"SHARDS", 2, cluster_shards},
+      {"SLOTS", 2, cluster_slots}, {"SLAVES node", 3, cluster_replicas},
+  };
+  return dispatch_subcommand(kRows, args, caller, args);
+}
+
+// Every gateway serves every key, so there is nothing to switch.
+Outcome cluster_mode(Caller& caller, const Args&) { return caller.cluster ? Outcome(Reply::ok()) : cluster_disabled(); }
+
+}  // namespace
+
+base::Status check_slot(const Caller& caller, const Command& command, const Args& args) {
+  const auto& membership = caller.gateway.membership;
+  const auto& slots = *membership.slots();
+  const auto is_new = [&](const SlotMap::Node& node) { return !node.self && node.since > caller.knew_slots_at; };
+  if (std::ranges::none_of(slots.nodes(), is_new) || membership.cut_off() || membership.leaving()) return base::ok();
+  const auto positions = command.key_positions(args);
+  if (positions.empty() || command.name == "sunsubscribe") return base::ok();
+  const auto slot = model::hash_slot(args[positions[0]]);
+  const auto& owner = slots.owner(slot);
+  if (!is_new(owner) || std::ranges::any_of(positions, [&](size_t at) { return model::hash_slot(args[at]) != slot; }))
+    return base::ok();
+  return base::fail(base::Code::invalid,
+                    "MOVED " + std::to_string(slot) + ' ' + owner.host + ':' + std::to_string(owner.port));
+}
+
+Commands cluster_commands() {
+  return {
+      {"asking", 1, 0, kNoKeys, cluster_mode},
+      {"cluster", -2, 0, kNoKeys, cluster_command},
+      {"readonly", 1, 0, kNoKeys, cluster_mode},
+      {"readwrite", 1, 0, kNoKeys, cluster_mode},
+  };
+}
+
+}  // namespace cantle::respgate

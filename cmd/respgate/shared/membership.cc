@@ -1,0 +1,207 @@
+#include "cmd/respgate/shared/membership.h"
+
+#include <algorithm>
+
+#include "cmd/respgate/shared/records.h"
+#include "cmd/respgate/txn/workspace.h"
+#include "lib/base/log.h"
+#include "lib/io/loop.h"
+
+namespace cantle::respgate {
+
+namespace {
+
+constexpr std::chrono::milliseconds kGatewayLease{3000}, kLeaseRenewal{900}, kDirectoryPoll{500}, kRoundTimeout{1000};
+constexpr std::chrono::seconds kCutOffAfter{5}, kIdleMemberTime{60}, kRefusedPause{10};
+
+}  // namespace
+
+struct Membership::Round {
+  std::vector<Done> waiting;
+  LocalCensus::Records records;
+  bool polls = false, writes = false, stays = false;
+  Gateways live{};
+  bool joined = false, listed = false, complete = true;
+};
+
+Membership::Membership(io::Loop& loop, const gateway::Discovery& discovery, Executor& executor, std::string table,
+                       std::string token)
+    : loop_(loop),
+      discovery_(discovery),
+      executor_(executor),
+      table_name_(std::move(table)),
+      token_(std::move(token)),
+      self_{loop.random().u64() | 1},
+      live_{self_} {}
+
+const Table& Membership::table() {
+  if (!table_)
+    table_.emplace(session_.emplace(loop_, discovery_, token_, gateway::Session::Own()), table_name_, kRoundTimeout);
+  return *table_;
+}
+
+void Membership::advertise(std::string host, uint16_t port, uint16_t cluster_port, bool sentinel) {
+  self_ = {self_.id, std::move(host), port, cluster_port, sentinel && port != 0};
+  set_live({});
+  if (needed()) tick();
+}
+
+void Membership::discover(bool sentinel, const Done& done) {
+  if (sentinel && self_.port != 0 && !std::exchange(self_.sentinel, true)) {
+    discovered_ = false;
+    set_live(live_);
+  }
+  if (discovered_ || leaving_ || loop_.now() < retry_at_) return done();
+  waiting_.push_back(done);
+  polled_at_ = {};
+  used_at_ = loop_.now();
+  start_round();
+}
+
+void Membership::leave(const Done& done) {
+  leaving_ = true;
+  if (!listed_) return done();
+  waiting_.emplace_back([this, done] {
+    const bool found_by_clients = self_.sentinel || self_.cluster_port != 0;
+    if (!found_by_clients || listed_ || live_ == Gateways{self_}) return done();
+    table().client().after(kDirectoryPoll * 3 / 2, done);
+  });
+  start_round();
+}
+
+void Membership::count(uint8_t kind, const std::string& name, size_t number) {
+  if (census_.changed.empty()) loop_.defer(lifetime_.guard([this] { start_round(); }));
+  census_.set(kind, name, number);
+  used_at_ = loop_.now();
+}
+
+bool Membership::await_announcement(Done done) {
+  if (census_.changed.empty() || !error_.empty() || leaving_) return false;
+  waiting_.push_back(std::move(done));
+  return true;
+}
+
+bool Membership::cut_off() const { return is_outage_reply(error_) && loop_.now() - answered_at_ > kCutOffAfter; }
+
+bool Membership::needed() const {
+  return !leaving_ && (self_.sentinel || self_.cluster_port != 0 || !census_.empty() ||
+                       (used_at_ != base::Instant() && loop_.now() - used_at_ < kIdleMemberTime));
+}
+
+void Membership::tick() {
+  if (!needed() && !listed_ && !running_) {
+    timer_.stop();
+    discovered_ = false;
+    error_.clear();
+    return set_live({});
+  }
+  if (listed_ && needed() && loop_.now() - renewed_at_ >= kLeaseRenewal) renew_lease([] {});
+  polled_at_ = {};
+  start_round();
+}
+
+// It does not wait for a round, which may be slow.
+void Membership::renew_lease(const Done& done) {
+  const auto sent = renewed_at_ = loop_.now();
+  const model::TxnOp put{.op = model::TxnOpKind::put,
+                         .table = table_name_,
+                         .key = internal_key(self_.lease_record()),
+                         .value = "1",
+                         .ttl_ms = kGatewayLease.count()};
+  table().transact({put}, {.timeout = kRoundTimeout, .drain = true}, [this, sent, done](const auto& reply) {
+    lease_error_ = reply ? "" : resp_error(reply.error(), false).text;
+    if (reply) leased_until_ = std::max(leased_until_, sent + kGatewayLease);
+    done();
+  });
+}
+
+void Membership::start_round() {
+  if (!timer_.active()) {
+    timer_.start(kDirectoryPoll, kDirectoryPoll);
+    answered_at_ = loop_.now();
+  }
+  if (running_ || (loop_.now() < retry_at_ && waiting_.empty()) || (leaving_ && !listed_ && waiting_.empty())) return;
+  running_ = true;
+  ++rounds_;
+  const auto round = std::make_shared<Round>(Round{std::exchange(waiting_, {}), std::exchange(census_.changed, {})});
+  round->polls = polled_at_ == base::Instant() || !listed_;
+  round->stays = needed();
+  polled_at_ = loop_.now();
+  const auto run = [this, round] {
+    round->writes = !round->stays || loop_.now() < leased_until_;
+    transact_shared(
+        executor_, table(), [this, round](View& view) { return run_round(view, *round); },
+        lifetime_.guard([this, round](const Outcome& outcome) { end_round(*round, outcome); }));
+  };
+  const auto begin = [this, round, run](const base::Status& verified) {
+    if (!verified) return end_round(*round, base::fail(resp_error(verified.error(), false)));
+    if (const auto upgraded = table().require_upgrade("sharing state with other gateways"); !upgraded)
+      return end_round(*round, base::fail(upgraded.error()));
+    round->stays&& loop_.now() + kRoundTimeout > leased_until_ ? renew_lease(run) : run();
+  };
+  table().verify(begin);
+}
+
+Outcome Membership::run_round(View& view, Round& round) const {
+  const auto stored = view.internal(kDirectoryRecord);
+  const auto before = directory_of(view.workspace, stored);
+  auto directory = before;
+  std::vector<std::string> leases;
+  for (const auto& gateway : directory.gateways) leases.push_back(gateway.lease_record());
+  if (round.polls) leases = peek_shared(view.workspace, leases);
+  size_t next = 0;
+  std::erase_if(directory.gateways, [&](const Gateway& gateway) {
+    const bool expired = leases[next++].empty();
+    return gateway.id == self_.id ? !round.stays : expired;
+  });
+  round.listed = round.writes && round.stays && directory.add(self_);
+  round.joined = round.listed && !before.has(self_.id);
+  round.live = directory.gateways;
+  if (!round.writes) return Reply::ok();
+  if (directory.gateways != before.gateways)
+    view.put_internal(kDirectoryRecord, directory.gateways.empty() ? "" : wire::encode(directory));
+  if (round.listed) round.complete = census_.write(view, round.records, self_.id, directory);
+  return Reply::ok();
+}
+
+void Membership::end_round(Round& round, const Outcome& outcome) {
+  running_ = false;
+  discovered_ = true;
+  auto error = !outcome ? outcome.error().text : round.writes ? "" : lease_error_;
+  if (outcome || !is_outage_reply(error)) answered_at_ = loop_.now();
+  if (outcome) listed_ = round.listed;
+  if (!round.stays && loop_.now() > leased_until_) listed_ = false;  // its entry no longer counts
+  if (round.stays && !(outcome && round.listed)) census_.changed.merge(round.records);
+  // An earlier round may have joined without knowing it.
+  if (round.stays && (round.joined || !outcome)) census_.mark_all_changed();
+  if (outcome && round.writes && round.stays && !round.listed) error = "the table already has 256 gateways";
+  if (!outcome && !is_outage_reply(error)) {
+    retry_at_ = loop_.now() + kRefusedPause;
+    listed_ = false;
+  }
+  if (!round.complete && listed_)
+    base::log(base::Level::warn, "census_full", {{"hint", "other gateways do not count some subscribers or clients"}});
+  report(error);
+  if (outcome || !is_outage_reply(error)) set_live(outcome ? std::move(round.live) : Gateways());
+  for (const auto& done : round.waiting) done();
+  if (!waiting_.empty() || (error_.empty() && listed_ && !census_.changed.empty())) start_round();
+}
+
+void Membership::report(const std::string& error) {
+  if (error_.empty() && !error.empty())
+    base::log(base::Level::warn, "gateway_not_listed",
+              {{"error", error}, {"hint", "other gateways do not see this one; see cantle-gateways(7)"}});
+  if (!error_.empty() && error.empty() && listed_) base::log(base::Level::notice, "gateway_listed", {});
+  error_ = error;
+}
+
+void Membership::set_live(Gateways gateways) {
+  Directory directory{.gateways = std::move(gateways)};
+  if (!leaving_ || directory.gateways.empty()) directory.add(self_);
+  if (directory.gateways == live_) return;
+  const auto slots = std::exchange(slots_, std::make_shared<SlotMap>(directory.gateways, self_, *slots_, loop_.now()));
+  const auto previous = std::exchange(live_, std::move(directory.gateways));
+  if (on_change) on_change(previous, *slots);
+}
+
+}  // namespace cantle::respgate

@@ -1,0 +1,74 @@
+// Membership: keeps this gateway in the table's directory, announces its census, and follows the other gateways.
+//
+// It uses the gateway's own credentials, and only while it has a census or takes part in discovery. A gateway is live
+// while its lease record exists; the servers expire it, so the gateways' clocks do not matter. Any gateway can serve
+// any command, so a wrong list costs speed and never data. If it cannot write, it lists itself after the live gateways.
+#pragma once
+
+#include "cmd/respgate/server/executor.h"
+#include "cmd/respgate/shared/census.h"
+#include "lib/io/timer.h"
+
+namespace cantle::respgate {
+
+class Membership {
+ public:
+  using Done = std::function<void()>;
+
+  Membership(io::Loop& loop, const gateway::Discovery& discovery, Executor& executor, std::string table,
+             std::string token);
+
+  // Sets the addresses that clients are given. It takes part in discovery if it has a cluster port or `sentinel`.
+  void advertise(std::string host, uint16_t port, uint16_t cluster_port, bool sentinel);
+  // Makes it a candidate for primary if `sentinel`. Calls `done`, possibly at once, when it has tried to read the list.
+  void discover(bool sentinel, const Done& done);
+  // Calls `done` when the other gateways have had time to notice.
+  void leave(const Done& done);
+
+  void count(uint8_t kind, const std::string& name, size_t number);
+  // Calls `done` when the changes so far have been written or have failed, in order. False: there is no need to wait.
+  bool await_announcement(Done done);
+  uint64_t next_round() const { return rounds_ + 1; }  // the one that it would wait for
+
+  const Gateway& self() const { return self_; }
+  const Gateways& live() const { return live_; }
+  const std::shared_ptr<const SlotMap>& slots() const { return slots_; }
+  bool cut_off() const;  // the servers have not answered for a while, so clients should ask another gateway
+  bool leaving() const { return leaving_; }
+  const Table& table();  // with the gateway's own credentials
+
+  std::function<void(const Gateways& live, const SlotMap& slots)> on_change;  // gets the previous ones
+
+ private:
+  struct Round;
+
+  bool needed() const;
+  void tick();
+  void renew_lease(const Done& done);
+  void start_round();
+  Outcome run_round(View& view, Round& round) const;
+  void end_round(Round& round, const Outcome& outcome);
+  void report(const std::string& error);
+  void set_live(Gateways gateways);
+
+  io::Loop& loop_;
+  const gateway::Discovery discovery_;
+  Executor& executor_;
+  const std::string table_name_, token_;
+  std::optional<gateway::Session> session_;
+  std::optional<Table> table_;
+
+  Gateway self_;
+  Gateways live_;
+  std::shared_ptr<const SlotMap> slots_ = std::make_shared<SlotMap>();
+  LocalCensus census_;
+  std::vector<Done> waiting_;  // for the next round
+  base::Instant used_at_{}, answered_at_{}, renewed_at_{}, leased_until_{}, polled_at_{}, retry_at_{};
+  uint64_t rounds_ = 0;
+  std::string lease_error_, error_;
+  bool running_ = false, listed_ = false, discovered_ = false, leaving_ = false;
+  io::Timer timer_{loop_, [this] { tick(); }};
+  base::Lifetime lifetime_;
+};
+
+}  // namespace cantle::respgate

@@ -1,0 +1,25 @@
+// Access to the records that gateways share. Their values are MessagePack; see cantle-redis-format(5).
+#pragma once
+
+#include "cmd/respgate/server/executor.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::respgate {
+
+// Runs `body` as a transaction, repeatedly if it conflicts, and then calls `done` with its reply or error.
+void transact_shared(Executor& executor, const Table& table, std::function<Outcome(View&)> body, const Respond& done);
+
+inline bool is_outage_reply(std::string_view error) {
+  return error.starts_with("TRYAGAIN") || error.starts_with("OUTCOMEUNKNOWN");
+}
+
+// Reads records by name. Unlike View::internal(), it does not make the commit depend on them. Throws RunStopped.
+std::vector<std::string> peek_shared(Workspace& workspace, const std::vector<std::string>& names);
+
+// A damaged record counts as empty, so that the next write repairs it.
+template <class T>
+T decode_shared(std::string_view record) {
+  return record.empty() ? T() : wire::decode<T>(record).value_or(T());
+}
+
+}  // namespace cantle::respgate

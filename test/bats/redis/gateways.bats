@@ -1,0 +1,79 @@
+#!/usr/bin/env bats
+# Several gateways as one Redis: discovery, shared state, keyspace notifications and client tracking.
+load ../../lib/cluster
+load ../../lib/recovery
+load ../../lib/resp
+
+setup() {
+  export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
+  cd "$BATS_TEST_TMPDIR" || return
+}
+teardown() {
+  stop_background
+  resp_down
+  own_cluster_down
+}
+
+small_cluster() { cluster_up --servers 1 --mdservers 1 --respgate-arg --timeout=120s "$@"; }
+tls_cli() { cli --cacert "$CANTLE_TLS_CA" --no-auth-warning "$@"; }
+as() { printf '%s\n' "auth $(<"$1")" "${@:2}" | tls_cli | grep .; }
+primary_port() { cli sentinel get-master-addr-by-name mymaster | tail -n 1; }
+names_itself() { [ "$(URL=$1 primary_port)" = "${1##*:}" ]; }
+
+@test "Sentinel and Cluster clients find the gateways" {
+  small_cluster
+  resp_python resp/gateways.py Discovery
+}
+
+@test "keyspace events and invalidations reach the clients of other gateways" {
+  small_cluster
+  resp_python resp/gateways.py Changes
+}
+
+# bats test_tags=full
+@test "redis-py keeps writing through a rolling restart, a killed gateway and a silent one" {
+  cluster_up --servers 3 --mdservers 1 --resp --tls
+  resp_python resp/gateways.py Failover
+}
+
+@test "discovery needs a token unless it is open, and only readers learn keys and scripts" {
+  small_cluster --tls --resp-cluster
+  zkctl token create ops --operator >ops.token
+  server reload
+  URL=$CANTLE_RESP_CLUSTER run -0 as "$CANTLE_TOKEN_FILE" 'cluster info'
+  assert_output --partial cluster_state:ok
+  run -0 as "$CANTLE_TOKEN_FILE" 'script load "return 7"'
+  local digest=${lines[1]}
+  run -1 tls_cli -e sentinel masters
+  assert_output --regexp '^NOAUTH.*--open-discovery'
+
+  resp_up --open-discovery --tls-cert "$CLUSTER_DIR/tls/respgate.pem" --tls-key "$CLUSTER_DIR/tls/respgate.key"
+  URL=${RESP_URL/redis/rediss}
+  run -0 tls_cli <<<$'sentinel get-master-addr-by-name any\nping\nget a\npsubscribe __key*\ncluster slots'
+  assert_equal "$(grep . <<<"$output" | cut -d' ' -f1 | xargs)" "127.0.0.1 ${URL##*:} PONG NOAUTH NOAUTH NOAUTH"
+  run -0 as ops.token "script exists $digest" "evalsha $digest 0" 'client tracking on bcast' 'psubscribe __key*' \
+    'pubsub channels' 'config set notify-keyspace-events KEA'
+  assert_equal "$(cut -d' ' -f1 <<<"$output" | xargs)" 'OK NOPERM NOPERM NOPERM NOPERM NOPERM NOPERM'
+  run -0 as "$CANTLE_TOKEN_FILE" "evalsha $digest 0"
+  assert_line 7
+}
+
+# bats test_tags=full
+@test "a gateway without rights of its own, or with a full table, still answers" {
+  small_cluster --roles
+  export REDISCLI_AUTH
+  REDISCLI_AUTH=$(<"$CANTLE_TOKEN_FILE")
+  CANTLE_TOKEN_FILE='' resp_up
+  names_itself "$RESP_URL"
+  grep gateway_not_listed "$RESP_LOG"
+  resp_down
+
+  head -c 100000 /dev/zero | cli -x set large
+  zkctl table set resp max_bytes 1000
+  is_full() { cli set a 1 | grep OOM; }
+  wait_for 60 is_full
+  names_itself "$CANTLE_RESP"
+  resp_up
+  assert_equal "$(URL=$RESP_URL primary_port)" "${CANTLE_RESP##*:}"
+  assert_equal "$(cli evalsha "$(cli script load 'return 7')" 0)" 7
+}

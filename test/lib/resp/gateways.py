@@ -1,0 +1,292 @@
+"""Discovery, notifications and tracking on three gateways, which it starts and stops on the cluster's table.
+
+It uses TLS and a token if the cluster has them. usage: gateways.py [CLASS...]
+"""
+import os
+import pathlib
+import signal
+import socket
+import subprocess
+import threading
+import time
+import unittest
+
+import redis
+from redis.cluster import ClusterNode, RedisCluster
+from redis.sentinel import Sentinel
+
+SECURITY = {}
+if "CANTLE_TLS_CA" in os.environ:
+    SECURITY = dict(ssl=True, ssl_ca_certs=os.environ["CANTLE_TLS_CA"],
+                    password=pathlib.Path(os.environ["CANTLE_TOKEN_FILE"]).read_text().strip())
+
+
+def until(condition):
+    deadline = time.monotonic() + 120
+    while not (result := condition()):
+        assert time.monotonic() < deadline, "timed out"
+        time.sleep(0.02)
+    return result
+
+
+def shell(command):
+    subprocess.run(["bash", "-ec", command], check=True)
+
+
+def free_port():
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        return probe.getsockname()[1]
+
+
+class Gateway:
+    def __init__(self, *flags):
+        self.port, self.cluster_port, self.flags = free_port(), free_port(), flags
+        self.log = pathlib.Path(f"gateway.{self.port}.log")
+        self.start()
+
+    def start(self):
+        command = ["respgate", "run", "--listen", f"127.0.0.1:{self.port}", "--announce", "127.0.0.1",
+                   "--cluster-listen", f"127.0.0.1:{self.cluster_port}", "--timeout", "60s", *self.flags]
+        if SECURITY:
+            own = f"{os.environ['CANTLE_LOCAL_DIR']}/tls/respgate"
+            command += ["--tls-cert", own + ".pem", "--tls-key", own + ".key"]
+        with self.log.open("w") as log:
+            self.process = subprocess.Popen(command, stdout=log, stderr=log)
+        until(lambda: " ready" in self.log.read_text())
+
+    def stop(self, how=signal.SIGTERM):
+        self.process.send_signal(how)
+        self.process.wait()
+
+    def client(self, cluster=False, **options):
+        return redis.Redis("127.0.0.1", self.cluster_port if cluster else self.port, decode_responses=True,
+                           single_connection_client=True, **{**SECURITY, **options})
+
+    def ask(self, *command, cluster=False):
+        """Returns the reply as it was sent."""
+        connection = self.client(cluster).connection
+        connection.send_command(*command)
+        return connection.read_response()
+
+    def primary(self):
+        return int((self.ask("sentinel", "get-master-addr-by-name", "any") or [0, 0])[1])
+
+    def nodes(self):
+        return {row[2][1] for row in self.ask("cluster", "slots", cluster=True)}
+
+
+class ThreeGateways(unittest.TestCase):
+    def setUp(self):
+        self.gateways = []
+        self.addCleanup(self.stop_all)
+        for _ in range(3):
+            self.gateways.append(Gateway())
+            self.settle()
+        self.a, self.b, self.c = (gateway.client() for gateway in self.gateways)
+        self.a.flushall()
+
+    def stop_all(self):
+        for gateway in self.gateways:
+            gateway.process.send_signal(signal.SIGCONT)
+            gateway.process.terminate()
+        for gateway in self.gateways:
+            gateway.process.wait()
+
+    def settle(self):
+        ports = {gateway.cluster_port for gateway in self.gateways}
+        until(lambda: all(gateway.nodes() == ports for gateway in self.gateways))
+
+    def primary(self):
+        ports = until(lambda: len(found := {gateway.primary() for gateway in self.gateways}) == 1 and found)
+        return next(gateway for gateway in self.gateways if gateway.port in ports)
+
+    def cluster_client(self, **options):
+        return RedisCluster(startup_nodes=[ClusterNode("127.0.0.1", g.cluster_port) for g in self.gateways],
+                            decode_responses=True, **SECURITY, **options)
+
+    def listen(self, client, *patterns):
+        listener = client.pubsub()
+        listener.psubscribe(*patterns)
+        for _ in patterns:
+            self.assertEqual(listener.get_message(timeout=120)["type"], "psubscribe")
+        return lambda count: [(m["channel"], m["data"]) for m in (listener.get_message(timeout=120)
+                                                                  for _ in range(count))]
+
+    def enable_events(self, classes):
+        self.a.config_set("notify-keyspace-events", classes)
+        self.addCleanup(lambda: self.gateways[0].client().config_set("notify-keyspace-events", ""))
+
+
+class Discovery(ThreeGateways):
+    def test_all_gateways_announce_the_next_primary_and_keep_it(self):
+        first = self.primary()
+        others = [gateway for gateway in self.gateways if gateway is not first]
+        self.assertEqual({int(row[5]) for row in first.ask("sentinel", "sentinels", "mymaster")},
+                         {gateway.port for gateway in others})
+        listeners = [self.listen(gateway.client(), "+switch-master") for gateway in others]
+        first.stop()
+        switches = {take(1)[0][1] for take in listeners}
+        self.assertIn(switches, [{f"mymaster 127.0.0.1 {first.port} 127.0.0.1 {other.port}"} for other in others])
+        first.start()
+        self.settle()
+        self.assertIsNot(self.primary(), first)
+
+    def test_each_key_is_counted_once_and_served_anywhere(self):
+        cluster = self.cluster_client()
+        keys = [f"key{n}" for n in range(300)]
+        parts = [gateway.client(cluster=True) for gateway in self.gateways]
+        self.assertTrue(parts[0].mset(dict.fromkeys(keys, "v")))
+        self.assertEqual(sorted(cluster.scan_iter()), sorted(keys))
+        self.assertEqual(sorted(sum((part.keys() for part in parts), [])), sorted(keys))
+        for part, gateway in zip(parts, self.gateways):
+            self.assertEqual({cluster.get_node_from_key(key).port for key in part.keys()}, {gateway.cluster_port})
+        own = parts[1].dbsize()
+        parts[1].flushdb()
+        self.assertEqual(self.a.dbsize(), len(keys) - own)
+
+    def test_only_connections_that_may_not_know_a_new_gateway_are_moved(self):
+        old = self.gateways[0].client(cluster=True)
+        self.gateways.append(Gateway())
+        self.settle()
+        key = next(k for k in map(str, range(1000))
+                   if self.cluster_client().get_node_from_key(k).port == self.gateways[3].cluster_port)
+        with self.assertRaisesRegex(redis.ResponseError, f"MOVED \\d+ 127.0.0.1:{self.gateways[3].cluster_port}"):
+            old.get(key)
+        self.assertIsNone(self.gateways[0].client(cluster=True).get(key))
+        old.execute_command("cluster", "slots")
+        self.assertIsNone(old.get(key))
+
+    def test_a_crashed_gateway_is_no_longer_counted(self):
+        self.b.client_setname("worker")
+        take = self.listen(self.b, "news")
+        self.assertEqual((self.a.publish("news", "m"), take(1)), (1, [("news", "m")]))
+        worker = next(client for client in self.c.client_list() if client["name"] == "worker")
+        with self.assertRaisesRegex(redis.ResponseError, "another gateway"):
+            self.c.client_kill_filter(_id=worker["id"])
+        self.gateways[1].stop(signal.SIGKILL)
+        until(lambda: self.a.publish("news", "m") == 0)
+        self.assertNotIn("worker", [client["name"] for client in self.c.client_list()])
+
+    def test_a_paused_gateway_is_counted_again(self):
+        take = self.listen(self.b, "news")
+        self.gateways[1].process.send_signal(signal.SIGSTOP)
+        until(lambda: len(self.gateways[0].nodes()) == 2)
+        self.listen(self.c, "other")(0)  # rewrites the record of the patterns
+        self.gateways[1].process.send_signal(signal.SIGCONT)
+        until(lambda: self.a.publish("news", "m") == 1)
+        self.assertEqual(take(1), [("news", "m")])
+
+
+class Failover(ThreeGateways):
+    """Only the clients' timeouts are set. As applications do, the writer goes on after an error."""
+
+    def write_through_faults(self, client, victim):
+        acknowledged, done = [], threading.Event()
+
+        def write():
+            for n in range(10**9):
+                try:
+                    client.set(f"key{n}", n)
+                    acknowledged.append(n)
+                except (redis.RedisError, redis.exceptions.RedisClusterException):
+                    time.sleep(0.05)
+                if done.is_set():
+                    return
+
+        def resumes():
+            start, count = time.monotonic(), len(acknowledged)
+            until(lambda: len(acknowledged) > count + 100)
+            return round(time.monotonic() - start, 1)
+
+        writer = threading.Thread(target=write)
+        writer.start()
+        try:
+            for gateway, how in [(gateway, signal.SIGTERM) for gateway in self.gateways] + [(None, signal.SIGKILL)]:
+                resumes()
+                gateway = gateway or victim()
+                gateway.stop(how)
+                print(how.name, resumes(), "s")
+                gateway.start()
+                self.settle()
+            silent = victim()
+            silent.process.send_signal(signal.SIGSTOP)
+            print("SIGSTOP", resumes(), "s")
+            silent.process.send_signal(signal.SIGCONT)
+            resumes()
+        finally:
+            done.set()
+            writer.join()
+        reader = self.gateways[0].client()
+        self.assertEqual(reader.mget([f"key{n}" for n in acknowledged]), list(map(str, acknowledged)))
+
+    def test_sentinel(self):
+        options = dict(SECURITY, socket_timeout=1)
+        sentinel = Sentinel([("127.0.0.1", gateway.port) for gateway in self.gateways], sentinel_kwargs=options)
+        self.write_through_faults(sentinel.master_for("mymaster", **options), self.primary)
+
+    def test_cluster(self):
+        self.write_through_faults(self.cluster_client(socket_timeout=1), lambda: self.gateways[1])
+
+
+class Changes(ThreeGateways):
+    def test_events_start_on_every_gateway_and_include_expiry(self):
+        self.b.set("before", 1)
+        take = self.listen(self.c, "__keyevent@0__:*")
+        self.enable_events("EA")
+        self.b.set("short", 1, px=100)
+        self.assertCountEqual(take(3), [(f"__keyevent@0__:{name}", "short") for name in ("set", "expire", "expired")])
+        self.assertIn("keyspace_events_off", self.gateways[2].log.read_text())
+
+    def test_a_large_command_has_all_its_events(self):
+        self.enable_events("KE$")
+        take = self.listen(self.c, "__keyevent@*")
+        keys = [f"{n}:".ljust(100, "k") for n in range(12000)]
+        self.b.mset(dict.fromkeys(keys, 1))
+        self.assertEqual(sorted(key for _, key in take(len(keys))), sorted(keys))
+
+    def test_cluster_subscribers_get_each_event_once(self):
+        self.enable_events("E$")
+        parts = [gateway.client(cluster=True) for gateway in self.gateways]
+        listeners = [self.listen(part, "__keyevent@*", "end") for part in parts]
+        self.a.mset({f"key{n}": 1 for n in range(60)})
+        self.a.publish("end", "")
+        for part, take in zip(parts, listeners):
+            self.assertCountEqual([key for _, key in take(part.dbsize() + 1)], part.keys() + [""])
+
+    def test_a_redirected_client_hears_of_any_writer_and_of_expiry(self):
+        target = self.gateways[0].client().connection
+        target.send_command("client", "id")
+        self.a.client_tracking_on(target.read_response())
+        target.send_command("subscribe", "__redis__:invalidate")
+        target.read_response()
+        self.b.set("short", 1, px=1500)
+        self.a.get("native")
+        shell("partc put resp native 1")
+        self.assertEqual(target.read_response()[2], ["native"])
+        while self.a.get("short"):
+            self.assertEqual(target.read_response()[2], ["short"])
+
+    def test_a_script_flushes_a_group_of_a_busy_table(self):
+        for part in range(12):
+            self.a.eval("for i = 1, 1e4 do redis.call('set', (i % 500 == 0 and 'menu:' or 'post:') .. ARGV[1] .. ':' "
+                        ".. i, i) end", 0, part)
+        done = threading.Event()
+        writer = threading.Thread(target=lambda: [self.b.incr("busy") for _ in iter(done.is_set, True)])
+        writer.start()
+        try:
+            deleted = self.a.eval("""
+                local page, count = {'0'}, 0
+                repeat
+                  page = redis.call('scan', page[1], 'match', 'menu:*')
+                  for _, key in ipairs(page[2]) do count = count + redis.call('del', key) end
+                until page[1] == '0'
+                return count""", 0)
+        finally:
+            done.set()
+            writer.join()
+        self.assertEqual((deleted, self.c.keys("menu:*")), (240, []))
+
+
+if __name__ == "__main__":
+    unittest.main()

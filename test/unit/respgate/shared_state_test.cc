@@ -1,0 +1,119 @@
+// The rules for the state that gateways share, and for tracked keys.
+#include <gtest/gtest.h>
+
+#include "cmd/respgate/changes/keyspace_events.h"
+#include "cmd/respgate/changes/logic/tracked_keys.h"
+#include "cmd/respgate/shared/logic/directory.h"
+#include "cmd/respgate/shared/logic/script_index.h"
+#include "lib/base/random.h"
+#include "lib/model/map/hash_slots.h"
+
+namespace cantle::respgate {
+namespace {
+
+Gateway numbered_gateway(uint64_t number) { return {number, "host" + std::to_string(number), 6379, 7379, true}; }
+
+TEST(RespDirectory, a_gateway_that_becomes_a_candidate_does_not_displace_the_primary) {
+  Directory directory;
+  directory.add({1, "host1", 6379});
+  directory.add(numbered_gateway(2));
+  directory.add(numbered_gateway(1));
+  directory.add({3, "host2", 6379, 7379, true});  // the next process at that address
+  EXPECT_EQ(sentinel_gateways(directory.gateways), (Gateways{numbered_gateway(2), numbered_gateway(1)}));
+  for (uint64_t id = 4; id <= kGatewaysMax; ++id) EXPECT_TRUE(directory.add(numbered_gateway(id)));
+  EXPECT_FALSE(directory.add(numbered_gateway(1000)));
+}
+
+TEST(RespSlotMap, only_the_slots_of_a_new_gateway_move) {
+  Gateways live{numbered_gateway(1)};
+  for (uint64_t id = 2; id <= 8; ++id) {
+    const SlotMap before(live, live[0], {}, {});
+    live.insert(live.begin(), numbered_gateway(id));
+    const SlotMap after(live, live[0], before, {});
+    size_t moved = 0;
+    for (uint16_t slot = 0; slot < model::kHashSlots; ++slot) {
+      moved += after.owner(slot).self;
+      EXPECT_TRUE(after.owner(slot).self || after.owner(slot).name == before.owner(slot).name);
+    }
+    EXPECT_NEAR(static_cast<double>(moved * id) / model::kHashSlots, 1, 0.4) << id;
+  }
+}
+
+TEST(RespSlotMap, redirections_end_whatever_each_gateway_knows) {
+  base::SeededRandom random(1);
+  constexpr size_t kCount = 5;
+  for (int round = 0; round < 20; ++round) {
+    std::map<std::string, SlotMap> maps;
+    for (size_t self = 0; self < kCount; ++self) {
+      Gateways known;
+      for (size_t other = 0; other < kCount; ++other)
+        if (other == self || random.chance(0.6)) known.push_back(numbered_gateway(other));
+      maps[numbered_gateway(self).host] = SlotMap(known, numbered_gateway(self), {}, {});
+    }
+    for (uint16_t slot = 0; slot < model::kHashSlots; slot += SlotMap::kRangeSlots) {
+      const auto* node = &maps.begin()->second.owner(slot);
+      for (size_t hops = 0; hops < kCount; ++hops) node = &maps[node->host].owner(slot);
+      EXPECT_TRUE(node->self);
+    }
+  }
+}
+
+TEST(RespScriptIndex, drops_scripts_of_eval_first_and_from_the_largest_principal) {
+  ScriptIndex index;
+  index.add({"loaded", "busy", 10, true});
+  index.add({"evaluated", "quiet", 10, false});
+  size_t dropped = 0;
+  for (size_t i = 0; i < ScriptIndex::kEvalEntriesMax; ++i)
+    dropped += index.add({std::to_string(i), "busy", 10}).size();
+  EXPECT_EQ(dropped, 1U);
+  EXPECT_TRUE(index.has("loaded") && index.has("evaluated") && !index.has("0"));
+
+  index.add({"evaluated", "quiet", 10, true});
+  for (size_t i = 0; i < 40; ++i) index.add({"large" + std::to_string(i), "busy", 1 << 20, true});
+  EXPECT_TRUE(index.has("evaluated") && index.has("large9") && !index.has("large8"));
+  EXPECT_EQ(index.entries.size(), 32U);
+}
+
+TEST(RespScriptIndex, a_flush_keeps_what_other_principals_have_sent) {
+  ScriptIndex index{{{"own", "a"}, {"both", "a"}, {"both", "b"}}};
+  EXPECT_EQ(index.flush("a"), ScriptIndex::Digests{"own"});
+  EXPECT_EQ(index.flush(std::nullopt), ScriptIndex::Digests{"both"});
+}
+
+TEST(RespTrackedKeys, every_cached_key_is_reported_when_it_changes_or_is_evicted) {
+  base::SeededRandom random(1);
+  TrackedKeys keys(2000);
+  std::set<std::pair<uint64_t, std::string>> cached;
+  const auto tell = [&](const TrackedKeys::Readers& readers) {
+    for (const auto client : readers.clients) cached.erase({client, readers.name});
+  };
+  const auto change = [&](const std::string& key) {
+    tell(keys.changed(key));
+    EXPECT_TRUE(std::ranges::none_of(cached, [&](const auto& entry) { return entry.second == key; }));
+  };
+  for (int step = 0; step < 5000; ++step) {
+    const auto key = std::to_string(random.below(40)), other = std::to_string(random.below(40));
+    const auto client = random.below(3), read_at = keys.position();
+    const bool races = random.chance(0.3);
+    if (races) change(other);
+    const bool remembered = keys.remember(client, key, key, read_at);
+    EXPECT_EQ(remembered, !races || key != other);
+    if (remembered) cached.emplace(client, key);
+    while (const auto evicted = keys.evict()) tell(*evicted);
+    ASSERT_LE(keys.size(), 12U);
+  }
+  EXPECT_FALSE(cached.empty());
+}
+
+TEST(RespKeyspaceEvents, the_setting_needs_a_class_and_a_channel) {
+  EXPECT_EQ(canonical_event_classes("Eg$lshzxetdK").value_or("?"), "AKE");
+  EXPECT_FALSE(canonical_event_classes("Kq") || canonical_event_classes("Km"));
+  EXPECT_EQ(enabled_event_classes("A") + enabled_event_classes("KE"), "");
+  EXPECT_EQ(enabled_event_classes("xE"), "xE");
+  for (const char* pattern : {"*", "__key*", "__keyspace@0__:a*", "_?keyevent@*"})
+    EXPECT_TRUE(may_receive_events(pattern, true)) << pattern;
+  EXPECT_FALSE(may_receive_events("*", false) || may_receive_events("news*", true));
+}
+
+}  // namespace
+}  // namespace cantle::respgate
