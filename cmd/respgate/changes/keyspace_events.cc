@@ -25,7 +25,7 @@ EventName usual_event(std::string_view command) {
        "restore restore-asking=restore"},
       {'$',
        "set setex=set psetex=set setnx=set mset=set msetnx=set getset=set bitop=set append setrange incr=incrby "
-       "decr=incrby incrby decrby=incrby incrbyfloat setbit bitfield=setbit pfadd pfmerge=pfadd"},
+       "decr=incrby incrby decrby=incrby incrbyfloat setbit pfadd pfmerge=pfadd"},
       {'l',
        "lpush lpushx=lpush rpush rpushx=rpush lpop blpop=lpop rpop brpop=rpop linsert lset lrem ltrim "
        "sort=sortstore"},
@@ -105,7 +105,7 @@ class CommandEvents {
       }
       add(event.kind, std::string(event.name), key);
       if (sets_ttl) add('g', "expire", key);
-      if (!exists(key)) add('g', "del", key);
+      if (!exists(key)) sets_ttl ? add('x', "expired", key) : add('g', "del", key);
     }
   }
 

@@ -142,7 +142,9 @@ Outcome bitfield(const Call& call) {
     if (operation.kind != Kind::get) end = std::max(end, operation.field.end_byte());
   if (end > 0 && !call.command.has(Command::write)) return refuse("BITFIELD_RO only supports the GET subcommand");
   TRY_ASSIGN(auto value, StringValue::find(call.view, call.key()));
-  if (end > value.size()) TRY(value.write(end - 1, std::string(1, '\0')));
+  const bool grows = end > value.size();
+  if (grows) TRY(value.write(end - 1, std::string(1, '\0')));
+  bool changed = false;
   Budget budget(call.view);
   auto out = array_for(operations.size());
   for (const auto& operation : operations) {
@@ -151,7 +153,9 @@ Outcome bitfield(const Call& call) {
     const auto result = operation.kind == Kind::get ? old : operation.apply(old);
     if (result && *result != old) TRY(write_bits(value, operation.field, *result));
     out.add(result ? Reply::integer(operation.kind == Kind::set ? old : *result) : Reply::null());
+    changed = changed || (result && operation.kind != Kind::get && (grows || *result != old));
   }
+  if (changed) call.view.add_event('$', "setbit", call.key());
   return out;
 }
 

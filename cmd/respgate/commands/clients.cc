@@ -9,6 +9,7 @@
 #include "cmd/respgate/server/access.h"
 #include "cmd/respgate/server/prerequisites.h"
 #include "cmd/respgate/shared/records.h"
+#include "lib/client/gateway/table_rights.h"
 #include "lib/io/loop.h"
 
 namespace cantle::respgate {
@@ -254,15 +255,19 @@ std::string census_entry(const Caller& caller) {
 // Without an answer, the list has only this gateway's clients.
 void read_remote_clients(const CallerPtr& caller, const std::function<void()>& done) {
   if (caller->cluster) return done();
-  auto& gateway = caller->gateway;
-  const auto read = [caller, self = gateway.membership.self().id](View& view) {
+  auto& state = caller->gateway;
+  const auto read = [caller, self = state.membership.self().id](View& view) {
     caller->remote_clients.clear();
     for (const auto& entry : RemoteCensus(view.workspace, self).all(kClientItem))
       caller->remote_clients.push_back(entry.first);
     return Reply::ok();
   };
-  const auto table = caller->table->with_timeout(report_timeout(*caller->table));
-  transact_shared(gateway.executor, table, read, [done](const Outcome&) { done(); });
+  // An operator need not be a reader.
+  const bool may_read = caller->table->rights()->allows(gateway::TableRights::Need::reader).has_value();
+  const auto table = may_read ? caller->table->with_timeout(report_timeout(*caller->table)) : state.membership.table();
+  table.verify([&state, table, read, done](const base::Status& verified) {
+    verified ? transact_shared(state.executor, table, read, [done](const Outcome&) { done(); }) : done();
+  });
 }
 
 Commands client_commands() { return {{"client", -2, 0, kNoKeys, client_command}}; }

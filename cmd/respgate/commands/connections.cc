@@ -95,11 +95,14 @@ void hello(const std::shared_ptr<Caller>& caller, const Args& args, const Respon
   const auto options = hello_options(args);
   if (!options) return done(base::fail(options.error()));
   const auto greet = [caller, greeting = *options, done](const Outcome& admitted) {
-    if (!admitted) return done(admitted);
+    const bool for_discovery = !admitted && !caller->table && caller->gateway.options.open_discovery &&
+                               admitted.error().text.starts_with("NOAUTH");
+    if (!admitted && !for_discovery) return done(admitted);
     caller->resp3 = greeting.resp3.value_or(caller->resp3);
     caller->name = greeting.name.value_or(caller->name);
     caller->announce();
     const auto answer = [caller, done] { done(hello_reply(*caller)); };
+    if (for_discovery) return answer();
     const auto checked = caller->gateway.standby_checked;
     checked && caller->gateway.loop.now() - *checked < kGreetingRoleAge ? answer() : refresh_access(caller, answer);
   };

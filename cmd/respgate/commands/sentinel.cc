@@ -43,9 +43,17 @@ Outcome sentinel_primaries(Caller& caller, const Args&) {
   return out;
 }
 
+// go-redis keeps the sentinel that answers first. If that is the primary, it hears nothing when that host falls silent.
+void answer_late(const std::shared_ptr<Caller>& caller, const Respond& done) {
+  constexpr std::chrono::milliseconds kPrimaryDelay{20};
+  caller->gateway.membership.table().client().after(kPrimaryDelay, [done] { done(Reply::ok()); });
+}
+
 Outcome sentinel_address(Caller& caller, const Args&) {
   TRY_ASSIGN(const auto gateways, sentinels_of(caller));
   if (caller.gateway.membership.cut_off()) return Reply::null_array();
+  if (gateways.size() > 1 && gateways[0] == caller.gateway.membership.self())
+    caller.followups.emplace_back(answer_late);
   return Reply::bulks(Args{gateways[0].host, std::to_string(gateways[0].port)});
 }
 
@@ -96,6 +104,8 @@ bool is_discovery_request(const Command* command, const Args& args) {
   if (name == "subscribe" || name == "psubscribe")
     return std::all_of(args.begin() + 1, args.end(),
                        [](const auto& arg) { return arg == "*" || is_sentinel_event(arg); });
+  if (name == "client" && args.size() > 1)  // parts of the clients' handshakes
+    return is_word(args[1], "setinfo") || is_word(args[1], "setname") || is_word(args[1], "maint_notifications");
   return name == "sentinel" || (name == "ping" && args.size() == 1) || name == "unsubscribe" || name == "punsubscribe";
 }
 
@@ -104,8 +114,11 @@ void gateways_changed(GatewayState& gateway, const Gateways& previous, const Slo
   const auto address = [](const Gateways& list) { return list[0].host + ' ' + std::to_string(list[0].port); };
   if (!before.empty() && !after.empty() && address(before) != address(after)) {
     base::log(base::Level::notice, "primary_gateway", {{"host", after[0].host}, {"port", after[0].port}});
-    for (const auto& name : gateway.options.sentinel_names)
+    // node-redis asks again only after the first two.
+    for (const auto& name : gateway.options.sentinel_names) {
+      for (const auto* event : {"+sdown", "+odown"}) gateway.deliver({event, "master " + name + ' ' + address(before)});
       gateway.deliver({"+switch-master", name + ' ' + address(before) + ' ' + address(after)});
+    }
   }
   if (previous_slots.owns_same_slots(*gateway.membership.slots())) return;
   for (const auto id : std::set(gateway.expiry_events.subscribers())) {

@@ -55,7 +55,7 @@ base::Status check_tracking(const Tracking& wanted, const std::optional<Tracking
     return refuse("You can't switch BCAST mode on/off" + switching);
   if (wanted.broadcast && (wanted.optin || wanted.optout))
     return refuse("OPTIN and OPTOUT are not compatible with BCAST");
-  if (wanted.optin && wanted.optout) return refuse("You can't use both OPTIN and OPTOUT");
+  if (wanted.optin && wanted.optout) return refuse("You can't specify both OPTIN mode and OPTOUT mode");
   if (current && ((wanted.optin && current->optout) || (wanted.optout && current->optin)))
     return refuse("You can't switch OPTIN/OPTOUT mode" + switching);
   if (wanted.broadcast && wanted.noloop)

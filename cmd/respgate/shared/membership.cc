@@ -93,7 +93,8 @@ void Membership::tick() {
     timer_.stop();
     discovered_ = false;
     error_.clear();
-    return set_live({});
+    if (!leaving_) set_live({});
+    return;
   }
   if (listed_ && needed() && loop_.now() - renewed_at_ >= kLeaseRenewal) renew_lease([] {});
   polled_at_ = {};

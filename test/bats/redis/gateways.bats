@@ -11,12 +11,13 @@ setup() {
 teardown() {
   stop_background
   resp_down
+  if [ -d west ]; then CLUSTER_DIR=$PWD/west own_cluster_down; fi
   own_cluster_down
 }
 
 small_cluster() { cluster_up --servers 1 --mdservers 1 --respgate-arg --timeout=120s "$@"; }
 tls_cli() { cli --cacert "$CANTLE_TLS_CA" --no-auth-warning "$@"; }
-as() { printf '%s\n' "auth $(<"$1")" "${@:2}" | tls_cli | grep .; }
+as() { printf '%s\n' "auth $(<"$1")" "${@:2}" | tls_cli --raw | grep .; }
 primary_port() { cli sentinel get-master-addr-by-name mymaster | tail -n 1; }
 names_itself() { [ "$(URL=$1 primary_port)" = "${1##*:}" ]; }
 
@@ -51,6 +52,7 @@ names_itself() { [ "$(URL=$1 primary_port)" = "${1##*:}" ]; }
   URL=${RESP_URL/redis/rediss}
   run -0 tls_cli <<<$'sentinel get-master-addr-by-name any\nping\nget a\npsubscribe __key*\ncluster slots'
   assert_equal "$(grep . <<<"$output" | cut -d' ' -f1 | xargs)" "127.0.0.1 ${URL##*:} PONG NOAUTH NOAUTH NOAUTH"
+  assert_equal "$(tls_cli -3 client setinfo lib-name x 2>&1)" OK
   run -0 as ops.token "script exists $digest" "evalsha $digest 0" 'client tracking on bcast' 'psubscribe __key*' \
     'pubsub channels' 'config set notify-keyspace-events KEA'
   assert_equal "$(cut -d' ' -f1 <<<"$output" | xargs)" 'OK NOPERM NOPERM NOPERM NOPERM NOPERM NOPERM'
@@ -76,4 +78,34 @@ names_itself() { [ "$(URL=$1 primary_port)" = "${1##*:}" ]; }
   resp_up
   assert_equal "$(URL=$RESP_URL primary_port)" "${CANTLE_RESP##*:}"
   assert_equal "$(cli evalsha "$(cli script load 'return 7')" 0)" 7
+}
+
+# bats test_tags=full
+@test "a standby has the scripts, but neither counts nor names the gateways of the other site" {
+  small_cluster --resp-cluster
+  local east=$CANTLE_COORD east_url=$CANTLE_RESP digest
+  background subscriber.log redis-cli -u "$east_url" subscribe news
+  names_itself "$east_url"
+  digest=$(cli script load 'return 7')
+  cli -e set k v
+  CLUSTER_DIR=$PWD/west cluster_up --servers 1 --mdservers 1
+  background mirror.log partc mirror run dir --from "$east" resp
+  wait_for 60 partc get resp k
+  resp_up --timeout 120s --announce 127.0.0.1
+  URL=$RESP_URL
+  wait_for 60 partc get --stored resp %FF%FERESPngateways
+  names_itself "$RESP_URL"
+  assert_equal "$(cli evalsha "$digest" 0)/$(cli pubsub numsub news | xargs)" '7/news 0'
+
+  partc mirror switchover dir
+  wait_for 60 grep ' gateway_listed' "$RESP_LOG"
+  names_itself "$RESP_URL"
+  names_itself "$east_url"
+  assert_equal "$(cli publish news m)" 0
+}
+
+# bats test_tags=full
+@test "tracking and keyspace events outlast a failover and a split, and end with the table" {
+  cluster_up --servers 3 --mdservers 1 --resp --respgate-arg --timeout=120s
+  resp_python resp/gateways.py Faults
 }

@@ -313,11 +313,12 @@ class Faults(Case):
         faults = os.environ["FAULTS"].strip().splitlines()
         subscriber = self.subscriber("subscribe c")
         waiters = [self.blocked("blpop q 0") for _ in faults]
+        self.assertEqual(self.a("pubsub numsub c"), ["c", 1])
         for fault, waiter in zip(faults, waiters):
             with subprocess.Popen(["bash", "-ec", fault]) as process:
                 sent = 0
                 while process.poll() is None or sent == 0:
-                    self.assertEqual(self.a(f"publish c {sent}"), 0)
+                    self.assertIn(self.a(f"publish c {sent}"), (0, 1))  # an outage can outlast a gateway's lease
                     sent += 1
             self.assertEqual(process.returncode, 0)
             self.a(["rpush", "q", fault])

@@ -113,6 +113,15 @@ class ThreeGateways(unittest.TestCase):
         return lambda count: [(m["channel"], m["data"]) for m in (listener.get_message(timeout=120)
                                                                   for _ in range(count))]
 
+    def track(self):
+        """Turns tracking on for the client `a`, and returns the connection that gets its invalidations."""
+        self.redirect = self.gateways[0].client(socket_timeout=120)
+        self.a.client_tracking_on(self.redirect.client_id())
+        target = self.redirect.connection
+        target.send_command("subscribe", "__redis__:invalidate")
+        target.read_response()
+        return target
+
     def enable_events(self, classes):
         self.a.config_set("notify-keyspace-events", classes)
         self.addCleanup(lambda: self.gateways[0].client().config_set("notify-keyspace-events", ""))
@@ -124,10 +133,18 @@ class Discovery(ThreeGateways):
         others = [gateway for gateway in self.gateways if gateway is not first]
         self.assertEqual({int(row[5]) for row in first.ask("sentinel", "sentinels", "mymaster")},
                          {gateway.port for gateway in others})
-        listeners = [self.listen(gateway.client(), "+switch-master") for gateway in others]
-        first.stop()
-        switches = {take(1)[0][1] for take in listeners}
-        self.assertIn(switches, [{f"mymaster 127.0.0.1 {first.port} 127.0.0.1 {other.port}"} for other in others])
+        listeners = [self.listen(gateway.client(), "+switch-master", "[-+]sdown") for gateway in self.gateways]
+        first.ask("ready")  # it then goes on serving for a while
+        first.process.terminate()
+        heard = [take(2) for take in listeners]
+        old, new = (f"127.0.0.1 {gateway.port}" for gateway in (first, others[0]))
+        events = [("+sdown", f"master mymaster {old}"), ("+switch-master", f"mymaster {old} {new}")]
+        self.assertEqual(heard, [events] * 3)
+        with self.assertRaises(redis.ConnectionError):
+            while True:
+                self.assertEqual(first.primary(), others[0].port)
+                time.sleep(0.05)
+        first.process.wait()
         first.start()
         self.settle()
         self.assertIsNot(self.primary(), first)
@@ -255,11 +272,7 @@ class Changes(ThreeGateways):
             self.assertCountEqual([key for _, key in take(part.dbsize() + 1)], part.keys() + [""])
 
     def test_a_redirected_client_hears_of_any_writer_and_of_expiry(self):
-        target = self.gateways[0].client().connection
-        target.send_command("client", "id")
-        self.a.client_tracking_on(target.read_response())
-        target.send_command("subscribe", "__redis__:invalidate")
-        target.read_response()
+        target = self.track()
         self.b.set("short", 1, px=1500)
         self.a.get("native")
         shell("partc put resp native 1")
@@ -286,6 +299,26 @@ class Changes(ThreeGateways):
             done.set()
             writer.join()
         self.assertEqual((deleted, self.c.keys("menu:*")), (240, []))
+
+
+class Faults(ThreeGateways):
+    def test_no_change_is_missed(self):
+        self.a.config_set("notify-keyspace-events", "E$")
+        take, target = self.listen(self.c, "__keyevent@*"), self.track()
+        tool = f"cantle-local --dir {os.environ['CANTLE_LOCAL_DIR']}"
+        for step, fault in enumerate([f"{tool} kill p1", f"{tool} start p1; {tool} kill p2",
+                                      f"{tool} start p2; splitter split resp key:3:0"]):
+            keys = [f"{step + 1}:{n}" for n in range(40)]
+            self.a.mget(keys)
+            with subprocess.Popen(["bash", "-ec", fault]) as process:
+                for key in keys:
+                    self.b.set(key, 1)
+                    time.sleep(0.02)
+            self.assertEqual(process.returncode, 0)
+            self.assertEqual([key for _, key in take(len(keys))], keys)
+            self.assertCountEqual([target.read_response()[2][0] for _ in keys], keys)
+        shell("zkctl table drop resp --accept-loss")
+        self.assertRaises(redis.ConnectionError, target.read_response)
 
 
 if __name__ == "__main__":
