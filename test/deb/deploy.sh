@@ -55,7 +55,7 @@ echo "ok: a killed install finishes when repeated"
 pids db1 db2 db3 >before
 zkctl setup site --app shop --writer orders,resp
 zkctl deploy site
-sed -E '/server db3/ { p; s/db3/db4/gp; s/db4/db5/g; }' /usr/share/cantle/haproxy/haproxy.cfg >/etc/haproxy/haproxy.cfg
+sed -E '/default-server resolvers/d; /server db3/ { p; s/db3/db4/gp; s/db4/db5/g; }' /usr/share/cantle/haproxy/haproxy.cfg >/etc/haproxy/haproxy.cfg
 install -m 644 site/certs/ca.pem /etc/haproxy/cantle-ca.pem
 systemctl start haproxy
 touch writes failures

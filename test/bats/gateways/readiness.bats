@@ -81,7 +81,7 @@ backends_are() { [ "$(nc -U admin.sock <<<'show stat' | grep -c ",db[123],.*,$1,
     port=${program#*:} program=${program%:*}
     for host in db1 db2 db3 ''; do
       PORTS[$program.$host]=$(free_port)
-      sed -i "s/ $host:$port\$/ 127.0.0.1:${PORTS[$program.$host]}/" haproxy.cfg
+      sed -i "s/ $host:$port\b/ 127.0.0.1:${PORTS[$program.$host]}/" haproxy.cfg
       [ -z "$host" ] || start_gateway "$program" "$host"
     done
   done

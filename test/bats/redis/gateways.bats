@@ -32,6 +32,12 @@ names_itself() { [ "$(URL=$1 primary_port)" = "${1##*:}" ]; }
 }
 
 # bats test_tags=full
+@test "counts follow a crashed or paused gateway, and large commands keep their events and scans" {
+  small_cluster
+  resp_python resp/gateways.py Counts Large
+}
+
+# bats test_tags=full
 @test "redis-py keeps writing through a rolling restart, a killed gateway and a silent one" {
   cluster_up --servers 3 --mdservers 1 --resp --tls
   resp_python resp/gateways.py Failover

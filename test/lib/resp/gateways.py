@@ -174,6 +174,8 @@ class Discovery(ThreeGateways):
         old.execute_command("cluster", "slots")
         self.assertIsNone(old.get(key))
 
+
+class Counts(ThreeGateways):
     def test_a_crashed_gateway_is_no_longer_counted(self):
         self.b.client_setname("worker")
         take = self.listen(self.b, "news")
@@ -255,13 +257,6 @@ class Changes(ThreeGateways):
         self.assertCountEqual(take(3), [(f"__keyevent@0__:{name}", "short") for name in ("set", "expire", "expired")])
         self.assertIn("keyspace_events_off", self.gateways[2].log.read_text())
 
-    def test_a_large_command_has_all_its_events(self):
-        self.enable_events("KE$")
-        take = self.listen(self.c, "__keyevent@*")
-        keys = [f"{n}:".ljust(100, "k") for n in range(12000)]
-        self.b.mset(dict.fromkeys(keys, 1))
-        self.assertEqual(sorted(key for _, key in take(len(keys))), sorted(keys))
-
     def test_cluster_subscribers_get_each_event_once(self):
         self.enable_events("E$")
         parts = [gateway.client(cluster=True) for gateway in self.gateways]
@@ -279,6 +274,15 @@ class Changes(ThreeGateways):
         self.assertEqual(target.read_response()[2], ["native"])
         while self.a.get("short"):
             self.assertEqual(target.read_response()[2], ["short"])
+
+
+class Large(ThreeGateways):
+    def test_a_large_command_has_all_its_events(self):
+        self.enable_events("KE$")
+        take = self.listen(self.c, "__keyevent@*")
+        keys = [f"{n}:".ljust(100, "k") for n in range(12000)]
+        self.b.mset(dict.fromkeys(keys, 1))
+        self.assertEqual(sorted(key for _, key in take(len(keys))), sorted(keys))
 
     def test_a_script_flushes_a_group_of_a_busy_table(self):
         for part in range(12):
