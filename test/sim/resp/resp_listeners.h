@@ -55,6 +55,7 @@ class RespListeners {
     RespGateway* gateway = nullptr;
     std::weak_ptr<RespSocket> socket{};
     uint64_t subscribed = 0;
+    bool tracks = false;
     std::deque<std::optional<size_t>> asked{};  // the key of each unanswered command
     std::set<size_t> heard_set{}, heard_expired{}, cached_absent{};
 
@@ -77,6 +78,8 @@ class RespListeners {
       writes_.push_back({++clock_});
       Words set{"SET", std::to_string(key), "v"};
       if (expires(key)) set.insert(set.end(), {"PX", "100"});
+      for (auto& listener : listeners_)
+        if (!expires(key)) plan_read(listener, key);
       any_gateway().send({set}, patience_, [this, key](const RedisReplies& replies) {
         if (replies && replies->starts_with("+OK")) writes_[key].acknowledged = ++clock_;
         plan_write();
@@ -106,19 +109,17 @@ class RespListeners {
     if (random_.chance(0.5)) return socket->request({{"PSUBSCRIBE", "__keyevent@0__:*"}});
     listener.asked.resize(2);
     socket->request({{"HELLO", "3"}, {"CLIENT", "TRACKING", "ON"}});
-    plan_read(listener);
+    listener.tracks = true;
   }
 
-  void plan_read(Listener& listener) {
-    listener.gateway->process.after(world_.scheduler.between(1ms, 20ms), [this, &listener] {
+  // A read of several partitions is slow enough for the watch to overtake its reply.
+  void plan_read(Listener& listener, size_t key) {
+    if (!listener.tracks || !listener.connected()) return;
+    listener.gateway->process.after(world_.scheduler.between(10us, 3ms), [&listener, key] {
       const auto socket = listener.socket.lock();
-      if (!socket || !world_.striking()) return;
-      const size_t key = writes_.size() - std::min<size_t>(writes_.size(), 2) + random_.below(4);
-      if (!expires(key) && listener.asked.size() < 4) {
-        listener.asked.emplace_back(key);
-        socket->request({{"GET", std::to_string(key)}});
-      }
-      plan_read(listener);
+      if (!socket) return;
+      listener.asked.emplace_back(key);
+      socket->request({{"MGET", std::to_string(key), "a", "b", "c"}});
     });
   }
 
@@ -148,7 +149,7 @@ class RespListeners {
     } else if (!listener.asked.empty()) {
       const auto key = listener.asked.front();
       listener.asked.pop_front();
-      if (key && words[0] == "_") listener.cached_absent.insert(*key);
+      if (key && words[0] == "*" && words[1] == "_") listener.cached_absent.insert(*key);
     } else if (words[0] == "*" && words[1] == "psubscribe") {
       listener.subscribed = ++clock_;
     } else if (words[0] == "*") {
