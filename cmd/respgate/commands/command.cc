@@ -14,6 +14,14 @@ namespace {
 // Runs the handler, and reports its keys to keyspace notifications and client tracking.
 Outcome run_observed(const Call& call, const Command::Positions& positions) {
   auto& view = call.view;
+  // Reading an expired key makes the servers delete it, which overwriting it would not. That causes its event.
+  const bool overwrites = call.command.has(Command::blind) || call.command.has(Command::stores);
+  if (overwrites && !call.command.has(Command::pubsub) && view.event_classes.find('x') != std::string_view::npos) {
+    std::vector<KeyRead> keys;
+    for (const auto at : positions) keys.push_back({view.workspace.locate(view.db, call.args[at]), false});
+    view.workspace.prefetch(std::move(keys));
+    for (const auto at : positions) view.exists(call.args[at]);
+  }
   auto& log = view.workspace.write_log;
   log.emplace();
   auto outcome = std::get<DataHandler>(call.command.handler)(call);

@@ -54,6 +54,14 @@ std::vector<std::string> declared_keys(const Unit& unit, bool upgraded) {
 
 void prefetch_units(std::span<Unit* const> units, Workspace& workspace) {
   if (units.size() == 1 && !units[0]->exec) return;  // run_handler() does it
+  std::vector<KeyRead> overwritten;  // see run_observed()
+  for (const auto* unit : units)
+    if (unit->event_classes.find('x') != std::string::npos)
+      for (const auto& step : unit->steps)
+        if (!step.ready && is_blind_write(*step.command, step.args))
+          for (const auto at : step.command->key_positions(step.args))
+            overwritten.push_back({locate_key(workspace.format, step.db, step.args[at]), false});
+  if (!overwritten.empty()) workspace.prefetch(std::move(overwritten));
   Prefetch prefetch(workspace);
   for (const auto* unit : units) {
     for (const auto& watch : unit->watched) prefetch.add_watched(watch.first);

@@ -255,6 +255,10 @@ class Changes(ThreeGateways):
         self.enable_events("EA")
         self.b.set("short", 1, px=100)
         self.assertCountEqual(take(3), [(f"__keyevent@0__:{name}", "short") for name in ("set", "expire", "expired")])
+        self.b.set("short", 1, px=1)
+        time.sleep(0.02)
+        self.b.set("short", 2)
+        self.assertCountEqual([channel[15:] for channel, _ in take(4)], ["set", "expire", "expired", "set"])
         self.assertIn("keyspace_events_off", self.gateways[2].log.read_text())
 
     def test_cluster_subscribers_get_each_event_once(self):
