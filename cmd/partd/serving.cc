@@ -103,6 +103,13 @@ QuorumHooks Serving::quorum_hooks() {
 
 RepairParts Serving::repair_parts() {
   const auto version_seen = [this](const model::Version& version) { push_.input(push::VersionSeen{version}); };
+  const auto announce_change = [this](const std::string& table, store::Engine::Done done) {
+    session_.set(layout_.regions(coord::table_directory(table)),
+                 coord::Lines().add("repaired_by", peers_.self().name).add("repaired_ms", loop_.wall_ms()).text(),
+                 coord::kAnyVersion, [done = std::move(done)](const base::Result<coord::Stat>& stat) {
+                   stat ? done(base::ok()) : done(base::fail(stat.error()));
+                 });
+  };
   return {loop_,
           engine_,
           host_.disk(),
@@ -110,7 +117,8 @@ RepairParts Serving::repair_parts() {
           std::bind_front(&Tables::by_uuid, &tables_),
           version_seen,
           std::bind_front(&PushHost::version_limit, &push_),
-          [this] { return gate_->overloaded(); }};
+          [this] { return gate_->overloaded(); },
+          announce_change};
 }
 
 void Serving::start() {

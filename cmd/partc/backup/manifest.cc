@@ -113,6 +113,7 @@ base::Status parse_ranges(const coord::Lines& lines, Manifest& m) {
     return base::fail(base::Code::invalid, "range_mib is out of range");
   m.verified = lines.get("verified") == "yes";
   m.positions = lines.get("positions");
+  TRY_ASSIGN(m.repair_stamp, lines.number_or("repair_stamp", 0));
   TRY_ASSIGN(const auto ranges, lines.need("ranges"));
   for (std::string_view rest = ranges; m.ranges.empty() || !rest.empty();) {
     Range range;
@@ -138,6 +139,7 @@ std::string ranges_text(const Manifest& m) {
   lines.add("range_mib", m.range_mib).add("depth", m.depth);
   if (m.verified) lines.add("verified", "yes");
   if (!m.positions.empty()) lines.add("positions", m.positions);
+  if (m.repair_stamp != 0) lines.add("repair_stamp", m.repair_stamp);
   auto text = lines.text() + "ranges:";
   for (const auto& range : m.ranges) {
     text += " " + base::to_hex(range.begin) + "," + std::to_string(range.records);

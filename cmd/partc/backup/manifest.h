@@ -61,6 +61,7 @@ struct Manifest {
   std::vector<Range> ranges{};            // ascending; they cover all keys
   std::string positions{};                // a watch cursor, see RangeBackup; empty: unknown
   std::vector<model::Interval> unread{};  // only while the backup is incomplete
+  uint64_t repair_stamp = 0;              // of a quorum table, read before the records; it changes with each repair
 
   bool has_ranges() const { return range_mib != 0; }
   friend bool operator==(const Manifest&, const Manifest&) = default;

@@ -101,10 +101,12 @@ void DamageRepairer::start(const Key& key, bool accept_loss) {
     };
     if (machine->replica().quorum && std::any_of(rows.begin(), rows.end(), foreign))
       return finish(key, {not_yet(key.second, "a peer's log has diverged"), false, sent});
-    access_.write(machine->replica(), key.second, rows, [this, key, verdict, sent](const base::Status& stored) {
+    const auto written = [this, key, verdict, sent](const base::Status& stored) {
       if (!stored) return finish(key, {not_yet(key.second, stored.error().text), false, sent});
       finish(key, {base::ok(), verdict == Verdict::discard, sent});
-    });
+    };
+    if (verdict == Verdict::discard) return access_.write_change(machine->replica(), key.second, rows, written);
+    access_.write(machine->replica(), key.second, rows, written);
   });
 }
 

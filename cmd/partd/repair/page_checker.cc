@@ -100,7 +100,7 @@ void PageChecker::copy(const JobPtr& job) {
   auto& rows = job->differences.newer;
   for (auto& row : job->differences.outvoted) rows.push_back(std::move(row));
   if (rows.empty() || job->mode == RepairMode::verify) return finish(job);
-  access_.write(job->replica, std::nullopt, rows, [this, job](const base::Status& stored) {
+  access_.write_change(job->replica, std::nullopt, rows, [this, job](const base::Status& stored) {
     if (stored) {
       repaired_ += job->reply.repaired = std::exchange(job->differences.newer, {}).size();
       base::log(base::Level::warn, "divergence-repaired",

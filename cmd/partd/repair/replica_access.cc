@@ -129,6 +129,22 @@ void ReplicaAccess::write(const repair::Replica& replica, const std::optional<mo
   }));
 }
 
+// The first announcement survives a crash during the write. The second is for a backup that has scanned in between.
+void ReplicaAccess::write_change(const repair::Replica& replica, const std::optional<model::Interval>& gap,
+                                 repair::Rows rows, store::Engine::Done done) {
+  if (!replica.quorum || !parts_.announce_change) return write(replica, gap, rows, std::move(done));
+  const auto written = [this, table = replica.table, done](const base::Status& stored) {
+    if (!stored) return done(stored);
+    parts_.announce_change(table, lifetime_.guard([done](const base::Status&) { done(base::ok()); }));
+  };
+  const auto announced = [this, replica, gap, rows = std::move(rows), done = std::move(done),
+                          written](const base::Status& status) {
+    if (status) return write(replica, gap, rows, written);
+    done(base::fail(Code::unavailable, "cannot record the repair in the coordination service: " + status.error().text));
+  };
+  parts_.announce_change(replica.table, lifetime_.guard(announced));
+}
+
 void ReplicaAccess::run(std::shared_ptr<repair::Exchange> exchange, std::function<void(uint64_t)> done) {
   tick(std::make_shared<Running>(Running{std::move(exchange), std::move(done)}));
 }

@@ -7,6 +7,7 @@
 #include "cmd/partc/backup/meter.h"
 #include "cmd/partc/backup/ranges/push_positions.h"
 #include "cmd/partc/catalog.h"
+#include "lib/coord/layout.h"
 #include "lib/io/loop.h"
 
 namespace cantle::backup {
@@ -20,6 +21,20 @@ constexpr base::Duration kCatchUpTick = std::chrono::milliseconds(20);
 bool can_resume(const Manifest& saved, const Manifest& next) {
   return saved.cluster == next.cluster && saved.table.table == next.table.table && saved.timeline == next.timeline &&
          (saved.base == 0 || (saved.base == next.base && saved.base_id == next.base_id));
+}
+
+// Servers write this znode around each repair that changes records without the log. Its transaction ID also differs
+// after the coordination data was rebuilt, when repairs are forgotten.
+base::Result<uint64_t> read_repair_stamp(partc::Tool& tool, const std::string& table, base::Duration timeout) {
+  const auto path = coord::Layout(tool.flags().cluster).regions(coord::table_directory(table));
+  coord::Stat stat;
+  const auto read = [&]() -> base::Status {
+    TRY(tool.coordination().sync(path));
+    TRY_ASSIGN(stat, tool.coordination().exists(path));
+    return base::ok();
+  };
+  TRY(client::retry_transient(tool.loop(), timeout, read));
+  return static_cast<uint64_t>(stat.mzxid);
 }
 
 // Replaces intervals of the ranges with what the table has.
@@ -95,6 +110,7 @@ base::Result<std::unique_ptr<RangeBackup>> RangeBackup::open(Directory& director
   manifest.depth = base != nullptr ? base->depth + 1 : 1;
   manifest.ranges = start != nullptr ? start->ranges : std::vector{Range{}};
   manifest.positions = start != nullptr ? start->positions : "";
+  manifest.repair_stamp = start != nullptr ? start->repair_stamp : 0;
   if (backup->resumed_) {
     manifest.base = saved->base;
     manifest.base_id = saved->base_id;
@@ -125,6 +141,8 @@ base::Status RangeBackup::plan_quorum(partc::Tool& tool, const client::MapPtr& m
   tool.loop().refresh_now();
   const auto mark = partc::mark_table(tool, *client, map, options_.timeout);
   if (!mark && mark.error().code != base::Code::invalid) return base::fail(mark.error());
+  TRY_ASSIGN(const auto repair_stamp, read_repair_stamp(tool, map->name, options_.timeout));
+  if (std::exchange(manifest_.repair_stamp, repair_stamp) != repair_stamp) manifest_.positions.clear();
   const auto now = proto::marks::cursor_at(mark.value_or(model::Mark{}), map->table);
   const auto before = proto::watch::parse_cursor(manifest_.positions);
   auto changed = mark && before ? changed_keys(*before, now) : KeyIntervals(1);

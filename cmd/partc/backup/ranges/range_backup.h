@@ -3,6 +3,7 @@
 // It starts from the ranges of the base or of an interrupted run, and treats both alike. The invariant is that each key
 // outside `unread` has a value that it had at or after the manifest's `positions`. Such a key is therefore current if
 // its partition is still at that position, and becomes current when the changes since then are applied.
+// A repair changes records without the log, so the positions count only while the table's repair stamp is the same.
 #pragma once
 
 #include "cmd/partc/backup/change_set.h"
