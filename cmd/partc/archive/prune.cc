@@ -90,6 +90,7 @@ class Pruner {
     keep_ms_ = std::min(options_.keep_ms, pinned_ms);
     TRY_ASSIGN(plan_, plan_pruning(archive_, keep_ms_));
     TRY(finish_interrupted(names));
+    for (const auto& name : names) TRY(remove_abandoned(name));
     if (plan_.first_segment == 0) return base::ok();
     for (const auto& [table, first] : plan_.first_backup) {
       TRY_ASSIGN(const auto directory, Directory::open_for_writing(root_.folder(table)));
@@ -116,6 +117,25 @@ class Pruner {
       TRY(root_.remove({name}));
     }
     return base::ok();
+  }
+
+  // Only a later backup of the same table removes the files of an unfinished one, so a dropped table's would stay.
+  base::Status remove_abandoned(const std::string& table) {
+    const auto& last = archive_.last();
+    if (!model::validate_table_name(table) || !last || last->find(table) != nullptr || last->omitted.contains(table))
+      return base::ok();
+    const auto folder = root_.folder(table);
+    const auto names = folder->list();  // fails for a plain file
+    if (!names) return base::ok();
+    Directory directory(folder, *names);
+    const auto number = directory.next_range_number();
+    if (number != directory.highest_number()) return base::ok();
+    // A recent one may belong to a table that is newer than the last segment.
+    TRY_ASSIGN(const auto saved, directory.progress());
+    if (saved ? !saved->in_archive || saved->started_ms > keep_ms_ : !plan_.first_backup.contains(table))
+      return base::ok();
+    TRY(folder->remove_partial(*names));
+    return directory.remove_unused_files(number, {});
   }
 
   // Tries the last instant of each base, and then its first, which needs the fewest segments.

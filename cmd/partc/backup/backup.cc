@@ -185,6 +185,9 @@ class BackupRun {
   // Leaves the backups of the tables that exist at the instant. The result lists only the quorum tables.
   base::Result<Cut> read_tables() {
     std::optional<Capture> capture(std::in_place, client_, folder_->scratch_directory());
+    if (std::ranges::any_of(backups_, [](const auto& b) { return b.second->manifest().has_ranges(); }))
+      capture->limit_staging();
+    folder_->set_tick([&capture] { return capture->staging_status(); });
     bool read_failed = false;
     const auto read = [&](const client::MapPtr& map) {
       auto status = read_table(map);
@@ -192,6 +195,7 @@ class BackupRun {
       return status;
     };
     auto cut = capture->read_all(tool_, flags_.all ? storage::Names{} : storage::Names{flags_.table}, timeout_, read);
+    folder_->set_tick({});
     const auto listed = capture->listed();
     capture.reset();
     // Marks need new servers, and watches an upgraded cluster.

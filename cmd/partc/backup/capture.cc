@@ -1,6 +1,7 @@
 #include "cmd/partc/backup/capture.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <set>
 
 #include "cmd/partc/backup/logic/omission.h"
@@ -270,12 +271,26 @@ base::Status Capture::tick() {
   return base::ok();
 }
 
+void Capture::limit_staging() {
+  std::error_code unknown;
+  if (const auto space = std::filesystem::space(directory_, unknown); !unknown) staging_max_ = space.available / 3;
+}
+
 void Capture::limit_memory() {
   size_t total = 0;
+  uint64_t staged = 0;
   Feed* largest = nullptr;
   for (const auto& [name, table] : tables_) {
     total += table.feed->memory();
+    staged += table.feed->file_bytes();
     if (largest == nullptr || table.feed->memory() > largest->memory()) largest = table.feed.get();
+  }
+  if (staged > staging_max_) {
+    staging_status_ = base::fail(base::Code::too_large,
+                                 "the writes during the backup need more than " + std::to_string(staging_max_ >> 20) +
+                                     " MiB of temporary files, a third of the free space in " + directory_ +
+                                     "; free space there or wait for fewer writes, and repeat the command to resume");
+    for (const auto& [name, table] : tables_) table.feed->fail(staging_status_.error());
   }
   if (largest != nullptr && total > kChangeMemory) largest->spill();
 }

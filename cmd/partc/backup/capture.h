@@ -32,6 +32,11 @@ class Capture {
   base::Result<Cut> read_all(partc::Tool& tool, std::vector<std::string> tables, base::Duration timeout,
                              const ReadTable& read);
 
+  // Limits the temporary files to a third of the space that is free now. Merging them can need as much again.
+  void limit_staging();
+  // too_large: the changes have exceeded that limit, and no cut is possible.
+  const base::Status& staging_status() const { return staging_status_; }
+
   // Must precede the calls below. The tool is connected. No `tables` selects all.
   void select(partc::Tool& tool, std::vector<std::string> tables);
   // Reads the list of tables, and removes those that were dropped or are being restored.
@@ -92,6 +97,8 @@ class Capture {
   std::optional<Segment> pending_;  // without its tables
   base::Instant taken_{};           // of the pending cut
   base::Instant turn_at_{};
+  uint64_t staging_max_ = UINT64_MAX;
+  base::Status staging_status_ = base::ok();
 };
 
 }  // namespace cantle::backup

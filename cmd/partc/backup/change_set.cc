@@ -21,6 +21,12 @@ base::Status ChangeSet::add(const Record& record) {
   return bytes_ < kChangeMemory ? base::ok() : spill();
 }
 
+uint64_t ChangeSet::file_bytes() const {
+  uint64_t bytes = 0;
+  for (const auto& run : runs_) bytes += run.file.bytes();
+  return bytes;
+}
+
 base::Status ChangeSet::spill() {
   if (memory_.empty()) return base::ok();
   TRY_ASSIGN(auto file, write_run(std::bind_front(&ChangeSet::each_in_memory, this)));

@@ -19,6 +19,7 @@ class ChangeSet {
   base::Status add(const Record& record);
   bool empty() const { return memory_.empty() && runs_.empty(); }
   size_t memory() const { return bytes_; }
+  uint64_t file_bytes() const;
   // Moves the changes that are in memory to a file.
   base::Status spill();
   // Newest first, for ChainReader.

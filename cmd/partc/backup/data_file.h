@@ -55,6 +55,7 @@ class DataReader {
   // Moves to the first or next record. The file is known to match the manifest only once the end is reached.
   base::Status next();
   const Record* record() const { return record_.key.empty() ? nullptr : &record_; }
+  uint64_t bytes() const { return expected_.bytes; }
 
  private:
   base::Status next_block();

@@ -16,6 +16,8 @@ class Directory {
   static base::Result<Directory> open(const StoragePtr& folder);
   // Creates the directory if necessary and locks out other writers.
   static base::Result<Directory> open_for_writing(const StoragePtr& folder);
+  // `names` is the folder's listing. Takes no lock.
+  Directory(StoragePtr folder, const storage::Names& names);
 
   const StoragePtr& folder() const { return folder_; }
   const std::string& path() const { return folder_->path(); }
@@ -63,7 +65,6 @@ class Directory {
     uint64_t base = 0;
     DataReader data;
   };
-  Directory(StoragePtr folder, const storage::Names& names);
   base::Result<Link> open_link(const Manifest& backup) const;
   base::Result<Manifest> load(const std::string& name) const;
   base::Status store(const std::string& name, const Manifest& manifest);

@@ -20,7 +20,10 @@ class Feed {
   // An error is final.
   const base::Status& status() const { return status_; }
   size_t memory() const { return changes_.memory() + later_.memory(); }
+  uint64_t file_bytes() const { return changes_.file_bytes() + later_.file_bytes(); }
   void spill();
+  // Stops collecting, and sets status().
+  void fail(base::Error error) { status_ = base::fail(std::move(error)); }
   // Of all changes so far, with an overhead for each.
   uint64_t received_bytes() const { return received_bytes_; }
 

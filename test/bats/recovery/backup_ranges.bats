@@ -272,6 +272,55 @@ END
 }
 
 # bats test_tags=full
+@test "records that a repair has discarded leave the next incremental backup" {
+  zkctl table create t --replication quorum --replicas 1 --servers p1
+  printf 'a\tfirst\naccount\tbalance=1000\nz\tlast\n' | partc load t - --format tsv
+  verified t
+  back_up dir
+  corrupt_index p1 balance=1 balance=9
+  run -0 partc repair t --accept-loss
+  assert_output --partial 'discarded the damaged records'
+  back_up dir
+  assert_equal "$REPORT, $SCANNED" 'incremental 2 0 1, 2'
+  restores dir
+  partc repair t --accept-loss
+  back_up dir
+  assert_equal "$REPORT, $SCANNED" 'incremental 2 0 0, 0'
+}
+
+# bats test_tags=full
+@test "a backup stops when concurrent writes fill a third of the staging space, and resumes" {
+  local_remote
+  mkdir staging
+  mount -t tmpfs -o size=60m tmpfs staging || skip "cannot mount a tmpfs here"
+  MOUNTED=$PWD/staging
+  fill quorum 300 10000 --replicas 1
+  head -c 30000000 /dev/urandom | base64 -w 100000 | awk '{ print "w" NR "\t" $0 }' >writes
+  at_upload 2 "rm '$PWD/hook'; partc load t '$PWD/writes' --format tsv"
+  TMPDIR=$MOUNTED run ! partc backup t rclone:store:dir --backup-range-mib 1
+  assert_output --partial "need more than 20 MiB of temporary files, a third of the free space in $MOUNTED"
+  TMPDIR=$MOUNTED run -0 partc backup t rclone:store:dir --backup-range-mib 16
+  assert_output --partial 'resuming backup 1'
+  restores objects/dir
+}
+
+# bats test_tags=full
+@test "the unfinished backup of a dropped table is pruned when it is old enough" {
+  local_remote
+  zkctl table create other --replication quorum
+  fill quorum 400 10000
+  at_upload 3 false
+  run -1 partc backup --all rclone:store:all --backup-range-mib 1
+  rm hook
+  zkctl table drop t --accept-loss
+  partc backup --all rclone:store:all --keep 1h
+  assert_file_exists objects/all/t/000001.progress
+  partc backup --all rclone:store:all --keep 0s
+  assert_equal "$(find objects/all -path '*/t/*')" ''
+  partc backup --verify objects/all
+}
+
+# bats test_tags=full
 @test "every 32nd backup is a full one" {
   fill quorum 4 100
   back_up dir
