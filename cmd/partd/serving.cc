@@ -92,6 +92,7 @@ QuorumHooks Serving::quorum_hooks() {
     return server == peers_.self() ? run_.verdict() : run_.health().verdict_of(server);
   };
   hooks.check_memory = [this] { return gate_->check_memory(); };
+  hooks.note_read = [this](size_t bytes) { gate_->note_read(bytes); };
   hooks.check_ttl = std::bind_front(&PushHost::check_ttl, &push_);
   hooks.expiry_time = std::bind_front(&Expiry::now, &expiry_);
   hooks.confirm_expiry = std::bind_front(&Expiry::confirm, &expiry_);
@@ -140,6 +141,7 @@ void Serving::start() {
   gate_ = std::make_shared<RequestGate>(loop_, server_, storage_, peers_, tables_);
   gate_->start();
   gets_.check_memory_with([this] { return gate_->check_memory(); });
+  scans_.check_memory_with([this] { return gate_->check_memory(); });
   pusher_.start();
   const auto page_pause = [this] { return proto::admission::sweep_pause(gate_->overloaded()); };
   collector_.start(server_, page_pause, config_.timing.early_grace);

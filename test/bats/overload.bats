@@ -76,7 +76,8 @@ hold() {
   head -c 1000000 /dev/zero | partc put q large -
   assert_equal "$(count_of p1 memory_budget_bytes)" $((256 << 20))
   # The replies would take at least 400 MB.
-  spawn "$BATS_TEST_TMPDIR/unread" "$LIB/flood.py" "$CLUSTER_DIR/run/p1.sock" --unread q large 400 3
+  spawn "$BATS_TEST_TMPDIR/unread" "$LIB/flood.py" "$CLUSTER_DIR/run/p1.sock" --unread get \
+    '{"table": "q", "key": "large"}' 400 3
   wait_for 30 fails_with 'short of memory \([0-9]+ MiB in use, budget 256 MiB\)' partc put q k v --timeout 300ms
   (($(count_of p1 memory_refusals) > 0))
   (($(count_of p1 memory_used_bytes) < 256 << 20))
@@ -84,6 +85,43 @@ hold() {
   assert_output --partial 'p1: memory-short'
   kill "$SPAWN_PID"
   partc put q k v --timeout 30s
+}
+
+# bats test_tags=full
+@test "reads in progress stay within the memory budget" {
+  cluster_up --servers 1 --mdservers 1 --partd-arg --memory-mib=256 --partd-arg --cache-mib=1
+  zkctl table create q --replication quorum --replicas 1
+  for key in a b c d; do head -c 1000000 /dev/urandom | partc put q $key -; done
+  partc hash q # flushes the memtable
+  gets=$(jq -nc '{ops: ["a", "b", "c", "d"] | map({op: 6, table: "q", key: .})}')
+  for request in 'get {"table":"q","key":"a"}' 'scan {"table":"q"}' "txn $gets"; do
+    server stop p1 # so that the index is not in memory
+    server start p1
+    partc get q absent || (($? == 3))
+    pid=$(cut -d' ' -f1 "$CLUSTER_DIR/run/p1.pid")
+    spawn "$BATS_TEST_TMPDIR/unread" "$LIB/flood.py" "$CLUSTER_DIR/run/p1.sock" --unread "${request%% *}" \
+      "${request#* }" 100 30
+    refused() { (($(count_of p1 memory_refusals) > 0)); }
+    wait_for 60 refused
+    sleep 2
+    # Without the pages of files, which the kernel can reclaim.
+    peak_kib=$(awk '/^VmHWM/ { n += $2 } /^RssFile/ { n -= $2 } END { print n }' "/proc/$pid/status")
+    echo "${request%% *}: $peak_kib KiB"
+    ((peak_kib < 256 << 10))
+    kill "$SPAWN_PID"
+  done
+}
+
+# bats test_tags=full
+@test "the locks of large transactions get a quarter of the memory budget" {
+  cluster_up --servers 1 --mdservers 1 --partd-arg --memory-mib=256
+  zkctl table create q --replication quorum --replicas 1
+  puts() { seq -f '{"put": {"table": "q", "key": "k%07.0f", "value": "v"}}' "$1"; }
+  run ! partc txn - < <(puts 250000)
+  assert_output --partial "the transaction's locks need more than 64 MiB; split it, or raise partd's --memory-mib"
+  assert_equal "$(partc count q)" 0
+  partc txn - < <(puts 200000)
+  assert_equal "$(partc count q)" 200000
 }
 
 # bats test_tags=full

@@ -1,10 +1,12 @@
 #!/usr/bin/python3
 """flood.py ADDRESS TABLE COUNT BYTES [DEADLINE_MS]: sends COUNT puts at once, without retries; counts the outcomes.
 flood.py ADDRESS --hold COUNT: opens connections, prints how many were served, and keeps them until it is killed.
-flood.py ADDRESS --unread TABLE KEY CONNECTIONS GETS: sends gets and reads no reply until it is killed.
+flood.py ADDRESS --unread METHOD PARAMS CONNECTIONS COUNT: sends COUNT requests on each connection, and reads no reply
+until it is killed. PARAMS is a JSON object.
 """
 import collections
 import itertools
+import json
 import resource
 import signal
 import sys
@@ -28,10 +30,10 @@ def put_all(address, table, count, size, deadline_ms=30000):
         print(n, outcome)
 
 
-def unread(address, table, key, connections, gets):
+def unread(address, method, params, connections, count):
     held = [rpc.connect(address) for _ in range(connections)]
     for connection in held:
-        connection.sendall(b"".join(msgpack.packb([0, n, "get", [{"table": table, "key": key}]]) for n in range(gets)))
+        connection.sendall(b"".join(msgpack.packb([0, n, method, [json.loads(params)]]) for n in range(count)))
     signal.pause()
 
 

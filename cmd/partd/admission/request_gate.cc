@@ -158,6 +158,10 @@ void RequestGate::resume(const Queue::Popped& popped) {
     if (popped.started) queue_.finish(popped.request, loop_.now());
     return refuse(popped.request, responder);
   }
+  if (const auto room = check_memory(); !room) {
+    queue_.finish(popped.request, loop_.now());
+    return responder.fail(room.error());
+  }
   wire::replace_deadline(waiting.params, waiting.deadline - loop_.now());
   run(*waiting.route, {waiting.route->method, waiting.params, responder.caller(), loop_.now()}, responder,
       popped.request);
@@ -197,14 +201,14 @@ void RequestGate::tick() {
 
 uint64_t RequestGate::traffic() const {
   const auto counters = server_.counters();
-  return counters.bytes_in + counters.bytes_out;
+  return counters.bytes_in + counters.bytes_out + read_bytes_;
 }
 
 void RequestGate::update_memory() {
   const auto& config = storage_.config();
   if (!config.memory_used) return;
   measured_traffic_ = traffic();
-  memory_used_ = config.memory_used();
+  memory_used_ = config.memory_used() + reserved_bytes_;
   pressure_ = proto::admission::memory_pressure(memory_used_, config.memory.budget);
   queue_.set_throttled(pressure_ != MemoryPressure::none);
   measure_at_ = loop_.now() + (server_.inflight() == 0 && pressure_ == MemoryPressure::none ? kMeasureIdle : kGateTick);
@@ -213,6 +217,13 @@ void RequestGate::update_memory() {
     base::log(base::Level::warn, "memory-short", {{"used", memory_used_}, {"budget", config.memory.budget}});
   short_of_memory_until_ = loop_.now() + kShortOfMemoryFor;
   overloaded_until_ = loop_.now() + kOverloadMemory;
+}
+
+void RequestGate::note_read(size_t bytes) {
+  if (memory_used_ == 0 || bytes < proto::admission::kLargeReplyBytes) return;
+  if (reserved_bytes_ == 0) loop_.next_turn(lifetime_.guard([this] { reserved_bytes_ = 0; }));
+  reserved_bytes_ += bytes;
+  read_bytes_ += bytes;
 }
 
 std::string RequestGate::memory_text() const {

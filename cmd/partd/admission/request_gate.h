@@ -28,6 +28,8 @@ class RequestGate {
   void report(model::StatusReply& status) const;
   // overloaded: the server is too close to its memory budget to take a request or to send a large reply.
   base::Status check_memory();
+  // Reserves memory for values that were read in this turn and will be copied into a reply.
+  void note_read(size_t bytes);
   // Clients have recently had to wait, so background work should slow down.
   bool overloaded() const { return loop_.now() < overloaded_until_; }
 
@@ -50,7 +52,7 @@ class RequestGate {
   void resume(const Queue::Popped& popped);
   void pump_soon();
   void pump();
-  uint64_t traffic() const;  // bytes of requests and replies so far
+  uint64_t traffic() const;  // bytes of requests, replies and note_read() so far
   void update_memory();
   std::string memory_text() const;
   void update_pacing();
@@ -71,6 +73,7 @@ class RequestGate {
   base::Instant tick_at_, sample_at_, batch_at_, ask_peers_at_, peer_interactive_until_;
   base::Instant overloaded_until_, peer_overloaded_until_;
   uint64_t memory_used_ = 0, measured_traffic_ = 0, refused_for_memory_ = 0;
+  uint64_t read_bytes_ = 0, reserved_bytes_ = 0;  // of note_read(): in all, and in this turn
   proto::admission::MemoryPressure pressure_ = proto::admission::MemoryPressure::none;
   base::Instant measure_at_, short_of_memory_until_;
   io::Timer pacing_timer_;

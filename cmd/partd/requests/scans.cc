@@ -1,5 +1,6 @@
 #include "cmd/partd/requests/scans.h"
 
+#include "cmd/partd/admission/logic/memory_plan.h"
 #include "cmd/partd/quorum/logic/quorum_read.h"
 #include "cmd/partd/requests/asking.h"
 #include "cmd/partd/requests/principal.h"
@@ -446,6 +447,9 @@ void Scans::send_page(const ScanPlan& plan, const Expiry::Rows& expired, std::st
     if (plan.pin) kept_scans_.let_go(plan.kept);
     return responder.fail(readable.error());
   }
+  // There are few snapshots, and each serves one page at a time.
+  if (!plan.pin && page.size() >= proto::admission::kLargeReplyBytes)
+    if (const auto room = check_memory_(); !room) return responder.fail(room.error());
   // A quorum table is read without its leader at levels session and any.
   if (expired.empty() || (plan.quorum && !model::is_linearizable(request.level))) return responder.ok(page);
   // The deletes invalidate the page's stamp, so it is read again. On a full disk, nothing is deleted.

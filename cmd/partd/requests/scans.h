@@ -26,6 +26,8 @@ class Scans {
         expiry_(expiry) {}
 
   void add_handlers(rpc::Server& server);
+  // A large page is sent only if `check` succeeds.
+  void check_memory_with(std::function<base::Status()> check) { check_memory_ = std::move(check); }
   // `as_of` is the time by which records expire, if not the current one.
   void scan(std::string_view params, rpc::Responder responder, bool parked, base::WallMs as_of = 0);
   void read_page(const model::PartitionId& log, store::ScanRange range,
@@ -65,6 +67,7 @@ class Scans {
   Expiry& expiry_;
   KeptScans kept_scans_{loop_.random()};
   uint64_t count_ = 0;
+  std::function<base::Status()> check_memory_ = [] { return base::ok(); };
   base::Lifetime lifetime_;
 };
 

@@ -34,6 +34,7 @@ struct CoordinatorParts {
   Attempts& attempts;
   GrowthCheck check_growth{};  // optional
   size_t upload_bytes = kUploadsBytesMax;
+  size_t lock_bytes = model::kLargeTxnLockBytesMax;  // of one large transaction
 };
 
 class Coordinators {
@@ -80,7 +81,7 @@ class Coordinators {
 
   CoordinatorParts parts_;
   coord::LoopTimers timers_;
-  Uploads uploads_{parts_.upload_bytes};
+  Uploads uploads_{parts_.upload_bytes, parts_.lock_bytes};
   proto::txn::SeenPositions seen_;
   struct Load {
     size_t requests = 0, bytes = 0;

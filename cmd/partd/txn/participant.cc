@@ -7,7 +7,6 @@
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/quorum/space_check.h"
 #include "cmd/partd/txn/logic/slice_queue.h"
-#include "lib/model/messages/large_txn.h"
 
 namespace cantle::partd::txn {
 
@@ -140,6 +139,11 @@ bool Participant::is_drained(const model::TableUuid& table) const {
   return it != drained_until_.end() && loop_.now() < it->second;
 }
 
+void Participant::limit_locks(uint64_t bytes, uint64_t large_bytes) {
+  entry_bytes_max_ = std::min(entry_bytes_max_, bytes);
+  large_bytes_max_ = std::min(large_bytes_max_, large_bytes);
+}
+
 void Participant::run(Job&& job) {
   const auto* r = quorum_.replicas.find(job.replica);
   const auto wait_until = lock_wait_deadline(job, r, loop_.now());
@@ -161,11 +165,9 @@ base::Status Participant::admit(const quorum::Replica& r, const Job& job) const 
   if (job.action != Action::prepare && job.action != Action::decide) return base::ok();
   if (quorum_.router.draining()) return base::fail(Code::unavailable, "the server is shutting down");
   if (job.request.large && job.action == Action::prepare) TRY(admit_large(job.request));
-  if (!job.request.large && engine_.txn_entries().live_bytes_exceed(kTxnEntryBytesMax, loop_.now()) &&
-      adds_entries(job))
+  if (!job.request.large && engine_.txn_entries().live_bytes_exceed(entry_bytes_max_, loop_.now()) && adds_entries(job))
     return base::fail(Code::overloaded, "unfinished transactions take more than " +
-                                            std::to_string(kTxnEntryBytesMax >> 20) +
-                                            " MiB on the server; retry later");
+                                            std::to_string(entry_bytes_max_ >> 20) + " MiB on the server; retry later");
   wire::WriteRequest writes;
   writes.ops.reserve(job.request.ops.size());
   for (const auto& op : job.request.ops) {
@@ -203,12 +205,28 @@ base::Status Participant::admit_large(const model::TxnPartRequest& prepare) cons
   };
   if (waiting_marks_.refuses(prepare, loop_.now()))
     return refuse("large transactions are paused for a consistent backup", true);
+  if (const auto room = quorum_.hooks.check_memory(); !room) return refuse(room.error().text, true);
   const auto& entries = engine_.txn_entries();
-  if (!entries.live_large_bytes_exceed(model::kLargeTxnLockBytesMax, loop_.now())) return base::ok();
+  if (!entries.live_large_bytes_exceed(large_bytes_max_, loop_.now())) return base::ok();
   // The oldest keeps its locks, or none might ever finish.
-  return refuse("unfinished large transactions take more than " + std::to_string(model::kLargeTxnLockBytesMax >> 20) +
+  return refuse("unfinished large transactions take more than " + std::to_string(large_bytes_max_ >> 20) +
                     " MiB on the server; retry later",
                 prepare.started_ms > entries.oldest_large_ms());
+}
+
+// Many steps can read before the first reply is sent, so the check at their arrival is not enough.
+proto::txn::Evaluation Participant::within_memory(const Job& job, const auto& evaluate) const {
+  const auto is_get = [](const model::TxnOp& op) { return op.op == model::TxnOpKind::get; };
+  if (!job.home_locks.empty() || std::ranges::none_of(job.request.ops, is_get)) return evaluate();
+  if (const auto room = quorum_.hooks.check_memory(); !room) return {base::fail(room.error())};
+  auto evaluation = evaluate();
+  size_t bytes = 0;
+  if (evaluation.reply)
+    for (const auto& got : evaluation.reply->result.values) bytes += got.value.size();
+  else if (evaluation.reply.error().code == Code::too_large)
+    bytes = model::kTxnReadBytesMax;
+  quorum_.hooks.note_read(bytes);
+  return evaluation;
 }
 
 void Participant::step(const RunningPtr& running) {
@@ -224,7 +242,9 @@ void Participant::step(const RunningPtr& running) {
   log_step.evaluate = [this, running](proto::quorum::Judge& judge, const proto::quorum::WriteSlot& slot) {
     auto& request = running->job.request;
     request.queues = request.queues && !yielding_.contains(request.attempt);
-    const auto& e = running->evaluation = evaluate(*running, {judge, slot.epoch, slot.first});
+    const auto& e = running->evaluation = within_memory(running->job, [&] {
+      return evaluate(*running, {judge, slot.epoch, slot.first});
+    });
     return quorum::LogStep::Outcome{e.records, e.after, e.repeat};
   };
   log_step.done = [this, running](const base::Status& status) {
@@ -356,7 +376,8 @@ void Participant::read(const RunningPtr& running, const quorum::Replica& r) {
     return evaluated(running);
   }
   const auto now = running->expired_by != 0 ? running->expired_by : quorum_.hooks.expiry_time();
-  const auto& e = running->evaluation = proto::txn::read(quorum_.writes.judge(r), *epoch, job.request, now);
+  const auto& e = running->evaluation =
+      within_memory(job, [&] { return proto::txn::read(quorum_.writes.judge(r), *epoch, job.request, now); });
   if (const auto may = r.machine->may_read(loop_.refresh_now()); !may) return job.done(base::fail(may.error()));
   if (e.expired.empty() || running->expired_by != 0) return evaluated(running);
   // As for a get: a leader with a slower clock must not return these records later.

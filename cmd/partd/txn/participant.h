@@ -17,6 +17,7 @@
 #include "cmd/partd/txn/logic/evaluate.h"
 #include "cmd/partd/txn/logic/waiting_marks.h"
 #include "lib/base/lifetime.h"
+#include "lib/model/messages/large_txn.h"
 
 namespace cantle::partd::txn {
 
@@ -50,6 +51,8 @@ class Participant {
   Participant(io::Loop& loop, store::Engine& engine, const QuorumRequests& quorum, AskToYield ask_to_yield)
       : loop_(loop), engine_(engine), quorum_(quorum), ask_to_yield_(std::move(ask_to_yield)) {}
 
+  // Lowers the limits on the locks and decisions of ordinary transactions, and on the locks of large ones.
+  void limit_locks(uint64_t bytes, uint64_t large_bytes);
   void run(Job&& job);
   // Makes a step wait, or fails it at once if it must give way. It also fails on a stuck lock: while it waited, its own
   // locks would block requests that do not need that key.
@@ -73,6 +76,8 @@ class Participant {
   base::Status admit(const quorum::Replica& r, const Job& job) const;
   base::Status check_lock_space(const quorum::Replica& r, const std::string& key) const;
   base::Status admit_large(const model::TxnPartRequest& prepare) const;
+  // Fails a step that would read values while the server is short of memory.
+  proto::txn::Evaluation within_memory(const Job& job, const auto& evaluate) const;
   proto::txn::Evaluation resolve(const Running& running, const proto::txn::Slot& slot) const;
   bool refuses_prepares(const model::PartitionId& partition) const;
   bool is_drained(const model::TableUuid& table) const;
@@ -89,6 +94,7 @@ class Participant {
   store::Engine& engine_;
   QuorumRequests quorum_;
   AskToYield ask_to_yield_;
+  uint64_t entry_bytes_max_ = kTxnEntryBytesMax, large_bytes_max_ = model::kLargeTxnLockBytesMax;
   std::set<model::AttemptId> yielding_;
   std::deque<model::AttemptId> yielding_order_;
   std::unordered_map<model::PartitionId, base::Instant> quiet_until_;

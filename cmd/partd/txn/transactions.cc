@@ -37,7 +37,10 @@ Transactions::Transactions(io::Loop& loop, Storage& storage, MapTracker& maps, c
       server_(loop, engine_, quorum_, parked, participant_, attempts_),
       calls_(loop, storage.identity(), quorum_, maps, server_),
       coordinators_({loop, storage.identity(), tables, parked, quorum_, participant_, calls_, resolver_, attempts_,
-                     check_growth, std::min(txn::kUploadsBytesMax, storage.config().memory.uploads)}) {}
+                     check_growth, std::min(txn::kUploadsBytesMax, storage.config().memory.uploads),
+                     storage.config().memory.large_locks}) {
+  participant_.limit_locks(storage.config().memory.locks, storage.config().memory.large_locks);
+}
 
 void Transactions::add_handlers(rpc::Server& server) {
   for (const auto method :

@@ -62,6 +62,10 @@ base::Result<Uploads::Added> Uploads::add(const model::access::PrincipalPtr& sen
   if (const size_t most = owner.empty() ? bytes_max_ : bytes_max_ / 4 * 3; status && partial.upload->bytes > most)
     status = base::fail(Code::too_large, "the transaction needs more than " + std::to_string(most >> 20) +
                                              " MiB on the server; split it, or raise partd's --memory-mib");
+  if (status && partial.size.lock_bytes > lock_bytes_max_)
+    status =
+        base::fail(Code::too_large, "the transaction's locks need more than " + std::to_string(lock_bytes_max_ >> 20) +
+                                        " MiB; split it, or raise partd's --memory-mib");
   if (status) status = make_room(owner);
   if (status && complete && !partial.size.writes)
     status = base::fail(Code::invalid, "a large transaction needs a write; read with the method txn");

@@ -53,7 +53,9 @@ struct Upload {
 
 class Uploads {
  public:
-  explicit Uploads(size_t bytes_max = kUploadsBytesMax) : bytes_max_(bytes_max) {}
+  // `lock_bytes_max` is for the locks of one transaction.
+  explicit Uploads(size_t bytes_max = kUploadsBytesMax, size_t lock_bytes_max = model::kLargeTxnLockBytesMax)
+      : bytes_max_(bytes_max), lock_bytes_max_(lock_bytes_max) {}
 
   struct Added {
     std::shared_ptr<Upload> upload{};  // null if it is unknown
@@ -82,7 +84,7 @@ class Uploads {
   };
   base::Status make_room(const std::string& owner);
 
-  size_t bytes_max_;
+  size_t bytes_max_, lock_bytes_max_;
   std::map<std::pair<std::string, model::AttemptId>, Partial> partial_;  // by owner and ID
   std::vector<std::weak_ptr<const Upload>> all_;
 };

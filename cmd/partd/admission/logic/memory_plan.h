@@ -10,7 +10,7 @@
 namespace cantle::proto::admission {
 
 constexpr uint32_t kMemoryMibMin = 128;
-// Gets that wait for the disk are admitted before their size is known, so from this size they are checked again.
+// Reads are admitted before their size is known, so from this size they are checked again.
 constexpr uint64_t kLargeReplyBytes = uint64_t{16} << 10;
 
 // In bytes. Each is an upper limit for a setting that has its own default.
@@ -19,6 +19,7 @@ struct MemoryPlan {
   uint64_t memtable = UINT64_MAX, record_cache = UINT64_MAX, index_step = UINT64_MAX;
   uint64_t journal_queue = UINT64_MAX, uncommitted = UINT64_MAX, kept_blocks = UINT64_MAX;
   uint64_t request_queues = UINT64_MAX, partial_frames = UINT64_MAX, uploads = UINT64_MAX;
+  uint64_t locks = UINT64_MAX, large_locks = UINT64_MAX;  // of ordinary and of large transactions
 };
 
 constexpr MemoryPlan plan_memory(uint32_t budget_mib) {
@@ -34,7 +35,9 @@ constexpr MemoryPlan plan_memory(uint32_t budget_mib) {
           .kept_blocks = budget / 16,
           .request_queues = budget / 16,
           .partial_frames = std::max(budget / 16, kTwoFrames),
-          .uploads = budget / 4};
+          .uploads = budget / 4,
+          .locks = budget / 16,
+          .large_locks = budget / 4};
 }
 
 enum class MemoryPressure : uint8_t { none, throttle, refuse };

@@ -90,7 +90,13 @@ void PageLoader::start(const std::shared_ptr<Batch>& batch) {
 // After a commit the loop must look the rows up itself, and fetch() may not have left their pages in memory.
 void PageLoader::finish(const std::shared_ptr<Batch>& batch) {
   if (!readers_.use_loaded(batch->rows) && std::exchange(batch->only_gets, false)) return start(batch);
-  for (const auto& done : batch->done) done();
+  answer(batch, 0);
+}
+
+// The rest of a batch of large values waits until those of this turn have been released.
+void PageLoader::answer(const std::shared_ptr<Batch>& batch, size_t from) {
+  while (from < batch->done.size() && !readers_.turn_is_full()) batch->done[from++]();
+  if (from < batch->done.size()) env_.executor.defer(env_.lifetime.guard([this, batch, from] { answer(batch, from); }));
 }
 
 }  // namespace cantle::store

@@ -42,6 +42,7 @@ class PageLoader {
   void start_if_idle();
   void start(const std::shared_ptr<Batch>& batch);
   void finish(const std::shared_ptr<Batch>& batch);
+  void answer(const std::shared_ptr<Batch>& batch, size_t from);
 
   const Environment& env_;
   Catalog& catalog_;

@@ -18,6 +18,7 @@ namespace {
 
 // Reads under way on read threads: each holds one of the index's slots for readers (512 for all processes).
 constexpr size_t kReadsMax = 64;
+constexpr size_t kScannedBytesMax = size_t{8} << 20;
 constexpr size_t kPartitionsPerSearch = 256;  // checked for recent deletes in one tick
 
 // In LoadedRows::packed, the key and the row follow.
@@ -81,6 +82,7 @@ base::Result<std::optional<Found>> Readers::get(const model::PartitionId& partit
   Found found{row.deleted, row.version, row.tail, row.flags, row.expires_ms};
   if (row.in_pieces || row.compressed) {
     TRY_ASSIGN(found.value, value_of(*reader, keys, {key, row}, turn_values_.emplace_back()));
+    turn_bytes_ += found.value.size();
   }
   if (cacheable && !row.in_pieces) cache_.add(part->extent, key, found);
   return found;
@@ -239,6 +241,7 @@ base::Result<std::optional<Found>> Readers::found_in(const Entry& e) {
   }
   TRY(turn_reader());  // ends the views with the turn
   auto value = e.value(turn_values_.emplace_back());
+  turn_bytes_ += e.value_size;
   if (value) return Found{e.deleted, e.version, *value, e.flags, e.expires_ms()};
   // What was durable is not there any more: recovery finds out what is, and the other replicas have the rest (S62).
   superblock_.fail_damaged(value.error());
@@ -266,6 +269,7 @@ void Readers::end_turn() {
   turn_->reset();
   turn_open_ = turn_stale_ = false;
   turn_values_.clear();
+  turn_bytes_ = 0;
   loaded_.clear();
 }
 
@@ -280,45 +284,64 @@ void Readers::read_async(std::function<void()> begin) {
   reads_waiting_.push_back(std::move(begin));
 }
 
-void Readers::begin_scan(const model::PartitionId& partition, const ScanRange& range,
-                         std::function<void(base::Result<Engine::ScanRows>)> done) {
-  struct Work {
-    ScanPlan plan;
-    std::shared_ptr<Reader> reader;
-    base::Result<Engine::ScanRows> rows = Engine::ScanRows{};
-    std::vector<TombstoneRun> found;
-    model::Lsn at;
-  };
-  auto work = std::make_shared<Work>();
-  const auto prepare = [&]() -> base::Status {
-    TRY_ASSIGN(const Log* log, catalog_.readable(partition));
-    TRY_ASSIGN(work->reader, pooled_reader());
-    work->plan = plan_for(*log, range);
-    work->at = log->seen();
-    return ok();
-  };
-  if (auto s = prepare(); !s)
-    return env_.executor.defer(env_.lifetime.guard([done = std::move(done), e = s.error()] { done(base::fail(e)); }));
-  auto task = [work] {
+struct Readers::Scan {
+  model::PartitionId partition;
+  std::function<void(base::Result<Engine::ScanRows>)> done;
+  ScanPlan plan{};
+  std::shared_ptr<Reader> reader{};
+  model::Lsn at{};
+  std::optional<base::Result<Engine::ScanRows>> rows{};
+  size_t bytes = 0;
+  std::vector<TombstoneRun> found{};
+
+  void read() {
+    Engine::ScanRows page;
     const auto each = [&](std::string_view key, const Found& f) {
-      work->rows->rows.push_back(
-          {std::string(key), {f.deleted, f.version, std::string(f.value), f.flags, f.expires_ms}});
+      page.rows.push_back({std::string(key), {f.deleted, f.version, std::string(f.value), f.flags, f.expires_ms}});
+      bytes += sizeof page.rows.back() + key.size() + f.value.size();
       return true;
     };
-    auto end = merge(*work->reader, work->plan, each, work->found);
-    work->reader->reset();
-    if (end)
-      work->rows->end = std::move(*end);
-    else
-      work->rows = base::fail(std::move(end).error());
+    rows = merge(*reader, plan, each, found).map([&](ScanEnd end) {
+      page.end = std::move(end);
+      page.end.at = at;
+      return std::move(page);
+    });
+    reader->reset();
+  }
+};
+
+void Readers::begin_scan(const model::PartitionId& partition, const ScanRange& range,
+                         std::function<void(base::Result<Engine::ScanRows>)> done) {
+  const auto scan = std::make_shared<Scan>(Scan{partition, std::move(done)});
+  const auto prepare = [&]() -> base::Status {
+    TRY_ASSIGN(const Log* log, catalog_.readable(partition));
+    TRY_ASSIGN(scan->reader, pooled_reader());
+    scan->plan = plan_for(*log, range);
+    scan->at = log->seen();
+    return ok();
   };
-  env_.executor.run(Lane::read, std::move(task), env_.lifetime.guard([this, work, partition, done = std::move(done)] {
-    give_back(std::move(work->reader));
-    work->plan = {};
+  const auto prepared = prepare();
+  if (prepared) return run_scan(scan);
+  env_.executor.defer(env_.lifetime.guard([scan, e = prepared.error()] { scan->done(base::fail(e)); }));
+}
+
+// The size of a page is not known in advance. While too much waits for the loop, a scan goes back there unread, which
+// puts it after those pages.
+void Readers::run_scan(const std::shared_ptr<Scan>& scan) {
+  const auto task = [scan, scanned = scanned_bytes_] {
+    if (*scanned >= kScannedBytesMax) return;
+    scan->read();
+    *scanned += scan->bytes;
+  };
+  env_.executor.run(Lane::read, task, env_.lifetime.guard([this, scan] {
+    if (!scan->rows) return run_scan(scan);
+    *scanned_bytes_ -= scan->bytes;
+    give_back(std::move(scan->reader));
+    scan->plan = {};
     // Records may have been written meanwhile, so the run has to be searched again.
-    if (!work->found.empty()) memtable_.deletes()[partition] = {kRunTombstonesMin, work->found.front().keys.begin};
-    if (work->rows) work->rows->end.at = work->at;
-    done(std::move(work->rows));
+    if (!scan->found.empty())
+      memtable_.deletes()[scan->partition] = {kRunTombstonesMin, scan->found.front().keys.begin};
+    std::exchange(scan->done, nullptr)(std::move(*scan->rows));
   }));
 }
 

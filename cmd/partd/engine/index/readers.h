@@ -3,6 +3,7 @@
 
 #include <absl/container/flat_hash_map.h>
 
+#include <atomic>
 #include <deque>
 #include <functional>
 #include <map>
@@ -42,6 +43,8 @@ class Readers {
   Engine::Size size(const model::PartitionId& partition);
   base::Result<Reader*> turn_reader();
   void end_turn();
+  // The values that get() has assembled stay in memory until the end of the turn. True if they should not grow.
+  bool turn_is_full() const { return turn_bytes_ >= kTurnBytesMax; }
   void begin_ingest();
   // Begins a read on a read thread, now or when one of those under way has ended: each holds a slot of the index.
   void read_async(std::function<void()> begin);
@@ -65,6 +68,9 @@ class Readers {
   }
 
  private:
+  static constexpr size_t kTurnBytesMax = size_t{8} << 20;
+  struct Scan;
+  void run_scan(const std::shared_ptr<Scan>& scan);
   base::Result<std::optional<Found>> found_in(const Entry& e);
   base::Result<std::optional<std::string_view>> stored_row(Reader& reader, std::string_view key) const;
   ScanPlan plan_for(const Log& log, const ScanRange& range);
@@ -86,6 +92,9 @@ class Readers {
   bool searching_ = false;
   model::PartitionId searched_;  // partitions take turns
   std::deque<std::string> turn_values_;
+  size_t turn_bytes_ = 0;
+  // Of the pages that read threads have scanned and the loop has not yet delivered.
+  std::shared_ptr<std::atomic<size_t>> scanned_bytes_ = std::make_shared<std::atomic<size_t>>(0);
   size_t ingesting_ = 0;  // chunks on their way into the index, past the overlay: the cache stays empty meanwhile
   std::vector<std::shared_ptr<Reader>> pool_;
   size_t reads_under_way_ = 0;  // on read threads, or on their way there
