@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cmd/zkctl/hosts/write_sample.h"
 #include "cmd/zkctl/poll.h"
 #include "lib/base/bytes.h"
 #include "lib/client/await.h"
@@ -14,28 +15,21 @@
 namespace cantle::zkctl {
 namespace {
 
-constexpr std::chrono::milliseconds kTagRateTime{500};
 constexpr uint32_t kTagSampleKeys = 1000;
 
-struct SlotLoad {
-  uint64_t bytes = 0, lsn = 0;  // the highest of the replicas
-};
-
-std::map<model::PartitionId, SlotLoad> read_slot_loads(Tool& tool, const Overview& o, const std::string& table,
-                                                       base::Duration timeout) {
+// The size of each partition's largest replica.
+std::map<model::PartitionId, uint64_t> read_partition_bytes(Tool& tool, const Overview& o, const std::string& table,
+                                                            base::Duration timeout) {
   Partds replies;
   Poll poll(tool, timeout);
   for (const auto& [id, earlier] : o.partds)
     if (earlier) poll.ask(o.nodes.at(id), "status", wire::encode(model::StatusRequest{table, true}), replies);
   poll.wait();
-  std::map<model::PartitionId, SlotLoad> loads;
+  std::map<model::PartitionId, uint64_t> bytes;
   for (const auto& [id, reply] : replies)
     if (reply && !reply->tables.empty())
-      for (const auto& p : reply->tables.front().partitions) {
-        auto& load = loads[p.id];
-        load = {std::max(load.bytes, p.bytes.value_or(0)), std::max(load.lsn, p.end.lsn.value)};
-      }
-  return loads;
+      for (const auto& p : reply->tables.front().partitions) bytes[p.id] = std::max(bytes[p.id], p.bytes.value_or(0));
+  return bytes;
 }
 
 // Fails without the reader role.
@@ -61,32 +55,30 @@ base::Result<std::string> commonest_tag(Tool& tool, const std::string& table, co
   return std::string(std::max_element(counts.begin(), counts.end(), fewer)->first);
 }
 
-void check_tags(Tool& tool, Overview& o, const model::Metadata& map, base::Duration timeout) {
+// Takes `sample` if it needs one and an earlier table has not.
+void check_tags(Tool& tool, Overview& o, const model::Metadata& map, std::optional<WriteSample>& sample,
+                base::Duration timeout) {
   const auto is_slot = [&](const model::Partition& p) { return model::is_single_slot(map, p); };
   if (std::none_of(map.partitions.begin(), map.partitions.end(), is_slot)) return;
   const auto writes_max = model::number_option(map, "split_writes");
-  const auto began = tool.loop().refresh_now();
-  auto first = read_slot_loads(tool, o, map.name, timeout);
-  if (writes_max != 0) tool.loop().run_for(kTagRateTime, [] { return false; });
-  auto second = writes_max != 0 ? read_slot_loads(tool, o, map.name, timeout) : first;
-  const auto elapsed_ms = static_cast<uint64_t>(std::max<int64_t>(1, base::to_ms(tool.loop().refresh_now() - began)));
+  if (writes_max != 0 && !sample) sample.emplace(tool, o, timeout);
+  auto bytes = read_partition_bytes(tool, o, map.name, timeout);
   uint64_t table_bytes = 0, bytes_max = model::number_option(map, "split_bytes");
-  for (const auto& p : map.partitions) table_bytes += second[p.id].bytes;
+  for (const auto& p : map.partitions) table_bytes += bytes[p.id];
   if (bytes_max != 0)
     bytes_max = route::split_size(table_bytes, map.replicas, o.partds.size(), bytes_max,
                                   model::number_option(map, model::kSplitBytesMaxOption));
   for (const auto& p : map.partitions) {
     if (!is_slot(p)) continue;
-    const auto before = first[p.id], load = second[p.id];
-    const auto writes = before.lsn != 0 && load.lsn > before.lsn ? (load.lsn - before.lsn) * 1000 / elapsed_ms : 0;
-    const bool large = bytes_max != 0 && load.bytes > bytes_max;
+    const auto writes = sample ? sample->per_second(sample->records(p)) : 0;
+    const bool large = bytes_max != 0 && bytes[p.id] > bytes_max;
     if (!large && (writes_max == 0 || writes <= writes_max)) continue;
     const auto tag = commonest_tag(tool, map.name, p, timeout);
     const std::string option = large ? "split_bytes" : "split_writes";
     auto text =
         "table " + map.name + ": hash slot " + std::to_string(model::hash_range(p.interval).begin / model::kSlotWidth);
     if (tag) text += ", with the tag {" + base::escape(*tag) + "},";
-    text += large ? " has " + std::to_string(load.bytes) + " bytes" : " gets " + std::to_string(writes) + " writes/s";
+    text += large ? " has " + std::to_string(bytes[p.id]) + " bytes" : " gets " + std::to_string(writes) + " writes/s";
     text += ", which exceeds " + option + ", and cannot be split";
     o.problems.push_back({large ? "large-tag" : "busy-tag", "", map.name, std::move(text),
                           "spread its keys over several tags, or raise the limit with zkctl table set " + map.name +
@@ -97,8 +89,9 @@ void check_tags(Tool& tool, Overview& o, const model::Metadata& map, base::Durat
 }  // namespace
 
 void find_large_tags(Tool& tool, Overview& o, base::Duration timeout) {
+  std::optional<WriteSample> sample;
   for (const auto& t : o.tables)
-    if (t.map) check_tags(tool, o, *t.map, timeout);
+    if (t.map) check_tags(tool, o, *t.map, sample, timeout);
 }
 
 }  // namespace cantle::zkctl
