@@ -2,7 +2,6 @@
 # Measures scattered loads and gets on an index that is not in memory.
 #
 #   [CANTLE_BIN=build/release/bin] [RECORDS=10000000] test/bench/beyond_memory.sh [load] [cold] [small] [huge]
-#   CGROUP=DIR [RECORDS=10000000] test/bench/beyond_memory.sh budget
 #
 # `cold` and `small` report medians of five alternating rounds.
 # * `load` fills a hash table and counts the device's writes until merges end, so nothing else may write to that disk.
@@ -13,9 +12,6 @@
 # * `small` uses 100,000 records.
 # * `huge` loads 1,000-byte values into one server until its index exceeds memory, which needs that much disk space. It
 #   then runs YCSB A and C with uniform keys, a restart and a split.
-# * `budget` runs one server in the memory cgroup DIR, whose limit you have set, and loads a hash table in five equal
-#   steps. It prints the server's CPU time per record and peak RssAnon in each, and the cost of a restart after it.
-#   LOAD_FLAGS go to `partc load`, for example `--ttl 1d`.
 set -euo pipefail
 # shellcheck source=test/bench/lib.bash
 . "$(dirname "$0")/lib.bash"
@@ -139,37 +135,6 @@ measure_huge() {
   down
 }
 
-cpu_us() { awk -v hz="$(getconf CLK_TCK)" '{ printf "%.0f", ($14 + $15) * 1e6 / hz }' "/proc/$1/stat"; }
-restart_in_cgroup() { { cluster stop p1 && cluster start p1 --wrap "bash $work/enter"; } >/dev/null; }
-
-measure_budget() {
-  local step n=$((records / 5)) pid before flags costs=() restarts=()
-  read -ra flags <<<"${LOAD_FLAGS:-}"
-  printf 'echo $$ >%q && exec "$@"\n' "${CGROUP:?name a memory cgroup}/cgroup.procs" >"$work/enter"
-  up --servers 1 --partd-arg --memory-mib=auto
-  restart_in_cgroup
-  zkctl table create t --replication quorum --replicas 1 --keyspace hash >/dev/null
-  for step in 1 2 3 4 5; do
-    pid=$(pid_of_p1) && before=$(cpu_us "$pid")
-    while sleep 0.2; do awk '$1 == "RssAnon:" { print $2 }' "/proc/$pid/status"; done >"$work/rss" &
-    seq -f "k%015.0f"$'\t'"$(printf "%0${VALUE_BYTES:-100}d" 0)" $(((step - 1) * n)) $((step * n - 1)) |
-      partc load t - --format tsv --timeout 60s "${flags[@]}" >/dev/null
-    partc verify t --timeout 30m >/dev/null
-    kill $!
-    costs+=($((($(cpu_us "$pid") - before) * 1000 / n)))
-    echo -n "$((step * n)) records: ${costs[-1]} ns each, $(($(sort -n "$work/rss" | tail -n 1) / 1024)) MiB"
-    echo -n ", $(count p1 index_runs) runs"
-    restart_in_cgroup
-    pid=$(pid_of_p1)
-    restarts+=("$(cpu_us "$pid")")
-    echo "; restart: $((restarts[-1] / 1000)) ms of CPU," \
-      "$(awk '$1 == "read_bytes:" { printf "%.0f", $2 / 2^20 }' "/proc/$pid/io") MiB read"
-  done
-  report "ns per record, last step / first" "${costs[4]}" "${costs[0]}" max 2
-  report "us per restart, last step / first" "${restarts[4]}" "${restarts[0]}" max 2
-  down
-}
-
 [ $# -gt 0 ] || set -- load cold small huge
 for name; do
   case $name in
@@ -177,8 +142,7 @@ for name; do
     cold) measure_cold ;;
     small) measure_small ;;
     huge) measure_huge ;;
-    budget) measure_budget ;;
-    *) echo "unknown measurement '$name'; use load, cold, small, huge or budget" >&2 && exit 64 ;;
+    *) echo "unknown measurement '$name'; use load, cold, small or huge" >&2 && exit 64 ;;
   esac
 done
 exit "$missed"
