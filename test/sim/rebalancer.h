@@ -31,6 +31,7 @@ class Rebalancer {
 
   // Why the table is not yet at rest and balanced. Empty: it is.
   std::string unsettled() const;
+  const std::vector<route::Server>& servers() const { return servers_; }
 
  private:
   void turn();

@@ -169,6 +169,11 @@ void QuorumWorld::lose() {
 
 // As an operator does: "routegen node replace", for as long as something names it.
 void QuorumWorld::replace_lost() {
+  // It has joined with its new disk, and a rebalance may already be moving replicas back to it.
+  if (lost_->process.alive() && lost_->node) {
+    lost_ = nullptr;
+    return;
+  }
   bool named = false;
   for (size_t p = 0; p < maps_.size(); ++p) named = replace_lost_in(p) || named;
   if (!named) {
