@@ -18,6 +18,7 @@
 #include <filesystem>
 
 #include "cmd/partc/backup/time_text.h"
+#include "lib/model/map/buckets.h"
 #include "lib/model/timeline.h"
 #include "lib/redis/head.h"
 #include "test/drill/drill.h"
@@ -72,10 +73,13 @@ client::MapPtr find_map(Drill& d, Site site, const std::string& table) {
 void create_table(Drill& d, Site site, const std::string& table) {
   auto line = "zkctl table create " + table + " --if-not-exists --replication quorum";
   if (d.random.chance(0.3)) line += " --replicas 1";
-  if (d.random.chance(0.3) || table == kRedisTable) line += " --keyspace hash --buckets 2";
+  const bool hashed = d.random.chance(0.3) || table == kRedisTable, scales_out = d.random.chance(0.5);
+  if (hashed) line += " --keyspace hash --buckets 2";
   if (table == kRedisTable) line += " --option redis_format=3";
-  if (d.random.chance(0.5)) line += " --scale-out";
+  if (scales_out) line += hashed ? " --scale-out --hash slots" : " --scale-out";
   d.shell.perform({site, line});
+  count("tables with copysets", scales_out ? 1 : 0);
+  count("tables with hash slots", scales_out && hashed ? 1 : 0);
 }
 
 // Writes in other tables whose transaction also wrote to `table`.
@@ -211,26 +215,61 @@ client::MapPtr settled_map(Drill& d, Site site, const std::string& table) {
   return map;
 }
 
-void split_table(Drill& d, Site site, const client::MapPtr& map) {
+// The limit on a split's write pause grows with the followers' sync times, but not with the leader's own.
+bool may_abort_splits(Drill& d, const model::Metadata& map) {
+  return map.replicas == 1 && (d.slowness.sync >= 300ms || d.now() < d.slowness.lingers_until);
+}
+
+bool split_table(Drill& d, Site site, const client::MapPtr& map) {
   // The suffix makes the key differ from every earlier split key.
   auto line = "splitter split " + map->name + " key:" + draw_key(d.random) + "-" + std::to_string(d.shell.commands());
   if (map->keyspace == model::Keyspace::range) line += " --at " + line.substr(line.find(':') + 1);
   const auto finished = [&] { return settled_map(d, site, map->name)->partitions.size() > map->partitions.size(); };
-  d.shell.perform({site, line}, {0}, finished);
+  const auto output = d.shell.perform({site, line}, {0, may_abort_splits(d, *map) ? daemon::kExitFailed : 0}, finished);
+  require(output.status == 0 || output.says("aborted", "paused writes"), line + " has not split: " + output.errors);
+  return output.status == 0;
 }
 
 bool split(Drill& d) {
   const Site site = draw_site(d);
   const auto map = find_map(d, site, d.pick(kTableNames));
-  if (map) split_table(d, site, map);
-  return map != nullptr;
+  return map && split_table(d, site, map);
+}
+
+// `splitter auto` adds partitions, and is killed as soon as there are enough.
+bool grow(Drill& d) {
+  const Site site = d.primary();
+  const auto table = d.pick(d.sites[site].tables);
+  const auto set = [&](const std::string& option) {
+    d.shell.perform({site, "zkctl table set " + table + " " + option});
+  };
+  const auto before = settled_map(d, site, table);
+  const bool by_size = before->keyspace != model::Keyspace::hash;
+  if (!by_size && model::bucket_count(*before) >= kHosts) return false;
+  if (by_size) set("split_bytes_max 1M");
+  const auto merged = [](const model::Partition& p) { return p.made_by_merge(); };
+  if (!by_size && std::any_of(before->partitions.begin(), before->partitions.end(), merged)) set("split_cooldown 1");
+  set(by_size ? "split_bytes 1" : "buckets_per_server 1");
+  const auto grown = [&] {
+    const auto map = find_map(d, site, table);
+    return by_size ? map->partitions.size() > before->partitions.size() : model::bucket_count(*map) >= kHosts;
+  };
+  d.shell.start_service("splitter", {site, "splitter auto --interval 500ms"});
+  for (const auto end = d.now() + (by_size ? 5000 : 100'000); !grown() && d.now() < end;) d.wait_up_to(500ms);
+  // A table may have too few records for a split by size.
+  require(grown() || by_size || may_abort_splits(d, *before), "splitter auto does not add buckets to " + table);
+  d.shell.stop_service("splitter");
+  if (by_size) set("split_bytes --default");
+  settled_map(d, site, table);
+  count(by_size ? "tables grown by split_bytes_max" : "tables grown by buckets_per_server", grown() ? 1 : 0);
+  return grown();
 }
 
 bool merge(Drill& d) {
   const Site site = draw_site(d);
   auto map = find_map(d, site, d.pick(kTableNames));
   if (!map) return false;
-  if (map->partitions.size() == 1) split_table(d, site, map);
+  if (map->partitions.size() == 1 && !split_table(d, site, map)) return false;
   map = settled_map(d, site, map->name);
   const auto first = d.random.below(map->partitions.size() - 1);
   const auto low = map->partitions[first].id, high = map->partitions[first + 1].id;
@@ -480,6 +519,7 @@ bool slow_down(Drill& d) {
 
 void count_down_slowness(Drill& d) {
   if (d.slowness.steps_left == 0 || --d.slowness.steps_left != 0) return;
+  d.slowness.lingers_until = d.now() + base::to_ms(d.slowness.sync);
   set_sync_times(d, {});
   d.world.set_link_rate(0);
   log(d.now(), "  disks and links are fast again");
@@ -773,6 +813,7 @@ const std::vector<Action> kActions{
     {"recreate", 2, recreate},
     {"alter", 2, alter},
     {"split", 3, split},
+    {"grow", 3, grow},
     {"merge", 3, merge},
     {"limit", 2, limit},
     {"move", 2, move_replicas},
