@@ -14,8 +14,11 @@ clean_up() {
 trap clean_up EXIT
 missed=0
 
+# With NEW_SITE=1, tables and gateways get the options of a new site, if the build has them.
 up() {
-  cluster up --mdservers 1 "$@" >"$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
+  local flags=()
+  if [ -n "${NEW_SITE:-}" ] && grep -q -e --scale-out "$(command -v cantle-local)"; then flags=(--scale-out); fi
+  cluster up --mdservers 1 "${flags[@]}" "$@" >"$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
   eval "$(cluster env)"
 }
 down() { cluster down --purge >/dev/null 2>&1; }

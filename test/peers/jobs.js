@@ -4,7 +4,7 @@ const {Queue, Worker} = require('bullmq');
 const DEADLINE_SECONDS = 600;
 const [jobs, workerCount] = process.argv.slice(2, 4).map(Number);
 const urls = process.argv.slice(4);
-const name = `jobs-${Date.now()}`;
+const name = `{jobs-${Date.now()}}`;  // a hash tag
 const options = n => ({connection: {url: urls[n % urls.length]}});
 
 function fail(error) {
