@@ -12,7 +12,7 @@ teardown() {
   stop_background
   resp_down
   if [ -d west ]; then CLUSTER_DIR=$PWD/west own_cluster_down; fi
-  own_cluster_down
+  CLUSTER_DIR=$PWD/c own_cluster_down
 }
 
 small_cluster() { cluster_up --servers 1 --mdservers 1 --respgate-arg --timeout=120s "$@"; }
