@@ -215,25 +215,19 @@ client::MapPtr settled_map(Drill& d, Site site, const std::string& table) {
   return map;
 }
 
-// The limit on a split's write pause grows with the followers' sync times, but not with the leader's own.
-bool may_abort_splits(Drill& d, const model::Metadata& map) {
-  return map.replicas == 1 && (d.slowness.sync >= 300ms || d.now() < d.slowness.lingers_until);
-}
-
-bool split_table(Drill& d, Site site, const client::MapPtr& map) {
+void split_table(Drill& d, Site site, const client::MapPtr& map) {
   // The suffix makes the key differ from every earlier split key.
   auto line = "splitter split " + map->name + " key:" + draw_key(d.random) + "-" + std::to_string(d.shell.commands());
   if (map->keyspace == model::Keyspace::range) line += " --at " + line.substr(line.find(':') + 1);
   const auto finished = [&] { return settled_map(d, site, map->name)->partitions.size() > map->partitions.size(); };
-  const auto output = d.shell.perform({site, line}, {0, may_abort_splits(d, *map) ? daemon::kExitFailed : 0}, finished);
-  require(output.status == 0 || output.says("aborted", "paused writes"), line + " has not split: " + output.errors);
-  return output.status == 0;
+  d.shell.perform({site, line}, {0}, finished);
 }
 
 bool split(Drill& d) {
   const Site site = draw_site(d);
   const auto map = find_map(d, site, d.pick(kTableNames));
-  return map && split_table(d, site, map);
+  if (map) split_table(d, site, map);
+  return map != nullptr;
 }
 
 // `splitter auto` adds partitions, and is killed as soon as there are enough.
@@ -257,7 +251,7 @@ bool grow(Drill& d) {
   d.shell.start_service("splitter", {site, "splitter auto --interval 500ms"});
   for (const auto end = d.now() + (by_size ? 5000 : 100'000); !grown() && d.now() < end;) d.wait_up_to(500ms);
   // A table may have too few records for a split by size.
-  require(grown() || by_size || may_abort_splits(d, *before), "splitter auto does not add buckets to " + table);
+  require(grown() || by_size, "splitter auto does not add buckets to " + table);
   d.shell.stop_service("splitter");
   if (by_size) set("split_bytes --default");
   settled_map(d, site, table);
@@ -269,7 +263,7 @@ bool merge(Drill& d) {
   const Site site = draw_site(d);
   auto map = find_map(d, site, d.pick(kTableNames));
   if (!map) return false;
-  if (map->partitions.size() == 1 && !split_table(d, site, map)) return false;
+  if (map->partitions.size() == 1) split_table(d, site, map);
   map = settled_map(d, site, map->name);
   const auto first = d.random.below(map->partitions.size() - 1);
   const auto low = map->partitions[first].id, high = map->partitions[first + 1].id;
@@ -519,7 +513,6 @@ bool slow_down(Drill& d) {
 
 void count_down_slowness(Drill& d) {
   if (d.slowness.steps_left == 0 || --d.slowness.steps_left != 0) return;
-  d.slowness.lingers_until = d.now() + base::to_ms(d.slowness.sync);
   set_sync_times(d, {});
   d.world.set_link_rate(0);
   log(d.now(), "  disks and links are fast again");

@@ -23,7 +23,6 @@ struct Slowness {
   std::vector<std::string> disks;  // server IDs
   base::Duration sync{};
   size_t steps_left = 0;
-  base::WallMs lingers_until = 0;  // a slow sync may be in progress until then
 };
 
 struct Drill {

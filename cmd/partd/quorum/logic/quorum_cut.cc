@@ -161,7 +161,8 @@ std::optional<Cut::Report> Cut::care(Instant now, Leader& leader, const model::C
   const auto* state = known(cut.attempt);
   const auto limit = state != nullptr && state->merge ? kAbortMergeAfter : kAbortAfter;
   // The cut, the leader record and the map each need a commit.
-  abort_at_ = std::max(abort_at_, open_since_ + limit + 3 * (leader.commit_allowance(now) + read_time()));
+  const auto commit = std::max(leader.commit_allowance(now), disk_allowance_);
+  abort_at_ = std::max(abort_at_, open_since_ + limit + 3 * (commit + read_time()));
   if (answer_ && answer_->state.there && answer_->state.attempt != cut.attempt) over_ = cut.attempt;
   if (over_ == cut.attempt) {
     if (reported) return Report();

@@ -71,6 +71,8 @@ class Cut {
   using Report = std::optional<model::CutReport>;
   std::optional<Report> think(base::Instant now, Leader* leader, const Log& log, const Report& reported, Effects& out);
   base::Instant next_tick() const { return next_; }
+  // How long a write may take on this server's own disk; it extends the limit on the pause.
+  void set_disk_allowance(base::Duration allowance) { disk_allowance_ = allowance; }
 
  private:
   struct Read {
@@ -97,6 +99,7 @@ class Cut {
   model::AttemptId open_;         // the log ends in its cut
   model::AttemptId over_;         // and METADATA says that it is over
   base::Instant ask_at_{}, abort_at_{}, open_since_{};
+  base::Duration disk_allowance_{};
   base::Instant next_ = base::Instant{base::Duration::max()};
 };
 

@@ -283,6 +283,7 @@ void QuorumReplica::think_of_cut(Instant now, Out& out) {
   const auto* g = election_.government();
   auto* leader = role_.leader();
   Effects effects;
+  cut_.set_disk_allowance(beacons_.disk_allowance());
   const auto report = cut_.think(now, leader, log_, g != nullptr ? g->cut : std::nullopt, effects);
   // First what is to be in the log: a vote may come of the other, and it says how long the log is.
   role_.pass(now, effects, out);
