@@ -54,7 +54,7 @@ std::vector<std::string> declared_keys(const Unit& unit, bool upgraded) {
 
 void prefetch_units(std::span<Unit* const> units, Workspace& workspace) {
   if (units.size() == 1 && !units[0]->exec) return;  // run_handler() does it
-  std::vector<KeyRead> overwritten;  // see run_observed()
+  std::vector<KeyRead> overwritten;                  // see run_observed()
   for (const auto* unit : units)
     if (unit->event_classes.find('x') != std::string::npos)
       for (const auto& step : unit->steps)
