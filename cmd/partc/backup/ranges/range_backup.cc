@@ -7,6 +7,7 @@
 #include "cmd/partc/backup/meter.h"
 #include "cmd/partc/backup/ranges/push_positions.h"
 #include "cmd/partc/catalog.h"
+#include "lib/client/marker.h"
 #include "lib/coord/layout.h"
 #include "lib/io/loop.h"
 
