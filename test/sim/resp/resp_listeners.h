@@ -119,7 +119,7 @@ class RespListeners {
       const auto socket = listener.socket.lock();
       if (!socket) return;
       listener.asked.emplace_back(key);
-      socket->request({{"MGET", std::to_string(key), "a", "b", "c"}});
+      socket->request({{"MGET", std::to_string(key), "9001", "9002", "9003"}});
     });
   }
 
