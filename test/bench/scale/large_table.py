@@ -338,6 +338,11 @@ def main():
         met = max(cpu, read) <= GROWTH_MAX
         print(f"{step:20} CPU x {cpu:.2f}, bytes read x {read:.2f}, max {GROWTH_MAX}{'' if met else ' missed'}")
         missed |= not met
+    if len(runs) > 1:
+        first, last = (run.costs["load"].cpu_ms / run.records for run in (runs[0], runs[-1]))
+        met = last / first <= GROWTH_MAX
+        print(f"{'load, per record':20} CPU x {last / first:.2f}, max {GROWTH_MAX}{'' if met else ' missed'}")
+        missed |= not met
     return 2 if missed else 0
 
 
