@@ -3,6 +3,7 @@
 #include <numeric>
 
 #include "cmd/respgate/commands/arguments.h"
+#include "cmd/respgate/shared/logic/lease_history.h"
 #include "cmd/respgate/shared/records.h"
 #include "cmd/respgate/txn/workspace.h"
 
@@ -13,6 +14,7 @@ namespace {
 constexpr uint8_t kChannelRecords = 64, kPatternRecord = kChannelRecords, kClientRecords = 32;
 constexpr size_t kCensusEntryBytes = 64;  // besides its name
 constexpr size_t kSingleCensusReads = 4;
+constexpr std::chrono::milliseconds kLeasePoll{100}, kLeaseWaitMax{3000};
 
 // Those that hold items of the kind.
 std::vector<uint8_t> census_records(uint8_t kind) {
@@ -35,6 +37,26 @@ Directory directory_of(Workspace& workspace, std::string_view record) {
   auto directory = decode_shared<Directory>(record);
   auto site = workspace.store.site();
   return directory.site == site ? directory : Directory{std::move(site)};
+}
+
+std::vector<std::string> lease_records(const Gateways& gateways) {
+  std::vector<std::string> names;
+  for (const auto& gateway : gateways) names.push_back(gateway.lease_record());
+  return names;
+}
+
+std::set<uint64_t> remove_gone(Workspace& workspace, Gateways& gateways, std::span<const std::string> leases) {
+  auto* history = workspace.store.leases();
+  std::set<uint64_t> undecided;
+  size_t next = 0;
+  std::erase_if(gateways, [&](const Gateway& gateway) {
+    const bool has_lease = !leases[next++].empty();
+    if (history == nullptr) return !has_lease;
+    const auto verdict = history->observe(gateway.id, has_lease, workspace.store.now());
+    if (verdict == LeaseHistory::Verdict::undecided) undecided.insert(gateway.id);
+    return verdict == LeaseHistory::Verdict::gone;
+  });
+  return undecided;
 }
 
 void LocalCensus::set(uint8_t kind, const std::string& name, size_t count) {
@@ -77,6 +99,18 @@ RemoteCensus::RemoteCensus(Workspace& workspace, uint64_t self) : workspace_(wor
   std::erase_if(others_, [self](const Gateway& gateway) { return gateway.id == self; });
 }
 
+// A gateway that is still undecided at the end is counted.
+void RemoteCensus::await_leases(std::span<const std::string> leases) {
+  auto& store = workspace_.store;
+  const auto end = store.now() + kLeaseWaitMax;
+  auto undecided = remove_gone(workspace_, others_, leases);
+  while (!undecided.empty() && store.now() < end) {
+    workspace_.require(store.sleep_for(kLeasePoll));
+    store.extend_deadline();
+    undecided = remove_gone(workspace_, others_, peek_shared(workspace_, lease_records(others_)));
+  }
+}
+
 // The first request also reads the leases.
 void RemoteCensus::read(std::vector<uint8_t> records) {
   std::erase_if(records, [this](uint8_t record) { return records_.contains(record); });
@@ -89,11 +123,9 @@ void RemoteCensus::read(std::vector<uint8_t> records) {
   std::vector<std::string> names;
   names.reserve(records.size());
   for (const auto record : records) names.push_back(census_name(record));
-  if (records_.empty())
-    for (const auto& gateway : others_) names.push_back(gateway.lease_record());
+  if (records_.empty()) std::ranges::move(lease_records(others_), std::back_inserter(names));
   const auto values = peek_shared(workspace_, names);
-  if (size_t next = records.size(); records_.empty())
-    std::erase_if(others_, [&](const Gateway&) { return values[next++].empty(); });
+  if (records_.empty()) await_leases(std::span(values).subspan(records.size()));
   for (size_t i = 0; i < records.size(); ++i) {
     workspace_.charge(values[i].size());
     auto& entries = records_[records[i]] = decode_shared<std::vector<CensusEntry>>(values[i]);

@@ -1,11 +1,12 @@
 // The census: the subscriptions and named clients of all gateways, in a fixed number of shared records.
 //
 // An item's hash selects its record, so a change rewrites, and a PUBLISH reads, only a small part. Entries count only
-// while their gateway is in the directory and has a lease. A gateway that joins again writes all of its entries again.
+// while their gateway is in the directory and not gone. A gateway that joins again writes all of its entries again.
 #pragma once
 
 #include <map>
 #include <set>
+#include <span>
 
 #include "cmd/respgate/data/view.h"
 #include "cmd/respgate/pubsub/subscriptions.h"
@@ -53,6 +54,7 @@ class RemoteCensus {
 
  private:
   void read(std::vector<uint8_t> records);
+  void await_leases(std::span<const std::string> leases);
 
   Workspace& workspace_;
   Gateways others_;
@@ -61,5 +63,9 @@ class RemoteCensus {
 
 // The directory in the record, or an empty one if that is from another table or timeline.
 Directory directory_of(Workspace& workspace, std::string_view record);
+
+std::vector<std::string> lease_records(const Gateways& gateways);
+// Removes the gateways that are gone, given the values of their leases. Returns the IDs of the undecided ones.
+std::set<uint64_t> remove_gone(Workspace& workspace, Gateways& gateways, std::span<const std::string> leases);
 
 }  // namespace cantle::respgate

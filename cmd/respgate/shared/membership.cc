@@ -21,6 +21,7 @@ struct Membership::Round {
   LocalCensus::Records records;
   bool polls = false, writes = false, stays = false;
   Gateways live{};
+  std::set<uint64_t> undecided{};  // they keep their census, but get no clients
   bool joined = false, listed = false, complete = true;
 };
 
@@ -125,7 +126,7 @@ void Membership::start_round() {
   running_ = true;
   ++rounds_;
   const auto round = std::make_shared<Round>(Round{std::exchange(waiting_, {}), std::exchange(census_.changed, {})});
-  round->polls = polled_at_ == base::Instant() || !listed_;
+  round->polls = polled_at_ == base::Instant() || !listed_ || undecided_;
   round->stays = needed();
   polled_at_ = loop_.now();
   const auto run = [this, round] {
@@ -147,17 +148,17 @@ Outcome Membership::run_round(View& view, Round& round) const {
   const auto stored = view.internal(kDirectoryRecord);
   const auto before = directory_of(view.workspace, stored);
   auto directory = before;
-  std::vector<std::string> leases;
-  for (const auto& gateway : directory.gateways) leases.push_back(gateway.lease_record());
-  if (round.polls) leases = peek_shared(view.workspace, leases);
-  size_t next = 0;
-  std::erase_if(directory.gateways, [&](const Gateway& gateway) {
-    const bool expired = leases[next++].empty();
-    return gateway.id == self_.id ? !round.stays : expired;
-  });
+  if (round.polls) {
+    auto leases = peek_shared(view.workspace, lease_records(directory.gateways));
+    for (size_t i = 0; i < leases.size(); ++i)
+      if (directory.gateways[i].id == self_.id) leases[i] = "1";
+    round.undecided = remove_gone(view.workspace, directory.gateways, leases);
+  }
+  if (!round.stays) std::erase_if(directory.gateways, [this](const Gateway& g) { return g.id == self_.id; });
   round.listed = round.writes && round.stays && directory.add(self_);
   round.joined = round.listed && !before.has(self_.id);
   round.live = directory.gateways;
+  std::erase_if(round.live, [&](const Gateway& gateway) { return round.undecided.contains(gateway.id); });
   if (!round.writes) return Reply::ok();
   if (directory.gateways != before.gateways)
     view.put_internal(kDirectoryRecord, directory.gateways.empty() ? "" : wire::encode(directory));
@@ -171,6 +172,7 @@ void Membership::end_round(Round& round, const Outcome& outcome) {
   auto error = !outcome ? outcome.error().text : round.writes ? "" : lease_error_;
   if (outcome || !is_outage_reply(error)) answered_at_ = loop_.now();
   if (outcome) listed_ = round.listed;
+  if (outcome) undecided_ = !round.undecided.empty();
   if (!round.stays && loop_.now() > leased_until_) listed_ = false;  // its entry no longer counts
   if (round.stays && !(outcome && round.listed)) census_.changed.merge(round.records);
   // An earlier round may have joined without knowing it.

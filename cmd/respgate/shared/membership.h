@@ -66,7 +66,7 @@ class Membership {
   base::Instant used_at_{}, answered_at_{}, renewed_at_{}, leased_until_{}, polled_at_{}, retry_at_{};
   uint64_t rounds_ = 0;
   std::string lease_error_, error_;
-  bool running_ = false, listed_ = false, discovered_ = false, leaving_ = false;
+  bool running_ = false, listed_ = false, discovered_ = false, leaving_ = false, undecided_ = false;
   io::Timer timer_{loop_, [this] { tick(); }};
   base::Lifetime lifetime_;
 };

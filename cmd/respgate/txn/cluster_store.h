@@ -6,6 +6,7 @@
 #include <list>
 
 #include "cmd/respgate/server/table.h"
+#include "cmd/respgate/shared/logic/lease_history.h"
 #include "cmd/respgate/tree/damage_watch.h"
 #include "cmd/respgate/tree/page_cache.h"
 #include "cmd/respgate/txn/fibers.h"
@@ -35,6 +36,7 @@ struct TxnResources {
   size_t piece_ops = 0;  // see client::TxnOptions
   ValuePredictor predictor{};
   std::function<void(const Garbage&)> on_garbage{};
+  LeaseHistory leases{};
 };
 
 class ClusterStore final : public Store {
@@ -52,6 +54,7 @@ class ClusterStore final : public Store {
   size_t staging_bytes() const override { return resources_.staging_bytes; }
   void note_garbage(const Garbage& garbage) override;
   std::string site() const override;
+  LeaseHistory* leases() override { return &resources_.leases; }
   base::Random& random() override;
   base::WallMs wall_ms() override;
   base::Instant now() override;
@@ -69,6 +72,7 @@ class ClusterStore final : public Store {
   void release(std::vector<model::TxnOp> reads, const model::Reservation& reservation) override;
   std::vector<base::Status> probe(const std::vector<std::vector<std::string>>& key_sets) override;
   base::Result<base::Duration> pause() override;
+  base::Status sleep_for(base::Duration time) override;
   bool use_memory(size_t bytes) override;
   base::Status wait_for_memory() override;
 
@@ -80,7 +84,6 @@ class ClusterStore final : public Store {
   base::Result<base::WallMs> read_server_time(const std::string& key);
   base::Status sample_clock(const std::string& key, bool required);
   base::Status wait_for_heavy_slot();
-  base::Status sleep_for(base::Duration time);
 
   const Table& table_;
   Fiber& fiber_;

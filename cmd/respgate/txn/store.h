@@ -14,6 +14,7 @@
 
 namespace cantle::respgate {
 
+class LeaseHistory;
 class PageCache;
 class ValuePredictor;
 
@@ -37,7 +38,8 @@ class Store {
   virtual ValuePredictor* predictor() { return nullptr; }  // null if predictions cannot be used
   virtual size_t staging_bytes() const = 0;                // a larger transaction writes its pages before its commit
   virtual void note_garbage(const Garbage&) {}
-  virtual std::string site() const { return {}; }  // identifies the cluster, the table and its timeline
+  virtual std::string site() const { return {}; }     // identifies the cluster, the table and its timeline
+  virtual LeaseHistory* leases() { return nullptr; }  // null if there are no other gateways
   virtual base::Random& random() = 0;
   virtual base::WallMs wall_ms() = 0;
   virtual base::Instant now() = 0;
@@ -65,6 +67,7 @@ class Store {
 
   // Lets other transactions run if this one has used its time slice. Returns its total running time.
   virtual base::Result<base::Duration> pause() = 0;
+  virtual base::Status sleep_for(base::Duration) { return base::ok(); }
   // Reports the run's memory. False: the gateway has too little, so the run must end and free it.
   virtual bool use_memory(size_t bytes) = 0;
   virtual base::Status wait_for_memory() = 0;  // before each run; it waits only after such a refusal

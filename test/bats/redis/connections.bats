@@ -129,6 +129,7 @@ start_listeners() {
   FAULTS="$tool kill p1
     $tool start p1; $tool kill p2
     $tool start p2; $tool kill p3
+    $tool kill p2; sleep 5; $tool start p2; sleep 3
     $tool start p3; splitter split resp key:q" on_two_gateways Faults
 }
 

@@ -318,7 +318,7 @@ class Faults(Case):
             with subprocess.Popen(["bash", "-ec", fault]) as process:
                 sent = 0
                 while process.poll() is None or sent == 0:
-                    self.assertIn(self.a(f"publish c {sent}"), (0, 1))  # an outage can outlast a gateway's lease
+                    self.assertEqual(self.a(f"publish c {sent}"), 1)
                     sent += 1
             self.assertEqual(process.returncode, 0)
             self.a(["rpush", "q", fault])

@@ -4,6 +4,7 @@
 #include "cmd/respgate/changes/keyspace_events.h"
 #include "cmd/respgate/changes/logic/tracked_keys.h"
 #include "cmd/respgate/shared/logic/directory.h"
+#include "cmd/respgate/shared/logic/lease_history.h"
 #include "cmd/respgate/shared/logic/script_index.h"
 #include "lib/base/random.h"
 #include "lib/model/map/hash_slots.h"
@@ -12,6 +13,22 @@ namespace cantle::respgate {
 namespace {
 
 Gateway numbered_gateway(uint64_t number) { return {number, "host" + std::to_string(number), 6379, 7379, true}; }
+
+TEST(LeaseHistory, a_gateway_is_gone_only_after_it_had_time_to_renew) {
+  using enum LeaseHistory::Verdict;
+  LeaseHistory history;
+  const auto at = [&](int second, bool has_lease) {
+    return history.observe(7, has_lease, base::Instant() + std::chrono::seconds(second));
+  };
+  EXPECT_EQ(at(0, true), live);
+  EXPECT_EQ(at(10, false), undecided);  // after an outage
+  EXPECT_EQ(at(20, false), undecided);  // and another
+  EXPECT_EQ(at(21, true), live);
+  EXPECT_EQ(at(22, false), gone);
+  EXPECT_EQ(at(60, false), gone);
+  EXPECT_EQ(at(61, true), live);
+  EXPECT_EQ(at(70, false), undecided);
+}
 
 TEST(RespDirectory, a_gateway_that_becomes_a_candidate_does_not_displace_the_primary) {
   Directory directory;
