@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cmd/partd/engine/log/txn_entries.h"
+#include "cmd/partd/quorum/logic/learner_pause.h"
 #include "lib/base/printable.h"
 
 namespace cantle::partd {
@@ -54,6 +55,8 @@ quorum::ReplicaSet& Quorum::attach(QuorumProbe probe) {
 }
 
 void Quorum::perform(quorum::Replica& r, proto::quorum::ReplicaEffect& effect) {
+  const auto visible = [&] { return engine_.visible(r.partition); };
+  proto::quorum::pause_lagging_learner(*r.machine, r.assignment, visible, effect);
   if (before_effect_ && !before_effect_(r, effect)) return;
   std::visit([&](auto& e) { dispatch_effect(r, e, elections_, log_, pipes_, catch_up_, writes_, lifecycle_); }, effect);
 }

@@ -302,8 +302,8 @@ class Run:
 
     def move(self):
         def hashes():
-            return [(row["hash"], row["records"]) for row in
-                    map(json.loads, self.cluster.run("partc", "hash", TABLE, "--json").splitlines())]
+            rows = self.cluster.run("partc", "hash", TABLE, "--json", "--timeout", "30m").splitlines()
+            return [(row["hash"], row["records"], row["error"]) for row in map(json.loads, rows)]
 
         before = hashes()
         self.cluster.local("add", "server")
@@ -311,8 +311,9 @@ class Run:
         with self.measured("move"):
             self.cluster.run("zkctl", "node", "replace", "p1", "p2", "--timeout", "2h")
             self.cluster.settle()
-        if hashes() != before:
-            sys.exit("the move has changed the table's content hashes")
+        after = hashes()
+        if after != before or any(error for *_, error in after):
+            sys.exit(f"the table's content hashes were {before}, and are {after} after the move")
 
 
 def main():
