@@ -17,6 +17,7 @@
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
 #include "lib/model/restore_marker.h"
+#include "lib/redis/presence.h"
 
 namespace cantle::backup {
 namespace {
@@ -27,6 +28,7 @@ class Digest {
  public:
   explicit Digest(base::WallMs start) : start_(start) {}
   void add(std::string_view key, std::string_view value, base::WallMs expires_ms) {
+    if (respgate::is_presence_key(key)) return;  // the new cluster's gateways have their own
     auto bytes = std::to_string(key.size()).append(":").append(key).append(value);
     base::put_u64_be(bytes, expires_ms);
     const auto group = group_of(expires_ms != 0 ? expires_ms : UINT64_MAX);

@@ -7,6 +7,7 @@
 #include "lib/client/groups.h"
 #include "lib/coord/format_survey.h"
 #include "lib/model/map/redis_format.h"
+#include "lib/redis/presence.h"
 #include "lib/route/goals.h"
 
 namespace cantle::backup {
@@ -34,7 +35,8 @@ base::Status require_empty(client::Client& client, const std::string& name, base
   request.level = model::Level::majority;
   request.keys_only = true;
   return client::walk(
-      client::pages_of(client, timeout), request, 0, [&](const model::ScanRecord&) -> base::Result<bool> {
+      client::pages_of(client, timeout), request, 0, [&](const model::ScanRecord& record) -> base::Result<bool> {
+        if (respgate::is_presence_key(record.key)) return true;
         return base::fail(base::Code::exists, "table " + name + " exists and is not empty; drop it, or pass --as NAME");
       });
 }

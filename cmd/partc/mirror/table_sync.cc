@@ -14,6 +14,7 @@
 #include "lib/model/key_mapping.h"
 #include "lib/redis/head.h"
 #include "lib/redis/keys.h"
+#include "lib/redis/presence.h"
 
 namespace cantle::mirror {
 namespace {
@@ -87,6 +88,7 @@ bool continues(const backup::SegmentTable& entry, const model::Mark& mark) {
 base::Result<bool> is_empty(client::Client& client, const model::Metadata& map, base::Duration timeout) {
   TableRows rows(client, map, timeout);
   TRY(rows.next());
+  while (!rows.done() && respgate::is_presence_key(rows.row().key)) TRY(rows.next());
   return rows.done();
 }
 
@@ -123,6 +125,7 @@ base::Result<uint64_t> export_changed(client::Client& client, const model::Metad
   if (known && client::has_redis_pages(map)) TRY(TableRows(client, map, timeout).for_each(note_tree));
   const auto save = [&](const TableRows& at) -> base::Status {
     const auto& row = at.row();
+    if (respgate::is_presence_key(row.key)) return base::ok();
     if (!changed(at) && !trees.contains(respgate::tree_of_stored(row.key, row.value))) return base::ok();
     std::string line;
     client::write_entry(client::Format::jsonl, row.key, row.value, &line, model::dimensions(map.keyspace),

@@ -9,6 +9,7 @@
 #include "lib/client/rebalancer.h"
 #include "lib/model/fence.h"
 #include "lib/model/map/redis_format.h"
+#include "lib/redis/presence.h"
 
 namespace cantle::client {
 
@@ -209,7 +210,8 @@ base::Status TableFill::close(Table& table) {
 }
 
 base::Status TableFill::confirm_empty(Table& table) {
-  auto empty = each_key(table, [&](const std::string&) -> base::Status {
+  auto empty = each_key(table, [&](const std::string& key) -> base::Status {
+    if (respgate::is_presence_key(key)) return base::ok();
     return base::fail(base::Code::exists, "a client wrote to table " + table.source.table +
                                               " before it was closed; stop the clients and drop it, or pass --as NAME");
   });

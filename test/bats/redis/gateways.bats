@@ -87,6 +87,25 @@ names_itself() { [ "$(URL=$1 primary_port)" = "${1##*:}" ]; }
 }
 
 # bats test_tags=full
+@test "a table in which only gateways have listed themselves takes a restore or a mirror" {
+  small_cluster --resp-cluster
+  background subscriber.log redis-cli -u "$CANTLE_RESP" subscribe news
+  wait_for 60 grep news subscriber.log
+  zkctl table create old --replication quorum --replicas 1
+  partc put old k v
+  partc backup old backup
+  partc restore backup --as resp --verify
+  assert_equal "$(cli get k)" v
+  run -4 partc restore backup --as resp
+
+  local east=$CANTLE_COORD
+  CLUSTER_DIR=$PWD/west small_cluster --resp-cluster
+  wait_for 60 partc get --stored resp %FF%FERESPngateways
+  background mirror.log partc mirror run dir --from "$east" resp
+  wait_for 60 partc get resp k
+}
+
+# bats test_tags=full
 @test "a standby has the scripts, but neither counts nor names the gateways of the other site" {
   small_cluster --resp-cluster
   local east=$CANTLE_COORD east_url=$CANTLE_RESP digest
