@@ -43,6 +43,7 @@ Daemon::~Daemon() {
   registration_.reset();
   monitor_.reset();
   tolerance_.reset();
+  joiner_.reset();
   server_.reset();
   service_.reset();
   world_.reset();
@@ -181,6 +182,7 @@ base::Status Daemon::begin(const model::ClusterUuid& cluster) {
   monitor_ = std::make_unique<metrics::RpcMonitor>(*server_, slow_methods);
   monitor_->set_slow_ms(config_.monitoring.slow_request_ms);
   if (!config_.monitoring.listen.empty()) tolerance_.emplace(loop_, *session_, config_.coord);
+  if (config_.map_copies != 0) joiner_.emplace(loop_, *world_, *service_, config_.map_copies);
   serve_methods(*server_, *service_, [this] { return status(); });
   TRY_ASSIGN(listening_, daemon::listen_all(*server_, config_.own, "mdserver", daemon::kPortMdserver));
   base::log(Level::notice, "started",

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "cmd/mdserver/config.h"
+#include "cmd/mdserver/map_joiner.h"
 #include "cmd/mdserver/meta/service.h"
 #include "cmd/mdserver/reserve.h"
 #include "cmd/mdserver/tolerance_metrics.h"
@@ -71,6 +72,7 @@ class Daemon {
   std::unique_ptr<rpc::Server> server_;
   std::unique_ptr<metrics::RpcMonitor> monitor_;
   std::optional<ToleranceMetrics> tolerance_;
+  std::optional<MapJoiner> joiner_;
   daemon::Listening listening_;
   base::SystemRandom random_;
   coord::LoopTimers timers_;

@@ -48,6 +48,9 @@ int main(int argc, char** argv) {
   daemon::add_roles_flag(app, config.own.roles_file);
   daemon::add_admin_flags(app, flags);
   app.add_option("--rack", config.rack, "Rack name, shown by zkctl");
+  app.add_option("--map-copies", config.map_copies, "Join any partition map that has fewer metadata servers than this")
+      ->check(CLI::Range(0, 7))
+      ->capture_default_str();
   app.add_option("--session-ms", config.session_ms, "Coordination session timeout to request")
       ->check(CLI::Range(500, 60000))
       ->capture_default_str();

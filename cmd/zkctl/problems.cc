@@ -283,7 +283,9 @@ void check_map(Overview& o, const TableSummary& t) {
   for (const auto& id : config.metadata_servers) running.erase(id);
   const auto add_member = "zkctl md join " + name + " NEW";
   if (absent_members.empty())
-    return add("map-copies", "its partition map has only one copy left, on " + join(config.metadata_servers),
+    return add("map-copies",
+               std::string("its partition map has only ") + (live == 1 ? "one copy" : "two copies") + " left, on " +
+                   join(config.metadata_servers),
                running.empty() ? "start another mdserver and run " + add_member
                                : "run zkctl md join " + name + " " + running.begin()->name);
   add("map-copies",

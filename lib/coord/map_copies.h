@@ -17,10 +17,11 @@ inline size_t missing_map_copies(const model::TableConfig& config, const std::se
   return std::count_if(members.begin(), members.end(), [&](const auto& id) { return absent.contains(id); });
 }
 
-// Also counts a single member as one missing copy if more than one of the cluster's metadata servers is `running`.
+// Also counts one missing copy for a map with one or two members, if more metadata servers are `running`.
 inline size_t missing_map_copies(const model::TableConfig& config, const std::set<model::ServerId>& absent,
                                  size_t running) {
-  return config.metadata_servers.size() == 1 && running > 1 ? 1 : missing_map_copies(config, absent);
+  const bool can_grow = config.metadata_servers.size() < std::min<size_t>(running, 3);
+  return std::max<size_t>(can_grow ? 1 : 0, missing_map_copies(config, absent));
 }
 
 }  // namespace cantle::coord
