@@ -27,7 +27,7 @@ constexpr std::array kMethods = {
     "trash.list",    "trash.read",    "tables",          "health",     "txn",        "txn.prepare",
     "txn.resolve",   "txn.read",      "txn.status",      "txn.drain",  "mark",       "mark.step",
     "fence",         "batch.fenced",  "scan.keep",       "fence.list", "table.size", "activity",
-    "table.access",  "processes",     "gateway.report",  "gateway.ready", "txn.add"};
+    "table.access",  "processes",     "gateway.report",  "gateway.ready", "txn.add", "link.check"};
 
 rpc::Identity identity_of(const Config& config) {
   rpc::Identity identity;

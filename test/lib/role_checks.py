@@ -22,7 +22,7 @@ ALLOWED = {
     "reader writer operator server": "route hash md.get md.fetch md.find table.access",
     "reader writer other operator server": "servers tables gateway.report",
     "operator server": """status access.status partition.load sample storage.usage quorum.report repair.check
-        md.change md.outcome md.discover list wake fence.list processes""",
+        md.change md.outcome md.discover list wake fence.list processes link.check""",
     "reader writer": "trash.read scan.keep",
     "writer": "batch.fenced",
     "reader writer other operator": "mark",

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cmd/partd/monitoring/link_check.h"
 #include "cmd/partd/monitoring/process_list.h"
 #include "lib/base/version.h"
 #include "lib/model/server_list.h"
@@ -14,6 +15,7 @@ void StatusReport::add_handlers(rpc::Server& server) {
   server.handle("status", std::bind_front(&StatusReport::serve_status, this));
   server.handle("servers", std::bind_front(&StatusReport::serve_servers, this));
   serve_process_list(loop_, server, peers_.servers());
+  serve_link_check(loop_, server);
 }
 
 void StatusReport::serve_servers(const rpc::Call& call, const rpc::Responder& responder) {

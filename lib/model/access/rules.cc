@@ -17,6 +17,7 @@ std::unordered_map<std::string_view, Rule> make_rules() {
   add({kWriter | kServer}, {"txn", "txn.add"});  // checks and gets need only the reader role, on their own tables
   add({kServer}, {"txn.prepare", "txn.resolve", "txn.read", "txn.status"});
   add({kOperator}, {"txn.drain"});
+  add({kOperator | kServer}, {"link.check"});
   add({kReader}, {"scan.keep"});
   add({kWriter}, {"batch.fenced"});
   // Their handlers check the tables.

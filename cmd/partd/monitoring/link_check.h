@@ -1,0 +1,10 @@
+// Serves `link.check`; see lib/model/messages/link_messages.h.
+#pragma once
+
+#include "lib/rpc/server.h"
+
+namespace cantle::partd {
+
+void serve_link_check(io::Loop& loop, rpc::Server& server);
+
+}  // namespace cantle::partd
