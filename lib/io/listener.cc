@@ -182,6 +182,11 @@ base::Status Listener::Core::bind_local(const Address& to) {
 base::Status Listener::Core::bind_tcp(const Address& to) {
   auto at = socket_address(to);
   fd.reset(socket(at.storage.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  if (fd.get() < 0 && errno == EAFNOSUPPORT && to.host == "::") {  // the kernel has no IPv6
+    auto ipv4 = to;
+    ipv4.host = "0.0.0.0";
+    return bind_tcp(ipv4);
+  }
   if (fd.get() < 0) return base::fail(listen_error(to, "socket", errno));
   const int on = 1;
   setsockopt(fd.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
