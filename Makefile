@@ -102,7 +102,7 @@ ALONE += $(wildcard test/sim/drill/*.cc)
 ALONE += $(wildcard test/sim/resp/*.cc)
 # The assembler embeds the script, so neither the compiler's dependencies nor its cache see it.
 ALONE += cmd/zkctl/deploy/host_script.cc
-$(call obj,cmd/zkctl/deploy/host_script.cc): cmd/zkctl/deploy/host_script.sh
+$(call obj,cmd/zkctl/deploy/host_script.cc): cmd/zkctl/deploy/host_script.sh cmd/zkctl/setup/zoo.sh
 $(call obj,cmd/zkctl/deploy/host_script.cc): private CCACHE :=
 GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc $(d)/*/*/*/*.cc $(d)/*/*/*/*/*.cc))))
 UNITY_DIR := build/unity$(UNITY)
@@ -449,6 +449,7 @@ install-programs:
 	install -m 755 $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS)) $(DESTDIR)$(PREFIX)/bin
 	for p in man/*.[1-8]; do install -D -m 644 $$p $(DESTDIR)$(PREFIX)/share/man/man$${p##*.}/$${p##*/}; done
 	for u in systemd/*.service systemd/*.target systemd/*.timer; do sed 's|@PREFIX@|$(PREFIX)|g; s|/etc/cantle/|$(SYSCONFDIR)/cantle/|g' $$u >$(DESTDIR)$(UNITDIR)/$${u##*/}; done
+	for g in httpgate respgate; do sed '/^Description=/s/$$/ %i/; s/\.env$$/-%i.env/' $(DESTDIR)$(UNITDIR)/$$g.service >$(DESTDIR)$(UNITDIR)/$$g@.service; done
 	install -D -m 644 systemd/cantle.sysusers $(DESTDIR)$(PREFIX)/lib/sysusers.d/cantle.conf
 	install -D -m 644 systemd/cantle.tmpfiles $(DESTDIR)$(PREFIX)/lib/tmpfiles.d/cantle.conf
 	for p in $(BINARIES) $(SCRIPTS); do install -D -m 644 etc/completion/cantle.bash $(DESTDIR)$(PREFIX)/share/bash-completion/completions/$$p; done

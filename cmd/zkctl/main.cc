@@ -8,12 +8,14 @@
 #include "cmd/zkctl/recover/command.h"
 #include "cmd/zkctl/security/commands.h"
 #include "cmd/zkctl/setup/commands.h"
+#include "cmd/zkctl/setup/site.h"
 #include "cmd/zkctl/space/command.h"
 #include "cmd/zkctl/stale.h"
 #include "cmd/zkctl/storage.h"
 #include "cmd/zkctl/undrop/command.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/daemon/access/access_flags.h"
+#include "lib/daemon/config.h"
 #include "lib/daemon/help.h"
 #include "lib/daemon/interrupt.h"
 #include "lib/daemon/output_stream.h"
@@ -410,6 +412,8 @@ void add_security_verbs(CLI::App& app, Verbs& verbs, SecurityFlags& f) {
   verbs.add(acl, "check", "List the znodes that are not secured", f, acl_check)->footer("example: zkctl acl check");
   verbs.add(acl, "open", "Allow anyone to change the znodes again", f, acl_open)
       ->footer("example: zkctl acl open --coord-auth-file /etc/cantle/zk.auth");
+  for (auto* sub : acl->get_subcommands({}))
+    sub->add_flag("--ensemble", f.ensemble, "Include ZooKeeper's root and its own znodes");
 }
 
 CLI::App* add_cert_verbs(CLI::App& app, Verbs& verbs, setup::CertFlags& f) {
@@ -457,6 +461,18 @@ CLI::App* add_setup_verb(CLI::App& app, Verbs& verbs, setup::SetupFlags& f) {
   auto* application = sub->add_option("--app", f.app, "Write the certificate and token of this application");
   sub->add_option("--reader", f.reads, "Tables it may read, comma-separated")->join(',')->needs(application);
   sub->add_option("--writer", f.writes, "Tables it may read and write")->join(',')->needs(application);
+  sub->add_option("--revoke", f.revoke, "Delete this application's roles, tokens and certificate");
+  sub->add_option("--rotate", f.rotate, "Give this application a new token; its earlier ones stay valid");
+  sub->add_option("--finish-rotation", f.finish_rotation, "Revoke all but this application's newest token");
+  sub->add_option("--servers", f.servers, "Partition servers on each named host, or on all")
+      ->check(CLI::Range(size_t{1}, setup::kHostServersMax));
+  sub->add_option("--gateways", f.gateways, "Gateways of each kind on those hosts")
+      ->check(CLI::Range(size_t{1}, setup::kHostGatewaysMax));
+  sub->add_option("--disks", f.disks, "Mount points of their data disks, comma-separated")->join(',');
+  sub->add_option("--memory-mib", f.memory_mib, "Memory that each host's partition servers share; 0: as in cantle.conf")
+      ->check(CLI::Range(0, 1 << 24));
+  sub->add_option("--replace-disk", f.replace_disk, "Mount point of the named host whose disk was lost");
+  sub->add_flag("--undo", f.undo, "Undo the last change that has not been deployed");
   sub->footer("example: zkctl setup site db1 db2 db3 --resp --name kv.example --backup db1");
   return sub;
 }
@@ -467,6 +483,12 @@ CLI::App* add_deploy_verb(CLI::App& app, Verbs& verbs, deploy::DeployFlags& f) {
   sub->add_option("--package", f.package, "Debian package of cantle to install or upgrade to");
   sub->add_flag("--dry-run", f.dry_run, "Check the hosts and print the steps; exit with status 2 if there are any");
   sub->add_flag("--allow-downtime", f.allow_downtime, "Restart a host even if tables are unavailable without it");
+  sub->add_option("--skip", f.skip, "Leave out these unreachable hosts, comma-separated")->join(',');
+  sub->add_flag("--force", f.force, "Overwrite changes from another copy of the directory, and stop its deploy");
+  sub->add_option("--reset-zookeeper", f.reset_zookeeper, "Replace this host's damaged ZooKeeper data from the others");
+  sub->add_flag("--accept-loss", f.accept_loss, "Rebuild the cluster from the surviving hosts if most are lost");
+  sub->add_option("--recover-from", f.recover_from, "Recreate a lost directory from this host and its peers")
+      ->excludes("--dry-run", "--skip");
   sub->add_option("--ssh-option", f.ssh_options, "Option for ssh -o, such as User=admin; repeatable")
       ->allow_extra_args(false);
   sub->add_option("--timeout", f.timeout, "Time limit for each step, except moving replicas")->capture_default_str();
@@ -520,9 +542,28 @@ void add_checks(CLI::App& app, Verbs& verbs, AllFlags& f) {
   explain->footer("Keys are written with %XX for a byte. example: zkctl explain packages bash");
 }
 
+// The caller's shell may be set up for another cluster, which must not affect a site directory.
+void ignore_other_cluster(const CLI::App& app, const std::vector<std::string>& arguments, const setup::SetupFlags& site,
+                          daemon::GlobalFlags& global) {
+  const auto is_foreign = [&](const char* flag) {
+    const auto source = daemon::source_of(*app.get_option(flag), arguments);
+    if (source == daemon::Source::command_line) return false;
+    if (source == daemon::Source::file_or_default && global.tls.ca.ends_with("/ca.pem")) return true;
+    const bool updates_ensemble = !(site.replace + site.remove).empty() && global.coord.starts_with("zk://");
+    return setup::Site(site.directory).has("plan") && !updates_ensemble;
+  };
+  if (is_foreign("--coord")) global.coord.clear();
+  if (is_foreign("--cluster")) global.cluster = daemon::GlobalFlags().cluster;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
+  const std::vector<std::string> arguments(argv + std::min(argc, 1), argv + argc);
+  // It may name the admin.conf of a directory that was moved or lost.
+  if (const char* config = std::getenv("CANTLE_CONFIG"); config != nullptr && !arguments.empty() &&
+      (arguments[0] == "setup" || arguments[0] == "deploy") && ::access(config, F_OK) != 0)
+    ::unsetenv("CANTLE_CONFIG");
   daemon::continue_after_closed_output();
   CLI::App app("Set up, inspect and repair a cantle cluster through its coordination service.");
   daemon::GlobalFlags global;
@@ -555,7 +596,10 @@ int main(int argc, char** argv) {
   daemon::group_subcommands(app, "Recovery", "recover inventory rebuild");
   daemon::group_subcommands(app, "Security", "token roles acl cert");
   daemon::group_subcommands(app, "Health", "wait status jobs fsck explain");
-  return daemon::run(app, argc, argv, global, [&] {
+  return daemon::run(app, argc, argv, global, [&]() -> base::Result<int> {
+    if (flags.setup.undo && app.get_subcommand("setup")->parse_order().size() > 2)
+      return base::fail(base::Code::usage, "--undo takes no hosts or other changes");
+    if (app.got_subcommand("setup")) ignore_other_cluster(app, arguments, flags.setup, global);
     if (app.got_subcommand("fsck")) daemon::set_interrupt_note("the check is incomplete");
     if (app.got_subcommand("recover") || app.got_subcommand("rebuild") ||
         app.get_subcommand("quorum")->got_subcommand("recover"))

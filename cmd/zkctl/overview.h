@@ -52,6 +52,12 @@ struct Problem {
 struct Tolerance {
   size_t tolerated = 0, designed = 0;
   std::string limit{};  // what tolerates the fewest, and why
+  // Why the cluster would not survive the loss of each rack, or "". No entries with fewer than two racks or hosts.
+  std::map<std::string, std::string> racks{};
+};
+
+struct BlockedLink {
+  std::string from_host, to_process, text;
 };
 
 struct Overview {
@@ -72,6 +78,7 @@ struct Overview {
   hosts::Ensemble ensemble{};
   hosts::ServerHosts server_hosts{};
   Tolerance tolerance{};
+  std::vector<BlockedLink> blocked_links{};
 };
 
 // Asks all servers at once, and waits up to `timeout` for them.

@@ -3,7 +3,9 @@
 
 #include <algorithm>
 
+#include "cmd/zkctl/deploy/logic/site_record.h"
 #include "cmd/zkctl/fences.h"
+#include "cmd/zkctl/hosts/failover_links.h"
 #include "cmd/zkctl/hosts/host_groups.h"
 #include "cmd/zkctl/hosts/idle_servers.h"
 #include "cmd/zkctl/hosts/tolerance.h"
@@ -79,6 +81,18 @@ base::Result<bool> routegen_stopped(Tool& tool) {
   const auto task = session->exists(tool.at().task(kRoutegenTask));
   if (!task && task.error().code != base::Code::not_found) return base::fail(task.error());
   return !task;
+}
+
+base::Status find_skipped_hosts(Tool& tool, Overview& o) {
+  if (o.ensemble.servers.empty()) return base::ok();
+  TRY_ASSIGN(auto* session, tool.coord());
+  const auto record = session->get(tool.at().root() + "/" + deploy::kSiteRecordPath);
+  if (!record) return record.error().code == base::Code::not_found ? base::ok() : base::fail(record.error());
+  for (const auto& host : split_list(coord::Lines::parse(record->value).get(deploy::kSkippedKey)))
+    o.problems.push_back({"host-skipped", "", "",
+                          "zkctl deploy skipped host " + base::printable(host) + ", so it may have old roles and files",
+                          "run zkctl deploy without --skip as soon as the host is reachable", host});
+  return base::ok();
 }
 
 void ask_servers(Tool& tool, Overview& o, base::Duration timeout, bool sizes) {
@@ -163,7 +177,9 @@ base::Result<Overview> look(Tool& tool, base::Duration timeout, bool sizes) {
   locate_servers(o);
   find_problems(o);
   find_recovery_problems(o);
+  find_blocked_links(tool, o, timeout);
   find_tolerance(o);
+  TRY(find_skipped_hosts(tool, o));
   return o;
 }
 
@@ -203,7 +219,10 @@ void add_hosts(daemon::Json& j, const Overview& o) {
   j.member("host_failures_tolerated", o.tolerance.tolerated)
       .member("host_failures_designed", o.tolerance.designed)
       .member("host_failures_limit", o.tolerance.limit);
-  j.key("hosts").array();
+  j.key("racks").array();
+  for (const auto& [rack, obstacle] : o.tolerance.racks)
+    j.object().member("rack", rack).member("may_fail", obstacle.empty()).member("limit", obstacle).end();
+  j.end().key("hosts").array();
   for (const auto& [name, host] : summarize_hosts(o)) {
     j.object().member("host", name).member("state", host.state()).key("processes").array();
     for (const auto& process : host.processes) j.text(process);
@@ -389,6 +408,7 @@ base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   if (!advice.empty()) daemon::print_line("advice");
   for (const auto& a : advice) daemon::print_line("  " + a.text + "\n    fix: " + a.fix);
   if (several_hosts) daemon::print_line(tolerance);
+  if (!o.tolerance.racks.empty()) daemon::print_line("the cluster " + rack_tolerance_text(o.tolerance));
   daemon::print_line(o.problems.empty() ? "all is well" : "problems");
   print_problems(o, "  ");
   return exit;

@@ -6,23 +6,14 @@ cd /test
 source ./hosts.sh
 trap '[ -e passed ] || show_journals' EXIT
 
-pids() { for host; do on "$host" pgrep -x partd; done; }
 members() { zkctl cat /zookeeper/config | grep -oP '^server\.\K\d+' | sort | xargs; }
-# Waits for 20 writes in a row.
-writes_work() { eventually "[ \$(tail -n +$(($(wc -l <writes) + 1)) writes | tail -n 20 | grep -c ^ok) = 20 ]"; }
 no_new_failures() {
   writes_work
   sed -n /^failed/p writes | diff failures -
 }
-# deploy_until PATTERN ARGUMENT...: starts a deploy in the background, and waits for that line of its output.
-deploy_until() {
-  : >progress
-  zkctl deploy site "${@:2}" >progress 2>&1 &
-  timeout 300 bash -c "until grep '$1' progress; do kill -0 $! || { cat progress; exit 1; }; sleep 0.1; done"
-}
 
 dpkg -i cantle_*.deb
-create_network
+create_network 192.0.2. 24
 power_on db1 db2 db3
 for host in db1 db3; do on $host sed -i /db4/d /etc/hosts; done
 
@@ -120,11 +111,7 @@ no_new_failures
 echo "ok: a host is added and a running one removed, and no request fails"
 
 kill "$writer"
-for table in orders resp; do
-  awk -v table=$table '$1 == "ok" && $2 == table { print $3 "\t" $3 }' writes | sort >acknowledged
-  partc dump $table --format tsv | cut -f1,2 | sort >stored
-  [ -z "$(comm -23 acknowledged stored)" ]
-done
+for table in orders resp; do has_acknowledged_writes $table; done
 [ "$(partc get events k)" = v ]
 zkctl fsck
 for host in db3 db4 db5; do on $host journalctl --no-pager; done >journals

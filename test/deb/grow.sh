@@ -9,7 +9,7 @@ trap '[ -e passed ] || show_journals' EXIT
 admin() { on db1 CANTLE_CONFIG=/root/site/admin.conf "$@"; }
 has_records() { for table in push quorum; do admin partc dump $table --format tsv | diff records.tsv -; done; }
 
-create_network
+create_network 192.0.2. 24
 power_on db1 db2 db3
 seq -f $'k%04.0f\tv' 1000 >records.tsv
 cp cantle_*.deb records.tsv /hosts/db1/root/root

@@ -1,4 +1,4 @@
-# Hosts for deploy.sh and grow.sh. Each is a nested container with systemd, sshd and its own network namespace.
+# Hosts for the tests of zkctl deploy. Each is a nested container with systemd, sshd and its own network namespace.
 # shellcheck shell=bash
 
 eventually() { timeout 180 bash -c "until $1; do sleep 1; done"; }
@@ -10,20 +10,36 @@ exits() {
   [ "$status" = "$1" ]
 }
 on() { ssh -n -l root -o ConnectTimeout=10 "$@"; }
+pids() { for host; do on "$host" pgrep -x partd; done; }
+# Waits for 20 writes in a row.
+writes_work() { eventually "[ \$(tail -n +$(($(wc -l <writes) + 1)) writes | tail -n 20 | grep -c ^ok) = 20 ]"; }
+# deploy_until PATTERN ARGUMENT...: starts a deploy in the background, and waits for that line of its output.
+deploy_until() {
+  : >progress
+  zkctl deploy site "${@:2}" >progress 2>&1 &
+  timeout 300 bash -c "until grep '$1' progress; do kill -0 $! || { cat progress; exit 1; }; sleep 0.1; done"
+}
+has_acknowledged_writes() {
+  awk -v table="$1" '$1 == "ok" && $2 == table { print $3 "\t" $3 }' writes | sort >acknowledged
+  partc dump "$1" --format tsv | cut -f1,2 | sort >stored
+  [ -s acknowledged ]
+  [ -z "$(comm -23 acknowledged stored)" ]
+}
 
 show_journals() {
   local host
   for host in /hosts/*; do on "${host##*/}" journalctl --no-pager -p notice -n 15 || true; done
 }
 
-# db3 is managed through sudo, and the others as root.
+# create_network [PREFIX BITS]: db3 is managed through sudo, and the others as root.
 create_network() {
   local n
+  network=${1:-192.0.2.} network_bits=${2:-24}
   ip link add lan type bridge
-  ip address add 192.0.2.100/24 dev lan
+  ip address add "${network}100/$network_bits" dev lan
   ip link set lan up
   echo '127.0.0.1 localhost kv.example' >/etc/hosts
-  for n in 1 2 3 4 5; do echo "192.0.2.$n db$n"; done >>/etc/hosts
+  for n in 1 2 3 4 5; do echo "$network$n db$n"; done >>/etc/hosts
   mkdir -p /root/.ssh
   ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
   cp /root/.ssh/{id_ed25519.pub,authorized_keys}
@@ -44,7 +60,7 @@ create_host() {
   echo 'DefaultEnvironment="JAVA_TOOL_OPTIONS=-Xmx128m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC"' >>"$root/etc/systemd/system.conf"
   ip netns add "$1"
   ip link add "$1" master lan type veth peer eth0 address "02:00:00:00:00:0${1#db}" netns "$1"
-  ip -n "$1" address add "192.0.2.${1#db}/24" dev eth0
+  ip -n "$1" address add "$network${1#db}/$network_bits" dev eth0
   ip -n "$1" link set eth0 up
   ip -n "$1" link set lo up
 }

@@ -1,6 +1,6 @@
 #!/bin/bash
 # run.sh DIR [TEST...]: checks the packages in DIR with lintian, then boots a copy of a clean Debian root without a
-# network for each test: guest (one host), deploy and grow (several hosts). Needs root.
+# network for each test: guest (one host), and deploy, grow, faults and secrets (several). Needs root.
 # DEB_ROOT names the cached clean root. DEB_LINT=0 skips lintian.
 set -euo pipefail
 here=$(realpath "$(dirname "$0")")
@@ -48,7 +48,7 @@ run_test() {
     options+=(--bind-ro "$image:/image")
   fi
   mkdir "$root/test"
-  cp "$packages"/{cantle,libcantle0,libcantle-dev}_*.deb "$here"/*.{sh,py} "$here/../lib/example_config.sh" "$root/test"
+  cp "$packages"/{cantle,libcantle0,libcantle-dev}_*.deb "$here"/*.{sh,py,service} "$here/../lib/example_config.sh" "$root/test"
   [ "$1" != guest ] ||
     in_root "$root" sh -c 'apt-get -qq update && apt-get -qq install --download-only --no-install-recommends /test/*.deb openssl rclone'
 
@@ -62,7 +62,7 @@ FailureAction=poweroff
 ExecStart=/test/$1.sh
 StandardOutput=file:/test/log
 END
-  timeout 1800 systemd-nspawn "${options[@]}" --boot systemd.unit=guest.service >"$packages/boot.log" || true
+  timeout 3600 systemd-nspawn "${options[@]}" --boot systemd.unit=guest.service >"$packages/boot.log" || true
   cp "$root/test/log" "$packages/$1.log"
   if [ ! -e "$root/test/passed" ]; then
     tail -n 100 "$packages/$1.log"
@@ -73,6 +73,6 @@ END
 }
 
 shift
-[ $# -gt 0 ] || set -- guest deploy grow
+[ $# -gt 0 ] || set -- guest deploy grow faults secrets
 for name; do run_test "$name"; done
 echo "test-deb: ok"

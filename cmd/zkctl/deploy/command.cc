@@ -1,21 +1,32 @@
 #include "cmd/zkctl/deploy/command.h"
 
 #include <absl/strings/str_join.h>
+#include <unistd.h>
 
+#include <cstdio>
 #include <filesystem>
 
 #include "cmd/zkctl/deploy/executor.h"
 #include "cmd/zkctl/deploy/logic/checks.h"
+#include "cmd/zkctl/deploy/logic/recovery.h"
+#include "cmd/zkctl/deploy/lost_site.h"
 #include "cmd/zkctl/deploy/survey.h"
+#include "cmd/zkctl/setup/history.h"
+#include "cmd/zkctl/setup/host_files.h"
 #include "lib/base/printable.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/interrupt.h"
+#include "lib/daemon/text_input.h"
 
 namespace cantle::deploy {
 namespace {
 
-// A round can reveal more work, such as the tables of a cluster that was down. The last one must find none.
-constexpr int kRoundsMax = 4;
+using zkctl::setup::Site;
+
+constexpr const char* kRebuildWarning =
+    "ZooKeeper has lost its majority. The cluster can be rebuilt from the remaining hosts, without the writes that "
+    "only "
+    "the lost hosts had; first read Recover from the loss of most hosts in cantle-install(7)";
 
 // Prints each step as it happens, so that the output is complete even if zkctl is killed.
 class StepReport {
@@ -43,11 +54,36 @@ class StepReport {
 
 class Deployment {
  public:
-  Deployment(daemon::Format format, const DeployFlags& flags, const Remote& remote, const Payload& payload)
-      : format_(format), flags_(flags), remote_(remote), payload_(payload), report_(format, payload.plan) {}
+  Deployment(daemon::Format format, const DeployFlags& flags, const Site& site, const Remote& remote)
+      : format_(format), flags_(flags), site_(site), remote_(remote), report_(format, payload_.plan) {}
 
   base::Result<int> run() {
+    TRY_ASSIGN(payload_, Payload::load(site_, flags_.package));
+    TRY(read_host_flags());
     daemon::set_interrupt_note("run the command again to finish");
+    auto status = converge();
+    for (const size_t host : claimed_) (void)remote_.call(payload_.plan.hosts[host - 1], "release", {}, {});
+    return status;
+  }
+
+ private:
+  base::Status read_host_flags() {
+    options_.claim = flags_.dry_run ? "" : flags_.force ? "force" : "try";
+    for (const auto& name : zkctl::split_list(flags_.skip)) {
+      TRY_ASSIGN(const auto* host, payload_.plan.find_host(name));
+      options_.skip.insert(host->number);
+    }
+    if (options_.skip.size() == payload_.plan.current_hosts().size())
+      return base::fail(base::Code::usage, "--skip must leave at least one host");
+    if (flags_.reset_zookeeper.empty()) return base::ok();
+    TRY_ASSIGN(const auto* host, payload_.plan.find_host(flags_.reset_zookeeper));
+    if (!payload_.plan.own_ensemble || !host->metadata || options_.skip.contains(host->number))
+      return base::fail(base::Code::usage, "--reset-zookeeper needs a host that runs ZooKeeper and is not skipped");
+    reset_zookeeper_ = host->number;
+    return base::ok();
+  }
+
+  base::Result<int> converge() {
     for (int round = 1;; ++round) {
       TRY_ASSIGN(const auto state, checked_state());
       const auto steps = plan_steps(state);
@@ -55,66 +91,156 @@ class Deployment {
       if (round == kRoundsMax)
         return base::fail(base::Code::conflict,
                           "still needed: " + report_.describe(steps[0]) + "; check the host's journal");
-      for (size_t i = 0; i < steps.size(); ++i) report_.print(done_ + i + 1, "planned", steps[i]);
+      print_plan(steps);
+      if (state.needs_rebuild() && !flags_.accept_loss)
+        return base::fail(daemon::unsafe(kRebuildWarning, "--accept-loss"));
       if (const auto reason = downtime_reason(state, steps); !reason.empty() && !flags_.allow_downtime)
         return base::fail(daemon::unsafe(reason, "--allow-downtime"));
       if (flags_.dry_run) return daemon::kExitFindings;
-      for (const auto& step : steps) TRY(take(state, step));
+      TRY(take_round(state, steps));
+      if (!steps.back().changes_directory()) continue;
+      TRY_ASSIGN(payload_, Payload::load(site_, flags_.package));
+      TRY(zkctl::setup::forget_other_plans(site_));
+      round = 0;
     }
-    if (format_ == daemon::Format::table) daemon::print_line("all hosts are up to date");
+    if (writable_) TRY(zkctl::setup::mark_deployed(site_));
+    if (!flags_.recover_from.empty())
+      advise("the hosts still trust the lost CA; give the applications their files from " + site_.path("apps") +
+             ", then deploy again");
+    if (format_ == daemon::Format::table)
+      daemon::print_line(options_.skip.empty() ? "all hosts are up to date"
+                                               : "all but the skipped hosts are up to date");
     return daemon::kExitDone;
   }
 
- private:
   std::string progress() const {
     return done_ == 0 ? "no step is done" : "steps 1 to " + std::to_string(done_) + " are done";
   }
 
-  base::Result<State> checked_state() const {
+  void advise(const std::string& text) {
+    if (!advice_.insert(text).second) return;
+    if (format_ == daemon::Format::json)
+      return daemon::print_error("zkctl", {base::Code::exists, "note: " + text}, format_);
+    std::fprintf(stderr, "zkctl: note: %s\n", base::printable(text).c_str());
+  }
+
+  void print_plan(const std::vector<Step>& steps) {
+    for (size_t i = 0; i < steps.size(); ++i) report_.print(done_ + i + 1, "planned", steps[i]);
+  }
+
+  base::Result<State> read_state() {
     daemon::set_interrupt_progress(progress());
-    TRY_ASSIGN(auto state, survey(remote_, payload_));
+    TRY_ASSIGN(auto state, survey(remote_, payload_, options_, claimed_));
     state.allow_downtime = flags_.allow_downtime;
-    const auto problems = find_problems(state);
-    if (problems.empty()) return state;
-    for (const auto& problem : problems) daemon::print_error("zkctl", {base::Code::condition_failed, problem}, format_);
-    return base::fail(base::Code::condition_failed,
-                      "the checks failed, and " + progress() + "; fix the problems and run the command again");
+    state.reset_zookeeper = reset_zookeeper_;
+    if (read_only_ && (state.old_ca || state.old_passwords))
+      advise("new secrets for the hosts wait until the directory is writable");
+    // The applications need the new CA before the hosts use it.
+    if (read_only_ || !flags_.recover_from.empty()) state.old_ca = state.old_passwords = false;
+    // A later conflict means that another deploy has taken over.
+    state.force = done_ == 0 && (flags_.force || !flags_.recover_from.empty());
+    if (!flags_.dry_run) options_.claim = "try";
+    return state;
+  }
+
+  base::Result<State> checked_state() {
+    TRY_ASSIGN(auto state, read_state());
+    if (const auto problems = find_problems(state); !problems.empty()) {
+      for (const auto& problem : problems)
+        daemon::print_error("zkctl", {base::Code::condition_failed, problem}, format_);
+      return base::fail(base::Code::condition_failed,
+                        "the checks failed, and " + progress() + "; fix the problems and run the command again");
+    }
+    for (const auto& text : find_advice(state)) advise(text);
+    for (const auto& found : state.deployed_revisions()) payload_.revisions.adopt(found.second);
+    state.revisions = payload_.revisions;
+    if (writable_) TRY(zkctl::setup::write_revisions(site_, state.revisions));
+    return state;
+  }
+
+  base::Status take_round(const State& state, const std::vector<Step>& steps) {
+    if (writable_) TRY(zkctl::setup::forget_other_plans(site_));
+    for (const auto& step : steps) {
+      const auto status = take(state, step);
+      if (status) continue;
+      const auto text = status.error().text + "; " + progress() + "; ";
+      const auto restored = step.tests.empty() ? false : roll_back(step);
+      return base::fail(status.error().code,
+                        text + (!restored ? "the rollback failed too (" + restored.error().text +
+                                                "); correct the cause and deploy again"
+                                : *restored ? "the previous files are back; correct the new ones and deploy again"
+                                            : "run the command again to finish"));
+    }
+    return base::ok();
+  }
+
+  // False: no host had new files.
+  base::Result<bool> roll_back(const Step& failed) {
+    TRY_ASSIGN(const auto before, read_state());
+    const auto rollback = plan_rollback(before, failed);
+    if (rollback.empty()) return false;
+    print_plan(rollback);
+    for (const auto& step : rollback) TRY(take(before, step));
+    TRY_ASSIGN(const auto after, read_state());
+    const auto restarts = plan_restarts(after, rollback);
+    print_plan(restarts);
+    for (const auto& step : restarts) TRY(take(after, step));
+    return true;
   }
 
   base::Status take(const State& state, const Step& step) {
     daemon::set_interrupt_progress(progress());
-    if (const auto status = perform(remote_, payload_, state, step); !status) {
+    if (auto status = Executor(site_, remote_, payload_, state).perform(step); !status) {
       report_.print(done_ + 1, "failed", step);
-      return base::fail(status.error().code, report_.describe(step) + ": " + status.error().text + "; " + progress() +
-                                                 "; run the command again to finish");
+      return base::fail(std::move(status).error().wrap(report_.describe(step)));
     }
+    if (step.host == reset_zookeeper_ && (step.action == "join-zookeeper" || step.action == "begin-rebuild"))
+      reset_zookeeper_ = 0;
     report_.print(++done_, "done", step);
     return base::ok();
   }
 
   daemon::Format format_;
   const DeployFlags& flags_;
+  const Site& site_;
   const Remote& remote_;
-  const Payload& payload_;
+  const bool read_only_ = ::access(site_.path("").c_str(), W_OK) != 0, writable_ = !read_only_ && !flags_.dry_run;
+  Payload payload_;
   StepReport report_;
-  size_t done_ = 0;
+  SurveyOptions options_;
+  std::set<size_t> claimed_;
+  std::set<std::string> advice_;
+  size_t reset_zookeeper_ = 0, done_ = 0;
 };
+
+// The directory's own lock excludes a second run, so a run can take over from a killed one at once.
+base::Result<std::string> lease_owner(const Site& site) {
+  TRY_ASSIGN(const auto directory, site.absolute_path());
+  TRY_ASSIGN(const auto name, daemon::read_text("/proc/sys/kernel/hostname", 256));
+  const auto machine = daemon::read_text("/etc/machine-id", 256).value_or("");
+  return content_hash(machine).substr(0, 16) + " " +
+         base::printable(directory + " on " + name.substr(0, name.find('\n')));
+}
 
 }  // namespace
 
 base::Result<int> run_deploy(zkctl::Tool& tool, const DeployFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   if (timeout < std::chrono::seconds(1)) return base::fail(base::Code::usage, "--timeout must be at least 1s");
-  const zkctl::setup::Site site(flags.directory);
-  if (!site.has("plan"))
+  const Site site(flags.directory);
+  if (!flags.recover_from.empty())
+    TRY(site.make_directory(""));
+  else if (!site.has("plan"))
     return base::fail(base::Code::not_found, site.path("plan") + " does not exist; create the site with zkctl setup");
   TRY_ASSIGN(const auto lock, site.lock());
-  TRY_ASSIGN(const auto payload, Payload::load(site, flags.package));
   std::error_code error;
   const auto program = std::filesystem::read_symlink("/proc/self/exe", error);
   if (error) return base::fail(base::errno_error("cannot read /proc/self/exe", error.value()));
-  const Remote remote{program, site.path("admin.conf"), flags.ssh_options, timeout};
-  return Deployment(tool.format(), flags, remote, payload).run();
+  TRY_ASSIGN(const auto owner, lease_owner(site));
+  const Remote remote{program, site.path("admin.conf"), flags.ssh_options, timeout, owner};
+  if (!flags.recover_from.empty()) TRY(zkctl::setup::recover_site(site, remote, flags.recover_from));
+  TRY(zkctl::setup::relocate(site));
+  return Deployment(tool.format(), flags, site, remote).run();
 }
 
 }  // namespace cantle::deploy

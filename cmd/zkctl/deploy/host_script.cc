@@ -1,17 +1,22 @@
 #include "cmd/zkctl/deploy/host_script.h"
 
-// The Makefile compiles this file again when the script changes.
+// The Makefile compiles this file again when a script changes.
 asm(R"(
   .pushsection .rodata
 cantle_host_script:
   .incbin "cmd/zkctl/deploy/host_script.sh"
   .byte 0
+cantle_zookeeper_script:
+  .incbin "cmd/zkctl/setup/zoo.sh"
+  .byte 0
   .popsection
 )");
 extern "C" [[gnu::visibility("hidden")]] const char kHostScript[] asm("cantle_host_script");
+extern "C" [[gnu::visibility("hidden")]] const char kZooKeeperScript[] asm("cantle_zookeeper_script");
 
 namespace cantle::deploy {
 
 std::string_view host_script() { return kHostScript; }
+std::string_view zookeeper_script() { return kZooKeeperScript; }
 
 }  // namespace cantle::deploy

@@ -7,5 +7,7 @@ namespace cantle::deploy {
 
 // The caller sets `number`, `address` and the step's data, and appends one call.
 std::string_view host_script();
+// The text of setup/zoo.sh.
+std::string_view zookeeper_script();
 
 }  // namespace cantle::deploy

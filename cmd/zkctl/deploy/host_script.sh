@@ -8,8 +8,9 @@ cd /
 # A marker in $state/pending is written before a change and removed once the change is in effect.
 state=/var/lib/cantle-deploy
 zookeeper=/var/lib/cantle-zookeeper/${number:?}
+lease=/run/cantle-deploy.lease
 servers=('mdserver@*' 'partd@*' 'replpush@*')
-clients=({httpgate,respgate,routegen-watch,splitter-auto}.service 'partc-archive@*' 'partc-mirror@*')
+clients=({httpgate,respgate,routegen-watch,splitter-auto}.service 'httpgate@*' 'respgate@*' 'partc-archive@*' 'partc-mirror@*')
 others=(cantle-zookeeper.service 'partc-backup@*.timer')
 
 units_in() { systemctl list-units --plain --no-legend --full --state "$@" | sed 's/ .*//; s/\.service$//'; }
@@ -20,33 +21,102 @@ is_embedded() { grep -qsE '^\s*coord\s*=\s*"?file://' /etc/cantle/cantle.conf; }
 mark() { mkdir -p $state/pending && touch "${@/#/$state/pending/}" && sync $state/pending; }
 unmark() { rm -f "${@/#/$state/pending/}"; }
 
+zookeeper_serves() {
+  # shellcheck disable=SC2016  # the inner shell expands this
+  [[ $(timeout 5 bash -c 'exec 3<>"/dev/tcp/$0/2181" && printf srvr >&3 && cat <&3' "${address:?}" 2>/dev/null) == *Mode:* ]]
+}
+
+path_of() {
+  case $1 in
+    cantle-zookeeper.service) echo "/etc/systemd/system/$1" ;;
+    *.dropin) echo "/etc/systemd/system/${1%.dropin}.service.d/50-site.conf" ;;
+    *) echo "/etc/cantle/$1" ;;
+  esac
+}
+
+# One copy of the site directory holds the lease. Its end is in seconds of uptime, so a wrong clock does not matter.
+uptime_seconds() { cut -d. -f1 /proc/uptime; }
+write_lease() { echo "$(($(uptime_seconds) + $1)) ${owner:?}" >$lease; }
+# Sets `holder` and `ends`.
+is_leased_to_other() { [ -s $lease ] && read -r ends holder <$lease && [ "$holder" != "$owner" ]; }
+release() { is_leased_to_other || write_lease 0; }
+
+claim_lease() {
+  if is_leased_to_other && [ "$1" != force ] && ((ends > $(uptime_seconds))); then
+    echo "leased ${holder#* } for up to $((ends - $(uptime_seconds))) more seconds"
+  else
+    write_lease "${lease_seconds:?}"
+    echo claimed lease
+  fi
+}
+
+# Precedes every change.
+begin_change() {
+  if is_leased_to_other; then
+    echo "the deploy of ${holder#* } has taken over" >&2
+    return 1
+  fi
+  write_lease "$lease_seconds"
+  grep -qsxF "$1" $state/revision || {
+    mkdir -p $state && echo "$1" >$state/revision.new && sync $state/revision.new && mv $state/revision{.new,}
+  }
+}
+
+probe_zookeeper() {
+  local members
+  if command -v java >/dev/null && [[ $(version libzookeeper-java) == installed* ]]; then echo installed zookeeper; fi
+  if compgen -G "$zookeeper/version-2/snapshot.*" >/dev/null; then echo installed zookeeper-data; fi
+  members=$(grep -soP '^dynamicConfigFile=\K.*' "$zookeeper/zoo.cfg") || members=$zookeeper/zoo.cfg
+  grep -soP '^server[.]\K\d+' "$members" | sed 's/^/member /' || true
+  # An election is no failure.
+  for _ in 1 2 3 4 5; do
+    systemctl -q is-active cantle-zookeeper 2>/dev/null || break
+    if zookeeper_serves; then echo serving zookeeper && break; fi
+    sleep 1
+  done
+}
+
+probe_files() {
+  local item
+  for item in "$state"/files/*; do echo "managed ${item##*/}"; done
+  for item in /etc/cantle/* /etc/systemd/system/{cantle-zookeeper.service,*@*.service.d/50-site.conf}; do
+    [ ! -f "$item" ] || printf '%s\0' "$item"
+  done | xargs -0r sha256sum -z | tr '\0' '\n' | sed 's|[.]service[.]d/50-site[.]conf$|.dropin|; s|  .*/| |; s/^/file /'
+  for item in "${directories[@]:?}"; do grep -s ^cluster= "$item/id" | tr '=' ' ' || echo "missing ${item##*/}"; done
+  # shellcheck disable=SC2154  # the caller sets these arrays, which may be empty
+  for item in "${needed_paths[@]}"; do [ ! -e "$item" ] || echo "found $item"; done
+  # shellcheck disable=SC2154
+  for item in "${backup_jobs[@]}"; do
+    [ -z "$(find "/var/lib/cantle-backup/$item/" -type f -print -quit 2>/dev/null)" ] || echo installed backups
+  done
+}
+
 # probe UNIT...: prints one fact a line, as KIND VALUE.
 probe() {
   local item found
   echo
+  [ -z "${claim:-}" ] || claim_lease "$claim"
+  [ ! -e $state/revision ] || echo "revision $(<$state/revision)"
   echo "hostname $HOSTNAME"
+  echo "cores $(nproc)"
   echo "architecture $(dpkg --print-architecture)"
   if [ -d /run/systemd/system ]; then
     echo installed systemd
     running "${servers[@]}" "${clients[@]}" "${others[@]}" | sed 's/^/running /'
     units_in active,reloading "${servers[@]}" "${clients[@]}" "${others[@]}" | sed 's/^/active /'
-    for item in "$@" partc-backup@daily.timer partc-archive@log; do
+    printf '%s\n' "$@" /etc/systemd/system/cantle.target.wants/* | sed 's|.*/||; s/[.]service$//' | sort -u | while read -r item; do
       echo "$(systemctl is-enabled "$item" 2>/dev/null) $item"
     done
   fi
   if command -v partd >/dev/null; then echo installed cantle; fi
-  if command -v java >/dev/null && [[ $(version libzookeeper-java) == installed* ]]; then echo installed zookeeper; fi
-  if compgen -G "$zookeeper/version-2/snapshot.*" >/dev/null; then echo installed zookeeper-data; fi
+  probe_zookeeper
   if [ -e /etc/cantle/host.key ]; then echo installed key; fi
   if [ -s $state/package ] && read -r item found <$state/package && [ "$found" = "$(version cantle)" ]; then
     echo "package $item"
   fi
   for item in "$state"/pending/*; do echo "pending ${item##*/}"; done
   if is_embedded; then echo pending embedded; fi
-  grep -s ^cluster= "/var/lib/cantle/p$number/id" | tr '=' ' ' || true
-  for item in /etc/cantle/* /etc/systemd/system/cantle-zookeeper.service; do
-    if [ -f "$item" ]; then echo "file $(sha256sum <"$item" | cut -c-64) ${item##*/}"; fi
-  done
+  probe_files
   awk '$4 == "0A" { sub(/.*:/, "0x", $2); print $2 }' /proc/net/tcp* | xargs -r printf 'listening %d\n'
   for item in "${peers[@]:?}"; do
     found=$(getent ahosts "$item") || echo "unresolved $item"
@@ -65,7 +135,7 @@ apt_install() {
   } </dev/null >$state/apt.log 2>&1 || { tail -n 10 $state/apt.log >&2; return 1; }
 }
 
-install-zookeeper() { apt_install default-jre-headless libzookeeper-java; }
+install-zookeeper() { apt_install default-jre-headless libzookeeper-java iproute2; }
 
 # The package is on standard input.
 install-package() {
@@ -91,40 +161,124 @@ check_file() {
         $program config --config "$1"
       done
       ;;
+    *.env.new)
+      program=${1##*/} program=${program%%[-.]*}
+      [[ ! $program =~ ^(mdserver|partd|replpush|routegen|splitter|httpgate|respgate|partc)$ ]] ||
+        systemd-run -q --pipe --collect -p "EnvironmentFile=$1" "$program" config --config /dev/null </dev/null
+      ;;
   esac
 }
 
-# install-files NAME...: their contents are in the array `contents`, in base64.
-install-files() {
-  local path mode paths=()
-  mark reload
-  if is_embedded && [ -e "/var/lib/cantle/p$number/id" ]; then mark embedded; fi
-  for path in "${@/#//etc/cantle/}"; do
-    mode=640
-    if [[ $path == */cantle-zookeeper.service ]]; then path=/etc/systemd/system/${path##*/} mode=644; fi
-    printf %s "${contents[${#paths[@]}]?}" | base64 -d | install -D -m $mode -g cantle /dev/stdin "$path.new"
-    check_file "$path.new"
-    sync "$path.new"
-    paths+=("$path")
-  done
-  for path in "${paths[@]}"; do
-    if [[ $path == *.conf && -e $path ]]; then cp -p "$path" "$path.previous"; fi
-    mv "$path.new" "$path"
-  done
+reload_units() {
   sync /etc/cantle /etc/systemd/system
   systemctl daemon-reload
-  units_in active "${servers[@]}" "${clients[@]}" cantle-zookeeper.service | each reload
+  units_in active "${servers[@]}" "${clients[@]}" | each reload
+  # A unit that was started from other files may not be able to.
+  units_in active cantle-zookeeper.service | each reload || true
   # systemd cannot reload a unit that is still starting, and a server may need the new files to become ready.
-  units_in start "${servers[@]}" | each kill --kill-who main --signal HUP
+  units_in start "${servers[@]}" | each kill --kill-who main --signal HUP || true
   unmark reload
+}
+
+# Until confirm-files or restore-files, $state/trial holds the replaced files, and the names of new files and units.
+save-files() {
+  [ ! -e $state/pending/trial ] || return 0
+  rm -rf $state/trial
+  install -d -m 700 $state/trial{,/replaced,/added,/enabled,/started}
+  mark trial
+}
+
+note_in_trial() {
+  local name
+  [ -e $state/pending/trial ] || return 0
+  for name in "${@:2}"; do touch "$state/trial/$1/$name"; done
+}
+
+save_file() {
+  [[ -e $state/pending/trial && ! -e $state/trial/replaced/$1 && ! -e $state/trial/added/$1 ]] || return 0
+  if [ -e "$2" ]; then
+    cp -p "$2" $state/trial/copy
+    sync $state/trial/copy
+    mv $state/trial/copy "$state/trial/replaced/$1"
+  else
+    note_in_trial added "$1"
+  fi
+  sync $state/trial/{replaced,added}
+}
+
+confirm-files() {
+  unmark trial
+  rm -rf $state/trial
+}
+
+restore-files() {
+  local item path
+  mark reload
+  for item in "$state"/trial/started/*; do mark "${item##*/}"; done
+  # A new server keeps its unit and its own files, because it may already hold data.
+  for item in "$state"/trial/enabled/*gate*; do disable "${item##*/}"; done
+  for item in "$state"/trial/added/*; do
+    set -- "${item##*/}"
+    [[ $1 == zoo.* || $1 == *.service || -e $state/trial/enabled/${1%.dropin} ]] ||
+      [[ $1 == zk-peers.auth && -e $state/trial/enabled/cantle-zookeeper ]] || rm -f "$(path_of "$1")" "$state/files/$1"
+  done
+  for item in "$state"/trial/replaced/*; do
+    path=$(path_of "${item##*/}")
+    touch "$state/files/${item##*/}"
+    cp -p "$item" "$path.new"
+    sync "$path.new"
+    mv "$path.new" "$path"
+  done
+  reload_units
+  confirm-files
+}
+
+# install-files NAME...: their contents are in the array `contents`, in base64. "-" deletes a file.
+install-files() {
+  local name path mode next=0
+  mkdir -p $state/files
+  for name; do
+    path=$(path_of "$name") mode=640
+    [[ $path == /etc/cantle/* ]] || mode=644
+    rm -f "$path.new"
+    if [ "${contents[next]?}" != - ]; then
+      printf %s "${contents[next]}" | base64 -d | install -D -m $mode -g cantle /dev/stdin "$path.new"
+      check_file "$path.new"
+      sync "$path.new"
+    fi
+    next=$((next + 1))
+  done
+  mark reload
+  if is_embedded && [ -e "/var/lib/cantle/m$number/id" ]; then mark embedded; fi
+  for name; do
+    path=$(path_of "$name")
+    save_file "$name" "$path"
+    if [[ $name == *.conf && -e $path ]]; then cp -p "$path" "$path.previous"; fi
+    touch "$state/files/$name"
+    if [ -e "$path.new" ]; then mv "$path.new" "$path"; else rm -f "$path" "$state/files/$name"; fi
+  done
+  reload_units
 }
 
 revoke-roles() { install-files roles.conf; }
 
+enable_units() {
+  local unit directory
+  for unit; do
+    if [ "$unit" = cantle-zookeeper ]; then note_in_trial started zookeeper; else note_in_trial started cantle; fi
+    ! systemctl -q is-enabled "$unit" || continue
+    note_in_trial enabled "$unit"
+    for directory in "${directories[@]}"; do
+      [ "$unit" != "partd@${directory##*/}" ] || install -d -m 750 -o cantle -g cantle "$directory"
+    done
+  done
+  systemctl -q enable "$@"
+  systemctl reset-failed "$@" 2>/dev/null || true
+}
+
 # Starts units without waiting for them.
 launch() {
-  systemctl -q enable cantle.target "$@"
-  systemctl reset-failed "$@" 2>/dev/null || true
+  enable_units cantle.target "$@"
   systemctl start --no-block cantle.target "$@"
 }
 
@@ -133,13 +287,21 @@ start_or_explain() {
 }
 
 start() {
-  systemctl -q enable "$@"
+  enable_units "$@"
   start_or_explain "$@"
   # The job counts as overdue until its first backup.
-  if [[ $* == *partc-backup@daily.timer* ]]; then systemctl start --no-block partc-backup@daily; fi
+  if [[ $* =~ (partc-backup@[a-z0-9]+)[.]timer ]]; then systemctl start --no-block "${BASH_REMATCH[1]}"; fi
 }
 
 disable() { systemctl -q disable --now "$@"; }
+
+# They may have become ready since the probe.
+stop-unready() {
+  local unit
+  for unit; do
+    if [ "$unit" = cantle-zookeeper ]; then zookeeper_serves; else systemctl -q is-active "$unit"; fi || systemctl stop "$unit"
+  done
+}
 
 # Gateways drain while the servers still run.
 stop_cantle() {
@@ -150,6 +312,7 @@ stop_cantle() {
 # restart [cantle] [zookeeper]
 restart() {
   local first=() last=()
+  note_in_trial started "$@"
   if [[ $* == *cantle* ]]; then
     mapfile -t first < <(running "${servers[@]}")
     mapfile -t last < <(running "${clients[@]}")
@@ -157,9 +320,10 @@ restart() {
   fi
   if [[ $* == *zookeeper* ]]; then
     systemctl restart cantle-zookeeper
-    await_zookeeper
+    await-zookeeper
   fi
   unmark "$@"
+  [ ${#first[@]} = 0 ] || systemctl reset-failed "${first[@]}" 2>/dev/null || true
   [ ${#first[@]} = 0 ] || start_or_explain "${first[@]}"
   [ ${#last[@]} = 0 ] || start_or_explain "${last[@]}"
 }
@@ -168,16 +332,23 @@ retire() {
   stop_cantle
   running "${others[@]}" | each stop
   rm -f /etc/systemd/system/{cantle.target.wants/*,*.wants/cantle-zookeeper.service,*.wants/partc-backup@*.timer}
-  rm -rf /etc/cantle/{host.key,zk.auth} $state/pending
+  rm -rf /etc/cantle/{host.key,zk.auth,zk-peers.auth} $state/{pending,trial,revision}
   systemctl daemon-reload
 }
 
 # The message explains a timeout. cat takes the SIGPIPE if zkctl has gone.
-await_zookeeper() {
-  echo "waiting for ZooKeeper; see journalctl -u cantle-zookeeper" | cat >&2 || true
-  until [[ $(exec 2>/dev/null 3<>"/dev/tcp/${address:?}/2181" && printf srvr >&3 && timeout 5 cat <&3) == *Mode:* ]]; do
-    sleep 0.5
-  done
+await-zookeeper() {
+  echo "waiting for ZooKeeper; check ports 2888 and 3888, and journalctl -u cantle-zookeeper;" \
+    "if its data is damaged, pass --reset-zookeeper $address" | cat >&2 || true
+  until zookeeper_serves; do sleep 0.5; done
+}
+
+# The last data that was set aside is kept for inspection.
+empty_zookeeper() {
+  [ ! -e /etc/systemd/system/cantle-zookeeper.service ] || disable cantle-zookeeper
+  [ -d "$zookeeper" ] || return 0
+  rm -rf "$zookeeper.old"
+  mv "$zookeeper" "$zookeeper.old"
 }
 
 # The password goes through a pipe, so that no process has it as an argument.
@@ -195,30 +366,75 @@ reconfigure() {
 
 # The server starts with the current members and itself, so that it cannot form a majority with another new one.
 join-zookeeper() {
-  systemctl stop cantle-zookeeper
+  empty_zookeeper
   install -d -m 750 -o cantle -g cantle "$zookeeper"
   printf '%s\n' "${members[@]:?}" "${member:?}" | install -m 640 -o cantle -g cantle /dev/stdin "$zookeeper/zoo.cfg"
   start cantle-zookeeper
   # A member with a higher ID answers only the servers in its configuration.
-  if printf '%s\n' "${members[@]}" | awk -F '[.=]' -v own="$number" '$2 > own { exit 1 }'; then await_zookeeper; fi
+  if printf '%s\n' "${members[@]}" | awk -F '[.=]' -v own="$number" '$2 > own { exit 1 }'; then await-zookeeper; fi
   reconfigure -add "$member"
-  await_zookeeper
+  await-zookeeper
 }
 
 remove-zookeeper-member() { reconfigure -remove "$1"; }
 
+bind-zookeeper() {
+  reconfigure -add "$member"
+  await-zookeeper
+}
+
+# take_inventory DIRECTORY FILE
+take_inventory() {
+  local id=${1##*/} index=''
+  if [[ $id == p* ]]; then
+    index=$(systemd-run -q --pipe -p "$(systemctl show -p Environment "partd@$id")" -p "EnvironmentFile=-/etc/cantle/partd-$id.env" \
+      partd config -o tsv </dev/null | awk -F '\t' '$1 == "index-dir" { print $2 }')
+  fi
+  rm -f "$2"
+  (umask 077 && zkctl inventory "$1" "$2" ${index:+--index-dir "$index"})
+}
+
 migrate-to-zookeeper() {
-  local index
-  await_zookeeper
+  local directory
+  await-zookeeper
   stop_cantle
-  if ! zkctl cat "nodes/info/p$number" >/dev/null 2>&1 || ! zkctl cat format >/dev/null 2>&1; then
-    index=$(systemd-run -q --pipe -p "EnvironmentFile=-/etc/cantle/partd-p$number.env" partd config -o tsv </dev/null |
-      awk -F '\t' '$1 == "index-dir" { print $2 }')
-    (umask 077 && zkctl inventory "/var/lib/cantle/p$number" $state/inventory ${index:+--index-dir "$index"})
-    zkctl rebuild "/var/lib/cantle/m$number" $state/inventory
+  if ! zkctl cat "nodes/info/m$number" >/dev/null 2>&1 || ! zkctl cat format >/dev/null 2>&1; then
+    for directory in "${directories[@]}"; do
+      [ ! -e "$directory/id" ] || take_inventory "$directory" "$state/inventory.${directory##*/}"
+    done
+    zkctl rebuild "$state"/inventory.*
   fi
   zkctl acl secure
-  rm -f $state/inventory
+  rm -f "$state"/inventory.*
   unmark embedded cantle
   systemctl stop cantle.target
 }
+
+begin-rebuild() {
+  stop_cantle
+  empty_zookeeper
+  unmark cantle zookeeper trial
+  mark rebuild
+}
+
+# A reboot may have started the servers again.
+print-inventory() {
+  stop_cantle >&2
+  take_inventory "$1" $state/inventory
+  printf '\ninventory %s\n' "$(base64 -w0 $state/inventory)"
+  rm $state/inventory
+}
+
+end-rebuild() { unmark rebuild; }
+
+print-files() {
+  local item
+  echo
+  [ ! -e $state/revision ] || echo "revision $(base64 -w0 $state/revision)"
+  for item in "$state"/files/* /etc/cantle/{cantle.conf,roles.conf,ca.pem,host.pem,host.key,zk.auth,zoo.cfg}; do
+    set -- "${item##*/}" "$(path_of "${item##*/}")"
+    [ ! -f "$2" ] || echo "$1 $(base64 -w0 "$2")"
+  done
+}
+
+[ -z "${revision:-}" ] || begin_change "$revision"

@@ -2,13 +2,15 @@
 
 #include <absl/strings/str_split.h>
 
-#include <filesystem>
 #include <utility>
 
+#include "cmd/zkctl/deploy/file_checks.h"
 #include "cmd/zkctl/deploy/process.h"
+#include "cmd/zkctl/setup/history.h"
+#include "cmd/zkctl/setup/instances.h"
+#include "cmd/zkctl/setup/rotation.h"
 #include "lib/base/bytes.h"
 #include "lib/daemon/access/roles_file.h"
-#include "lib/daemon/config_syntax.h"
 #include "lib/daemon/text_input.h"
 
 namespace cantle::deploy {
@@ -22,14 +24,10 @@ base::Result<Payload::Files> read_host_files(const Site& site, const zkctl::setu
                                              const zkctl::setup::Host& host) {
   const auto directory = Site::host_directory(host) + "/";
   Payload::Files files;
-  std::error_code error;
-  for (std::filesystem::directory_iterator it(site.path(directory), error), end; !error && it != end;
-       it.increment(error)) {
-    const std::string name = it->path().filename();
-    if (name.starts_with('.') || name.ends_with('~')) continue;
+  TRY_ASSIGN(const auto names, site.list(directory));
+  for (const auto& name : names) {
     TRY_ASSIGN(files[name], site.read(directory + name));
   }
-  if (error) return base::fail(base::errno_error("cannot list " + site.path(directory), error.value()));
   TRY(site.read(directory + "cantle.conf"));
   TRY(site.read_config(directory + "cantle.conf"));
   for (const auto& [name, original] : Site::host_copies(plan, host)) {
@@ -38,6 +36,9 @@ base::Result<Payload::Files> read_host_files(const Site& site, const zkctl::setu
       return base::fail(base::Code::conflict, site.path(directory + name) + " differs from " + site.path(original) +
                                                   "; run zkctl setup on the directory first");
   }
+  // These follow from cantle.conf, which may have been edited since zkctl setup.
+  for (const auto& [name, text] : zkctl::setup::drop_ins(plan, host, files["cantle.conf"])) files[name] = text;
+  files[kPlanCopyFile] = plan.text();
   return files;
 }
 
@@ -80,7 +81,12 @@ base::Result<Payload> Payload::load(const Site& site, const std::string& package
   TRY_ASSIGN(payload.zookeeper_credentials, payload.plan.own_ensemble ? site.read_line("zk-admin.auth") : "");
   for (const auto& host : payload.plan.current_hosts()) {
     TRY_ASSIGN(payload.host_files[host.number], read_host_files(site, payload.plan, host));
+    TRY_ASSIGN(payload.needed_paths[host.number],
+               check_host_files(site, host, payload.host_files[host.number], *policy));
   }
+  TRY_ASSIGN(payload.revisions, zkctl::setup::read_revisions(site));
+  payload.old_passwords = zkctl::setup::has_old_passwords(site, payload.plan);
+  payload.old_ca = site.has(zkctl::setup::kLostCaFile);
   if (!package_path.empty()) TRY(read_package(payload, package_path));
   return payload;
 }
@@ -90,13 +96,6 @@ Payload::Files Payload::files_for(size_t host, const State& state) const {
   for (const auto& leaving : state.leaving)
     if (state.keeps_role(leaving)) files["roles.conf"] += zkctl::setup::Plan::host_role(plan.hosts[leaving.number - 1]);
   return files;
-}
-
-Words Payload::setting(size_t host, const std::string& program, const std::string& name) const {
-  const auto lines = daemon::parse_config(host_files.at(host).at("cantle.conf"));
-  for (const auto& line : lines.value())
-    if (line.sections == Words{program} && line.name == name) return line.values;
-  return {};
 }
 
 }  // namespace cantle::deploy

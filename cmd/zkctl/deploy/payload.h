@@ -11,11 +11,16 @@ namespace cantle::deploy {
 
 std::string content_hash(std::string_view bytes);  // as sha256sum prints it
 
+constexpr const char* kPlanCopyFile = "site.plan";  // on each host, for recovering a lost directory
+
 struct Payload {
   using Files = std::map<std::string, std::string>;  // contents by name
 
   zkctl::setup::Plan plan{};
-  std::map<size_t, Files> host_files{};  // by host number
+  Revisions revisions{};
+  bool old_passwords = false, old_ca = false;
+  std::map<size_t, Words> needed_paths{};  // by host number
+  std::map<size_t, Files> host_files{};    // by host number
   std::string roles{}, roles_checksum{}, zookeeper_credentials{};
   std::string package{}, package_hash{}, package_architecture{};
 
@@ -23,8 +28,6 @@ struct Payload {
   static base::Result<Payload> load(const zkctl::setup::Site& site, const std::string& package_path);
   // The roles file also admits the leaving hosts that still need their role. Those get only that file.
   Files files_for(size_t host, const State& state) const;
-  // The values of a setting in a program's section of a host's cantle.conf.
-  Words setting(size_t host, const std::string& program, const std::string& name) const;
 };
 
 }  // namespace cantle::deploy

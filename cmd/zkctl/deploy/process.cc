@@ -22,7 +22,7 @@ namespace {
 
 using Streams = std::array<int, 3>;  // files in memory, so that secrets never reach a disk
 
-constexpr size_t kOutputBytesMax = size_t{16} << 20, kMessageBytesMax = 2000;
+constexpr size_t kOutputBytesMax = size_t{1} << 30, kMessageBytesMax = 2000;
 
 size_t file_size(int fd) {
   struct stat status {};
@@ -65,7 +65,7 @@ base::Result<int> await_child(pid_t child, const Streams& streams, base::Duratio
     if (!flooded && clock.now() < deadline) continue;
     ::kill(child, SIGKILL);
     ::waitpid(child, nullptr, 0);
-    if (flooded) return base::fail(base::Code::too_large, "the command wrote more than 16 MiB");
+    if (flooded) return base::fail(base::Code::too_large, "the command wrote more than 1 GiB");
     return base::fail(base::Code::cancelled, "the command did not finish within --timeout");
   }
 }

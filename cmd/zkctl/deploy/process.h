@@ -17,7 +17,7 @@ struct Exit {
 };
 
 // The program gets no CANTLE_ variables, and ends with this call or with zkctl.
-// cancelled: it ran longer than `limit`. too_large: it wrote more than 16 MiB.
+// cancelled: it ran longer than `limit`. too_large: it wrote more than 1 GiB.
 base::Result<Exit> run_process(Words command, std::string_view input, base::Duration limit);
 
 }  // namespace cantle::deploy

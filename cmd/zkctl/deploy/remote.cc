@@ -1,5 +1,6 @@
 #include "cmd/zkctl/deploy/remote.h"
 
+#include <absl/strings/escaping.h>
 #include <absl/strings/str_replace.h>
 #include <absl/strings/str_split.h>
 
@@ -34,6 +35,10 @@ base::Result<std::string> Remote::call(const zkctl::setup::Host& host, const std
                                        const Words& arguments, Variables variables, std::string_view input) const {
   variables["number"] = {std::to_string(host.number)};
   variables["address"] = {host.address};
+  variables["owner"] = {owner};
+  variables["lease_seconds"] = {std::to_string(2 * (timeout + kReportingTime) / std::chrono::seconds(1))};
+  variables["directories"] = {zkctl::setup::kDefaultDisk + ("/m" + std::to_string(host.number))};
+  for (const auto& server : host.layout.servers) variables["directories"].push_back(server.directory(host.number));
   std::string script;
   for (const auto& [name, values] : variables) script += name + "=(" + shell_words(values) + ")\n";
   script.append(host_script()).append(function + shell_words(arguments)).append(1, '\0').append(input);
@@ -48,6 +53,21 @@ base::Result<std::string> Remote::call(const zkctl::setup::Host& host, const std
     return base::fail(base::Code::cancelled,
                       "timed out (" + result.message + "); check the host's journal, or raise --timeout");
   return base::fail(result.status == kExitSshFailed ? base::Code::unavailable : base::Code::io_error, result.message);
+}
+
+base::Result<std::map<std::string, std::string>> Remote::fetch(const zkctl::setup::Host& host,
+                                                               const std::string& function,
+                                                               const Words& arguments) const {
+  auto output = call(host, function, arguments, {});
+  if (!output) return base::fail(std::move(output).error().wrap(host.address));
+  std::map<std::string, std::string> files;
+  for (const auto line : absl::StrSplit(*output, '\n')) {
+    const size_t space = line.rfind(' ');
+    std::string name(line.substr(0, space)), text;
+    if (space != line.npos && name.find('/') == name.npos && absl::Base64Unescape(line.substr(space + 1), &text))
+      files[name] = std::move(text);
+  }
+  return files;
 }
 
 base::Result<Exit> Remote::run_zkctl(Words arguments, base::Duration limit) const {

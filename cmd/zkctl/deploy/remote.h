@@ -17,10 +17,14 @@ struct Remote {
   std::string zkctl_path{}, admin_config{};
   Words ssh_options{};
   base::Duration timeout{};
+  std::string owner{};  // of the hosts' leases: a unique word for this copy of the directory, then a description
 
   // Calls a function of host_script.sh, after any call that an earlier run left unfinished. Returns its output.
   base::Result<std::string> call(const zkctl::setup::Host& host, const std::string& function, const Words& arguments,
                                  Variables variables, std::string_view input = {}) const;
+  // For a function that prints lines of NAME BASE64.
+  base::Result<std::map<std::string, std::string>> fetch(const zkctl::setup::Host& host, const std::string& function,
+                                                         const Words& arguments) const;
   base::Result<Exit> run_zkctl(Words arguments, base::Duration limit) const;
   // The lines that a zkctl command prints, split at tabs. not_found: there is no such cluster or znode.
   base::Result<std::vector<Words>> query(const Words& arguments) const;

@@ -7,7 +7,9 @@
 #include <cstdlib>
 #include <utility>
 
+#include "cmd/zkctl/deploy/logic/site_record.h"
 #include "cmd/zkctl/setup/ensemble.h"
+#include "cmd/zkctl/setup/instances.h"
 #include "lib/daemon/text_input.h"
 #include "lib/model/series.h"
 
@@ -19,7 +21,13 @@ namespace setup = zkctl::setup;
 int64_t unix_ms() { return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1); }
 
 HostState planned_host(const setup::Plan& plan, const setup::Host& host) {
-  return {.address = host.address, .number = host.number, .metadata = host.metadata, .units = plan.unit_names(host)};
+  HostState state{
+      .address = host.address, .number = host.number, .metadata = host.metadata, .units = plan.unit_names(host)};
+  for (const auto& server : host.layout.servers) {
+    state.disks[server.id(host.number)] = server.disk;
+    (server.removed ? state.leaving_partds : state.partds).push_back(server.id(host.number));
+  }
+  return state;
 }
 
 Words ports_of(const Payload& payload, size_t host, const std::string& unit) {
@@ -27,17 +35,26 @@ Words ports_of(const Payload& payload, size_t host, const std::string& unit) {
   if (unit == kZooKeeperUnit)
     for (const auto port : {setup::kPortZooKeeper, setup::kPortZooKeeperQuorum, setup::kPortZooKeeperElection})
       ports.push_back(std::to_string(port));
-  for (const char* name : {"listen", "metrics-listen"})
-    for (const auto& address : payload.setting(host, unit.substr(0, unit.find_first_of("@-")), name))
-      ports.push_back(address.substr(address.rfind(':') + 1));
+  const auto& config = payload.host_files.at(host).at("cantle.conf");
+  for (const auto& [name, addresses] : setup::unit_addresses(payload.plan.hosts[host - 1], config, unit))
+    for (const auto& address : addresses)
+      if (name != "advertise") ports.push_back(address.substr(address.rfind(':') + 1));
   return ports;
 }
 
-void probe(const Remote& remote, const setup::Plan& plan, HostState& host) {
-  Words peers;
-  for (const auto& peer : plan.current_hosts()) peers.push_back(peer.address);
+Words backup_units(const setup::Plan& plan) {
+  if (plan.backup.empty()) return {};
+  return {"partc-backup@daily" + plan.job_suffix() + ".timer", "partc-archive@log" + plan.job_suffix()};
+}
+
+void probe(const Remote& remote, const setup::Plan& plan, HostState& host, const std::string& claim) {
+  Remote::Variables data{{"claim", {claim}}, {"needed_paths", host.needed_paths}, {"backup_jobs", {}}};
+  for (const auto& peer : plan.current_hosts()) data["peers"].push_back(peer.address);
+  if (host.address == plan.backup) data["backup_jobs"] = {"daily" + plan.job_suffix(), "log" + plan.job_suffix()};
+  auto units = host.units;
+  std::ranges::copy(backup_units(plan), std::back_inserter(units));
   const auto before = unix_ms();
-  const auto output = remote.call(plan.hosts[host.number - 1], "probe", host.units, {{"peers", peers}});
+  const auto output = remote.call(plan.hosts[host.number - 1], "probe", units, data);
   if (!output) {
     host.unreachable = output.error().text;
     return;
@@ -79,13 +96,27 @@ base::Status read_tables(const Remote& remote, ClusterState& cluster) {
   return base::ok();
 }
 
+base::Status read_record(const Remote& remote, ClusterState& cluster) {
+  TRY_ASSIGN(const auto rows, remote.query({"cat", kSiteRecordPath}));
+  std::string text;
+  for (const auto& row : rows) text += row[0] + "\n";
+  const auto record = coord::Lines::parse(text);
+  cluster.revision = Revision::parse(record.get(kRevisionKey));
+  cluster.skipped = absl::StrSplit(record.get(kSkippedKey), ',', absl::SkipEmpty());
+  cluster.ensemble_closed = record.has_word(kClosedWord);
+  return base::ok();
+}
+
 base::Result<ClusterState> read_cluster(const Remote& remote, const std::string& name, const State& state) {
   ClusterState cluster;
   if (state.own_ensemble) {
-    if (std::ranges::none_of(state.hosts, [](const HostState& host) { return host.runs(kZooKeeperUnit); }))
+    if (!state.any_host("running", kZooKeeperUnit) && state.skipped.empty())
       return base::fail(base::Code::unavailable, "no ZooKeeper server is running");
     TRY_ASSIGN(const auto members, remote.ensemble());
-    for (const auto& member : members) cluster.ensemble.insert(member.first);
+    for (const auto& [number, line] : members) {
+      cluster.ensemble.insert(number);
+      if (line.find(";0.0.0.0:") != std::string::npos) cluster.wildcard_members.insert(number);
+    }
   }
   const auto format = remote.query({"cat", "/" + name + "/format"});
   if (!format && format.error().code == base::Code::not_found) return cluster;
@@ -96,39 +127,60 @@ base::Result<ClusterState> read_cluster(const Remote& remote, const std::string&
     return line[0].starts_with("format: ") &&
            model::parse_number(line[0].substr(line[0].find(' ') + 1)).value_or(0) >= 7;
   });
+  TRY(read_record(remote, cluster));
   TRY(read_servers(remote, cluster));
   TRY(read_tables(remote, cluster));
   return cluster;
 }
 
-// Whether the cluster still has a part of a removed host. Otherwise the host is never contacted again.
-bool is_leaving(const Remote& remote, const State& state, const HostState& host) {
-  const auto& cluster = state.cluster;
-  if (state.is_live(host) || cluster.ensemble.contains(host.number)) return true;
-  for (const auto& id : {host.partd(), host.mdserver()})
-    if (cluster.known.contains(id) && !cluster.retired.contains(id)) return true;
+bool is_in_cluster(const Remote& remote, const ClusterState& cluster, const std::string& id) {
+  if (cluster.live.contains(id) || (cluster.known.contains(id) && !cluster.retired.contains(id))) return true;
   for (const auto& table : cluster.tables)
-    if (table.metadata_servers.contains(host.mdserver())) return true;
-  return cluster.known.contains(host.partd()) && !remote.query({"node", "drain", host.partd(), "--dry-run"});
+    if (table.metadata_servers.contains(id)) return true;
+  return id.starts_with('p') && cluster.known.contains(id) && !remote.query({"node", "drain", id, "--dry-run"});
+}
+
+// Whether the cluster may still have a part of a removed host. Otherwise the host is never contacted again.
+bool is_leaving(const Remote& remote, const State& state, const HostState& host) {
+  if (!state.cluster.unreachable.empty())
+    return state.own_ensemble && !state.any_host("pending", "rebuild") &&
+           (state.any_host("member", std::to_string(host.number)) ||
+            (state.old_passwords && !state.any_host("installed", "zookeeper-data")));
+  return state.cluster.ensemble.contains(host.number) ||
+         std::ranges::any_of(host.servers(), [&](const auto& id) { return is_in_cluster(remote, state.cluster, id); });
 }
 
 void find_leaving(const Remote& remote, const setup::Plan& plan, State& state) {
   for (const auto& planned : plan.hosts) {
     auto host = planned_host(plan, planned);
     if (!planned.removed || !is_leaving(remote, state, host)) continue;
-    if (std::ranges::count(state.hosts, host.address, &HostState::address) == 0) probe(remote, plan, host);
+    if (std::ranges::count(plan.current_hosts(), host.address, &setup::Host::address) == 0)
+      probe(remote, plan, host, "");
     // The address may belong to another machine, or another cluster, by now.
-    const bool ours = host.has_data() ? host.facts.has("cluster", state.cluster.uuid)
-                                      : host.facts.has("enabled", "partd@" + host.partd());
+    const bool ours = host.has_data() && !state.cluster.uuid.empty()
+                          ? host.facts.has("cluster", state.cluster.uuid)
+                          : host.facts.has("enabled", "partd@" + host.partds[0]);
     if (!ours) host.facts = {};
     if (!ours && host.unreachable.empty()) host.unreachable = "its address has been reused";
     state.leaving.push_back(std::move(host));
   }
+  for (auto* hosts : {&state.hosts, &state.leaving})
+    for (auto& host : *hosts)
+      std::erase_if(host.leaving_partds, [&](const std::string& id) {
+        return !host.facts.has("enabled", "partd@" + id) && !is_in_cluster(remote, state.cluster, id);
+      });
 }
 
 void compare_files(const Payload& payload, const State& state, HostState& host) {
-  for (const auto& [name, text] : payload.files_for(host.number, state))
+  const auto files = payload.files_for(host.number, state);
+  for (const auto& [name, text] : files)
     if (!host.facts.has("file", content_hash(text) + " " + name)) host.changed_files.insert(name);
+  if (!payload.host_files.contains(host.number)) return;
+  for (const auto& name : host.facts.all("managed")) {
+    const auto unit = name.substr(0, name.rfind(setup::kDropInSuffix));
+    const bool of_leaving_unit = host.facts.has("enabled", unit) && std::ranges::count(host.units, unit) == 0;
+    if (!files.contains(name) && !of_leaving_unit) host.changed_files.insert(name);
+  }
 }
 
 base::Status check_is_this_machine(const HostState& host) {
@@ -140,19 +192,30 @@ base::Status check_is_this_machine(const HostState& host) {
 
 }  // namespace
 
-base::Result<State> survey(const Remote& remote, const Payload& payload) {
+base::Result<State> survey(const Remote& remote, const Payload& payload, const SurveyOptions& options,
+                           std::set<size_t>& claimed) {
   const auto& plan = payload.plan;
   State state{.own_ensemble = plan.own_ensemble,
-              .has_backup_host = !plan.backup.empty(),
+              .backup_units = backup_units(plan),
               .package_hash = payload.package_hash,
-              .package_architecture = payload.package_architecture};
+              .package_architecture = payload.package_architecture,
+              .revisions = payload.revisions,
+              .old_passwords = payload.old_passwords,
+              .old_ca = payload.old_ca};
   for (const auto& planned : plan.current_hosts()) {
-    auto& host = state.hosts.emplace_back(planned_host(plan, planned));
+    const bool skip = options.skip.contains(planned.number);
+    auto& host = (skip ? state.skipped : state.hosts).emplace_back(planned_host(plan, planned));
+    if (skip) continue;
+    host.needed_paths = payload.needed_paths.at(host.number);
     for (const auto& unit : host.units) host.ports[unit] = ports_of(payload, host.number, unit);
-    probe(remote, plan, host);
+    probe(remote, plan, host, options.claim);
+    if (host.facts.has("claimed", "lease")) claimed.insert(host.number);
+    if (const auto holder = host.facts.one("leased"); !holder.empty())
+      return base::fail(base::Code::conflict, "another deploy is running: " + host.address + " is reserved for " +
+                                                  holder + "; wait, or pass --force if it was killed");
   }
   if (!plan.uses_zookeeper()) TRY(check_is_this_machine(state.hosts.front()));
-  const auto table = payload.setting(state.hosts.front().number, "respgate", "table");
+  const auto table = setup::config_values(payload.host_files.begin()->second.at("cantle.conf"), "respgate", "table");
   if (plan.resp) state.resp_table = table.empty() ? "resp" : table[0];
   const auto cluster = read_cluster(remote, plan.cluster, state);
   if (!cluster && cluster.error().code != base::Code::unavailable) return base::fail(cluster.error());

@@ -30,8 +30,7 @@ class Dependencies {
   std::vector<Dependency> list() const {
     std::vector<Dependency> all;
     if (!o_.ensemble.servers.empty())
-      all.push_back({"the ZooKeeper ensemble", "", "run each ZooKeeper server on a different host",
-                     hosts::ensemble_quorum(o_.ensemble)});
+      all.push_back({"the ZooKeeper ensemble", "", "run each ZooKeeper server on a different host", ensemble_quorum()});
     for (const auto& t : o_.tables)
       if (!t.entry.config || !t.entry.config->dropped) add_table(t, all);
     return all;
@@ -62,6 +61,23 @@ class Dependencies {
   }
 
  private:
+  std::string link_problem(const std::string& process) const {
+    for (const auto& link : o_.blocked_links)
+      if (link.to_process == process && !stopping_.contains(link.from_host)) return link.text;
+    return "";
+  }
+
+  route::HostQuorum ensemble_quorum() const {
+    auto quorum = hosts::ensemble_quorum(o_.ensemble);
+    auto member = quorum.members.begin();
+    for (const auto& server : o_.ensemble.servers) {
+      if (server.mode == "observer") continue;
+      if (member->problem.empty()) member->problem = link_problem(server.name());
+      ++member;
+    }
+    return quorum;
+  }
+
   void add_table(const TableSummary& t, std::vector<Dependency>& all) const {
     const auto& name = t.entry.name;
     if (t.entry.config)
@@ -147,7 +163,7 @@ class Dependencies {
     if (auto problem = server_problem(id); !problem.empty()) return problem;
     const auto current = [&](const auto& t) { return t.name == table && t.current && !t.regressed; };
     const bool stored = o_.mdservers.contains(id) && std::ranges::any_of(o_.mdservers.at(id)->tables, current);
-    return stored ? "" : id.name + " is catching up";
+    return stored ? link_problem(id.name) : id.name + " is catching up";
   }
 
   std::string server_problem(const model::ServerId& id) const {
@@ -207,7 +223,31 @@ void report_shortfalls(Overview& o, const std::vector<Dependency>& all) {
   }
 }
 
+void find_rack_tolerance(Overview& o, const std::vector<Dependency>& all) {
+  std::map<std::string, std::set<std::string>> racks;
+  std::set<std::string> host_names;
+  for (const auto& [id, node] : o.nodes) {
+    const auto rack = o.server_hosts.rack_of(id), host = o.server_hosts.of(id);
+    if (rack.empty() || (node.info && node.info->dead)) continue;
+    racks[rack].merge(o.server_hosts.names_of(host));
+    host_names.insert(host);
+  }
+  if (racks.size() < 2 || host_names.size() < 2) return;
+  for (const auto& rack : racks) {
+    const auto lost =
+        std::ranges::find_if(all, [&](const Dependency& d) { return !route::survives_loss(d.quorum, rack.second); });
+    o.tolerance.racks[rack.first] = lost == all.end() ? "" : lost->name + " (" + weakness(lost->quorum) + ")";
+  }
+}
+
 }  // namespace
+
+std::string rack_tolerance_text(const Tolerance& tolerance) {
+  for (const auto& [rack, obstacle] : tolerance.racks)
+    if (!obstacle.empty())
+      return base::printable("does not tolerate the loss of rack " + rack + ", which would stop " + obstacle);
+  return "tolerates the loss of any one rack";
+}
 
 void find_tolerance(Overview& o) {
   const Dependencies dependencies(o, {});
@@ -222,6 +262,7 @@ void find_tolerance(Overview& o) {
     o.tolerance.tolerated = tolerated;
     o.tolerance.limit = base::printable(dependency.name + ": " + weakness(dependency.quorum));
   }
+  find_rack_tolerance(o, all);
   // No quorum is short, but too few servers are left: the others are marked dead, which is not a problem in itself.
   if (o.problems.empty() && o.tolerance.tolerated < o.tolerance.designed)
     o.problems.push_back({"host-tolerance", "", "", "the cluster " + tolerance_text(o.tolerance),

@@ -9,6 +9,7 @@ namespace cantle::zkctl {
 void find_tolerance(Overview& o);
 // "tolerates 0 host failures (designed for 1); limited by ..."
 std::string tolerance_text(const Tolerance& tolerance);
+std::string rack_tolerance_text(const Tolerance& tolerance);
 // What would lose its caught-up majority without the host that has these names; empty if nothing would.
 std::string stop_obstacle(const Overview& o, const std::set<std::string>& names);
 

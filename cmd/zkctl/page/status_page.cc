@@ -134,7 +134,9 @@ Html hosts_section(const Overview& o) {
     const auto tone = state == "up" ? Tone::good : state == "down" ? Tone::bad : Tone::warn;
     grid.row({tag("b", name), badge(tone, state), absl::StrJoin(host.processes, ", ")});
   }
-  return section("Hosts", tag("p", "The cluster " + tolerance_text(o.tolerance) + ".") + grid.finish(all.size()));
+  const auto racks = o.tolerance.racks.empty() ? "" : " It " + rack_tolerance_text(o.tolerance) + ".";
+  return section("Hosts",
+                 tag("p", "The cluster " + tolerance_text(o.tolerance) + "." + racks) + grid.finish(all.size()));
 }
 
 Html conditions_section(const Overview& o) {

@@ -1,3 +1,4 @@
+#include <array>
 #include <deque>
 
 #include "cmd/zkctl/security/commands.h"
@@ -13,6 +14,8 @@ namespace zk = coord::zk;
 
 constexpr size_t kZnodesInFlight = 256;
 constexpr int kAclPassesMax = 5;
+// ZooKeeper creates these with an open ACL.
+constexpr std::array kEnsembleZnodes{"/", "/zookeeper", "/zookeeper/quota"};
 
 struct ZnodeAcl {
   std::string path;
@@ -69,6 +72,19 @@ class AclTree {
     return fail(Code::conflict, "znodes keep appearing with another ACL; see zkctl acl check");
   }
 
+  base::Status apply_to_ensemble(const zk::Acl& acl) {
+    for (const char* path : kEnsembleZnodes) set(path, acl);
+    return wait();
+  }
+
+  base::Result<std::deque<ZnodeAcl>> read_ensemble() {
+    std::deque<ZnodeAcl> znodes;
+    for (const char* path : kEnsembleZnodes)
+      session_->get_acl(path, expect<zk::Acl>([&znodes, path](const zk::Acl& acl) { znodes.push_back({path, acl}); }));
+    TRY(wait());
+    return znodes;
+  }
+
  private:
   base::Result<size_t> copy_root_acl() {
     TRY_ASSIGN(const auto znodes, read());
@@ -121,8 +137,9 @@ base::Status check_owners_authenticated(AclTree& tree) {
   return base::ok();
 }
 
-base::Result<int> apply_acl(Tool& tool, AclTree& tree, std::string_view event, const zk::Acl& acl) {
+base::Result<int> apply_acl(Tool& tool, AclTree& tree, std::string_view event, const zk::Acl& acl, bool ensemble) {
   TRY(daemon::audit_tool_action(tool.flags(), event, tool.at().root()));
+  if (ensemble) TRY(tree.apply_to_ensemble(acl));
   TRY_ASSIGN(const auto changed, tree.apply(acl));
   daemon::print_object(tool.format(), {{"root", tool.at().root()}, {"changed", changed}});
   return daemon::kExitDone;
@@ -135,20 +152,23 @@ base::Result<int> acl_secure(Tool& tool, const SecurityFlags& flags) {
   TRY(tree.connect());
   if (tool.flags().coord_auth_file.empty()) return fail(Code::usage, "--coord-auth-file is required");
   if (!flags.force) TRY(check_owners_authenticated(tree));
-  return apply_acl(tool, tree, "acl-secure", zk::creator_acl());
+  return apply_acl(tool, tree, "acl-secure", zk::creator_acl(), flags.ensemble);
 }
 
-base::Result<int> acl_open(Tool& tool, const SecurityFlags&) {
+base::Result<int> acl_open(Tool& tool, const SecurityFlags& flags) {
   AclTree tree(tool);
   TRY(tree.connect());
-  return apply_acl(tool, tree, "acl-open", zk::open_acl());
+  return apply_acl(tool, tree, "acl-open", zk::open_acl(), flags.ensemble);
 }
 
-base::Result<int> acl_check(Tool& tool, const SecurityFlags&) {
+base::Result<int> acl_check(Tool& tool, const SecurityFlags& flags) {
   AclTree tree(tool);
   TRY(tree.connect());
   TRY_ASSIGN(const auto znodes, tree.read());
   daemon::Printer out(tool.format(), {"path", "problem"});
+  TRY_ASSIGN(const auto outside, flags.ensemble ? tree.read_ensemble() : std::deque<ZnodeAcl>());
+  for (const auto& znode : outside)
+    if (zk::is_world_writable(znode.acl)) out.row({znode.path, "anyone can change it"});
   for (const auto& znode : znodes) {
     if (zk::is_world_writable(znode.acl))
       out.row({znode.path, "anyone can change it"});

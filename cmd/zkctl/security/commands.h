@@ -12,6 +12,7 @@ struct SecurityFlags {
   bool is_operator = false, is_server = false;
   bool force = false;
   std::string timeout = "5s";
+  bool ensemble = false;
 };
 
 base::Result<int> token_create(Tool& tool, const SecurityFlags& flags);

@@ -1,6 +1,7 @@
 // zkctl cert and zkctl setup. They only write local files.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -26,8 +27,13 @@ struct SetupFlags {
   bool mirror = false;
   bool zookeeper = false, http = false, resp = false;
   std::vector<std::string> names{};
-  std::string backup{}, replace{}, remove{};  // hosts
-  std::string app{}, reads{}, writes{};       // an application and its comma-separated tables
+  std::string backup{}, replace{}, remove{};          // hosts
+  std::string app{}, reads{}, writes{};               // an application and its comma-separated tables
+  std::string revoke{}, rotate{}, finish_rotation{};  // principals
+  size_t servers = 0, gateways = 0;                   // on each host; 0: as before
+  std::optional<size_t> memory_mib{};
+  std::string disks{}, replace_disk{};
+  bool undo = false;
 };
 base::Result<int> write_setup(Tool& tool, const SetupFlags& flags);
 

@@ -4,7 +4,6 @@
 #include <openssl/sha.h>
 
 #include "lib/daemon/json.h"
-#include "lib/io/address.h"
 
 namespace cantle::zkctl::setup {
 namespace {
@@ -40,22 +39,14 @@ Type=exec
 StateDirectory=cantle-zookeeper/{id}
 StateDirectoryMode=0750
 WorkingDirectory=%S/cantle-zookeeper/{id}
-# In an election, a server tells its peers the address of its own name, which /etc/hosts may map to 127.0.1.1. They
-# ignore the wildcard, so this unit has a copy of that file with the wildcard instead. Reloading updates the copy.
+# zoo.sh needs its own copy of /etc/hosts. Reloading updates the copy.
 # It is in a private /etc made of links, because a mount on the file would vanish when an editor replaces it.
 RuntimeDirectory=cantle-zookeeper
 BindReadOnlyPaths=/etc:%t/cantle-zookeeper/system -%t/cantle-zookeeper/etc:/etc
 ExecStartPre=sh -ec 'cd %t/cantle-zookeeper; mkdir etc; find %t/cantle-zookeeper/system -mindepth 1 -maxdepth 1 \
   -name hosts -o -type l -exec cp -P -t etc {} + -o -exec ln -s -t etc {} +'
-ExecStartPre={copy_hosts}
-ExecReload={copy_hosts}
-ExecStartPre=sh -ec 'echo {id} >myid; \
-  { cat "{config}/zoo.cfg"; echo; echo dataDir=%S/cantle-zookeeper/{id}; \
-    grep -s -e ^dynamicConfigFile= -e "^server[.]" zoo.cfg || cat "{config}/zoo.members"; } >zoo.new; \
-  sync zoo.new; mv zoo.new zoo.cfg'
-ExecStart=java -XX:+ExitOnOutOfMemoryError -Dorg.slf4j.simpleLogger.defaultLogLevel=warn \
-  -cp /usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar \
-  org.apache.zookeeper.server.quorum.QuorumPeerMain %S/cantle-zookeeper/{id}/zoo.cfg
+ExecStart=bash "{config}/zoo.sh" start "{config}" {id} {address}
+ExecReload=bash "{config}/zoo.sh" reload "{config}" {id} {address}
 SuccessExitStatus=143
 Restart=always
 RestartSec=3s
@@ -73,26 +64,23 @@ PrivateDevices=yes
 WantedBy=multi-user.target
 )";
 
-constexpr const char* kCopyHosts = R"(sh -ec 'cd %t/cantle-zookeeper; \
-  { echo 0.0.0.0 {address}; echo 127.0.0.1 localhost; sed -E "/^[[:space:]]*(127[.]|::1)/d" system/hosts; } >hosts; \
-  mv hosts etc/hosts')";
-
 }  // namespace
 
-std::string ensemble_config(const Host& host, const std::string& credentials) {
-  std::string text = kEnsembleConfig, digest(SHA_DIGEST_LENGTH, '\0');
-  if (!io::is_numeric_host(host.address))
-    text += "# The host's own name may resolve to a loopback address.\nquorumListenOnAllIPs=true\n";
+std::string ensemble_config(const std::string& credentials) {
+  return kEnsembleConfig + ensemble_admin_line(credentials);
+}
+
+std::string ensemble_admin_line(const std::string& credentials) {
+  std::string digest(SHA_DIGEST_LENGTH, '\0');
   SHA1(reinterpret_cast<const unsigned char*>(credentials.data()), credentials.size(),
        reinterpret_cast<unsigned char*>(digest.data()));
-  return text + "DigestAuthenticationProvider.superDigest=" + credentials.substr(0, credentials.find(':')) + ":" +
+  return "DigestAuthenticationProvider.superDigest=" + credentials.substr(0, credentials.find(':')) + ":" +
          daemon::to_base64(digest) + "\n";
 }
 
 std::string ensemble_member(const Host& host) {
   return "server." + std::to_string(host.number) + "=" + host.endpoint(kPortZooKeeperQuorum) + ":" +
-         std::to_string(kPortZooKeeperElection) + ";" +
-         (io::is_numeric_host(host.address) ? host.endpoint(kPortZooKeeper) : std::to_string(kPortZooKeeper));
+         std::to_string(kPortZooKeeperElection) + ";" + host.endpoint(kPortZooKeeper);
 }
 
 std::string ensemble_members(const Plan& plan) {
@@ -103,11 +91,10 @@ std::string ensemble_members(const Plan& plan) {
 }
 
 std::string ensemble_unit(const Plan& plan, const Host& host) {
-  return absl::StrReplaceAll(absl::StrReplaceAll(kEnsembleUnit, {{"{copy_hosts}", kCopyHosts}}),
-                             {{"{address}", host.address},
-                              {"{id}", std::to_string(host.number)},
-                              {"{config}", plan.config_dir},
-                              {"{user}", plan.user}});
+  return absl::StrReplaceAll(kEnsembleUnit, {{"{address}", host.address},
+                                             {"{id}", std::to_string(host.number)},
+                                             {"{config}", plan.config_dir},
+                                             {"{user}", plan.user}});
 }
 
 }  // namespace cantle::zkctl::setup

@@ -12,9 +12,11 @@
 namespace cantle::zkctl::setup {
 
 constexpr uint16_t kPortZooKeeper = 2181, kPortZooKeeperQuorum = 2888, kPortZooKeeperElection = 3888;
+constexpr const char* kPeerSecretsFile = "zk-peers.auth";
 
 // `credentials` is the user:password that may change the members.
-std::string ensemble_config(const Host& host, const std::string& credentials);
+std::string ensemble_config(const std::string& credentials);
+std::string ensemble_admin_line(const std::string& credentials);
 std::string ensemble_member(const Host& host);  // server.N=...
 std::string ensemble_members(const Plan& plan);
 std::string ensemble_unit(const Plan& plan, const Host& host);

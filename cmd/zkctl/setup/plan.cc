@@ -1,7 +1,9 @@
 #include "cmd/zkctl/setup/plan.h"
 
 #include <algorithm>
+#include <array>
 #include <cctype>
+#include <set>
 #include <utility>
 
 #include "cmd/zkctl/setup/certificates.h"
@@ -21,6 +23,9 @@ constexpr size_t kMetadataHosts = 3;
 constexpr const char* kScaleOutSetting = "zkctl.scale-out = true\n";
 constexpr const char* kScaleOutServer = "memory-mib = \"auto\"\n";
 constexpr const char* kScaleOutGateway = "pipeline-order = \"slot\"\nfull-sweep-interval = \"7d\"\n";
+constexpr std::array kPlanCounts{std::pair{"rotation-stages", &Plan::rotation_stages},
+                                 std::pair{"revoked-hosts", &Plan::revoked_hosts},
+                                 std::pair{"earlier-clusters", &Plan::earlier_clusters}};
 
 tl::unexpected<base::Error> bad_plan(std::string why) { return base::fail(base::Code::usage, std::move(why)); }
 
@@ -34,7 +39,7 @@ std::string setting(const char* name, const std::string& value) { return name + 
 
 // A name may resolve to a loopback address on its own host.
 std::string listen_address(const Host& host, uint16_t port) {
-  return io::is_numeric_host(host.address) ? host.endpoint(port) : ":" + std::to_string(port);
+  return io::is_numeric_host(host.address) ? host.endpoint(port) : "[::]:" + std::to_string(port);
 }
 
 std::string listen_section(const char* program, const Host& host, uint16_t port) {
@@ -79,8 +84,8 @@ base::Result<Host> parse_host(const std::string& argument) {
 }
 
 Host numbered(Host host, size_t index) {
+  host.metadata |= host.number == 0 && index < kMetadataHosts;
   host.number = index + 1;
-  host.metadata |= index < kMetadataHosts;
   return host;
 }
 
@@ -96,6 +101,12 @@ std::string Host::name() const {
   auto name = "ip6-" + address;
   std::ranges::replace(name, ':', '-');
   return name;
+}
+
+// No host name has an underscore, and no application's name starts with a digit.
+std::string Host::identity() const {
+  constexpr size_t kNameMax = 63;
+  return reuses_address ? (std::to_string(number) + "_" + name()).substr(0, kNameMax) : name();
 }
 
 std::string Host::endpoint(uint16_t port) const {
@@ -116,7 +127,10 @@ base::Status Plan::add_host(const std::string& argument) {
   const auto* known = find_current(hosts, host.address);
   if (known != nullptr && !host.rack.empty() && host.rack != known->rack)
     return bad_plan("host " + host.address + " was set up with another rack; change it in the host's cantle.conf");
-  if (known == nullptr) hosts.push_back(numbered(std::move(host), hosts.size()));
+  if (known != nullptr) return base::ok();
+  host.reuses_address = std::ranges::count(hosts, host.address, &Host::address) > 0;
+  if (!hosts.empty()) host.layout = hosts.back().layout.for_new_host();
+  hosts.push_back(numbered(std::move(host), hosts.size()));
   return base::ok();
 }
 
@@ -137,9 +151,16 @@ base::Status Plan::replace_host(const std::string& address, const std::string& a
   TRY(add_host(argument));
   auto* successor = find_current(hosts, named.address);
   if (is_new && named.rack.empty()) successor->rack = old.rack;
+  if (is_new) successor->layout = old.layout.for_new_host();
   successor->metadata |= old.metadata;
   if (backup == old.address) backup = named.address;
   return base::ok();
+}
+
+base::Result<Host*> Plan::find_host(const std::string& argument) {
+  TRY_ASSIGN(const auto named, parse_host(argument));
+  if (auto* host = find_current(hosts, named.address)) return host;
+  return base::fail(base::Code::not_found, "the site has no host " + named.address + "; check the name");
 }
 
 base::Status Plan::set_backup(const std::string& address) {
@@ -149,13 +170,18 @@ base::Status Plan::set_backup(const std::string& address) {
 }
 
 void Plan::assign_servers() {
-  size_t count = std::ranges::count(current_hosts(), true, &Host::metadata);
+  std::multiset<std::string> racks;
+  for (const auto& host : current_hosts())
+    if (host.metadata) racks.insert(host.rack);
+  for (size_t sharing = 0; sharing < kMetadataHosts; ++sharing)
+    for (auto& host : hosts) {
+      if (host.removed || host.metadata || racks.size() >= kMetadataHosts || racks.count(host.rack) > sharing) continue;
+      host.metadata = true;
+      racks.insert(host.rack);
+    }
   std::string servers;
-  for (auto& host : hosts) {
-    if (host.removed) continue;
-    if (!host.metadata && count++ < kMetadataHosts) host.metadata = true;
+  for (const auto& host : current_hosts())
     if (host.metadata) servers += (servers.empty() ? "" : ",") + host.endpoint(kPortZooKeeper);
-  }
   if (own_ensemble) coord = "zk://" + servers;
 }
 
@@ -163,6 +189,7 @@ base::Status Plan::validate() const {
   if (current_hosts().empty()) return bad_plan("a cluster needs at least one host");
   if (!backup.empty() && std::ranges::count(current_hosts(), backup, &Host::address) == 0)
     return bad_plan("the backup host " + backup + " would not be in the cluster; name another with --backup");
+  for (const auto& host : hosts) TRY(host.layout.validate());
   for (const auto& name : names) TRY(validate_host(name));
   for (const auto* value : {&coord, &config_dir, &user}) TRY(check_quotable(*value));
   if (const auto valid = cantle::coord::validate_cluster_name(cluster); !valid) return bad_plan(valid.error().text);
@@ -178,16 +205,28 @@ base::Status Plan::validate() const {
   return bad_plan("--coord must be zk://HOST:PORT,... or, for a single host, file:///DIRECTORY");
 }
 
+size_t Plan::permanent_changes() const {
+  size_t count = rotation_stages + earlier_clusters + size_t{own_ensemble};
+  for (const auto& host : hosts)
+    count += size_t{host.removed} + 2 * host.layout.servers.size() - host.layout.current().size();
+  return count;
+}
+
 std::vector<std::string> Plan::unit_names(const Host& host) const {
   const auto n = std::to_string(host.number);
   std::vector<std::string> list;
   if (host.metadata && own_ensemble) list.emplace_back("cantle-zookeeper");
   if (host.metadata) list.push_back("mdserver@m" + n);
-  list.insert(list.end(), {"partd@p" + n, "replpush@p" + n});
+  for (const auto& server : host.layout.current())
+    list.insert(list.end(), {"partd@" + server.id(host.number), "replpush@" + server.id(host.number)});
   if (host.metadata) list.insert(list.end(), {"routegen-watch", "splitter-auto"});
-  if (http) list.emplace_back("httpgate");
-  if (resp) list.emplace_back("respgate");
-  if (host.address == backup) list.insert(list.end(), {"partc-backup@daily.timer", "partc-archive@log"});
+  for (size_t gateway = 1; gateway <= host.layout.gateways; ++gateway) {
+    const auto instance = gateway == 1 ? "" : "@" + std::to_string(gateway);
+    if (http) list.push_back("httpgate" + instance);
+    if (resp) list.push_back("respgate" + instance);
+  }
+  if (host.address == backup)
+    list.insert(list.end(), {"partc-backup@daily" + job_suffix() + ".timer", "partc-archive@log" + job_suffix()});
   return list;
 }
 
@@ -201,20 +240,20 @@ std::string Plan::host_config(size_t index, std::string existing) const {
   const auto host = numbered(hosts[index], index);
   auto text = std::move(existing);
   const std::string heading = "# systemd units: ";
+  const auto mdserver = server_section("mdserver", host, daemon::kPortMdserver) + (scale_out ? "map-copies = 3\n" : "");
   if (text.empty())
-    text = with_coord("# Settings for " + host.address + "; see cantle.conf(5).\n" + heading + "\n" +
-                          setting("coord", coord) + setting("cluster", cluster) +
-                          setting("roles-file", config_dir + "/roles.conf") +
-                          setting("tls-ca", config_dir + "/ca.pem") + setting("tls-cert", config_dir + "/host.pem") +
-                          setting("tls-key", config_dir + "/host.key") + (scale_out ? kScaleOutSetting : "") +
-                          (host.metadata ? server_section("mdserver", host, daemon::kPortMdserver) : "") +
-                          server_section("partd", host, daemon::kPortPartd) + (scale_out ? kScaleOutServer : ""),
-                      config_dir);
+    text =
+        with_coord("# Settings for " + host.address + "; see cantle.conf(5).\n" + heading + "\n" +
+                       setting("coord", coord) + setting("cluster", cluster) +
+                       setting("roles-file", config_dir + "/roles.conf") + setting("tls-ca", config_dir + "/ca.pem") +
+                       setting("tls-cert", config_dir + "/host.pem") + setting("tls-key", config_dir + "/host.key") +
+                       (scale_out ? kScaleOutSetting : "") + (host.metadata ? mdserver : "") +
+                       server_section("partd", host, daemon::kPortPartd) + (scale_out ? kScaleOutServer : ""),
+                   config_dir);
   if (const auto at = text.find(heading); at != std::string::npos)
     replace_line(text, at, heading + units(index) + "\n");
   const auto lacks = [&](const char* program) { return line_of(text, {program}, "listen") == 0; };
-  if (host.metadata && host.number > kMetadataHosts && lacks("mdserver"))
-    text += server_section("mdserver", host, daemon::kPortMdserver);
+  if (host.metadata && lacks("mdserver") && line_of(text, {"mdserver"}, "advertise") == 0) text += mdserver;
   if (http && lacks("httpgate")) text += listen_section("httpgate", host, kPortHttp);
   if (resp && lacks("respgate"))
     text +=
@@ -264,7 +303,7 @@ std::string Plan::role(const std::string& principal, const char* name, const std
   return "\n[" + principal + "]\n" + setting(name, value);
 }
 
-std::string Plan::host_role(const Host& host) { return role("servers", "certificate", host.name()); }
+std::string Plan::host_role(const Host& host) { return role("servers", "certificate", host.identity()); }
 
 // The backup and archive units run with their host's identity, which can already read every record.
 std::string Plan::backup_role() { return role("servers", "reader", "*"); }
@@ -284,7 +323,10 @@ std::string Plan::text() const {
     const auto key = "host" + std::to_string(host.number);
     lines.add(key, host.address + (host.rack.empty() ? "" : "=") + host.rack);
     if (host.metadata && host.number > kMetadataHosts) lines.word(key + "-metadata");
+    if (!host.metadata && host.number <= kMetadataHosts) lines.word(key + "-no-metadata");
     if (host.removed) lines.word(key + "-removed");
+    if (host.reuses_address) lines.word(key + "-reuses-address");
+    host.layout.write(lines, key);
   }
   if (own_ensemble) lines.word("zookeeper");
   if (http) lines.word("http");
@@ -292,6 +334,8 @@ std::string Plan::text() const {
   if (scale_out) lines.word("scale-out");
   for (size_t i = 0; i < names.size(); ++i) lines.add("name" + std::to_string(i + 1), names[i]);
   if (!backup.empty()) lines.add("backup", backup);
+  for (const auto& [key, member] : kPlanCounts)
+    if (this->*member != 0) lines.add(key, this->*member);
   return lines.text();
 }
 
@@ -307,6 +351,9 @@ base::Result<Plan> Plan::parse(std::string_view text) {
     TRY(plan.add_host(*host));
     plan.hosts.back().metadata |= lines.has_word(key + "-metadata");
     plan.hosts.back().removed = lines.has_word(key + "-removed");
+    plan.hosts.back().metadata &= !lines.has_word(key + "-no-metadata");
+    plan.hosts.back().reuses_address = lines.has_word(key + "-reuses-address");
+    TRY_ASSIGN(plan.hosts.back().layout, HostLayout::read(lines, key));
   }
   plan.own_ensemble = lines.has_word("zookeeper");
   plan.http = lines.has_word("http");
@@ -314,6 +361,9 @@ base::Result<Plan> Plan::parse(std::string_view text) {
   plan.scale_out = lines.has_word("scale-out");
   for (size_t n = 1; const auto* name = lines.find("name" + std::to_string(n)); ++n) plan.names.push_back(*name);
   plan.backup = lines.get("backup");
+  for (const auto& [key, member] : kPlanCounts) {
+    TRY_ASSIGN(plan.*member, lines.number_or(key, 0));
+  }
   if (std::ranges::count(text, '\n') != std::ranges::count(plan.text(), '\n'))
     return bad_plan("a line was added or removed; undo that, because the hosts' numbers are their server IDs");
   return plan;

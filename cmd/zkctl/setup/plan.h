@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cmd/zkctl/setup/host_layout.h"
 #include "lib/base/result.h"
 
 namespace cantle::zkctl::setup {
@@ -20,9 +21,11 @@ struct Host {
   size_t number = 0;      // in the IDs of its servers
   bool metadata = false;  // it runs a metadata server, and ZooKeeper if the plan has its own ensemble
   bool removed = false;
+  HostLayout layout{};
+  bool reuses_address = false;  // of a removed host, whose certificate must not get the role back
 
-  // Of its certificate and its directory.
-  std::string name() const;
+  std::string name() const;      // of its files
+  std::string identity() const;  // the common name of its certificate
   std::string endpoint(uint16_t port) const;
 };
 
@@ -35,6 +38,9 @@ struct Plan {
   std::vector<std::string> names{};  // further names in every host's certificate
   std::string backup{};              // the address of the host that runs the backup jobs
   bool scale_out = false;            // set for every new site
+  size_t rotation_stages = 0;        // that were written so far; see rotation.h
+  size_t revoked_hosts = 0;          // how many hosts had been removed when the last rotation began
+  size_t earlier_clusters = 0;       // whose backups are on the backup host
 
   bool uses_zookeeper() const { return coord.starts_with("zk://"); }
   std::vector<Host> current_hosts() const;
@@ -43,10 +49,14 @@ struct Plan {
   // These two succeed without a change if they are repeated, unless a host replaces itself.
   base::Status remove_host(const std::string& address);
   base::Status replace_host(const std::string& address, const std::string& argument);
+  base::Result<Host*> find_host(const std::string& argument);
   base::Status set_backup(const std::string& address);
-  // Call after changing the hosts. Fills the vacant places for metadata and ZooKeeper servers.
+  // Call after changing the hosts. Fills the vacant places for metadata and ZooKeeper servers, across racks.
   void assign_servers();
   base::Status validate() const;
+  // Grows with each change that cannot be undone once it is deployed.
+  size_t permanent_changes() const;
+  std::string job_suffix() const { return earlier_clusters == 0 ? "" : std::to_string(earlier_clusters + 1); }
 
   std::vector<std::string> unit_names(const Host& host) const;
   std::string units(size_t index) const;

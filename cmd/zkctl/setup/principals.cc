@@ -1,18 +1,24 @@
 #include "cmd/zkctl/setup/principals.h"
 
+#include <absl/strings/str_split.h>
+
 #include <algorithm>
-#include <filesystem>
+#include <cstdio>
 #include <set>
 
+#include "cmd/zkctl/setup/host_files.h"
 #include "lib/base/bytes.h"
 #include "lib/base/printable.h"
 #include "lib/daemon/config_syntax.h"
+#include "lib/daemon/text_input.h"
 #include "lib/model/access/policy.h"
 
 namespace cantle::zkctl::setup {
 namespace {
 
 constexpr const char* kRolesFile = "roles.conf";
+constexpr const char* kMirrorRevoked =
+    "# A certificate of site-mirror was revoked, so only a token identifies a mirror.\n";
 
 void append_once(std::string& text, const std::string& role) {
   if (text.find(role) == std::string::npos) text += role;
@@ -27,20 +33,59 @@ base::Status revoke_host(const Site& site, std::string& roles, const Host& host)
   }
   TRY_ASSIGN(const auto settings, daemon::parse_config(roles));
   for (const auto& line : settings)
-    if (line.name == "certificate" && std::ranges::count(line.values, host.name()) > 0)
+    if (line.name == "certificate" && std::ranges::count(line.values, host.identity()) > 0)
       return base::fail(base::Code::conflict, site.path(kRolesFile) + " was edited and still lists the certificate " +
-                                                  host.name() + "; delete it there and repeat this command");
+                                                  host.identity() + "; delete it there and repeat this command");
   return base::ok();
 }
 
+std::string token_file(const std::string& principal) {
+  return principal == kAdminName    ? "admin.token"
+         : principal == kMirrorName ? "mirror/token"
+                                    : "apps/" + principal + "/token";
+}
+
+base::Result<std::string> token_hash_of(const Site& site, const std::string& principal) {
+  if (!model::validate_table_name(principal) || !site.has(token_file(principal)))
+    return base::fail(base::Code::not_found, "the site has no token for " + base::excerpt(principal) +
+                                                 "; check the name, or create one with --app");
+  daemon::GlobalFlags flags;
+  flags.token_file = site.path(token_file(principal));
+  return daemon::read_token(flags).map(model::access::hash_token);
+}
+
+// Removes a principal's settings with this name, or all if it is empty, and the headers that are left without any.
+base::Result<std::string> without_settings(const std::string& roles, const std::string& principal,
+                                           const std::string& name) {
+  TRY_ASSIGN(const auto settings, daemon::parse_config(roles));
+  std::set<uint64_t> removed, starts;
+  for (const auto& setting : settings) {
+    starts.insert(setting.line);
+    if (setting.sections == std::vector{principal} && (name.empty() || setting.name == name))
+      removed.insert(setting.line);
+  }
+  if (removed.empty()) return roles;
+  std::string text, header;
+  uint64_t number = 0;
+  bool removing = false;  // a list can continue on further lines
+  for (const auto part : absl::StrSplit(roles, '\n')) {
+    const auto line = std::string(part) + "\n";
+    const auto words = daemon::trim_blanks({part.data(), part.size()});
+    if (starts.contains(++number) || words.starts_with('[')) removing = removed.contains(number);
+    if (words.starts_with('['))
+      header = "\n" + line;
+    else if (!words.empty() && (!removing || words.starts_with('#')))
+      text += std::exchange(header, "") + line;
+  }
+  return text;
+}
+
 // The role comes first, so that a run that fails in between leaves no token without a role.
-base::Status create_token(const Site& site, base::Random& random, const std::string& principal,
-                          const std::string& file) {
-  if (site.has(file)) return base::ok();
+base::Status create_token(const Site& site, base::Random& random, const std::string& principal) {
   const auto token = "cantle_" + random_secret(random);
   TRY_ASSIGN(const auto roles, site.read(kRolesFile));
   TRY(site.write(kRolesFile, roles + Plan::role(principal, "token-sha256", model::access::hash_token(token))));
-  return site.write(file, token + "\n");
+  return site.write(token_file(principal), token + "\n");
 }
 
 base::Status issue_client(const Site& site, const std::string& name) {
@@ -77,20 +122,21 @@ base::Status update_host_roles(const Site& site, const Plan& before, const Plan&
 }
 
 base::Status add_admin_token(const Site& site, base::Random& random) {
-  return create_token(site, random, kAdminName, "admin.token");
+  return site.has(token_file(kAdminName)) ? base::ok() : create_token(site, random, kAdminName);
 }
 
 base::Status add_mirror(const Site& site, base::Random& random) {
   TRY(issue_client(site, kMirrorName));
   TRY(site.make_directory("mirror"));
   TRY(site.write_if_missing("mirror/token", "cantle_" + random_secret(random) + "\n"));
-  daemon::GlobalFlags mirror;
-  mirror.token_file = site.path("mirror/token");
-  TRY_ASSIGN(const auto token, daemon::read_token(mirror));
-  const auto hash = model::access::hash_token(token);
+  TRY_ASSIGN(const auto hash, token_hash_of(site, kMirrorName));
   TRY_ASSIGN(const auto roles, site.read(kRolesFile));
   if (roles.find(hash) != std::string::npos) return base::ok();
-  return site.write(kRolesFile, roles + Plan::mirror_role(hash));
+  auto role = Plan::mirror_role(hash);
+  if (roles.find(kMirrorRevoked) != std::string::npos) {
+    TRY_ASSIGN(role, without_settings(role, kMirrorName, "certificate"));
+  }
+  return site.write(kRolesFile, roles + role);
 }
 
 base::Status validate_application(const Site& site, const Plan& plan, const SetupFlags& flags) {
@@ -117,17 +163,46 @@ base::Status add_application(const Site& site, base::Random& random, const Setup
   TRY(site.write(kRolesFile, roles));
   TRY(site.make_directory("apps"));
   TRY(site.make_directory("apps/" + flags.app));
-  return create_token(site, random, flags.app, "apps/" + flags.app + "/token");
+  if (site.has(token_file(flags.app))) return base::ok();
+  if (without_settings(roles, flags.app, "token-sha256") != roles)
+    std::fprintf(stderr, "zkctl: warning: earlier tokens stay valid until zkctl setup --finish-rotation %s\n",
+                 flags.app.c_str());
+  return create_token(site, random, flags.app);
+}
+
+base::Status revoke_principal(const Site& site, const std::string& name) {
+  if (!model::validate_table_name(name) || name == kAdminName || name == "servers")
+    return base::fail(base::Code::usage, "--revoke needs the name of an application, not " + base::excerpt(name));
+  TRY_ASSIGN(const auto roles, site.read(kRolesFile));
+  TRY_ASSIGN(const auto rest, without_settings(roles, name, ""));
+  if (rest == roles)
+    return base::fail(base::Code::not_found, site.path(kRolesFile) + " has no principal " + name + "; check the name");
+  TRY(site.remove(name == kMirrorName ? "mirror" : "apps/" + name));
+  if (const auto issued = site.certificates().inspect(name); issued && issued->hosts.empty() && !issued->is_ca)
+    TRY(remove_certificate(site, name));
+  // Its certificate has a role, and would regain it with the name.
+  if (name == kMirrorName) return site.write(kRolesFile, rest + kMirrorRevoked);
+  return site.write(kRolesFile, rest);
+}
+
+base::Status rotate_token(const Site& site, base::Random& random, const std::string& name) {
+  TRY(token_hash_of(site, name));
+  return create_token(site, random, name);
+}
+
+base::Status finish_rotation(const Site& site, const std::string& name) {
+  TRY_ASSIGN(const auto hash, token_hash_of(site, name));
+  TRY_ASSIGN(const auto roles, site.read(kRolesFile));
+  TRY_ASSIGN(const auto rest, without_settings(roles, name, "token-sha256"));
+  return site.write(kRolesFile, rest + Plan::role(name, "token-sha256", hash));
 }
 
 base::Status copy_client_certificates(const Site& site) {
   if (site.has("mirror/token")) TRY(copy_client(site, kMirrorName, "mirror", "mirror"));
-  if (!site.has("apps")) return base::ok();
-  std::error_code error;
-  for (std::filesystem::directory_iterator it(site.path("apps"), error), end; !error && it != end; it.increment(error))
-    if (const std::string name = it->path().filename(); site.has("apps/" + name + "/token"))
-      TRY(copy_client(site, name, "apps/" + name, "client"));
-  return error ? base::fail(base::errno_error("cannot list " + site.path("apps"), error.value())) : base::ok();
+  TRY_ASSIGN(const auto names, site.list("apps"));
+  for (const auto& name : names)
+    if (site.has(token_file(name))) TRY(copy_client(site, name, "apps/" + name, "client"));
+  return base::ok();
 }
 
 }  // namespace cantle::zkctl::setup

@@ -19,6 +19,11 @@ base::Status add_admin_token(const Site& site, base::Random& random);
 base::Status add_mirror(const Site& site, base::Random& random);
 base::Status validate_application(const Site& site, const Plan& plan, const SetupFlags& flags);
 base::Status add_application(const Site& site, base::Random& random, const SetupFlags& flags);
+// Deletes all roles and credentials of an application or the mirror.
+base::Status revoke_principal(const Site& site, const std::string& name);
+// Issues a new token. The earlier ones stay valid until finish_rotation().
+base::Status rotate_token(const Site& site, base::Random& random, const std::string& name);
+base::Status finish_rotation(const Site& site, const std::string& name);
 // Updates the certificates in the directories of the mirror and the applications.
 base::Status copy_client_certificates(const Site& site);
 

@@ -1,11 +1,12 @@
 // zkctl setup. Each step keeps what already exists, so the command can be repeated after a failure or with more hosts.
 #include <algorithm>
 #include <cstdio>
-#include <filesystem>
 #include <utility>
 
 #include "cmd/zkctl/setup/commands.h"
 #include "cmd/zkctl/setup/ensemble.h"
+#include "cmd/zkctl/setup/history.h"
+#include "cmd/zkctl/setup/host_files.h"
 #include "cmd/zkctl/setup/principals.h"
 #include "cmd/zkctl/setup/site.h"
 #include "lib/coord/zookeeper/zk_hosts.h"
@@ -51,7 +52,28 @@ base::Status apply_settings(Plan& plan, const daemon::GlobalFlags& global, const
   return base::ok();
 }
 
+// To the named hosts, or to all. Those after the first `old_hosts` are new.
+base::Status apply_layout(Plan& plan, const SetupFlags& flags, std::vector<std::string> names, size_t old_hosts) {
+  if (!flags.replace_disk.empty() && (names.size() != 1 || plan.hosts.size() != old_hosts))
+    return base::fail(base::Code::usage,
+                      "--replace-disk needs one of the site's hosts, as in zkctl setup site db2 --replace-disk /srv/b");
+  if (flags.gateways != 0 && !plan.http && !plan.resp)
+    return base::fail(base::Code::usage, "--gateways needs --http or --resp");
+  if (names.empty()) std::ranges::transform(plan.current_hosts(), std::back_inserter(names), &Host::address);
+  for (const auto& name : names) {
+    TRY_ASSIGN(auto* host, plan.find_host(name));
+    auto& layout = host->layout;
+    if (!flags.replace_disk.empty()) TRY(layout.replace_disk(flags.replace_disk));
+    if (flags.servers != 0 || !flags.disks.empty()) TRY(layout.spread(flags.servers, split_list(flags.disks)));
+    if (flags.gateways != 0) layout.gateways = flags.gateways;
+    layout.memory_mib = flags.memory_mib.value_or(layout.memory_mib);
+    if (host->number > old_hosts) layout = layout.for_new_host();
+  }
+  return base::ok();
+}
+
 base::Status apply_hosts(Plan& plan, const SetupFlags& flags) {
+  const size_t old_hosts = plan.hosts.size();
   std::vector<std::string> hosts;
   for (const auto& list : flags.hosts)
     for (auto& host : split_list(list)) hosts.push_back(std::move(host));
@@ -60,6 +82,8 @@ base::Status apply_hosts(Plan& plan, const SetupFlags& flags) {
                       "--replace needs exactly one new host, as in zkctl setup site db4 --replace db2");
   if (!flags.replace.empty()) TRY(plan.replace_host(flags.replace, hosts[0]));
   for (const auto& host : hosts) TRY(plan.add_host(host));
+  for (size_t i = old_hosts; i < plan.hosts.size() && flags.replace.empty(); ++i) plan.hosts[i].metadata = false;
+  TRY(apply_layout(plan, flags, hosts, old_hosts));
   if (!flags.remove.empty()) TRY(plan.remove_host(flags.remove));
   if (!flags.backup.empty()) TRY(plan.set_backup(flags.backup));
   plan.assign_servers();
@@ -83,6 +107,7 @@ base::Status create_secrets(const Site& site, base::Random& random, const Plan& 
   if (plan.uses_zookeeper() && !before.uses_zookeeper()) {
     TRY(site.write_if_missing("zk.auth", "cantle:" + random_secret(random) + "\n"));
     if (plan.own_ensemble) TRY(site.write_if_missing("zk-admin.auth", "admin:" + random_secret(random) + "\n"));
+    if (plan.own_ensemble) TRY(site.write_if_missing(kPeerSecretsFile, "1:" + random_secret(random) + "\n"));
   }
   if (!before.hosts.empty()) return base::ok();
   const auto certificates = site.certificates();
@@ -98,7 +123,8 @@ base::Status update_coord(const Site& site, const Plan& plan, const std::string&
 
 // A host that replaces itself keeps its settings, and gets a new key.
 base::Status delete_host_files(const Site& site, const Plan& plan, const Host& host) {
-  for (const char* suffix : {".key", ".pem"}) TRY(site.remove("certs/" + host.name() + suffix));
+  TRY(remove_certificate(site, host.name()));
+  TRY(site.remove(Site::host_directory(host) + "/cantle-zookeeper.service"));
   if (std::ranges::count(plan.current_hosts(), host.address, &Host::address) > 0) return base::ok();
   for (const auto& server : ensemble_of(plan.coord).servers)
     if (server.first == host.address)
@@ -119,42 +145,20 @@ base::Status commit_plan(const Site& site, const Plan& before, const Plan& plan,
   return site.write("plan", plan.text());
 }
 
-base::Status certify_host(const CertificateDirectory& certificates, const Plan& plan, const Host& host) {
-  if (!certificates.has(host.name())) TRY(certificates.issue(host.name(), {host.address}, kCertificateValidity));
-  std::vector<std::string> missing;
-  for (const auto& name : plan.names) {
-    TRY_ASSIGN(const bool covered, certificates.covers(host.name(), name));
-    if (!covered) missing.push_back(name);
-  }
-  return missing.empty() ? base::ok() : certificates.renew(host.name(), kCertificateValidity, missing);
+base::Status change_principals(const Site& site, base::Random& random, const SetupFlags& flags) {
+  if (!flags.revoke.empty()) TRY(revoke_principal(site, flags.revoke));
+  if (flags.mirror) TRY(add_mirror(site, random));
+  if (!flags.app.empty()) TRY(add_application(site, random, flags));
+  if (!flags.rotate.empty()) TRY(rotate_token(site, random, flags.rotate));
+  return flags.finish_rotation.empty() ? base::ok() : finish_rotation(site, flags.finish_rotation);
 }
 
-base::Status write_host(const Site& site, const Plan& plan, const Host& host) {
-  const auto directory = Site::host_directory(host) + "/";
-  TRY(certify_host(site.certificates(), plan, host));
-  TRY(site.make_directory(directory));
-  TRY_ASSIGN(const auto config, site.read_config(directory + "cantle.conf"));
-  TRY(site.write(directory + "cantle.conf", plan.host_config(host.number - 1, config)));
-  for (const auto& [name, original] : Site::host_copies(plan, host)) TRY(site.copy(original, directory + name));
-  if (!plan.own_ensemble || !host.metadata) return base::ok();
-  TRY_ASSIGN(const auto credentials, site.read_line("zk-admin.auth"));
-  TRY(site.write_if_missing(directory + "zoo.cfg", ensemble_config(host, credentials)));
-  TRY(site.write(directory + "zoo.members", ensemble_members(plan)));
-  return site.write(directory + "cantle-zookeeper.service", ensemble_unit(plan, host));
-}
-
-}  // namespace
-
-base::Result<int> write_setup(Tool& tool, const SetupFlags& flags) {
-  if (flags.directory.empty()) return base::fail(base::Code::usage, "the directory name must not be empty");
-  const Site site(flags.directory);
-  TRY_ASSIGN(const auto lock, site.has("") ? site.lock() : std::shared_ptr<void>());
+base::Status change_site(Tool& tool, const Site& site, const SetupFlags& flags) {
   TRY_ASSIGN(const auto before, site.has("plan") ? site.read_plan() : Plan());
   TRY_ASSIGN(const auto plan, changed_plan(before, tool.flags(), flags));
   if (!flags.app.empty()) TRY(validate_application(site, plan, flags));
-  std::error_code error;
-  const auto absolute = std::filesystem::weakly_canonical(std::filesystem::absolute(flags.directory, error), error);
-  if (error) return base::fail(base::errno_error(flags.directory, error.value()));
+  TRY(relocate(site));
+  TRY_ASSIGN(const auto absolute, site.absolute_path());
   TRY_ASSIGN(const auto old_admin_config, site.read_config("admin.conf"));
   TRY_ASSIGN(const auto admin_config, plan.admin_config(absolute, old_admin_config));
 
@@ -164,14 +168,32 @@ base::Result<int> write_setup(Tool& tool, const SetupFlags& flags) {
   TRY(add_admin_token(site, tool.random()));
   TRY(site.write("admin.conf", admin_config));
   TRY(commit_plan(site, before, plan, absolute));
-  if (flags.mirror) TRY(add_mirror(site, tool.random()));
-  if (!flags.app.empty()) TRY(add_application(site, tool.random(), flags));
-  TRY(copy_client_certificates(site));
+  TRY(change_principals(site, tool.random(), flags));
+  return write_derived_files(site, plan);
+}
+
+// What a failed command has changed can be undone too.
+base::Status change_with_undo(Tool& tool, const Site& site, const SetupFlags& flags) {
+  TRY_ASSIGN(const auto snapshot, take_snapshot(site));
+  auto changed = change_site(tool, site, flags);
+  TRY(save_for_undo(site, snapshot));
+  return changed;
+}
+
+}  // namespace
+
+base::Result<int> write_setup(Tool& tool, const SetupFlags& flags) {
+  if (flags.directory.empty()) return base::fail(base::Code::usage, "the directory name must not be empty");
+  const Site site(flags.directory);
+  TRY_ASSIGN(const auto lock, site.has("") ? site.lock() : std::shared_ptr<void>());
+  TRY(flags.undo ? undo(site) : change_with_undo(tool, site, flags));
+  if (flags.undo) TRY(relocate(site));
+  TRY_ASSIGN(const auto revisions, read_revisions(site));
+  TRY(write_revisions(site, revisions));
+  TRY_ASSIGN(const auto plan, site.read_plan());
   daemon::Printer out(tool.format(), {"host", "directory", "units"});
-  for (const auto& host : plan.current_hosts()) {
-    TRY(write_host(site, plan, host));
+  for (const auto& host : plan.current_hosts())
     out.row({host.address, site.path(Site::host_directory(host)), plan.units(host.number - 1)});
-  }
   return daemon::kExitDone;
 }
 

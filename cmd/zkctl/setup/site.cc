@@ -47,6 +47,24 @@ base::Result<Plan> Site::read_plan() const {
   return plan ? plan : base::fail(std::move(plan).error().wrap(path("plan")));
 }
 
+base::Result<std::string> Site::absolute_path() const {
+  std::error_code error;
+  std::string absolute = std::filesystem::weakly_canonical(std::filesystem::absolute(root_, error), error);
+  if (error) return base::fail(base::errno_error(root_, error.value()));
+  return absolute.erase(absolute.find_last_not_of('/') + 1);
+}
+
+base::Result<std::vector<std::string>> Site::list(const std::string& directory) const {
+  std::vector<std::string> names;
+  if (!has(directory)) return names;
+  std::error_code error;
+  for (std::filesystem::directory_iterator it(path(directory), error), end; !error && it != end; it.increment(error))
+    if (const std::string name = it->path().filename(); !name.starts_with('.') && !name.ends_with('~'))
+      names.push_back(name);
+  if (error) return base::fail(base::errno_error("cannot list " + path(directory), error.value()));
+  return names;
+}
+
 base::Status Site::make_directory(const std::string& name) const {
   if (::mkdir(path(name).c_str(), 0700) == 0 || errno == EEXIST) return base::ok();
   return base::fail(base::errno_error("cannot create " + path(name), errno));

@@ -16,6 +16,7 @@ class Site {
   explicit Site(std::string root) : root_(std::move(root)) {}
 
   std::string path(const std::string& name) const { return root_ + "/" + name; }
+  base::Result<std::string> absolute_path() const;
   CertificateDirectory certificates() const { return CertificateDirectory(path("certs")); }
   // Excludes other commands that use the directory, until the result is destroyed.
   base::Result<std::shared_ptr<void>> lock() const;
@@ -26,6 +27,8 @@ class Site {
   // Checks the syntax. Empty if the file does not exist.
   base::Result<std::string> read_config(const std::string& name) const;
   base::Result<Plan> read_plan() const;
+  // Without hidden files and editors' backups. Empty if the directory does not exist.
+  base::Result<std::vector<std::string>> list(const std::string& directory) const;
 
   // Only the owner can read new files and directories.
   base::Status make_directory(const std::string& name) const;

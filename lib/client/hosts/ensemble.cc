@@ -32,6 +32,12 @@ Ensemble configured_voters(std::string_view config, uint16_t default_port) {
     const auto client = io::parse_address(semicolon == std::string::npos ? "" : value.substr(semicolon + 1));
     add_server(ensemble.servers, client && !io::is_wildcard(*client) ? client->host : host,
                client ? client->port : default_port);
+    std::istringstream ports(value.substr(host.size()));
+    char colon = 0;
+    if (uint16_t quorum = 0, election = 0; ports >> colon >> quorum >> colon >> election) {
+      ensemble.servers.back().quorum_address = host + ":" + std::to_string(quorum);
+      ensemble.servers.back().election_address = host + ":" + std::to_string(election);
+    }
   }
   return ensemble;
 }
@@ -46,6 +52,9 @@ Ensemble find_ensemble(std::string_view url, std::string_view config) {
   std::vector<EnsembleServer> listed;
   for (const auto& [host, port] : target->servers) add_server(listed, host, static_cast<uint16_t>(std::stoul(port)));
   auto ensemble = configured_voters(config, listed.front().address.port);
+  for (auto& server : listed)
+    for (const auto& voter : ensemble.servers)
+      if (voter.address == server.address) server = voter;
   if (ensemble.servers.size() <= listed.size()) ensemble.servers = std::move(listed);
   return ensemble;
 }

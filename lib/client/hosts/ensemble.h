@@ -22,6 +22,7 @@ struct EnsembleServer {
   std::string mode{};   // leader, follower, observer or standalone; empty unless it serves
   std::string error{};  // why it does not serve, to follow its name
   bool answered = false;
+  std::string quorum_address{}, election_address{};  // for its peers; empty if unknown
 
   std::string name() const { return "ZooKeeper " + to_string(address); }
 };

@@ -64,3 +64,46 @@ END
   assert_output --partial 'run zkctl setup'
   [ ! -e calls ]
 }
+
+@test "deploy refuses a file that its daemon could not start with" {
+  local file line
+  cp -a site/hosts/db3 good
+  while read -r file line; do
+    printf '%b\n' "$line" >>"site/hosts/db3/$file"
+    run -4 zkctl deploy site
+    assert_output --regexp "db3/$file: line [0-9]+: |db3: /missing does not exist"
+    rm -r site/hosts/db3
+    cp -a good site/hosts/db3
+  done <<'END'
+zoo.cfg syncLimit=20 # slow disks
+zoo.cfg reconfigEnabled=yes
+cantle.conf metrics-listen = "db3"
+cantle.conf coord = "db3:2181"
+cantle.conf tls-key = "/missing"
+partd-p3.env CANTLE_LISTEN="db3"
+END
+  sed -i /db2/d site/roles.conf site/hosts/*/roles.conf
+  run -4 zkctl deploy site
+  assert_output --partial 'db2: roles.conf would lock this host out'
+  run -1 grep -v '^db. probe ' calls
+}
+
+@test "deploy refuses a stale copy and a second deploy, and names idle cores" {
+  facts() { printf '%s\n' "clock $(date +%s%3N)" "$@" | tee db{1,2,3}.facts; }
+  cp -a site copy
+  zkctl setup site --app shop --writer orders
+  facts "revision $(tail -n 1 site/revisions)" 'cores 16'
+  run -2 zkctl deploy site --dry-run
+  assert_output --partial 'db1: about 12 of its 16 cores will stay idle'
+  run -4 zkctl deploy copy
+  assert_output --partial 'is stale: it has revision 1, and db1 has revision 2'
+  zkctl setup copy --app blog --writer posts
+  run -4 zkctl deploy copy
+  assert_output --partial 'has diverged'
+  run -2 zkctl deploy copy --force --dry-run
+  facts 'leased /srv/site on laptop'
+  run -4 zkctl deploy site
+  assert_output --partial 'another deploy is running'
+  run -3 zkctl deploy site --skip db9
+  run -1 grep -v '^db. probe ' calls
+}

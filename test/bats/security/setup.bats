@@ -88,6 +88,7 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
   assert_equal "$(setting respgate site/hosts/db4/cantle.conf full-sweep-interval)" 7d
   assert_equal "$(setting partd site/hosts/db4/cantle.conf memory-mib)" auto
   sed -i /scale-out/d site/plan site/admin.conf site/hosts/*/cantle.conf
+  rm site/undo
   zkctl setup site db5
   run -1 grep -r scale-out site
   assert_equal "$(setting respgate site/hosts/db5/cantle.conf pipeline-order)" connection
@@ -176,6 +177,69 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
   run -4 zkctl setup site shop
   run -4 zkctl setup site db2 --replace db1
   diff -r before site
+}
+
+@test "setup spreads servers over disks, and metadata servers over racks" {
+  run -0 zkctl setup site a1=a a2=a b1=b b2=b c1=c --resp --servers 3 --disks /srv/a,/srv/b/ --gateways 2 --memory-mib 3000
+  assert_line --regexp '^a2 .* partd@p2 replpush@p2 partd@p2-2 .* partd@p2-3 replpush@p2-3 respgate respgate@2'
+  assert_equal "$(setting zkctl site/admin.conf coord)" zk://a1:2181,b1:2181,c1:2181
+  assert_equal "$(grep -ohE 'data-dir \S+|ADVERTISE=[^"]+|MIB=[0-9]+' site/hosts/a2/partd@p2-2.dropin | xargs)" \
+    'ADVERTISE=a2:7411 MIB=1000 data-dir /srv/b/%i'
+  grep -F 'CLUSTER_LISTEN=[::]:7380' site/hosts/a2/respgate@2.dropin
+  partds() { zkctl setup site "$@" | grep "^$1 " | grep -oP 'partd@\K\S+' | xargs; }
+  assert_equal "$(partds a2 --replace-disk /srv/b)" 'p2 p2-3 p2-4'
+  assert_equal "$(partds a2 --servers 2)" 'p2 p2-4'
+  assert_equal "$(partds b2 --remove b1)" 'p4 p4-2 p4-3'
+  assert_equal "$(setting zkctl site/admin.conf coord)" zk://a1:2181,b2:2181,c1:2181
+  run -3 zkctl setup site a2 --replace-disk /srv/c
+  run -64 zkctl setup site --replace-disk /srv/a
+  run -64 zkctl setup site --servers 1
+  run -64 zkctl setup site --disks /dev/sdb
+  run -64 zkctl setup site --disks '/srv/a b'
+  run -64 zkctl setup site --memory-mib 200
+}
+
+@test "setup rotates and revokes tokens, and a reinstalled host's old certificate gets no role" {
+  listed() { grep -q "$(tr -d '\n' <"$1" | sha256sum | cut -c-64)" site/hosts/db1/roles.conf; }
+  zkctl setup site db1 db2 --user "$UID" --mirror --app shop --writer orders
+  zkctl setup site --app blog --reader orders
+  cp site/apps/shop/token old
+  zkctl setup site --rotate shop
+  listed old
+  listed site/apps/shop/token
+  zkctl setup site --finish-rotation shop
+  run -1 listed old
+  listed site/apps/shop/token
+  zkctl setup site --revoke shop
+  run -1 grep shop site/hosts/db1/roles.conf
+  [ ! -e site/apps/shop ]
+  listed site/apps/blog/token
+  run -3 zkctl setup site --revoke shop
+  run -3 zkctl setup site --rotate ../blog
+  run -64 zkctl setup site --revoke admin
+  zkctl setup site db2 --replace db2 --revoke site-mirror --mirror
+  assert_equal "$(grep -oP '^certificate = \K.*' site/roles.conf | xargs)" 'admin db1 3_db2'
+  openssl x509 -noout -subject -in site/hosts/db2/host.pem | grep 3_db2
+  listed site/mirror/token
+  zkctl roles check --roles-file site/roles.conf
+}
+
+@test "changes can be undone, also at another path and in a shell that is set up for another cluster" {
+  zkctl setup first db1 db2 db3
+  local -x CANTLE_CONFIG=$PWD/first/admin.conf
+  zkctl setup other db7
+  assert_equal "$(setting zkctl other/admin.conf coord)" zk://db7:2181
+  echo 'cache-mib = 512' >>first/hosts/db3/cantle.conf
+  cp -a first before
+  zkctl setup first db4 --replace db3
+  mv first second
+  CANTLE_COORD=file:///elsewhere zkctl setup second --rotate admin
+  run -64 zkctl setup second db5 --undo
+  zkctl setup second --undo
+  zkctl setup second --undo
+  run -3 zkctl setup second --undo
+  sed -i s,/first/,/second/, before/admin.conf
+  diff -r -x undo -x revisions before second
 }
 
 start() { # NAME COMMAND...

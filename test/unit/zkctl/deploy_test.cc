@@ -8,21 +8,26 @@ namespace {
 
 HostState new_host(size_t number) {
   HostState host{.address = "db" + std::to_string(number), .number = number, .metadata = true};
-  host.units = {kZooKeeperUnit, "partd@" + host.partd()};
+  host.partds = {"p" + std::to_string(number)};
+  host.disks[host.partds[0]] = "/srv/a";
+  host.units = {kZooKeeperUnit, "partd@" + host.partds[0]};
   host.facts.values = {{"installed", {"systemd", "cantle", "zookeeper"}}, {"hostname", {host.address}}};
   return host;
 }
 
 State running_site() {
   State state{.own_ensemble = true};
-  state.cluster = {.uuid = "c1", .ensemble = {1, 2, 3}, .tables = {{"t", 3, {"m1", "m2", "m3"}}}};
+  state.cluster = {
+      .uuid = "c1", .ensemble = {1, 2, 3}, .tables = {{"t", 3, {"m1", "m2", "m3"}}}, .ensemble_closed = true};
   for (const size_t number : state.cluster.ensemble) {
     auto& host = state.hosts.emplace_back(new_host(number));
     for (const char* kind : {"running", "active", "enabled"})
       host.facts.values[kind] = {host.units.begin(), host.units.end()};
     host.facts.values["cluster"] = {"c1"};
+    host.facts.values["serving"] = {"zookeeper"};
+    host.facts.values["member"] = {"1", "2", "3"};
     host.facts.values["installed"].insert({"zookeeper-data", "key"});
-    state.cluster.live.insert({host.partd(), host.mdserver()});
+    state.cluster.live.insert({host.partds[0], host.mdserver()});
   }
   state.cluster.known = state.cluster.live;
   return state;
@@ -90,6 +95,8 @@ TEST(Deploy, new_hosts_form_no_ensemble_while_the_old_one_is_down) {
   auto state = running_site();
   state.hosts = {state.hosts[0], new_host(2), new_host(3)};
   state.hosts[0].facts.values["active"].erase(kZooKeeperUnit);
+  state.hosts[0].facts.values["serving"] = {};
+  state.hosts[0].facts.values["member"] = {"1"};
   state.cluster = {.unreachable = "down"};
   EXPECT_EQ(steps_of(state), (Words{"1 start cantle-zookeeper", "zkctl cat format"}));
 }
@@ -102,6 +109,42 @@ TEST(Deploy, restarting_every_host_is_downtime_for_a_table_with_one_replica) {
   EXPECT_NE(downtime_reason(state, plan_steps(state)), "");
   for (auto& host : state.hosts) host.changed_files = {"roles.conf", "host.pem"};
   EXPECT_EQ(downtime_reason(state, plan_steps(state)), "");
+}
+
+TEST(Deploy, a_host_gets_its_settings_only_after_the_previous_one_works_with_them) {
+  auto state = running_site();
+  state.hosts[0].changed_files = state.hosts[2].changed_files = {"cantle.conf"};
+  Words expected;
+  for (const std::string n : {"1", "3"})
+    expected.insert(expected.end(), {"zkctl wait --can-stop db" + n, n + " save-files", n + " schedule-restart cantle",
+                                     n + " install-files cantle.conf", n + " restart cantle", n + " confirm-files"});
+  EXPECT_EQ(steps_of(state), expected);
+}
+
+TEST(Deploy, a_host_with_an_unknown_server_is_not_removed) {
+  auto state = replacing_db2();
+  state.leaving[0].facts.values["running"].insert("partd@p9");
+  expect_one_problem(state, "db2: it runs p9");
+}
+
+TEST(Deploy, force_overrides_another_copy_only_if_that_has_no_further_servers) {
+  auto state = running_site();
+  state.revisions.advance("ours", 3);
+  state.cluster.revision = {1, "theirs", 3};
+  expect_one_problem(state, "this copy of the directory has diverged");
+  state.force = true;
+  EXPECT_EQ(find_problems(state), Words{});
+  state.hosts[1].facts.values["revision"] = {"2 newer 4"};
+  expect_one_problem(state, "this copy of the directory is stale");
+}
+
+TEST(Deploy, new_secrets_wait_if_they_would_need_downtime) {
+  auto state = running_site();
+  state.old_passwords = true;
+  EXPECT_EQ(steps_of(state), Words{"rotate-secrets"});
+  state.cluster.tables[0].replicas = 1;
+  EXPECT_EQ(steps_of(state), Words{});
+  EXPECT_EQ(find_advice(state).size(), 1U);
 }
 
 TEST(Deploy, the_checks_protect_existing_data) {

@@ -69,6 +69,19 @@ TEST_F(HostTolerance, a_lagging_follower_does_not_count) {
   EXPECT_EQ(stoppable(), "24");
 }
 
+TEST_F(HostTolerance, a_member_behind_a_blocked_port_does_not_count_unless_the_other_end_stops) {
+  o_.blocked_links = {{"db1", "m3", "blocked"}};
+  EXPECT_EQ(stoppable(), "134");
+}
+
+TEST_F(HostTolerance, a_rack_with_a_majority_may_not_fail) {
+  for (const std::string id : {"p1", "p2", "p3", "p4"}) o_.nodes[{id}].info.emplace().rack = id < "p3" ? "a" : "b";
+  locate_servers(o_);
+  EXPECT_EQ(stoppable(), "1234");
+  EXPECT_NE(o_.tolerance.racks.at("a"), "");
+  EXPECT_EQ(o_.tolerance.racks.at("b"), "");
+}
+
 TEST_F(HostTolerance, an_outdated_map_copy_does_not_count) {
   o_.mdservers.at({"m3"})->tables[0].current = false;
   EXPECT_EQ(stoppable(), "34");

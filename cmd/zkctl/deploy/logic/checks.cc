@@ -1,11 +1,15 @@
 #include "cmd/zkctl/deploy/logic/checks.h"
 
 #include <algorithm>
+#include <cstdlib>
+
+#include "cmd/zkctl/deploy/logic/steps.h"
 
 namespace cantle::deploy {
 namespace {
 
 constexpr int64_t kClockDifferenceMsMax = 2000;  // partd tolerates 5 seconds
+constexpr size_t kCoresPerServer = 4;
 
 void check_software(const State& state, const HostState& host, Words& problems) {
   const auto& facts = host.facts;
@@ -40,60 +44,160 @@ void check_peers(const State& state, const HostState& host, Words& problems) {
   }
 }
 
+void check_data(const State& state, const HostState& host, Words& problems) {
+  const auto command = "; mount its disk, or run zkctl setup DIRECTORY " + host.address;
+  const auto is_lost = [&](const std::string& id, const char* program) {
+    if (host.has_data() && !host.facts.has("missing", id)) return false;
+    if (!state.cluster.uuid.empty() || !state.needs_rebuild()) return state.cluster.known.contains(id);
+    if (!host.has_data())
+      return !host.facts.has("pending", "rebuild") && state.any_host("member", std::to_string(host.number));
+    return host.facts.has("enabled", program + id);
+  };
+  const auto replace_host = " is missing" + command + " --replace " + host.address;
+  for (const auto& id : host.partds) {
+    if (!is_lost(id, "partd@")) continue;
+    if (!host.has_data()) return problems.push_back("the data of " + id + replace_host);
+    problems.push_back("the data of " + id + " is missing" + command + " --replace-disk " + host.disks.at(id));
+  }
+  if (host.metadata && is_lost(host.mdserver(), "mdserver@"))
+    problems.push_back("the data of " + host.mdserver() + replace_host);
+}
+
 void check_identity(const State& state, const HostState& host, Words& problems) {
   const auto& cluster = state.cluster;
   if (!host.has_data()) {
-    if (cluster.known.contains(host.partd()))
-      problems.push_back("the data of " + host.partd() + " is missing; mount its disk, or run zkctl setup DIRECTORY " +
-                         host.address + " --replace " + host.address);
-    for (const auto& unit : host.facts.all("running"))
-      if (unit.starts_with("partd@") && unit != "partd@" + host.partd())
-        problems.push_back("it is new, but already runs " + unit + "; stop and disable its cantle units");
+    for (const auto& id : host.unknown_partds())
+      problems.push_back("it is new, but already runs partd@" + id + "; stop and disable its cantle units");
   } else if (host.facts.has("installed", "key") && host.changed_files.contains("ca.pem") &&
              host.changed_files.contains("host.key")) {
     problems.emplace_back("it has another CA and another key; deploy from the directory that it was set up with");
-  } else if (cluster.unreachable.empty() && !state.migrates(host) && !host.facts.has("cluster", cluster.uuid)) {
-    problems.push_back("its data belongs to cluster " + host.facts.one("cluster") +
-                       ", which the coordination service does not have; see zkctl rebuild");
+  } else if (cluster.unreachable.empty() && !state.migrates(host) && !host.facts.has("pending", "rebuild")) {
+    for (const auto& uuid : host.facts.all("cluster"))
+      if (uuid != cluster.uuid)
+        problems.push_back("its data belongs to cluster " + uuid +
+                           ", which the coordination service does not have; see zkctl rebuild");
   }
 }
 
 Words host_problems(const State& state, const HostState& host) {
   if (!host.unreachable.empty())
-    return {host.unreachable + "; restore access, or replace a lost host with zkctl setup --replace"};
+    return {host.unreachable + "; restore access, pass --skip " + host.address +
+            ", or replace a lost host with zkctl setup --replace"};
   Words problems;
   check_software(state, host, problems);
   check_network(host, problems);
   check_peers(state, host, problems);
+  check_data(state, host, problems);
   check_identity(state, host, problems);
+  for (const auto& path : host.needed_paths)
+    if (!host.facts.has("found", path)) problems.push_back(path + " does not exist; create it, or correct the setting");
+  if (host.number == state.reset_zookeeper && host.facts.has("serving", "zookeeper"))
+    problems.emplace_back("its ZooKeeper server works; leave out --reset-zookeeper");
   return problems;
 }
 
+size_t planned_partds(const State& state) {
+  size_t count = 0;
+  for (const auto* hosts : {&state.hosts, &state.skipped})
+    for (const auto& host : *hosts) count += host.partds.size() + host.unknown_partds().size();
+  return count;
+}
+
 void check_removals(const State& state, Words& problems) {
-  auto remaining = state.cluster.live;
-  std::erase_if(remaining, [](const std::string& id) { return id.starts_with('m'); });
-  for (const auto& host : state.hosts) remaining.insert(host.partd());
+  auto others = state.cluster.live;  // on hosts that are not in the plan
+  std::erase_if(others, [](const std::string& id) { return id.starts_with('m'); });
+  for (const auto* hosts : {&state.hosts, &state.skipped, &state.leaving})
+    for (const auto& host : *hosts)
+      for (const auto& ids : {host.servers(), host.unknown_partds()})
+        for (const auto& id : ids) others.erase(id);
   for (const auto& host : state.leaving) {
-    remaining.erase(host.partd());
     if (state.is_live(host) && !host.unreachable.empty())
       problems.push_back(host.address + ": its old servers are running, but " + host.unreachable + "; stop them");
+    if (host.unreachable.empty() && !state.skipped.empty())
+      problems.push_back(host.address + ": a running host cannot leave while another is skipped; restore or replace " +
+                         state.skipped[0].address + " first");
+    for (const auto& id : host.unknown_partds())
+      problems.push_back(host.address + ": it runs " + id + ", which is not in the plan; run zkctl node remove " + id +
+                         ", and disable its units");
   }
+  const size_t remaining = state.hosts.size() + state.skipped.size() + others.size();
   for (const auto& table : state.cluster.tables)
-    if (table.replicas > remaining.size())
+    if (table.replicas > remaining && (remaining < kCopies || table.replicas > others.size() + planned_partds(state)))
       problems.push_back("table " + table.name + " has " + std::to_string(table.replicas) + " replicas, but only " +
-                         std::to_string(remaining.size()) +
-                         " servers would remain; add a host, or lower the count with zkctl table set");
+                         std::to_string(remaining) +
+                         " hosts would remain; add a host, or lower the count with zkctl table set");
+}
+
+// While it is unreachable.
+void check_coordination(const State& state, Words& problems) {
+  const auto survivor = std::ranges::find(state.leaving, "", &HostState::unreachable);
+  const bool starts_empty = state.needs_rebuild() || !state.has_established_host();
+  const auto has_maps = [](const HostState& host) {
+    return host.metadata && host.has_data() && !host.facts.has("missing", host.mdserver());
+  };
+  if (!state.own_ensemble)
+    problems.push_back(state.cluster.unreachable);
+  else if (survivor != state.leaving.end() && (starts_empty || !state.any_host("installed", "zookeeper-data")))
+    problems.push_back(
+        survivor->address +
+        " was removed, but may have the last coordination data; keep it with zkctl setup --undo, or shut it down");
+  else if (starts_empty && !state.skipped.empty())
+    problems.push_back("a new ZooKeeper ensemble needs every host; restore or replace " + state.skipped[0].address);
+  else if (state.needs_rebuild() && std::ranges::none_of(state.hosts, has_maps))
+    problems.emplace_back(
+        "no metadata server has survived; see Recover from the loss of all hosts in cantle-install(7)");
+}
+
+std::string revision_problem(const State& state) {
+  const auto own = state.revisions.current();
+  for (const auto& [place, revision] : state.deployed_revisions()) {
+    const bool lacks_servers = revision.permanent_changes > own.permanent_changes;
+    if (!lacks_servers && (state.force || state.revisions.descends_from(revision))) continue;
+    return std::string(revision.number > own.number ? "this copy of the directory is stale"
+                                                    : "this copy of the directory has diverged") +
+           ": it has revision " + std::to_string(own.number) + ", and " + place + " has revision " +
+           std::to_string(revision.number) + " from another copy; use that copy, " +
+           (lacks_servers ? "or recreate it with --recover-from" : "or discard its changes with --force");
+  }
+  return "";
 }
 
 }  // namespace
 
 Words find_problems(const State& state) {
+  // Any other problem could follow from this one.
+  if (auto problem = revision_problem(state); !problem.empty()) return {problem};
   Words problems;
   for (const auto& host : state.hosts)
     for (const auto& problem : host_problems(state, host)) problems.push_back(host.address + ": " + problem);
-  if (!state.leaving.empty()) check_removals(state, problems);
-  if (!state.own_ensemble && !state.cluster.unreachable.empty()) problems.push_back(state.cluster.unreachable);
+  if (!state.leaving.empty() && !state.needs_rebuild()) check_removals(state, problems);
+  if (!state.cluster.unreachable.empty() && (problems.empty() || !state.own_ensemble))
+    check_coordination(state, problems);
+  if (problems.empty() && state.needs_rebuild() && !state.skipped.empty())
+    problems.push_back("the rebuild needs every host; restore or replace " + state.skipped[0].address);
   return problems;
+}
+
+Words find_advice(const State& state) {
+  Words advice;
+  for (const auto& host : state.hosts) {
+    const size_t cores = std::strtoul(host.facts.one("cores").c_str(), nullptr, 10);
+    const size_t servers = host.partds.size() + host.unknown_partds().size(),
+                 advised = std::min<size_t>(cores / kCoresPerServer, 32);
+    if (servers < advised)
+      advice.push_back(host.address + ": about " + std::to_string(cores - servers * kCoresPerServer) + " of its " +
+                       std::to_string(cores) + " cores will stay idle; to use them, run zkctl setup DIRECTORY " +
+                       host.address + " --servers " + std::to_string(advised));
+  }
+  const auto downtime = state.allow_downtime ? "" : rolling_downtime_reason(state);
+  if (state.old_passwords || state.old_ca) {
+    const std::string text = "new secrets for the hosts need a restart of each, ";
+    if (!state.skipped.empty())
+      advice.push_back(text + "and wait for a deploy without --skip");
+    else if (!downtime.empty())
+      advice.push_back(text + "and " + downtime + "; they wait for a deploy with --allow-downtime");
+  }
+  return advice;
 }
 
 }  // namespace cantle::deploy

@@ -8,11 +8,20 @@
 #include <string>
 #include <vector>
 
+#include "cmd/zkctl/deploy/logic/revisions.h"
+
 namespace cantle::deploy {
 
 using Words = std::vector<std::string>;
 
 constexpr const char* kZooKeeperUnit = "cantle-zookeeper";
+constexpr size_t kCopies = 3;  // the fewest that keep a majority when one is down
+
+// The kinds of unit.
+using UnitKind = bool (*)(const std::string& unit);
+bool is_zookeeper(const std::string& unit);
+bool is_server(const std::string& unit);
+bool is_client(const std::string& unit);
 
 // The output of the probe in host_script.sh, as the values of each kind of fact.
 struct Facts {
@@ -21,7 +30,9 @@ struct Facts {
   std::set<std::string> all(const std::string& kind) const {
     return values.contains(kind) ? values.at(kind) : std::set<std::string>();
   }
-  bool has(const std::string& kind, const std::string& value) const { return all(kind).contains(value); }
+  bool has(const std::string& kind, const std::string& value) const {
+    return values.contains(kind) && values.at(kind).contains(value);
+  }
   std::string one(const std::string& kind) const { return all(kind).empty() ? "" : *values.at(kind).begin(); }
 };
 
@@ -29,17 +40,28 @@ struct HostState {
   std::string address{};
   size_t number = 0;
   bool metadata = false;
-  Words units{};                         // that it should run
-  std::map<std::string, Words> ports{};  // by unit
-  std::string unreachable{};             // why there are no facts
+  Words units{};                               // that it should run
+  Words partds{};                              // IDs
+  Words leaving_partds{};                      // removed from the plan, but not yet from the cluster
+  std::map<std::string, std::string> disks{};  // of every partition server that it ever had
+  std::map<std::string, Words> ports{};        // by unit
+  Words needed_paths{};                        // that its settings name, and deploy does not install
+  std::string unreachable{};                   // why there are no facts
   Facts facts{};
   std::set<std::string> changed_files{};
   int64_t clock_ahead_ms_min = 0, clock_ahead_ms_max = 0;  // of this machine's clock
 
-  std::string partd() const { return "p" + std::to_string(number); }
   std::string mdserver() const { return "m" + std::to_string(number); }
+  Words servers() const;         // its mdserver and partds, including the leaving ones
+  Words unknown_partds() const;  // running, but never planned
   bool runs(const std::string& unit) const { return facts.has("running", unit); }
   bool has_data() const { return !facts.one("cluster").empty(); }
+  bool is_healthy(const std::string& unit) const;
+  Words stopped(UnitKind kind) const;  // or unhealthy, or not enabled
+  Words broken(UnitKind kind) const;   // enabled, but unhealthy
+  // What must restart to use a new version of the file: "cantle", "zookeeper" or nothing.
+  std::string part_using(const std::string& file) const;
+  std::set<std::string> outdated_parts() const;  // once its changed files are installed
 };
 
 struct TableState {
@@ -53,29 +75,46 @@ struct ClusterState {
   std::string uuid{};         // empty: there is no cluster
   // Server IDs. A retired server is marked dead and, if it is a partition server, drained.
   std::set<std::string> known{}, live{}, retired{};
-  std::set<size_t> ensemble{};  // the numbers of ZooKeeper's members
+  std::set<size_t> ensemble{};          // the numbers of ZooKeeper's members
+  std::set<size_t> wildcard_members{};  // those that accept clients on every address
   std::vector<TableState> tables{};
   bool has_format_7 = true;  // as a new cluster does
+  // See site_record.h.
+  Revision revision{};
+  std::set<std::string> skipped{};
+  bool ensemble_closed = false;
 };
 
 struct State {
-  bool own_ensemble = false, has_backup_host = false;
+  bool own_ensemble = false;
+  Words backup_units{};                                // empty without a backup host
   std::string resp_table{};                            // empty without Redis gateways
   std::string package_hash{}, package_architecture{};  // empty without --package
-  bool allow_downtime = false;
+  bool allow_downtime = false, force = false;
+  size_t reset_zookeeper = 0;  // a host's number
+  Revisions revisions{};
+  bool old_passwords = false, old_ca = false;  // see setup/rotation.h
   std::vector<HostState> hosts{};
+  std::vector<HostState> skipped{};  // without facts
   std::vector<HostState> leaving{};  // removed from the plan, but not yet from the cluster
   ClusterState cluster{};
 
-  bool is_live(const HostState& host) const {
-    return cluster.live.contains(host.partd()) || cluster.live.contains(host.mdserver());
-  }
+  bool any_host(const std::string& kind, const std::string& value) const;
+  bool is_live(const HostState& host) const;
   // A leaving host needs its role until its replicas and maps have moved.
-  bool keeps_role(const HostState& host) const { return is_live(host) && !cluster.retired.contains(host.partd()); }
+  bool keeps_role(const HostState& host) const;
   // Whether the host's embedded coordination data has yet to move to ZooKeeper.
   bool migrates(const HostState& host) const {
     return own_ensemble && host.has_data() && host.facts.has("pending", "embedded");
   }
+  bool is_established(const HostState& host) const { return host.has_data() && !migrates(host); }
+  bool has_established_host() const;
+  bool needs_package(const HostState& host) const {
+    return !package_hash.empty() && !host.facts.has("package", package_hash);
+  }
+  // Most of ZooKeeper's members were removed and are down, or have lost their data; or a rebuild is unfinished.
+  bool needs_rebuild() const;
+  std::map<std::string, Revision> deployed_revisions() const;  // by where they were found
 };
 
 }  // namespace cantle::deploy

@@ -2,29 +2,39 @@
 //
 // Invariants
 //   * Planning again after any step, finished or not, yields the remaining work.
-//   * Every stopped unit is started before a running one is stopped, except in the move from embedded coordination.
+//   * Broken servers are repaired before a working one is stopped, except in a rebuild of the coordination data.
 //   * Unless downtime is allowed, a restart follows a wait until that host can stop.
-//   * No empty cluster or ensemble is created beside hosts that have data.
+//   * A working host gets files that need a restart only after the previous host has restarted with its own.
+//   * No empty cluster or ensemble is created beside hosts that have data, except in such a rebuild.
 #pragma once
 
 #include "cmd/zkctl/deploy/logic/state.h"
 
 namespace cantle::deploy {
 
+// A round of steps can reveal more work, such as the tables of a cluster that was down. This many are enough.
+constexpr int kRoundsMax = 10;
+
 struct Step {
   size_t host = 0;       // its number; 0 for this machine
-  std::string action{};  // "zkctl", or a function in host_script.sh
+  std::string action{};  // on a host, a function in host_script.sh; otherwise see executor.cc
   Words arguments{};
+  std::set<size_t> tests{};  // the hosts whose new files are suspect if it fails
 
   std::string text() const;
+  // Such a step is the last of its plan, and the directory must be read again after it.
+  bool changes_directory() const {
+    return action == "rotate-secrets" || action == "replace-passwords" || action == "rename-backup-jobs";
+  }
   bool operator==(const Step&) const = default;
 };
 
-// `state` must have passed find_problems(). If the coordination service of an existing cluster is down, the steps only
-// bring it back; plan again afterwards.
+// `state` must have passed find_problems(). Plan again after the steps, until there are none.
 std::vector<Step> plan_steps(const State& state);
 
 // Why the steps are certain to make tables unavailable; empty if they are not.
 std::string downtime_reason(const State& state, const std::vector<Step>& steps);
+// The same for a restart of every host.
+std::string rolling_downtime_reason(const State& state);
 
 }  // namespace cantle::deploy

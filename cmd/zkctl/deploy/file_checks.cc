@@ -1,0 +1,125 @@
+#include "cmd/zkctl/deploy/file_checks.h"
+
+#include <absl/strings/ascii.h>
+#include <absl/strings/numbers.h>
+#include <absl/strings/str_replace.h>
+#include <absl/strings/str_split.h>
+
+#include "cmd/zkctl/setup/instances.h"
+#include "cmd/zkctl/tool.h"
+#include "lib/base/printable.h"
+#include "lib/coord/zookeeper/zk_hosts.h"
+#include "lib/daemon/access/access_control.h"
+#include "lib/daemon/config_syntax.h"
+#include "lib/daemon/text_input.h"
+#include "lib/io/address.h"
+#include "lib/io/tls.h"
+
+namespace cantle::deploy {
+namespace {
+
+using Names = std::set<std::string>;
+
+constexpr const char* kHostConfigDir = "/etc/cantle/";
+
+base::Status check_setting(const std::string& name, const std::string& value, Names& paths) {
+  static const Names kAddresses{"listen", "advertise", "cluster-listen", "metrics-listen", "endpoints"};
+  static const Names kFiles{"tls-ca",    "tls-cert", "tls-key",    "https-cert", "https-key",
+                            "resp-cert", "resp-key", "token-file", "roles-file", "coord-auth-file"};
+  if (value.empty()) return base::ok();
+  if (kFiles.contains(name)) paths.insert(value);
+  for (const auto& address : kAddresses.contains(name) ? zkctl::split_list(value) : Words())
+    TRY(io::parse_address(address));
+  if (name != "coord") return base::ok();
+  daemon::GlobalFlags flags;
+  flags.coord = value;
+  TRY(daemon::need_coord(flags));
+  if (value.starts_with("zk://")) TRY(coord::zk::parse_target(value.substr(value.find("//") + 2)));
+  return base::ok();
+}
+
+// ZooKeeper reads Java properties, in which a comment after a value is part of it.
+base::Status check_property(const std::string& name, const std::string& value) {
+  static const Names kNumbers{"tickTime",
+                              "syncLimit",
+                              "initLimit",
+                              "minSessionTimeout",
+                              "maxSessionTimeout",
+                              "maxClientCnxns",
+                              "snapCount",
+                              "autopurge.purgeInterval",
+                              "autopurge.snapRetainCount"};
+  static const Names kFlags{"standaloneEnabled", "reconfigEnabled", "quorumListenOnAllIPs", "syncEnabled", "sslQuorum"};
+  const auto refuse = [&](const char* kind) {
+    return base::fail(base::Code::invalid,
+                      name + " must be " + kind + ", not " + base::excerpt(value) + "; a comment needs its own line");
+  };
+  if (int32_t number = 0; kNumbers.contains(name) && !absl::SimpleAtoi(value, &number)) return refuse("a number");
+  if (const auto flag = absl::AsciiStrToLower(value); kFlags.contains(name) && flag != "true" && flag != "false")
+    return refuse("true or false");
+  if (name.starts_with("server."))
+    return base::fail(base::Code::invalid, "the members come from zkctl setup; delete " + base::excerpt(name));
+  return base::ok();
+}
+
+base::Status at_line(size_t line, base::Status status) {
+  return status ? status : base::fail(std::move(status).error().wrap("line " + std::to_string(line)));
+}
+
+base::Status check_file_text(const std::string& file, const std::string& text, Names& paths) {
+  if (file == "cantle.conf") {
+    TRY_ASSIGN(const auto settings, daemon::parse_config(text));
+    for (const auto& setting : settings)
+      for (const auto& value : setting.values) TRY(at_line(setting.line, check_setting(setting.name, value, paths)));
+  }
+  size_t number = 0;
+  for (const auto line : absl::StrSplit(text, '\n')) {
+    const std::pair<std::string, std::string> parts = absl::StrSplit(line, absl::MaxSplits('=', 1));
+    const std::string name(daemon::trim_blanks(parts.first)), value(daemon::trim_blanks(parts.second));
+    ++number;
+    if (file == "zoo.cfg") TRY(at_line(number, check_property(name, value)));
+    if (!file.ends_with(".env") || !name.starts_with("CANTLE_") || value.ends_with('\\')) continue;
+    const auto setting = absl::AsciiStrToLower(absl::StrReplaceAll(name, {{"CANTLE_", ""}, {"_", "-"}}));
+    TRY(at_line(number, check_setting(setting, absl::StrReplaceAll(value, {{"\"", ""}, {"'", ""}}), paths)));
+  }
+  return base::ok();
+}
+
+// Only for a host that identifies itself as zkctl setup arranged.
+base::Status check_credentials(const std::string& directory, const zkctl::setup::Host& host,
+                               const Payload::Files& files, const model::access::Policy& roles) {
+  const auto setting = [&](const char* name) {
+    return zkctl::setup::config_values(files.at("cantle.conf"), "partd", name);
+  };
+  daemon::GlobalFlags flags;
+  if (files.contains("zk.auth")) flags.coord_auth_file = directory + "/zk.auth";
+  TRY(daemon::read_coord_auth(flags));
+  if (setting("tls-cert") != Words{kHostConfigDir + std::string("host.pem")}) return base::ok();
+  TRY_ASSIGN(const auto tls, io::Tls::load({directory + "/ca.pem", directory + "/host.pem", directory + "/host.key"}));
+  for (const auto& advertised : setting("advertise"))
+    if (const auto address = io::parse_address(advertised); address && !io::is_wildcard(*address))
+      TRY(tls->serve_as(address->host));
+  const auto principal = roles.identify({.certificate = host.identity()});
+  if (principal->is_server || principal->permissive || !setting("token-file").empty()) return base::ok();
+  return base::fail(base::Code::invalid, "roles.conf would lock this host out; give the certificate " +
+                                             host.identity() + " the server role, or use zkctl setup --remove");
+}
+
+}  // namespace
+
+base::Result<Words> check_host_files(const zkctl::setup::Site& site, const zkctl::setup::Host& host,
+                                     const Payload::Files& files, const model::access::Policy& roles) {
+  const auto directory = site.path(zkctl::setup::Site::host_directory(host));
+  Names paths;
+  for (const auto& [name, text] : files)
+    if (const auto checked = check_file_text(name, text, paths); !checked)
+      return base::fail(base::Code::condition_failed, directory + "/" + name + ": " + checked.error().text);
+  if (const auto checked = check_credentials(directory, host, files, roles); !checked)
+    return base::fail(base::Code::condition_failed, directory + ": " + checked.error().text);
+  for (const auto& file : files) paths.erase(kHostConfigDir + file.first);
+  for (const auto& server : host.layout.current())
+    if (server.disk != zkctl::setup::kDefaultDisk) paths.insert(server.disk);
+  return Words(paths.begin(), paths.end());
+}
+
+}  // namespace cantle::deploy

@@ -1,0 +1,89 @@
+#include "cmd/zkctl/deploy/logic/recovery.h"
+
+#include <algorithm>
+
+#include "cmd/zkctl/deploy/logic/host_steps.h"
+
+namespace cantle::deploy {
+namespace {
+
+void rebuild_ensemble(const State& state, StepList& list) {
+  const auto prepared = [](const HostState& host) { return host.facts.has("pending", "rebuild"); };
+  // New passwords keep the lost hosts out of the new ensemble.
+  if (state.old_passwords || !std::ranges::all_of(state.hosts, prepared)) {
+    for (const auto& host : state.hosts) list.on(host, "begin-rebuild");
+    return list.local("replace-passwords");
+  }
+  for (const auto& host : state.hosts) list.start(host, is_zookeeper, "start");
+  list.local("rebuild");
+}
+
+// A server becomes ready only after the recovery.
+void recover_tables(const State& state, StepList& list) {
+  Words wait{"wait"};
+  for (const auto& host : state.hosts) {
+    list.start(host, is_zookeeper, "start");
+    list.start(host, is_server, "launch");
+    auto partds = host.partds;
+    for (const auto& id : host.leaving_partds) {
+      if (!host.facts.has("enabled", "partd@" + id) || host.facts.has("missing", id)) continue;
+      list.on(host, "launch", {"partd@" + id, "replpush@" + id});
+      partds.push_back(id);
+    }
+    for (const auto& id : partds) wait.push_back("node:" + id + ":active");
+    if (host.metadata) wait.push_back("node:" + host.mdserver() + ":active");
+  }
+  list.zkctl(std::move(wait));
+  list.local("recover");
+  for (const auto& host : state.hosts) list.on(host, "end-rebuild");
+}
+
+}  // namespace
+
+std::vector<Step> plan_rebuild(const State& state) {
+  StepList list(state);
+  for (const auto& host : state.hosts) {
+    if (state.needs_package(host)) list.on(host, "install-package");
+    list.install_zookeeper(host);
+    if (!host.facts.has("pending", "rebuild")) continue;
+    list.install_files(host, {host.changed_files.begin(), host.changed_files.end()}, false);
+    list.stop_broken(host);
+  }
+  state.cluster.uuid.empty() ? rebuild_ensemble(state, list) : recover_tables(state, list);
+  return list.steps;
+}
+
+std::vector<Step> plan_rollback(const State& state, const Step& failed) {
+  StepList list(state);
+  for (const auto& host : state.hosts) {
+    const bool broken = !host.broken(is_server).empty() || !host.broken(is_zookeeper).empty();
+    if (host.facts.has("pending", "trial") && !failed.tests.empty() && (failed.tests.contains(host.number) || broken))
+      list.on(host, "restore-files");
+  }
+  return list.steps;
+}
+
+std::vector<Step> plan_restarts(const State& state, const std::vector<Step>& rollback) {
+  auto restored = state;
+  restored.package_hash.clear();
+  std::erase_if(restored.hosts,
+                [&](const HostState& host) { return std::ranges::count(rollback, host.number, &Step::host) == 0; });
+  StepList list(restored);
+  for (auto& host : restored.hosts) {
+    host.changed_files.clear();
+    std::erase_if(host.units, [&](const std::string& unit) { return !host.facts.has("enabled", unit); });
+    std::erase_if(host.partds, [&](const std::string& id) { return !host.facts.has("enabled", "partd@" + id); });
+    host.metadata = host.facts.has("enabled", "mdserver@" + host.mdserver());
+    list.stop_broken(host);
+    if (host.facts.has("installed", "zookeeper-data")) list.start(host, is_zookeeper, "start");
+    for (const auto kind : {is_server, is_client}) list.start(host, kind, "launch");
+  }
+  for (const auto& host : restored.hosts) {
+    if (host.outdated_parts().empty()) continue;
+    list.await_turn(host);
+    list.restart(host, host.outdated_parts());
+  }
+  return list.steps;
+}
+
+}  // namespace cantle::deploy

@@ -1,0 +1,95 @@
+#!/bin/bash
+# Runs inside the container that run.sh boots: secures an older site's ZooKeeper, and loses the site directory,
+# a ZooKeeper log, and at last all hosts.
+set -euxo pipefail
+cd /test
+# shellcheck source=test/deb/hosts.sh
+source ./hosts.sh
+trap '[ -e passed ] || show_journals' EXIT
+
+listeners() { on "$1" ss -Hltn | grep -oE '[0-9.*]+]?:(2181|3888)' | tr -d ']' | sort | xargs; }
+
+dpkg -i cantle_*.deb
+create_network 192.0.2. 24
+power_on db1 db2 db3
+zkctl setup site db1 db2 db3 --resp --backup db1 --app shop --writer resp
+# As release 0.7.0 wrote and installed it.
+rm site/{revisions,zk-peers.auth} site/hosts/*/{zk-peers.auth,zoo.sh}
+sed -i 's/;.*:2181/;2181/' site/hosts/*/zoo.members
+for host in db1 db2 db3; do
+  echo quorumListenOnAllIPs=true >>site/hosts/$host/zoo.cfg
+  sed "s/{id}/${host#db}/g" zookeeper_070.service >site/hosts/$host/cantle-zookeeper.service
+done
+deploy_until '^done.*roles status' --package cantle_*.deb
+deploy=$!
+[ "$(listeners db2)" = '*:2181 *:3888' ]
+cp -a site copy
+cp -r site/apps/shop client
+touch writes
+./sentinel_writer.py client >writes &
+writer=$!
+exits 4 zkctl deploy copy
+grep 'another deploy is running.*/test/site' out
+wait $deploy || { cat progress && false; }
+export CANTLE_CONFIG=$PWD/site/admin.conf
+[ "$(listeners db2)" = '127.0.1.1:2181 192.0.2.2:2181 192.0.2.2:3888' ]
+zkctl acl check --ensemble
+exits 77 zkctl set /visitor hello --create --coord-auth-file ''
+exits 4 zkctl deploy copy --force
+grep 'this copy of the directory is stale' out
+exits 1 grep ^failed writes
+echo "ok: a rolling deploy secures ZooKeeper, and another copy of the directory is refused"
+
+on db3 'echo 0: >/etc/cantle/zk-peers.auth && systemctl restart cantle-zookeeper'
+eventually 'ssh -n db1 journalctl -u cantle-zookeeper | grep "authentication is required"'
+exits 2 zkctl status -x
+zkctl deploy site
+# shellcheck disable=SC2016  # the host expands this
+on db2 'systemctl stop cantle-zookeeper; for f in /var/lib/cantle-zookeeper/2/version-2/*.*; do seq 100 >$f; done'
+exits 75 zkctl deploy site --timeout 20s
+grep -e '--reset-zookeeper db2' out
+zkctl deploy site --reset-zookeeper db2
+eventually 'zkctl status -x'
+echo "ok: a ZooKeeper server with the wrong secret or damaged data is repaired"
+
+follower=$(zkctl status --json | jq -r 'first(.zookeeper[] | select(.mode == "follower")).address[:3]')
+ip -n "$follower" rule add ipproto 6 sport 2888 blackhole
+eventually "zkctl status -x | grep 'cannot reach $follower:2888'"
+zkctl status | grep 'tolerates 0 host failures'
+ip -n "$follower" rule delete ipproto 6 sport 2888 blackhole
+echo "ok: status reports a blocked port that is idle"
+
+mv site lost
+zkctl deploy site --recover-from db2
+diff {lost,site}/hosts/db1/cantle.conf
+cp site/apps/shop/* client
+zkctl setup site --finish-rotation shop
+zkctl deploy site
+exits 77 partc get resp k0 --tls-cert lost/certs/admin.pem --tls-key lost/certs/admin.key
+for token in admin.token apps/shop/token; do exits 77 partc get resp k0 --token-file lost/$token; done
+for file in zk.auth zk-admin.auth; do exits 77 zkctl set tasks '' --coord-auth-file lost/$file; done
+eventually 'zkctl status -x'
+writes_work
+kill "$writer"
+has_acknowledged_writes resp
+echo "ok: a lost directory is recreated, and its credentials stop working"
+
+on db1 'systemctl start partc-backup@daily && systemctl start partc-backup@daily'
+on db3 dpkg --purge cantle
+[ -z "$(find /hosts/db3/root/etc -name '*cantle*' -o -name 'part[cd]*@*')" ]
+on db3 test -s /var/lib/cantle/p3/id -a -d /var/lib/cantle-zookeeper/3/version-2
+echo "ok: a purge removes the secrets and units, and keeps the data"
+
+for host in db1 db2 db3; do power_cut $host; done
+power_on db4
+cp -a /hosts/db1/root/var/lib/cantle-backup /hosts/db4/root/var/lib
+zkctl setup new db4 --resp --backup db4
+zkctl deploy new --package cantle_*.deb
+CANTLE_CONFIG=$PWD/new/admin.conf
+partc restore /hosts/db4/root/var/lib/cantle-backup/daily --verify
+has_acknowledged_writes resp
+on db4 systemctl start partc-backup@daily2
+eventually 'zkctl status -x'
+for job in daily log; do diff -r /hosts/{db1,db4}/root/var/lib/cantle-backup/$job; done
+echo "ok: after the loss of all hosts, the old backups are restored and stay intact"
+touch passed
