@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # zkctl cert and zkctl setup.
+# shellcheck disable=SC2030,SC2031  # each test sets its own CANTLE_CONFIG
 load ../../lib/cluster
 load ../../lib/clock
 
@@ -226,7 +227,7 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
 
 @test "changes can be undone, also at another path and in a shell that is set up for another cluster" {
   zkctl setup first db1 db2 db3
-  local -x CANTLE_CONFIG=$PWD/first/admin.conf
+  export CANTLE_CONFIG=$PWD/first/admin.conf
   zkctl setup other db7
   assert_equal "$(setting zkctl other/admin.conf coord)" zk://db7:2181
   echo 'cache-mib = 512' >>first/hosts/db3/cantle.conf
