@@ -11,6 +11,7 @@
 #include "cmd/zkctl/setup/ensemble.h"
 #include "cmd/zkctl/setup/host_files.h"
 #include "cmd/zkctl/setup/rotation.h"
+#include "lib/base/check.h"
 #include "lib/daemon/exit.h"
 #include "lib/daemon/json.h"
 

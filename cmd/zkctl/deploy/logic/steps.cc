@@ -32,7 +32,7 @@ class Planner {
     start_clients();
     retire_servers(state_, list_);
     auto hosts = state_.hosts;
-    std::ranges::stable_partition(hosts, [this](const HostState& host) { return is_suspect(host); });
+    std::stable_partition(hosts.begin(), hosts.end(), [this](const HostState& host) { return is_suspect(host); });
     for (const auto& host : hosts) update(host);
     list_.steps.empty() ? finish() : list_.zkctl({"roles", "status"});
     return std::move(list_.steps);
