@@ -30,7 +30,7 @@ four_partitions() {
 }
 # back_up DIR [FLAGS]: sets REPORT to the kind and the counts, and SCANNED to the records that it read from the table.
 back_up() {
-  partc backup t "$@" --backup-range-mib 1 --progress --json >report 2>log || { cat log && return 1; }
+  partc backup t "$@" --backup-range-mib "${RANGE_MIB:-1}" --progress --json >report 2>log || { cat log && return 1; }
   REPORT=$(jq -r '"\(.kind) \(.records) \(.puts) \(.deletes)"' report)
   SCANNED=$(grep -oP 'read \K\d+(?= records)' log | tail -n 1)
 }
@@ -201,17 +201,18 @@ END
 # bats test_tags=full
 @test "a push partition keeps its snapshot during a slow upload, and is read again if that is lost" {
   local_remote
-  fill push 900 10000 --replicas 1 --servers p1
+  local RANGE_MIB=8
+  fill push 6000 10000 --replicas 1 --servers p1 # much more than is read ahead
   contents t >before
-  at_upload 1 "rm '$PWD/hook'; partc put t k0000 late && partc put t k0899 late && sleep 13"
+  at_upload 1 "rm '$PWD/hook'; partc put t k0000 late && partc put t k5999 late && sleep 13"
   back_up rclone:store:slow
-  assert_equal "$SCANNED" 900
+  assert_equal "$SCANNED" 6000
   partc restore objects/slow --as slow
   cmp before <(contents slow)
-  at_upload 1 "rm '$PWD/hook'; partc delete t k0000 && partc delete t k0899 && cantle-local stop p1 && cantle-local start p1"
+  at_upload 1 "rm '$PWD/hook'; partc delete t k0000 && partc delete t k5999 && cantle-local stop p1 && cantle-local start p1"
   back_up rclone:store:lost
-  ((SCANNED > 900))
-  jq -e '.records == 898' report
+  ((SCANNED > 6000))
+  jq -e '.records == 5998' report
   restores objects/lost
 }
 
