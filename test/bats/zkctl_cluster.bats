@@ -194,6 +194,10 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   assert_line 'table few: its partition map has only one copy left, on m1'
   assert_output --partial 'run zkctl md join few m2'
   zkctl md join few m2
+  run -2 zkctl status -x
+  assert_line 'table more: its partition map has only two copies left, on m1,m2'
+  zkctl md join few m3
+  zkctl md join more m3
 }
 
 @test "metadata servers leave and join" {
