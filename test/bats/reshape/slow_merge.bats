@@ -33,7 +33,7 @@ write_both() {
 }
 
 @test "a merge that pauses writes for too long is aborted and names the server" {
-  sync_delay 9000 p1
+  sync_delay 24000 p1 # the limit is 5 s, and a slow disk adds up to 15 s
   run -1 splitter merge q key:a key:x --json
   sync_delay 0 p1
   assert_output --regexp 'the merge was aborted: it paused writes for too long.*waiting for p1'
