@@ -3,7 +3,8 @@
 #   SAN=address,undefined | thread    build and test with sanitizers, in a directory of its own
 #   DEBUG=1                           unoptimised and quick to compile, in a directory of its own
 #   LINE_INFO=-g1                     line numbers in stack traces (run `make clean` first)
-#   JOBS=n                            parallel compilers (default: nproc)
+#   JOBS=n                            parallel compilers (default: one per core and 2.2 GiB of memory)
+#   APT_WAIT=600                      seconds to wait for another apt process
 #   UNITY=n                           source files per translation unit (1: compile each file alone)
 #   WERROR=1                          treat compiler warnings as errors, as CI does
 #   TESTING=1                         with crash points, in a directory of its own
@@ -15,28 +16,9 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := all
 .DELETE_ON_ERROR:
 .SUFFIXES:
-JOBS ?= $(shell nproc)
+JOBS ?= $(shell .build/jobs.sh)
 # Builds in parallel, after the prerequisites of the calling target have installed the packages.
 BUILD = .build/progress.sh $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(JOBS))
-
-# --- what it needs (Debian 12) ---------------------------------------------------------------
-BUILD_DEPS := g++ make ccache lld pkg-config libuv1-dev liblmdb-dev libzookeeper-st-dev libmsgpack-cxx-dev \
-  libcli11-dev libexpected-dev libboost-dev libabsl-dev libxxhash-dev libssl-dev libgoogle-perftools-dev \
-  libmurmurhash-dev rapidjson-dev libcsv-dev zlib1g-dev libsystemd-dev libisal-dev libzstd-dev prometheus-cpp-dev \
-  liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libaio-dev liburing-dev libboost-context-dev liblzf-dev
-ZK_DEPS := default-jre-headless libzookeeper-java libslf4j-java
-RUN_DEPS := apt-utils procps util-linux jq openssl curl
-TEST_DEPS := tzdata rclone libgtest-dev bats bats-support bats-assert bats-file parallel strace faketime lmdb-utils socat \
-  netcat-openbsd iproute2 nftables e2fsprogs python3 python3-msgpack mandoc shellcheck shfmt clang clang-format clang-tidy \
-  libclang-rt-dev flake8 mypy git patch zsh prometheus nginx haproxy openapi-specification python3-jsonschema \
-  redis-server redis-tools python3-redis python3-django-redis python3-celery python3-rq python3-clang util-linux-extra systemd
-ALL_DEPS := $(BUILD_DEPS) $(RUN_DEPS) $(ZK_DEPS) $(TEST_DEPS)
-DEB_DEPS := build-essential debhelper
-DEB_TEST_DEPS := lintian debootstrap systemd-container
-PEERS_DEPS := etcd-server etcd-client time libnghttp2-dev wrk fio rocksdb-tools rclone
-# Other builds of Node.js include npm and conflict with Debian's package.
-QUEUE_DEPS = ruby-sidekiq $(if $(shell command -v npm),,npm)
-NODE_DEPS := bullmq@6.9.0 ioredis@6.2.0
 
 # --- kinds of build ----------------------------------------------------------------------------
 SAN ?=
@@ -129,7 +111,7 @@ SCRIPTS := $(notdir $(wildcard cmd/cantle-local/cantle-local))
 CORE_PROGRAMS := $(filter-out httpgate respgate,$(BINARIES)) $(SCRIPTS)
 UNIT_DIRS := $(sort $(patsubst %/,%,$(dir $(filter test/unit/%,$(GROUPED)))))
 
-.PHONY: all programs deps demo-deps peers-deps queue-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-queues test-soak test-mutants test-long bench bench-aging bench-scale bench-peers lint fmt install clean help
+.PHONY: all programs deps demo-deps lint-deps clang-deps peers-deps queue-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-queues test-soak test-mutants test-long bench bench-aging bench-scale bench-peers lint fmt install clean help
 all: ## build every binary
 	+@$(BUILD) programs
 programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS)) build/include
@@ -142,26 +124,14 @@ build/include: .build/moved-headers
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 20
 
-# What is not there of the packages named.
-define install
-	@missing=$$(for p in $(1); do dpkg-query -W -f='$${Status}' $$p 2>/dev/null | grep -q 'ok installed' || echo $$p; done); \
-	if [ -n "$$missing" ]; then \
-	  sudo=$$([ "$$(id -u)" = 0 ] || echo sudo); \
-	  $(2) \
-	  $$sudo apt-get update -qq; \
-	  $$sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $$missing >/dev/null; \
-	fi
-endef
+# .build/deps.sh lists the packages of each group.
 deps: ## install what is needed to build, run and test (apt, as root or through sudo)
-	$(call install,$(ALL_DEPS),$(forbid_start))
-# Some packages start a server of their own when they are installed, unless a policy forbids it; one that is there is
-# left as it is.
-policy := /usr/sbin/policy-rc.d
-forbid_start = if [ ! -e $(policy) ]; then trap "$$sudo rm -f $(policy)" EXIT; printf '\043!/bin/sh\nexit 101\n' | $$sudo tee $(policy) >/dev/null; $$sudo chmod 755 $(policy); fi;
-peers-deps: deps
-	$(call install,$(PEERS_DEPS),$(forbid_start))
+	@.build/deps.sh build run zookeeper test
+lint-deps clang-deps peers-deps: %-deps: deps
+	@.build/deps.sh $*
+NODE_DEPS := bullmq@6.9.0 ioredis@6.2.0
 queue-deps: deps
-	$(call install,$(QUEUE_DEPS),$(forbid_start))
+	@.build/deps.sh queues
 	@for p in $(NODE_DEPS); do npm ls --prefix build/node $$p >/dev/null 2>&1 || \
 	  npm install --prefix build/node --save-exact --ignore-scripts --no-audit --no-fund $(NODE_DEPS); done
 
@@ -254,7 +224,7 @@ $(B)/test/peers: $(call objects,test/peers) $(call obj,test/bench/bench.cc test/
 COORD ?= file
 KEEP ?= 0
 demo-deps:
-	$(call install,$(BUILD_DEPS) $(RUN_DEPS) $(if $(filter zk,$(COORD)),$(ZK_DEPS)))
+	@.build/deps.sh build run $(if $(filter zk,$(COORD)),zookeeper)
 demo: demo-deps ## the main job, end to end, on this machine (COORD=file|zk, KEEP=1)
 	+@$(BUILD) $(addprefix $(B)/bin/,$(CORE_PROGRAMS))
 	@COORD=$(COORD) KEEP=$(KEEP) CANTLE_BIN=$(CURDIR)/$(B)/bin test/demo/demo.sh
@@ -299,7 +269,7 @@ test-conformance: deps ## the coordination backends, ZooKeeper among them
 test-bats: deps ## the binaries as an operator meets them
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@test/run.sh $(B) bats:'!timed' faults:'!slow,!timed' timed
-test-compat: deps ## rolling upgrades from every release
+test-compat: clang-deps ## rolling upgrades from every release
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@CANTLE_BIN=$(B)/bin test/compat/run.sh
 test-drill: deps ## random operator actions on two real sites (SEEDS=30, DRILL_JOBS=n at a time)
@@ -377,7 +347,7 @@ $(FUZZ_OBJ)/%.o: %.cc
 build/fuzz/bin/%: $(FUZZ_OBJ)/test/fuzz/%.o $(patsubst %.cc,$(FUZZ_OBJ)/%.o,$(FUZZ_UNITS))
 	@mkdir -p $(@D)
 	@clang++ -fuse-ld=lld -fsanitize=fuzzer,address,undefined -pthread $^ $(LDLIBS) -llua5.1-cjson -llua5.1-bitop -llua5.1 -llzf -o $@
-fuzz: deps ## run every fuzzer for FUZZ_SECONDS
+fuzz: clang-deps ## run every fuzzer for FUZZ_SECONDS
 	+@$(BUILD) $(addprefix build/fuzz/bin/,$(FUZZERS))
 	+@$(BUILD) -k $(FUZZERS:%=run-%)
 	@echo "fuzz: ok"
@@ -395,7 +365,7 @@ $(if $(NEW_FILES),,$(error linting needs a git clone))
 endif
 # $(call on,COMMAND,PATTERNS): runs the command on the new files that match, if there are any.
 on = $(if $(filter $(2),$(NEW_FILES)),$(1) $(filter $(2),$(NEW_FILES)))
-lint: deps ## check new files with clang-format, clang-tidy, shellcheck, flake8, mypy and g++; man pages; layering
+lint: lint-deps ## check new files with clang-format, clang-tidy, shellcheck, flake8, mypy and g++; man pages; layering
 	@$(call on,clang-format --dry-run -Werror,%.h %.cc)
 	@$(call on,shellcheck -x,%.sh %.bash %.bats)
 	@$(call on,flake8 --max-line-length 120,%.py)
@@ -423,7 +393,7 @@ tidy:
 	  clang-tidy --quiet --checks=-bugprone-suspicious-include \
 	    --header-filter="$$(tr ' ' '|' <<<'$(filter %.h %.cc,$(NEW_FILES))')" {} -- $(CPPFLAGS) -Ilib/api -std=c++20 -fno-caret-diagnostics \
 	    -Xclang -analyzer-config -Xclang mode=shallow
-fmt: deps ## format new files in place
+fmt: lint-deps ## format new files in place
 	@$(call on,clang-format -i,%.h %.cc)
 
 # --- installing ------------------------------------------------------------------------------------
@@ -460,7 +430,7 @@ install-programs:
 	for c in etc/*.conf; do [ -e $(DESTDIR)$(SYSCONFDIR)/cantle/$${c##*/} ] || install -m 644 $$c $(DESTDIR)$(SYSCONFDIR)/cantle; done
 
 deb-deps:
-	$(call install,$(BUILD_DEPS) $(DEB_DEPS))
+	@.build/deps.sh build deb
 deb: deb-deps ## build Debian packages in build/release/deb (DEB_COMPRESS='-Zgzip -z1' is faster)
 	+@$(BUILD) programs
 	+@$(MAKE) --no-print-directory packages
@@ -470,7 +440,7 @@ packages:
 	  UNITDIR=/lib/systemd/system LIBDIR=/usr/lib/$$(dpkg-architecture -qDEB_HOST_MULTIARCH)
 	@.build/deb.sh $(B)/deb $(VERSION)
 test-deb: deb ## run lintian, then a cluster from the packages in a clean Debian root (needs root)
-	$(call install,$(DEB_TEST_DEPS))
+	@.build/deps.sh deb-test
 	@test/deb/run.sh $(B)/deb
 
 clean: ## remove what was built

@@ -99,6 +99,7 @@ counted() {
 # Runs a suite in a subshell, which writes its report to a file. The last line has its counts.
 start_beside() {
   local report=$log/${1%%:*}.summary
+  printf '%-24s running in the background\n' "${1%%:*}:"
   (
     passed=0 failed=0 skipped=0 waiting=()
     trap stop_children EXIT
@@ -155,6 +156,13 @@ in_slice() {
   fi
 }
 
+# show_progress TOTAL: reads the output of bats_file.sh, and prints a line for each finished file.
+show_progress() {
+  local line n=0
+  grep -a --line-buffered '^# finished ' | while read -r line; do echo "[$((++n))/$1]  ${line#'# finished '}"; done
+  return 0
+}
+
 bats_dir() {
   local name=$1 filter=$2 out=$log/$1.tap start=$SECONDS
   local args=() files
@@ -163,7 +171,8 @@ bats_dir() {
   [ -n "$filter" ] && args+=(--filter-tags "$filter")
   local jobs=${TEST_JOBS:-$((2 * $(nproc)))}
   printf '%s\n' "${files[@]}" | BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300} timeout "${SUITE_TIMEOUT:-3000}" \
-    xargs -r -n 1 -P "$jobs" "${0%/*}/lib/release/bats_file.sh" "${args[@]}" >"$out" 2>"$out.err"
+    xargs -r -n 1 -P "$jobs" "${0%/*}/lib/release/bats_file.sh" "${args[@]}" 2>"$out.err" |
+    tee "$out" | show_progress "${#files[@]}"
   local status=$? p f s
   p=$(grep -E '^ok ' "$out" | grep -cvE '# skip')
   s=$(grep -cE '^ok .*# skip' "$out")
