@@ -7,6 +7,7 @@
 # cluster_up makes one cluster a file, in the file's temporary directory, with ports of its own, and sets
 # CLUSTER_DIR, CANTLE_COORD, CANTLE_CLUSTER and PATH. COORD=zk runs the file on a private ZooKeeper ensemble.
 #
+# This file extends the library that users get, etc/bats/cantle.bash; see cantle-testing(7).
 # Nothing here sleeps to wait for something: wait_for has a deadline and tries again.
 # shellcheck shell=bash
 
@@ -20,6 +21,8 @@ TEST_LIB=${BASH_SOURCE[0]%/*}
 source "$TEST_LIB/ports.sh"
 export CANTLE_BIN=${CANTLE_BIN:-$(cd "$TEST_LIB/../.." && pwd)/build/release/bin}
 export PATH=$CANTLE_BIN:$PATH
+# shellcheck source=etc/bats/cantle.bash
+source "$TEST_LIB/../../etc/bats/cantle.bash"
 
 # Sanitizers report to files, each Bats file's to a directory of its own (test/run.sh says where).
 if [ -n "${SAN_REPORTS:-}" ]; then
@@ -38,7 +41,7 @@ scale_time() {
     */address*/bin) SLOWDOWN=3 ;;
     *) return 0 ;;
   esac
-  export SLOWDOWN CANTLE_TIME_SCALE="$SLOWDOWN $EPOCHSECONDS"
+  export SLOWDOWN CANTLE_WAIT_FACTOR=$SLOWDOWN CANTLE_TIME_SCALE="$SLOWDOWN $EPOCHSECONDS"
   export CANTLE_LOCAL_READY_SECONDS=$((60 * SLOWDOWN)) CANTLE_LOCAL_STOP_SECONDS=$((20 * SLOWDOWN))
 }
 
@@ -57,22 +60,6 @@ jq() {
 now_ms() {
   local us=${EPOCHREALTIME/[.,]/}
   printf '%s' "$((us / 1000))"
-}
-
-# wait_for SECONDS COMMAND…: until it succeeds; fails, and says what it waited for, at the deadline.
-# A probe can cost 100 ms of CPU, so the pause is an eighth of the time waited so far, between 50 and 500 ms.
-wait_for() {
-  local - wait_start=${EPOCHREALTIME/[.,]/} wait_limit=$((($1) * 1000 * ${SLOWDOWN:-1})) wait_ms wait_pause
-  set +T # Bats' DEBUG trap would record a stack trace for every command of the probe
-  until "${@:2}" >/dev/null 2>&1; do
-    wait_ms=$(((${EPOCHREALTIME/[.,]/} - wait_start) / 1000))
-    if ((wait_ms >= wait_limit)); then
-      echo "waited $1 s for: ${*:2}" >&2
-      return 1
-    fi
-    wait_pause=$((wait_ms < 400 ? 50 : wait_ms < 4000 ? wait_ms / 8 : 500))
-    sleep "$((wait_ms + wait_pause < wait_limit ? wait_pause : wait_limit - wait_ms))e-3"
-  done
 }
 
 # fails_with PATTERN COMMAND...: for wait_for, where a short timeout can expire before the expected error arrives.
@@ -109,24 +96,14 @@ kill_jobs() {
   done
 }
 
-# cluster_up [FLAGS of cantle-local up]: once a file, in setup_file (or in a test, after cluster_down).
-# Closes Bats' descriptors for what it starts: cantle-local does.
-cluster_up() {
-  export CLUSTER_DIR=${CLUSTER_DIR:-$BATS_FILE_TMPDIR/c}
-  cantle-local --dir "$CLUSTER_DIR" up --coord "${COORD:-file}" "$@" >"$BATS_FILE_TMPDIR/up.log" 2>&1 || {
-    cat "$BATS_FILE_TMPDIR/up.log" >&2
-    return 1
-  }
-  cluster_env
-}
+# Keep the library's versions as library_cluster_up and library_cluster_down.
+eval "library_$(declare -f cluster_up)"
+eval "library_$(declare -f cluster_down)"
 
-cluster_env() {
-  export CANTLE_LOCAL_DIR=$CLUSTER_DIR
-  eval "$(cantle-local env)"
-}
+cluster_up() { library_cluster_up --coord "${COORD:-file}" "$@"; }
 
 cluster_down() {
-  if [ -n "${CLUSTER_DIR:-}" ] && [ -d "$CLUSTER_DIR/run" ]; then cantle-local --dir "$CLUSTER_DIR" down; fi
+  library_cluster_down "$@"
   if [[ " ${FUNCNAME[*]} " == *" teardown"* && -z ${KEEP_JOURNALS:-} ]]; then free_journals; fi
   sanitizers_silent
 }
@@ -151,34 +128,6 @@ sanitizers_silent() {
     new=1
   done
   [ "$new" = 0 ]
-}
-
-# server VERB NAME…: cantle-local on this file's cluster: `server kill p2`, `server start p2`.
-server() {
-  cantle-local --dir "$CLUSTER_DIR" "$@"
-}
-
-# running NAME: its process does, by the rules of cantle-local. One that only has its pid may be another's: pids come
-# round in minutes.
-running() {
-  local pid start stat
-  { read -r pid start <"$CLUSTER_DIR/run/$1.pid" && read -r stat <"/proc/$pid/stat"; } 2>/dev/null || return 1
-  # shellcheck disable=SC2086  # the fields behind "(name) ", split on purpose
-  set -- ${stat##*) }
-  [ "${20}" = "$start" ] && { [ "$1" != Z ] || [ "${18}" -gt 1 ]; } && [ "$1" != X ]
-}
-not_running() { ! running "$1"; }
-
-# cluster_diagnose: in teardown(). Says what the daemons logged, if the test failed.
-cluster_diagnose() {
-  [ "${BATS_TEST_COMPLETED:-}" != 1 ] && [ -d "${CLUSTER_DIR:-/nonexistent}/run" ] || return 0
-  echo "--- the cluster in $CLUSTER_DIR after a failed test:"
-  cantle-local --dir "$CLUSTER_DIR" status || true
-  local log
-  for log in "$CLUSTER_DIR"/run/*.log; do
-    echo "--- $log"
-    tail -n "${DIAGNOSE_LINES:-25}" "$log"
-  done
 }
 
 # verified TABLE [FLAGS]: every replica holds the same; what differs goes to stderr.
