@@ -250,7 +250,8 @@ test-full: deps ## the same with more seeds and all process tests but the slow o
 test-slice: deps ## a tenth of the files with full tests, chosen by the commit hash (SLICE=0..9)
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@SLICE=$(or $(SLICE),$$((16#$$(git rev-parse --short=7 HEAD) % 10))) test/run.sh $(B) processes:'!slow,!timed' timed
-RELEASE_STAGES := lint test-full,NO_SKIPS=1 test-compat test-deb test-drill test-soak test-mutants fuzz,FUZZ_SECONDS=60 test-asan test-tsan
+RELEASE_STAGES := lint test-full,NO_SKIPS=1 test-compat test-deb test-deb-trixie test-dist test-image \
+  test-clean-root,DEBIAN=13 test-drill test-soak test-mutants fuzz,FUZZ_SECONDS=60 test-asan test-tsan
 release-check: deps ## every check that a release must pass; skips what has passed (needs root; ONLY_FAILED=1)
 	+@test/release.sh $(RELEASE_STAGES)
 test-asan:
@@ -403,7 +404,7 @@ DESTDIR ?=
 SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX:/=)),/etc,$(PREFIX)/etc)
 LIBDIR ?= $(PREFIX)/lib
 UNITDIR ?= $(PREFIX)/lib/systemd/system
-.PHONY: install-library install-programs deb deb-deps packages test-deb
+.PHONY: install-library install-programs deb deb-deps packages test-deb test-deb-trixie dist archive image test-dist test-image test-clean-root
 install: all ## install to PREFIX and SYSCONFDIR, below DESTDIR
 	+@$(MAKE) --no-print-directory install-programs install-library
 	$(if $(DESTDIR),,[ "$$(id -u)" != 0 ] || /sbin/ldconfig)
@@ -426,11 +427,12 @@ install-programs:
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/cantle/prometheus etc/prometheus/*.yml
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/cantle/grafana etc/grafana/*.json
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/cantle/haproxy etc/haproxy/haproxy.cfg
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/cantle/bats etc/bats/cantle.bash
 	install -D -m 644 etc/completion/_cantle $(DESTDIR)$(PREFIX)/share/zsh/$(if $(filter /usr,$(PREFIX:/=)),vendor-completions,site-functions)/_cantle
 	for c in etc/*.conf; do [ -e $(DESTDIR)$(SYSCONFDIR)/cantle/$${c##*/} ] || install -m 644 $$c $(DESTDIR)$(SYSCONFDIR)/cantle; done
 
 deb-deps:
-	@.build/deps.sh build deb
+	@.build/deps.sh build bundle deb
 deb: deb-deps ## build Debian packages in build/release/deb (DEB_COMPRESS='-Zgzip -z1' is faster)
 	+@$(BUILD) programs
 	+@$(MAKE) --no-print-directory packages
@@ -442,6 +444,33 @@ packages:
 test-deb: deb ## run lintian, then a cluster from the packages in a clean Debian root (needs root)
 	@.build/deps.sh deb-test
 	@test/deb/run.sh $(B)/deb
+# Clean Debian roots are cached here.
+ROOTS ?= build/roots
+test-deb-trixie: deb ## run a cluster from the packages on Debian 13 (needs root)
+	@.build/deps.sh deb-test
+	@DEB_ROOT=$(ROOTS)/trixie-systemd DEB_CODENAME=trixie DEB_LINT=0 test/deb/run.sh $(B)/deb guest
+
+ARCHIVE = $(B)/cantle-$(VERSION)-linux-$(shell uname -m).tar.gz
+IMAGE = $(ARCHIVE:.tar.gz=-image.tar)
+dist: ## build a relocatable archive of the programs and the manual in build/release
+	@.build/deps.sh build bundle
+	+@$(BUILD) programs
+	+@$(MAKE) --no-print-directory archive
+archive:
+	@rm -rf --one-file-system $(B)/dist
+	+@$(MAKE) -s install-programs DESTDIR=$(B)/dist PREFIX=/usr/local SYSCONFDIR=/etc
+	@.build/dist.sh $(B)/dist $(ARCHIVE)
+image: dist ## build a container image in build/release, with buildah or podman
+	@.build/deps.sh image
+	@.build/image.sh $(ARCHIVE) $(IMAGE) $(VERSION)
+test-dist: dist ## run the README's example from the archive in minimal Debian 12 and 13 roots (needs root)
+	@.build/deps.sh roots
+	@ROOTS=$(ROOTS) test/portable/archive.sh $(ARCHIVE)
+test-image: deps image ## run the image's entry point in namespaces (needs root)
+	@test/portable/image.sh $(IMAGE)
+test-clean-root: ## run make demo and make test in a clean root of DEBIAN=12 or 13, as a user with sudo (needs root)
+	@.build/deps.sh roots
+	@ROOTS=$(ROOTS) test/portable/clean_root.sh $(or $(DEBIAN),13)
 
 clean: ## remove what was built
 	rm -rf build

@@ -26,6 +26,9 @@ declare -A groups=(
     python3-celery=py:celery python3-rq=py:rq util-linux-extra=fincore systemd=systemd-analyze'
   [lint]='mandoc shellcheck clang-format clang-tidy flake8 mypy'
   [clang]='clang libclang-rt-dev= python3-clang=py:clang'
+  [bundle]='patchelf'
+  [image]='mmdebstrap uidmap='
+  [roots]='debootstrap'
   [deb]='build-essential=dpkg-buildpackage debhelper=dh'
   [deb-test]='lintian debootstrap systemd-container=systemd-nspawn'
   [peers]='etcd-server=etcd etcd-client=etcdctl time=/usr/bin/time libnghttp2-dev=nghttp2/nghttp2.h wrk fio
@@ -34,6 +37,7 @@ declare -A groups=(
 )
 # Other builds of Node.js include npm and conflict with Debian's package.
 command -v npm >/dev/null || groups[queues]+=' npm'
+command -v podman >/dev/null || groups[image]+=' buildah'
 
 die() {
   echo "deps: $*" >&2

@@ -13,7 +13,7 @@ override() { printf '%s\n' '[Service]' "${@:2}" | install -D -m 644 /dev/stdin "
 
 apt-get -qq install --no-install-recommends ./*.deb openssl rclone
 ldconfig -p | grep libcantle.so.0
-[ "$(ldd -r /usr/lib/*/libcantle.so | grep -cE 'not found|undefined')" = 0 ]
+[ "$(ldd -r /usr/lib/*/libcantle.so /usr/bin/{partd,respgate,zkctl} | grep -cE 'not found|undefined')" = 0 ]
 echo "ok: the packages install"
 
 cp -a /etc/cantle shipped

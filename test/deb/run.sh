@@ -1,7 +1,7 @@
 #!/bin/bash
 # run.sh DIR [TEST...]: checks the packages in DIR with lintian, then boots a copy of a clean Debian root without a
 # network for each test: guest (one host), and deploy, grow, faults and secrets (several). Needs root.
-# DEB_ROOT names the cached clean root. DEB_LINT=0 skips lintian.
+# DEB_ROOT names the cached clean root, and DEB_CODENAME its release. DEB_LINT=0 skips lintian.
 set -euo pipefail
 here=$(realpath "$(dirname "$0")")
 packages=$(realpath "$1")
@@ -9,7 +9,7 @@ clean=${DEB_ROOT:-build/deb-root}
 [ "$EUID" = 0 ] || { echo "run make test-deb as root" >&2; exit 1; }
 
 [ "${DEB_LINT:-1}" = 0 ] || lintian --allow-root --fail-on error "$packages"/*.changes
-"$here/root.sh" "$clean"
+"$here/root.sh" "$clean" "${DEB_CODENAME:-}"
 root=$(mktemp -d "$packages/root.XXXXXX")
 trap 'rm -rf --one-file-system "$root"' EXIT
 image=$(realpath "$clean")-hosts

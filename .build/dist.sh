@@ -1,0 +1,22 @@
+#!/bin/bash
+# dist.sh STAGE ARCHIVE: writes the relocatable archive NAME.tar.gz from the files installed in STAGE with the prefix /usr/local.
+set -euo pipefail
+stage=$1 archive=$2 name=$(basename "$2" .tar.gz)
+top=$stage/$name doc=$stage/$name/share/doc/cantle
+
+# The systemd units are left out, because they need a fixed path.
+mkdir "$top"
+mv "$stage"/usr/local/{bin,share} "$top"
+install -D -m 644 -t "$doc" README.md .build/debian/copyright
+install -D -m 644 -t "$doc/examples" "$stage"/etc/cantle/*
+# Only glibc comes from the host.
+.build/bundle.sh '!(libc|libm|libdl|libpthread|librt|libresolv).so*' "$top/lib/cantle" "$doc/licenses" "$top"/bin/*
+# Debian's notices refer to these texts.
+cp -rL /usr/share/common-licenses "$doc/licenses"
+
+tar -C "$stage" --sort=name --owner=0 --group=0 --numeric-owner --mode=u+rw,go=rX \
+  --mtime="@${SOURCE_DATE_EPOCH:-$EPOCHSECONDS}" -czf "$archive.new" "$name"
+mv "$archive.new" "$archive"
+glibc=$(grep -aohP 'GLIBC_\K2\.[0-9]+' "$top"/bin/* "$top"/lib/cantle/* | sort -V | tail -n 1)
+rm -r "$stage"
+echo "$PWD/$archive (needs glibc $glibc or later)"

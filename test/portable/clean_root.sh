@@ -1,0 +1,22 @@
+#!/bin/bash
+# clean_root.sh 12|13: runs the README's two commands on a clone of HEAD, as a user with sudo in a clean Debian root.
+# Only make and sudo are installed beforehand. The compiler cache is kept between runs, beside the cached roots.
+set -euo pipefail
+# shellcheck source=test/portable/roots.bash
+source "${0%/*}/roots.bash"
+
+new_root "${1:-}"
+cp -L /etc/resolv.conf "$root/etc"
+in_root 1800 sh -c 'apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install make sudo' >/dev/null
+echo 'user ALL=(ALL) NOPASSWD: ALL' >"$root/etc/sudoers.d/user"
+git clone --quiet --no-hardlinks . "$root/home/user/cantle"
+mkdir -p "$ROOTS/ccache-$1" "$root/home/user/.cache/ccache"
+chown -R 1000:1000 "$ROOTS/ccache-$1" "$root/home/user"
+
+for target in demo test; do
+  BIND=$ROOTS/ccache-$1:/home/user/.cache/ccache as_user 14400 "cd cantle && make $target" "WERROR=${WERROR:-}" && continue
+  rm -rf "$ROOTS/log-$1"
+  cp -r "$root/home/user/cantle/build/release/test/log" "$ROOTS/log-$1" 2>/dev/null && echo "The test logs are in $ROOTS/log-$1"
+  die "make $target failed on Debian $1"
+done
+echo "test-clean-root: make demo and make test pass on Debian $1"
