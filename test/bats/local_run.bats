@@ -233,18 +233,22 @@ in_container() { nsenter --target "$INIT" --pid --net --mount "$@"; }
 }
 
 # bats test_tags=full
-@test "run takes over after it was killed, accepts only matching flags, and supervises added servers" {
-  serve
+@test "run takes over a cluster, accepts only matching flags, supervises added servers, and cleans up after SIGKILL" {
+  cluster_up "${SMALL[@]}"
   server add server
   local p1
   p1=$(pid_in p1)
-  kill -KILL "$SPAWN_PID"
   run -4 server run --servers 3
   assert_output --partial 'has --servers 2, not 3'
   serve
   wait_for 60 grep 'up in' run.log
   assert_equal "$(pid_in p1)" "$p1"
-  crash p2
+  server add server
+  crash p3
+  kill -KILL "$SPAWN_PID"
+  wait_for 60 not_running m1
+  run -3 server status
+  refute_output --regexp 'serving|starting'
 }
 
 # bats test_tags=full
