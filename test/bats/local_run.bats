@@ -165,29 +165,33 @@ redis_inside() { "${INSIDE[@]}" redis-cli --no-auth-warning -h 192.0.2.1 -p $((B
   assert_output v
 }
 
-# Starts run as PID 1, for a user without a name or home. Sets INIT to its process ID outside the namespace.
+# Starts run as PID 1, for a user without a name or home, with only a minimal system's programs in PATH.
+# Sets INIT to its process ID outside the namespace.
 start_container() {
   # shellcheck disable=SC2016  # for the inner shell
   spawn run.log unshare --pid --net --fork --kill-child --mount-proc sh -ec '
     ip link set lo up
     mount -t tmpfs tmp /mnt
-    mkdir /mnt/bin /mnt/data
+    mkdir /mnt/bin /mnt/base /mnt/data
+    ln -sf $(dpkg -L bash coreutils util-linux sed grep | grep /bin/.) /mnt/base
+    ln -s /usr/bin/mawk /mnt/base/awk
     mount --bind "$0" /mnt/bin
     mount --bind c /mnt/data
     cd /
-    exec setpriv --reuid 54321 --regid 54321 --clear-groups env -i PATH=/mnt/bin:/usr/bin:/bin "$@"' \
-    "$CANTLE_BIN" cantle-local --dir /mnt/data run "${SMALL[@]}" --base-port 7400 --resp
+    exec setpriv --reuid 54321 --regid 54321 --clear-groups env -i PATH=/mnt/bin:/mnt/base "$@"' \
+    "$CANTLE_BIN" cantle-local --dir /mnt/data run "${SMALL[@]}" --resp --listen 0.0.0.0 --roles --base-port 7400
   wait_for 60 grep 'up in' run.log
   INIT=$(tr -d ' ' <"/proc/$SPAWN_PID/task/$SPAWN_PID/children")
 }
 in_container() { nsenter --target "$INIT" --pid --net --mount "$@"; }
+redis_in_container() { REDISCLI_AUTH=$(<c/admin.token) in_container redis-cli -p 7451 "$@"; }
 
 # bats test_tags=full
 @test "as PID 1, run reaps orphans, survives SIGKILL of its container, and stops on SIGTERM" {
-  if ! type -P ip >/dev/null || ! unshare --pid --net --fork --mount-proc true; then skip "needs root, ip and namespaces"; fi
+  if ! type -P ip dpkg >/dev/null || ! unshare --pid --net --fork --mount-proc true; then skip "needs root, ip, dpkg and namespaces"; fi
   install -d -o 54321 c
   start_container
-  assert_equal "$(in_container redis-cli -p 7451 set k v)" OK
+  assert_equal "$(redis_in_container set k v)" OK
   local orphan
   orphan=$(in_container sh -c 'sleep 0.1 & echo $!')
   wait_for 10 in_container test ! -e "/proc/$orphan"
@@ -198,10 +202,11 @@ in_container() { nsenter --target "$INIT" --pid --net --mount "$@"; }
 
   start_container
   in_container /mnt/bin/cantle-local --dir /mnt/data status
-  assert_equal "$(in_container redis-cli -p 7451 get k)" v
+  assert_equal "$(redis_in_container get k)" v
   kill -TERM "$INIT"
   await_exit "$SPAWN_PID" 0
   grep -E '^p1: .* stopped' run.log
+  run -1 grep 'command not found' run.log
 }
 
 # bats test_tags=full
