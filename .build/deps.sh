@@ -23,7 +23,7 @@ declare -A groups=(
     netcat-openbsd=nc iproute2=ip nftables=nft e2fsprogs=mkfs.ext4 python3 python3-msgpack=py:msgpack shfmt git patch zsh
     prometheus nginx haproxy openapi-specification=/usr/share/openapi-specification python3-jsonschema=py:jsonschema
     redis-server redis-tools=redis-cli python3-redis=py:redis python3-django-redis=py:django_redis
-    python3-celery=py:celery python3-rq=py:rq util-linux-extra=fincore systemd=systemd-analyze'
+    python3-celery=py:celery python3-rq=py:rq python3-yaml=py:yaml util-linux-extra=fincore systemd=systemd-analyze'
   [lint]='mandoc shellcheck clang-format clang-tidy flake8 mypy'
   [clang]='clang libclang-rt-dev= python3-clang=py:clang'
   [bundle]='patchelf'

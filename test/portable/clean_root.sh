@@ -14,7 +14,8 @@ mkdir -p "$ROOTS/ccache-$1" "$root/home/user/.cache/ccache"
 chown -R 1000:1000 "$ROOTS/ccache-$1" "$root/home/user"
 
 for target in demo test; do
-  BIND=$ROOTS/ccache-$1:/home/user/.cache/ccache as_user 14400 "cd cantle && make $target" "WERROR=${WERROR:-}" && continue
+  BIND=$ROOTS/ccache-$1:/home/user/.cache/ccache as_user 14400 "cd cantle && make $target" \
+    LANG=C.UTF-8 "WERROR=${WERROR:-}" && continue
   rm -rf "$ROOTS/log-$1"
   cp -r "$root/home/user/cantle/build/release/test/log" "$ROOTS/log-$1" 2>/dev/null && echo "The test logs are in $ROOTS/log-$1"
   die "make $target failed on Debian $1"
