@@ -44,7 +44,7 @@ round_trip() {
   dataset compare "$OLD" "unix://$PWD/new.sock"
 }
 
-@test "every type goes from a running Redis 7 into the table and back" {
+@test "every type goes from a running Redis into the table and back" {
   redis_up old
   dataset small "$OLD"
   dataset sizes "$OLD"
@@ -90,7 +90,7 @@ rewrite() { old bgrewriteaof && wait_for 60 rewritten; }
     old debug loadaof
     flush
     imports '.keys > 30 and .verified == .imported' .
-    dataset compare "$OLD" "$CANTLE_RESP" seen-time sketch
+    dataset compare "$OLD" "$CANTLE_RESP" seen-time sketch replayed
     # The single file of Redis 6 and earlier.
     cat appendonlydir/*.base.* appendonlydir/*.incr.aof | gzip | imports '.imported == 0 and .verified > 30' -
   done

@@ -6,6 +6,7 @@ import pathlib
 import re
 import sys
 
+import redis8
 from resp import Connection
 
 LATER_ARITY = {"zrank": -3, "zrevrank": -3}  # they take WITHSCORE, as in Redis 7.2
@@ -38,6 +39,8 @@ def has_subcommand(url, name, arity):
 def problems(gateway_url, redis_url, manual):
     ours, theirs = (command_rows(Connection(url).call("command")[1]) for url in (gateway_url, redis_url))
     excused = set(unsupported((manual / "respgate.8").read_text()))
+    if redis8.is_at(redis_url):
+        excused |= redis8.NEW_COMMANDS
     lines = re.findall(r"^\.(?:It )?Ic (.*?)(?: Cm .*)?$", (manual / "cantle-redis.7").read_text(), re.MULTILINE)
     for name in set(names_in(" ".join(lines))) ^ set(ours):
         yield f"{name} is in only one of COMMAND and cantle-redis(7)"

@@ -11,6 +11,7 @@ import time
 import unittest
 import urllib.request
 
+import redis8
 from resp import Connection, encode
 
 A, B = os.environ["CANTLE_RESP"], os.environ["RESP_URL"]
@@ -227,6 +228,8 @@ class AsInRedis(Case):
         self.assertRegex(info["cmdstat_lpush"], "rejected_calls=1,failed_calls=1$")
         expected = {"db5": "keys=1,expires=0,avg_ttl=0", "keyspace_hits": "2", "keyspace_misses": "1", "role": "master",
                     "blocked_clients": "1", "errorstat_WRONGTYPE": "count=1", "total_error_replies": "2"}
+        if redis8.is_at(B):
+            expected["db5"] += redis8.NEW_KEYSPACE_FIELD
         self.assertEqual({name: info[name] for name in expected}, expected)
         self.assertIn(self.a("memory usage paged"), range(20_000, 200_000))
         self.assertIn("db5:keys=1", self.b.many("multi", "info", "exec")[2][0])

@@ -6,12 +6,14 @@
   dataset.py random URL COUNT SEED   the commands of the differential test
   dataset.py newer URL COUNT SEED    the commands and options that Redis 8 and Valkey have added
   dataset.py compare URL URL [FIELD...]   ignores the named fields of XINFO STREAM; with "sketch",
-                                          it compares HyperLogLogs by their counts
+                                          it compares HyperLogLogs by their counts; "replayed" says
+                                          that both servers have loaded an append-only file
 """
 import random
 import sys
 
 import differential
+import redis8
 from resp import Connection
 
 LIBRARY = "#!lua name=greetings\nredis.register_function('greet', function(_, args) return 'hello ' .. args[1] end)"
@@ -155,7 +157,11 @@ def contents(url, ignored):
 def main(action, url, *rest):
     if action == "compare":
         ignored = [name.encode() for name in ("radix-tree-keys", "radix-tree-nodes", *rest[1:])]
+        is_redis8 = redis8.is_at(url)
+        ignored += redis8.NEW_XINFO_FIELDS if is_redis8 else []
         for (name, left), (_, right) in zip(contents(url, ignored), contents(rest[0], ignored), strict=True):
+            if is_redis8 and left[:1] == right[:1] == (b"stream",):
+                redis8.align_streams(right[1], left[1], b"replayed" in ignored)
             assert left == right, f"difference in {name}:\n{left!s:.3000}\n{right!s:.3000}"
         return
     server = Connection(url)

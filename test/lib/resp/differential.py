@@ -6,7 +6,7 @@ Odd seeds use RESP2 and even seeds RESP3. The modes are:
   plain    small values in database 0, for a table that has not been upgraded
   events   as small, and it also compares the keyspace notifications
 Modes small and large must send every command in each protocol. Nothing depends on timing: an expiry time is in the past
-or hours away, and no two TTLs are close to each other.
+or hours away, and no two TTLs are close to each other. redis8.py has the exceptions for Redis 8.
 
 Every module in generators/ is loaded. It defines any of these names:
   TEMPLATES    commands, separated by newlines or semicolons, which are also sent in MULTI, in scripts and with wrong
@@ -31,6 +31,7 @@ import pathlib
 import random
 import sys
 
+import redis8
 from resp import Connection
 
 MODULES = {path.stem: importlib.import_module(f"generators.{path.stem}")
@@ -93,15 +94,34 @@ def first_difference(ours, theirs):
     return ours, theirs
 
 
-def assert_same(commands, our_replies, their_replies):
+def accepted_by_redis8(commands, replies):
+    """The commands and their replies, without those that Redis 8 may have refused because it is stricter than 7.0."""
+    replies, queued, refused = list(replies), [], set()
+    for at, (command, reply) in enumerate(zip(commands, replies)):
+        if reply == ("+", b"QUEUED"):
+            queued.append(at)
+        elif redis8.refuses(unwrapped(command), reply):
+            refused.add(at)
+        elif command == ["exec"] and reply[0] == "*" and reply[1]:
+            results = dict(zip(queued, reply[1], strict=True))
+            refused.update(n for n, result in results.items() if redis8.refuses(unwrapped(commands[n]), result))
+            replies[at] = "*", [result for n, result in results.items() if n not in refused]
+        if command in (["exec"], ["discard"], ["reset"]):
+            queued = []
+    return ([item for at, item in enumerate(items) if at not in refused] for items in (commands, replies))
+
+
+def assert_same(commands, our_replies, their_replies, is_redis8):
     queued = []
     for command, ours, theirs in zip(commands, our_replies, their_replies):
         if theirs == ("+", b"QUEUED"):
             queued.append(command)
         if command == ["exec"] and ours[0] == theirs[0] == "*" and ours[1] and len(ours[1]) == len(theirs[1] or []):
-            assert_same(queued, ours[1], theirs[1])
+            assert_same(queued, ours[1], theirs[1], is_redis8)
         elif ours != theirs:
             inner = unwrapped(command)
+            if is_redis8:
+                ours, theirs = redis8.comparable(inner, ours, theirs)
             if inner[0] in NORMALISE:
                 ours, theirs = (NORMALISE[inner[0]](inner, reply) for reply in (ours, theirs))
             assert ours == theirs, "{!s:.800}\n  respgate: {!s:.600}\n  redis:    {!s:.600}".format(
@@ -116,6 +136,7 @@ class Run:
     def __init__(self, urls, modules, mode, seed):
         random.seed(seed)  # chooses the gateways
         self.urls, self.servers = urls, [Connection(url) for url in urls]
+        self.is_redis8 = bool(urls) and redis8.is_at(urls[1])
         self.large, self.plain, self.protocol = mode == "large", mode == "plain", 3 - seed % 2
         self.modules = [m for m in modules if not (self.plain and getattr(m, "UPGRADED", None) is True)]
         self.random = random.Random(f"{mode} {seed}")
@@ -183,8 +204,13 @@ class Run:
     def compare(self, commands):
         """Sends a pipeline to both servers, asserts that the replies match, and returns those of respgate."""
         self.used.update(command[0] for command in commands)
-        ours, theirs = (server.pipeline(commands) for server in self.servers)
-        assert_same(commands, ours, theirs)
+        if self.is_redis8:
+            commands = [each for command in commands for each in redis8.with_same_effect(command, unwrapped(command))]
+        theirs = self.servers[1].pipeline(commands)
+        if self.is_redis8:
+            commands, theirs = accepted_by_redis8(commands, theirs)
+        ours = self.servers[0].pipeline(commands)
+        assert_same(commands, ours, theirs, self.is_redis8)
         if self.listeners:
             self.compare_events(commands)
         return ours

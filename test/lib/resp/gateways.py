@@ -106,6 +106,7 @@ class ThreeGateways(unittest.TestCase):
                             decode_responses=True, **SECURITY, **options)
 
     def listen(self, client, *patterns):
+        self.addCleanup(client.close)  # keeps it alive: redis-py 6 disconnects a client that is garbage-collected
         listener = client.pubsub()
         listener.psubscribe(*patterns)
         for _ in patterns:
@@ -168,8 +169,10 @@ class Discovery(ThreeGateways):
         self.settle()
         key = next(k for k in map(str, range(1000))
                    if self.cluster_client().get_node_from_key(k).port == self.gateways[3].cluster_port)
-        with self.assertRaisesRegex(redis.ResponseError, f"MOVED \\d+ 127.0.0.1:{self.gateways[3].cluster_port}"):
+        with self.assertRaises(redis.ResponseError) as caught:
             old.get(key)
+        self.assertRegex(repr(caught.exception),
+                         rf"(MOVED |MovedError\(')\d+ 127.0.0.1:{self.gateways[3].cluster_port}")
         self.assertIsNone(self.gateways[0].client(cluster=True).get(key))
         old.execute_command("cluster", "slots")
         self.assertIsNone(old.get(key))

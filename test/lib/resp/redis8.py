@@ -1,0 +1,96 @@
+"""The known differences between Redis 8.0 and Redis 7.0, which respgate follows. See also cantle-redis(7).
+
+Comparisons with Redis 7.0 need none of these exceptions, so they still check what is left out here.
+"""
+import re
+from itertools import pairwise
+
+from resp import Connection
+
+NEW_COMMANDS = set("""
+    hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl waitaof
+    VADD VCARD VDIM VEMB VGETATTR VINFO VISMEMBER VLINKS VRANDMEMBER VREM VSETATTR VSIM client|no-touch""".split())
+# Redis 8 runs these in a script, without blocking.
+BLOCKING = {"blmove", "blmpop", "blpop", "brpop", "brpoplpush", "bzmpop", "bzpopmax", "bzpopmin"}
+# The errors of Redis 8 for commands that Redis 7.0 may accept.
+STRICTER = {
+    # It checks the arguments before it looks for the key.
+    **dict.fromkeys(["bitcount", "bitpos"], (b"ERR syntax error", b"ERR value is not an integer")),
+    # It does not take empty strings, leading spaces or hexadecimal for numbers.
+    **dict.fromkeys(["sort", "sort_ro"], b"ERR One or more scores can't be converted"),
+    "xsetid": b"ERR The ID specified in XSETID is smaller than current max_deleted_entry_id",
+}
+NEW_KEYSPACE_FIELD = ",subexpiry=0"  # in INFO
+NEW_XINFO_FIELDS = {b"active-time", b"inactive"}
+# Redis 8 estimates these differently once entries have been deleted or trimmed.
+ESTIMATED_XINFO_FIELDS = {b"entries-read", b"lag"}
+
+
+def is_at(url):
+    return b"redis_version:8." in Connection(url).call("info", "server")[1]
+
+
+def with_same_effect(command, inner):
+    """The commands to send in place of `command`. If it is a script that only calls a command, `inner` is that one."""
+    if inner is not command and inner[0] in BLOCKING:
+        return []
+    if command[0] in ("eval", "eval_ro") and "REDIS_VERSION" in str(command[1:2]):
+        return []
+    # For a negative offset, Redis 8 can return members of a large sorted set instead of none.
+    if re.match("z(rev)?range", str(inner[0])) and any(a == "limit" and str(b)[0] == "-" for a, b in pairwise(inner)):
+        return []
+    # Redis 8 creates the consumer even if it gets no entries.
+    if inner[0] in ("xclaim", "xautoclaim") and len(inner) > 3:
+        return [["xgroup", "createconsumer", *inner[1:4]], command]
+    if inner[0] == "xreadgroup" and "streams" in inner:
+        rest = inner[inner.index("streams") + 1:]
+        return [*(["xgroup", "createconsumer", key, *inner[2:4]] for key in rest[:len(rest) // 2]), command]
+    return [command]
+
+
+def refuses(command, reply):
+    return reply[0] == "-" and reply[1].startswith(STRICTER.get(command[0], ()))
+
+
+def as_redis7(command, reply):
+    """Rewrites the numbers and error texts in a reply of Redis 8."""
+    kind, content = reply
+    if isinstance(content, list):
+        return kind, [as_redis7(command, item) for item in content]
+    if kind == "-":
+        return kind, re.sub(rb"Unbalanced 'xread\w*' (.*? an ID).*? must", rb"Unbalanced XREAD \1 or '$' must", content)
+    # Redis 8 prints scores and coordinates with as few digits as possible. Distances have four decimals in both.
+    if kind in "$," and content:
+        if re.match("b?z", command[0]) and re.fullmatch(rb"-?\d+(\.\d+)?(e[-+]\d+)?", content):
+            return kind, b"%.17g" % float(content)
+        if command[0].startswith("geo") and re.fullmatch(rb"-?\d+\.\d{5,}(e-\d+)?", content):
+            return kind, (b"%.17f" % float(content)).rstrip(b"0")
+    return reply
+
+
+def without_fields(reply, names):
+    kind, content = reply
+    if not isinstance(content, list):
+        return reply
+    dropped = {at + n for at in range(0, len(content), 2) for n in (0, 1)
+               if content[at][0] == "$" and content[at][1] in names}
+    return kind, [without_fields(item, names) for at, item in enumerate(content) if at not in dropped]
+
+
+def align_streams(ours, theirs, replayed):
+    """Removes the known differences from two decoded replies of XINFO STREAM FULL."""
+    for our_group, their_group in zip(ours[b"groups"], theirs[b"groups"]):
+        if theirs[b"length"] != theirs[b"entries-added"]:
+            del our_group[b"lag"], their_group[b"lag"]
+        # An append-only file may only mention a consumer in the XCLAIM of a deleted entry.
+        if replayed:
+            their_group[b"consumers"] = [consumer for consumer in their_group[b"consumers"]
+                                         if consumer[b"pending"] or consumer in our_group[b"consumers"]]
+
+
+def comparable(command, ours, theirs):
+    """The replies of respgate and of Redis 8, without their known differences."""
+    if command[0] == "xinfo":
+        ours = without_fields(ours, ESTIMATED_XINFO_FIELDS)
+        theirs = without_fields(theirs, ESTIMATED_XINFO_FIELDS | NEW_XINFO_FIELDS)
+    return ours, as_redis7(command, theirs)
