@@ -4,6 +4,7 @@
 
 #include "lib/coord/layout.h"
 #include "lib/io/address.h"
+#include "lib/rpc/advertised_socket.h"
 
 namespace cantle::replpush {
 
@@ -88,10 +89,11 @@ void PartdLink::looked_up(base::Result<coord::Node> node) {
     return;
   }
   const std::string& text = active->unix_socket.empty() ? active->tcp : active->unix_socket;
-  if (text != address_)
-    connect(text);
-  else if (peer_)
-    peer_->connect();
+  const bool moved = text != address_;
+  if (moved) connect(text);
+  if (const auto socket = rpc::advertised_socket(active->unix_socket, config_.id.name, active->tcp); socket && peer_)
+    peer_->move_to(*socket);
+  if (!moved && peer_) peer_->connect();
   // Not inside its own callback: pushing does without the coordination service until the next time.
   loop_.defer(lifetime_.guard([this] {
     if (!looking_) session_.reset();

@@ -3,19 +3,13 @@
 #include <unistd.h>
 
 #include "lib/io/loop.h"
+#include "lib/rpc/advertised_socket.h"
 
 namespace cantle::client {
 
 base::Result<io::Address> ServerEntry::address() const {
-  if (!active.unix_socket.empty() && ::access(active.unix_socket.c_str(), W_OK) == 0) {
-    TRY_ASSIGN(auto local, io::parse_address("unix:" + active.unix_socket));
-    // rpc::Peer falls back to TCP if only a certificate can identify the caller.
-    if (const auto tcp = io::parse_address(active.tcp)) {
-      local.host = tcp->host;
-      local.port = tcp->port;
-    }
-    return local;
-  }
+  if (!active.unix_socket.empty() && ::access(active.unix_socket.c_str(), W_OK) == 0)
+    return rpc::advertised_socket(active.unix_socket, id.name, active.tcp);
   if (active.tcp.empty()) return base::fail(base::Code::unavailable, "no known address for server " + id.name);
   return io::parse_address(active.tcp);
 }

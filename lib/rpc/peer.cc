@@ -17,6 +17,7 @@
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
 #include "lib/io/tls.h"
+#include "lib/rpc/advertised_socket.h"
 #include "lib/rpc/hello.h"
 #include "lib/wire/frame.h"
 
@@ -58,15 +59,21 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
 
   void call(std::string_view method, std::string_view params, Tail tail, const CallOptions& how, Done done);
   void notify(std::string_view method, std::string_view params);
-  void begin(bool over_tcp = false);  // connects
+  void begin(bool use_tcp = false);   // connects
   void rested();                      // the backoff is over
   void lost(const base::Error& why);  // the connection is over, or never came
   void close();                       // without a word
+  // Like lost(), but first tries the other address of an advertised socket.
+  void failed(base::Error why);
+  void fail_and_skip_socket(const base::Error& why);
+  bool retry_socket();
+  bool can_fall_back() const { return !over_tcp && is_advertised_socket(address) && address.port != 0; }
+  io::Address target() const { return over_tcp ? advertised_tcp(address) : address; }
 
   void on_connected(io::Conn&) override;
   void on_bytes(io::Conn&, std::string_view bytes) override;
-  void on_eof(io::Conn&) override { lost(not_sent("closed by " + to_string(address))); }
-  void on_closed(io::Conn&, const base::Error& why) override { lost(why); }
+  void on_eof(io::Conn&) override { failed(not_sent("closed by " + to_string(target()))); }
+  void on_closed(io::Conn&, const base::Error& why) override { failed(why); }
 
   bool can_send() const { return state == State::ready; }
   bool could_use_certificate() const;
@@ -90,6 +97,11 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
 
   io::Loop& loop;
   io::Address address;
+  // These four are for an advertised socket.
+  bool over_tcp = false;     // the latest connection went to its TCP address
+  bool skip_socket = false;  // so will the next
+  bool socket_retried = false;
+  std::string socket_failure;  // why it did not answer
   PeerOptions options;
   base::Random& random = loop.random();
   State state = State::idle;
@@ -127,7 +139,7 @@ Peer::Core::Core(io::Loop& l, io::Address a, PeerOptions o)
       address(std::move(a)),
       options(std::move(o)),
       backoff(options.backoff_min, options.backoff_max),
-      connect_timer(l, [this] { lost(not_sent("timed out connecting to " + to_string(address))); }),
+      connect_timer(l, [this] { fail_and_skip_socket(not_sent("timed out connecting to " + to_string(target()))); }),
       backoff_timer(l, [this] { rested(); }),
       expiry(l, [this] { expire(); }),
       trimmer(l, [this] { trim(); }) {}
@@ -141,12 +153,12 @@ void Peer::Core::call(std::string_view method, std::string_view params, Tail tai
   const auto backlog = (conn ? conn->unsent() : 0) + queue_bytes;
   const auto size = params.size() + (tail ? tail->size() : 0);
   if (waiting.size() >= options.inflight_max || backlog + size > options.output_max)
-    return refuse({base::Code::overloaded, "too many pending calls to " + to_string(address) + "; retry later"});
+    return refuse({base::Code::overloaded, "too many pending calls to " + to_string(target()) + "; retry later"});
   if (size + method.size() + 32 > wire::kFrameMax)
     return refuse({base::Code::too_large, "request has " + std::to_string(size) + " bytes; the frame limit is " +
                                               std::to_string(wire::kFrameMax)});
   if (state == State::backoff && token_refusal) return refuse(*token_refusal);
-  if (state == State::backoff) return refuse(not_sent("not connected to " + to_string(address) + ": " + last_failure));
+  if (state == State::backoff) return refuse(not_sent("not connected to " + to_string(target()) + ": " + last_failure));
   if (state == State::idle) begin();
 
   const auto msgid = draw_msgid();
@@ -217,7 +229,9 @@ uint32_t Peer::Core::draw_msgid() {
   return next_msgid++;
 }
 
-void Peer::Core::begin(bool over_tcp) {
+void Peer::Core::begin(bool use_tcp) {
+  over_tcp = std::exchange(skip_socket, false) || use_tcp;
+  if (!over_tcp) socket_failure.clear();
   state = State::connecting;
   ++connection;
   backoff_timer.stop();
@@ -225,13 +239,38 @@ void Peer::Core::begin(bool over_tcp) {
   std::string().swap(pending);
   earlier_bytes += std::exchange(stream, 0);
   connect_timer.start(options.connect_timeout);
-  const io::Address tcp{.kind = io::Address::Kind::tcp, .host = address.host, .port = address.port, .path = {}};
-  conn = io::Conn::connect(loop, over_tcp ? tcp : address, *this, loop.tls_for(options.identity.cluster.view()));
+  conn = io::Conn::connect(loop, target(), *this, loop.tls_for(options.identity.cluster.view()));
+}
+
+void Peer::Core::failed(base::Error why) {
+  if (state == State::ready) return lost(why);
+  if (can_fall_back()) {
+    socket_failure = why.text;
+    return begin(true);
+  }
+  if (why.code == base::Code::denied && retry_socket()) return;
+  socket_retried = false;
+  if (why.code != base::Code::denied && !socket_failure.empty()) why.text = socket_failure + "; " + why.text;
+  lost(why);
+}
+
+// A socket that is silent or full probably belongs to the right server, so the calls do not wait for a second attempt.
+void Peer::Core::fail_and_skip_socket(const base::Error& why) {
+  skip_socket = can_fall_back();
+  if (skip_socket) socket_failure = why.text;
+  lost(why);
+}
+
+// A server that was starting may know this caller only as a Unix user. It has answered, so its socket is open by now.
+bool Peer::Core::retry_socket() {
+  if (socket_failure.empty() || std::exchange(socket_retried, true)) return false;
+  begin();
+  return true;
 }
 
 // A Unix socket carries no certificate. ServerEntry::address() adds the server's TCP address for callers that need one.
 bool Peer::Core::could_use_certificate() const {
-  if (address.kind != io::Address::Kind::local || address.host.empty() || conn->credentials().tls) return false;
+  if (!can_fall_back()) return false;
   const auto& tls = loop.tls_for(options.identity.cluster.view());
   return options.identity.token.empty() && !options.identity.token_only && tls && tls->has_certificate() &&
          tls->mode() != io::Tls::Mode::allow;
@@ -246,7 +285,7 @@ void Peer::Core::on_connected(io::Conn&) {
   const bool must_greet = !options.identity.cluster.none() || !options.identity.token.empty() ||
                           options.identity.token_only || !options.identity.id.empty();
   // With TLS, only a reply shows that the server has accepted our certificate.
-  if (!must_greet && !conn->credentials().tls && !could_use_certificate()) return set_ready();
+  if (!must_greet && !conn->credentials().tls && !is_advertised_socket(address)) return set_ready();
   state = State::greeting;
   hello_msgid = draw_msgid();
   auto& out = conn->output();
@@ -257,15 +296,31 @@ void Peer::Core::on_connected(io::Conn&) {
 }
 
 void Peer::Core::greeted(base::Result<std::string_view> reply) {
-  if (!reply) return lost(reply.error());
-  if (could_use_certificate())
-    if (const auto hello = wire::decode<HelloReply>(*reply); hello && hello->anonymous.value_or(false))
-      return begin(true);
+  if (!reply) {
+    if (reply.error().code == base::Code::unavailable) return fail_and_skip_socket(reply.error());
+    // Every server of the cluster would refuse this token.
+    if (!over_tcp && reply.error().detail == kUnauthenticated) return lost(reply.error());
+    return failed(reply.error());
+  }
+  if (!is_advertised_socket(address)) return set_ready();
+  const auto hello = wire::decode<HelloReply>(*reply).value_or(HelloReply{});
+  const auto &id = hello.id.value, expected = advertised_id(address);
+  // A replpush has the ID of its partd, and is never advertised.
+  if (!over_tcp && !id.empty() && !expected.empty() && (id != expected || hello.role.value == "replpush")) {
+    if (can_fall_back()) return begin(true);
+    return lost(not_sent(to_string(target()) + " belongs to " + hello.role.value + " " + id + " here; start " +
+                         expected + " with --listen or another --socket"));
+  }
+  if (hello.anonymous.value_or(false)) {
+    if (could_use_certificate()) return begin(true);
+    if (retry_socket()) return;
+  }
   set_ready();
 }
 
 void Peer::Core::set_ready() {
   state = State::ready;
+  socket_retried = false;
   connect_timer.stop();
   backoff.reset();
   send_queue();
@@ -274,7 +329,7 @@ void Peer::Core::set_ready() {
 
 // A call whose deadline passed in the queue was reported as not having happened: it is not sent any more.
 void Peer::Core::send_queue() {
-  if (!can_send() && could_use_certificate()) return;  // this connection may be replaced
+  if (!can_send() && is_advertised_socket(address)) return;  // this connection may be replaced
   const auto end = can_send() ? queue.end() : std::ranges::find(queue, false, &Queued::early);
   for (auto it = queue.begin(); it != end; ++it) {
     const auto& item = *it;
@@ -312,9 +367,9 @@ void Peer::Core::on_bytes(io::Conn&, std::string_view bytes) {
   const auto alive = shared_from_this();
   if (bytes.starts_with(io::kTlsAlertRecord) && conn->bytes_in() == bytes.size() && !conn->credentials().tls) {
     state = State::greeting;  // the server has executed nothing
-    const auto text = to_string(address) + " requires TLS; set --tls-ca, --tls-cert and --tls-key";
+    const auto text = to_string(target()) + " requires TLS; set --tls-ca, --tls-cert and --tls-key";
     if (text != last_failure) base::log(base::Level::warn, "tls-failed", {{"error", text}});
-    return lost({base::Code::denied, text});
+    return failed({base::Code::denied, text});
   }
   received += bytes.size();
   trim_later();
@@ -348,8 +403,8 @@ size_t Peer::Core::consume(std::string_view bytes) {
       break;
     }
     if (outcome == wire::Scan::malformed) {
-      base::log(base::Level::warn, "malformed-answer", {{"peer", to_string(address)}, {"problem", scanner.problem()}});
-      lost(not_sent(to_string(address) + " sent data that is not MessagePack-RPC"));
+      base::log(base::Level::warn, "malformed-answer", {{"peer", to_string(target())}, {"problem", scanner.problem()}});
+      failed(not_sent(to_string(target()) + " sent data that is not MessagePack-RPC"));
       break;
     }
     taken += frame.size;
@@ -417,7 +472,7 @@ void Peer::Core::fail_all(const base::Error& why, uint64_t handed_over) {
     const bool sent = entry.written && entry.begins < handed_over;
     if (sent)
       entry.done(
-          base::fail(base::Code::outcome_unknown, "the connection to " + to_string(address) + " broke: " + why.text));
+          base::fail(base::Code::outcome_unknown, "the connection to " + to_string(target()) + " broke: " + why.text));
     else if (why.code == base::Code::denied)
       entry.done(base::fail(why));
     else
@@ -470,9 +525,9 @@ void Peer::Core::expire() {
     if (closed) return;
     // Once written it can no longer be called back.
     if (entry.written && was_ready)
-      entry.done(base::fail(base::Code::outcome_unknown, "timed out waiting for a reply from " + to_string(address)));
+      entry.done(base::fail(base::Code::outcome_unknown, "timed out waiting for a reply from " + to_string(target())));
     else
-      entry.done(base::fail(not_sent("timed out connecting to " + to_string(address))));
+      entry.done(base::fail(not_sent("timed out connecting to " + to_string(target()))));
   }
 }
 
@@ -538,6 +593,7 @@ void Peer::move_to(io::Address address) {
   const auto core = core_;
   if (core->conn) core->lost(not_sent("the server moved to " + to_string(address)));
   core->address = std::move(address);
+  core->over_tcp = core->skip_socket = core->socket_retried = false;
   core->backoff.reset();
   if (core->closed || core->conn) return;
   core->backoff_timer.stop();

@@ -7,6 +7,7 @@
 #include "lib/base/retryable.h"
 #include "lib/io/loop.h"
 #include "lib/model/messages/unknown_method.h"
+#include "lib/rpc/advertised_socket.h"
 
 namespace cantle::client {
 
@@ -34,9 +35,7 @@ struct AddressPool::Search {
 };
 
 void AddressPool::assign(const std::vector<io::Address>& addresses) {
-  const auto has = [](const auto& list, const io::Address& a) {
-    return std::ranges::any_of(list, [&](const io::Address& b) { return a.path.empty() ? a == b : a.path == b.path; });
-  };
+  const auto has = [](const auto& list, const io::Address& a) { return std::ranges::count(list, a) != 0; };
   std::erase_if(order_, [&](const auto& a) { return !has(addresses, a); });
   for (const auto& address : addresses)
     if (!has(order_, address)) order_.push_back(address);
@@ -68,7 +67,7 @@ void AddressPool::ask(Request request) {
 }
 
 rpc::Peer& AddressPool::peer(const io::Address& address) {
-  auto& link = links_[to_string(address)];
+  auto& link = links_[rpc::address_key(address)];
   if (!link.peer || (link.cluster != cluster() && link.peer->inflight() == 0))
     link = {std::make_unique<rpc::Peer>(loop_, address, rpc::PeerOptions{.identity = identity_}), cluster()};
   return *link.peer;

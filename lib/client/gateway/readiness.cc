@@ -8,6 +8,7 @@
 #include "lib/io/loop.h"
 #include "lib/model/messages/error_phrases.h"
 #include "lib/model/messages/unknown_method.h"
+#include "lib/rpc/advertised_socket.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::gateway {
@@ -65,7 +66,7 @@ void Readiness::probe() {
     std::rotate(addresses_.begin(), addresses_.begin() + 1, addresses_.end());
     const rpc::PeerOptions options{.identity = {.cluster = discovery_.cluster, .role = "client", .token_only = true},
                                    .backoff_max = kReadinessReconnect};
-    auto& peer = peers_.try_emplace(to_string(order[i]), loop_, order[i], options).first->second;
+    auto& peer = peers_.try_emplace(rpc::address_key(order[i]), loop_, order[i], options).first->second;
     peer.call("gateway.ready", wire::encode(base::Nothing{}), time_left, std::move(done));
   };
   hedge.settles = [this, order = addresses_](size_t i, const client::Hedge::Reply& reply) {

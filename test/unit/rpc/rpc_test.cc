@@ -10,6 +10,7 @@
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
 #include "lib/model/fields.h"
+#include "lib/rpc/advertised_socket.h"
 #include "lib/rpc/peer.h"
 #include "lib/rpc/server.h"
 #include "lib/wire/codec.h"
@@ -412,6 +413,72 @@ TEST_F(Rpc, call_sync_over_a_unix_socket) {
   const auto gone = call_sync(local, "echo", {}, 1s);
   ASSERT_FALSE(gone);
   EXPECT_EQ(gone.error().code, Code::unavailable);
+}
+
+class AdvertisedSocket : public Rpc {
+ protected:
+  const std::string path = "/tmp/cantle-rpc-test-" + std::to_string(getpid()) + ".sock";
+  const std::string tcp = to_string(serve({.role = "partd", .id = "p1"}));
+  std::optional<Server> neighbour;
+  int neighbour_calls = 0;
+
+  void TearDown() override { unlink((path + ".lock").c_str()); }
+  void start_neighbour(Identity identity) {
+    neighbour.emplace(loop, std::move(identity));
+    neighbour->handle("echo", [this](const Call& call, Responder r) {
+      neighbour_calls++;
+      r.ok(call.params);
+    });
+    ASSERT_TRUE(neighbour->listen(*io::parse_address(path)));
+  }
+  // A read may be sent before the hello reply.
+  Answer read(const std::string& fallback) {
+    dial(*advertised_socket(path, "p1", fallback));
+    Answer answer;
+    peer->request("echo", wire::encode(Ping{}), {.timeout = 30s, .read_only = true}, into(answer));
+    EXPECT_TRUE(wait([&] { return answer.has_value(); }));
+    return answer;
+  }
+};
+
+TEST_F(AdvertisedSocket, is_used_only_if_its_server_answers) {
+  EXPECT_TRUE(*read(tcp)) << "nothing listens on the path";
+  for (const Identity& other : {Identity{.role = "partd", .id = "p2"}, Identity{.role = "replpush", .id = "p1"},
+                                Identity{.role = "partd", .id = "p1", .protocol_min = 9, .protocol_max = 9}}) {
+    start_neighbour(other);
+    EXPECT_TRUE(*read(tcp)) << other.role << " " << other.id;
+  }
+  EXPECT_EQ(neighbour_calls, 0);
+  start_neighbour({.role = "partd", .id = "p1"});
+  EXPECT_TRUE(*read(tcp));
+  EXPECT_EQ(neighbour_calls, 1);
+}
+
+TEST_F(AdvertisedSocket, of_another_server_is_named_if_there_is_no_tcp_address) {
+  start_neighbour({.role = "partd", .id = "p2"});
+  const auto answer = read("");
+  ASSERT_EQ(code_of(answer), Code::unavailable);
+  EXPECT_NE(answer->error().text.find("belongs to partd p2"), std::string::npos) << answer->error().text;
+  EXPECT_EQ(neighbour_calls, 0);
+}
+
+TEST_F(AdvertisedSocket, that_is_silent_is_skipped_by_the_next_attempt) {
+  io::Loop stopped;
+  Server silent(stopped, {.role = "partd", .id = "p2"});
+  ASSERT_TRUE(silent.listen(*io::parse_address(path)));
+  dial(*advertised_socket(path, "p1", tcp), {.connect_timeout = 200ms, .stay_connected = true});
+  EXPECT_TRUE(wait([&] { return peer->connected(); }));
+}
+
+TEST_F(AdvertisedSocket, is_tried_again_if_it_opens_before_tcp_refuses_the_caller) {
+  const auto strict = to_string(serve({.token = "secret", .role = "partd", .id = "p1"}));
+  EXPECT_EQ(code_of(read(strict)), Code::denied);
+  dial(*advertised_socket(path, "p1", strict));
+  Answer answer;
+  peer->call("echo", wire::encode(Ping{}), 30s, into(answer));  // finds no socket
+  start_neighbour({.role = "partd", .id = "p1"});
+  ASSERT_TRUE(wait([&] { return answer.has_value(); }));
+  EXPECT_EQ(neighbour_calls, 1);
 }
 
 }  // namespace
