@@ -104,7 +104,7 @@ void Health::set_read_only() {
   std::string reason;
   if (map_full())
     reason = "no space: the index map is full (limit " + std::to_string(index_space_.map_bytes >> 20) +
-             " MiB); restart partd with a larger --index-map-mib";
+             " MiB); restart partd with a larger --index-map-mib, or with more address space if that is the limit";
   else if (index_full_)
     reason = "no space: the index could not grow";
   else if (low_space_ && !below_reserve(space_.free, space_.total))

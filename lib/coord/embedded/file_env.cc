@@ -133,7 +133,7 @@ Env::Env() = default;
 Env::~Env() {
   writer_.reset();
   for (auto* txn : idle_readers_) mdb_txn_abort(txn);
-  if (env_) mdb_env_close(env_);
+  env_.reset();
   for (const int fd : {writer_fd_, bell_fd_})
     if (fd >= 0) ::close(fd);
 }
@@ -142,11 +142,16 @@ base::Status Env::open_files(const std::string& dir) {
   dir_ = dir;
   TRY_ASSIGN(writer_fd_, open_fd(dir + "/writer"));
   TRY_ASSIGN(bell_fd_, open_fd(bell_path()));
-  if (const int rc = mdb_env_create(&env_)) return fail(lmdb_error("create", rc));
-  mdb_env_set_maxdbs(env_, 8);
-  mdb_env_set_mapsize(env_, kMapBytes);
-  mdb_env_set_maxreaders(env_, kReadersMax);
-  if (const int rc = mdb_env_open(env_, dir.c_str(), MDB_NOTLS, kFileMode)) {
+  const int rc = env_->open([&](MDB_env* created) {
+    mdb_env_set_maxdbs(created, 8);
+    mdb_env_set_mapsize(created, kMapBytes);
+    mdb_env_set_maxreaders(created, kReadersMax);
+    return mdb_env_open(created, dir.c_str(), MDB_NOTLS, kFileMode);
+  });
+  if (rc == base::LmdbEnvironment::kPidTaken)
+    return fail(Code::conflict, "a process in another PID namespace uses it with the same PID (" +
+                                    std::to_string(::getpid()) + "); share one PID namespace, or connect to endpoints");
+  if (rc != 0) {
     auto error = lmdb_error("open", rc);
     if (rc == ENOMEM)
       error.text += "; the embedded backend maps " + std::to_string(kMapBytes >> 30) +
@@ -155,9 +160,9 @@ base::Status Env::open_files(const std::string& dir) {
   }
   for (const char* name : {"/data.mdb", "/lock.mdb"}) base::inherit_owner(dir + name);
   int fd = -1;
-  if (mdb_env_get_fd(env_, &fd) == 0) ::fcntl(fd, F_SETFD, FD_CLOEXEC);  // LMDB forgets this one
+  if (mdb_env_get_fd(raw(), &fd) == 0) ::fcntl(fd, F_SETFD, FD_CLOEXEC);  // LMDB forgets this one
   int dead = 0;
-  mdb_reader_check(env_, &dead);
+  mdb_reader_check(raw(), &dead);
   writer_ = std::make_unique<Writer>(*this);
   return open_tables();
 }
@@ -178,7 +183,7 @@ base::Status Env::find_tables(MDB_txn* txn, unsigned flags) {
 // Only the very first opening of a directory writes, so that no later one waits for a writer.
 base::Status Env::open_tables() {
   MDB_txn* txn = nullptr;
-  if (const int rc = mdb_txn_begin(env_, nullptr, MDB_RDONLY, &txn)) return fail(lmdb_error("begin", rc));
+  if (const int rc = mdb_txn_begin(raw(), nullptr, MDB_RDONLY, &txn)) return fail(lmdb_error("begin", rc));
   auto found = find_tables(txn, 0);
   if (found) found = check_tree(*this, txn);
   if (found) return mdb_txn_commit(txn), base::ok();  // handles live on only past a commit
@@ -215,11 +220,11 @@ base::Result<ReadTxn> ReadTxn::begin(std::shared_ptr<Env> env) {
     mdb_txn_abort(txn);
     txn = nullptr;
   }
-  int rc = mdb_txn_begin(env->env_, nullptr, MDB_RDONLY, &txn);
+  int rc = mdb_txn_begin(env->raw(), nullptr, MDB_RDONLY, &txn);
   if (rc == MDB_READERS_FULL) {  // slots of killed processes
     int dead = 0;
-    mdb_reader_check(env->env_, &dead);
-    rc = mdb_txn_begin(env->env_, nullptr, MDB_RDONLY, &txn);
+    mdb_reader_check(env->raw(), &dead);
+    rc = mdb_txn_begin(env->raw(), nullptr, MDB_RDONLY, &txn);
   }
   if (rc) return fail(lmdb_error("read", rc));
   return ReadTxn(std::move(env), txn);

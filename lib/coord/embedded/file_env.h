@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/lmdb_environment.h"
 #include "lib/base/result.h"
 
 namespace cantle::coord::file {
@@ -51,7 +52,7 @@ class Env {
   void ring();  // the bell: after a commit
   Writer& writer() { return *writer_; }
 
-  MDB_env* raw() const { return env_; }
+  MDB_env* raw() const { return env_->get(); }
   struct Tables {
     MDB_dbi meta = 0, nodes = 0, ephemerals = 0, sessions = 0;
   };
@@ -65,7 +66,7 @@ class Env {
   base::Status find_tables(MDB_txn* txn, unsigned flags);
 
   std::string dir_;
-  MDB_env* env_ = nullptr;
+  std::unique_ptr<base::LmdbEnvironment> env_ = std::make_unique<base::LmdbEnvironment>();
   Tables tables_;
   int writer_fd_ = -1, bell_fd_ = -1;
   std::mutex mutex_;

@@ -48,7 +48,9 @@ base::Result<std::unique_ptr<PositionStore>> PositionStore::open(const std::stri
   const auto dir = data_dir + "/" + std::string(kPositionsDir);
   const auto open_checked = [&]() -> base::Result<std::unique_ptr<PositionStore>> {
     const auto identity = lmdb_identity(dir);
-    TRY_ASSIGN(auto index, open_lmdb(dir, {.write = write, .audit = true}, {Db::positions}));
+    // replpush also maps the index, which needs most of a small address space.
+    const LmdbOptions options{.write = write, .map_bytes = kIndexMapBytes / 64, .audit = true};
+    TRY_ASSIGN(auto index, open_lmdb(dir, options, {Db::positions}));
     auto store = std::make_unique<PositionStore>(*index);
     store->impl_->owned = std::move(index);
     if (write) {

@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <linux/magic.h>
 #include <lmdb.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
@@ -20,6 +21,7 @@
 #include <mutex>
 
 #include "lib/base/check.h"
+#include "lib/base/lmdb_environment.h"
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
 #include "lib/store/index/checked_index.h"
@@ -52,7 +54,7 @@ MDB_val val(std::string_view v) { return {v.size(), const_cast<char*>(v.data())}
 std::string_view view(const MDB_val& v) { return {static_cast<const char*>(v.mv_data), v.mv_size}; }
 
 struct Env {
-  MDB_env* env = nullptr;
+  MDB_env* env = nullptr;  // that of `owner`
   std::string dir, identity;
   bool write = false;
   bool watched = false;      // a crash marks it suspect
@@ -64,13 +66,11 @@ struct Env {
   std::optional<DirectIo> direct;                // likewise
   const char* map = nullptr;                     // set if pages can be probed
   std::atomic<ProbeFailure> probe_failure{ProbeFailure::none};
+  base::LmdbEnvironment owner;
 
   Env() { dbi.fill(kNoDbi); }
   Env(const Env&) = delete;
   Env& operator=(const Env&) = delete;
-  ~Env() {
-    if (env != nullptr) mdb_env_close(env);
-  }
 
   base::Error error(std::string_view what, int rc) const;
   // Only daemons mark the index, and only if it has not been replaced since they opened it.
@@ -453,10 +453,11 @@ class LmdbIndex final : public Index {
           int pid = 0;
           unsigned long long txn = 0;
           if (sscanf(line, "%d %*s %llu", &pid, &txn) == 2)
-            list.push_back({pid, txn, last > txn ? last - txn : 0, pid != ::getpid()});
+            list.push_back({pid, txn, last > txn ? last - txn : 0, true});
           return 0;
         },
         &found);
+    for (auto& reader : found.second) reader.other_process = reader.pid != env_->owner.reader_id();
     return std::move(found.second);
   }
   IndexHealth health() override {
@@ -604,6 +605,21 @@ base::Status check_size(Env& env) {
   return ok();
 }
 
+// Lowers `wanted` until the address space has room for it and for the rest of the process. A reader leaves less room,
+// so that its map covers the writer's.
+uint64_t fit_address_space(uint64_t wanted, bool write) {
+  constexpr uint64_t kMapStep = uint64_t{1} << 20, kMapLeast = 64 * kMapStep, kRoomBytes = uint64_t{8} << 30;
+  auto bytes = wanted;
+  for (; bytes > kMapLeast; bytes = (bytes - bytes / 32) / kMapStep * kMapStep) {
+    const auto total = bytes + std::max(bytes / 8, std::min(bytes, kRoomBytes)) / (write ? 1 : 2);
+    void* probe = ::mmap(nullptr, total, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (probe == MAP_FAILED) continue;
+    ::munmap(probe, total);
+    break;
+  }
+  return bytes;
+}
+
 base::Result<std::unique_ptr<Env>> open_env(const std::string& dir, const LmdbOptions& options) {
   const auto data = dir + "/data.mdb";
   const bool fresh = ::access(data.c_str(), F_OK) != 0;
@@ -618,21 +634,28 @@ base::Result<std::unique_ptr<Env>> open_env(const std::string& dir, const LmdbOp
   env->spare_bytes = options.spare_bytes;
   env->watched = marks_suspect_on_crash(dir);
   const LmdbCall call(env->watched);
-  int rc = mdb_env_create(&env->env);
-  if (rc != 0) return fail(env->error("create", rc));
-  mdb_env_set_maxdbs(env->env, kDbs);
   // A reader does not know the writer's limit, so it leaves room for growth.
   struct stat st {};
   const bool reads = !options.write && ::stat(data.c_str(), &st) == 0;
   const auto size = static_cast<uint64_t>(st.st_size);
   const auto least = reads && options.map_bytes == kIndexMapBytes ? default_map_bytes(dir) : options.map_bytes;
-  mdb_env_set_mapsize(env->env, std::max(least, reads ? size + 3 * std::min(size, 4 * kIndexMapBytes) : 0));
-  mdb_env_set_maxreaders(env->env, options.readers);
-  rc = mdb_env_open(env->env, dir.c_str(), MDB_NOTLS | MDB_NORDAHEAD | (options.write ? 0U : MDB_RDONLY), 0640);
+  const auto wanted = std::max(least, reads ? size + 3 * std::min(size, 4 * kIndexMapBytes) : 0);
+  const auto map_bytes = fit_address_space(wanted, options.write);
+  if (options.write && map_bytes < wanted)
+    base::log(base::Level::notice, "index-map-lowered",
+              {{"dir", dir}, {"to_mib", map_bytes >> 20}, {"why", "the address space is too small"}});
+  const int rc = env->owner.open([&](MDB_env* created) {
+    mdb_env_set_maxdbs(created, kDbs);
+    mdb_env_set_mapsize(created, map_bytes);
+    mdb_env_set_maxreaders(created, options.readers);
+    return mdb_env_open(created, dir.c_str(), MDB_NOTLS | MDB_NORDAHEAD | (options.write ? 0U : MDB_RDONLY), 0640);
+  });
+  env->env = env->owner.get();
   if (rc == ENOMEM) {
     auto error = env->error("open", rc);
-    error.text += "; the index maps at least " + std::to_string(least >> 30) +
-                  " GiB of address space; raise ulimit -v or LimitAS";
+    error.text +=
+        "; the index does not fit in the address space; raise ulimit -v or LimitAS, or use a kernel with "
+        "48-bit addresses";
     return fail(std::move(error));
   }
   if (rc != 0) return fail(env->error("open", rc));
