@@ -61,7 +61,7 @@ void crash_point_reached(const char* name) {
   if (a.name.empty() || a.name != name) return;
   if (--a.left == 0) {
     ::kill(::getpid(), SIGKILL);
-    for (;;) ::pause();
+    ::_exit(128 + SIGKILL);  // PID 1 cannot kill itself
   }
 }
 

@@ -19,6 +19,7 @@
 #include "lib/daemon/json.h"
 #include "lib/daemon/reload.h"
 #include "lib/io/held_signal.h"
+#include "lib/io/init_process.h"
 #include "lib/io/standard_descriptors.h"
 #include "lib/io/tls.h"
 #include "lib/model/map/metadata.h"
@@ -37,6 +38,7 @@ void prepare_process() {
   io::reserve_standard_descriptors();
   // A peer that closes is an error of that one write, never the end of the process.
   std::signal(SIGPIPE, SIG_IGN);
+  for (const int number : io::kEndingSignals) io::emulate_default_action(number);
   rlimit files{};
   if (getrlimit(RLIMIT_NOFILE, &files) != 0) return;
   const auto wanted = std::min<rlim_t>(files.rlim_max, kDescriptorsWanted);

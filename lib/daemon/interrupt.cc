@@ -7,6 +7,8 @@
 #include <csignal>
 #include <utility>
 
+#include "lib/io/init_process.h"
+
 namespace cantle::daemon {
 namespace {
 
@@ -50,8 +52,8 @@ void set_interrupt_note(const std::string& note) {
   if (note.empty()) return publish_interrupt_line("");
   set_interrupt_progress("");
   for (const int number : {SIGINT, SIGTERM}) {
+    if (!io::has_default_action(number)) continue;
     struct sigaction action {};
-    if (::sigaction(number, nullptr, &action) != 0 || action.sa_handler != SIG_DFL) continue;
     action.sa_handler = report_interrupt;
     action.sa_flags = static_cast<int>(SA_RESETHAND | SA_NODEFER);
     ::sigaction(number, &action, nullptr);

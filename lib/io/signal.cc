@@ -5,6 +5,7 @@
 #include <csignal>
 
 #include "lib/base/check.h"
+#include "lib/io/init_process.h"
 #include "lib/io/loop.h"
 
 namespace cantle::io {
@@ -38,6 +39,7 @@ Signal::~Signal() {
   uv_close(reinterpret_cast<uv_handle_t*>(&state_->handle),
            [](uv_handle_t* h) { delete static_cast<State*>(h->data); });
   if (state_->was_held) std::signal(number, SIG_IGN);
+  emulate_default_action(number);
 }
 
 }  // namespace cantle::io

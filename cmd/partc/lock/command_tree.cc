@@ -16,6 +16,7 @@
 #include <set>
 
 #include "lib/base/printable.h"
+#include "lib/io/init_process.h"
 
 namespace cantle::partc {
 namespace {
@@ -57,8 +58,7 @@ void kill_tree_and_crash(int number) {
     ::poll(nullptr, 0, kPauseMs);
     while ((reaped = ::waitpid(-1, nullptr, WNOHANG)) > 0) continue;
   }
-  std::signal(number, SIG_DFL);
-  ::raise(number);
+  io::end_by_signal(number);
 }
 
 }  // namespace

@@ -12,6 +12,7 @@
 #include <optional>
 
 #include "cmd/partc/storage/rclone_log.h"
+#include "lib/io/init_process.h"
 #include "lib/io/loop.h"
 
 namespace cantle::storage {
@@ -37,14 +38,13 @@ bool is_withheld(std::string_view variable) {
 
 class RcloneChild {
  public:
-  RcloneChild() = default;
+  RcloneChild() { instances_++; }
   RcloneChild(const RcloneChild&) = delete;
   RcloneChild& operator=(const RcloneChild&) = delete;
   ~RcloneChild() {
-    if (pid_ <= 0) return;
-    ::kill(pid_, SIGKILL);
-    while (::waitpid(pid_, nullptr, 0) < 0 && errno == EINTR) {
-    }
+    if (pid_ > 0) ::kill(pid_, SIGKILL);
+    while (pid_ > 0 && ::waitpid(pid_, nullptr, 0) < 0 && errno == EINTR) continue;
+    if (--instances_ == 0) io::reap_orphans();
   }
 
   base::Status start(Names arguments, const std::array<int, 3>& streams) {
@@ -106,6 +106,7 @@ class RcloneChild {
     return sum;
   }
 
+  static inline int instances_ = 0;  // a tick may run rclone too
   pid_t pid_ = 0;
 };
 

@@ -16,6 +16,7 @@
 
 #include "lib/base/printable.h"
 #include "lib/daemon/descriptor.h"
+#include "lib/io/init_process.h"
 
 namespace cantle::deploy {
 namespace {
@@ -84,6 +85,7 @@ base::Result<Exit> run_process(Words command, std::string_view input, base::Dura
   ::lseek(streams[0], 0, SEEK_SET);
   TRY_ASSIGN(const pid_t child, spawn_child(command, streams));
   TRY_ASSIGN(const int status, await_child(child, streams, limit));
+  io::reap_orphans();
   const Words lines =
       absl::StrSplit(read_tail(streams[2], kMessageBytesMax), absl::ByAnyChar("\r\n"), absl::SkipEmpty());
   return Exit{status, read_tail(streams[1], kOutputBytesMax),

@@ -30,6 +30,8 @@ void on_crash(int signal, siginfo_t* info, void*) {
     write_suspect(g_suspect_path, "read error in the memory map");
   else if (own && LmdbCall::active())
     write_suspect(g_suspect_path, "LMDB crashed");
+  // PID 1 survives raise(). A fault happens again when the handler returns, and ends even that process.
+  if (::getpid() == 1 && info->si_code <= 0) ::_exit(128 + signal);
   ::sigaction(signal, &g_previous_actions[signal], nullptr);
   ::raise(signal);
 }
