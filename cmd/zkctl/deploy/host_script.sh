@@ -91,6 +91,29 @@ probe_files() {
   done
 }
 
+# Simulates the installation of an empty package with the same control file. Like apt_install, it updates the package
+# lists if that fails, but in a temporary directory.
+probe_package() (
+  work=$(mktemp -d)
+  trap 'rm -rf "$work"' EXIT
+  chmod 755 "$work"
+  mkdir -p "$work"/{package/DEBIAN,lists/partial}
+  printf %s "$package_control" >"$work/package/DEBIAN/control"
+  apt=(apt-get -q -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache=)
+  simulate=(install --simulate --no-install-recommends --no-remove --reinstall --allow-downgrades "$work/cantle.deb")
+  {
+    dpkg-deb --build "$work/package" "$work/cantle.deb" >/dev/null && {
+      "${apt[@]}" "${simulate[@]}" >/dev/null 2>&1 || {
+        apt+=(-o "Dir::State::lists=$work/lists")
+        "${apt[@]}" update >/dev/null || true
+        "${apt[@]}" "${simulate[@]}"
+      }
+    }
+  } </dev/null >"$work/log" 2>&1 ||
+    echo "uninstallable $(grep -E '^ |^E: |^W: Failed|^dpkg-deb|not found' "$work/log" | tail -n 20 | tr -s ' \n' ' ' |
+      sed 's/^ //; s/ $//' | grep . || echo 'no reason given')"
+)
+
 # probe UNIT...: prints one fact a line, as KIND VALUE.
 probe() {
   local item found
@@ -113,7 +136,10 @@ probe() {
   if [ -e /etc/cantle/host.key ]; then echo installed key; fi
   if [ -s $state/package ] && read -r item found <$state/package && [ "$found" = "$(version cantle)" ]; then
     echo "package $item"
+  else
+    item=''
   fi
+  if [ -n "${package_control:-}" ] && [ "$item" != "${package_hash:?}" ]; then probe_package; fi
   for item in "$state"/pending/*; do echo "pending ${item##*/}"; done
   if is_embedded; then echo pending embedded; fi
   probe_files

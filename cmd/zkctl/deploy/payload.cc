@@ -52,6 +52,10 @@ base::Status read_package(Payload& payload, const std::string& path) {
   if (fields.first != "cantle")
     return base::fail(base::Code::usage, "--package must be the cantle_*.deb from make deb, not " + path +
                                              (shown.status == 0 ? "" : " (" + shown.message + ")"));
+  TRY_ASSIGN(const auto control,
+             run_process({"dpkg-deb", "--field", "/dev/stdin"}, payload.package, std::chrono::minutes(1)));
+  if (control.status != 0) return base::fail(base::Code::io_error, "cannot read " + path + ": " + control.message);
+  payload.package_control = control.output;
   payload.package_architecture = fields.second;
   payload.package_hash = content_hash(payload.package);
   return base::ok();

@@ -22,7 +22,7 @@ struct Payload {
   std::map<size_t, Words> needed_paths{};  // by host number
   std::map<size_t, Files> host_files{};    // by host number
   std::string roles{}, roles_checksum{}, zookeeper_credentials{};
-  std::string package{}, package_hash{}, package_architecture{};
+  std::string package{}, package_hash{}, package_architecture{}, package_control{};
 
   // `package_path` may be empty.
   static base::Result<Payload> load(const zkctl::setup::Site& site, const std::string& package_path);

@@ -47,8 +47,8 @@ Words backup_units(const setup::Plan& plan) {
   return {"partc-backup@daily" + plan.job_suffix() + ".timer", "partc-archive@log" + plan.job_suffix()};
 }
 
-void probe(const Remote& remote, const setup::Plan& plan, HostState& host, const std::string& claim) {
-  Remote::Variables data{{"claim", {claim}}, {"needed_paths", host.needed_paths}, {"backup_jobs", {}}};
+void probe(const Remote& remote, const setup::Plan& plan, HostState& host, Remote::Variables data) {
+  data.insert({{"needed_paths", host.needed_paths}, {"backup_jobs", {}}});
   for (const auto& peer : plan.current_hosts()) data["peers"].push_back(peer.address);
   if (host.address == plan.backup) data["backup_jobs"] = {"daily" + plan.job_suffix(), "log" + plan.job_suffix()};
   auto units = host.units;
@@ -155,7 +155,7 @@ void find_leaving(const Remote& remote, const setup::Plan& plan, State& state) {
     auto host = planned_host(plan, planned);
     if (!planned.removed || !is_leaving(remote, state, host)) continue;
     if (std::ranges::count(plan.current_hosts(), host.address, &setup::Host::address) == 0)
-      probe(remote, plan, host, "");
+      probe(remote, plan, host, {});
     // The address may belong to another machine, or another cluster, by now.
     const bool ours = host.has_data() && !state.cluster.uuid.empty()
                           ? host.facts.has("cluster", state.cluster.uuid)
@@ -208,7 +208,10 @@ base::Result<State> survey(const Remote& remote, const Payload& payload, const S
     if (skip) continue;
     host.needed_paths = payload.needed_paths.at(host.number);
     for (const auto& unit : host.units) host.ports[unit] = ports_of(payload, host.number, unit);
-    probe(remote, plan, host, options.claim);
+    probe(remote, plan, host,
+          {{"claim", {options.claim}},
+           {"package_hash", {payload.package_hash}},
+           {"package_control", {payload.package_control}}});
     if (host.facts.has("claimed", "lease")) claimed.insert(host.number);
     if (const auto holder = host.facts.one("leased"); !holder.empty())
       return base::fail(base::Code::conflict, "another deploy is running: " + host.address + " is reserved for " +

@@ -54,6 +54,35 @@ END
   run -1 grep -Ff <(cut -d: -f2 site/*.auth && base64 site/zk.auth) arguments
 }
 
+@test "deploy checks that the package fits every host before it changes one" {
+  command -v apt-get dpkg-deb || skip "needs apt"
+  # The hosts run the real check. Their apt has one source, whose list has not been downloaded. db3's is empty.
+  cat >>bin/ssh <<'END'
+[[ $call == probe* ]] || exit 0
+[ "$host" = db2 ] && echo architecture sparc || echo "architecture $(dpkg --print-architecture)"
+APT_CONFIG=$PWD/$host/apt.conf bash -c "${script%$'\n'*}"$'\n'"$call" | grep ^uninstallable || true
+END
+  local architecture host
+  architecture=$(dpkg --print-architecture)
+  control() { printf '%s\n' "Package: $1" 'Version: 1' "Architecture: $architecture" 'Maintainer: m' 'Description: d' "$2"; }
+  for host in db1 db2 db3; do
+    mkdir -p $host/{source,etc/apt/{apt.conf,sources.list,preferences}.d,var/lib/{apt/lists/partial,dpkg},var/cache/apt}
+    touch $host/{source/Packages,var/lib/dpkg/status}
+    echo "Dir \"$PWD/$host\"; Dir::State::status \"$PWD/$host/var/lib/dpkg/status\";" >$host/apt.conf
+    echo "deb [trusted=yes] file:$PWD/$host/source ./" >$host/etc/apt/sources.list
+  done
+  control libneeded $'Filename: libneeded.deb\nSize: 1' >db1/source/Packages
+  install -d -m 755 package/DEBIAN
+  control cantle 'Depends: libneeded (>= 1)' >package/DEBIAN/control
+  dpkg-deb --build package cantle.deb
+  run -4 zkctl deploy site --package cantle.deb
+  refute_line --partial db1:
+  assert_line --partial "db2: its architecture is sparc, but the package is for $architecture"
+  assert_line --regexp 'db3: apt cannot install the package: cantle : Depends: libneeded \(>= 1\)'
+  run -1 grep -v '^db. probe ' calls
+  assert_equal "$(ls db1/var/lib/apt/lists)" partial
+}
+
 @test "deploy refuses bad input before it contacts a host" {
   run -3 zkctl deploy elsewhere
   run -3 zkctl deploy site --package missing.deb

@@ -13,12 +13,16 @@ constexpr size_t kCoresPerServer = 4;
 
 void check_software(const State& state, const HostState& host, Words& problems) {
   const auto& facts = host.facts;
-  if (!facts.has("installed", "systemd")) problems.emplace_back("systemd is not running; use Debian 12 with systemd");
+  if (!facts.has("installed", "systemd"))
+    problems.emplace_back("systemd is not running; use Debian 12 or 13 with systemd");
   if (state.package_hash.empty() && !facts.has("installed", "cantle"))
     problems.emplace_back("cantle is not installed; pass --package");
   if (!state.package_hash.empty() && !facts.has("architecture", state.package_architecture))
     problems.push_back("its architecture is " + facts.one("architecture") + ", but the package is for " +
                        state.package_architecture + "; build one for this host");
+  else if (const auto reason = facts.one("uninstallable"); !reason.empty())
+    problems.push_back("apt cannot install the package: " + reason +
+                       "; correct the host's apt sources, or build a package for its release");
 }
 
 void check_network(const HostState& host, Words& problems) {
