@@ -56,6 +56,7 @@ struct Source::Impl {
         lifetime.guard([done = std::move(done), result] { done(std::move(**result)); }));
   }
 
+  void open_readers(Done<Status> done);
   void write_marks();
 
   host::Host& host;
@@ -126,6 +127,18 @@ void Source::attach(model::Incarnation incarnation, std::function<void()> moved,
   im.incarnation = incarnation;
   im.page_watch = im.host.watch(im.page, std::move(moved));
   // Another life may have cut its journal and rebuilt its index: both are opened anew.
+  // Both lanes close the old index first, because a small address space cannot hold two.
+  im.run<Status>(
+      kIndex,
+      [&im] {
+        im.index = {};
+        return base::ok();
+      },
+      [&im, done = std::move(done)](const Status&) { im.open_readers(done); });
+}
+
+void Source::Impl::open_readers(Done<Status> done) {
+  auto& im = *this;
   im.run<Status>(
       kLog,
       [&im]() -> Status {
@@ -137,12 +150,11 @@ void Source::attach(model::Incarnation incarnation, std::function<void()> moved,
         im.log.direct->release();  // opening took a snapshot; nobody keeps one between two turns (R11)
         return base::ok();
       },
-      [self = impl_.get(), done = std::move(done)](Status log) {
-        if (!log) return done(log);
+      [self = this, done = std::move(done)](Status opened) {
+        if (!opened) return done(opened);
         self->run<Status>(
             kIndex,
             [self]() -> Status {
-              self->index = {};
               TRY_ASSIGN(self->index.direct, self->host.open_index_reader());
               self->index.direct->release();
               return base::ok();

@@ -21,6 +21,13 @@ mapped_gib() { awk '$1 == "VmSize:" { print int($2 / 1048576) }' "/proc/$(cut -d
   # replpush can read an index of that size.
   covers_index() { (($(mapped_gib r1) >= (limit_mib >> 10) + 16)); }
   wait_for 30 covers_index
+  # The same holds for a rebuilt index.
+  server stop p1
+  touch c/p1/index/suspect
+  server start p1
+  reattached() { [ "$(grep -c ' attached ' c/run/r1.log)" = 2 ]; }
+  wait_for 30 reattached
+  covers_index
   server stop r1 p1
   partd verify --data-dir c/p1
 }
