@@ -14,6 +14,7 @@ import sys
 import time
 
 import jsonschema
+import yaml
 
 PORT, MANUAL, SERVER_PID, STALE_CURSOR = int(sys.argv[1]), sys.argv[2], int(sys.argv[3]), sys.argv[4]
 METHODS = {'GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'PATCH', 'OPTIONS'}
@@ -188,8 +189,8 @@ def provoke_overload():
 
 
 DOCUMENT = json.loads(send('GET', '/v1/openapi.json')[1])
-with open('/usr/share/openapi-specification/schemas/v3.0/schema.json') as standard:
-    jsonschema.validate(DOCUMENT, json.load(standard))
+with open('/usr/share/openapi-specification/schemas/v3.0/schema.yaml') as standard:
+    jsonschema.validate(DOCUMENT, yaml.safe_load(standard))
 PATHS = resolve(DOCUMENT['paths'])
 OPERATIONS = [Operation(path, *item) for path, methods in PATHS.items() for item in methods.items()]
 CURSOR = json.loads(receive(start('GET', '/v1/tables/t/watch?prefix=k'), 'GET', endless=True)[1])['cursor']
