@@ -217,6 +217,7 @@ Loop::~Loop() {
 void Loop::run() {
   impl_->thread = std::this_thread::get_id();
   while (!impl_->stop) impl_->turn(UV_RUN_DEFAULT);
+  impl_->settle();  // from version 1.45, libuv returns right after a timer that stops the loop
   impl_->stop = false;
 }
 

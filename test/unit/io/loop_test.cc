@@ -29,6 +29,18 @@ TEST(Loop, runs_until_stopped) {
   EXPECT_EQ(turns, 3);
 }
 
+TEST(Loop, a_timer_that_stops_the_loop_gets_its_deferred_work_done) {
+  Loop loop;
+  bool done = false;
+  Timer timer(loop, [&] {
+    loop.defer([&] { done = true; });
+    loop.stop();
+  });
+  timer.start(1ms);
+  loop.run();
+  EXPECT_TRUE(done);
+}
+
 TEST(Loop, a_stop_before_run_ends_it_at_once) {
   Loop loop;
   loop.stop();
