@@ -81,6 +81,37 @@ void give_variables(CLI::App& app) {
       option->envname(variable_of(option->get_lnames().front()));
 }
 
+// The options of the program and of all its subcommands.
+std::vector<CLI::Option*> all_options(CLI::App& app) {
+  auto options = app.get_options();
+  for (auto* sub : app.get_subcommands(nullptr))
+    for (auto* option : all_options(*sub)) options.push_back(option);
+  return options;
+}
+
+// CLI11 2.4 silently drops a variable that fails validation. This applies it again, which throws the error.
+void apply_dropped_variables(CLI::App& app) {
+  for (auto* option : all_options(app)) {
+    const char* value = std::getenv(option->get_envname().c_str());
+    if (option->count() == 0 && value != nullptr && *value != '\0') option->add_result(value)->run_callback();
+  }
+}
+
+// If a usage error mentions an option that was set in the environment, or quotes its value, names the variable.
+void name_variables(base::Error& error, CLI::App& app, const std::vector<std::string>& arguments) {
+  if (error.code != base::Code::usage) return;
+  const auto text = error.text + " ";
+  const auto mentions = [&](const std::string& part) { return text.find(part) != std::string::npos; };
+  std::set<std::string> notes;
+  for (const auto* option : all_options(app)) {
+    if (source_of(*option, arguments) != Source::environment) continue;
+    const auto name = option->get_name(), variable = option->get_envname();
+    if (mentions(name + ":") || mentions(name + " ") || mentions("'" + std::string(std::getenv(variable.c_str())) + "'"))
+      notes.insert("; " + name + " comes from " + variable);
+  }
+  for (const auto& note : notes) error.text += note;
+}
+
 void list_crash_points() {
   for (const auto name : base::crash_points()) print_line(name);
 }
@@ -174,7 +205,8 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
   prepare_process();
   const auto program = base_name(argc > 0 ? argv[0] : nullptr);
   const std::vector<std::string> arguments(argv + std::min(argc, 1), argv + argc);
-  const auto refuse = [&](const base::Error& error) {
+  const auto refuse = [&](base::Error error) {
+    name_variables(error, app, arguments);
     print_error(program, error, wants_json(app, arguments) ? Format::json : Format::table);
     return exit_status(error);
   };
@@ -193,6 +225,8 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
     print_completions(app, {arguments.begin() + 1, arguments.end()});
     return kExitDone;
   }
+  for (auto* option : all_options(app))
+    if (option->get_default_str() == "{}") option->default_str("[]");  // an empty list, as CLI11 2.1 writes it
   const bool help = asks_for_help(app, arguments);
   if (help) show_inherited_options(app);
   give_variables(app);
@@ -214,6 +248,9 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
       return kExitDone;
     }
     parse_arguments(app, arguments);
+    apply_dropped_variables(app);
+    if (const auto* config = app.get_config_ptr(); config != nullptr && config->count() > 1)
+      throw CLI::ArgumentMismatch::AtMost("--config", 1, config->count());  // CLI11 2.4 takes the last
   } catch (const CLI::ParseError& error) {
     if (error.get_exit_code() == 0) return app.exit(error);  // help and version
     return refuse(parse_failure(error, app, arguments, *file, flags));

@@ -32,7 +32,9 @@ std::string normalize_integer(std::string& text) {
   const auto parsed = std::from_chars(begin, end, value, hex ? 16 : 10);
   if (parsed.ec == std::errc::result_out_of_range || (std::is_unsigned_v<Integer> && *begin == '-'))
     return base::excerpt(text) + " is out of range";
-  if (parsed.ec != std::errc()) return base::excerpt(text) + " is not an integer";
+  // CLI11 2.4 would accept digit separators, and read 0_10 as octal.
+  if (parsed.ec != std::errc() || text.find_first_of("_'") != std::string::npos)
+    return base::excerpt(text) + " is not an integer";
   if (parsed.ptr == end) text = std::to_string(value);
   return "";
 }

@@ -55,7 +55,7 @@ config() {
 @test "integers are decimal and never wrap" {
   assert_equal "$(partc incr q c1 --by 010) $(partc incr q c2 --by 08) $(partc incr q c3 --by -010)" "10 8 -10"
   assert_equal "$(partc incr q c4 --by 0x10)" 16
-  for number in 99999999999999999999 '' 1x; do run -64 partc incr q c5 --by "$number"; done
+  for number in 99999999999999999999 '' 1x 0_10; do run -64 partc incr q c5 --by "$number"; done
   run -3 partc get q c5
   run -64 partc scan q --limit -1
   run -64 partc load q /dev/null --rate nan

@@ -28,6 +28,30 @@ bash_completes() { # LINE
   echo "${COMPREPLY[*]}"
 }
 
+@test "an invalid variable is refused by name, unless a flag overrides it" {
+  local program
+  for program in "${PROGRAMS[@]}"; do
+    run -64 env CANTLE_TLS_MODE=required "$program" config
+    assert_output --regexp 'required not in .*--tls-mode comes from CANTLE_TLS_MODE'
+  done
+  for setting in CANTLE_CACHE_MIB=2Q CANTLE_MAX_CONNECTIONS=0 CANTLE_SESSION_MS=1x CANTLE_TCP_ONLY=maybe CANTLE_LOG_LEVEL=loud; do
+    run -64 env "$setting" partd config
+    assert_output --partial "comes from ${setting%=*}"
+  done
+  run -64 env CANTLE_KEEP_SPACE=maybe partc txn /dev/null
+  assert_output --partial 'comes from CANTLE_KEEP_SPACE'
+  run -64 env CANTLE_COORD=localhost zkctl status
+  assert_output --partial 'comes from CANTLE_COORD'
+  CANTLE_TLS_MODE=required partd config --tls-mode off
+  run -64 env CANTLE_TLS_MODE=off partd config --tls-mode required
+  refute_output --partial CANTLE_
+}
+
+@test "a second configuration file is refused" {
+  run -64 partd config -c "$CANTLE_CONFIG" -c /dev/null
+  assert_output --partial --config
+}
+
 # bats test_tags=full
 @test "usage and configuration errors are JSON with --json" {
   local program
