@@ -81,6 +81,8 @@ power_on() {
 power_cut() {
   ip link set "$1" down
   systemctl stop "$1"
+  # Debian 13's systemd-nspawn leaves this mount when it is killed, and then refuses to start.
+  if mountpoint -q "/run/systemd/nspawn/unix-export/$1"; then umount "/run/systemd/nspawn/unix-export/$1"; fi
 }
 
 erase_host() {
