@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "cmd/partd/engine/log/txn_entries.h"
-#include "cmd/partd/quorum/logic/learner_pause.h"
+#include "cmd/partd/quorum/logic/index_lag.h"
 #include "lib/base/printable.h"
 
 namespace cantle::partd {
@@ -56,7 +56,7 @@ quorum::ReplicaSet& Quorum::attach(QuorumProbe probe) {
 
 void Quorum::perform(quorum::Replica& r, proto::quorum::ReplicaEffect& effect) {
   const auto visible = [&] { return engine_.visible(r.partition); };
-  proto::quorum::pause_lagging_learner(*r.machine, r.assignment, visible, effect);
+  proto::quorum::report_index_lag(*r.machine, r.assignment, visible, effect);
   if (before_effect_ && !before_effect_(r, effect)) return;
   std::visit([&](auto& e) { dispatch_effect(r, e, elections_, log_, pipes_, catch_up_, writes_, lifecycle_); }, effect);
 }

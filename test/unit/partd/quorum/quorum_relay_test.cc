@@ -39,8 +39,9 @@ struct RelayRig {
     leader->opened(now, hop, generation, reply, out);
     leader->point_found(now, hop, generation, reply.end, out);
   }
-  void ack(const model::Hop& hop, uint64_t lsn, const std::string& error = "") {
+  void ack(const model::Hop& hop, uint64_t lsn, const std::string& error = "", uint64_t applied = 0) {
     model::PipeAck message;
+    message.commit = {applied};
     message.envelope.from = hop.server;
     message.envelope.from_assignment = hop.assignment;
     message.epoch = {2};
@@ -97,6 +98,37 @@ TEST(Relay, a_follower_sends_committed_blocks_and_the_leader_verifies_the_last) 
   const auto rest = r.take<SendOld>().value();
   EXPECT_FALSE(rest.source);
   EXPECT_EQ(rest.from.value, 96U);
+}
+
+TEST(Relay, waits_for_the_index_of_a_voter_that_no_commit_needs) {
+  RelayRig r;
+  r.take<SendOld>();
+  r.sent(20);
+  r.ack(r.lagging, 20, "", 15);
+  EXPECT_FALSE(r.take<SendOld>());
+  r.now = r.now + 20ms;
+  EXPECT_LE(r.leader->next_tick(), r.now);
+  r.leader->tick(r.now, r.out);
+  std::vector<uint64_t> polls;
+  for (const auto& e : std::exchange(r.out, {}))
+    if (const auto* poll = std::get_if<SendCommit>(&e); poll != nullptr && poll->to == r.lagging && !poll->quiet)
+      polls.push_back(poll->commit.value);
+  EXPECT_EQ(polls, std::vector<uint64_t>{20});
+
+  r.ack(r.lagging, 20, "", 20);
+  r.leader->tick(r.now, r.out);
+  EXPECT_EQ(r.take<SendOld>().value().from.value, 21U);
+}
+
+TEST(Relay, does_not_wait_for_the_index_of_a_voter_that_commits_need) {
+  RelayRig r;
+  r.take<SendOld>();
+  r.leader->link_lost(r.now, {"p1"}, r.out);
+  r.sent(20);
+  r.take<SendOld>();
+  r.ack(r.lagging, 20, "", 15);
+  r.sent(30);
+  EXPECT_EQ(r.take<SendOld>().value().from.value, 31U);
 }
 
 TEST(Relay, a_replica_whose_relayed_log_differs_does_not_join) {

@@ -13,6 +13,7 @@ using model::Lsn;
 
 namespace {
 constexpr Lsn kShortLog{16};  // cheaper to send than a snapshot
+constexpr base::Duration kIndexPollEvery = std::chrono::milliseconds(20);
 
 // The log does not go back far enough, or is damaged there (R16).
 bool is_log_lost(const base::Error& e) { return e.code == Code::not_found || e.code == Code::corrupt; }
@@ -158,6 +159,14 @@ void PeerSync::catch_up(PeerProgress& peer, Effects& out) {
 void PeerSync::send_part(PeerProgress& peer, Effects& out) {
   const Lsn next = peer.matched.lsn.next();
   if (peer.parts.size() >= kOldParts || next > ctx_.log.durable().lsn || ctx_.now < peer.again) return;
+  // Waits for the index of a voter that no commit needs; see index_lag.h. A commit notice makes it report again.
+  const Lsn committed = std::min(peer.acked.lsn, ctx_.log.commit());
+  if (peer.part_records != 0 && peer.commit.value != 0 && peer.commit < committed && peers_.is_spare_voter(peer)) {
+    if (!peer.flight.empty() || ctx_.now < peer.paced_until) return;
+    peer.paced_until = ctx_.now + kIndexPollEvery;
+    out.emplace_back(SendCommit{peer.hop, ctx_.epoch, peer.generation, committed, peer.acked});
+    return;
+  }
   // Clients that wait for slow writes send no new ones, which must not end the pacing.
   if (writes_.has_blocks()) pacer_.wrote(ctx_.now, 0);
   // New replicas do not vote yet, and are limited by the table's move_rate instead.
