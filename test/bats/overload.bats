@@ -125,6 +125,34 @@ hold() {
 }
 
 # bats test_tags=full
+@test "a follower of several leaders keeps their locks within its own budget" {
+  cluster_up --servers 6 --mdservers 1 --partd-arg --memory-mib=256
+  leads() { routegen table "q$1" --json | jq -e ".leader == \"p$1\""; }
+  for n in 1 2 3 4; do
+    zkctl node set "p$n" rack "r$n"
+    zkctl table create "q$n" --replication quorum --servers "p$n,p5,p6" --option "leader_racks=r$n"
+    wait_for 60 leads "$n"
+    seq -f "{\"put\": {\"table\": \"q$n\", \"key\": \"k%07.0f\", \"value\": \"v\"}}" 120000 >"$BATS_TEST_TMPDIR/q$n"
+  done
+  clients=() most=0
+  for n in 1 2 3 4; do
+    spawn "$BATS_TEST_TMPDIR/out$n" partc txn "$BATS_TEST_TMPDIR/q$n" --timeout 3m
+    clients+=("$SPAWN_PID")
+  done
+  for pid in "${clients[@]}"; do
+    while kill -0 "$pid" 2>/dev/null; do
+      locks=$(count_of p5 txn_locks)
+      most=$((locks > most ? locks : most))
+    done
+    wait "$pid"
+  done
+  echo "most locks: $most"
+  ((most > 100000))
+  ((most < 260000)) # 64 MiB hold about 220,000, and more are in flight
+  for n in 1 2 3 4; do assert_equal "$(partc count "q$n")" 120000; done
+}
+
+# bats test_tags=full
 @test "a server serves 10,000 clients by default" {
   [ "$(ulimit -Hn)" -ge 14000 ] || skip "needs a hard limit of 14,000 open files"
   cluster_up --servers 1 --mdservers 1

@@ -31,7 +31,7 @@ ALLOWED = {
     "server": """drop mover.view map.changed md.store md.abort repair.read horizon.sync beacon health digest epochs
         push.write push.read push.scan bulk.begin bulk.block bulk.end pipe.open pipe.cut pipe.block pipe.commit
         pipe.ack quorum.beacon quorum.suspect quorum.release quorum.outside quorum.snapshot quorum.blocks
-        link.delay pipe.batch
+        link.delay pipe.batch txn.full
         quorum.lend push.reads pipe.part pipe.relay quorum.retain txn.prepare txn.resolve txn.read txn.status
         table.size activity mark.step""",
 }

@@ -139,11 +139,6 @@ bool Participant::is_drained(const model::TableUuid& table) const {
   return it != drained_until_.end() && loop_.now() < it->second;
 }
 
-void Participant::limit_locks(uint64_t bytes, uint64_t large_bytes) {
-  entry_bytes_max_ = std::min(entry_bytes_max_, bytes);
-  large_bytes_max_ = std::min(large_bytes_max_, large_bytes);
-}
-
 void Participant::run(Job&& job) {
   const auto* r = quorum_.replicas.find(job.replica);
   const auto wait_until = lock_wait_deadline(job, r, loop_.now());
@@ -206,12 +201,12 @@ base::Status Participant::admit_large(const model::TxnPartRequest& prepare) cons
   if (waiting_marks_.refuses(prepare, loop_.now()))
     return refuse("large transactions are paused for a consistent backup", true);
   if (const auto room = quorum_.hooks.check_memory(); !room) return refuse(room.error().text, true);
-  const auto& entries = engine_.txn_entries();
-  if (!entries.live_large_bytes_exceed(large_bytes_max_, loop_.now())) return base::ok();
+  const auto full = large_locks_.obstacle(prepare.started_ms);
+  if (!full) return base::ok();
   // The oldest keeps its locks, or none might ever finish.
-  return refuse("unfinished large transactions take more than " + std::to_string(large_bytes_max_ >> 20) +
-                    " MiB on the server; retry later",
-                prepare.started_ms > entries.oldest_large_ms());
+  return refuse("unfinished large transactions take more than " + std::to_string(full->above >> 20) +
+                    " MiB on the server " + full->from.name + "; retry later",
+                prepare.started_ms > full->oldest_ms);
 }
 
 // Many steps can read before the first reply is sent, so the check at their arrival is not enough.

@@ -2,6 +2,7 @@
 // leads.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <functional>
 #include <map>
@@ -14,6 +15,7 @@
 #include <vector>
 
 #include "cmd/partd/quorum.h"
+#include "cmd/partd/txn/lock_reports.h"
 #include "cmd/partd/txn/logic/evaluate.h"
 #include "cmd/partd/txn/logic/waiting_marks.h"
 #include "lib/base/lifetime.h"
@@ -48,11 +50,16 @@ base::Instant lock_wait_deadline(const Job& job, const quorum::Replica* r, base:
 class Participant {
  public:
   using AskToYield = std::function<void(const model::TxnEntry& lock)>;
-  Participant(io::Loop& loop, store::Engine& engine, const QuorumRequests& quorum, AskToYield ask_to_yield)
-      : loop_(loop), engine_(engine), quorum_(quorum), ask_to_yield_(std::move(ask_to_yield)) {}
+  Participant(io::Loop& loop, store::Engine& engine, const QuorumRequests& quorum, const LockReports& large_locks,
+              AskToYield ask_to_yield)
+      : loop_(loop),
+        engine_(engine),
+        quorum_(quorum),
+        large_locks_(large_locks),
+        ask_to_yield_(std::move(ask_to_yield)) {}
 
-  // Lowers the limits on the locks and decisions of ordinary transactions, and on the locks of large ones.
-  void limit_locks(uint64_t bytes, uint64_t large_bytes);
+  // Lowers the limit on the locks and decisions of ordinary transactions.
+  void limit_locks(uint64_t bytes) { entry_bytes_max_ = std::min(entry_bytes_max_, bytes); }
   void run(Job&& job);
   // Makes a step wait, or fails it at once if it must give way. It also fails on a stuck lock: while it waited, its own
   // locks would block requests that do not need that key.
@@ -93,8 +100,9 @@ class Participant {
   io::Loop& loop_;
   store::Engine& engine_;
   QuorumRequests quorum_;
+  const LockReports& large_locks_;
   AskToYield ask_to_yield_;
-  uint64_t entry_bytes_max_ = kTxnEntryBytesMax, large_bytes_max_ = model::kLargeTxnLockBytesMax;
+  uint64_t entry_bytes_max_ = kTxnEntryBytesMax;
   std::set<model::AttemptId> yielding_;
   std::deque<model::AttemptId> yielding_order_;
   std::unordered_map<model::PartitionId, base::Instant> quiet_until_;

@@ -30,16 +30,17 @@ void list_at_risk(const store::TxnEntries& entries, const quorum::Replica& r, co
 }  // namespace
 
 Transactions::Transactions(io::Loop& loop, Storage& storage, MapTracker& maps, const Tables& tables,
-                           ParkedRequests& parked, Quorum& quorum, const txn::GrowthCheck& check_growth)
+                           ParkedRequests& parked, Quorum& quorum, Links& links, const txn::GrowthCheck& check_growth)
     : loop_(loop),
       engine_(storage.engine()),
       quorum_(quorum.requests()),
+      large_locks_(loop, links, engine_.txn_entries(), storage.identity().server, storage.config().memory.large_locks),
       server_(loop, engine_, quorum_, parked, participant_, attempts_),
       calls_(loop, storage.identity(), quorum_, maps, server_),
       coordinators_({loop, storage.identity(), tables, parked, quorum_, participant_, calls_, resolver_, attempts_,
                      check_growth, std::min(txn::kUploadsBytesMax, storage.config().memory.uploads),
                      storage.config().memory.large_locks}) {
-  participant_.limit_locks(storage.config().memory.locks, storage.config().memory.large_locks);
+  participant_.limit_locks(storage.config().memory.locks);
 }
 
 void Transactions::add_handlers(rpc::Server& server) {
@@ -49,6 +50,7 @@ void Transactions::add_handlers(rpc::Server& server) {
       serve(method, call.params, responder);
     });
   server.handle("txn.drain", std::bind_front(&Transactions::serve_drain, this));
+  large_locks_.add_handlers(server);
 }
 
 void Transactions::serve(std::string_view method, std::string_view params, const rpc::Responder& responder) {
@@ -78,6 +80,7 @@ void Transactions::tick() {
   constexpr base::Duration kEvery = std::chrono::milliseconds(50);
   if (loop_.now() < tick_at_) return;
   tick_at_ = loop_.now() + kEvery;
+  large_locks_.tick(quorum_.tables.partners());
   resolver_.tick();
   checker_.tick();
   coordinators_.tick();

@@ -1,5 +1,6 @@
 // Transactions: assembles the parts of cantle-txn(7) in one partd. A part uses only those listed before it.
 //
+//   LockReports    which servers hold too many locks of large transactions
 //   Participant    steps on the partitions that this server leads
 //   PartServer     serves the requests between the partitions of a transaction
 //   PeerCalls      sends them
@@ -16,7 +17,7 @@ namespace cantle::partd {
 class Transactions {
  public:
   Transactions(io::Loop& loop, Storage& storage, MapTracker& maps, const Tables& tables, ParkedRequests& parked,
-               Quorum& quorum, const txn::GrowthCheck& check_growth = nullptr);
+               Quorum& quorum, Links& links, const txn::GrowthCheck& check_growth = nullptr);
 
   void add_handlers(rpc::Server& server);
   void serve(std::string_view method, std::string_view params, const rpc::Responder& responder);
@@ -33,7 +34,8 @@ class Transactions {
   store::Engine& engine_;
   QuorumRequests quorum_;
   txn::Attempts attempts_;
-  txn::Participant participant_{loop_, engine_, quorum_,
+  txn::LockReports large_locks_;
+  txn::Participant participant_{loop_, engine_, quorum_, large_locks_,
                                 [this](const model::TxnEntry& lock) { calls_.ask_to_yield(lock); }};
   txn::PartServer server_;
   txn::PeerCalls calls_;

@@ -23,7 +23,7 @@ std::unordered_map<std::string_view, Rule> make_rules() {
   // Their handlers check the tables.
   add({kAnyReader | kOperator}, {"mark", "job.report"});
   add({.roles = kOperator, .audited = true}, {"fence"});
-  add({kServer}, {"mark.step", "table.size", "activity"});
+  add({kServer}, {"mark.step", "table.size", "activity", "txn.full"});
   add({kReader | kOperator | kServer}, {"route", "hash", "md.get", "md.fetch", "md.find", "table.access"});
   add({kAnyReader | kOperator | kServer}, {"servers", "tables", "gateway.report"});
 

@@ -1,0 +1,93 @@
+// LockReports: applies the limit on the locks of large transactions, here and on this server's peers.
+//
+// A follower cannot refuse locks, and each of its leaders sees only some of those that it holds. So a server that has
+// many sends txn.full to its peers. From a threshold on, only the oldest transaction may take more. With a memory
+// budget the threshold is half of the limit, which leaves the others time to release theirs before the oldest must
+// wait.
+#pragma once
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "cmd/partd/engine/log/txn_entries.h"
+#include "cmd/partd/links.h"
+#include "lib/model/messages/large_txn.h"
+#include "lib/rpc/server.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::partd::txn {
+
+struct LockReport {
+  model::ServerId from;
+  uint64_t above = 0;          // the threshold or limit that the locks exceed, in bytes; 0: neither
+  bool full = false;           // they exceed the limit
+  base::WallMs oldest_ms = 0;  // the start of the oldest large transaction with locks on that server
+  CANTLE_FIELDS(from, above, full, oldest_ms)
+
+  bool stops(base::WallMs started_ms) const { return above != 0 && (full || started_ms > oldest_ms); }
+};
+
+class LockReports {
+ public:
+  // `share` is MemoryPlan::large_locks.
+  LockReports(io::Loop& loop, Links& links, const store::TxnEntries& entries, model::ServerId self, uint64_t share)
+      : loop_(loop),
+        links_(links),
+        entries_(entries),
+        self_(std::move(self)),
+        threshold_(std::min<uint64_t>(model::kLargeTxnLockBytesMax, share / 2)),
+        limit_(std::min<uint64_t>(model::kLargeTxnLockBytesMax, share)) {}
+
+  void add_handlers(rpc::Server& server) {
+    server.handle_notify("txn.full", [this](const rpc::Call& call) {
+      if (const auto report = wire::decode<LockReport>(call.params); report && links_.up(report->from))
+        received_[report->from] = {*report, loop_.now() + kValidFor};
+    });
+  }
+
+  // Call it many times within kValidFor. `peers` are the servers that share a partition with this one.
+  void tick(const std::set<model::ServerId>& peers) {
+    std::erase_if(received_, [this](const auto& entry) { return loop_.now() >= entry.second.until; });
+    const auto report = own();
+    if (!std::exchange(was_above_, report.above != 0) && report.above == 0) return;
+    const auto bytes = wire::encode(report);
+    for (const auto& peer : peers) links_.notify(peer, "txn.full", bytes);
+  }
+
+  // Of the servers that have no room for this transaction's locks, the one with the oldest transaction.
+  std::optional<LockReport> obstacle(base::WallMs started_ms) const {
+    std::optional<LockReport> found;
+    const auto consider = [&](const LockReport& report) {
+      if (report.stops(started_ms) && (!found || report.oldest_ms < found->oldest_ms)) found = report;
+    };
+    consider(own());
+    for (const auto& [peer, entry] : received_) consider(entry.report);
+    return found;
+  }
+
+ private:
+  static constexpr base::Duration kValidFor = std::chrono::seconds(2);
+  struct Received {
+    LockReport report;
+    base::Instant until;
+  };
+
+  LockReport own() const {
+    if (!entries_.live_large_bytes_exceed(threshold_, loop_.now())) return {self_};
+    const bool full = entries_.live_large_bytes_exceed(limit_, loop_.now());
+    return {self_, full ? limit_ : threshold_, full, entries_.oldest_large_ms()};
+  }
+
+  io::Loop& loop_;
+  Links& links_;
+  const store::TxnEntries& entries_;
+  model::ServerId self_;
+  uint64_t threshold_, limit_;
+  bool was_above_ = false;
+  std::map<model::ServerId, Received> received_;
+};
+
+}  // namespace cantle::partd::txn
