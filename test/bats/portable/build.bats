@@ -1,10 +1,10 @@
 #!/usr/bin/env bats
 # The scripts behind make: packages, the number of compilers, and the progress of the tests.
 # shellcheck disable=SC2016  # the fake commands expand their own variables
-load ../lib/cluster
+load ../../lib/cluster
 
 setup() {
-  ROOT=$(realpath "$BATS_TEST_DIRNAME/../..")
+  ROOT=$(realpath "$BATS_TEST_DIRNAME/../../..")
   cd "$BATS_TEST_TMPDIR" || return
   mkdir bin
   for tool in cat env; do ln -s "$(command -v "$tool")" bin; done

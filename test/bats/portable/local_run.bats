@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # cantle-local for containers and integration tests: run, --listen and long directories.
-load ../lib/cluster
+load ../../lib/cluster
 
 setup() {
   cd "$BATS_TEST_TMPDIR" || return

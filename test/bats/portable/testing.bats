@@ -1,9 +1,9 @@
 #!/usr/bin/env bats
 # The examples of cantle-testing(7), and the Bats library that users get.
-load ../lib/cluster
+load ../../lib/cluster
 
 setup() {
-  ROOT=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
+  ROOT=$(cd "$BATS_TEST_DIRNAME/../../.." && pwd)
   cd "$BATS_TEST_TMPDIR" || return
 }
 
