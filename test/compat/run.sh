@@ -38,7 +38,7 @@ use_release() {
     fi
     # Variables given to the calling make must not change where or how the release is built.
     env -u MAKEFLAGS -u SAN -u TESTING -u CCACHE_DEPEND -u CCACHE_SLOPPINESS \
-      make -C "$tree" -j"$(nproc)" "${arguments[@]}"
+      make -C "$tree" -j"$(.build/jobs.sh)" "${arguments[@]}"
     bin=$tree/build/release/bin
   fi
   if [ ! -x "$bin/partd" ]; then
