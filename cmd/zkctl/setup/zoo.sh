@@ -81,6 +81,8 @@ echo "$id" >myid
 {
   cat "$config/zoo.cfg"
   printf '\n%s\n' "dataDir=$PWD" quorumListenOnAllIPs=false
+  # A leader of this version can leave committed writes out of an incremental sync (ZOOKEEPER-4925).
+  [ ! -e /usr/share/java/zookeeper-3.9.3.jar ] || echo forceSnapshotSync=true
   if [ -e "$config/zk-peers.auth" ]; then
     peer_settings
     options=("-Djava.security.auth.login.config=$jaas")
