@@ -99,7 +99,8 @@ base::Status record_job(Tool& tool, const std::string& argument, bool failed) {
         base::Code::usage,
         "job " + base::excerpt(argument) +
             " must be backup:NAME, archive:NAME or mirror:NAME, where NAME matches [a-z][a-z0-9_-]{0,62}");
-  if (failed) job.problem = "it could not start or could not report; check its mount, arguments and roles";
+  if (failed)
+    job.problem = "it crashed, could not start or could not report; check its log, mount, arguments and roles";
   TRY(tool.cluster());
   for (int retries = 0;; ++retries) {  // the job may be reporting at the same time
     auto stored = store_job(tool, job);

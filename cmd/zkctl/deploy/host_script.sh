@@ -202,7 +202,7 @@ reload_units() {
   # A unit that was started from other files may not be able to.
   units_in active cantle-zookeeper.service | each reload || true
   # systemd cannot reload a unit that is still starting, and a server may need the new files to become ready.
-  units_in start "${servers[@]}" | each kill --kill-who main --signal HUP || true
+  units_in start "${servers[@]}" | each kill --kill-whom main --signal HUP || true
   unmark reload
 }
 
