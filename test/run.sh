@@ -28,6 +28,8 @@ set -uo pipefail
 source "${0%/*}/lib/release/results.bash"
 passed=0 failed=0 skipped=0 dir='' search=$PATH
 priority=() program='' waiting=()
+# Debian 13 keeps /tmp in memory. The tests write gigabytes, and some need reads that miss the page cache.
+[ "$(stat -f -c %T /tmp)" != tmpfs ] || export TMPDIR=${TMPDIR:-/var/tmp}
 
 # From here on the programs of that build.
 use_build() {

@@ -10,6 +10,7 @@ mount -t proc proc proc
 mount --rbind /sys sys
 mount --rbind /dev dev
 mount -t tmpfs tmpfs dev/shm
+if grep -qs '^13' etc/debian_version; then mount -t tmpfs tmpfs tmp; fi # as its systemd does
 [ -z "${BIND:-}" ] || mount --bind "${BIND%:*}" ".${BIND##*:}"
 hostname "host-$RANDOM"
 echo "127.0.0.1 localhost $(hostname)" >etc/hosts
