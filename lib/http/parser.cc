@@ -2,7 +2,10 @@
 
 // Beast 1.74 has an assertion that fails on valid input: an empty chunked body that arrives in pieces.
 #define BOOST_DISABLE_ASSERTS
+#include <boost/version.hpp>
+#if BOOST_VERSION < 108100
 #define BOOST_BEAST_USE_STD_STRING_VIEW
+#endif
 
 #include <algorithm>
 #include <boost/beast/http/basic_parser.hpp>

@@ -36,7 +36,8 @@ base::Result<std::vector<Step>> plan(Command command, Phase phase) {
       if (failed_over(phase))
         return base::fail(base::Code::conflict, "the standby is stale after a failover; use partc mirror failback");
       if (command == Command::resync) return then({catch_up});
-      return phase == Phase::opening ? steps : then({catch_up, announce, hand_over, open});
+      if (phase == Phase::opening) return steps;
+      return then({catch_up, announce, hand_over, open});
     case Command::failback:
     case Command::rejoin: break;
   }
