@@ -174,6 +174,7 @@ all_keys() {
   run -1 rpc "$at" put '{"table":"t","key":"d","value":"v","hop":false}'
   assert_output --partial READ_ONLY
   assert_output --partial draining
+  wait_for 30 grep '^<5>.*read-only text=draining' "$CLUSTER_DIR/run/$at.log"
   rpc "$at" drain '{"on":false}' >/dev/null
   run -0 rpc "$at" put '{"table":"t","key":"d","value":"v","hop":false}'
 }

@@ -43,7 +43,8 @@ class WriteGate {
     const auto reason = read_only_reason(with_peers);
     const bool read_only = !reason.empty() && !stamper_.starting();
     if (read_only == std::exchange(logged_read_only_, read_only)) return;
-    if (read_only) return ctx_.log(base::Level::error, "read-only", reason);
+    const bool requested = draining_ && store_.read_only.empty();
+    if (read_only) return ctx_.log(requested ? base::Level::notice : base::Level::error, "read-only", reason);
     ctx_.log(base::Level::notice, "writable", "accepting writes again");
   }
 
