@@ -135,8 +135,9 @@ class TableRestore {
   }
 
   void print(const client::FillCounts& counts) const {
-    if (flags_.verify && verified_ < counts.records)
-      tool_.report(base::Code::not_found, "warning: " + std::to_string(counts.records - verified_) +
+    const auto accounted = verified_ + gateway_records_.records;
+    if (flags_.verify && accounted < counts.records)
+      tool_.report(base::Code::not_found, "warning: " + std::to_string(counts.records - accounted) +
                                               " of the records of table " + table_ + " were not verified, because " +
                                               (compared_ ? "they expire soon" : "an earlier run may have opened it"));
     const auto instant = source_.instant_ms != 0 ? daemon::Cell(instant_text(source_.instant_ms)) : daemon::Missing{};
@@ -166,9 +167,14 @@ class TableRestore {
     const auto& mapping = model::key_mapping(source_.manifest.table);
     Meter meter(flags_.progress, "restored", total_);
     expected_ = Digest(now);
+    gateway_records_ = {};
     return source_.for_each([&](const Record& record) {
       meter.count();
-      if (flags_.verify) expected_.add(mapping.user_key(record.key), record.value.value_or(""), record.expires_ms);
+      if (flags_.verify) {
+        const auto key = mapping.user_key(record.key);
+        expected_.add(key, record.value.value_or(""), record.expires_ms);
+        if (respgate::is_presence_key(key)) gateway_records_.add(record, now);
+      }
       return sink(record);
     });
   }
@@ -193,6 +199,7 @@ class TableRestore {
   uint64_t total_ = 0, verified_ = 0;
   bool compared_ = false, has_damaged_keys_ = false;
   Digest expected_{0};
+  client::FillCounts gateway_records_;  // which a Digest leaves out
 };
 
 base::Result<std::vector<client::FillCounts>> fill_tables(partc::Tool& tool, std::list<TableRestore>& tables,

@@ -97,6 +97,10 @@ names_itself() { [ "$(URL=$1 primary_port)" = "${1##*:}" ]; }
   partc restore backup --as resp --verify
   assert_equal "$(cli get k)" v
   run -4 partc restore backup --as resp
+  partc get --stored resp %FF%FERESPngateways
+  partc backup resp listed
+  run -0 partc restore listed --as copy --verify
+  refute_output --partial 'not verified'
 
   local east=$CANTLE_COORD
   CLUSTER_DIR=$PWD/west small_cluster --resp-cluster
