@@ -1,6 +1,7 @@
 """The costs that are compared between the aged and the new cluster."""
 import time
 
+import index_contents
 import znodes
 from cluster import MIB, PATIENT, cpu_summary
 from deployment import DAEMONS, FIRST_HOST, JOBS, SERVERS, TABLES
@@ -106,6 +107,9 @@ def measure(cluster, report):
         report.progress(f"{cluster.name}: {cluster.deduplication_rows('p1')} deduplication rows")
         cluster.skip_deduplication_hour()
     take(index_size, SERVERS)
+    with report.step(f"{cluster.name}: index contents"):
+        for line in index_contents.describe(cluster.dir / "p1/index"):
+            report.lines.append(f"Index of the {cluster.name} p1, {line}")
     report.progress(cpu_summary(cluster, cluster.standby))
     return figures
 

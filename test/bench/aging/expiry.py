@@ -7,7 +7,7 @@ import time
 from urllib.parse import urlsplit
 
 from cluster import PATIENT, wait_until
-from deployment import BUCKETS
+from deployment import BUCKETS, REDIS_FORMAT
 
 PERMANENT_KEYS = 5_000_000
 LOAD_STEP = 500_000
@@ -56,7 +56,7 @@ def measure(cluster, report, scale):
 
     cluster.up("--servers", 1, "--mdservers", 1)
     cluster.run("zkctl", "table", "create", "resp", "--replication", "quorum", "--replicas", 1, "--keyspace", "hash",
-                "--buckets", BUCKETS, "--option", "redis_format=2", *PATIENT)
+                "--buckets", BUCKETS, "--option", REDIS_FORMAT, *PATIENT)
     cluster.run("cantle-local", "up", "--resp")
     cluster.up()
     keys = round(PERMANENT_KEYS * scale)
