@@ -11,11 +11,12 @@ start_members() {
     spawn "zk$id/log" env -C "zk$id" RUNTIME_DIRECTORY= JAVA_TOOL_OPTIONS='-Xmx128m -XX:TieredStopAtLevel=1' \
       bash "$BATS_TEST_DIRNAME/../../cmd/zkctl/setup/zoo.sh" start "$PWD/zk$id/config" "$id" 127.0.0.1
     echo "$SPAWN_PID" >"zk$id/pid"
+    disown "$SPAWN_PID"
   done
   for id; do wait_for 120 has_mode "$id" ''; done
 }
 has_mode() { zk_srvr "$PWD" "$1" | grep "^Mode: $2"; }
-through() { zkctl --coord "zk://127.0.0.1:$(<"zk$1/port")" --timeout 60s "${@:2}"; }
+through() { zkctl --coord "zk://127.0.0.1:$(<"zk$1/port")" "${@:2}"; }
 
 # bats test_tags=full
 @test "a ZooKeeper leader passes on the writes that it received while catching up" {
