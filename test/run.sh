@@ -172,7 +172,7 @@ bats_dir() {
   [[ -z ${SLICE:-} || ${#files[@]} != 0 ]] || return 0
   [ -n "$filter" ] && args+=(--filter-tags "$filter")
   local jobs=${TEST_JOBS:-$((2 * $(nproc)))}
-  printf '%s\n' "${files[@]}" | BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT:-300} timeout "${SUITE_TIMEOUT:-3000}" \
+  printf '%s\n' "${files[@]}" | BATS_TEST_TIMEOUT=${BATS_TEST_TIMEOUT-300} timeout "${SUITE_TIMEOUT:-3000}" \
     xargs -r -n 1 -P "$jobs" "${0%/*}/lib/release/bats_file.sh" "${args[@]}" 2>"$out.err" |
     tee "$out" | show_progress "${#files[@]}"
   local status=$? p f s

@@ -103,7 +103,8 @@ END
 
 @test "a failed stage resumes with the files that failed, were skipped or changed" {
   # The inner Bats must inherit nothing from this one.
-  release() { env -i PATH="${PATH//$BATS_LIBEXEC:/}" TEST_JOBS=1 "$TEST_LIB/../release.sh" stage,NO_SKIPS=1; }
+  # It gets no timeout: if a test ends before the watchdog is ready, Bats waits for all of it.
+  release() { env -i PATH="${PATH//$BATS_LIBEXEC:/}" TEST_JOBS=1 BATS_TEST_TIMEOUT= "$TEST_LIB/../release.sh" stage,NO_SKIPS=1; }
   write_test() { printf '@%s "it" {\n echo %s >>build/ran\n %s\n}\n' test "$1" "$2" >"test/bats/$1.bats" && commit; }
   mkdir -p test/bats
   echo build >.gitignore
