@@ -102,7 +102,7 @@ probe_package() (
   apt=(apt-get -q -o Dir::Cache::pkgcache= -o Dir::Cache::srcpkgcache=)
   simulate=(install --simulate --no-install-recommends --no-remove --reinstall --allow-downgrades "$work/cantle.deb")
   {
-    dpkg-deb --build "$work/package" "$work/cantle.deb" >/dev/null && {
+    dpkg-deb --root-owner-group --build "$work/package" "$work/cantle.deb" >/dev/null && {
       "${apt[@]}" "${simulate[@]}" >/dev/null 2>&1 || {
         apt+=(-o "Dir::State::lists=$work/lists")
         "${apt[@]}" update >/dev/null || true

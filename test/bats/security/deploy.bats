@@ -60,6 +60,7 @@ END
   cat >>bin/ssh <<'END'
 [[ $call == probe* ]] || exit 0
 [ "$host" = db2 ] && echo architecture sparc || echo "architecture $(dpkg --print-architecture)"
+call="lease='$PWD/$host/lease' state='$PWD/$host/state'; $call"
 APT_CONFIG=$PWD/$host/apt.conf bash -c "${script%$'\n'*}"$'\n'"$call" | grep ^uninstallable || true
 END
   local architecture host
@@ -69,6 +70,7 @@ END
     mkdir -p $host/{source,etc/apt/{apt.conf,sources.list,preferences}.d,var/lib/{apt/lists/partial,dpkg},var/cache/apt}
     touch $host/{source/Packages,var/lib/dpkg/status}
     echo "Dir \"$PWD/$host\"; Dir::State::status \"$PWD/$host/var/lib/dpkg/status\";" >$host/apt.conf
+    echo 'APT::Get::Show-User-Simulation-Note false;' >>$host/apt.conf
     echo "deb [trusted=yes] file:$PWD/$host/source ./" >$host/etc/apt/sources.list
   done
   control libneeded $'Filename: libneeded.deb\nSize: 1' >db1/source/Packages
