@@ -48,8 +48,6 @@ COMPILER_ENV := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=
 CPPFLAGS := -I. -DMSGPACK_NO_BOOST
 LDFLAGS := -pthread -fuse-ld=lld -Wl,--as-needed
 ABSL_LIBS := $(shell pkg-config --libs absl_btree absl_flat_hash_map absl_time absl_strings 2>/dev/null)
-# Under ASan, newer Abseil headers would otherwise lay out hash tables differently from the installed library.
-ABSL_ABI := -DNDEBUG_SANITIZER
 LDLIBS := -luv -llmdb -lzookeeper_st -lssl -lcrypto -lxxhash -lmurmurhash -lcsv -lz -lsystemd -lisal -lzstd -laio -luring -lprometheus-cpp-core $(ABSL_LIBS)
 # In the place of glibc's malloc, but not of a sanitizer's; the simulation has an allocator of its own.
 ALLOCATOR := $(if $(SAN),,-Wl$(comma)--no-as-needed -ltcmalloc_minimal -Wl$(comma)--as-needed)
@@ -59,7 +57,7 @@ CXXFLAGS += -Wno-maybe-uninitialized
 endif
 ifneq ($(SAN),)
 # Sanitizers cause false warnings in g++; the other builds report the real ones.
-CXXFLAGS += -fsanitize=$(SAN) -fno-sanitize-recover=all -w $(ABSL_ABI)
+CXXFLAGS += -fsanitize=$(SAN) -fno-sanitize-recover=all -w
 # Linked in: as shared libraries the two do not share their settings, and what `undefined` finds goes to stderr only.
 LDFLAGS += -fsanitize=$(SAN) $(if $(findstring undefined,$(SAN)),-static-libasan -static-libubsan)
 # This file replaces mkdir, which a sanitizer calls for its log_path before it can run instrumented code.
@@ -346,7 +344,7 @@ $(FUZZ_OBJ)/%.o: %.cc
 	@mkdir -p $(@D)
 	@echo "  FUZZ  $<"
 	@$(CCACHE) clang++ $(CPPFLAGS) -std=c++20 -O1 -g1 -pthread -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all \
-	  $(ABSL_ABI) -fsanitize-ignorelist=test/fuzz/ignorelist -MMD -MP -c $< -o $@.$$$$.o -MF $(@:.o=.d) -MT $@ && mv $@.$$$$.o $@
+	  -fsanitize-ignorelist=test/fuzz/ignorelist -MMD -MP -c $< -o $@.$$$$.o -MF $(@:.o=.d) -MT $@ && mv $@.$$$$.o $@
 build/fuzz/bin/%: $(FUZZ_OBJ)/test/fuzz/%.o $(patsubst %.cc,$(FUZZ_OBJ)/%.o,$(FUZZ_UNITS))
 	@mkdir -p $(@D)
 	@clang++ -fuse-ld=lld -fsanitize=fuzzer,address,undefined -pthread $^ $(LDLIBS) -llua5.1-cjson -llua5.1-bitop -llua5.1 -llzf -o $@
