@@ -69,7 +69,7 @@ END
     echo "test-deb: failed; see $packages/$1.log" >&2
     exit 1
   fi
-  grep '^ok' "$packages/$1.log"
+  grep -a '^ok' "$packages/$1.log"
 }
 
 shift
