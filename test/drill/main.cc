@@ -40,6 +40,8 @@ class Child final : public Program {
     CHECK(pid_ >= 0);
     if (pid_ != 0) return;
     prctl(PR_SET_PDEATHSIG, SIGKILL);
+    // The drill's process group gets SIGCONT from `fg`, or when its shell exits. That must not resume a frozen server.
+    setpgid(0, 0);
     for (const int fd : {1, 2}) dup2(open(path(fd).c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600), fd);
     closefrom(3);
     execve((bin / words[0]).c_str(), pointers(words).data(), pointers(variables).data());
@@ -59,6 +61,10 @@ class Child final : public Program {
     ::kill(pid_, SIGSTOP);
     siginfo_t info{};
     waitid(P_PID, pid_, &info, WSTOPPED | WEXITED | WNOWAIT);
+  }
+  bool was_resumed() const {
+    siginfo_t info{};
+    return !status_ && waitid(P_PID, pid_, &info, WCONTINUED | WNOHANG) == 0 && info.si_pid != 0;
   }
   std::optional<int> wait(int options) {
     if (int raw = 0; !status_ && waitpid(pid_, &raw, options) == pid_)
@@ -99,6 +105,8 @@ class RealWorld final : public World {
   io::Loop& loop() override { return loop_; }
   bool has_real_files() const override { return true; }
   uint64_t finish() override {
+    for (const auto& [id, server] : servers_)
+      if (server->was_resumed()) log(loop_.wall_ms(), "another process resumed " + id + " with SIGCONT");
     servers_.clear();
     return 0;
   }
