@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../.."
 # shellcheck source=test/compat/releases.bash
 source test/compat/releases.bash
 
-# The Makefile of this commit compiles the older releases in larger groups than their own do.
+# The Makefile of this commit compiles releases up to 0.5.0 in larger groups than their own do.
 QUICK_MAKEFILE=c3ce5e15
 QUICK_ALONE='lib/store/live_page.cc lib/client/op_driver.cc' # their private names would collide in a group
 
@@ -25,7 +25,7 @@ use_release() {
       fi
       mkdir -p "$tree.new"
       git archive "$2" | tar -x -C "$tree.new"
-      if [ -n "${3:-}" ]; then
+      if [ -n "${3:-}" ] && git merge-base --is-ancestor "$2" "$RELEASE_050"; then
         git archive "$QUICK_MAKEFILE" Makefile .build | tar -x -C "$tree.new"
         sed -i "s,^ALONE :=,& $QUICK_ALONE," "$tree.new/Makefile"
       fi
@@ -56,8 +56,8 @@ fi
 use_release COMPAT_BIN "$RELEASE" quick
 use_release COMPAT_040_BIN "$RELEASE_040" quick
 use_release COMPAT_050_BIN "$RELEASE_050" quick
-use_release COMPAT_060_BIN "$RELEASE_060"
-use_release COMPAT_070_BIN "$RELEASE_070"
+use_release COMPAT_060_BIN "$RELEASE_060" quick
+use_release COMPAT_070_BIN "$RELEASE_070" quick
 CANTLE_BIN=$(realpath "${CANTLE_BIN:-build/release/bin}")
 export COMPAT_BIN COMPAT_040_BIN COMPAT_050_BIN COMPAT_060_BIN COMPAT_070_BIN CANTLE_BIN
 status=0
