@@ -203,17 +203,16 @@ class MemIndex final : public Index {
   }
   IndexHealth health() override {
     IndexHealth health;
-    health.condemned = condemned_;
+    health.condemned = files_.damaged;
     return health;
   }
   bool cold() const override { return files_.cold; }
-  void condemn(std::string_view why) override { files_.damaged = condemned_ = why; }
+  void condemn(std::string_view why) override { files_.damaged = why; }
 
  private:
   MemIndexFiles& files_;
   std::shared_ptr<std::multiset<uint64_t>> snapshots_ = std::make_shared<std::multiset<uint64_t>>();
   bool open_ = false;
-  std::string condemned_;
 };
 
 // What a crash left of a transaction that was not committed.

@@ -306,6 +306,30 @@ TEST_F(IndexFile, only_a_crash_inside_lmdb_marks_the_index) {
   }
 }
 
+// replpush can be the only process that reads a damaged row, and only partd can rebuild the index.
+TEST_F(IndexFile, the_writer_learns_that_another_daemon_condemned_the_index) {
+  build(1, 1);
+  int start[2];
+  ASSERT_EQ(::pipe(start), 0);
+  const pid_t child = ::fork();  // before the index is open, because LMDB handles do not survive a fork
+  if (char byte = 0; child == 0) {
+    ::close(start[1]);
+    mark_suspect_on_crash(dir);
+    if (::read(start[0], &byte, 1) == 0) open_lmdb(dir, {.write = false}).value()->condemn("found by a reader");
+    ::_exit(0);
+  }
+  const auto writer = LmdbIndexFactory(dir).open().value();
+  EXPECT_EQ(writer->health().condemned, "");
+  for (const int fd : start) ::close(fd);
+  ASSERT_EQ(::waitpid(child, nullptr, 0), child);
+  EXPECT_TRUE(writer->health().condemned.ends_with("found by a reader"));
+
+  MemIndexFiles files;
+  const auto simulated_writer = MemIndexFactory(files).open().value();
+  MemIndexFactory(files).open().value()->condemn("found by a reader");
+  EXPECT_EQ(simulated_writer->health().condemned, "found by a reader");
+}
+
 TEST_F(IndexFile, a_slow_reader_is_reported_and_left_running) {
   Store s;
   s.lanes = std::make_unique<InlineExecutor>();
