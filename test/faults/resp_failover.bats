@@ -53,3 +53,15 @@ writers_progress() { wait_for 120 moves_over $(($(cli get moves) + 10)); }
   assert_equal "$(grep -oE '^\w+' <<<"$output" | paste -sd' ')" 'OUTCOMEUNKNOWN TRYAGAIN TRYAGAIN PONG'
   assert_equal "$(cli incr n)" 1
 }
+
+@test "a gateway whose first write is a MULTI in an outage answers its EXEC with TRYAGAIN" {
+  resp_up --timeout 500ms
+  URL=$RESP_URL wait_for 60 cli -e get k
+  server kill p1 p2 p3 --signal STOP
+  run -0 redis-cli -u "$RESP_URL" < <(printf '%s\n' multi 'set k v' exec multi 'eval return 0' 'set k v' exec \
+    multi 'eval return 0' nonsense exec)
+  server kill p1 p2 p3 --signal CONT
+  assert_equal "$(grep -oE '^\w+' <<<"$output" | paste -sd' ')" \
+    'OK QUEUED TRYAGAIN OK TRYAGAIN QUEUED TRYAGAIN OK TRYAGAIN ERR EXECABORT'
+  assert_equal "$(cli exists k)" 0
+}

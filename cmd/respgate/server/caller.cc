@@ -87,6 +87,7 @@ base::Status start_exec(Caller& caller, Unit& unit) {
   const bool failed = multi.failed || caller.watch_failed;
   unit.watched = std::move(caller.watched);
   caller.unwatch();
+  if (!multi.try_again.empty()) return base::fail(base::Code::unavailable, multi.try_again);
   if (failed) return base::fail(base::Code::invalid, "EXECABORT Transaction discarded because of previous errors.");
   size_t bytes = 0;
   auto db = caller.db;  // the block may yet be aborted
@@ -123,11 +124,16 @@ void reject_request(Caller& caller, Step step, const base::Error& error, Unit& u
   unit.refused = error.code == base::Code::too_large && caller.multi && !caller.multi->failed;
   step.ready = unit.reply;
   track_select(caller.db, step);
-  if (caller.multi) caller.multi->failed = true;
+  const bool temporary = error.text.starts_with("TRYAGAIN");
+  if (auto& multi = caller.multi) {
+    if (!multi->failed || !temporary) multi->try_again = temporary ? error.text : "";
+    multi->failed = true;
+  }
   if (unit.name == "watch" && !caller.db) caller.watch_failed = true;
   if (unit.name != "exec" || !caller.table) return;
-  caller.multi.reset();
+  const auto multi = std::exchange(caller.multi, std::nullopt);
   caller.unwatch();
+  if (multi && !multi->try_again.empty()) return;
   unit.reply.text =
       "EXECABORT Transaction discarded because of: " + error.text.substr(error.text.starts_with("ERR ") ? 4 : 0);
 }

@@ -10,6 +10,7 @@ struct Multi {
   std::vector<Step> steps{};
   size_t bytes = 0;
   bool failed = false;
+  std::string try_again{};  // the reply to EXEC if its commands were refused only with TRYAGAIN
 };
 
 // Work that a LocalHandler leaves to be done before its reply is sent. An error replaces the reply.

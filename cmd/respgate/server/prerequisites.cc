@@ -63,10 +63,10 @@ std::optional<Need> need_of(const Caller& caller, const Command* command, const 
   return std::ranges::any_of(caller.multi->steps, reads) ? Need::reader : Need::any_role;
 }
 
-// Writes depend on the setting for keyspace events, and scripts on the last flush.
+// Writes depend on the setting for keyspace events when they run, and scripts on the last flush.
 bool needs_settings(const Caller& caller, const Command* command) {
   return caller.table && command != nullptr &&
-         (command->has(Command::write) || command->has(Command::script) || command->name == "exec" ||
+         ((command->has(Command::write) && !caller.multi) || command->has(Command::script) || command->name == "exec" ||
           command->name == "script") &&
          caller.table->rights()->allows(Need::reader);
 }
