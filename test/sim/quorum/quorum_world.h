@@ -221,6 +221,7 @@ class QuorumWorld {
   bool striking() const { return striking_; }
   std::function<std::string()> unsettled;  // if set, must become empty after the faults stop
   const QuorumChaos& chaos() const { return chaos_; }
+  void stop_merging() { chaos_.merges = false; }  // merges in progress continue
 
   Scheduler scheduler;
   Network network;

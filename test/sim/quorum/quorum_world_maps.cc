@@ -372,7 +372,7 @@ void QuorumWorld::split(size_t p, const model::PartitionId& which, const std::st
 
 void QuorumWorld::plan_merge() {
   scheduler.after(50ms + some(600ms), [this] {
-    if (!striking_) return;
+    if (!striking_ || !chaos_.merges) return;
     merge_somewhere();
     plan_merge();
   });
