@@ -248,11 +248,12 @@ class Failover(ThreeGateways):
         self.write_through_faults(sentinel.master_for("mymaster", **options), self.primary)
 
     def test_cluster(self):
-        # redis-py 4.3.4 cannot open a connection while it reloads the slots, so its startup nodes need their own.
-        options = dict(SECURITY, socket_timeout=1, decode_responses=True)
-        nodes = [ClusterNode("127.0.0.1", port, redis_connection=redis.Redis("127.0.0.1", port, **options))
-                 for port in (gateway.cluster_port for gateway in self.gateways)]
-        client = RedisCluster(startup_nodes=nodes, dynamic_startup_nodes=False, **options)
+        client = self.cluster_client(socket_timeout=1)
+        if redis.VERSION < (4, 4):  # it cannot open a connection while it reloads the slots
+            options = dict(SECURITY, socket_timeout=1, decode_responses=True)
+            nodes = [ClusterNode("127.0.0.1", port, redis_connection=redis.Redis("127.0.0.1", port, **options))
+                     for port in (gateway.cluster_port for gateway in self.gateways)]
+            client = RedisCluster(startup_nodes=nodes, dynamic_startup_nodes=False, **options)
         self.write_through_faults(client, lambda: self.gateways[0])
 
 
