@@ -104,6 +104,7 @@ class Quorum {
     reads_.scan(request, range, params, std::move(responder), here);
   }
   QuorumRequests requests() { return {hooks_, tables_, replicas_, router_, waits_, writes_, reads_}; }
+  Links& links() const { return transport_.links(); }
 
   // --- questions ---
   const proto::QuorumTables& tables() const { return tables_; }

@@ -105,7 +105,7 @@ class Serving {
   Expiry expiry_{loop_, peers_.links(), tables_, push_, quorum_};
   ExpirySweeper expiry_sweeper_{loop_, engine_, tables_, quorum_, expiry_};
   Writes writes_{loop_, tables_, parked_, push_, quorum_, guard_, storage_};
-  Transactions transactions_{loop_, storage_, maps_, tables_, parked_, quorum_, peers_.links(), growth_check()};
+  Transactions transactions_{loop_, storage_, maps_, tables_, parked_, quorum_, growth_check()};
   Gets gets_{loop_,
              engine_,
              peers_,

@@ -30,16 +30,20 @@ struct LockReport {
   bool stops(base::WallMs started_ms) const { return above != 0 && (full || started_ms > oldest_ms); }
 };
 
+// `share` is MemoryPlan::large_locks.
+inline LockReport make_lock_report(const store::TxnEntries& entries, const model::ServerId& self, base::Instant now,
+                                   uint64_t share = UINT64_MAX) {
+  const auto threshold = std::min<uint64_t>(model::kLargeTxnLockBytesMax, share / 2);
+  const auto limit = std::min<uint64_t>(model::kLargeTxnLockBytesMax, share);
+  if (!entries.live_large_bytes_exceed(threshold, now)) return {self};
+  const bool full = entries.live_large_bytes_exceed(limit, now);
+  return {self, full ? limit : threshold, full, entries.oldest_large_ms()};
+}
+
 class LockReports {
  public:
-  // `share` is MemoryPlan::large_locks.
   LockReports(io::Loop& loop, Links& links, const store::TxnEntries& entries, model::ServerId self, uint64_t share)
-      : loop_(loop),
-        links_(links),
-        entries_(entries),
-        self_(std::move(self)),
-        threshold_(std::min<uint64_t>(model::kLargeTxnLockBytesMax, share / 2)),
-        limit_(std::min<uint64_t>(model::kLargeTxnLockBytesMax, share)) {}
+      : loop_(loop), links_(links), entries_(entries), self_(std::move(self)), share_(share) {}
 
   void add_handlers(rpc::Server& server) {
     server.handle_notify("txn.full", [this](const rpc::Call& call) {
@@ -75,17 +79,13 @@ class LockReports {
     base::Instant until;
   };
 
-  LockReport own() const {
-    if (!entries_.live_large_bytes_exceed(threshold_, loop_.now())) return {self_};
-    const bool full = entries_.live_large_bytes_exceed(limit_, loop_.now());
-    return {self_, full ? limit_ : threshold_, full, entries_.oldest_large_ms()};
-  }
+  LockReport own() const { return make_lock_report(entries_, self_, loop_.now(), share_); }
 
   io::Loop& loop_;
   Links& links_;
   const store::TxnEntries& entries_;
   model::ServerId self_;
-  uint64_t threshold_, limit_;
+  uint64_t share_;
   bool was_above_ = false;
   std::map<model::ServerId, Received> received_;
 };

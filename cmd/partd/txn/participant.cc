@@ -201,11 +201,12 @@ base::Status Participant::admit_large(const model::TxnPartRequest& prepare) cons
   if (waiting_marks_.refuses(prepare, loop_.now()))
     return refuse("large transactions are paused for a consistent backup", true);
   if (const auto room = quorum_.hooks.check_memory(); !room) return refuse(room.error().text, true);
-  const auto full = large_locks_.obstacle(prepare.started_ms);
-  if (!full) return base::ok();
+  const auto full = large_locks_ ? large_locks_->obstacle(prepare.started_ms)
+                                 : make_lock_report(engine_.txn_entries(), {}, loop_.now());
+  if (!full || !full->stops(prepare.started_ms)) return base::ok();
   // The oldest keeps its locks, or none might ever finish.
   return refuse("unfinished large transactions take more than " + std::to_string(full->above >> 20) +
-                    " MiB on the server " + full->from.name + "; retry later",
+                    " MiB on the server" + (large_locks_ ? " " + full->from.name : "") + "; retry later",
                 prepare.started_ms > full->oldest_ms);
 }
 

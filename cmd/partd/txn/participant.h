@@ -50,8 +50,9 @@ base::Instant lock_wait_deadline(const Job& job, const quorum::Replica* r, base:
 class Participant {
  public:
   using AskToYield = std::function<void(const model::TxnEntry& lock)>;
-  Participant(io::Loop& loop, store::Engine& engine, const QuorumRequests& quorum, const LockReports& large_locks,
-              AskToYield ask_to_yield)
+  // Without `large_locks`, only this server's own locks limit large transactions.
+  Participant(io::Loop& loop, store::Engine& engine, const QuorumRequests& quorum, AskToYield ask_to_yield,
+              const LockReports* large_locks = nullptr)
       : loop_(loop),
         engine_(engine),
         quorum_(quorum),
@@ -100,7 +101,7 @@ class Participant {
   io::Loop& loop_;
   store::Engine& engine_;
   QuorumRequests quorum_;
-  const LockReports& large_locks_;
+  const LockReports* large_locks_;
   AskToYield ask_to_yield_;
   uint64_t entry_bytes_max_ = kTxnEntryBytesMax;
   std::set<model::AttemptId> yielding_;

@@ -30,11 +30,12 @@ void list_at_risk(const store::TxnEntries& entries, const quorum::Replica& r, co
 }  // namespace
 
 Transactions::Transactions(io::Loop& loop, Storage& storage, MapTracker& maps, const Tables& tables,
-                           ParkedRequests& parked, Quorum& quorum, Links& links, const txn::GrowthCheck& check_growth)
+                           ParkedRequests& parked, Quorum& quorum, const txn::GrowthCheck& check_growth)
     : loop_(loop),
       engine_(storage.engine()),
       quorum_(quorum.requests()),
-      large_locks_(loop, links, engine_.txn_entries(), storage.identity().server, storage.config().memory.large_locks),
+      large_locks_(loop, quorum.links(), engine_.txn_entries(), storage.identity().server,
+                   storage.config().memory.large_locks),
       server_(loop, engine_, quorum_, parked, participant_, attempts_),
       calls_(loop, storage.identity(), quorum_, maps, server_),
       coordinators_({loop, storage.identity(), tables, parked, quorum_, participant_, calls_, resolver_, attempts_,

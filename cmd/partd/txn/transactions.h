@@ -17,7 +17,7 @@ namespace cantle::partd {
 class Transactions {
  public:
   Transactions(io::Loop& loop, Storage& storage, MapTracker& maps, const Tables& tables, ParkedRequests& parked,
-               Quorum& quorum, Links& links, const txn::GrowthCheck& check_growth = nullptr);
+               Quorum& quorum, const txn::GrowthCheck& check_growth = nullptr);
 
   void add_handlers(rpc::Server& server);
   void serve(std::string_view method, std::string_view params, const rpc::Responder& responder);
@@ -35,8 +35,8 @@ class Transactions {
   QuorumRequests quorum_;
   txn::Attempts attempts_;
   txn::LockReports large_locks_;
-  txn::Participant participant_{loop_, engine_, quorum_, large_locks_,
-                                [this](const model::TxnEntry& lock) { calls_.ask_to_yield(lock); }};
+  txn::Participant participant_{loop_, engine_, quorum_,
+                                [this](const model::TxnEntry& lock) { calls_.ask_to_yield(lock); }, &large_locks_};
   txn::PartServer server_;
   txn::PeerCalls calls_;
   txn::Resolver resolver_{loop_, engine_, quorum_, participant_, calls_};
