@@ -31,13 +31,13 @@ rewrites() {
     'RPUSH tree x' 'RPOP tree'
 }
 unchanged() { reads | "$1" | cmp - expected; }
-flat_records() { for key in bits hash list; do "$@" get resp "$key"; done; }
+flat_records() { for key in bits hash list; do "$@" resp "$key"; done; }
 format_of() { zkctl table show "$1" | awk '/^redis_format/ { print $2 }'; }
 
 @test "a table of 0.6.0 keeps its records until it gets redis_format 3, and can return to 2" {
   writes | cli
   reads | cli >expected
-  flat_records old partc >stored
+  flat_records old partc get >stored
   assert [ "$(wc -c <stored)" -gt 115000 ]
   zkctl table create plain --replication quorum --keyspace hash --buckets 1 --replicas 1
   for table in resp plain; do
@@ -52,13 +52,13 @@ format_of() { zkctl table show "$1" | awk '/^redis_format/ { print $2 }'; }
   resp_up
   wait_for 60 unchanged new_cli
   rewrites | new_cli
-  flat_records partc | cmp - stored
-  flat_records old partc | cmp - stored
+  flat_records partc get --stored | cmp - stored
+  flat_records old partc get | cmp - stored
   wait_for 60 unchanged cli
 
   zkctl table set resp redis_format 3
   unchanged new_cli
-  flat_records partc | cmp - stored
+  flat_records partc get --stored | cmp - stored
   rewrites | new_cli
   assert_equal "$(partc scan resp --prefix $'\xff\xfeRESPo' --json | wc -l)" 4
   unchanged new_cli
