@@ -352,9 +352,11 @@ fuzz: clang-deps ## run every fuzzer for FUZZ_SECONDS
 	+@$(BUILD) $(addprefix build/fuzz/bin/,$(FUZZERS))
 	+@$(BUILD) -k $(FUZZERS:%=run-%)
 	@echo "fuzz: ok"
+# Each input has so many features that libFuzzer's default schedule would take two thirds of the time.
+run-fuzz_quorum_log: FUZZ_FLAGS := -entropic=0
 run-fuzz_%: build/fuzz/bin/fuzz_%
 	@mkdir -p build/fuzz/new/$(<F)
-	@$< -max_total_time=$(FUZZ_SECONDS) -print_final_stats=1 -artifact_prefix=build/fuzz/$*- build/fuzz/new/$(<F) test/fuzz/corpus/$* \
+	@$< $(FUZZ_FLAGS) -max_total_time=$(FUZZ_SECONDS) -print_final_stats=1 -artifact_prefix=build/fuzz/$*- build/fuzz/new/$(<F) test/fuzz/corpus/$* \
 	  2>build/fuzz/$(<F).log || { tail -40 build/fuzz/$(<F).log; exit 1; }
 	@echo "$(<F): $$(grep number_of_executed_units build/fuzz/$(<F).log)"
 
