@@ -1,15 +1,17 @@
 #!/usr/bin/python3
 """flood.py ADDRESS TABLE COUNT BYTES [DEADLINE_MS]: sends COUNT puts at once, without retries; counts the outcomes.
 flood.py ADDRESS --hold COUNT: opens connections, prints how many were served, and keeps them until it is killed.
-flood.py ADDRESS --unread METHOD PARAMS CONNECTIONS COUNT: sends COUNT requests on each connection, and reads no reply
-until it is killed. PARAMS is a JSON object.
+flood.py ADDRESS --unread METHOD PARAMS CONNECTIONS COUNT: sends COUNT requests a second on each connection, and reads
+no reply until it is killed. PARAMS is a JSON object.
 """
 import collections
+import contextlib
 import itertools
 import json
 import resource
 import signal
 import sys
+import time
 
 import msgpack
 
@@ -32,9 +34,13 @@ def put_all(address, table, count, size, deadline_ms=30000):
 
 def unread(address, method, params, connections, count):
     held = [rpc.connect(address) for _ in range(connections)]
-    for connection in held:
-        connection.sendall(b"".join(msgpack.packb([0, n, method, [json.loads(params)]]) for n in range(count)))
-    signal.pause()
+    # One burst is not enough: a slow server sheds it from its queue before memory runs short.
+    for first in itertools.count(0, count):
+        burst = b"".join(msgpack.packb([0, first + n, method, [json.loads(params)]]) for n in range(count))
+        for connection in held:
+            with contextlib.suppress(ConnectionError):
+                connection.sendall(burst)
+        time.sleep(1)
 
 
 def hold(address, count):
