@@ -16,6 +16,7 @@ constexpr size_t kGatheredMax = size_t{16} << 10;
 // Once a loop iteration has served this many calls, each client gets only a few, so that heartbeats stay on time.
 constexpr size_t kLongTurnCalls = 8192, kCallsPerLongTurn = 16;
 constexpr size_t kHelloBytesMax = 1024;
+constexpr size_t kOutputPiece = size_t{2} << 20;
 constexpr base::Duration kIdentifyWithin = std::chrono::seconds(3);
 
 // A connection usually repeats its last method. Handlers are never removed, so `last` stays valid.
@@ -408,6 +409,9 @@ void Session::answer(uint32_t msgid, std::string_view result) {
     core->counters.bytes_out += result.size();
   }
   if (conn_ && !conn_->finishing()) {
+    // Queue a backlog in pieces: doubling one large buffer would briefly take twice its memory.
+    if (conn_->output().size() >= kOutputPiece)
+      conn_->write_shared(std::make_shared<const std::string>(std::exchange(conn_->output(), {})));
     wire::append_result(conn_->output(), msgid, result);
     conn_->wrote();
   }

@@ -12,6 +12,14 @@ teardown() {
 
 LIB=$BATS_TEST_DIRNAME/../lib
 count_of() { "$LIB/rpc.py" "$CLUSTER_DIR/run/$1.sock" status | jq -e ".counts[] | select(.name == \"$2\").value"; }
+# peak_is_below_mib SERVER LIMIT: without the pages of files, which the kernel can reclaim.
+peak_is_below_mib() {
+  local pid kib
+  pid=$(cut -d' ' -f1 "$CLUSTER_DIR/run/$1.pid")
+  kib=$(awk '/^VmHWM/ { n += $2 } /^RssFile/ { n -= $2 } END { print n }' "/proc/$pid/status")
+  echo "peak: $kib KiB"
+  ((kib < $2 << 10))
+}
 # hold SERVER CONNECTIONS: sets SERVED.
 hold() {
   local address log=$BATS_TEST_TMPDIR/hold-$1
@@ -98,18 +106,29 @@ hold() {
     server stop p1 # so that the index is not in memory
     server start p1
     partc get q absent || (($? == 3))
-    pid=$(cut -d' ' -f1 "$CLUSTER_DIR/run/p1.pid")
     spawn "$BATS_TEST_TMPDIR/unread" "$LIB/flood.py" "$CLUSTER_DIR/run/p1.sock" --unread "${request%% *}" \
       "${request#* }" 100 30
     refused() { (($(count_of p1 memory_refusals) > 0)); }
     wait_for 60 refused
     sleep 2
-    # Without the pages of files, which the kernel can reclaim.
-    peak_kib=$(awk '/^VmHWM/ { n += $2 } /^RssFile/ { n -= $2 } END { print n }' "/proc/$pid/status")
-    echo "${request%% *}: $peak_kib KiB"
-    ((peak_kib < 256 << 10))
+    echo "${request%% *}"
+    peak_is_below_mib p1 256
     kill "$SPAWN_PID"
   done
+}
+
+@test "replies that pile up on a few connections stay within the memory budget" {
+  cluster_up --servers 1 --mdservers 1 --partd-arg --memory-mib=256
+  zkctl table create q --replication quorum --replicas 1
+  for key in a b c d; do head -c 1000000 /dev/urandom | partc put q $key -; done
+  gets=$(jq -nc '{ops: ["a", "b", "c", "d"] | map({op: 6, table: "q", key: .})}')
+  for connections in 2 3 4; do
+    spawn "$BATS_TEST_TMPDIR/unread" "$LIB/flood.py" "$CLUSTER_DIR/run/p1.sock" --unread txn "$gets" $connections 30
+    sleep 2
+    kill "$SPAWN_PID"
+  done
+  wait_for 10 grep -E 'slow-reader|memory-short' "$CLUSTER_DIR/run/p1.log"
+  peak_is_below_mib p1 256
 }
 
 # bats test_tags=full
