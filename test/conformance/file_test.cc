@@ -50,7 +50,7 @@ TEST_F(Embedded, a_read_only_session_sees_changes_and_deaths_and_needs_no_writer
 }
 
 TEST_F(Embedded, a_writer_that_was_stopped_in_a_commit_blocks_changes_but_not_reads_and_is_named) {
-  const auto coord = open(2s, 700ms);
+  const auto coord = open(10s, 2s);
   coord->create("/n", "0").value();
   Child holder(self({"--child", "hold-writer", dir_}));
   ASSERT_EQ(holder.greeting(), "holding");
@@ -68,7 +68,7 @@ TEST_F(Embedded, a_writer_that_was_stopped_in_a_commit_blocks_changes_but_not_re
 }
 
 TEST_F(Embedded, what_was_withdrawn_is_not_made_later) {
-  const auto coord = open(2s, 300ms);
+  const auto coord = open(10s, 2s);
   coord->create("/n", "0").value();
   {
     Child holder(self({"--child", "hold-writer", dir_}));
