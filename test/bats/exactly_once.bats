@@ -107,7 +107,7 @@ sum() { partc scan "$@" -o json | jq -s 'map(.value | tonumber) | add'; }
   local i pids
   for i in 1 2 3; do
     spawn "$BATS_TEST_TMPDIR/bench$i" partc bench incr q --connections 2 --in-flight 50 --records 40 --duration 120s \
-      --timeout 60s --history "$BATS_TEST_TMPDIR/h$i" --json --seed "$i"
+      --timeout 60s --history "$BATS_TEST_TMPDIR/h$i" --json --seed "$i" --log-level error
     pids[i]=$SPAWN_PID
   done
   at_work() { [ "$(sum q)" -gt "$1" ]; }
@@ -140,7 +140,8 @@ sum() { partc scan "$@" -o json | jq -s 'map(.value | tonumber) | add'; }
   local old bench
   old=$(leader)
   server kill "$old" --signal STOP
-  spawn "$BATS_TEST_TMPDIR/bench" partc bench incr q --records 1 --key-size 2 --in-flight 50 --count 50 --timeout 60s --json
+  spawn "$BATS_TEST_TMPDIR/bench" partc bench incr q --records 1 --key-size 2 --in-flight 50 --count 50 --timeout 60s --json \
+    --log-level error
   bench=$SPAWN_PID
   wait_for 20 leader_is_not "$old"
   wait "$bench"
@@ -157,7 +158,7 @@ sum() { partc scan "$@" -o json | jq -s 'map(.value | tonumber) | add'; }
   quorum_up
   local h=$BATS_TEST_TMPDIR/h
   spawn "$BATS_TEST_TMPDIR/bench" partc bench mixed q --connections 4 --in-flight 4 --records 20 --duration 120s \
-    --timeout 60s --history "$h" --json
+    --timeout 60s --history "$h" --json --log-level error
   local bench=$SPAWN_PID
   answered() { [ "$(wc -l <"$h")" -gt "$1" ]; }
   wait_for 20 answered 500

@@ -209,7 +209,7 @@ assert_absent() { run -3 partc get "$@"; }
 
 # bats test_tags=full
 @test "a watch shows only committed writes" {
-  spawn events partc watch h --prefix seen/ --json --limit 2
+  spawn events partc watch h --prefix seen/ --json --limit 2 --log-level error
   BACKGROUND=$SPAWN_PID
   wait_for 60 grep -q synced events
   run -4 txn "$(op check a none '"present": true')" "$(op put h seen/k '"value": "aborted"')"

@@ -20,7 +20,7 @@ last_cursor() { tail -n 1 | jq -er .cursor; }
 changes() { jq -r 'select(.key) | [.type, .key, .value // empty] | join(":")' | paste -sd' '; }
 gone() { catch_up t --initial >remaining && jq -es 'any(.type == "synced") and all(.key | not)' remaining; }
 follow() {
-  spawn "$1" partc watch "${@:2}" --json --timeout 120s
+  spawn "$1" partc watch "${@:2}" --json --timeout 120s --log-level error
   wait_for 60 grep -q '"synced"' "$1"
 }
 # replays TABLE FILE...: the newest event of each key is the table's record.

@@ -36,7 +36,8 @@ fill_until_later() { # SERVER…
   # shellcheck disable=SC2086 # words
   fill_until_later $others
   # Increments go on while it is rebuilt.
-  spawn "$BATS_TEST_TMPDIR/incr" partc bench incr q --connections 2 --in-flight 10 --records 20 --key-size 3 --count 3000 --timeout 60s --json
+  spawn "$BATS_TEST_TMPDIR/incr" partc bench incr q --connections 2 --in-flight 10 --records 20 --key-size 3 --count 3000 --timeout 60s --json \
+    --log-level error
   local bench=$SPAWN_PID
   server start "$away"
   wait_for 90 grep -q "rebuilt" "$CLUSTER_DIR/run/$away.log"
