@@ -44,6 +44,7 @@ kept_by() { rpc "$1" status '{}' | jq '.counts[] | select(.name == "scans_kept")
 keeps() { [ "$(kept_by "$1")" = "$2" ]; }
 
 @test "pages of a consistent scan show one state; those of another show each its own" {
+  scale_time
   quorum_up
   fill old
   begin_scan --consistent
