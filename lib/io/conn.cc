@@ -33,6 +33,7 @@ namespace {
 constexpr size_t kKeepBuffer = size_t{16} << 20;   // a buffer that grew beyond this is given back once it is sent
 constexpr size_t kLingerBytes = size_t{16} << 20;  // discarded of what a peer sends behind our last word
 constexpr size_t kFileCopy = size_t{16} << 10;     // of a file range, copied when sendfile() takes nothing
+constexpr size_t kEncryptMax = size_t{2} << 20;    // encrypted at a time, so that a backlog is not held twice
 
 base::Error broken(std::string_view what, int uv_error) {
   return {base::Code::unavailable, std::string(what) + ": " + uv_strerror(uv_error)};
@@ -86,6 +87,8 @@ Credentials unix_credentials(int fd) {
 struct Large {
   std::string before;
   std::shared_ptr<const std::string> bytes;
+
+  size_t size() const { return before.size() + bytes->size(); }
 };
 
 struct QueuedFile {
@@ -119,6 +122,7 @@ struct Conn::Core final : Flushable {
   std::string sending;                      // held by the one uv_write under way
   std::vector<Large> large, sending_large;  // likewise
   size_t large_bytes = 0;
+  size_t large_encrypted = 0;   // bytes at the start of `large` that large_bytes no longer counts
   std::list<QueuedFile> files;  // go out before `large`
   size_t file_bytes = 0;
   std::vector<uv_buf_t> pieces;  // of one system call
@@ -156,6 +160,7 @@ struct Conn::Core final : Flushable {
   void detect_tls(std::string_view first);
   void decrypt(std::string_view bytes);
   bool encrypt_output();
+  void drop_plaintext(size_t n);
   void fail_tls(base::Error why);
   void clear_output();
   void throttle(size_t n);
@@ -316,16 +321,31 @@ void Conn::Core::decrypt(std::string_view bytes) {
 // Encrypting at the flush puts all small messages of a loop iteration into one record.
 bool Conn::Core::encrypt_output() {
   if (negotiating) return true;
-  cut(large, out, 0);
+  cut(large, out, large_encrypted);
+  size_t done = 0;
   for (const auto& piece : pieces) {
-    bytes_out += piece.len;
-    if (const auto status = tls->encrypt({piece.base, piece.len}); !status) {
+    const size_t n = std::min(piece.len, kEncryptMax - done);
+    if (n == 0) break;
+    done += n;
+    bytes_out += n;
+    if (const auto status = tls->encrypt({piece.base, n}); !status) {
       end(base::Error(status.error()).wrap("TLS with " + peer));
       return false;
     }
   }
-  clear_output();
+  drop_plaintext(done);
   return true;
+}
+
+// Removes the first n bytes of the output. The rest moves to `large`, whose entries can be freed one at a time.
+void Conn::Core::drop_plaintext(size_t n) {
+  if (n == large_bytes + out.size()) return clear_output();
+  large_bytes = large_bytes + out.size() - n;
+  if (!out.empty()) large.push_back({{}, std::make_shared<const std::string>(std::exchange(out, {}))});
+  large_encrypted += n;
+  auto kept = large.begin();
+  for (; large_encrypted >= kept->size(); ++kept) large_encrypted -= kept->size();
+  large.erase(large.begin(), kept);
 }
 
 void Conn::Core::fail_tls(base::Error why) {
@@ -347,7 +367,7 @@ void Conn::Core::fail_tls(base::Error why) {
 void Conn::Core::clear_output() {
   out.clear();
   large.clear();
-  large_bytes = 0;
+  large_bytes = large_encrypted = 0;
   files.clear();
   file_bytes = 0;
   if (out.capacity() > kKeepBuffer) out.shrink_to_fit();
@@ -462,6 +482,7 @@ void Conn::Core::flush() {
     tail.clear();
     head.clear();
     if (tail.capacity() > kKeepBuffer) tail.shrink_to_fit();
+    if (has_output()) return flush();  // more to encrypt
     check_drained();
     finish_if_sent();
     return;

@@ -131,6 +131,18 @@ hold() {
   peak_is_below_mib p1 256
 }
 
+@test "a backlog of replies over TLS arrives within the memory budget" {
+  cluster_up --servers 1 --mdservers 1 --tls --partd-arg --memory-mib=256
+  zkctl table create q --replication quorum --replicas 1
+  for key in a b c d; do head -c 1000000 /dev/urandom | partc put q $key -; done
+  gets=$(jq -nc '{ops: ["a", "b", "c", "d"] | map({op: 6, table: "q", key: .})}')
+  address=127.0.0.1:$(awk '$1 == "p1" { print $2 }' "$CLUSTER_DIR/ports")
+  # A stalled server can shed a burst, so repeat it until the replies pile up.
+  read_late() { (($("$LIB/flood.py" "$address" --read-late txn "$gets" "$1" 15) >= 15)); }
+  for connections in 3 2 3 3; do wait_for 60 read_late $connections; done
+  peak_is_below_mib p1 256
+}
+
 # bats test_tags=full
 @test "the locks of large transactions get a quarter of the memory budget" {
   cluster_up --servers 1 --mdservers 1 --partd-arg --memory-mib=256

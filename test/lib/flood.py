@@ -3,6 +3,8 @@
 flood.py ADDRESS --hold COUNT: opens connections, prints how many were served, and keeps them until it is killed.
 flood.py ADDRESS --unread METHOD PARAMS CONNECTIONS COUNT: sends COUNT requests a second on each connection, and reads
 no reply until it is killed. PARAMS is a JSON object.
+flood.py ADDRESS --read-late METHOD PARAMS CONNECTIONS COUNT: sends COUNT requests on each connection, reads the replies
+a second later, and prints how many succeeded.
 """
 import collections
 import contextlib
@@ -32,11 +34,24 @@ def put_all(address, table, count, size, deadline_ms=30000):
         print(n, outcome)
 
 
+def requests(method, params, first, count):
+    return b"".join(msgpack.packb([0, first + n, method, [json.loads(params)]]) for n in range(count))
+
+
+def read_late(address, method, params, connections, count):
+    held = [rpc.connect(address) for _ in range(connections)]
+    for connection in held:
+        connection.sendall(requests(method, params, 0, count))
+    time.sleep(1)
+    streams = [rpc.answers(connection) for connection in held]
+    print(sum(next(stream)[2] is None for _ in range(count) for stream in streams))
+
+
 def unread(address, method, params, connections, count):
     held = [rpc.connect(address) for _ in range(connections)]
     # One burst is not enough: a slow server sheds it from its queue before memory runs short.
     for first in itertools.count(0, count):
-        burst = b"".join(msgpack.packb([0, first + n, method, [json.loads(params)]]) for n in range(count))
+        burst = requests(method, params, first, count)
         for connection in held:
             with contextlib.suppress(ConnectionError):
                 connection.sendall(burst)
@@ -59,5 +74,7 @@ if sys.argv[2] == "--hold":
     hold(sys.argv[1], int(sys.argv[3]))
 elif sys.argv[2] == "--unread":
     unread(sys.argv[1], *sys.argv[3:5], *map(int, sys.argv[5:]))
+elif sys.argv[2] == "--read-late":
+    read_late(sys.argv[1], *sys.argv[3:5], *map(int, sys.argv[5:]))
 else:
     put_all(sys.argv[1], sys.argv[2], *map(int, sys.argv[3:]))

@@ -198,6 +198,35 @@ TEST_F(TlsLink, the_end_of_the_stream_waits_while_paused) {
   wait([&] { return server.closed && client.closed; });
 }
 
+TEST_F(TlsLink, a_backlog_is_encrypted_in_pieces_and_arrives_in_order) {
+  connect(load(alice), load(p1));
+  ASSERT_TRUE(ping());
+  std::mt19937 random(1);
+  std::string data(5 << 20, '\0'), written = server.bytes;
+  for (auto& byte : data) byte = static_cast<char>(random());
+  const auto write = [&] {
+    const auto message = data.substr(random() % 1000, random() % (random() % 2 == 0 ? 3 : data.size()));
+    written += message;
+    if (random() % 2 == 0)
+      client.conn->write(message);
+    else
+      client.conn->write_shared(std::make_shared<const std::string>(message));
+  };
+  while (written.size() < 40 << 20) write();
+  client.conn->send_now();
+  EXPECT_LT(client.conn->held(), 12 << 20);
+  EXPECT_GE(client.conn->unsent() + client.conn->bytes_out(), written.size());
+  for (size_t mib = 1; mib <= 20; ++mib) {
+    wait([&] { return server.bytes.size() >= mib << 20; });
+    write();
+  }
+  client.conn->finish();
+  wait([&] { return server.closed && client.closed; });
+  EXPECT_TRUE(server.bytes == written);
+  EXPECT_EQ(client.conn->bytes_out(), written.size());
+  EXPECT_EQ(client.conn->unsent(), 0);
+}
+
 TEST_F(TlsLink, a_stream_survives_any_fragmentation_and_a_key_update) {
   TlsStream sender(*load(alice), "localhost"), receiver(*load(p1), "");
   std::mt19937 random(1);
