@@ -33,7 +33,7 @@ namespace {
 constexpr size_t kKeepBuffer = size_t{16} << 20;   // a buffer that grew beyond this is given back once it is sent
 constexpr size_t kLingerBytes = size_t{16} << 20;  // discarded of what a peer sends behind our last word
 constexpr size_t kFileCopy = size_t{16} << 10;     // of a file range, copied when sendfile() takes nothing
-constexpr size_t kEncryptMax = size_t{2} << 20;    // encrypted at a time, so that a backlog is not held twice
+constexpr size_t kEncryptMax = size_t{256} << 10;  // encrypted at a time, so that a backlog is not held twice
 
 base::Error broken(std::string_view what, int uv_error) {
   return {base::Code::unavailable, std::string(what) + ": " + uv_strerror(uv_error)};
@@ -90,6 +90,14 @@ struct Large {
 
   size_t size() const { return before.size() + bytes->size(); }
 };
+
+// Frees the messages that lie wholly in the first n bytes. Returns how many of those bytes remain.
+size_t erase_leading(std::vector<Large>& messages, size_t n) {
+  auto kept = messages.begin();
+  for (; kept != messages.end() && n >= kept->size(); ++kept) n -= kept->size();
+  messages.erase(messages.begin(), kept);
+  return n;
+}
 
 struct QueuedFile {
   std::string before;
@@ -167,6 +175,7 @@ struct Conn::Core final : Flushable {
   void cut(const std::vector<Large>& before, std::string_view last, size_t done);
   void flush() override;
   bool flush_files();
+  bool flush_buffers();
   void start_write();
   void sent(int status);
   void check_drained();
@@ -342,10 +351,7 @@ void Conn::Core::drop_plaintext(size_t n) {
   if (n == large_bytes + out.size()) return clear_output();
   large_bytes = large_bytes + out.size() - n;
   if (!out.empty()) large.push_back({{}, std::make_shared<const std::string>(std::exchange(out, {}))});
-  large_encrypted += n;
-  auto kept = large.begin();
-  for (; large_encrypted >= kept->size(); ++kept) large_encrypted -= kept->size();
-  large.erase(large.begin(), kept);
+  large_encrypted = erase_leading(large, large_encrypted + n);
 }
 
 void Conn::Core::fail_tls(base::Error why) {
@@ -455,23 +461,27 @@ bool Conn::Core::flush_files() {
 
 void Conn::Core::flush() {
   if (closed || connecting || writing || !has_output()) return;
-  if (!files.empty()) {
-    if (!flush_files()) return;
-    if (!has_output()) {
-      check_drained();
-      return finish_if_sent();
-    }
-  }
-  if (tls && !encrypt_output()) return;
+  if (!flush_files()) return;
+  while (has_output())
+    if (!flush_buffers()) return;
+  check_drained();
+  finish_if_sent();
+}
+
+// Makes one system call. False: the socket is full, or the connection has ended.
+bool Conn::Core::flush_buffers() {
+  if (tls && !encrypt_output()) return false;
   std::vector<Large> none;
   auto& head = tls ? none : large;
   auto& tail = tls ? tls->output() : out;
   cut(head, tail, 0);
   const size_t whole = tail.size() + (tls ? 0 : large_bytes);
-  if (whole == 0) return clear_output();
-  int n = uv_try_write(&uv.stream, pieces.data(), static_cast<unsigned>(pieces.size()));
+  int n = whole == 0 ? 0 : uv_try_write(&uv.stream, pieces.data(), static_cast<unsigned>(pieces.size()));
   if (n == UV_EAGAIN) n = 0;
-  if (n < 0) return end(broken("write", n));
+  if (n < 0) {
+    end(broken("write", n));
+    return false;
+  }
   const auto done = static_cast<size_t>(n);
   wire_bytes += whole;
   if (!tls) {
@@ -482,15 +492,13 @@ void Conn::Core::flush() {
     tail.clear();
     head.clear();
     if (tail.capacity() > kKeepBuffer) tail.shrink_to_fit();
-    if (has_output()) return flush();  // more to encrypt
-    check_drained();
-    finish_if_sent();
-    return;
+    return true;
   }
   tail.swap(sending);
   head.swap(sending_large);
-  cut(sending_large, sending, done);
+  cut(sending_large, sending, erase_leading(sending_large, done));
   start_write();
+  return false;
 }
 
 void Conn::Core::start_write() {

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # More writes, connections, memory or disk space than a server has by default.
 load ../lib/cluster
+load ../lib/resp
 load ../lib/slow_disks
 
 setup() { export CLUSTER_DIR=$BATS_TEST_TMPDIR/c; }
@@ -141,6 +142,12 @@ hold() {
   read_late() { (($("$LIB/flood.py" "$address" --read-late txn "$gets" "$1" 15) >= 15)); }
   for connections in 3 2 3 3; do wait_for 60 read_late $connections; done
   peak_is_below_mib p1 256
+}
+
+@test "unread Redis replies take little more memory than the gateway's buffer limit" {
+  cluster_up --servers 1 --mdservers 1 --resp --respgate-arg --timeout=120s
+  resp_python resp/late_readers.py "$CANTLE_RESP"
+  peak_is_below_mib respgate 448
 }
 
 # bats test_tags=full

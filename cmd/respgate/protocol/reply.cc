@@ -26,6 +26,7 @@ void put_number_line(std::string& out, char type, T number) {
 
 void put_sized(std::string& out, char type, std::string_view text) {
   put_number_line(out, type, text.size());
+  out.reserve(out.size() + text.size() + 2);
   out.append(text).append("\r\n");
 }
 

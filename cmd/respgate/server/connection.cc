@@ -11,6 +11,15 @@ constexpr size_t kSubscriberBacklogMax = size_t{32} << 20;
 constexpr int kBatchesPerTurn = 8;
 // For a client that is refused but sends nothing, or does not read its last replies.
 constexpr base::Duration kUnwelcomeTimeout = std::chrono::seconds(60);
+constexpr size_t kReplyPieceBytes = size_t{256} << 10;
+
+// The budget counts only unsent bytes. One large buffer would also hold its spare capacity and the bytes already sent.
+void send_in_pieces(io::Conn& conn) {
+  if (conn.output().size() <= kReplyPieceBytes || conn.finishing()) return conn.wrote();
+  const auto bytes = std::exchange(conn.output(), {});
+  for (size_t at = 0; at < bytes.size(); at += kReplyPieceBytes)
+    conn.write_shared(std::make_shared<const std::string>(bytes, at, kReplyPieceBytes));
+}
 
 }  // namespace
 
@@ -81,7 +90,7 @@ void Connection::send(const Reply& reply, bool resp3) {
   const size_t before = output.size();
   encode_reply(reply, resp3, output);
   gateway_.statistics.bytes_out += output.size() - before;
-  held_.empty() ? conn_->wrote() : void(held_bytes_ += output.size() - before);
+  held_.empty() ? send_in_pieces(*conn_) : void(held_bytes_ += output.size() - before);
 }
 
 void Connection::await_announcement() {
@@ -100,6 +109,7 @@ void Connection::release_output() {
   held_bytes_ -= held_.front().size();
   conn_->write(held_.front());
   held_.pop_front();
+  send_in_pieces(*conn_);
   process();
 }
 

@@ -225,6 +225,8 @@ void Pipeline::send_replies() {
     return;
   }
   if (next != batch_.begin()) window_ = 2 * static_cast<size_t>(next - batch_.begin());
+  // erase() assigns over the sent replies, which would keep their capacity.
+  for (auto sent = batch_.begin(); sent != next; ++sent) std::string().swap(sent->unit.reply.text);
   batch_.erase(batch_.begin(), next);
   if (closed_ || batch_.front().unit.abandoned) discard_batch();
 }
