@@ -5,6 +5,7 @@
 #include "lib/base/ownership.h"
 #include "lib/daemon/access/access_flags.h"
 #include "lib/daemon/output_stream.h"
+#include "lib/daemon/profile/flag.h"
 #include "lib/model/ids.h"
 
 namespace {
@@ -47,6 +48,7 @@ int main(int argc, char** argv) {
   daemon::add_daemon_flags(app, config.own);
   daemon::add_roles_flag(app, config.own.roles_file);
   daemon::add_admin_flags(app, flags);
+  daemon::add_profile_flag(app);
   app.add_option("--rack", config.rack, "Rack name, shown by zkctl");
   app.add_option("--map-copies", config.map_copies, "Join any partition map that has fewer metadata servers than this")
       ->check(CLI::Range(0, 7))
@@ -60,6 +62,7 @@ int main(int argc, char** argv) {
   app.require_subcommand(1);
   return daemon::run(app, argc, argv, flags, [&]() -> base::Result<int> {
     const base::OwnershipScope data_files(config.own.data_dir);
+    config.follows_profile = app.count("--map-copies") == 0 && !daemon::chosen_profile(app);
     if (run->parsed()) return serve(flags, config);
     return base::fail(base::Code::usage, "a subcommand is required; see mdserver --help");
   });

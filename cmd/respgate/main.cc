@@ -10,6 +10,7 @@
 #include "lib/daemon/config.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/output_stream.h"
+#include "lib/daemon/profile/flag.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/metrics/endpoint.h"
 #include "lib/metrics/requests.h"
@@ -126,7 +127,7 @@ void collect_gateway(const GatewayState& state, metrics::Scrape& scrape) {
   state.sweeper.collect(scrape);
 }
 
-base::Result<int> serve(const Flags& flags) {
+base::Result<int> serve(CLI::App& app, const Flags& flags) {
   TRY_ASSIGN(auto options, server_options(flags));
   TRY_ASSIGN(const auto drain_delay, gateway::drain_delay(flags.drain_delay, flags.drain_seconds));
   TRY_ASSIGN(const auto addresses, gateway::listen_addresses(flags.listen));
@@ -134,6 +135,8 @@ base::Result<int> serve(const Flags& flags) {
   TRY_ASSIGN(const auto tls, io::Tls::load(settings));
   io::Loop loop;
   TRY_ASSIGN(const auto cluster, gateway::find_cluster(loop, flags.global, flags.endpoints));
+  if (cluster.session) TRY(daemon::follow_profile(app, *cluster.session, flags.global.cluster));
+  TRY_ASSIGN(options.full_sweep_interval, duration_flag("--full-sweep-interval", flags.full_sweep_interval));
   metrics::Requests requests(logged_as_slow());
   options.observe = [&](std::string_view command, std::string_view error, base::Duration took) {
     requests.record({command, took, error, flags.options.table}, loop.now());
@@ -268,6 +271,7 @@ int main(int argc, char** argv) {
   CLI::App app("Serve a table of a cantle cluster to Redis clients.");
   Flags flags;
   daemon::add_global_flags(app, flags.global);
+  daemon::add_profile_flag(app);
   add_gateway_flags(app, flags);
   metrics::add_flags(app, flags.monitoring, "respgate");
   metrics::add_slow_request_flag(app, flags.monitoring);
@@ -294,6 +298,6 @@ int main(int argc, char** argv) {
     }
     if (source("--token-file") == daemon::Source::command_line) TRY(daemon::read_token(flags.global));
     if (source("--endpoints") < source("--coord")) flags.endpoints.clear();
-    return serve(flags);
+    return serve(app, flags);
   });
 }

@@ -4,6 +4,7 @@
 #include "cmd/zkctl/deploy/command.h"
 #include "cmd/zkctl/jobs.h"
 #include "cmd/zkctl/membership.h"
+#include "cmd/zkctl/profile/commands.h"
 #include "cmd/zkctl/rebuild/commands.h"
 #include "cmd/zkctl/recover/command.h"
 #include "cmd/zkctl/security/commands.h"
@@ -19,6 +20,7 @@
 #include "lib/daemon/help.h"
 #include "lib/daemon/interrupt.h"
 #include "lib/daemon/output_stream.h"
+#include "lib/daemon/profile/flag.h"
 
 namespace {
 
@@ -51,6 +53,7 @@ class Verbs {
 struct AllFlags {
   NoFlags none;
   InitFlags init;
+  ProfileFlags profile;
   TreeFlags tree;
   PathFlags ls, cat;
   SetFlags set;
@@ -92,7 +95,7 @@ void add_timeout(CLI::App* sub, std::string& timeout) {
 void add_znode_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   auto* init = verbs.add(&app, "init", "Create a cluster in the coordination service", f.init, zkctl::init);
   init->add_flag("--if-missing", f.init.if_missing, "Succeed if the cluster already exists");
-  init->footer("example: zkctl init --coord file:///var/lib/cantle/coord");
+  init->footer("example: zkctl init --profile 1 --coord file:///var/lib/cantle/coord");
 
   auto* tree = verbs.add(&app, "tree", "Show servers, tables and regions with their split and merge history", f.tree,
                          zkctl::tree);
@@ -118,6 +121,16 @@ void add_znode_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   set->footer("example: zkctl cat nodes/info/p1 | sed 's/^rack:.*/rack: r2/' | zkctl set nodes/info/p1 -");
 }
 
+void add_profile_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
+  auto* profile = app.add_subcommand("profile", "The cluster's set of defaults: show, set");
+  profile->require_subcommand(1);
+  verbs.add(profile, "show", "Print the cluster's profile", f.none, zkctl::profile_show)
+      ->footer("example: zkctl profile show");
+  auto* set = verbs.add(profile, "set", "Adopt a profile; existing tables stay as they are", f.profile, profile_set);
+  set->add_option("name", f.profile.name, "1 (recommended) or none")->required();
+  set->footer("example: zkctl profile set 1");
+}
+
 void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   auto* table = app.add_subcommand("table", "Tables: create, list, show, size, set, drop, undrop");
   table->require_subcommand(1);
@@ -134,10 +147,12 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   create->add_option("--hash", f.create.hash, "Hash function: murmur3 (default), xxhash, or slots for {tags}");
   create
       ->add_option("--replication", f.create.replication,
-                   "Replication mode: push, or quorum (a leader per partition; 1, 3, 5 or 7 replicas)")
-      ->capture_default_str();
-  create->add_option("--replicas", f.create.replicas, "Replicas per partition")
-      ->capture_default_str()
+                   "quorum (a leader per partition; 1, 3, 5 or 7 replicas) or push; default: quorum, or push without a "
+                   "profile");
+  create->add_flag("--redis", f.create.redis, "Create a table for respgate, with the newest Redis format");
+  create
+      ->add_option("--replicas", f.create.replicas,
+                   "Replicas per partition; default: 3, or with a profile as many as fit a smaller cluster")
       ->check(CLI::Range(1, 9));
   create->add_option("--servers", f.create.servers,
                      "Partition servers, such as p1,p2,p3; default: unused servers first, in distinct racks");
@@ -156,7 +171,7 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   create->add_flag("--no-wait,--detach", f.create.no_wait, "Do not wait until the table is available");
   add_timeout(create, f.create.timeout);
   app.add_flag("--scale-out", f.create.scale_out, "Give new tables the options that let them grow with the cluster");
-  create->footer("example: zkctl table create orders --replication quorum --replicas 3");
+  create->footer("example: zkctl table create orders --keyspace hash");
 
   verbs.add(table, "list", "List the tables", f.none, zkctl::table_list)->footer("example: zkctl table list -o name");
 
@@ -473,7 +488,7 @@ CLI::App* add_setup_verb(CLI::App& app, Verbs& verbs, setup::SetupFlags& f) {
       ->check(CLI::Range(0, 1 << 24));
   sub->add_option("--replace-disk", f.replace_disk, "Mount point of the named host whose disk was lost");
   sub->add_flag("--undo", f.undo, "Undo the last change that has not been deployed");
-  sub->footer("example: zkctl setup site db1 db2 db3 --resp --name kv.example --backup db1");
+  sub->footer("example: zkctl setup site db1 db2 db3 --profile 1 --resp --name kv.example --backup db1");
   return sub;
 }
 
@@ -570,11 +585,13 @@ int main(int argc, char** argv) {
   global.log_level = "warn";  // what a person typed is answered, not logged
   daemon::add_global_flags(app, global);
   daemon::add_admin_flags(app, global);
+  daemon::add_profile_flag(app);
   app.require_subcommand(1);  // exactly: a table that is called like a verb is an argument
   Tool tool(global);
   AllFlags flags;
   Verbs verbs(tool);
   add_znode_verbs(app, verbs, flags);
+  add_profile_verbs(app, verbs, flags);
   add_table_verbs(app, verbs, flags);
   add_node_verbs(app, verbs, flags);
   add_quorum_verbs(app, verbs, flags);
@@ -590,7 +607,7 @@ int main(int argc, char** argv) {
                     add_deploy_verb(app, verbs, flags.deploy)})
     sub->callback([&global] { global.tls.mode = "off"; });
   add_checks(app, verbs, flags);
-  daemon::group_subcommands(app, "Installation", "init setup deploy upgrade");
+  daemon::group_subcommands(app, "Installation", "init profile setup deploy upgrade");
   daemon::group_subcommands(app, "Znodes", "tree ls cat set");
   daemon::group_subcommands(app, "Tables and servers", "table node arrivals quorum md trash");
   daemon::group_subcommands(app, "Recovery", "recover inventory rebuild");
@@ -600,6 +617,13 @@ int main(int argc, char** argv) {
     if (flags.setup.undo && app.get_subcommand("setup")->parse_order().size() > 2)
       return base::fail(base::Code::usage, "--undo takes no hosts or other changes");
     if (app.got_subcommand("setup")) ignore_other_cluster(app, arguments, flags.setup, global);
+    flags.init.profile = flags.rebuild.profile = daemon::chosen_profile(app);
+    // The configuration file may be that of another site.
+    if (daemon::overrides_file(*app.get_option("--profile"), arguments)) flags.setup.profile = flags.init.profile;
+    if (app.get_subcommand("table")->got_subcommand("create")) {
+      TRY_ASSIGN(auto* session, tool.coord());
+      TRY_ASSIGN(flags.create.profile, daemon::follow_profile(app, *session, global.cluster));
+    }
     if (app.got_subcommand("fsck")) daemon::set_interrupt_note("the check is incomplete");
     if (app.got_subcommand("recover") || app.got_subcommand("rebuild") ||
         app.get_subcommand("quorum")->got_subcommand("recover"))

@@ -7,6 +7,7 @@
 #include "cmd/zkctl/await_drop.h"
 #include "cmd/zkctl/group.h"
 #include "cmd/zkctl/place.h"
+#include "cmd/zkctl/profile/commands.h"
 #include "cmd/zkctl/redis_upgrade.h"
 #include "cmd/zkctl/txn_drain.h"
 #include "cmd/zkctl/undrop/command.h"
@@ -149,7 +150,9 @@ base::Result<std::vector<ServerId>> choose_servers(Tool& tool, const TableCreate
   if (named.empty()) {
     TRY_ASSIGN(auto list, candidates(tool, timeout));
     for (auto& c : list) c.in_leader_rack = std::ranges::count(leader_racks, c.rack) != 0;
-    return place(std::move(list), flags.replicas);
+    auto chosen = place(std::move(list), flags.replicas);
+    if (!chosen) chosen.error().text += ", start those that are down, or lower --replicas";
+    return chosen;
   }
   if (named.size() != flags.replicas)
     return fail(Code::usage, "--servers names " + std::to_string(named.size()) + " servers, --replicas is " +
@@ -235,6 +238,10 @@ base::Result<model::ops::CreateTable> make_operation(Tool& tool, const TableCrea
   TRY_ASSIGN(op.keyspace, parse_keyspace(flags.keyspace));
   TRY_ASSIGN(op.replication, parse_replication(flags.replication));
   op.replicas = flags.replicas;
+  if (op.replication == model::Replication::quorum && !flags.has_replication && flags.group.empty() &&
+      (op.replicas % 2 == 0 || op.replicas > 7))
+    return fail(Code::invalid, "a quorum table must have 1, 3, 5 or 7 replicas, not " + std::to_string(op.replicas) +
+                                   "; change --replicas, or pass --replication push");
   for (const auto& word : flags.options) {
     const auto equals = word.find('=');
     if (equals == std::string::npos) return fail(Code::usage, "--option must be NAME=VALUE, not " + word);
@@ -462,11 +469,13 @@ base::Status create_quietly(Tool& tool, const TableCreateFlags& flags, const std
   return base::ok();
 }
 
-base::Result<int> table_create(Tool& tool, const TableCreateFlags& flags) {
+base::Result<int> table_create(Tool& tool, const TableCreateFlags& given) {
+  TRY_ASSIGN(const auto flags, with_table_defaults(tool, given));
   for (const auto& word : flags.options)
     if (const auto name = word.substr(0, word.find('=')); model::is_system_setting(name))
       return fail(Code::invalid, "unknown table option " + name + "; see zkctl table show");
   auto created = create_new(tool, flags);
+  if (created) explain_defaults(tool, flags);
   if (created || !flags.if_not_exists) return created;
   if (created.error().code != Code::exists && created.error().code != Code::conflict) return created;
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));

@@ -21,6 +21,7 @@ base::Status check_survivors(Tool& tool, const model::ServerId& id, const std::s
 struct NoFlags {};
 struct InitFlags {
   bool if_missing = false;
+  std::optional<uint32_t> profile{};
 };
 struct TreeFlags {
   std::string table;
@@ -64,7 +65,8 @@ struct TableCreateFlags {
   bool has_keyspace = false, has_replicas = false;  // given, and so not to be taken from the group
   bool has_replication = false, if_not_exists = false;
   std::optional<std::vector<std::string>> boundaries{};  // routing keys, in place of `points` or `buckets`
-  bool scale_out = false;
+  bool scale_out = false, redis = false;
+  uint32_t profile = 0;
 };
 struct TableFlags {
   std::string name, timeout = "15s";

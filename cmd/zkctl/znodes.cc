@@ -1,6 +1,7 @@
 // init, ls, cat, set: the znodes as they are.
 #include <algorithm>
 
+#include "cmd/zkctl/profile/commands.h"
 #include "cmd/zkctl/rebuild/tree_writer.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/base/bytes.h"
@@ -8,6 +9,7 @@
 #include "lib/coord/path.h"
 #include "lib/coord/settle.h"
 #include "lib/daemon/json.h"
+#include "lib/daemon/profile/stored.h"
 
 namespace cantle::zkctl {
 
@@ -31,12 +33,16 @@ base::Result<int> init(Tool& tool, const InitFlags& flags) {
   }
   // Last: it is what makes a cluster. Two who try at once: one uuid wins.
   const coord::Format format{coord::kLayoutVersion, model::ClusterUuid::draw(tool.random()), model::kFormatMax};
-  const auto made = session->settled_create(at.format(), coord::format_text(format));
+  const auto made = session->settled_multi(
+      {coord::OpCreate{at.format(), coord::format_text(format)},
+       coord::OpSet{at.root(), daemon::stored_profile_text(flags.profile.value_or(daemon::kNoProfile))}},
+      0);
   if (!made && made.error().code == Code::exists && flags.if_missing) return daemon::kExitDone;
   if (!made) return fail(made.error());
   daemon::print_object(
       tool.format(),
       {{"cluster", tool.flags().cluster}, {"uuid", to_string(format.cluster)}, {"layout", format.layout}});
+  if (!flags.profile) print_hint(tool, "run zkctl profile set 1 to use the recommended defaults; see cantle.conf(5)");
   return daemon::kExitDone;
 }
 

@@ -17,6 +17,7 @@
 #include "lib/daemon/help.h"
 #include "lib/daemon/interrupt.h"
 #include "lib/daemon/json.h"
+#include "lib/daemon/profile/flag.h"
 #include "lib/daemon/reload.h"
 #include "lib/io/held_signal.h"
 #include "lib/io/init_process.h"
@@ -220,6 +221,10 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
   list->configurable(false);
   if (base::crash_points().empty()) list->group("");  // there are none: not in the help
   auto* config_verb = app.add_subcommand("config", "Print the effective settings and the source of each");
+  bool from_cluster = false;
+  if (app.get_option_no_throw("--profile") != nullptr)
+    config_verb->add_flag("--from-cluster", from_cluster, "Ask the cluster for its profile, unless --profile is set")
+        ->configurable(false);
   allow_globals_anywhere(app);
   if (!arguments.empty() && arguments[0] == "__complete") {
     print_completions(app, {arguments.begin() + 1, arguments.end()});
@@ -262,8 +267,12 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
     return kExitDone;
   }
   if (const auto status = apply(flags); !status) return refuse(status.error());
+  base::Result<uint32_t> profile_number = chosen_profile(app).value_or(kNoProfile);
+  apply_profile(app, *profile_number);
   if (config_verb->parsed()) {
-    print_config(app, *file, arguments, flags.format);
+    if (from_cluster) profile_number = follow_profile(app, flags);
+    if (!profile_number) return refuse(profile_number.error());
+    print_config(app, *file, arguments, flags.format, *profile_number);
     return kExitDone;
   }
   // A daemon may take minutes to recover before it handles reload requests.

@@ -44,6 +44,9 @@ bool overrides_file(const CLI::Option& option, const std::vector<std::string>& a
 // The verb `config`: every setting, its value, and whence it came.
 void print_config(const CLI::App& app, const ConfigFile& file, const std::vector<std::string>& arguments,
                   Format format);
+// The same after apply_profile().
+void print_config(const CLI::App& app, const ConfigFile& file, const std::vector<std::string>& arguments,
+                  Format format, uint32_t profile_number);
 
 // Where an option's value comes from, in ascending order of precedence.
 enum class Source { file_or_default, environment, command_line };

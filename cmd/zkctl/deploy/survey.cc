@@ -10,6 +10,7 @@
 #include "cmd/zkctl/deploy/logic/site_record.h"
 #include "cmd/zkctl/setup/ensemble.h"
 #include "cmd/zkctl/setup/instances.h"
+#include "lib/daemon/profile/stored.h"
 #include "lib/daemon/text_input.h"
 #include "lib/model/series.h"
 
@@ -127,6 +128,10 @@ base::Result<ClusterState> read_cluster(const Remote& remote, const std::string&
     return line[0].starts_with("format: ") &&
            model::parse_number(line[0].substr(line[0].find(' ') + 1)).value_or(0) >= 7;
   });
+  TRY_ASSIGN(const auto profile, remote.query({"cat", "/" + name}));
+  if (!profile.empty()) {
+    TRY_ASSIGN(cluster.profile, daemon::parse_stored_profile(profile[0][0]));
+  }
   TRY(read_record(remote, cluster));
   TRY(read_servers(remote, cluster));
   TRY(read_tables(remote, cluster));
@@ -219,6 +224,7 @@ base::Result<State> survey(const Remote& remote, const Payload& payload, const S
   }
   if (!plan.uses_zookeeper()) TRY(check_is_this_machine(state.hosts.front()));
   const auto table = setup::config_values(payload.host_files.begin()->second.at("cantle.conf"), "respgate", "table");
+  state.profile = static_cast<uint32_t>(plan.profile);
   if (plan.resp) state.resp_table = table.empty() ? "resp" : table[0];
   const auto cluster = read_cluster(remote, plan.cluster, state);
   if (!cluster && cluster.error().code != base::Code::unavailable) return base::fail(cluster.error());

@@ -23,7 +23,9 @@ base::Result<Plan> plan_from(zkctl::Tool& tool, const RebuildFlags& flags) {
     if (!inventory) return base::fail(std::move(inventory).error().wrap(path));
     inventories.push_back(std::move(*inventory));
   }
-  return make_plan(inventories, options);
+  TRY_ASSIGN(auto plan, make_plan(inventories, options));
+  plan.profile = flags.profile.value_or(plan.profile);
+  return plan;
 }
 
 void print_plan(daemon::Format format, const Plan& plan) {

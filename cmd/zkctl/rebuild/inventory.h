@@ -35,7 +35,8 @@ struct Inventory {
   std::string instance;
   std::vector<KnownTable> tables;
   std::vector<HeldReplica> replicas;
-  CANTLE_FIELDS(server, role, cluster, format, number, instance, tables, replicas)
+  uint32_t profile = 0;  // metadata servers only
+  CANTLE_FIELDS(server, role, cluster, format, number, instance, tables, replicas, profile)
 };
 
 // An empty `index_dir` means the default. conflict: the server is running.

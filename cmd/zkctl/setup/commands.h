@@ -34,6 +34,7 @@ struct SetupFlags {
   std::optional<size_t> memory_mib{};
   std::string disks{}, replace_disk{};
   bool undo = false;
+  std::optional<uint32_t> profile{};
 };
 base::Result<int> write_setup(Tool& tool, const SetupFlags& flags);
 

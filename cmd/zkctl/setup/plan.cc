@@ -12,6 +12,7 @@
 #include "lib/coord/layout.h"
 #include "lib/coord/zookeeper/zk_hosts.h"
 #include "lib/daemon/config_syntax.h"
+#include "lib/daemon/profile/profile.h"
 #include "lib/daemon/sockets.h"
 #include "lib/daemon/text_input.h"
 #include "lib/io/address.h"
@@ -20,12 +21,13 @@ namespace cantle::zkctl::setup {
 namespace {
 
 constexpr size_t kMetadataHosts = 3;
+// These three are for sites without a profile.
 constexpr const char* kScaleOutSetting = "zkctl.scale-out = true\n";
 constexpr const char* kScaleOutServer = "memory-mib = \"auto\"\n";
 constexpr const char* kScaleOutGateway = "pipeline-order = \"slot\"\nfull-sweep-interval = \"7d\"\n";
-constexpr std::array kPlanCounts{std::pair{"rotation-stages", &Plan::rotation_stages},
-                                 std::pair{"revoked-hosts", &Plan::revoked_hosts},
-                                 std::pair{"earlier-clusters", &Plan::earlier_clusters}};
+constexpr std::array kPlanCounts{
+    std::pair{"rotation-stages", &Plan::rotation_stages}, std::pair{"revoked-hosts", &Plan::revoked_hosts},
+    std::pair{"earlier-clusters", &Plan::earlier_clusters}, std::pair{"profile", &Plan::profile}};
 
 tl::unexpected<base::Error> bad_plan(std::string why) { return base::fail(base::Code::usage, std::move(why)); }
 
@@ -65,6 +67,14 @@ uint64_t line_of(const std::string& config, const std::vector<std::string>& sect
 
 void replace_line(std::string& text, size_t begin, const std::string& lines) {
   text.replace(begin, std::min(text.find('\n', begin), text.size()) + 1 - begin, lines);
+}
+
+// Adds the setting before the first section, unless the file has one.
+void add_profile(std::string& config, size_t profile) {
+  if (profile == daemon::kNoProfile || line_of(config, {}, "profile") != 0) return;
+  size_t at = 0;
+  while (config[at] == '#' && config.find('\n', at) != std::string::npos) at = config.find('\n', at) + 1;
+  config.insert(at, "profile = " + std::to_string(profile) + "\n");
 }
 
 base::Result<Host> parse_host(const std::string& argument) {
@@ -240,15 +250,17 @@ std::string Plan::host_config(size_t index, std::string existing) const {
   const auto host = numbered(hosts[index], index);
   auto text = std::move(existing);
   const std::string heading = "# systemd units: ";
-  const auto mdserver = server_section("mdserver", host, daemon::kPortMdserver) + (scale_out ? "map-copies = 3\n" : "");
+  const bool explicit_settings = scale_out && profile == daemon::kNoProfile;
+  const auto unless_profile = [&](const char* lines) { return explicit_settings ? lines : ""; };
+  const auto mdserver = server_section("mdserver", host, daemon::kPortMdserver) + unless_profile("map-copies = 3\n");
   if (text.empty())
     text =
         with_coord("# Settings for " + host.address + "; see cantle.conf(5).\n" + heading + "\n" +
                        setting("coord", coord) + setting("cluster", cluster) +
                        setting("roles-file", config_dir + "/roles.conf") + setting("tls-ca", config_dir + "/ca.pem") +
                        setting("tls-cert", config_dir + "/host.pem") + setting("tls-key", config_dir + "/host.key") +
-                       (scale_out ? kScaleOutSetting : "") + (host.metadata ? mdserver : "") +
-                       server_section("partd", host, daemon::kPortPartd) + (scale_out ? kScaleOutServer : ""),
+                       unless_profile(kScaleOutSetting) + (host.metadata ? mdserver : "") +
+                       server_section("partd", host, daemon::kPortPartd) + unless_profile(kScaleOutServer),
                    config_dir);
   if (const auto at = text.find(heading); at != std::string::npos)
     replace_line(text, at, heading + units(index) + "\n");
@@ -256,10 +268,11 @@ std::string Plan::host_config(size_t index, std::string existing) const {
   if (host.metadata && lacks("mdserver") && line_of(text, {"mdserver"}, "advertise") == 0) text += mdserver;
   if (http && lacks("httpgate")) text += listen_section("httpgate", host, kPortHttp);
   if (resp && lacks("respgate"))
-    text +=
-        listen_section("respgate", host, kPortResp) + (scale_out ? kScaleOutGateway + discovery_settings(host) : "");
-  if (scale_out && host.address == backup && line_of(text, {"partc"}, "backup-range-mib") == 0)
+    text += listen_section("respgate", host, kPortResp) + unless_profile(kScaleOutGateway) +
+            (scale_out || profile != daemon::kNoProfile ? discovery_settings(host) : "");
+  if (explicit_settings && host.address == backup && line_of(text, {"partc"}, "backup-range-mib") == 0)
     text += "\n[partc]\nbackup-range-mib = 128\n";
+  add_profile(text, profile);
   return text;
 }
 
@@ -272,8 +285,10 @@ base::Result<std::string> Plan::admin_config(const std::string& directory, std::
                           setting("cluster", cluster) + setting("roles-file", directory + "/roles.conf") +
                           setting("tls-ca", certificates.certificate_path(kCaName)) +
                           setting("tls-cert", certificates.certificate_path(kAdminName)) +
-                          setting("tls-key", certificates.key_path(kAdminName)) + (scale_out ? kScaleOutSetting : ""),
+                          setting("tls-key", certificates.key_path(kAdminName)) +
+                          (scale_out && profile == daemon::kNoProfile ? kScaleOutSetting : ""),
                       directory);
+  add_profile(text, profile);
   // replpush listens only on a Unix socket, which carries no certificate. The dotted name opens no section, so
   // settings that are appended to the file still apply to every tool.
   if (line_of(text, {"replpush"}, "token-file") == 0 && line_of(text, {}, "token-file") == 0)
@@ -364,6 +379,8 @@ base::Result<Plan> Plan::parse(std::string_view text) {
   for (const auto& [key, member] : kPlanCounts) {
     TRY_ASSIGN(plan.*member, lines.number_or(key, 0));
   }
+  if (plan.profile > daemon::kNewestProfile)
+    return bad_plan("the site has profile " + std::to_string(plan.profile) + "; use a newer zkctl");
   if (std::ranges::count(text, '\n') != std::ranges::count(plan.text(), '\n'))
     return bad_plan("a line was added or removed; undo that, because the hosts' numbers are their server IDs");
   return plan;

@@ -41,6 +41,7 @@ struct Plan {
   size_t rotation_stages = 0;        // that were written so far; see rotation.h
   size_t revoked_hosts = 0;          // how many hosts had been removed when the last rotation began
   size_t earlier_clusters = 0;       // whose backups are on the backup host
+  size_t profile = 0;                // 0: none
 
   bool uses_zookeeper() const { return coord.starts_with("zk://"); }
   std::vector<Host> current_hosts() const;

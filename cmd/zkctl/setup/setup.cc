@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "cmd/zkctl/profile/commands.h"
 #include "cmd/zkctl/setup/commands.h"
 #include "cmd/zkctl/setup/ensemble.h"
 #include "cmd/zkctl/setup/history.h"
@@ -47,6 +48,10 @@ base::Status apply_settings(Plan& plan, const daemon::GlobalFlags& global, const
   plan.scale_out |= first;
   plan.http |= flags.http;
   plan.resp |= flags.resp;
+  if (flags.profile && *flags.profile < plan.profile)
+    return base::fail(base::Code::conflict, flags.directory + " has profile " + std::to_string(plan.profile) +
+                                                ", which setup cannot remove; change single settings in cantle.conf");
+  if (flags.profile) plan.profile = *flags.profile;
   for (const auto& name : flags.names)
     if (std::ranges::count(plan.names, name) == 0) plan.names.push_back(name);
   return base::ok();
@@ -169,6 +174,8 @@ base::Status change_site(Tool& tool, const Site& site, const SetupFlags& flags) 
   TRY(site.write("admin.conf", admin_config));
   TRY(commit_plan(site, before, plan, absolute));
   TRY(change_principals(site, tool.random(), flags));
+  if (before.hosts.empty() && !flags.profile)
+    print_hint(tool, "repeat with --profile 1 to use the recommended defaults; see cantle.conf(5)");
   return write_derived_files(site, plan);
 }
 

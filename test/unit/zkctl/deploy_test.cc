@@ -54,6 +54,14 @@ void expect_one_problem(const State& state, const std::string& start) {
   EXPECT_EQ(problems[0].substr(0, start.size()), start);
 }
 
+TEST(Deploy, stores_the_profile_that_an_existing_site_has_adopted) {
+  auto state = running_site();
+  state.profile = 1;
+  EXPECT_EQ(steps_of(state), Words{"zkctl profile set 1"});
+  state.cluster.profile = 1;
+  EXPECT_EQ(steps_of(state), Words{});
+}
+
 TEST(Deploy, a_current_site_needs_nothing_and_a_masked_unit_stays_down) {
   auto state = running_site();
   state.hosts[0].units.emplace_back("splitter-auto");

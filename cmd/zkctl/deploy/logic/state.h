@@ -83,6 +83,7 @@ struct ClusterState {
   Revision revision{};
   std::set<std::string> skipped{};
   bool ensemble_closed = false;
+  uint32_t profile = 0;
 };
 
 struct State {
@@ -98,6 +99,7 @@ struct State {
   std::vector<HostState> skipped{};  // without facts
   std::vector<HostState> leaving{};  // removed from the plan, but not yet from the cluster
   ClusterState cluster{};
+  uint32_t profile = 0;  // of the plan
 
   bool any_host(const std::string& kind, const std::string& value) const;
   bool is_live(const HostState& host) const;

@@ -120,7 +120,9 @@ class Planner {
     if (host != state_.hosts.end())
       list_.on(*host, "migrate-to-zookeeper");
     else if (cluster_.uuid.empty())
-      list_.zkctl({"init", "--if-missing"});
+      list_.zkctl({"init", "--if-missing"});  // admin.conf names the profile
+    else if (cluster_.profile < state_.profile)
+      list_.zkctl({"profile", "set", std::to_string(state_.profile)});
   }
 
   // A server may become ready only once its peers run.
@@ -130,13 +132,20 @@ class Planner {
       if (list_.start(host, is_server, "start")) list_.await_servers(host);
   }
 
+  void create_resp_table() {
+    const char* replicas = state_.hosts.size() + state_.skipped.size() < kCopies ? "--replicas=1" : "--replicas=3";
+    if (state_.profile != 0 && cluster_.has_format_7)
+      list_.zkctl({"table", "create", state_.resp_table, "--if-not-exists", "--redis", replicas});
+    else
+      list_.zkctl({"table", "create", state_.resp_table, "--if-not-exists", "--replication=quorum", "--keyspace=hash",
+                   replicas, cluster_.has_format_7 ? "--option=redis_format=3" : "--option=redis_format=2"});
+  }
+
   void start_clients() {
     // Running gateways without a table mean that it was dropped, perhaps to be restored.
     if (!state_.resp_table.empty() && !state_.any_host("running", "respgate") &&
         std::ranges::count(cluster_.tables, state_.resp_table, &TableState::name) == 0)
-      list_.zkctl({"table", "create", state_.resp_table, "--if-not-exists", "--replication=quorum", "--keyspace=hash",
-                   state_.hosts.size() + state_.skipped.size() < kCopies ? "--replicas=1" : "--replicas=3",
-                   cluster_.has_format_7 ? "--option=redis_format=3" : "--option=redis_format=2"});
+      create_resp_table();
     for (const auto* hosts : {&state_.hosts, &state_.leaving})
       for (const auto& host : *hosts)
         for (const auto& unit : host.facts.all("enabled")) {
