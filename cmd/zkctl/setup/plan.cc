@@ -24,7 +24,7 @@ constexpr size_t kMetadataHosts = 3;
 // These three are for sites without a profile.
 constexpr const char* kScaleOutSetting = "zkctl.scale-out = true\n";
 constexpr const char* kScaleOutServer = "memory-mib = \"auto\"\n";
-constexpr const char* kScaleOutGateway = "pipeline-order = \"slot\"\nfull-sweep-interval = \"7d\"\n";
+constexpr const char* kScaleOutGateway = "full-sweep-interval = \"7d\"\n";
 constexpr std::array kPlanCounts{
     std::pair{"rotation-stages", &Plan::rotation_stages}, std::pair{"revoked-hosts", &Plan::revoked_hosts},
     std::pair{"earlier-clusters", &Plan::earlier_clusters}, std::pair{"profile", &Plan::profile}};
@@ -347,6 +347,7 @@ std::string Plan::text() const {
   if (http) lines.word("http");
   if (resp) lines.word("resp");
   if (scale_out) lines.word("scale-out");
+  if (order_reviewed) lines.word("order-reviewed");
   for (size_t i = 0; i < names.size(); ++i) lines.add("name" + std::to_string(i + 1), names[i]);
   if (!backup.empty()) lines.add("backup", backup);
   for (const auto& [key, member] : kPlanCounts)
@@ -374,6 +375,7 @@ base::Result<Plan> Plan::parse(std::string_view text) {
   plan.http = lines.has_word("http");
   plan.resp = lines.has_word("resp");
   plan.scale_out = lines.has_word("scale-out");
+  plan.order_reviewed = lines.has_word("order-reviewed");
   for (size_t n = 1; const auto* name = lines.find("name" + std::to_string(n)); ++n) plan.names.push_back(*name);
   plan.backup = lines.get("backup");
   for (const auto& [key, member] : kPlanCounts) {

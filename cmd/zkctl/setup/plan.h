@@ -42,6 +42,7 @@ struct Plan {
   size_t revoked_hosts = 0;          // how many hosts had been removed when the last rotation began
   size_t earlier_clusters = 0;       // whose backups are on the backup host
   size_t profile = 0;                // 0: none
+  bool order_reviewed = false;       // any pipeline-order setting is the operator's; see slot_order.h
 
   bool uses_zookeeper() const { return coord.starts_with("zk://"); }
   std::vector<Host> current_hosts() const;

@@ -10,6 +10,7 @@
 #include "cmd/zkctl/setup/host_files.h"
 #include "cmd/zkctl/setup/principals.h"
 #include "cmd/zkctl/setup/site.h"
+#include "cmd/zkctl/setup/slot_order.h"
 #include "lib/coord/zookeeper/zk_hosts.h"
 
 namespace cantle::zkctl::setup {
@@ -48,6 +49,7 @@ base::Status apply_settings(Plan& plan, const daemon::GlobalFlags& global, const
   plan.scale_out |= first;
   plan.http |= flags.http;
   plan.resp |= flags.resp;
+  plan.order_reviewed |= plan.scale_out && plan.resp;
   if (flags.profile && *flags.profile < plan.profile)
     return base::fail(base::Code::conflict, flags.directory + " has profile " + std::to_string(plan.profile) +
                                                 ", which setup cannot remove; change single settings in cantle.conf");
@@ -147,6 +149,7 @@ base::Status commit_plan(const Site& site, const Plan& before, const Plan& plan,
   for (const auto& host : before.current_hosts())
     if (plan.hosts[host.number - 1].removed) TRY(delete_host_files(site, plan, host));
   if (moved) TRY(update_coord(site, plan, "admin.conf", absolute));
+  if (before.resp && plan.order_reviewed && !before.order_reviewed) TRY(remove_slot_order(site, plan));
   return site.write("plan", plan.text());
 }
 

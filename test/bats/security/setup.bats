@@ -85,14 +85,14 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
   for file in admin.conf hosts/db1/cantle.conf hosts/db4/cantle.conf; do
     assert_equal "$(setting zkctl "site/$file" scale-out)" true
   done
-  assert_equal "$(setting respgate site/hosts/db4/cantle.conf pipeline-order)" slot
+  assert_equal "$(setting respgate site/hosts/db4/cantle.conf pipeline-order)" connection
   assert_equal "$(setting respgate site/hosts/db4/cantle.conf full-sweep-interval)" 7d
   assert_equal "$(setting partd site/hosts/db4/cantle.conf memory-mib)" auto
   sed -i /scale-out/d site/plan site/admin.conf site/hosts/*/cantle.conf
   rm site/undo
   zkctl setup site db5
   run -1 grep -r scale-out site
-  assert_equal "$(setting respgate site/hosts/db5/cantle.conf pipeline-order)" connection
+  assert_equal "$(setting respgate site/hosts/db5/cantle.conf full-sweep-interval)" 0
 }
 
 # bats test_tags=full
