@@ -3,7 +3,8 @@
 
 setup_file() {
   cd "$BATS_TEST_DIRNAME/../.." || return
-  test/compat/header_uses.py "$RELEASE" "$RELEASE_040" "$RELEASE_050" "$RELEASE_060" "$RELEASE_070" >"$BATS_FILE_TMPDIR/all.cc"
+  test/compat/header_uses.py "$RELEASE" "$RELEASE_040" "$RELEASE_050" "$RELEASE_060" "$RELEASE_070" "$RELEASE_080" \
+    >"$BATS_FILE_TMPDIR/all.cc"
   sed -n 's,^[^#].*,// &$,p' test/compat/header_exceptions >"$BATS_FILE_TMPDIR/exceptions"
 }
 
@@ -27,7 +28,7 @@ compile() { g++ -std=c++20 -DMSGPACK_NO_BOOST -I. -Ibuild/include -Ilib/api "$@"
 }
 
 @test "uses of the declarations in the released programs compile" {
-  test/compat/header_uses.py "$RELEASE_060+cmd" "$RELEASE_070+cmd" >"$program.cc"
+  test/compat/header_uses.py "$RELEASE_060+cmd" "$RELEASE_070+cmd" "$RELEASE_080+cmd" >"$program.cc"
   grep -q ' respgate::save_value$' "$program.cc"
   compile -I/usr/include/lua5.1 -fsyntax-only "$program.cc"
 }

@@ -10,8 +10,6 @@
     [ "$line" -gt 0 ]
     sed -i "${line}a skip" "test/$file"
   done < <(grep -v '^#' "$BATS_TEST_DIRNAME/last_release.exceptions")
-  # The comparison with Redis requires a generator for every command, and SENTINEL is new.
-  echo 'ELSEWHERE = {"sentinel": "a later release"}' >test/lib/resp/generators/newer.py
   mkdir -p build/release/test
   ln -s "$CANTLE_BIN" build/release/bin
   find "$CANTLE_BIN/../test" -maxdepth 1 -type f -exec ln -s -t build/release/test {} +

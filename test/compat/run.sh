@@ -58,8 +58,9 @@ use_release COMPAT_040_BIN "$RELEASE_040" quick
 use_release COMPAT_050_BIN "$RELEASE_050" quick
 use_release COMPAT_060_BIN "$RELEASE_060" quick
 use_release COMPAT_070_BIN "$RELEASE_070" quick
+use_release COMPAT_080_BIN "$RELEASE_080" quick
 CANTLE_BIN=$(realpath "${CANTLE_BIN:-build/release/bin}")
-export COMPAT_BIN COMPAT_040_BIN COMPAT_050_BIN COMPAT_060_BIN COMPAT_070_BIN CANTLE_BIN
+export COMPAT_BIN COMPAT_040_BIN COMPAT_050_BIN COMPAT_060_BIN COMPAT_070_BIN COMPAT_080_BIN CANTLE_BIN
 status=0
 for file in test/compat/*.bats; do
   OLD_VERSION=0.5.0 OLD_COMMIT=$RELEASE_050 OLD_BIN=$COMPAT_050_BIN test/lib/release/bats_file.sh "$@" "$file" || status=$?
@@ -67,4 +68,5 @@ done
 file=test/compat/upgrade_recent.bats
 OLD_VERSION=0.6.0 OLD_COMMIT=$RELEASE_060 OLD_BIN=$COMPAT_060_BIN test/lib/release/bats_file.sh "$@" $file || status=$?
 OLD_VERSION=0.7.0 OLD_COMMIT=$RELEASE_070 OLD_BIN=$COMPAT_070_BIN test/lib/release/bats_file.sh "$@" $file || status=$?
+OLD_VERSION=0.8.0 OLD_COMMIT=$RELEASE_080 OLD_BIN=$COMPAT_080_BIN test/lib/release/bats_file.sh "$@" $file || status=$?
 exit "$status"
