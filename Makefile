@@ -107,7 +107,7 @@ $(MAINS) $(call objects_under,cmd/zkctl/ test/unit/ test/conformance/): private 
 $(call objects_under,test/unit/wire/): private CXXFLAGS += -Wno-mismatched-new-delete
 endif
 
-SCRIPTS := $(notdir $(wildcard cmd/cantle-local/cantle-local))
+SCRIPTS := $(notdir $(wildcard cmd/cantle-local))
 CORE_PROGRAMS := $(filter-out httpgate respgate,$(BINARIES)) $(SCRIPTS)
 UNIT_DIRS := $(sort $(patsubst %/,%,$(dir $(filter test/unit/%,$(GROUPED)))))
 
@@ -182,8 +182,9 @@ $(B)/lib/$(LIBRARY): $(call objects,lib/api) $(ALL_ARCHIVES) lib/api/exports.map
 	$(call link,$(LIBRARY_FLAGS))
 programs: $(B)/lib/$(LIBRARY)
 
-$(B)/bin/cantle-local: cmd/cantle-local/cantle-local
-	@install -D -m 755 $< $@
+# The installed script is one file: each `source` line of main.sh is replaced by the file that it names.
+$(B)/bin/cantle-local: cmd/cantle-local/main.sh $(wildcard cmd/cantle-local/*.sh)
+	@mkdir -p $(@D) && sed -E 's,^source ".*/(.*)"$$,cat $(<D)/\1,e' $< >$@.new && chmod 755 $@.new && mv $@.new $@
 
 # One test program per folder of test/unit, named after it. It links the programs whose headers or rigs it includes.
 tested = $(filter $(shell grep -ohP '"(cmd|test/unit)/\K\w+' $(wildcard $(1)/*.cc $(1)/*.h)),$(BINARIES))

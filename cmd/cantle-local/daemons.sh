@@ -1,0 +1,156 @@
+# Starting and stopping the daemons.
+# shellcheck shell=bash
+
+start_one() { # NAME [WRAP [EXTRA…]]
+  local name=$1 wrap=${2:-} number=${1##*[a-z]}
+  shift $(($# > 1 ? 2 : 1))
+  if alive "$name"; then return 0; fi
+  local -a command own=()
+  if [ -f "$RUN/$name.args" ]; then mapfile -t own <"$RUN/$name.args"; fi
+  if [[ $name == *[0-9] ]]; then link_sockets && own+=(--socket "$SOCKETS/$name.sock"); fi
+  # shellcheck disable=SC2206  # a command line, split on purpose
+  command=($wrap)
+  case $name in
+    zk*) start_zookeeper "$name" && return ;;
+    routegen) command+=("$(program routegen)" watch "${ROUTEGEN_ARGS[@]}") ;;
+    splitter) command+=("$(program splitter)" auto "${SPLITTER_ARGS[@]}") ;;
+    httpgate) command+=("$(program httpgate)" run --listen "$(host_port "$LISTEN" httpgate)" "${HTTPGATE_ARGS[@]}") ;;
+    respgate)
+      if $SCALE_OUT; then command+=(env CANTLE_PIPELINE_ORDER=slot CANTLE_FULL_SWEEP_INTERVAL=7d); fi
+      if [ -n "$(port_of respcluster)" ]; then own+=(--cluster-listen "$(host_port "$LISTEN" respcluster)"); fi
+      command+=("$(program respgate)" run --listen "$(host_port "$LISTEN" respgate)" "${RESPGATE_ARGS[@]}")
+      ;;
+    m*) command+=("$(program mdserver)" run --id "$name" --data-dir "$DIR/$name" --listen "127.0.0.1:$(port_of "$name")"
+      "${MDSERVER_ARGS[@]}") ;;
+    p*) command+=("$(program partd)" run --id "$name" --data-dir "$DIR/$name" --listen "127.0.0.1:$(port_of "$name")"
+      "${PARTD_ARGS[@]}") ;;
+    r*)
+      # Looking up partd takes a second. `run` skips that; `up` keeps it, so that its tests cover the lookup.
+      if [ -n "$CONTROL" ] && ! $TCP_ONLY; then command+=(env "CANTLE_PARTD=unix:$SOCKETS/p$number.sock"); fi
+      command+=("$(program replpush)" run --id "p$number" --data-dir "$DIR/p$number" "${REPLPUSH_ARGS[@]}")
+      ;;
+  esac
+  local holder=$name
+  if [[ $name == r[0-9]* ]]; then holder=p$number; fi
+  if $TCP_ONLY && [[ $name == [mp]* ]]; then own+=(--tcp-only); fi
+  issue_certificate "$holder"
+  eval "$(credentials "$holder")"
+  spawn "$name" "${command[@]}" "${own[@]}" --coord "$(url)" --cluster "$CLUSTER" "$@"
+  eval "$(credentials admin)"
+}
+
+# The settings of a small private ensemble: libraries differ in what they need, these are for one machine.
+start_zookeeper() { # NAME
+  local name=$1 peer dir=$DIR/$1
+  mkdir -p "$dir/data"
+  printf '%s\n' "${name#zk}" >"$dir/data/myid"
+  {
+    echo "tickTime=250"
+    echo "initLimit=120"
+    echo "syncLimit=10"
+    echo "dataDir=$dir/data"
+    echo "clientPort=$(port_of "$name")"
+    echo "clientPortAddress=127.0.0.1"
+    echo "admin.enableServer=false"
+    echo "4lw.commands.whitelist=srvr"
+    echo "maxClientCnxns=0"
+    echo "maxSessionTimeout=60000"
+    # This version can otherwise lose writes; see cantle-coordination(7).
+    [ ! -e /usr/share/java/zookeeper-3.9.3.jar ] || echo "forceSnapshotSync=true"
+    for peer in $(names zk); do
+      echo "server.${peer#zk}=127.0.0.1:$(port_of "$peer" 3):$(port_of "$peer" 4)"
+    done
+  } >"$dir/zoo.cfg"
+  command -v java >/dev/null || die 69 "ZooKeeper needs java (Debian: default-jre-headless, libzookeeper-java)"
+  [ -f /usr/share/java/zookeeper.jar ] || die 69 "cannot find /usr/share/java/zookeeper.jar (Debian: libzookeeper-java)"
+  spawn "$name" java -Xmx128m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dzookeeper.extendedTypesEnabled=true \
+    -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -cp /usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar \
+    org.apache.zookeeper.server.quorum.QuorumPeerMain "$dir/zoo.cfg"
+}
+
+zookeeper_serves() { # NAME: `srvr` says which mode it is in; `ruok` would answer too early
+  local answer
+  answer=$({
+    exec 7<>"/dev/tcp/127.0.0.1/$(port_of "$1")" && printf srvr >&7 && timeout 2 cat <&7
+  } 2>/dev/null) || return 1
+  [[ $answer == *Mode:* ]]
+}
+
+task_is_held() { "$(program zkctl)" --coord "$(url)" --cluster "$CLUSTER" cat "tasks/$1" >/dev/null 2>&1; }
+
+serves() { # NAME [FLAG…]
+  case $1 in
+    zk*) zookeeper_serves "$1" ;;
+    routegen) task_is_held routegen-watch ;;
+    splitter) task_is_held splitter-auto ;;
+    httpgate | respgate) (: <>"/dev/tcp/$(gateway_host)/$(port_of "$1")") 2>/dev/null ;;
+    *) link_sockets && "$(program partc)" status --at "unix:$SOCKETS/$1.sock" --ready --timeout 1s "${@:2}" >/dev/null 2>&1 ;;
+  esac
+}
+
+# Done when NAME serves or has died; which of the two is asked afterwards.
+serves_or_died() {
+  handle_signal
+  serves "$1" --wait 200ms || gone "$1"
+}
+
+wait_ready() { # NAME…
+  local name
+  for name in "$@"; do
+    if wait_for "$READY_SECONDS" serves_or_died "$name" && alive "$name"; then continue; fi
+    say "cantle-local: $name $(alive "$name" && echo "is not ready after $READY_SECONDS s" || echo "has died"); last lines of $RUN/$name.log:"
+    tail -n 20 "$RUN/$name.log" >&2 || true
+    return 1
+  done
+}
+
+create_resp_table() {
+  local replicas=3 format=3 cluster_format
+  cluster_format=$("$(program zkctl)" --coord "$(url)" --cluster "$CLUSTER" cat format | sed -n 's/^format: //p')
+  if [ "${cluster_format:-1}" -lt 7 ]; then format=2; fi
+  if [ "$(names p | wc -l)" -lt 3 ]; then replicas=1; fi
+  CANTLE_SCALE_OUT=$SCALE_OUT interruptible "$(program zkctl)" --coord "$(url)" --cluster "$CLUSTER" table create resp \
+    --if-not-exists --keyspace hash --replication quorum --option "redis_format=$format" --replicas "$replicas" \
+    --timeout "${READY_SECONDS}s" >/dev/null
+}
+
+bring_up() {
+  local name created=''
+  local -a daemons
+  mapfile -t daemons < <(names m && names p)
+  for name in $(names zk); do start_one "$name"; done
+  # shellcheck disable=SC2046
+  wait_ready $(names zk) || return 1
+  if [ ! -f "$RUN/initialised" ]; then
+    created=$("$(program zkctl)" --coord "$(url)" --cluster "$CLUSTER" init --if-missing) || return 1
+    $HAS_COMMAND || say "$created"
+    : >"$RUN/initialised"
+  fi
+  for name in "${daemons[@]}"; do start_one "$name"; done
+  # A replpush that starts before its partd is ready retries only once a second, so `run` starts it afterwards,
+  # unless a partd may be waiting for records from another server's replpush.
+  if [[ -n $CONTROL && (-n $created || ${daemons[-1]} == p1) ]]; then
+    wait_ready "${daemons[@]}" || return 1
+    daemons=()
+  fi
+  for name in $(pushers); do
+    start_one "$name"
+    daemons+=("$name")
+  done
+  wait_ready "${daemons[@]}" || return 1
+  if $RESP; then create_resp_table || return 1; fi
+  for name in $(controllers) $(gateways); do
+    start_one "$name"
+    wait_ready "$name" || return 1
+  done
+}
+
+stop_all() {
+  local group
+  local -a running
+  for group in "$(gateways)" "$(controllers)" "$(pushers)" "$(names p)" "$(names m)" "$(names zk)"; do
+    mapfile -t running <<<"$group"
+    if [ -n "${running[0]}" ]; then end "${running[@]}"; fi
+  done
+  if [ "$SOCKETS" != "$RUN" ]; then rm -f "$SOCKETS"; fi
+}
