@@ -3,6 +3,7 @@
 
 AUTO=false ROUTEGEN_ARGS=() SPLITTER_ARGS=() TLS_MODE=off TCP_ONLY=false ROLES=false # defaults for a conf file that lacks them
 HTTP=false HTTPGATE_ARGS=() RESP=false RESPGATE_ARGS=() SCALE_OUT=false LISTEN=127.0.0.1
+MDSERVER_ARGS=() PARTD_ARGS=() REPLPUSH_ARGS=()
 FIRST_SERVERS='' FIRST_MDSERVERS='' # the counts before any `add`
 
 save_conf() {

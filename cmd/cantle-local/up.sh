@@ -2,15 +2,36 @@
 # shellcheck shell=bash disable=SC2034,SC2153  # other parts of the script set and read these variables
 
 # VERB FLAG…: creates the cluster's directory or updates its settings, for `up` and `run`. Sets KEEP.
+# Its local variables hold the flags, and are shared with the functions that it calls.
 configure() {
-  local verb=$1 listen='' no_auth=false token=${CANTLE_LOCAL_TOKEN:-} token_file=''
-  shift
-  KEEP=false
-  local servers=3 mdservers=3 base=0 auto=false http=false resp=false resp_cluster=false
+  local verb=$1 servers=3 mdservers=3 given_servers='' given_mdservers='' zookeepers='' base=0 new_coord='' new_cluster=''
+  local auto=false http=false resp=false resp_cluster=false scale_out=false tcp_only=false
+  local new_tls='' roles=false listen='' no_auth=false token=${CANTLE_LOCAL_TOKEN:-} token_file=''
   local -a new_mdserver=() new_partd=() new_replpush=() new_routegen=() new_splitter=() new_httpgate=() new_respgate=()
-  COORD=file CLUSTER=cantle MDSERVER_ARGS=() PARTD_ARGS=() REPLPUSH_ARGS=()
-  local given_servers='' given_mdservers='' zookeepers=''
-  local new_coord='' new_cluster='' new_tls='' tcp_only=false roles=false scale_out=false
+  KEEP=false
+  parse_flags "${@:2}"
+  check_flags
+  choose_authentication
+  if [ -f "$RUN/conf" ]; then load_conf; fi
+  check_listen
+  if [ "$verb" = run ]; then lock_directory; fi
+
+  if [ -f "$RUN/conf" ]; then
+    load_conf
+    check_against_cluster
+  else
+    COORD=${new_coord:-file} CLUSTER=${new_cluster:-cantle} FIRST_SERVERS=$servers FIRST_MDSERVERS=$mdservers
+    lay_out "$servers" "$mdservers" "$base" "${zookeepers:-3}"
+  fi
+  apply_flags
+  issue_certificate admin
+  if $roles && ! $ROLES; then create_roles; fi
+  if [ -n "$token" ]; then set_admin_token "$token"; fi
+  save_conf
+  load_conf
+}
+
+parse_flags() {
   while [ $# -gt 0 ]; do
     case $1 in
       --servers) given_servers=$(value "$@"); shift 2 ;;
@@ -42,6 +63,9 @@ configure() {
       *) die 64 "$verb: unknown argument '$1'; see cantle-local help" ;;
     esac
   done
+}
+
+check_flags() {
   servers=${given_servers:-$servers} mdservers=${given_mdservers:-$mdservers}
   [[ $servers =~ ^[0-9]+$ && $servers -ge 1 && $servers -le $SERVERS_MAX ]] || die 64 "--servers must be 1 to $SERVERS_MAX"
   [[ $mdservers =~ ^[0-9]+$ && $mdservers -ge 1 && $mdservers -le $SERVERS_MAX ]] || die 64 "--mdservers must be 1 to $SERVERS_MAX"
@@ -53,6 +77,9 @@ configure() {
   if [[ $listen == \[*\] ]]; then listen=${listen:1:-1}; fi
   [[ $listen =~ ^([[:alnum:]._-]*|[[:xdigit:]]*:[[:xdigit:]]*:[[:xdigit:]:.]*)$ ]] ||
     die 64 "--listen takes a host name or IP address without a port, not '$listen'; set the ports with --base-port"
+}
+
+choose_authentication() {
   if [ -n "$token_file" ]; then
     [[ -r $token_file && ! -d $token_file ]] || die 64 "cannot read --token-file $token_file"
     token=$(<"$token_file")
@@ -64,8 +91,9 @@ configure() {
   fi
   # The gateways' callers have no certificate, so they need tokens.
   if { $http || $resp; } && [ "${new_tls:-off}" != off ]; then roles=true; fi
+}
 
-  if [ -f "$RUN/conf" ]; then load_conf; fi
+check_listen() {
   if $no_auth; then
     [ -n "$listen" ] || die 64 "--no-auth applies only to --listen"
     if $roles || $ROLES; then die 64 "this cluster requires a token because it has roles; omit --no-auth"; fi
@@ -76,35 +104,33 @@ configure() {
   if [ -n "$listen" ] && ! { $http || $resp || $HTTP || $RESP; }; then
     die 64 "--listen applies only to the gateways; add --http or --resp"
   fi
-  if [ "$verb" = run ]; then lock_directory; fi
+}
 
-  if [ -f "$RUN/conf" ]; then
-    load_conf
-    if [ "$verb" = run ]; then
-      check_setting --servers "$given_servers" "$(names p | wc -l)" "$FIRST_SERVERS"
-      check_setting --mdservers "$given_mdservers" "$(names m | wc -l)" "$FIRST_MDSERVERS"
-      check_setting --coord "$new_coord" "$COORD"
-      check_setting --zookeepers "$zookeepers" "$(names zk | wc -l)"
-      check_setting --cluster "$new_cluster" "$CLUSTER"
-      check_setting --base-port "$base" "$(($(port_of m1) - 1))" 0
-    elif [ -n "$given_servers$given_mdservers$new_coord$new_cluster" ] || [ "$base" != 0 ]; then
-      die 4 "$DIR already has a cluster; to restart it, omit --servers, --mdservers, --coord, --cluster and --base-port"
-    fi
-    # shellcheck disable=SC2046
-    if { { $roles && ! $ROLES; } || [ "$TLS_MODE/$new_tls" = off/require ]; } && ! all_gone $(everything); then
-      die 4 "the cluster is running; run cantle-local down before adding --tls or --roles"
-    fi
-    # shellcheck disable=SC2046
-    if [ -n "$token" ] && $ROLES && [ "$token" != "$(<"$DIR/admin.token")" ] && ! all_gone $(everything); then
-      die 4 "the cluster is running; run cantle-local down before changing its token"
-    fi
-    if [ "${listen:-$LISTEN}" != "$LISTEN" ] && ! all_gone httpgate respgate; then
-      die 4 "the gateways are listening on $LISTEN; stop them before changing --listen"
-    fi
-  else
-    COORD=${new_coord:-file} CLUSTER=${new_cluster:-cantle} FIRST_SERVERS=$servers FIRST_MDSERVERS=$mdservers
-    lay_out "$servers" "$mdservers" "$base" "${zookeepers:-3}"
+check_against_cluster() {
+  if [ "$verb" = run ]; then
+    check_setting --servers "$given_servers" "$(names p | wc -l)" "$FIRST_SERVERS"
+    check_setting --mdservers "$given_mdservers" "$(names m | wc -l)" "$FIRST_MDSERVERS"
+    check_setting --coord "$new_coord" "$COORD"
+    check_setting --zookeepers "$zookeepers" "$(names zk | wc -l)"
+    check_setting --cluster "$new_cluster" "$CLUSTER"
+    check_setting --base-port "$base" "$(($(port_of m1) - 1))" 0
+  elif [ -n "$given_servers$given_mdservers$new_coord$new_cluster" ] || [ "$base" != 0 ]; then
+    die 4 "$DIR already has a cluster; to restart it, omit --servers, --mdservers, --coord, --cluster and --base-port"
   fi
+  # shellcheck disable=SC2046
+  if { { $roles && ! $ROLES; } || [ "$TLS_MODE/$new_tls" = off/require ]; } && ! all_gone $(everything); then
+    die 4 "the cluster is running; run cantle-local down before adding --tls or --roles"
+  fi
+  # shellcheck disable=SC2046
+  if [ -n "$token" ] && $ROLES && [ "$token" != "$(<"$DIR/admin.token")" ] && ! all_gone $(everything); then
+    die 4 "the cluster is running; run cantle-local down before changing its token"
+  fi
+  if [ "${listen:-$LISTEN}" != "$LISTEN" ] && ! all_gone httpgate respgate; then
+    die 4 "the gateways are listening on $LISTEN; stop them before changing --listen"
+  fi
+}
+
+apply_flags() {
   if [ "${#new_mdserver[@]}" -gt 0 ]; then MDSERVER_ARGS=("${new_mdserver[@]}"); fi
   if [ "${#new_partd[@]}" -gt 0 ]; then PARTD_ARGS=("${new_partd[@]}"); fi
   if [ "${#new_replpush[@]}" -gt 0 ]; then REPLPUSH_ARGS=("${new_replpush[@]}"); fi
@@ -119,11 +145,6 @@ configure() {
   if $scale_out; then SCALE_OUT=true; fi
   if $tcp_only; then TCP_ONLY=true; fi
   TLS_MODE=${new_tls:-$TLS_MODE} LISTEN=${listen:-$LISTEN}
-  issue_certificate admin
-  if $roles && ! $ROLES; then create_roles; fi
-  if [ -n "$token" ]; then set_admin_token "$token"; fi
-  save_conf
-  load_conf
 }
 
 check_setting() { # FLAG GIVEN CURRENT [ALSO_ACCEPTED]
