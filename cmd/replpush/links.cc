@@ -11,7 +11,7 @@ namespace cantle::replpush {
 using base::Code;
 
 namespace {
-constexpr base::Duration kLookEvery = std::chrono::seconds(1);
+constexpr base::Duration kLookEvery = std::chrono::milliseconds(20);  // at most; the calls set the pace
 constexpr size_t kOutputMax = size_t{96} << 20;  // over what the mover has under way at all
 constexpr base::TransferLimits kTargetWindow{.window_max = kOutputMax};
 

@@ -35,6 +35,11 @@ rpc::Identity identity_of(const Config& config) {
   return identity;
 }
 
+// A partd that started with us answers within milliseconds. One that has taken long so far is asked less often.
+base::Duration startup_retry(base::Duration waited, base::Duration longest) {
+  return std::clamp<base::Duration>(waited / 8, kTickHurried, longest);
+}
+
 }  // namespace
 
 Service::Service(host::Host& host, Config config)
@@ -75,7 +80,7 @@ void Service::stop(std::function<void()> done) {
 void Service::attach_soon() {
   auto status = attach();
   if (!status) return failed_(std::move(status).error());
-  if (!opened_) attach_timer_.start(kAttachEvery);
+  if (!opened_) attach_timer_.start(startup_retry(loop_.now() - started_, kAttachEvery));
 }
 
 // Never before the partd's first start has made `id` and given out an incarnation.
@@ -132,6 +137,7 @@ void Service::view_answered(base::Result<std::string_view> answer) {
     if (!taken) lost(taken.error());
   } else if (answer.error().code != Code::outcome_unknown || ++view_failures_ >= kViewFailuresMax) {
     lost(answer.error());
+    if (ready_) view_timer_.start(startup_retry(loop_.now() - started_, kViewEvery), kViewEvery);
   }
   if (std::exchange(ask_view_again_, false)) refresh_view();
 }
