@@ -16,7 +16,7 @@ start_one() { # NAME [WRAP [EXTRA…]]
     splitter) command+=("$(program splitter)" auto "${SPLITTER_ARGS[@]}") ;;
     httpgate) command+=("$(program httpgate)" run --listen "$(host_port "$LISTEN" httpgate)" "${HTTPGATE_ARGS[@]}") ;;
     respgate)
-      if $SCALE_OUT; then command+=(env CANTLE_PIPELINE_ORDER=slot CANTLE_FULL_SWEEP_INTERVAL=7d); fi
+      if $SCALE_OUT; then command+=(env CANTLE_FULL_SWEEP_INTERVAL=7d); fi
       if [ -n "$(port_of respcluster)" ]; then own+=(--cluster-listen "$(host_port "$LISTEN" respcluster)"); fi
       command+=("$(program respgate)" run --listen "$(host_port "$LISTEN" respgate)" "${RESPGATE_ARGS[@]}")
       ;;
@@ -24,11 +24,7 @@ start_one() { # NAME [WRAP [EXTRA…]]
       "${MDSERVER_ARGS[@]}") ;;
     p*) command+=("$(program partd)" run --id "$name" --data-dir "$DIR/$name" --listen "127.0.0.1:$(port_of "$name")"
       "${PARTD_ARGS[@]}") ;;
-    r*)
-      # Looking up partd takes a second. `run` skips that; `up` keeps it, so that its tests cover the lookup.
-      if [ -n "$CONTROL" ] && ! $TCP_ONLY; then command+=(env "CANTLE_PARTD=unix:$SOCKETS/p$number.sock"); fi
-      command+=("$(program replpush)" run --id "p$number" --data-dir "$DIR/p$number" "${REPLPUSH_ARGS[@]}")
-      ;;
+    r*) command+=("$(program replpush)" run --id "p$number" --data-dir "$DIR/p$number" "${REPLPUSH_ARGS[@]}") ;;
   esac
   local holder=$name
   if [[ $name == r[0-9]* ]]; then holder=p$number; fi
@@ -76,7 +72,9 @@ zookeeper_serves() { # NAME: `srvr` says which mode it is in; `ruok` would answe
   [[ $answer == *Mode:* ]]
 }
 
-task_is_held() { "$(program zkctl)" --coord "$(url)" --cluster "$CLUSTER" cat "tasks/$1" >/dev/null 2>&1; }
+cluster_zkctl() { "$(program zkctl)" --coord "$(url)" --cluster "$CLUSTER" "$@"; }
+
+task_is_held() { cluster_zkctl cat "tasks/$1" >/dev/null 2>&1; }
 
 serves() { # NAME [FLAG…]
   case $1 in
@@ -104,41 +102,50 @@ wait_ready() { # NAME…
   done
 }
 
-create_resp_table() {
+# Creates the Redis gateway's table and, under a profile, gives the gateway a Cluster port.
+prepare_resp() {
   local replicas=3 format=3 cluster_format
-  cluster_format=$("$(program zkctl)" --coord "$(url)" --cluster "$CLUSTER" cat format | sed -n 's/^format: //p')
-  if [ "${cluster_format:-1}" -lt 7 ]; then format=2; fi
-  if [ "$(names p | wc -l)" -lt 3 ]; then replicas=1; fi
-  CANTLE_SCALE_OUT=$SCALE_OUT interruptible "$(program zkctl)" --coord "$(url)" --cluster "$CLUSTER" table create resp \
-    --if-not-exists --keyspace hash --replication quorum --option "redis_format=$format" --replicas "$replicas" \
-    --timeout "${READY_SECONDS}s" >/dev/null
+  local -a options=(--redis)
+  if [[ $(cluster_zkctl profile show 2>/dev/null) =~ profile[^[:alnum:]]+[1-9] ]]; then
+    # As on a site. A running gateway cannot open another port.
+    if gone respgate && [[ ${RESPGATE_ARGS[*]} != *--cluster-listen* ]]; then assign_port respcluster; fi
+  else
+    cluster_format=$(cluster_zkctl cat format | sed -n 's/^format: //p')
+    if [ "${cluster_format:-1}" -lt 7 ]; then format=2; fi
+    if [ "$(names p | wc -l)" -lt 3 ]; then replicas=1; fi
+    options=(--keyspace hash --replication quorum --option "redis_format=$format" --replicas "$replicas")
+  fi
+  if $SCALE_OUT; then options+=(--scale-out); fi
+  interruptible "$(program zkctl)" --coord "$(url)" --cluster "$CLUSTER" table create resp --if-not-exists \
+    "${options[@]}" --timeout "${READY_SECONDS}s" >/dev/null
+}
+
+initialise() {
+  local output
+  # Capturing standard error hides zkctl's own hint about the profile.
+  output=$(cluster_zkctl init --if-missing ${PROFILE:+--profile "$PROFILE"} 2>&1) || { say "$output" && return 1; }
+  $HAS_COMMAND || say "$output"
+  if [[ -z $PROFILE && -t 2 ]]; then
+    say "cantle-local: hint: add --profile 1 for the recommended defaults, such as quorum replication"
+  fi
+  : >"$RUN/initialised"
 }
 
 bring_up() {
-  local name created=''
+  local name
   local -a daemons
-  mapfile -t daemons < <(names m && names p)
+  mapfile -t daemons < <(names m && names p && pushers)
   for name in $(names zk); do start_one "$name"; done
   # shellcheck disable=SC2046
   wait_ready $(names zk) || return 1
   if [ ! -f "$RUN/initialised" ]; then
-    created=$("$(program zkctl)" --coord "$(url)" --cluster "$CLUSTER" init --if-missing) || return 1
-    $HAS_COMMAND || say "$created"
-    : >"$RUN/initialised"
+    initialise || return 1
+  elif [ -n "$PROFILE" ]; then
+    cluster_zkctl profile set "$PROFILE" >/dev/null || return 1
   fi
   for name in "${daemons[@]}"; do start_one "$name"; done
-  # A replpush that starts before its partd is ready retries only once a second, so `run` starts it afterwards,
-  # unless a partd may be waiting for records from another server's replpush.
-  if [[ -n $CONTROL && (-n $created || ${daemons[-1]} == p1) ]]; then
-    wait_ready "${daemons[@]}" || return 1
-    daemons=()
-  fi
-  for name in $(pushers); do
-    start_one "$name"
-    daemons+=("$name")
-  done
   wait_ready "${daemons[@]}" || return 1
-  if $RESP; then create_resp_table || return 1; fi
+  if $RESP; then prepare_resp || return 1; fi
   for name in $(controllers) $(gateways); do
     start_one "$name"
     wait_ready "$name" || return 1

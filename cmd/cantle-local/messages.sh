@@ -19,18 +19,19 @@ die() { # STATUS TEXT
 usage() {
   cat <<'USAGE'
 usage: cantle-local [--dir DIR] SUBCOMMAND
-  up [--servers N] [--mdservers N] [--coord file|zk] [--base-port B] [--cluster NAME] [--keep]
+  up [--profile 1|none] [--servers N] [--mdservers N] [--coord file|zk] [--base-port B] [--cluster NAME] [--keep]
      [--mdserver-arg ARG]… [--partd-arg ARG]… [--replpush-arg ARG]…
      [--auto] [--routegen-arg ARG]… [--splitter-arg ARG]… [--http] [--httpgate-arg ARG]…
      [--resp] [--resp-cluster] [--respgate-arg ARG]… [--scale-out]
      [--tls] [--tls-mode off|allow|prefer|require] [--tcp-only] [--roles] [--zookeepers 1|3]
      [--listen HOST] [--token-file FILE] [--no-auth]
                         start a cluster, or restart the stopped processes in DIR;
+                        --profile 1 selects the recommended defaults (or set CANTLE_LOCAL_PROFILE);
                         --auto also runs routegen watch and splitter auto;
                         --http also runs httpgate, whose URL env exports as CANTLE_HTTP;
                         --resp creates the table resp and runs respgate, exported as CANTLE_RESP;
                         --resp-cluster also opens a port for Redis Cluster clients, exported as CANTLE_RESP_CLUSTER;
-                        --scale-out lets new tables grow with the cluster, as on a new site;
+                        --scale-out lets new tables grow with the cluster, which --profile 1 includes;
                         --tls creates a CA and certificates and requires TLS on TCP;
                         --tcp-only makes all links use TCP instead of Unix sockets;
                         --roles creates a roles file and tokens, and enforces them;
@@ -54,7 +55,7 @@ usage: cantle-local [--dir DIR] SUBCOMMAND
                         add a partition server and its replpush, or a metadata server
 Names: p1 p2 … partition servers, r1 r2 … replpush, m1 m2 … metadata servers, zk1 zk2 zk3 ZooKeeper;
        with --auto, routegen and splitter; with --http, httpgate; with --resp, respgate.
-example: cantle-local up --servers 3 && eval "$(cantle-local env)" && zkctl status
+example: cantle-local up --profile 1 && eval "$(cantle-local env)" && zkctl status
 USAGE
 }
 

@@ -1,14 +1,14 @@
 # The up subcommand, and the flags that it shares with run.
 # shellcheck shell=bash disable=SC2034,SC2153  # other parts of the script set and read these variables
 
-# VERB FLAG…: creates the cluster's directory or updates its settings, for `up` and `run`. Sets KEEP.
+# VERB FLAG…: creates the cluster's directory or updates its settings, for `up` and `run`. Sets KEEP and PROFILE.
 # Its local variables hold the flags, and are shared with the functions that it calls.
 configure() {
   local verb=$1 servers=3 mdservers=3 given_servers='' given_mdservers='' zookeepers='' base=0 new_coord='' new_cluster=''
   local auto=false http=false resp=false resp_cluster=false scale_out=false tcp_only=false
   local new_tls='' roles=false listen='' no_auth=false token=${CANTLE_LOCAL_TOKEN:-} token_file=''
   local -a new_mdserver=() new_partd=() new_replpush=() new_routegen=() new_splitter=() new_httpgate=() new_respgate=()
-  KEEP=false
+  KEEP=false PROFILE=${CANTLE_LOCAL_PROFILE:-}
   parse_flags "${@:2}"
   check_flags
   choose_authentication
@@ -39,6 +39,7 @@ parse_flags() {
       --zookeepers) zookeepers=$(value "$@"); shift 2 ;;
       --coord) new_coord=$(value "$@"); shift 2 ;;
       --cluster) new_cluster=$(value "$@"); shift 2 ;;
+      --profile) PROFILE=$(value "$@"); [ -n "$PROFILE" ] || die 64 "--profile requires a value"; shift 2 ;;
       --base-port) base=$(value "$@"); shift 2 ;;
       --mdserver-arg) new_mdserver+=("$(value "$@")"); shift 2 ;;
       --partd-arg) new_partd+=("$(value "$@")"); shift 2 ;;
@@ -72,6 +73,7 @@ check_flags() {
   [[ $base =~ ^[0-9]+$ && $base -le 65000 ]] || die 64 "--base-port must be 1 to 65000, or 0 to choose automatically"
   [[ ${new_coord:-file} =~ ^(file|zk)$ ]] || die 64 "--coord must be file or zk"
   [[ -z $zookeepers || $new_coord/$zookeepers == zk/[13] ]] || die 64 "--zookeepers must be 1 or 3, and needs --coord zk"
+  [[ ${PROFILE:-none} =~ ^(1|none)$ ]] || die 64 "--profile or CANTLE_LOCAL_PROFILE must be 1 or none, not '$PROFILE'"
   [[ ${new_tls:-off} =~ ^(off|allow|prefer|require)$ ]] || die 64 "--tls-mode must be off, allow, prefer or require"
   [ "$verb/$KEEP" != run/true ] || die 64 "run always stops its daemons; omit --keep, or use up"
   if [[ $listen == \[*\] ]]; then listen=${listen:1:-1}; fi

@@ -23,7 +23,7 @@ user=$(config .User) volume=$(config '.Volumes | keys[0]')
 mapfile -t variables < <(config '.Env[]')
 mapfile -t entry_point < <(config '.Entrypoint[]')
 mapfile -t health_check < <(config '.Healthcheck.Test[1:][]')
-read -r http resp < <(config '.ExposedPorts | keys | map(rtrimstr("/tcp")) | join(" ")')
+read -r http resp cluster < <(config '.ExposedPorts | keys | map(rtrimstr("/tcp")) | join(" ")')
 as_configured=(setpriv --reuid "${user%:*}" --regid "${user#*:}" --clear-groups --no-new-privs --pdeathsig KILL
   env -i -C "$(config .WorkingDir)" "${variables[@]}")
 cp -a "$root$volume" "$work/volume"
@@ -73,6 +73,7 @@ start "CANTLE_LOCAL_TOKEN=$token" "${entry_point[@]}"
 [ "$(REDISCLI_AUTH=$token redis set k v)" = OK ]
 [ "$(http_status)" = 401 ]
 [ "$(http_status -H "Authorization: Bearer $token")" = 200 ]
+[ "$(http_status -H "Authorization: Bearer $token" -H 'Host: cantle')" = 200 ]
 # shellcheck disable=SC2016  # as in the manual
 inside bash -c 'eval "$(cantle-local env)" && zkctl table create orders --replication quorum --replicas 1'
 echo "ok: it runs as an ordinary user, and both gateways require the token"
@@ -93,9 +94,10 @@ done
 echo "ok: a new container serves the volume's data, also after SIGKILL"
 
 rm -r "${work:?}/volume"/*
-start "${entry_point[@]}" --no-auth --servers 3
+start CANTLE_LOCAL_PROFILE=1 "${entry_point[@]}" --no-auth --servers 3
 [ "$(redis set k v)" = OK ]
+[ "$(redis -c -p "$cluster" get k)" = v ]
 inside cantle-local status | grep -c '^p3 *serving' >/dev/null
 stop
-echo "ok: --no-auth serves without a token, and arguments override the defaults"
+echo "ok: --no-auth serves without a token, arguments override the defaults, and the profile opens the Cluster port"
 echo "test-image: ok"
