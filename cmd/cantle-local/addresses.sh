@@ -96,12 +96,35 @@ resp_url() { # [respcluster]
   printf '%s://%s' "$scheme" "$(host_port "$(gateway_host)" "${1:-respgate}")"
 }
 
+addresses_of() { # PREFIX: the TCP addresses of those processes, separated by commas
+  local name list=''
+  for name in $(names "$1"); do list+=,127.0.0.1:$(port_of "$name"); done
+  printf '%s' "${list#,}"
+}
+
 url() {
-  if [ "$COORD" = file ]; then
-    printf 'file://%s/coord' "$DIR"
-  else
-    local list
-    list=$(for name in $(names zk); do printf '127.0.0.1:%s,' "$(port_of "$name")"; done)
-    printf 'zk://%s' "${list%,}"
-  fi
+  if [ "$COORD" = file ]; then printf 'file://%s/coord' "$DIR"; else printf 'zk://%s' "$(addresses_of zk)"; fi
+}
+
+# A copy of a directory has the ports of the original, so its clients and daemons would reach that cluster.
+refuse_running_original() {
+  local name pid
+  for name in $(everything); do
+    if read_pid "$name" && runs_elsewhere "$pid" "$name"; then
+      die 4 "$DIR is a copy of a running cluster and has the same ports; stop the original (its $name is process $pid)"
+    fi
+  done
+}
+
+# The pid files do not reveal a copy that was made while the original was stopped.
+refuse_used_ports() {
+  local name
+  refuse_running_original
+  # shellcheck disable=SC2046  # one name per word
+  all_gone $(everything) || return 0
+  for name in $(names zk) $(names m) $(names p); do
+    if (: <>"/dev/tcp/127.0.0.1/$(port_of "$name")") 2>/dev/null; then
+      die 1 "port $(port_of "$name") of $name is already in use; stop the program that has it, such as a copy of this cluster"
+    fi
+  done
 }

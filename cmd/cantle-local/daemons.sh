@@ -72,7 +72,7 @@ zookeeper_serves() { # NAME: `srvr` says which mode it is in; `ruok` would answe
   [[ $answer == *Mode:* ]]
 }
 
-cluster_zkctl() { "$(program zkctl)" --coord "$(url)" --cluster "$CLUSTER" "$@"; }
+cluster_zkctl() { tool zkctl --coord "$(url)" --cluster "$CLUSTER" "$@"; }
 
 task_is_held() { cluster_zkctl cat "tasks/$1" >/dev/null 2>&1; }
 

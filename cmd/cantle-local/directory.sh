@@ -4,18 +4,25 @@
 AUTO=false ROUTEGEN_ARGS=() SPLITTER_ARGS=() TLS_MODE=off TCP_ONLY=false ROLES=false # defaults for a conf file that lacks them
 HTTP=false HTTPGATE_ARGS=() RESP=false RESPGATE_ARGS=() SCALE_OUT=false LISTEN=127.0.0.1
 MDSERVER_ARGS=() PARTD_ARGS=() REPLPUSH_ARGS=()
+CONFIG=/dev/null       # the programs' configuration file; without one they would read the host's
+OWNS_DIRECTORIES=false # true if coord, p1 and the like are known to have been empty at first
 FIRST_SERVERS='' FIRST_MDSERVERS='' # the counts before any `add`
 
 save_conf() {
   # -g: it is read back inside a function.
   declare -p COORD CLUSTER MDSERVER_ARGS PARTD_ARGS REPLPUSH_ARGS AUTO ROUTEGEN_ARGS SPLITTER_ARGS TLS_MODE TCP_ONLY ROLES \
-    HTTP HTTPGATE_ARGS RESP RESPGATE_ARGS SCALE_OUT LISTEN FIRST_SERVERS FIRST_MDSERVERS |
+    HTTP HTTPGATE_ARGS RESP RESPGATE_ARGS SCALE_OUT LISTEN FIRST_SERVERS FIRST_MDSERVERS CONFIG OWNS_DIRECTORIES |
     sed 's/^declare /declare -g /' >"$RUN/conf.new"
   mv "$RUN/conf.new" "$RUN/conf"
 }
 
+has_cluster() { # run/conf exists, and is not some other program's file
+  local line
+  { read -r line <"$RUN/conf"; } 2>/dev/null && [[ $line == 'declare -g '*' COORD='* ]]
+}
+
 read_conf() {
-  [ -f "$RUN/conf" ] || die 3 "no cluster in $DIR; create one with cantle-local up"
+  has_cluster || die 3 "no cluster in $DIR; create one with cantle-local up"
   # shellcheck source=/dev/null
   . "$RUN/conf"
 }
@@ -57,6 +64,7 @@ check_name() { # NAME: it is one of this cluster
 lay_out() { # SERVERS MDSERVERS BASE ZOOKEEPERS
   local i
   mkdir -p "$RUN"
+  OWNS_DIRECTORIES=true
   if [ "$3" = 0 ]; then claim_block >/dev/null; else printf '%s\n' "$3" >"$RUN/base"; fi
   : >"$DIR/ports"
   if [ "$COORD" = zk ]; then
@@ -66,4 +74,61 @@ lay_out() { # SERVERS MDSERVERS BASE ZOOKEEPERS
   fi
   for ((i = 1; i <= $2; i++)); do assign_port "m$i" && mkdir -p "$DIR/m$i"; done
   for ((i = 1; i <= $1; i++)); do assign_port "p$i" && mkdir -p "$DIR/p$i"; done
+}
+
+is_daemon() { [[ $1 =~ ^(([mpr]|zk)[0-9]+|routegen|splitter|httpgate|respgate)$ ]]; } # NAME
+
+run_files() { # prints the files in DIR/run that have a name that cantle-local uses, relative to DIR
+  local path name
+  for path in "$RUN"/*; do
+    name=${path##*/}
+    case $name in
+      base | conf | conf.new | created | initialised | lock | run.pid | run.stopped | start.lock | starting) ;;
+      *.args | *.log | *.pid | *.pid.new | *.sock | *.sock.lock | *.stopped) is_daemon "${name%%.*}" || continue ;;
+      *) continue ;;
+    esac
+    echo "run/$name"
+  done
+}
+
+# NAME…: the cluster may take these paths in DIR only if they hold nothing, because it overwrites and purges them.
+refuse_existing() {
+  local name
+  for name in "$@"; do
+    if [[ -f $DIR/$name && -s $DIR/$name ]] || [[ -d $DIR/$name && -n $(ls -A -I lost+found "$DIR/$name") ]]; then
+      die 4 "$DIR/$name already exists and is not part of this cluster; move it, or use another --dir"
+    fi
+  done
+}
+
+check_new_directory() {
+  local path
+  local -a taken=(coord)
+  for path in "$DIR"/*; do
+    if [[ ${path##*/} =~ ^([mp]|zk)[0-9]+$ ]]; then taken+=("${path##*/}"); fi
+  done
+  # An interrupted creation leaves run/base, and possibly ports and other files in run.
+  if ! grep -qsxE '[0-9]+' "$RUN/base" || [ -e "$RUN/conf" ]; then mapfile -t -O "${#taken[@]}" taken < <(echo ports && run_files); fi
+  refuse_existing "${taken[@]}"
+}
+
+# Deletes only what the cluster created, so that a wrong --dir loses no other files.
+purge() {
+  local name
+  local -a directories files=()
+  mapfile -t directories < <(names zk && names m && names p && if [ "$COORD" = file ]; then echo coord; fi)
+  if [ -f "$RUN/created" ]; then mapfile -t files <"$RUN/created"; fi
+  for name in "${directories[@]}"; do
+    # Releases up to 0.8.0 also used directories that held other files.
+    case $OWNS_DIRECTORIES/$name in
+      true/*) files+=("$name") ;;
+      */coord) files+=(coord/{bell,data.mdb,lock.mdb,sessions,writer}) ;;
+      */zk*) files+=("$name"/{data,zoo.cfg}) ;;
+      */m*) files+=("$name"/{id,id.new,meta}) ;;
+      *) files+=("$name"/{generation,id,id.new,index,index.bad,journal,partd,partd.new,push,scrub,sync-test,trash}) ;;
+    esac
+  done
+  mapfile -t -O "${#files[@]}" files < <(echo ports && run_files)
+  (cd "$DIR" && rm -rf -- "${files[@]}" && { rmdir "${directories[@]}" tls run 2>/dev/null || true; })
+  rmdir "$DIR" 2>/dev/null || say "cantle-local: $DIR was not removed because it contains other files"
 }

@@ -46,7 +46,7 @@ main() {
   local line=" $* "
   if [[ "${line%% -- *} " == *" --json "* ]]; then JSON_ERRORS=1; fi
   DIR=${CANTLE_LOCAL_DIR:-$PWD/cantle-local.d} DIR_GIVEN=false
-  local verb=''
+  VERB=''
   local -a rest=() arguments=("$@")
   # --dir may stand before or behind the verb.
   while [ $# -gt 0 ]; do
@@ -63,7 +63,7 @@ main() {
       --*=*) # --flag=value, as the other programs take it
         rest+=("${1%%=*}" "${1#*=}") && shift ;;
       *)
-        if [ -z "$verb" ] && [[ $1 != -* ]]; then verb=$1; else rest+=("$1"); fi
+        if [ -z "$VERB" ] && [[ $1 != -* ]]; then VERB=$1; else rest+=("$1"); fi
         shift
         ;;
     esac
@@ -71,11 +71,12 @@ main() {
   DIR=$(realpath -m -- "$DIR")
   RUN=$DIR/run
   # A script's background job starts with SIGINT ignored, and bash cannot trap such a signal.
-  if [[ $verb == run && -n $(trap -p INT) ]]; then exec env --default-signal=INT "$BASH" "$SELF" "${arguments[@]}"; fi
-  case $verb in
-    up | run | down | status | env | kill | stop | start | reload | add) "verb_$verb" "${rest[@]}" ;;
+  if [[ $VERB == run && -n $(trap -p INT) ]]; then exec env --default-signal=INT "$BASH" "$SELF" "${arguments[@]}"; fi
+  if [ "$VERB" != env ]; then isolate; fi # env must see which variables to unset
+  case $VERB in
+    up | run | down | status | env | kill | stop | start | reload | add) "verb_$VERB" "${rest[@]}" ;;
     '') usage >&2 && exit 64 ;;
-    *) die 64 "unknown subcommand '$verb'; see cantle-local help" ;;
+    *) die 64 "unknown subcommand '$VERB'; see cantle-local help" ;;
   esac
 }
 

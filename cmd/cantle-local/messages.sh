@@ -24,7 +24,7 @@ usage: cantle-local [--dir DIR] SUBCOMMAND
      [--auto] [--routegen-arg ARG]… [--splitter-arg ARG]… [--http] [--httpgate-arg ARG]…
      [--resp] [--resp-cluster] [--respgate-arg ARG]… [--scale-out]
      [--tls] [--tls-mode off|allow|prefer|require] [--tcp-only] [--roles] [--zookeepers 1|3]
-     [--listen HOST] [--token-file FILE] [--no-auth]
+     [--listen HOST] [--token-file FILE] [--no-auth] [--config FILE]
                         start a cluster, or restart the stopped processes in DIR;
                         --profile 1 selects the recommended defaults (or set CANTLE_LOCAL_PROFILE);
                         --auto also runs routegen watch and splitter auto;
@@ -36,12 +36,13 @@ usage: cantle-local [--dir DIR] SUBCOMMAND
                         --tcp-only makes all links use TCP instead of Unix sockets;
                         --roles creates a roles file and tokens, and enforces them;
                         --token-file is --roles with your own administrator's token (or set CANTLE_LOCAL_TOKEN);
-                        --listen sets the gateways' address; beyond loopback it needs a token or --no-auth
+                        --listen sets the gateways' address; beyond loopback it needs a token or --no-auth;
+                        --config gives the programs a configuration file; the host's is never read
   run [FLAGS of up] [-- COMMAND…]
                         run the cluster in the foreground until SIGTERM or SIGINT, log to standard error
                         and restart daemons that die; with COMMAND, run it against a temporary cluster
                         (or the one in --dir) and exit with its status
-  down [--purge]        stop everything (--purge also removes DIR)
+  down [--purge]        stop everything (--purge also deletes the cluster's files)
   status [--json]       list the processes; exit with status 3 if any is down,
                         and under run with status 75 if any is starting
   env                   print exports for the shell: eval "$(cantle-local env)"

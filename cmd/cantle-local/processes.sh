@@ -10,6 +10,9 @@ program() { # NAME: the path, beside this script or in PATH
   fi
 }
 
+# NAME ARG…: runs a program whose output this script reads, whatever format the caller prefers.
+tool() { CANTLE_JSON='' CANTLE_OUTPUT='' "$(program "$1")" "${@:2}"; }
+
 # PID: sets START_TIME, in clock ticks; fails if the process has exited. A zombie counts as running while one of its
 # threads is still in the kernel, for example in a sync, because it keeps its files and locks until then.
 read_start_time() {
@@ -20,13 +23,28 @@ read_start_time() {
   { [ "$1" != Z ] || [ "${18}" -gt 1 ]; } && [ "$1" != X ] && START_TIME=${20}
 }
 
-pid_of() { # NAME: the pid, if it runs
-  local pid start
+read_pid() { # NAME: sets pid from the pid file; fails unless that process runs
+  local start
   { read -r pid start <"$RUN/$1.pid"; } 2>/dev/null || return 1
-  [ -n "${start:-}" ] && read_start_time "$pid" && [ "$START_TIME" = "$start" ] && printf '%s' "$pid"
+  [ -n "${start:-}" ] && read_start_time "$pid" && [ "$START_TIME" = "$start" ]
+}
+
+# PID NAME: the daemon logs to another directory, so its pid file was copied from there.
+runs_elsewhere() {
+  local log
+  [[ $2 != run && ! /proc/$1/fd/1 -ef $RUN/$2.log ]] && log=$(readlink "/proc/$1/fd/1") &&
+    [[ $log == */$2.log* && ! ${log%/*} -ef $RUN ]]
+}
+
+pid_of() { # NAME: the pid, if it runs in this directory
+  local pid
+  read_pid "$1" && ! runs_elsewhere "$pid" "$1" && printf '%s' "$pid"
 }
 
 alive() { pid_of "$1" >/dev/null; }
+
+# The first process of `run` has no log. Its manager holds a lock, which is not copied with the directory.
+under_run() { alive run && ! flock -sn 9 9<"$RUN/lock"; }
 
 # spawn NAME COMMAND…: in the background, in a session of its own, with nothing of ours but the log.
 spawn() {
@@ -37,6 +55,7 @@ spawn() {
   if alive "$name"; then return 0; fi
   (
     trap - HUP TERM PIPE # the manager of `run` ignores them
+    ulimit -S -x hard   # a daemon outlives the command that starts it; see COMMAND_MARK
     exec </dev/null >>"$RUN/$name.log" 2>&1
     for fd in "/proc/$BASHPID/fd"/*; do
       n=${fd##*/}

@@ -8,6 +8,9 @@
 #   - The log copier lets the manager continue while standard error is slow.
 CONTROL='' # in the manager, the descriptor of that pipe
 HAS_COMMAND=false
+# Marks the command and all its descendants, as their limit on file locks, which Linux does not enforce. They inherit it
+# even if they are orphaned or replace their environment. A process group would take the terminal away from the command.
+COMMAND_MARK=1$SRANDOM$$
 
 verb_run() {
   local input control manager status signalled=true
@@ -56,7 +59,11 @@ manage() { # FLAG… [-- COMMAND…]
   rm "$RUN/starting"
   if $HAS_COMMAND; then
     # A background job would otherwise read /dev/null and ignore SIGINT and SIGQUIT.
-    (eval "$(verb_env)" && exec env --default-signal=HUP,INT,QUIT,TERM,PIPE -- "$@") <&0 {LOCK}>&- {CONTROL}<&- {COPYING}>&- &
+    (
+      eval "$(verb_env)" || exit
+      ulimit -S -x "$COMMAND_MARK" || say "cantle-local: cannot track the command's children; raise the limit of ulimit -x"
+      exec env --default-signal=HUP,INT,QUIT,TERM,PIPE -- "$@"
+    ) <&0 {LOCK}>&- {CONTROL}<&- {COPYING}>&- &
     CHILD=$!
   else
     announce
@@ -71,6 +78,7 @@ lock_directory() {
   { mkdir -p "$RUN" && [ -w "$RUN" ]; } || die 77 "user $EUID cannot write to $DIR; change its owner, or use another --dir"
   exec {LOCK}>"$RUN/lock"
   flock -w 5 "$LOCK" || die 4 "another cantle-local run is using $DIR; stop it, or use another --dir"
+  rm -f "$RUN/run.pid" # it may have been copied from a running cluster
 }
 
 # Acts on a signal to `run`, if there was one. If its first process was killed, the pipe ends, which counts as SIGTERM.
@@ -105,8 +113,27 @@ end_job() { # PID SIGNAL SECONDS: SIGKILL follows after that time
   wait_for "$3" exited "$1" || kill -KILL "$1" 2>/dev/null || true
 }
 
+signal_descendants() { # SIGNAL: of the command; fails if none is left
+  local file pid found=false
+  while read -r file; do
+    pid=${file//[^0-9]/}
+    if ! exited "$pid" && kill "-$1" "$pid" 2>/dev/null; then found=true; fi
+  done < <(grep -lsE "^Max file locks +$COMMAND_MARK " /proc/[0-9]*/limits)
+  $found
+}
+
+no_descendants() { ! signal_descendants "$1"; } # SIGNAL
+
+end_descendants() {
+  signal_descendants TERM || return 0
+  signal_descendants CONT || return 0
+  wait_for "$STOP_SECONDS" no_descendants 0 || wait_for 5 no_descendants KILL ||
+    say "cantle-local: cannot kill all processes that the command started"
+}
+
 finish_run() {
   local status=$?
+  if [ -n "$CHILD" ]; then end_descendants; fi
   if [ -n "$HELPER" ]; then disown "$HELPER" && end_job "$HELPER" KILL 5; fi
   if [ -n "$COPIER" ]; then
     if $HAS_COMMAND; then stop_log_copier; fi
@@ -125,8 +152,9 @@ supervise() {
   while [ -z "$CHILD" ] || ! exited "$CHILD"; do
     for file in "$RUN"/*.pid; do
       name=${file##*/} name=${name%.pid}
+      is_daemon "$name" || continue
       # Check twice: `start` replaces the pid file and then removes the mark.
-      if alive "$name" || [[ -e $RUN/$name.stopped || ! -e $file || $name == run ]] || alive "$name"; then
+      if alive "$name" || [[ -e $RUN/$name.stopped || ! -e $file ]] || alive "$name"; then
         due[$name]=''
       elif [ -z "${due[$name]:-}" ]; then
         if ((SECONDS - ${started[$name]:-0} >= BACKOFF_SECONDS)); then delay[$name]=0; fi
@@ -169,12 +197,14 @@ copy_logs() {
     read -r -t 0.2
     [ $? -gt 128 ] || last=true
     for log in "$RUN"/*.log; do
+      name=${log##*/}
       if [ -z "${fds[$log]:-}" ]; then
+        is_daemon "${name%.log}" || continue
         { exec {fd}<"$log"; } 2>/dev/null || continue
         fds[$log]=$fd
         if ((${sizes[$log]:=0} > 0)); then dd bs=1 skip="${sizes[$log]}" count=0 status=none <&"$fd"; fi
       fi
-      fd=${fds[$log]} name=${log##*/}
+      fd=${fds[$log]}
       mapfile -t -u "$fd" lines
       # Empty the file straight after the read: a line written in between is lost.
       if ((${sizes[$log]} >= LOG_BYTES)); then

@@ -32,8 +32,8 @@ create_roles() {
   (
     umask 077
     eval "$(credentials admin)"
-    "$(program zkctl)" token create servers --server >"$DIR/server.token"
-    "$(program zkctl)" token create admin --operator --writer '*' >"$DIR/admin.token"
+    tool zkctl token create servers --server >"$DIR/server.token"
+    tool zkctl token create admin --operator --writer '*' >"$DIR/admin.token"
   )
 }
 

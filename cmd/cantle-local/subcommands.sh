@@ -10,17 +10,9 @@ verb_down() {
     esac
   done
   load_conf
-  if alive run; then end run; fi
+  if under_run; then end run; fi
   stop_all
-  if $purge; then
-    if [ -f "$RUN/created" ]; then
-      while read -r name; do rm -f -- "$DIR/$name"; done <"$RUN/created"
-      rmdir "$DIR/tls" 2>/dev/null || true
-    fi
-    # Only what a cluster consists of, so that a wrong --dir costs nobody their files.
-    for name in $(names zk) $(names m) $(names p) coord run ports; do rm -rf -- "${DIR:?}/$name"; done
-    rmdir "$DIR" 2>/dev/null || say "cantle-local: $DIR was not removed because it contains other files"
-  fi
+  if $purge; then purge; fi
 }
 
 verb_status() {
@@ -54,7 +46,7 @@ verb_status() {
     fi
   done
   [ "$down" = 0 ] || exit 3
-  if [[ $starting == 1 || -e $RUN/starting ]] && alive run; then exit 75; fi
+  if [[ $starting == 1 || -e $RUN/starting ]] && under_run; then exit 75; fi
 }
 
 verb_kill() {
@@ -112,6 +104,7 @@ verb_start() {
   done
   load_conf
   [ "${#list[@]}" -gt 0 ] || die 64 "start: a process name is required, such as p1"
+  refuse_used_ports
   for name in "${list[@]}"; do
     check_name "$name"
     start_one "$name" "$wrap" "$@"
@@ -162,6 +155,8 @@ verb_add() {
     *) die 64 "add: expected server or mdserver, not '$kind'" ;;
   esac
   [ "${name:1}" -le "$SERVERS_MAX" ] || die 1 "cannot add another $kind (limit $SERVERS_MAX)"
+  refuse_used_ports
+  refuse_existing "$name"
   assign_port "$name"
   mkdir -p "$DIR/$name"
   if [ "${#own[@]}" -gt 0 ]; then printf '%s\n' "${own[@]}" >"$RUN/$name.args"; fi

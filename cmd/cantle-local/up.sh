@@ -6,21 +6,23 @@
 configure() {
   local verb=$1 servers=3 mdservers=3 given_servers='' given_mdservers='' zookeepers='' base=0 new_coord='' new_cluster=''
   local auto=false http=false resp=false resp_cluster=false scale_out=false tcp_only=false
-  local new_tls='' roles=false listen='' no_auth=false token=${CANTLE_LOCAL_TOKEN:-} token_file=''
+  local new_tls='' roles=false listen='' no_auth=false token=${CANTLE_LOCAL_TOKEN:-} token_file='' config=''
   local -a new_mdserver=() new_partd=() new_replpush=() new_routegen=() new_splitter=() new_httpgate=() new_respgate=()
   KEEP=false PROFILE=${CANTLE_LOCAL_PROFILE:-}
   parse_flags "${@:2}"
   check_flags
   choose_authentication
-  if [ -f "$RUN/conf" ]; then load_conf; fi
+  if has_cluster; then load_conf; else check_new_directory; fi
   check_listen
   if [ "$verb" = run ]; then lock_directory; fi
 
-  if [ -f "$RUN/conf" ]; then
+  if has_cluster; then
     load_conf
     check_against_cluster
+    refuse_used_ports
   else
     COORD=${new_coord:-file} CLUSTER=${new_cluster:-cantle} FIRST_SERVERS=$servers FIRST_MDSERVERS=$mdservers
+    config=${config:-$EMPTY_CONFIG}
     lay_out "$servers" "$mdservers" "$base" "${zookeepers:-3}"
   fi
   apply_flags
@@ -59,6 +61,7 @@ parse_flags() {
       --roles) roles=true && shift ;;
       --listen) listen=$(value "$@"); [ -n "$listen" ] || die 64 "--listen requires a value"; shift 2 ;;
       --token-file) token_file=$(value "$@"); [ -n "$token_file" ] || die 64 "--token-file requires a value"; shift 2 ;;
+      --config) config=$(value "$@"); [[ -r $config && ! -d $config ]] || die 64 "cannot read --config $config"; shift 2 ;;
       --no-auth) no_auth=true && shift ;;
       --keep) KEEP=true && shift ;;
       *) die 64 "$verb: unknown argument '$1'; see cantle-local help" ;;
@@ -146,6 +149,7 @@ apply_flags() {
   if $auto; then AUTO=true; fi
   if $scale_out; then SCALE_OUT=true; fi
   if $tcp_only; then TCP_ONLY=true; fi
+  if [ -n "$config" ]; then CONFIG=$(realpath -s -- "$config"); fi
   TLS_MODE=${new_tls:-$TLS_MODE} LISTEN=${listen:-$LISTEN}
 }
 

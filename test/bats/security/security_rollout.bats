@@ -5,7 +5,7 @@ load ../../lib/cluster
 
 setup() {
   cd "$BATS_TEST_TMPDIR" || return
-  export CLUSTER_DIR=$PWD/c CANTLE_CONFIG=$PWD/cantle.conf
+  export CLUSTER_DIR=$PWD/c
   : >cantle.conf
   LOADS=()
 }
@@ -15,7 +15,7 @@ teardown() {
 }
 
 up() {
-  cluster_up --mdservers 1
+  cluster_up --mdservers 1 --config cantle.conf
   for kind in push quorum; do zkctl table create "$kind" --replication "$kind"; done
 }
 start_load() { # NAME
@@ -37,7 +37,7 @@ stop_load() { # NAME, of the oldest load
   done
   LOADS=("${LOADS[@]:2}")
 }
-restart() { for name; do server stop "$name" && server start "$name" || return; done; }
+restart() { for name in "${@:2}"; do server stop "$name" && server start "$name" -- "$1" || return; done; } # FLAG NAME...
 
 turn_roles_on() { # PERMISSIVE_SECTION
   up
@@ -50,7 +50,7 @@ turn_roles_on() { # PERMISSIVE_SECTION
   server reload
   wait_for 30 grep would-deny audit.log
 
-  CANTLE_TOKEN_FILE=$PWD/server.token restart m1 p1 r1 p2 r2 p3 r3
+  restart --token-file=server.token m1 p1 r1 p2 r2 p3 r3
   CANTLE_TOKEN_FILE=$PWD/app.token start_load new
   stop_load old
   mv final.conf roles.conf
@@ -87,16 +87,16 @@ turn_roles_on() { # PERMISSIVE_SECTION
   run -2 zkctl acl check
   echo cantle:secret >zk.auth
   export CANTLE_COORD_AUTH_FILE=$PWD/zk.auth
-  restart m1 p1 p2
+  restart --coord-auth-file=zk.auth m1 p1 p2
   run -5 zkctl acl secure
   assert_output --regexp 'p3 would be locked out'
-  restart p3
+  restart --coord-auth-file=zk.auth p3
   zkctl acl secure
 
   zkctl table create later --replication quorum
   partc put later k v --timeout 60s
   splitter split later key:k --at m
-  restart p1
+  restart --coord-auth-file=zk.auth p1
   stop_load app
   run -0 zkctl acl check
   unset CANTLE_COORD_AUTH_FILE
