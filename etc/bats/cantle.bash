@@ -25,7 +25,7 @@ cluster_env() {
 
 # cluster_down [--purge]: stops the cluster, if there is one.
 cluster_down() {
-  if [ -n "${CLUSTER_DIR:-}" ] && [ -d "$CLUSTER_DIR/run" ]; then server down "$@"; fi
+  if [ -n "${CLUSTER_DIR:-}" ] && [ -f "$CLUSTER_DIR/run/conf" ]; then server down "$@"; fi
 }
 
 # cluster_diagnose: for teardown(). Prints the processes and the end of their logs if the test failed.
@@ -51,24 +51,37 @@ running() {
   set -- ${stat##*) }
   [ "${20}" = "$start" ] && { [ "$1" != Z ] || [ "${18}" -gt 1 ]; } && [ "$1" != X ]
 }
-not_running() { ! running "$1"; }
 
-# wait_for SECONDS COMMAND...: repeats the command until it succeeds, or fails at the deadline.
+# not_running NAME: succeeds if the process has exited, and fails if the cluster never had one of that name.
+not_running() {
+  if [[ -d ${CLUSTER_DIR:?call cluster_up first}/run && ! -e $CLUSTER_DIR/run/$1.log && ! -e $CLUSTER_DIR/run/$1.pid ]] &&
+    ! grep -qs "^$1 " "$CLUSTER_DIR/ports"; then
+    echo "no process named $1 in $CLUSTER_DIR; cantle-local status lists the names" >&2
+    return 3
+  fi
+  ! running "$1"
+}
+
+# wait_for SECONDS COMMAND...: repeats the command until it succeeds, or prints its last error at the deadline.
 # A probe can cost 100 ms of CPU, so the pause is an eighth of the time waited so far, between 50 and 500 ms.
 wait_for() {
   if [ $# -lt 2 ] || [[ $1 != [0-9]* || $1 == *.* ]]; then
     echo "wait_for needs whole seconds and a command, as in: wait_for 30 partc get t k; it got: $*" >&2
     return 64
   fi
-  local - wait_start=${EPOCHREALTIME/[.,]/} wait_limit=$((($1) * 1000 * ${CANTLE_WAIT_FACTOR:-1})) wait_ms wait_pause
+  local - wait_start=${EPOCHREALTIME/[.,]/} wait_limit=$((($1) * 1000 * ${CANTLE_WAIT_FACTOR:-1})) wait_ms wait_pause wait_errors
   set +T # Bats' DEBUG trap would record a stack trace for every command of the probe
-  until "${@:2}" >/dev/null 2>&1; do
+  wait_errors=$(mktemp "${BATS_RUN_TMPDIR:-${TMPDIR:-/tmp}}/wait_for.XXXXXX") || return
+  until "${@:2}" >/dev/null 2>"$wait_errors"; do
     wait_ms=$(((${EPOCHREALTIME/[.,]/} - wait_start) / 1000))
     if ((wait_ms >= wait_limit)); then
       echo "waited $1 s for: ${*:2}" >&2
+      tail -n 20 "$wait_errors" >&2
+      rm -f "$wait_errors"
       return 1
     fi
     wait_pause=$((wait_ms < 400 ? 50 : wait_ms < 4000 ? wait_ms / 8 : 500))
     sleep "$((wait_ms + wait_pause < wait_limit ? wait_pause : wait_limit - wait_ms))e-3"
   done
+  rm -f "$wait_errors"
 }

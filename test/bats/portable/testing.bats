@@ -34,3 +34,20 @@ example() {
   run -64 wait_for test -e missing
   run -64 wait_for 5
 }
+
+@test "wait_for prints the last error of its command" {
+  tries=0
+  probe() { echo output && echo "error $((++tries))" >&2 && false; }
+  wait_for 1 probe 2>errors || true
+  assert_equal "$(<errors)" "waited 1 s for: probe"$'\n'"error $tries"
+}
+
+@test "not_running fails for a name that the cluster does not have" {
+  export CLUSTER_DIR=$PWD/c
+  cluster_up --servers 1 --mdservers 1
+  cluster_down
+  not_running p1
+  not_running r1
+  run -3 not_running p2
+  assert_output --partial 'no process named p2'
+}
