@@ -32,6 +32,7 @@ Gateway::Gateway(io::Loop& loop, Discovery discovery, GatewayOptions options)
     : loop_(loop),
       options_(std::move(options)),
       sessions_(loop, discovery, options_.tokens_max),
+      token_check_(loop, discovery),
       readiness_(loop, std::move(discovery)),
       server_(loop, server_options(options_), [this](const http::ExchangePtr& exchange) { handle(exchange); }) {}
 
@@ -47,8 +48,19 @@ void Gateway::handle(const http::ExchangePtr& exchange) {
   auto& request = exchange->request();
   // Closing a busy connection later, without notice, could lose its next request.
   if (readiness_.shutting_down()) request.keep_alive = false;
-  if (const auto allowed = check_not_from_web_page(request, options_.hosts); !allowed)
-    return call->fail(allowed.error());
+  if (const auto allowed = check_not_from_web_page(request); !allowed) return call->fail(allowed.error());
+  const auto host = check_host(request, options_.hosts);
+  if (host) return serve(call);
+  // A caller that knows a secret of the cluster is not a web page, so it may use any name.
+  const std::string token(bearer_token(request).value_or(""));
+  if (token.empty()) return call->fail(host.error());
+  token_check_.is_secret(token, options_.timeout, [this, call, host](const base::Result<bool>& secret) {
+    if (call->exchange().closed()) return;
+    secret.value_or(false) ? serve(call) : call->fail(secret ? host.error() : secret.error());
+  });
+}
+
+void Gateway::serve(const CallPtr& call) {
   if (const auto admitted = admit(call); !admitted) return call->fail(admitted.error());
   if (call->command.operation == Operation::health) return report_health(*call);
   if (call->command.operation == Operation::ready) return report_readiness(call);

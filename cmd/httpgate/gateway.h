@@ -6,6 +6,7 @@
 
 #include "cmd/httpgate/call.h"
 #include "cmd/httpgate/sessions.h"
+#include "cmd/httpgate/token_check.h"
 #include "cmd/httpgate/watches.h"
 #include "lib/client/gateway/readiness.h"
 #include "lib/coord/timers.h"
@@ -35,6 +36,7 @@ class Gateway {
 
  private:
   void handle(const http::ExchangePtr& exchange);
+  void serve(const CallPtr& call);
   base::Status admit(const CallPtr& call);
   void find_map(const CallPtr& call, base::Instant deadline);
   base::Status execute(const CallPtr& call);
@@ -44,6 +46,7 @@ class Gateway {
   io::Loop& loop_;
   const GatewayOptions options_;
   Sessions sessions_;
+  TokenCheck token_check_;
   gateway::Readiness readiness_;
   Watches watches_;
   coord::LoopTimers timers_{loop_};

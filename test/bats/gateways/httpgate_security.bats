@@ -77,15 +77,39 @@ check_roles() {
 
 @test "the gateway does not lend the cluster's shared token" {
   echo shared-secret >token
-  export CANTLE_TOKEN_FILE=$PWD/token
-  small_cluster --http
+  echo "token-file = \"$PWD/token\"" >conf
+  small_cluster --http --config conf
   T=$CANTLE_HTTP/v1/tables/t
   request 200 GET "$T/records/k" -H "$(bearer token)"
   assert_equal "$(curl -s --parallel --parallel-max 4 "$T/records/[1-40]" | jq -r .code | sort -u)" DENIED
   request 401 GET "$T/records/k"
   assert_equal "$(header WWW-Authenticate)" 'Bearer realm="cantle"'
   request 401 GET "$T/records/k" -u user:shared-secret
+  request 200 GET "$T/records/k" -H 'Host: cantle' -H "$(bearer token)"
+  request 403 GET "$T/records/k" -H 'Host: cantle' -H 'Authorization: Bearer wrong'
   run -64 httpgate run --token-file token
+}
+
+@test "any host name is accepted with a valid token, and only with one" {
+  small_cluster --http --roles
+  zkctl token create reader --reader t >reader.token
+  server reload
+  T=$CANTLE_HTTP/v1/tables
+  request 200 GET "$T" -H 'Host: cantle:7450' -H "$(bearer reader.token)"
+  request 200 GET "$T/t/records/k" -H 'Host: cantle' -H "$(bearer reader.token)"
+  request 403 GET "$T" -H 'Host: cantle' -H "$(bearer reader.token)" -H 'Origin: http://cantle'
+  request 403 GET "$T" -H 'Host: cantle'
+  request 403 GET "$CANTLE_HTTP/v1/health" -H 'Host: cantle' -H 'Authorization: Bearer wrong'
+
+  # The servers now accept any token, so a web page could invent one.
+  printf '[anonymous]\npermissive = true\n' >>"$CANTLE_ROLES_FILE"
+  server reload
+  request 200 GET "$T/t/records/k" -H 'Authorization: Bearer invented'
+  request 403 GET "$T/t/records/k" -H 'Host: cantle' -H 'Authorization: Bearer invented'
+  request 200 GET "$T/t/records/k" -H 'Host: cantle' -H "$(bearer c/admin.token)"
+
+  server kill p1
+  request 503 GET "$T" -H 'Host: cantle' -H 'Authorization: Bearer unchecked'
 }
 
 # bats test_tags=full

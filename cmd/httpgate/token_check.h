@@ -1,0 +1,39 @@
+// TokenCheck: asks the partition servers whether a token is a secret of this cluster, which a web page cannot know.
+//
+// That a request succeeds does not show this: an open cluster accepts any token. So a server is greeted with the token
+// and without it, and must know the caller only in the first case.
+//
+// Threads: the loop's. Ownership: no callback runs after destruction.
+#pragma once
+
+#include <functional>
+#include <list>
+#include <set>
+
+#include "cmd/httpgate/sessions.h"
+#include "lib/coord/timers.h"
+#include "lib/rpc/peer.h"
+
+namespace cantle::httpgate {
+
+class TokenCheck {
+ public:
+  using Done = std::function<void(const base::Result<bool>&)>;
+
+  TokenCheck(io::Loop& loop, Discovery discovery) : loop_(loop), discovery_(std::move(discovery)) {}
+
+  // May call `done` at once. unavailable: no server answered in time.
+  void is_secret(const std::string& token, base::Duration timeout, const Done& done);
+
+ private:
+  std::vector<io::Address> addresses() const;
+  void knows_caller(const io::Address& server, const std::string& token, base::Duration timeout, const Done& done);
+
+  io::Loop& loop_;
+  const Discovery discovery_;
+  std::set<base::Sha256> secrets_;  // a revoked token may stay, because the servers check it with every request
+  std::list<rpc::Peer> peers_;
+  coord::LoopTimers timers_{loop_};
+};
+
+}  // namespace cantle::httpgate
