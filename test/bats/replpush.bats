@@ -147,3 +147,14 @@ once() { replpush once --id "$1" --data-dir "$CLUSTER_DIR/$1" --partd "unix:$CLU
   run -0 replpush --help
   run -0 replpush list --help
 }
+
+# bats test_tags=timed
+@test "it is ready in under a second although it must look up its partd" {
+  restarts_quickly() {
+    local start
+    server stop r1
+    start=$(now_ms)
+    server start r1 && (($(now_ms) - start < 900))
+  }
+  wait_for 10 restarts_quickly
+}
