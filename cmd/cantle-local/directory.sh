@@ -124,8 +124,8 @@ purge() {
       true/*) files+=("$name") ;;
       */coord) files+=(coord/{bell,data.mdb,lock.mdb,sessions,writer}) ;;
       */zk*) files+=("$name"/{data,zoo.cfg}) ;;
-      */m*) files+=("$name"/{id,id.new,meta}) ;;
-      *) files+=("$name"/{generation,id,id.new,index,index.bad,journal,partd,partd.new,push,scrub,sync-test,trash}) ;;
+      */m*) files+=("$name"/{id,id.lock,id.new,meta}) ;;
+      *) files+=("$name"/{generation,id,id.lock,id.new,index,index.bad,journal,partd,partd.new,push,scrub,sync-test,trash}) ;;
     esac
   done
   mapfile -t -O "${#files[@]}" files < <(echo ports && run_files)
