@@ -1,5 +1,5 @@
 # The variables that point programs at this cluster, and those that could point them at another.
-# shellcheck shell=bash disable=SC2034  # up.sh reads EMPTY_CONFIG
+# shellcheck shell=bash disable=SC2034  # up.sh reads what isolate sets
 
 # Prints the names of the variables that select a cluster, authenticate to one, or give its addresses and files.
 # Others, such as CANTLE_LOG_LEVEL, only tune a program and are passed on.
@@ -19,10 +19,10 @@ foreign_variables() {
   done
 }
 
-# Removes them from the environment of everything that this script starts. Sets EMPTY_CONFIG.
+# Removes them from the environment of everything that this script starts. Sets EMPTY_CONFIG and IGNORED_TOKEN_FILE.
 isolate() {
   # A file that is still empty describes no other cluster, so a new cluster may take it.
-  EMPTY_CONFIG=''
+  EMPTY_CONFIG='' IGNORED_TOKEN_FILE=${CANTLE_TOKEN_FILE:-}
   if [[ -f ${CANTLE_CONFIG:-} && ! -s $CANTLE_CONFIG ]]; then EMPTY_CONFIG=$CANTLE_CONFIG; fi
   # shellcheck disable=SC2046  # one name per word
   unset $(foreign_variables)

@@ -11,8 +11,8 @@
 #   roles.conf *.token audit.log   with --roles
 #   ports                          "NAME PORT…" a line
 #
-# A process is known by its pid *and* its start time, so that a number that was given to somebody
-# else meanwhile is never signalled.
+# A process is identified by its pid and its start time, so that a reused pid is never signalled, and by the directory
+# of its log, so that a copy of DIR never signals the original.
 # shellcheck source-path=SCRIPTDIR
 set -euo pipefail
 

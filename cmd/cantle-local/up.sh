@@ -31,6 +31,10 @@ configure() {
   if [ -n "$token" ]; then set_admin_token "$token"; fi
   save_conf
   load_conf
+  # The caller may believe that this token protects the cluster.
+  if [[ -n $IGNORED_TOKEN_FILE && $CONFIG == /dev/null ]] && ! $ROLES; then
+    say "cantle-local: CANTLE_TOKEN_FILE is ignored, so this cluster needs no token; to require one, use --token-file"
+  fi
 }
 
 parse_flags() {

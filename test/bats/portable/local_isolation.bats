@@ -32,6 +32,7 @@ in_copy() { cantle-local --dir copy "$@"; }
     env "$@" bash -ec '\''eval "$(cantle-local env)" && partc put orders k from-env'\''
     redis-cli -u "$CANTLE_RESP" set k v' bash "${foreign[@]}"
   assert_line OK
+  assert_line --partial 'CANTLE_TOKEN_FILE is ignored'
   assert_equal "$(partc get orders k)" real
   assert_not_exists index
 }
