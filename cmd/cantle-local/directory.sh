@@ -124,7 +124,7 @@ purge() {
       true/*) files+=("$name") ;;
       */coord) files+=(coord/{bell,data.mdb,lock.mdb,sessions,writer}) ;;
       */zk*) files+=("$name"/{data,zoo.cfg}) ;;
-      */m*) files+=("$name"/{id,id.lock,id.new,meta}) ;;
+      */m*) files+=("$name"/{id,id.lock,id.new,meta,profile,profile.new}) ;;
       *) files+=("$name"/{generation,id,id.lock,id.new,index,index.bad,journal,partd,partd.new,push,scrub,sync-test,trash}) ;;
     esac
   done
