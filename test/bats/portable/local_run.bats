@@ -100,7 +100,7 @@ use_long_directory() { printf -v CLUSTER_DIR '%s/my work, %0200d/c' "$PWD" 0; }
 @test "a cluster works in a directory that is too long for a socket and has spaces" {
   use_long_directory
   cluster_up --servers 2 --mdservers 1
-  zkctl table create t --replicas 2
+  zkctl table create t --replication push --replicas 2
   server stop p2
   partc put t k v --level one
   server start p2
