@@ -22,7 +22,7 @@ declare -A groups=(
     bats-file=/usr/lib/bats/bats-file tzdata=/usr/share/zoneinfo rclone parallel strace faketime lmdb-utils=mdb_stat socat
     netcat-openbsd=nc iproute2=ip nftables=nft e2fsprogs=mkfs.ext4 python3 python3-msgpack=py:msgpack shfmt git patch zsh
     prometheus nginx haproxy openapi-specification=/usr/share/openapi-specification python3-jsonschema=py:jsonschema
-    redis-server redis-tools=redis-cli python3-redis=py:redis python3-django-redis=py:django_redis
+    redis-server redis-tools=redis-cli python3-redis=py:redis python3-django-redis=py:django_redis tmux
     python3-celery=py:celery python3-rq=py:rq python3-yaml=py:yaml util-linux-extra=fincore systemd=systemd-analyze'
   [lint]='mandoc shellcheck clang-format clang-tidy flake8 mypy'
   [clang]='clang libclang-rt-dev= python3-clang=py:clang'

@@ -434,7 +434,7 @@ void add_cluster_verbs(Verbs& verbs, AllFlags& f) {
       ->check(CLI::IsMember({"requests", "reads", "writes", "bytes", "latency"}))
       ->capture_default_str();
   add_timeout(top, f.top, "3s");
-  top->footer("example: partc top packages --sort writes");
+  top->footer("On a terminal, press q to quit.\nexample: partc top packages --sort writes");
 
   auto* status = verbs.add("status", "Print the status of the partition servers", f.status, partc::status);
   status->add_option("table", f.status.table, "Report only this table");

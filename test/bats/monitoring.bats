@@ -12,6 +12,7 @@ setup() {
 }
 teardown() {
   local pid
+  [ ! -S tmux ] || terminal kill-server || true
   for pid in "${STARTED[@]}"; do
     kill -KILL "$pid" || true
     wait "$pid" || true
@@ -236,6 +237,82 @@ top_shows() { partc top --interval 500ms --json "${@:2}" | jq -se "$1"; }
   wait_for 60 top_shows "length == 2 and .[0].partition == $hot and .[0].writes_per_s > 0 and .[0].mean_ms > 0" --sort writes
   wait_for 60 top_shows 'length == 1 and .[0].table == "t" and .[0].writes_per_s == 0' --sort reads --limit 1
   wait_for 60 top_shows 'length == 1 and .[0].percent == 100 and (.[0].keys | contains("~"))' q
+}
+
+terminal() { tmux -S tmux -f /dev/null "$@"; }
+enter() { terminal send-keys "$1" Enter; }
+screen_has() { terminal capture-pane -p | grep -E "$1"; }
+modes() { stty -g -F "$(terminal display-message -p '#{pane_tty}')"; }
+modes_are_original() { [ "$(modes)" = "$MODES" ]; }
+modes_are_changed() { ! modes_are_original; }
+# Unlike bash, dash does not repair the terminal's modes after a command.
+terminal_up() {
+  terminal new-session -d -x 80 -y 24 env PS1='ready>' dash -i
+  wait_for 30 screen_has 'ready>'
+  MODES=$(modes)
+}
+# top_fits ROWS: the summary, the headings and the busiest partition lead, and no line has wrapped.
+top_fits() {
+  local lines
+  mapfile -t lines < <(terminal capture-pane -p -J | grep .)
+  printf '%s\n' "${lines[@]}"
+  [[ ${lines[0]} == 'active partitions'* && ${lines[1]} == partition*table* && ${lines[2]} == *' hot '* ]] &&
+    ((${#lines[@]} == $1)) && [ "$(terminal capture-pane -p | grep -c .)" = "$1" ]
+}
+
+@test "partc top fits the terminal, also after a resize, and q quits" {
+  cluster_up --servers 1 --mdservers 1
+  zkctl table create sessions --replication quorum --keyspace hash --buckets 32 --replicas 1
+  zkctl table create hot --replication quorum --replicas 1
+  start many partc bench put sessions --rate 200 --duration 600s --keep-going
+  start one partc bench put hot --rate 100 --duration 600s --keep-going
+  terminal_up
+  enter 'partc top --interval 500ms --limit 0; echo "status $?"'
+  wait_for 30 top_fits 23
+  terminal resize-window -x 50 -y 10
+  wait_for 30 top_fits 9
+  terminal send-keys q
+  wait_for 30 screen_has '^status 0'
+  modes_are_original
+}
+
+# bats test_tags=full
+@test "partc top restores the terminal after signals, and runs in the background" {
+  cluster_up --servers 1 --mdservers 1
+  terminal_up
+  local signal top='sh -c "echo \$\$ >pid; exec partc top --interval 100ms"'
+  for signal in INT TERM HUP USR1; do
+    enter "$top"
+    wait_for 30 modes_are_changed
+    kill -"$signal" "$(<pid)"
+    wait_for 30 modes_are_original
+    enter "echo $signal=\$?"
+    wait_for 30 screen_has "$signal=$((128 + $(kill -l "$signal")))"
+  done
+
+  # A stopped job makes no system calls.
+  writes() { awk '$1 == "syscw:" { print $2 }' "/proc/$(<pid)/io"; }
+  has_written() { (($(writes) > $1)); }
+  runs_in_background() {
+    wait_for 30 has_written $(($(writes) + 30))
+    modes_are_original
+  }
+  rm pid
+  enter "$top &"
+  wait_for 30 test -s pid
+  runs_in_background
+  enter fg
+  wait_for 30 modes_are_changed
+  terminal send-keys C-z
+  wait_for 30 screen_has Stopped
+  modes_are_original
+  enter bg
+  runs_in_background
+  enter 'fg; echo "status $?"'
+  wait_for 30 modes_are_changed
+  terminal send-keys q
+  wait_for 30 screen_has '^status 0'
+  modes_are_original
 }
 
 MARKUP='</code><script>document.title=1</script><i>&amp;'
