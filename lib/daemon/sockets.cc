@@ -57,7 +57,10 @@ base::Status listen_configured(rpc::Server& server, const DaemonFlags& flags, co
              io::parse_address(path.rfind("unix:", 0) == 0 || path[0] == '/' ? path : "unix:" + path));
   if (local.kind != io::Address::Kind::local)
     return base::fail(base::Code::usage, "--socket must be a path, not " + path);
-  return server.listen(local);
+  auto status = server.listen(local);
+  // A conflict usually means that this daemon is already running, which another path would only hide.
+  if (!status && status.error().code != base::Code::conflict) status.error().text += "; --socket sets another path";
+  return status;
 }
 
 }  // namespace

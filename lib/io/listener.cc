@@ -162,7 +162,12 @@ struct Listener::Core {
 
 base::Status Listener::Core::bind_local(const Address& to) {
   lock.reset(open((to.path + ".lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0660));
-  if (lock.get() < 0) return base::fail(listen_error(to, "lock file", errno));
+  if (lock.get() < 0) {
+    const int err = errno;
+    auto error = listen_error(to, "lock file", err);
+    if (err == ENOENT) error.text += "; create the directory " + to.path.substr(0, to.path.rfind('/'));
+    return base::fail(std::move(error));
+  }
   if (flock(lock.get(), LOCK_EX | LOCK_NB) != 0)
     return base::fail(base::Code::conflict, to.path + ": another process holds its lock file");
   TRY(remove_stale_socket(to));

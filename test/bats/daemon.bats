@@ -98,6 +98,21 @@ END
   assert_not_exists "$DIR/m1.sock"
 }
 
+@test "a missing socket directory is named, with the flag that sets another path" {
+  local program
+  export CANTLE_COORD=file://$DIR/coord
+  zkctl init >/dev/null
+  for program in "${DAEMONS[@]}"; do
+    run -1 timeout 60 "$program" run --id "${program:0:1}1" --data-dir "$DIR/$program" --listen 127.0.0.1:0 \
+      --socket "$DIR/missing/s.sock"
+    assert_output --partial "create the directory $DIR/missing; --socket sets another path"
+  done
+  for program in httpgate respgate; do
+    run -1 timeout 60 "$program" run --listen "unix:$DIR/missing/s.sock"
+    assert_output --partial "create the directory $DIR/missing"
+  done
+}
+
 @test "a server takes its sockets from the service manager" {
   command -v systemd-socket-activate >/dev/null || skip "no systemd-socket-activate"
   local port

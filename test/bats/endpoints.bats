@@ -49,6 +49,8 @@ writer_advances() { wait_for 60 lines_exceed $(($(wc -l <history) + 20)); }
   zkctl table create t --replication push --replicas 1
   run -64 direct , get t k
   assert_output --partial 'partd addresses'
+  run -64 direct http://127.0.0.1:7480 get t k
+  assert_output --partial 'is a URL; give partd addresses as host:port'
   run -69 direct "unix:$PWD/none" get t k
   assert_output --regexp 'no endpoint is available.*/none'
   run ! direct "$(socket_of m1)" get t k

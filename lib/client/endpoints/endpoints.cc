@@ -4,6 +4,7 @@
 #include <sstream>
 #include <utility>
 
+#include "lib/base/printable.h"
 #include "lib/io/loop.h"
 #include "lib/io/resolver.h"
 #include "lib/model/messages/unknown_method.h"
@@ -22,6 +23,10 @@ base::Result<std::vector<io::Address>> parse_endpoints(const std::vector<std::st
       text.erase(text.find_last_not_of(" \t\r\n") + 1);
       if (text.empty()) continue;
       auto address = io::parse_address(text);
+      if (!address && text.find("://") != std::string::npos)
+        return base::fail(Code::usage, "endpoints: " + base::excerpt(text) +
+                                           " is a URL; give partd addresses as host:port or unix:/path, such as "
+                                           "db1:7410,db2:7410");
       if (!address) return base::fail(Code::usage, "endpoints: " + address.error().text);
       addresses.push_back(std::move(*address));
     }
