@@ -1,5 +1,6 @@
 #include "cmd/httpgate/call.h"
 
+#include "lib/client/refusals.h"
 #include "lib/client/transport/connections.h"
 #include "lib/daemon/json.h"
 #include "lib/io/loop.h"
@@ -47,6 +48,7 @@ void Call::attach(Session& session) {
   session_ = &session;
   lease_ = session.lease();
   client().connections().guard_redis_values();
+  if (command.stored) client().connections().allow_stored_reads();
 }
 
 size_t Call::dimensions() const { return model::dimensions(map->keyspace); }
@@ -82,6 +84,8 @@ void Call::fail(base::Error error) {
   if (error.code == Code::outcome_unknown && !may_have_written) error.code = Code::unavailable;
   if (map && (error.code == Code::invalid || error.code == Code::conflict))
     client().refresh_in_background(command.table);
+  if (!command.stored && (!command.is_write() || command.operation == Operation::txn))
+    error = client::with_stored_hint(std::move(error), "the parameter stored=true");
   daemon::Json json;
   json.object();
   if (exchange_->streaming()) json.member("type", "error");

@@ -79,6 +79,7 @@ base::Status set_parameter(Command& c, std::string_view name, const std::string&
   if (name == "reverse") return assign(c.reverse, parse_boolean(value));
   if (name == "keys_only") return assign(c.keys_only, parse_boolean(value));
   if (name == "consistent") return assign(c.consistent, parse_boolean(value));
+  if (name == "stored") return assign(c.stored, parse_boolean(value));
   if (name == "initial") return assign(c.initial, parse_boolean(value));
   if (name == "per_partition") return assign(c.per_partition, parse_boolean(value));
   if (name == "keep_ttl") return assign(c.keep_ttl, parse_boolean(value));

@@ -18,6 +18,7 @@ struct Command {
   model::Point point;
   model::Level level = model::Level::unspecified;
   base::Duration timeout{0};  // 0: the default
+  bool stored = false;        // reads return encoded Redis values as they are stored
 
   // Writes.
   std::optional<model::Expect> expect;

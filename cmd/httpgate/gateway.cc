@@ -33,6 +33,7 @@ Gateway::Gateway(io::Loop& loop, Discovery discovery, GatewayOptions options)
       options_(std::move(options)),
       sessions_(loop, discovery, options_.tokens_max),
       token_check_(loop, discovery),
+      stored_sessions_(loop, discovery, options_.tokens_max),
       readiness_(loop, std::move(discovery)),
       server_(loop, server_options(options_), [this](const http::ExchangePtr& exchange) { handle(exchange); }) {}
 
@@ -95,7 +96,7 @@ base::Status Gateway::admit(const CallPtr& call) {
   if (!needs_cluster(command.operation)) return base::ok();
   if (command.timeout.count() == 0 && command.operation != Operation::watch) command.timeout = options_.timeout;
   TRY_ASSIGN(const auto token, bearer_token(request));
-  TRY_ASSIGN(auto* session, sessions_.open(token));
+  TRY_ASSIGN(auto* session, (command.stored ? stored_sessions_ : sessions_).open(token));
   call->attach(*session);
   return base::ok();
 }

@@ -30,7 +30,7 @@ class Gateway {
 
   http::Server& server() { return server_; }
   size_t connections() const { return server_.connections(); }
-  size_t tokens() const { return sessions_.size(); }
+  size_t tokens() const { return sessions_.size() + stored_sessions_.size(); }
   size_t watches() const { return watches_.size(); }
   void drain(std::function<void()> done);
 
@@ -47,6 +47,7 @@ class Gateway {
   const GatewayOptions options_;
   Sessions sessions_;
   TokenCheck token_check_;
+  Sessions stored_sessions_;  // for requests with stored=true, which is a setting of the whole client
   gateway::Readiness readiness_;
   Watches watches_;
   coord::LoopTimers timers_{loop_};

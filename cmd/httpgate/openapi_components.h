@@ -45,6 +45,8 @@ constexpr std::string_view kOpenApiComponents = R"json({
   "keys_only": {"name": "keys_only", "in": "query", "schema": {"type": "boolean"}},
   "consistent": {"name": "consistent", "in": "query", "schema": {"type": "boolean"},
     "description": "Read all records, on all pages, at one instant. Quorum tables only."},
+  "stored": {"name": "stored", "in": "query", "schema": {"type": "boolean"},
+    "description": "Return encoded Redis values as they are stored, instead of refusing or omitting them."},
   "from": {"name": "from", "in": "query", "schema": {"type": "string"}, "description": "The cursor to resume from."},
   "initial": {"name": "initial", "in": "query", "schema": {"type": "boolean"},
     "description": "Without a cursor, start with the current contents."},

@@ -51,9 +51,9 @@ struct Route {
 };
 
 constexpr std::string_view kScanParameters =
-    "prefix begin end after cursor point box limit reverse keys_only consistent level timeout";
+    "prefix begin end after cursor point box limit reverse keys_only consistent stored level timeout";
 inline constexpr std::array<Route, 19> kRoutes{{
-    {"GET", "records/", Operation::get, "get", "key point level timeout", "", "Value", "Read a record"},
+    {"GET", "records/", Operation::get, "get", "key point stored level timeout", "", "Value", "Read a record"},
     {"PUT", "records/", Operation::put, "put", "key point ttl keep_ttl level timeout", "Value", "Written",
      "Write a record"},
     {"DELETE", "records/", Operation::del, "delete", "key point report_existed level timeout", "", "Written",
@@ -63,16 +63,18 @@ inline constexpr std::array<Route, 19> kRoutes{{
     {"POST", "touch/", Operation::touch, "touch", "key point ttl timeout", "", "Written", "Give a record a new TTL"},
     {"POST", "batch", Operation::batch, "batch", "per_partition ttl level timeout", "Batch", "Written",
      "Write several records atomically"},
-    {"POST", "get", Operation::multi_get, "multi_get", "level timeout", "Keys", "Records", "Read several records"},
+    {"POST", "get", Operation::multi_get, "multi_get", "stored level timeout", "Keys", "Records",
+     "Read several records"},
     {"GET", "records", Operation::scan, "scan", kScanParameters, "", "Records", "Stream records (an alias of scan)"},
     {"DELETE", "records", Operation::delete_prefix, "delete_prefix", "prefix dry_run level timeout", "", "Count",
      "Delete the records with a prefix"},
     {"GET", "scan", Operation::scan, "scan", kScanParameters, "", "Records", "Stream records"},
     {"GET", "count", Operation::count, "count", "prefix begin end box level timeout", "", "Count", "Count records"},
-    {"GET", "watch", Operation::watch, "watch", "prefix box from initial timeout", "", "Events", "Stream changes"},
-    {"POST", "watch", Operation::watch, "watch", "prefix box timeout", "Cursor", "Events",
+    {"GET", "watch", Operation::watch, "watch", "prefix box from initial stored timeout", "", "Events",
+     "Stream changes"},
+    {"POST", "watch", Operation::watch, "watch", "prefix box stored timeout", "Cursor", "Events",
      "Stream changes from a long cursor"},
-    {"POST", "/v1/txn", Operation::txn, "txn", "timeout", "Txn", "TxnResult", "Run a transaction"},
+    {"POST", "/v1/txn", Operation::txn, "txn", "stored timeout", "Txn", "TxnResult", "Run a transaction"},
     {"GET", "/v1/tables", Operation::tables, "tables", "timeout", "", "Tables", "List the tables"},
     {"GET", "/v1/health", Operation::health, "health", "", "", "Health", "Check the gateway"},
     {"GET", "/v1/openapi.json", Operation::openapi, "openapi", "", "", "Description", "Get this description"},

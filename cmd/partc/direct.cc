@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/bytes.h"
+#include "lib/client/refusals.h"
 #include "lib/io/loop.h"
 #include "lib/model/expiry.h"
 #include "lib/model/map/redis_guard.h"
@@ -66,7 +67,8 @@ base::Result<model::GetReply> Direct::get(const std::string& key) {
   TRY(check_current(*tenure));
   TRY_ASSIGN(const auto found, reader_->get(tenure->id, routing_key));
   if (!found || !is_live(*found)) return base::fail(Code::not_found, "no such key: " + base::escape(key));
-  if (guarded_ && model::is_redis_encoded(found->value)) return base::fail(model::redis_encoded_error());
+  if (guarded_ && model::is_redis_encoded(found->value))
+    return base::fail(client::with_refused_key(model::redis_encoded_error(), key));
   model::GetReply reply;
   reply.value = found->value;
   reply.version = found->version;

@@ -11,6 +11,7 @@
 #include "cmd/partc/txn.h"
 #include "cmd/partc/verbs.h"
 #include "cmd/partc/watch.h"
+#include "lib/client/refusals.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/help.h"
 #include "lib/daemon/interrupt.h"
@@ -266,6 +267,7 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
   txn->add_option("file", f.txn.file, "Operations as JSON objects or an array; - for stdin")->capture_default_str();
   txn->add_flag("--keep-space", f.txn.keep_space, "Keep white space in JSON values when the input is an array")
       ->envname("CANTLE_KEEP_SPACE");
+  txn->add_flag("--stored", f.txn.stored, "Read encoded Redis values as they are stored");
   add_timeout(txn, f.txn, "10s");
   txn->get_option("--timeout")
       ->description("Time limit, including retries; 60s by default for a large transaction")
@@ -381,6 +383,7 @@ void add_watch_verb(Verbs& verbs, WatchFlags& f) {
   watch->add_flag("--until-synced", f.until_synced, "Exit when the watch has caught up");
   watch->add_option("--limit", f.limit, "Exit after this many changes (0: no limit)")->capture_default_str();
   watch->add_flag("--cursors", f.cursors, "Print a cursor with every change");
+  watch->add_flag("--stored", f.stored, "Print encoded Redis values as they are stored");
   f.timeout = "30s";
   watch->add_option("--timeout", f.timeout, "Fail when a partition has been unreachable for this long")
       ->capture_default_str();
@@ -684,6 +687,9 @@ int main(int argc, char** argv) {
       };
     const auto reload = runs_unattended(app, flags) ? reload_on_hangup(tool) : nullptr;
     daemon::set_interrupt_note(interrupt_note(app.get_subcommands().front()->get_name(), flags));
-    return verbs.run();
+    auto status = verbs.run();
+    const bool reads = app.got_subcommand("get") || app.got_subcommand("scan") || app.got_subcommand("txn");
+    if (!status && reads && !flags.txn.stored) return base::fail(client::with_stored_hint(status.error(), "--stored"));
+    return status;
   });
 }

@@ -10,6 +10,7 @@
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
 #include "lib/client/await.h"
+#include "lib/client/refusals.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/io/loop.h"
@@ -164,10 +165,15 @@ base::Result<int> get(Tool& tool, const GetFlags& flags) {
     const KeyColumns key_columns{dimensions, tool.flags().format};
     if (!out) out.emplace(tool, key_columns.header(columns), flags.show_ttl);
     return get_each(tool, flags, common, keys, [&](size_t i, const auto& reply) -> base::Status {
+      if (!reply && client::is_encoded_value_error(reply.error())) {
+        daemon::print_error("partc", client::with_stored_hint(reply.error(), "--stored"), tool.flags().format);
+        status = daemon::kExitFailed;
+        return base::ok();
+      }
       if (!reply && reply.error().code != Code::not_found) return base::fail(reply.error());
       if (!reply) {
         tool.report(Code::not_found, key_columns.describe(keys[i]) + ": " + to_string(reply.error()));
-        status = daemon::kExitNotThere;
+        if (status == daemon::kExitDone) status = daemon::kExitNotThere;
         return base::ok();
       }
       std::vector<daemon::Cell> row{daemon::Bytes{reply->value}, to_string(reply->version)};

@@ -8,6 +8,7 @@
 
 #include "cmd/partc/redis/load_guard.h"
 #include "lib/client/json/txn_json.h"
+#include "lib/client/transport/connections.h"
 #include "lib/client/txn/execute.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/text_input.h"
@@ -73,6 +74,7 @@ base::Result<int> run_txn(Tool& tool, const TxnFlags& flags) {
     return base::fail(base::Code::usage, "the operation stamp needs --json");
   tool.loop().refresh_now();  // the input may have been slow
   TRY_ASSIGN(auto* connection, tool.client({.deadline = timeout}));
+  if (flags.stored) connection->connections().allow_stored_reads();
   for (const auto& op : input.ops)
     if (model::is_write(op.op)) TRY(refuse_tree_record({*connection, op.table, timeout}, op.key, op.value));
   std::optional<base::Result<client::TxnOutcome>> answer;

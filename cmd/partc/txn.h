@@ -10,6 +10,7 @@ namespace cantle::partc {
 struct TxnFlags : CommonFlags {
   std::string file = "-";
   bool keep_space = false;
+  bool stored = false;
   bool has_timeout = false;
 };
 base::Result<int> run_txn(Tool& tool, const TxnFlags& flags);

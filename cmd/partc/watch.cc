@@ -47,7 +47,8 @@ base::Result<model::WatchOptions> watch_options(const WatchFlags& flags) {
 // `cursor` may be empty.
 void print_change(daemon::Format format, WatchEvent event, const std::string& cursor, bool omit_value) {
   if (omit_value && format != daemon::Format::json && format != daemon::Format::name)
-    warn("warning: the value of key " + base::escape(event.key) + " is omitted; read it with a Redis client");
+    warn("warning: the value of key " + base::escape(event.key) +
+         " is omitted; read it with a Redis client, or use --stored");
   const bool json = format == daemon::Format::json;
   std::vector<std::string> names;
   std::vector<daemon::Cell> cells;
@@ -98,7 +99,7 @@ base::Result<int> watch(Tool& tool, const WatchFlags& flags) {
       ready = false;
       tool.loop().run_for(kSignalCheck, [&ready] { return ready; });
     } else if (event->is_change()) {
-      const bool encoded = stream.is_encoded(*event);
+      const bool encoded = !flags.stored && stream.is_encoded(*event);
       print_change(format, std::move(*event), flags.cursors ? stream.cursor() : "", encoded);
       cursor_printed = false;
       changes++;

@@ -4,6 +4,7 @@
 #include "lib/api/convert.h"
 #include "lib/api/io_thread.h"
 #include "lib/base/log.h"
+#include "lib/client/transport/connections.h"
 
 namespace cantle {
 inline namespace v0 {
@@ -60,6 +61,13 @@ Result<Client> Client::connect(const ClientOptions& options) {
   const auto status =
       thread->wait<std::monostate>([&](auto done) { thread->request<std::monostate>(done, &api::Session::connect); });
   if (!status) return status.error();
+  return result;
+}
+
+Result<Client> Client::connect_stored(const ClientOptions& options) {
+  auto result = connect(options);
+  if (result)
+    result->impl_->thread->post([](api::Session& session) { session.internal().connections().allow_stored_reads(); });
   return result;
 }
 

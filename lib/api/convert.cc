@@ -4,6 +4,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/printable.h"
+#include "lib/client/refusals.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/prefix.h"
 #include "lib/model/series.h"
@@ -105,7 +106,10 @@ std::optional<Record> txn_record(const Key& key, model::TxnValue state) {
   return make_record(key, std::move(state.value), state.version, state.expires_ms.value_or(0));
 }
 
-Error to_public(const base::Error& error) { return {public_code(error.code), base::printable(to_string(error))}; }
+Error to_public(const base::Error& error) {
+  return {public_code(error.code),
+          base::printable(to_string(client::with_stored_hint(error, "a client from Client::connect_stored()")))};
+}
 
 Record make_record(Key key, std::string value, const model::Version& version, uint64_t expires_ms) {
   Record record{std::move(key), std::move(value), to_string(version), {}};

@@ -50,7 +50,8 @@ void WatchReader::deliver(bool even_if_empty) {
       return std::exchange(done_, nullptr)(to_public(
           base::Error(base::Code::invalid, "key " + base::escape((*next)->key) +
                                                " was set to an encoded Redis string, which only a Redis client can "
-                                               "read; call next() again to continue after this change")));
+                                               "read; call next() again to continue after this change; to read the "
+                                               "stored record, use a client from Client::connect_stored()")));
     }
     if ((*next)->type == model::WatchEvent::Type::synced) synced_ = true;
     if ((*next)->is_change()) changes_.events.push_back(make_event(std::move(**next)));

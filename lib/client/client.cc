@@ -5,6 +5,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/client/flow.h"
+#include "lib/client/refusals.h"
 #include "lib/client/transport/connections.h"
 #include "lib/client/txn/logic/contention.h"
 #include "lib/client/with_table_uuid.h"
@@ -192,7 +193,7 @@ class GetFlow final : public Flow {
     uint64_t lsn = 0;
     const auto* end = error.detail.data() + error.detail.size();
     if (error.code == Code::not_found && std::from_chars(error.detail.data(), end, lsn).ec == std::errc()) read_at(lsn);
-    done_(base::fail(error));
+    done_(base::fail(with_refused_key(error, request_.key)));
   }
 
   const model::Level level_;
@@ -255,7 +256,14 @@ class ScanFlow final : public Flow {
     done_(std::move(reply));
     return base::ok();
   }
-  void failed(const base::Error& error) override { done_(base::fail(error)); }
+  void failed(const base::Error& error) override {
+    auto reported = error;
+    if (const auto map = client_.map_in_hand(table_);
+        error.code == Code::invalid && map && map->replication != model::Replication::quorum &&
+        (request_.consistent || request_.with_stamp == true))
+      reported.text += kQuorumTableHint;
+    done_(base::fail(std::move(reported)));
+  }
 
   const model::Level level_;
   model::ScanRequest request_;

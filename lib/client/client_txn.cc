@@ -10,6 +10,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/client/numbered_flow.h"
+#include "lib/client/refusals.h"
 #include "lib/client/txn/logic/contention.h"
 #include "lib/client/txn/logic/piece_plan.h"
 #include "lib/coord/format_survey.h"
@@ -18,6 +19,7 @@
 #include "lib/model/messages/error_phrases.h"
 #include "lib/model/messages/txn_messages.h"
 #include "lib/model/messages/unknown_method.h"
+#include "lib/model/series.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {
@@ -96,7 +98,7 @@ class TxnFlow : public NumberedFlow {
   base::Status check_table(const std::string& table, const model::Metadata& map,
                            std::optional<size_t>& dimensions) const {
     if (map.replication != model::Replication::quorum)
-      return base::fail(base::Code::invalid, "transactions require quorum tables; " + table + " is a push table");
+      return base::fail(push_table_error("transactions require quorum tables", table));
     const size_t current = model::dimensions(map.keyspace);
     if (!dimensions) dimensions = current;
     if (dimensions == current) return base::ok();
@@ -110,6 +112,12 @@ class TxnFlow : public NumberedFlow {
   }
 
   uint64_t spread() const override { return base::hash128(model::txn_home(request_.ops).key).low; }
+  // A server either guards a transaction's reads and writes, or neither.
+  bool needs_redis_guard() const override {
+    return std::ranges::any_of(request_.ops, [](const model::TxnOp& op) {
+      return model::is_write(op.op) && !model::check_redis_write(op.key, op.value, op.op != model::TxnOpKind::del);
+    });
+  }
   std::string_view method() const override { return "txn"; }
   std::string encode(model::TxnSeq txnseq, uint32_t deadline_ms) override {
     sent_once_ = true;
@@ -173,7 +181,14 @@ class TxnFlow : public NumberedFlow {
       reported.detail = coord::kFormatRefused;
     }
     if (error.code == base::Code::outcome_unknown && !writes_) reported.code = base::Code::unavailable;
-    done_(base::fail(std::move(reported)));
+    report(std::move(reported));
+  }
+
+  void report(base::Error error) {
+    // The detail of an operation's error is its index.
+    if (const auto at = static_cast<size_t>(model::parse_number(error.detail).value_or(-1)); at < request_.ops.size())
+      error = with_refused_key(std::move(error), request_.ops[at].key);
+    done_(base::fail(std::move(error)));
   }
 
   void open_session_gaps() {
@@ -258,7 +273,7 @@ class LargeTxnFlow final : public TxnFlow {
     if (model::is_unknown_method(error) || error.detail == coord::kFormatRefused ||
         (error.code == base::Code::denied && model::phrase::has(error.text, model::phrase::kNoRole)))
       if (const auto fits = model::check_txn(request_.ops); !fits) reported = fits.error();
-    done_(base::fail(std::move(reported)));
+    report(std::move(reported));
   }
 
   const size_t piece_ops_;

@@ -1,6 +1,7 @@
 // cas, touch, append and incr of Client: writes that depend on what is there. Quorum tables only.
 
 #include "lib/base/bytes.h"
+#include "lib/client/refusals.h"
 #include "lib/client/write_flow.h"
 #include "lib/model/expiry.h"
 #include "lib/model/key_mapping.h"
@@ -37,7 +38,7 @@ class UpdateFlow final : public WriteFlow {
   const model::Partition* locate(const model::Metadata& map) override {
     if (!use_table(map)) return nullptr;
     if (map.replication != model::Replication::quorum) {
-      give_up({Code::invalid, what_requires() + " a quorum table; " + table_ + " is a push table"});
+      give_up(push_table_error(what_requires() + " a quorum table", table_));
       return nullptr;
     }
     const auto* partition = model::find_by_key(map, request_.key);

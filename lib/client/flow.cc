@@ -172,7 +172,8 @@ void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others)
   const auto limit = std::min(left, attempt_limit_);
   auto params = encode(map->txnseq, static_cast<uint32_t>(std::max<int64_t>(1, base::to_ms(limit))));
   // A transaction may name other tables.
-  if (client_.connections().guards_redis_values() && (model::is_redis_table(*map) || method().starts_with("txn")))
+  if (client_.connections().guards_redis_values() && (model::is_redis_table(*map) || method().starts_with("txn")) &&
+      (!client_.connections().allows_stored_reads() || needs_redis_guard()))
     wire::decline_stored(params);
   const auto bytes = params.size();
   const auto sent = client_.loop_.now();

@@ -36,6 +36,8 @@ class Flow : public std::enable_shared_from_this<Flow> {
   virtual bool large_reply() const { return false; }
   // False if the last request that was encoded changes nothing, whatever becomes of it.
   virtual bool has_effect() const { return true; }
+  // False if the request cannot damage a Redis value, even when the server does not check it.
+  virtual bool needs_redis_guard() const { return purpose_ != Purpose::read; }
   // Requests that share one of these stay in order.
   virtual KeyHashes key_hashes() const { return {spread()}; }
   virtual std::string_view method() const = 0;

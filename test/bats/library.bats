@@ -2,6 +2,7 @@
 # libcantle as an application sees it: installed, found by pkg-config, and built outside the source tree.
 # bats file_tags=early
 load ../lib/cluster
+load ../lib/resp
 
 # compile SOURCE OUTPUT [FLAGS]
 compile() {
@@ -22,7 +23,10 @@ setup() {
   cd "$BATS_TEST_TMPDIR" || return
   export CLUSTER_DIR=$PWD/c
 }
-teardown() { own_cluster_down; }
+teardown() {
+  resp_down
+  own_cluster_down
+}
 
 orders_up() {
   cluster_up --mdservers 1 --servers "$@"
@@ -55,6 +59,15 @@ api_test() { ENDPOINTS=$ENDPOINTS "$BATS_FILE_TMPDIR/api_test" --gtest_filter="$
   zkctl table create places --replication quorum --keyspace space:2
   zkctl table create ledger --replication quorum --keyspace hash --buckets 2
   api_test 'Api.*:Cluster.*'
+}
+
+@test "connect_stored reads encoded Redis values" {
+  orders_up 1
+  zkctl table create resp --replication quorum --keyspace hash --buckets 1 --replicas 1 --option redis_format=3
+  resp_up --table resp
+  URL=$RESP_URL cli set long "$(printf %039999d 0)"
+  URL=$RESP_URL cli append long 7
+  api_test 'Redis.*'
 }
 
 @test "the library works with TLS and a token" {

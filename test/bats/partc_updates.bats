@@ -59,6 +59,20 @@ field() { partc get "$1" "$2" --json | jq -r ".$3"; }
   run -3 partc get q b
 }
 
+@test "an operation that needs a quorum table says how to create one" {
+  local hint='zkctl table create --replication quorum' command words
+  for command in "incr p n" "append p k x" "cas p k v --expect-absent" "touch p k --ttl 1m" "put p k v --keep-ttl" \
+    "lock p k -- true" "scan p --consistent"; do
+    read -ra words <<<"$command"
+    run -1 partc "${words[@]}"
+    assert_output --partial "$hint"
+  done
+  for command in '{"get": {"table": "p", "key": "k"}}' '{"scan": {"table": "p"}}'; do
+    run -1 partc txn <<<"$command"
+    assert_output --partial "$hint"
+  done
+}
+
 # bats test_tags=full
 @test "a push table refuses the conditional writes" {
   partc put p k v

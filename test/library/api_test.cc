@@ -62,6 +62,7 @@ struct Api : testing::Test {
 };
 using Cluster = Api;
 using Secure = Api;
+using Redis = Api;
 
 TEST_F(Api, reads_writes_and_scans_binary_records) {
   const std::string bytes("a\xff\0z", 4);
@@ -569,6 +570,57 @@ TEST_F(Secure, needs_tls_and_reloads_its_files) {
   std::filesystem::remove("ca-copy.pem");
   EXPECT_EQ(code(client.reload_tls()), ErrorCode::invalid);
   EXPECT_TRUE(client.put("orders", "k", "v"));
+}
+
+template <class T>
+void expect_invalid(const Result<T>& result, const Names& phrases) {
+  ASSERT_EQ(code(result), ErrorCode::invalid);
+  for (const auto& phrase : phrases)
+    EXPECT_NE(result.error().message.find(phrase), std::string::npos) << result.error().message;
+}
+
+TEST_F(Api, a_push_table_says_how_to_create_a_quorum_table) {
+  const Names hint{"zkctl table create --replication quorum"};
+  expect_invalid(client.increment("pushed", "k"), hint);
+  expect_invalid(client.txn({TxnOp::get("pushed", "k")}), hint);
+  expect_invalid(client.lock("pushed", "k"), hint);
+}
+
+// In these tests, the key "long" of the table resp holds an encoded string.
+TEST_F(Redis, a_refusal_names_the_key_and_connect_stored) {
+  const Names phrases{"key long", "Client::connect_stored()"};
+  expect_invalid(client.get("resp", "long"), phrases);
+  expect_invalid(client.get_many("resp", {"a", "long"}), phrases);
+  expect_invalid(client.scan("resp", {.prefix = "long"}), phrases);
+  expect_invalid(client.txn({TxnOp::get("resp", "a"), TxnOp::get("resp", "long")}), phrases);
+  auto watch = client.watch("resp", {.prefix = "long", .initial = true});
+  expect_invalid(watch.next(60s), phrases);
+}
+
+TEST_F(Redis, connect_stored_reads_records_but_cannot_damage_them) {
+  auto stored = Client::connect_stored(options()).value();
+  const auto record = stored.get("resp", "long")->value;
+  EXPECT_TRUE(record.starts_with("\xFF\xFERESPS"));
+  EXPECT_EQ(stored.get_many("resp", {"long"})->at(0)->value, record);
+  EXPECT_EQ(stored.scan("resp", {.prefix = "long"})->records.at(0).value, record);
+  auto watch = stored.watch("resp", {.prefix = "long", .initial = true});
+  EXPECT_EQ(next_events(watch, 1).events.at(0).record.value, record);
+
+  const Names marker{"marks encoded Redis values"};
+  expect_invalid(stored.put("resp", "twin", record), marker);
+  expect_invalid(stored.txn({TxnOp::put("resp", "twin", record)}), marker);
+
+  // A changed encoded value is a conflict, not a refusal.
+  int runs = 0;
+  const auto status = stored.transact([&](Transaction& txn) -> Status {
+    const auto read = txn.get("resp", "long").value();
+    EXPECT_EQ(read->value, record);
+    if (++runs == 1) client.touch("resp", "long", {.ttl = 1h}).value();
+    txn.put("resp", "size", std::to_string(read->value.size()));
+    return std::monostate();
+  });
+  EXPECT_EQ(code(status), std::nullopt);
+  EXPECT_EQ(runs, 2);
 }
 
 }  // namespace

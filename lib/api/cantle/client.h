@@ -95,6 +95,9 @@ class Client {
  public:
   // Succeeds once one endpoint has answered.
   static Result<Client> connect(const ClientOptions& options);
+  // As connect(), but reads return encoded Redis values as they are stored, instead of failing with invalid; see
+  // cantle-redis-format(5). Writes that would damage a Redis value still fail.
+  static Result<Client> connect_stored(const ClientOptions& options);
   Client(Client&&) noexcept;
   Client& operator=(Client&&) noexcept;
   ~Client();  // waits for pending requests

@@ -7,6 +7,7 @@
 
 #include "lib/base/backoff.h"
 #include "lib/base/printable.h"
+#include "lib/client/refusals.h"
 #include "lib/io/loop.h"
 
 namespace cantle::client {
@@ -102,7 +103,7 @@ void Lock::poll() {
 void Lock::keep_waiting(const base::Error& why) {
   if (const auto map = client_.map_in_hand(table_);
       why.code == Code::invalid && map && map->replication != model::Replication::quorum)
-    return end({Code::invalid, "a lock requires a quorum table; " + table_ + " is a push table"});
+    return end(push_table_error("a lock requires a quorum table", table_));
   const bool busy = why.code == Code::condition_failed;
   const bool over = busy ? options_.wait && now() - begun_ >= *options_.wait : now() - answered_ >= options_.timeout;
   if (over || ends_lock(why.code)) return end(why);

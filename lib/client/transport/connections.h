@@ -59,6 +59,9 @@ class Connections {
   // For a client that serves applications: the servers apply lib/model/map/redis_guard.h to its requests.
   void guard_redis_values() { guards_redis_values_ = true; }
   bool guards_redis_values() const { return guards_redis_values_; }
+  // Gets, scans, watches and transactions return encoded Redis values as they are stored. Writes stay guarded.
+  void allow_stored_reads() { allows_stored_reads_ = true; }
+  bool allows_stored_reads() const { return allows_stored_reads_; }
 
  private:
   struct Held {
@@ -100,7 +103,7 @@ class Connections {
   io::Loop& loop_;
   Servers& servers_;
   rpc::Identity identity_;
-  bool guards_redis_values_ = false;
+  bool guards_redis_values_ = false, allows_stored_reads_ = false;
   Links links_;
   std::vector<Ordered> ordered_;
   std::vector<size_t> free_slots_;  // of ordered_

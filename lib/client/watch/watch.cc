@@ -22,7 +22,7 @@ class Watch::Driver : public std::enable_shared_from_this<Driver> {
         on_ready_(std::move(on_ready)) {}
 
   proto::watch::Watcher& machine() { return machine_; }
-  bool redis_table() const { return redis_table_; }
+  bool guards_values() const { return redis_table_ && !client_.connections().allows_stored_reads(); }
   void notify_soon() {
     client_.loop().defer(guarded([this] { notify(); }));
   }
@@ -114,7 +114,7 @@ void Watch::resync() {
 }
 
 bool Watch::is_encoded(const model::WatchEvent& event) const {
-  return driver_->redis_table() && model::is_redis_encoded_string(event.value);
+  return driver_->guards_values() && model::is_redis_encoded_string(event.value);
 }
 
 std::string Watch::cursor() const { return driver_->machine().cursor(); }

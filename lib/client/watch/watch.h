@@ -48,7 +48,7 @@ class Watch {
   std::string cursor() const;
   // Asks the servers at once how far their logs go. Another `synced` event follows when the watch has caught up.
   void resync();
-  // Whether the event's value is the encoding of a Redis string, which an application would mistake for the string.
+  // Whether the value is an encoded Redis string, which could be mistaken for the string. False with stored reads.
   bool is_encoded(const model::WatchEvent& event) const;
 
  private:

@@ -56,6 +56,8 @@ raw() { socat -t 30 - "TCP:${1#http://}" | tr -d '\r'; }
   request 400 PUT "$T/records/k" -H 'If-None-Match: *'
   request 400 PUT "$T/records/k" -H 'Cantle-Client: c' -H 'Cantle-Series: 1'
   assert_output --partial 'require a quorum table'
+  request 400 POST "$T/incr/k"
+  assert_output --partial 'zkctl table create --replication quorum'
 }
 
 @test "If-Match and If-None-Match make requests conditional" {

@@ -58,6 +58,58 @@ address() { zkctl cat nodes/active/p1 | sed -n 's/^tcp: //p'; }
   assert_equal "$(cli -n 1 get other)" kept
 }
 
+@test "partc get names a refused key and continues, and --stored reads it" {
+  long_string_in named
+  cli mset a 1 z 2
+  cli hset h field value
+  run -1 --separate-stderr partc get named a h missing long z -o name
+  assert_output $'a\nz'
+  # shellcheck disable=SC2154  # set by run
+  assert_regex "$stderr" 'key h\); [^;]*--stored.*missing.*key long\); [^;]*--stored'
+  refused partc scan named
+  assert_output --regexp 'key long .*--stored'
+  local get='[{"get": {"table": "named", "key": "a"}}, {"get": {"table": "named", "key": "h"}}]'
+  refused partc txn - <<<"$get"
+  assert_output --regexp 'key h\).*--stored'
+  local hash
+  hash=$(partc get named h --stored --json | jq -er .value_b64)
+  assert_equal "$(partc scan named --prefix h --json | jq -r .value_b64)" "$hash"
+  run -0 partc txn - --stored --json <<<"$get"
+  assert_output --partial "$hash"
+  partc watch named --prefix long --initial --until-synced --stored --json | jq -es 'any(.value_b64)'
+}
+
+@test "HTTP reads name a refused key, and stored=true reads it but allows no damage" {
+  long_string_in http
+  local record get='{"get": {"table": "http", "key": "long"}}' scan='{"scan": {"table": "http", "prefix": "l"}}'
+  record=$(partc get http long --stored --json | jq -er .value_b64)
+  # reads PATH [CURL_ARG...]: PATH ends with ? or &.
+  reads() {
+    run -0 request "${1}stored=true" "${@:2}"
+    assert_output --partial "$record"
+    run -0 request "$@"
+    assert_output --regexp '"INVALID".*key long.*the parameter stored=true'
+  }
+  reads 'http/scan?'
+  reads 'http/scan?consistent=true&' -H 'Accept: application/json'
+  reads 'http/get?' -d '["long"]'
+  reads '../txn?' -d "$get"
+  reads '../txn?' -d "$scan"
+  reads '../txn?' -d "[$get, {\"put\": {\"table\": \"http\", \"key\": \"a\", \"value\": \"1\"}}]"
+  assert_equal "$(request 'http/records/long?stored=true' | base64 -w0)" "$record"
+  run -0 request http/records/long
+  assert_output --regexp 'key long.*stored=true'
+  spawn events curl -sN --noproxy '*' "$CANTLE_HTTP/v1/tables/http/watch?prefix=long&initial=true&stored=true"
+  wait_for 60 grep -q synced events
+  kill "$SPAWN_PID"
+  grep -F "$record" events
+
+  run -0 request '../txn?stored=true' -d "{\"put\": {\"table\": \"http\", \"key\": \"twin\", \"value_b64\": \"$record\"}}"
+  assert_output --partial 'marks encoded Redis values'
+  run -0 request '../txn?stored=true' -d '{"delete": {"table": "http", "key_b64": "//5SRVNQcA=="}}'
+  assert_output --partial 'is reserved for respgate'
+}
+
 @test "a watch omits the value of a long string" {
   long_string_in watched
   local omitted='.[0] | .key == "long" and .value_omitted and .value_b64 == null'

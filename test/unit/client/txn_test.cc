@@ -129,7 +129,9 @@ TEST_F(ClientTxnTest, unusable_tables_are_refused_before_anything_is_sent) {
   EXPECT_EQ(txn(ops).error().code, base::Code::no_such_table);
   cluster.other_maps["p"] = map_of(1, {""});
   ops[1].table = "p";
-  EXPECT_EQ(txn(ops).error().text, "transactions require quorum tables; p is a push table");
+  EXPECT_EQ(txn(ops).error().text,
+            "transactions require quorum tables; p is a push table; use a table created with zkctl table create "
+            "--replication quorum");
   EXPECT_EQ(txn({}).error().code, base::Code::invalid);
   EXPECT_TRUE(requests.empty());
 }
