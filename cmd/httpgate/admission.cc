@@ -19,19 +19,15 @@ std::string_view without_port(std::string_view host) {
 
 }  // namespace
 
-base::Status check_not_from_web_page(const http::Request& request) {
+base::Status check_not_from_web_page(const http::Request& request, const std::vector<std::string>& hosts) {
   if (request.header("origin") || request.header("sec-fetch-site").value_or("none") != "none")
     return base::fail(base::Code::denied, "requests from web pages are not allowed (Origin or Sec-Fetch-Site is set)");
-  return base::ok();
-}
-
-base::Status check_host(const http::Request& request, const std::vector<std::string>& hosts) {
   const std::string host(without_port(request.header("host").value_or("localhost")));
   const auto matches = [&](std::string_view name) { return name == "*" || http::equals_ignoring_case(name, host); };
   if (io::is_numeric_host(host) || matches("localhost") || std::any_of(hosts.begin(), hosts.end(), matches))
     return base::ok();
   return base::fail(base::Code::denied, "unknown host name " + base::excerpt(host) +
-                                            "; send a valid token, use an IP address, or add the name to --allow-host");
+                                            "; use an IP address, or add it to --allow-host, or send a valid token");
 }
 
 base::Result<std::string_view> bearer_token(const http::Request& request) {

@@ -6,12 +6,10 @@
 
 namespace cantle::httpgate {
 
-// Denies requests that a browser has marked as made by a web page.
-base::Status check_not_from_web_page(const http::Request& request);
-
-// Denies unknown host names, because a page that has pointed its own name at this address (DNS rebinding) sends that
-// name. `hosts` lists the names to accept besides localhost and IP addresses; "*" accepts all.
-base::Status check_host(const http::Request& request, const std::vector<std::string>& hosts);
+// Denies requests that a web page made. A cross-site request is marked by the browser, and a page that has pointed its
+// own host name at this address (DNS rebinding) sends that name. `hosts` lists the names to accept besides localhost
+// and IP addresses; "*" accepts all.
+base::Status check_not_from_web_page(const http::Request& request, const std::vector<std::string>& hosts);
 
 // Empty without an Authorization header. denied: another scheme, or a token of an impossible size.
 base::Result<std::string_view> bearer_token(const http::Request& request);

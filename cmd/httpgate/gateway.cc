@@ -49,9 +49,9 @@ void Gateway::handle(const http::ExchangePtr& exchange) {
   auto& request = exchange->request();
   // Closing a busy connection later, without notice, could lose its next request.
   if (readiness_.shutting_down()) request.keep_alive = false;
-  if (const auto allowed = check_not_from_web_page(request); !allowed) return call->fail(allowed.error());
-  const auto host = check_host(request, options_.hosts);
+  const auto host = check_not_from_web_page(request, options_.hosts);
   if (host) return serve(call);
+  if (!check_not_from_web_page(request, {"*"})) return call->fail(host.error());  // marked by a browser
   // A caller that knows a secret of the cluster is not a web page, so it may use any name.
   const std::string token(bearer_token(request).value_or(""));
   if (token.empty()) return call->fail(host.error());

@@ -19,8 +19,7 @@ constexpr size_t kBodyMax = 1024;
 
 void examine(const http::Request& request) {
   CHECK(request.body.size() <= kBodyMax && request.headers.size() <= http::kHeadersMax);
-  CHECK(!httpgate::check_not_from_web_page(request) || !request.header("origin"));
-  CHECK(httpgate::check_host(request, {}) || request.header("host"));
+  CHECK(!httpgate::check_not_from_web_page(request, {}) || !request.header("origin"));
   CHECK(httpgate::bearer_token(request) || request.header("authorization"));
   if (const auto command = httpgate::parse_command(request); command && command->is_write())
     CHECK(command->sequence.has_value() == request.header("cantle-series").has_value());
