@@ -3,8 +3,8 @@
 
 #include "cmd/httpgate/config.h"
 #include "cmd/httpgate/monitor.h"
-#include "lib/client/gateway/expiry_reporter.h"
 #include "lib/client/gateway/setup.h"
+#include "lib/client/gateway/status_reporter.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/supervisor.h"
@@ -60,8 +60,8 @@ base::Result<int> serve(const Flags& flags) {
   about.drain_limit = std::chrono::seconds(flags.drain_seconds);
   daemon::Supervisor life(loop, std::move(about));
   TRY(listen_all(gateway.server(), flags, https));
-  gateway::ExpiryReporter expiry(loop, cluster.discovery, "httpgate " + flags.listen.front(), "--https-cert",
-                                 flags.https_cert.empty() ? nullptr : https.get());
+  gateway::StatusReporter reporter(loop, cluster.discovery, "httpgate " + flags.listen.front(), "--https-cert",
+                                   flags.https_cert.empty() ? nullptr : https.get());
   life.ready();
   TRY(life.run());
   return daemon::kExitDone;

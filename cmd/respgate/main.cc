@@ -5,8 +5,8 @@
 
 #include "cmd/respgate/server/server.h"
 #include "cmd/respgate/transfer/transfer.h"
-#include "lib/client/gateway/expiry_reporter.h"
 #include "lib/client/gateway/setup.h"
+#include "lib/client/gateway/status_reporter.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/output_stream.h"
@@ -174,8 +174,8 @@ base::Result<int> serve(CLI::App& app, const Flags& flags) {
   about.drain_limit = std::chrono::seconds(flags.drain_seconds);
   daemon::Supervisor life(loop, std::move(about));
   TRY(listen(flags, addresses, tls, server));
-  gateway::ExpiryReporter expiry(loop, cluster.discovery, "respgate " + flags.listen.front(), "--resp-cert",
-                                 flags.certificate.cert.empty() ? nullptr : tls.get());
+  gateway::StatusReporter reporter(loop, cluster.discovery, "respgate " + flags.listen.front(), "--resp-cert",
+                                   flags.certificate.cert.empty() ? nullptr : tls.get());
   life.ready();
   TRY(life.run());
   return daemon::kExitDone;

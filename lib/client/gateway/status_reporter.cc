@@ -1,4 +1,4 @@
-#include "lib/client/gateway/expiry_reporter.h"
+#include "lib/client/gateway/status_reporter.h"
 
 #include <unistd.h>
 
@@ -11,8 +11,9 @@
 namespace cantle::gateway {
 
 constexpr size_t kReportRecipients = 3;
+constexpr std::chrono::minutes kRefusedReportPause{10};  // each refusal is a line in the servers' audit logs
 
-ExpiryReporter::ExpiryReporter(io::Loop& loop, Discovery discovery, std::string name, std::string flag,
+StatusReporter::StatusReporter(io::Loop& loop, Discovery discovery, std::string name, std::string flag,
                                const io::Tls* listener)
     : loop_(loop), discovery_(std::move(discovery)), flag_(std::move(flag)), listener_(listener) {
   char host[256] = {};
@@ -21,7 +22,7 @@ ExpiryReporter::ExpiryReporter(io::Loop& loop, Discovery discovery, std::string 
   timer_.start({}, model::kGatewayReportEvery);
 }
 
-std::vector<model::CertificateExpiry> ExpiryReporter::expiring() const {
+std::vector<model::CertificateExpiry> StatusReporter::expiring() const {
   const auto soon = static_cast<int64_t>(loop_.wall_ms() / 1000) + model::kCertificateWarning.count();
   std::vector<model::CertificateExpiry> found;
   const auto add = [&](const std::string& flag, std::optional<int64_t> expiry) {
@@ -35,7 +36,7 @@ std::vector<model::CertificateExpiry> ExpiryReporter::expiring() const {
   return found;
 }
 
-std::vector<io::Address> ExpiryReporter::recipients() const {
+std::vector<io::Address> StatusReporter::recipients() const {
   if (!discovery_.endpoints.empty()) return discovery_.endpoints;
   std::vector<io::Address> addresses;
   for (const auto& server : discovery_.servers->all()) {
@@ -45,26 +46,36 @@ std::vector<io::Address> ExpiryReporter::recipients() const {
   return addresses;
 }
 
-void ExpiryReporter::check() {
-  peers_.clear();
-  // After a renewal, one empty report withdraws the last one.
+void StatusReporter::check() {
+  // A warning, and the report that withdraws it, are sent even during the pause.
   const auto previous = std::exchange(report_.certificates, expiring());
-  if (previous.empty() && report_.certificates.empty()) return;
+  if (previous.empty() && report_.certificates.empty() && loop_.now() < retry_at_) return;
   if (!discovery_.endpoints.empty()) return send();
   lifetime_.renew();
   discovery_.servers->refresh(lifetime_.guard([this] { send(); }));
 }
 
-void ExpiryReporter::send() {
+void StatusReporter::send() {
   const rpc::PeerOptions options{.identity = {.cluster = discovery_.cluster, .role = "client"}};
   const auto answered = [this](const base::Result<std::string_view>& reply) {
-    if (reply || reply.error().code != base::Code::denied || std::exchange(warned_, true)) return;
-    base::log(base::Level::warn, "expiry_not_reported",
-              {{"error", reply.error().text}, {"hint", "a certificate expires soon, but zkctl status cannot show it"}});
+    if (!reply && reply.error().code == base::Code::denied) note_refusal(reply.error());
+    if (--pending_ == 0) peers_.clear();
   };
-  for (const auto& address : recipients())
+  const auto addresses = recipients();
+  peers_.clear();
+  pending_ = addresses.size();
+  for (const auto& address : addresses)
     peers_.emplace_back(loop_, address, options)
         .call("gateway.report", wire::encode(report_), model::kGatewayReportEvery, answered);
+}
+
+void StatusReporter::note_refusal(const base::Error& error) {
+  if (std::exchange(retry_at_, loop_.now() + kRefusedReportPause) == base::Instant())
+    base::log(base::Level::notice, "gateway_not_reported",
+              {{"error", error.text}, {"hint", "to list this gateway in zkctl status, give it any role"}});
+  if (!report_.certificates.empty() && !std::exchange(warned_, true))
+    base::log(base::Level::warn, "expiry_not_reported",
+              {{"error", error.text}, {"hint", "a certificate expires soon, but zkctl status cannot show it"}});
 }
 
 }  // namespace cantle::gateway

@@ -1,4 +1,5 @@
-// ExpiryReporter: tells a few partition servers, for zkctl status, while a certificate of the gateway expires soon.
+// StatusReporter: tells a few partition servers, for zkctl status, that the gateway runs and which of its
+// certificates expire soon. Unlike a znode, this needs neither the coordination service nor write access to it.
 // It authenticates with the gateway's own certificate or Unix user, on connections that carry nothing else.
 #pragma once
 
@@ -13,16 +14,17 @@
 
 namespace cantle::gateway {
 
-class ExpiryReporter {
+class StatusReporter {
  public:
   // `listener` is the certificate of `flag`. It may be null, and outlives the reporter.
-  ExpiryReporter(io::Loop& loop, Discovery discovery, std::string name, std::string flag, const io::Tls* listener);
+  StatusReporter(io::Loop& loop, Discovery discovery, std::string name, std::string flag, const io::Tls* listener);
 
  private:
   std::vector<model::CertificateExpiry> expiring() const;
   std::vector<io::Address> recipients() const;
   void check();
   void send();
+  void note_refusal(const base::Error& error);
 
   io::Loop& loop_;
   Discovery discovery_;
@@ -30,7 +32,9 @@ class ExpiryReporter {
   std::string flag_;
   const io::Tls* listener_;
   bool warned_ = false;
+  base::Instant retry_at_{};  // after a refusal
   std::list<rpc::Peer> peers_;
+  size_t pending_ = 0;
   io::Timer timer_{loop_, [this] { check(); }};
   base::Lifetime lifetime_;
 };
