@@ -6,6 +6,7 @@
 #include <set>
 
 #include "cmd/zkctl/group.h"
+#include "cmd/zkctl/hosts/liveness.h"
 #include "lib/base/printable.h"
 #include "lib/client/rebalancer.h"
 #include "lib/client/sizes.h"
@@ -62,6 +63,7 @@ class Evacuation {
   base::Result<int> run(bool remove) {
     TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags_.timeout));
     const auto deadline = tool_.loop().refresh_now() + timeout;
+    TRY(await_liveness(tool_, {id_}, timeout));
     TRY_ASSIGN(const auto server, partition_server(cluster_, flags_.id));
     TRY_ASSIGN(const auto counts, check(server));
     if (flags_.dry_run) {

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <ctime>
 
+#include "cmd/zkctl/hosts/liveness.h"
 #include "cmd/zkctl/recover/map_servers.h"
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
@@ -243,7 +244,15 @@ base::Result<int> md_leave(Tool& tool, const MdFlags& flags) {
   // only bring that majority closer.
   const ServerId leaver{flags.server};
   const auto& members = table.config->metadata_servers;
-  const size_t live = std::ranges::count_if(members, [&](const ServerId& id) { return nodes[id].live(); });
+  const auto registered = [&]() -> size_t {
+    return std::ranges::count_if(members, [&](const ServerId& id) { return nodes[id].live(); });
+  };
+  TRY_ASSIGN(const auto silent, silent_servers(tool, members));
+  if (!silent.empty() && 2 * registered() < members.size() + 2 * silent.size()) {
+    TRY(await_liveness(tool, silent, timeout));
+    TRY_ASSIGN(nodes, tool.nodes());
+  }
+  const size_t live = registered();
   if (model::is_member(*table.config, leaver) && !nodes[leaver].live() && live > 0 && 2 * live < members.size()) {
     TRY_ASSIGN(const auto config, recovery::remove_map_servers(tool, flags.table, {leaver}));
     return print_members(tool, flags.table, model::MdMembersReply{config.metadata_servers, config.metadata_txnseq});

@@ -7,6 +7,7 @@
 #include <span>
 
 #include "cmd/zkctl/group.h"
+#include "cmd/zkctl/hosts/liveness.h"
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
 #include "lib/base/testing.h"
@@ -428,6 +429,7 @@ base::Result<int> node_replace(Tool& tool, const NodeReplaceFlags& flags) {
   const ServerId from{flags.from}, to{flags.to};
   if (from == to) return fail(Code::usage, "a server cannot replace itself; give the new server a different ID");
   if (flags.cancel) return cancel(tool, flags, timeout);
+  TRY(await_liveness(tool, {from}, timeout));
   TRY_ASSIGN(const auto source, need_node(tool, flags.from));
   TRY_ASSIGN(const auto target, need_node(tool, flags.to));
   if (!target.live() || target.active->role != coord::Role::partd)
@@ -464,6 +466,7 @@ base::Result<int> node_dead(Tool& tool, const NodeDeadFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   const auto deadline = tool.loop().refresh_now() + timeout;
   const ServerId id{flags.id};
+  if (!flags.force || !flags.mark_only) TRY(await_liveness(tool, {id}, timeout));
   TRY_ASSIGN(const auto node, need_node(tool, flags.id));
   if (node.live() && !flags.force) return fail(daemon::unsafe(flags.id + " is still registered as live", "--force"));
   if (!node.live() && !flags.accept_loss) TRY(check_survivors(tool, id, "", "--accept-loss"));

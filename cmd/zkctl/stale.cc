@@ -2,6 +2,7 @@
 
 #include <cstdio>
 
+#include "cmd/zkctl/hosts/liveness.h"
 #include "lib/client/copy/redis_table.h"
 
 namespace cantle::zkctl {
@@ -36,7 +37,7 @@ model::StatusProblem stale_problem(const coord::DirMarker& marker) {
 
 base::Result<int> node_accept(Tool& tool, const NodeAcceptFlags& flags) {
   TRY_ASSIGN(const auto servers, parse_servers(flags.servers));
-  TRY(tool.cluster());
+  TRY(await_liveness(tool, servers, kSessionExpiryMax));
   TRY_ASSIGN(const auto nodes, tool.nodes());
   TRY_ASSIGN(auto stale, stale_nodes(tool, nodes));
   std::vector<coord::Op> ops;

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "cmd/zkctl/group.h"
+#include "cmd/zkctl/hosts/liveness.h"
 #include "cmd/zkctl/quorum.h"
 #include "cmd/zkctl/recover/copies.h"
 #include "cmd/zkctl/recover/map_servers.h"
@@ -64,7 +65,7 @@ class Recovery {
   base::Result<int> run() {
     TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags_.timeout));
     const auto deadline = tool_.loop().refresh_now() + timeout;
-    TRY(choose_lost());
+    TRY(choose_lost(timeout));
     TRY(first_round(deadline));
     const bool work = print_findings();
     if (breaks_transactions_) std::fprintf(stderr, "%s\n", kPartialTransactions);
@@ -89,8 +90,9 @@ class Recovery {
 
  private:
   // Decided once: a server that goes down during the recovery is waited for.
-  base::Status choose_lost() {
+  base::Status choose_lost(base::Duration timeout) {
     TRY_ASSIGN(const auto named, zkctl::parse_servers(flags_.lost));
+    TRY(zkctl::await_liveness(tool_, named, timeout));
     TRY_ASSIGN(nodes_, tool_.nodes());
     TRY_ASSIGN(const auto stale, zkctl::stale_nodes(tool_, nodes_));
     for (const auto& id : named) {

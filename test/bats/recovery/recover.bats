@@ -117,6 +117,60 @@ procedure() {
   done
 }
 
+# hang_p2: a server that is silent and still registered, as after a crash with ZooKeeper.
+hang_p2() {
+  cluster_up --servers 4 --mdservers 1
+  zkctl table create quorum --replication quorum --servers p1,p2,p3
+  server kill p2 r2 --signal STOP
+}
+assert_p2_replaced() {
+  lose p2
+  assert_equal "$(holders quorum)" "p1 p3 p4"
+  wait_for 20 zkctl status -x
+}
+
+@test "node replace directly after a crash marks the old server dead" {
+  hang_p2
+  zkctl node replace p2 p4
+  assert_p2_replaced
+}
+
+# bats test_tags=full
+@test "node dead directly after a crash needs no --force" {
+  hang_p2
+  zkctl node dead p2
+  assert_p2_replaced
+}
+
+# bats test_tags=full
+@test "recover directly after a crash counts the server as lost" {
+  hang_p2
+  recover
+  assert_p2_replaced
+}
+
+# bats test_tags=full
+@test "node drain directly after a crash asks for --force, and a short timeout changes nothing" {
+  cluster_up --servers 4 --mdservers 1 --partd-arg --session-ms=10s
+  zkctl table create quorum --replication quorum --servers p1,p2,p3
+  server kill p2 r2 --signal STOP
+  run -75 zkctl node drain p2 --timeout 1s
+  assert_output --partial 'no answer from p2, still registered; nothing was changed'
+  run -5 zkctl node drain p2
+  assert_output --partial 'p2 is down and would be marked dead'
+  lose p2
+}
+
+# bats test_tags=full
+@test "md leave works directly after most metadata servers have crashed" {
+  cluster_up --servers 1 --mdservers 3
+  zkctl table create quorum --replication quorum --replicas 1
+  server kill m2 m3 --signal STOP
+  zkctl md leave quorum m2
+  lose m2 m3
+  assert_equal "$(members quorum)" "m1 m3"
+}
+
 # bats test_tags=full
 @test "a stuck move or split blocks neither other repairs nor the recovery, which can be interrupted" {
   cluster_up --servers 5 --mdservers 1 --partd-arg --session-ms=8s
