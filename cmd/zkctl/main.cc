@@ -523,9 +523,10 @@ void add_checks(CLI::App& app, Verbs& verbs, AllFlags& f) {
   add_timeout(wait, f.wait.timeout);
   wait->add_flag("--progress", f.wait.progress, "Show progress even if stderr is not a terminal");
   wait->footer(
-      "table:NAME:exists|gone|available|settled  node:ID:active|gone|ready|readwrite\n"
-      "op:ATTEMPT:done  md:ID:current\n"
-      "example: zkctl wait table:packages:settled node:p2:ready --timeout 2m");
+      "table:NAME:exists|gone|available|settled|writable\n"
+      "node:ID:active|gone|ready|readwrite  op:ATTEMPT:done  md:ID:current\n"
+      "Only writable checks that a table takes writes now.\n"
+      "example: zkctl wait table:packages:writable node:p2:ready --timeout 2m");
 
   auto* status = verbs.add(&app, "status", "Show a cluster summary", f.status, zkctl::status);
   status->add_flag("-x", f.status.problems_only, "Show only problems; exit with status 2 if there are any");

@@ -39,7 +39,7 @@ struct DataCondition {
   model::StatusProblem problem;
 };
 
-// JSON lists these; text and HTML group them by host (hosts/host_groups.h).
+// JSON lists these; text and HTML group them by cause and host (hosts/host_groups.h).
 struct Problem {
   std::string kind;                                                      // a stable name, listed in zkctl(8)
   std::string server, table;                                             // empty if it does not concern one
@@ -79,6 +79,9 @@ struct Overview {
   hosts::ServerHosts server_hosts{};
   Tolerance tolerance{};
   std::vector<BlockedLink> blocked_links{};
+  std::map<model::ServerId, Problem> absent{};  // servers that are down or dead, as the cause of tables' problems
+  uint32_t profile = 0;                         // 0: none
+  std::string profile_text() const { return profile == 0 ? "none" : std::to_string(profile); }
 };
 
 // Asks all servers at once, and waits up to `timeout` for them.

@@ -66,13 +66,57 @@ void find_conditions(Overview& o) {
   }
 }
 
+// True if zkctl node dead finds a new server for each of this server's replicas.
+bool has_spare_servers(const Overview& o, const model::ServerId& lost) {
+  std::vector<model::ServerId> usable;
+  for (const auto& [id, node] : o.nodes)
+    if (is_partd(node) && node.live() && !node.active->readonly && node.info && !node.info->dead && !node.info->drain &&
+        !node.info->reserve)
+      usable.push_back(id);
+  for (const auto& t : o.tables) {
+    if (!t.not_replaced.contains(lost)) continue;
+    for (const auto& p : t.map->partitions) {
+      const auto holds = [&](const model::ServerId& id) { return model::find_assignment(p, id) != nullptr; };
+      if (holds(lost) && std::ranges::all_of(usable, holds)) return false;
+    }
+  }
+  return true;
+}
+
+// The one command that restores all the replicas or map copies of a lost server.
+std::string replacement_advice(const Overview& o, const NodeEntry& node) {
+  const auto& name = node.id.name;
+  if (is_partd(node))
+    return has_spare_servers(o, node.id) ? "run zkctl node dead " + name
+                                         : "start a new server and run zkctl node replace " + name + " NEW";
+  const bool has_maps = std::ranges::any_of(o.tables, [&](const TableSummary& t) {
+    return t.entry.config && !t.entry.config->dropped && model::is_member(*t.entry.config, node.id);
+  });
+  return has_maps ? "start a new mdserver and run zkctl recover --lost " + name + " --accept-loss"
+                  : "run zkctl node dead " + name;
+}
+
+Problem describe_absence(const Overview& o, const NodeEntry& node) {
+  const auto& name = node.id.name;
+  const auto advice = replacement_advice(o, node), host = o.server_hosts.of(node.id);
+  if (!node.info->dead)
+    return {"down", name, "", name + " is down", "start " + name + "; if it is permanently lost, " + advice, host};
+  Problem dead{"dead", name, "", name + " is down and marked dead", advice, host};
+  if (!is_partd(node)) return dead;
+  const bool stays = std::ranges::any_of(o.tables, [&](const auto& t) { return t.not_replaced.contains(node.id); });
+  dead.fix = stays ? "start " + name + "; if it is permanently lost, " + advice
+                   : "wait for the new replicas; zkctl explain TABLE shows the progress";
+  return dead;
+}
+
 void check_registration(Overview& o, const NodeEntry& node) {
   if (!node.info) return;
   const auto& name = node.id.name;
   if (!node.live()) {
-    if (node.info->dead || o.stale.contains(node.id)) return;
-    return report(o, {"down", name, "", name + " is down",
-                      "start " + name + "; if it is permanently lost, run zkctl node dead " + name});
+    if (o.stale.contains(node.id) && !node.info->dead) return;
+    const auto& absence = o.absent[node.id] = describe_absence(o, node);
+    if (!node.info->dead) report(o, absence);
+    return;
   }
   if (!node.info->dead) return;
   const auto undrain = "run zkctl node undrain " + name;
@@ -205,11 +249,13 @@ std::string majority_fix(const TableSummary& t) {
   return "start " + server_names(t.majority_needs) + kRecoverAdvice;
 }
 
-std::string replica_fix(const TableSummary& t) {
+std::string replica_fix(const Overview& o, const TableSummary& t) {
   if (std::any_of(t.reach.begin(), t.reach.end(), [](const auto& reach) { return reach.unplaced > 0; }))
     return "start more servers, then run zkctl recover --accept-loss to place the missing replicas on them";
   if (!t.cut_off.empty()) return "repair the network between " + server_names(t.cut_off) + " and the other servers";
   if (t.not_replaced.empty()) return "wait for the new replicas; zkctl explain " + t.entry.name + " shows the progress";
+  if (t.not_replaced.size() == 1 && o.absent.contains(*t.not_replaced.begin()))
+    return o.absent.at(*t.not_replaced.begin()).fix;
   return "start " + server_names(t.not_replaced) + "; to replace a lost server, run zkctl node replace " +
          (t.not_replaced.size() == 1 ? t.not_replaced.begin()->name : "OLD") + " NEW";
 }
@@ -225,7 +271,7 @@ void check_partitions(Overview& o, const TableSummary& t) {
   add("unavailable", t.unavailable, " unavailable at every level" + why, majority_fix(t));
   add("no-majority", t.short_of_majority - t.unavailable, " without a majority of replicas" + why, majority_fix(t));
   add("missing-replica", t.short_of_replica, " missing a replica",
-      t.majority_needs.empty() ? replica_fix(t) : majority_fix(t));
+      t.majority_needs.empty() ? replica_fix(o, t) : majority_fix(t));
 }
 
 void check_leader_racks(Overview& o, const TableSummary& t) {

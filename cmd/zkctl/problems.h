@@ -5,7 +5,7 @@
 
 namespace cantle::zkctl {
 
-// Fills `conditions`, `problems` and each table's `unhealthy`.
+// Fills `conditions`, `absent`, `problems` and each table's `unhealthy`.
 void find_problems(Overview& o);
 
 size_t live_metadata_servers(const model::TableConfig& config, const Nodes& nodes);

@@ -6,6 +6,7 @@
 #include "cmd/zkctl/deploy/logic/site_record.h"
 #include "cmd/zkctl/fences.h"
 #include "cmd/zkctl/hosts/failover_links.h"
+#include "cmd/zkctl/hosts/gateways.h"
 #include "cmd/zkctl/hosts/host_groups.h"
 #include "cmd/zkctl/hosts/idle_servers.h"
 #include "cmd/zkctl/hosts/tolerance.h"
@@ -20,6 +21,7 @@
 #include "lib/base/printable.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
+#include "lib/daemon/profile/stored.h"
 #include "lib/model/restore_marker.h"
 
 namespace cantle::zkctl {
@@ -95,6 +97,18 @@ base::Status find_skipped_hosts(Tool& tool, Overview& o) {
   return base::ok();
 }
 
+// A damaged profile must not hide the rest of the report.
+base::Status find_profile(Tool& tool, Overview& o) {
+  TRY_ASSIGN(auto* session, tool.coord());
+  const auto profile = daemon::read_profile(*session, tool.at());
+  if (!profile && profile.error().code != base::Code::corrupt) return base::fail(profile.error());
+  if (profile)
+    o.profile = *profile;
+  else
+    o.problems.push_back({"profile", "", "", "the stored profile is not a number", "run zkctl profile set 1, or none"});
+  return base::ok();
+}
+
 void ask_servers(Tool& tool, Overview& o, base::Duration timeout, bool sizes) {
   Poll poll(tool, timeout);
   for (const auto& [id, node] : o.nodes) {
@@ -143,6 +157,7 @@ base::Result<Overview> look(Tool& tool, base::Duration timeout, bool sizes) {
   Overview o;
   TRY(tool.coord(true, timeout));
   TRY_ASSIGN(o.format, tool.cluster());
+  TRY(find_profile(tool, o));
   TRY_ASSIGN(o.nodes, tool.nodes());
   TRY_ASSIGN(auto ensemble, read_ensemble(tool));
   TRY_ASSIGN(const auto requests, request_maps(tool, o.nodes, timeout));
@@ -200,7 +215,7 @@ void print_problems(const Overview& o, const std::string& indent) {
   for (const auto& [host, causes] : group_problems(o)) {
     if (!host.empty() && causes.front().problem.kind != "host-down")
       daemon::print_line(indent + "on host " + base::printable(host) + ":");
-    for (const auto& [p, effects] : causes) {
+    for (const auto& [p, effects, tables] : causes) {
       daemon::print_line(indent + p.text);
       for (const auto& effect : effects) daemon::print_line(indent + "  " + effect);
       if (!p.text_has_fix()) daemon::print_line(indent + "  fix: " + p.fix);
@@ -234,17 +249,26 @@ void add_hosts(daemon::Json& j, const Overview& o) {
   j.end();
 }
 
+void print_gateways(const Overview& o) {
+  const auto gateways = list_gateways(o);
+  if (gateways.empty()) return;
+  daemon::print_line("gateways");
+  daemon::Printer out(daemon::Format::table, {"  program", "host", "address"});
+  for (const auto& gateway : gateways) out.row({"  " + gateway.program, gateway.host, gateway.address});
+}
+
 void print_tables(const Overview& o) {
   daemon::print_line("tables");
-  daemon::Printer out(daemon::Format::table, {"  table", "replicas", "partitions", "txnseq", "state"});
+  daemon::Printer out(daemon::Format::table, {"  table", "replicas", "partitions", "txnseq", "replication", "state"});
   for (const auto& t : o.tables) {
     if (!t.entry.config) {
-      out.row({"  " + t.entry.distribution, daemon::Missing{}, daemon::Missing{}, daemon::Missing{}, "damaged"});
+      out.row({"  " + t.entry.distribution, daemon::Missing{}, daemon::Missing{}, daemon::Missing{}, daemon::Missing{},
+               "damaged"});
       continue;
     }
     const auto& c = *t.entry.config;
     out.row({"  " + t.entry.name, c.replicas, t.map ? std::to_string(t.map->partitions.size()) : "",
-             c.metadata_txnseq.value, table_state(t)});
+             c.metadata_txnseq.value, to_string(c.replication), table_state(t)});
   }
 }
 
@@ -265,25 +289,37 @@ void print_nodes(const Overview& o) {
   }
 }
 
+daemon::Json& add_problem(daemon::Json& j, const Problem& p) {
+  return j.member("kind", p.kind)
+      .member("server", p.server)
+      .member("host", p.host)
+      .member("table", p.table)
+      .member("text", p.text)
+      .member("fix", p.fix);
+}
+
+void add_causes(daemon::Json& j, const Overview& o) {
+  for (const auto& [host, causes] : group_problems(o))
+    for (const auto& cause : causes) {
+      add_problem(j.object(), cause.problem).key("tables").array();
+      for (const auto& table : cause.tables) j.text(table);
+      j.end().end();
+    }
+}
+
 void print_json(const Overview& o, const std::string& cluster, const std::vector<Problem>& advice) {
   daemon::Json j;
   j.object()
       .member("cluster", cluster)
       .member("uuid", to_string(o.format.cluster))
       .member("healthy", o.problems.empty());
+  o.profile == 0 ? j.key("profile").null() : j.member("profile", o.profile);
   add_hosts(j, o);
   j.key("problems").array();
   for (const auto& p : o.problems) j.text(p.text);
   j.end().key("findings").array();
-  for (const auto& p : o.problems)
-    j.object()
-        .member("kind", p.kind)
-        .member("server", p.server)
-        .member("host", p.host)
-        .member("table", p.table)
-        .member("text", p.text)
-        .member("fix", p.fix)
-        .end();
+  for (const auto& p : o.problems) add_problem(j.object(), p).end();
+  add_causes(j.end().key("causes").array(), o);
   j.end().key("advice").array();
   for (const auto& a : advice)
     j.object().member("kind", a.kind).member("table", a.table).member("text", a.text).member("fix", a.fix).end();
@@ -311,11 +347,16 @@ void print_json(const Overview& o, const std::string& cluster, const std::vector
     }
     j.end();
   }
+  j.end().key("gateways").array();
+  for (const auto& g : list_gateways(o))
+    j.object().member("program", g.program).member("host", g.host).member("address", g.address).end();
   j.end().key("tables").array();
   for (const auto& t : o.tables) {
     j.object()
         .member("table", t.entry.name)
         .member("txnseq", t.entry.config ? t.entry.config->metadata_txnseq.value : 0);
+    j.key("replication");
+    t.entry.config ? j.text(to_string(t.entry.config->replication)) : j.null();
     j.member("partitions", t.map ? t.map->partitions.size() : 0)
         .member("short_of_replica", t.short_of_replica)
         .member("short_of_majority", t.short_of_majority)
@@ -360,6 +401,7 @@ const char* server_state(const Overview& o, const NodeEntry& node) {
   const auto status = o.partds.find(node.id);
   if (status != o.partds.end() && !status->second) return "not answering";
   if (const auto md = o.mdservers.find(node.id); md != o.mdservers.end() && !md->second) return "not answering";
+  if (!node.info && is_partd(node)) return "removed";
   if (status != o.partds.end()) {
     if (has_problem(*status->second, "cut-off")) return "cut off";
     if (!status->second->ready) return "catching up";
@@ -395,9 +437,11 @@ base::Result<int> status(Tool& tool, const StatusFlags& flags) {
     if (o.problems.empty()) daemon::print_line("all is well");
     return exit;
   }
-  daemon::print_line("cluster " + tool.flags().cluster + "  " + to_string(o.format.cluster));
+  daemon::print_line("cluster " + tool.flags().cluster + "  " + to_string(o.format.cluster) + "  profile " +
+                     o.profile_text());
   if (several_hosts) print_hosts(o);
   print_nodes(o);
+  print_gateways(o);
   print_tables(o);
   if (!o.jobs.empty()) daemon::print_line("jobs");
   if (!o.jobs.empty()) print_jobs(o.jobs, o.now, daemon::Format::table, "  ");

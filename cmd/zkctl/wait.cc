@@ -1,6 +1,6 @@
 // wait CONDITION...: until all of them hold.
 //
-//   table:NAME:exists | gone | available | settled      op:ATTEMPT:done
+//   table:NAME:exists | gone | available | settled | writable      op:ATTEMPT:done
 //   node:ID:active | gone | ready | readwrite           md:ID:current
 #include <unistd.h>
 
@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "cmd/zkctl/hosts/can_stop.h"
+#include "cmd/zkctl/hosts/writable.h"
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
 
@@ -35,10 +36,11 @@ base::Result<Condition> parse_condition(const std::string& word) {
   if (first == std::string::npos || first == last)
     return fail(Code::usage, "a condition must be KIND:NAME:STATE, not " + word);
   Condition c{word.substr(0, first), word.substr(first + 1, last - first - 1), word.substr(last + 1)};
-  const std::map<std::string, std::vector<std::string>> known{{"table", {"exists", "gone", "available", "settled"}},
-                                                              {"node", {"active", "gone", "ready", "readwrite"}},
-                                                              {"op", {"done"}},
-                                                              {"md", {"current"}}};
+  const std::map<std::string, std::vector<std::string>> known{
+      {"table", {"exists", "gone", "available", "settled", "writable"}},
+      {"node", {"active", "gone", "ready", "readwrite"}},
+      {"op", {"done"}},
+      {"md", {"current"}}};
   const auto it = known.find(c.kind);
   if (it == known.end()) return fail(Code::usage, "the condition kind must be table, node, op or md, not " + c.kind);
   if (std::find(it->second.begin(), it->second.end(), c.state) == it->second.end()) {
@@ -61,6 +63,7 @@ Missing table_missing(Tool& tool, const Condition& c) {
   if (c.state == "gone") return there ? "table " + c.name + " still exists" : "";
   if (!there) return "table " + c.name + " does not exist";
   if (c.state == "exists") return "";
+  if (c.state == "writable") return why_not_writable(tool, c.name);
   TRY_ASSIGN(const auto world, world_of(tool, c.name, std::chrono::seconds(5)));
   for (const auto& p : world.map->partitions)
     for (const auto& a : p.assignments)
@@ -141,6 +144,7 @@ base::Result<int> wait(Tool& tool, const WaitFlags& flags) {
     std::string why;
     for (const auto& c : open) {
       const auto lacking = missing(tool, c);
+      if (!lacking && c.state == "writable" && lacking.error().code == Code::denied) return fail(lacking.error());
       why = lacking ? *lacking : to_string(lacking.error());  // a service that is away may come back
       if (!why.empty()) break;
     }

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # zkctl status reports each kind of problem with a fix that works, and nothing while the cluster is healthy.
+# zkctl wait table:NAME:writable uses the same answers.
 # Broken links, full disks and wrong clocks are in faults/half_working.bats.
 load ../lib/cluster
 load ../lib/tls
@@ -38,6 +39,110 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
   wait_for 30 lists_agree
   zkctl status --json | jq -e '.problems == [.findings[].text] and all(.findings[]; .fix != "")'
   assert_regex "$(fix_of no-majority)" '^start p2, p3; .*zkctl recover .*zkctl recover --accept-loss$'
+}
+
+@test "one dead server is one problem, and its fix repairs every table" {
+  cluster_up --servers 3 --mdservers 1
+  zkctl table create q --replication quorum
+  zkctl table create t --replication push
+  server kill p2 r2
+  wait_for 30 kinds_are 'down missing-replica'
+  run -2 zkctl status -x
+  assert_output 'p2 is down
+  tables missing a replica: q, t
+  fix: start p2; if it is permanently lost, start a new server and run zkctl node replace p2 NEW'
+  zkctl status --json | jq -e '[.causes[] | [.kind, .server, .tables]] == [["down", "p2", ["q", "t"]]] and
+    [.findings[].kind] == ["down", "missing-replica", "missing-replica"] and ([.findings[].fix] | unique | length) == 1'
+  run -0 "$TEST_LIB/page_text.py" < <(zkctl status --html)
+  assert_line 'cantle: 1 problem'
+
+  server add server
+  zkctl wait node:p4:ready
+  assert_regex "$(fix_of down)" 'lost, run zkctl node dead p2$'
+  zkctl node dead p2
+  wait_for 30 zkctl status -x
+}
+
+@test "status shows the profile, the gateways, replication modes and a removed server" {
+  cluster_up --servers 2 --mdservers 1
+  zkctl table create q --replication quorum --replicas 1 --servers p1
+  zkctl table create t --replication push --replicas 1 --servers p1
+  zkctl node remove p2
+  run -0 zkctl status
+  assert_line --regexp '^  p2 +partd +removed'
+  spawn resp.log respgate run --listen "unix:$PWD/<i>resp"
+  spawn http.log httpgate run --listen 127.0.0.1:0 --endpoints "$(zkctl cat nodes/active/p1 | grep -oP '^tcp: \K.*')"
+  both_listed() { zkctl status --json | jq -e '[.gateways[].program] == ["httpgate", "respgate"]'; }
+  wait_for 20 both_listed
+  zkctl status --json | jq -e '[.tables[].replication] == ["quorum", "push"]'
+  run -0 zkctl status
+  assert_line --regexp "^  httpgate +$HOSTNAME +127.0.0.1:0\$"
+  assert_line --regexp '^  t .* push +healthy$'
+  run -0 "$TEST_LIB/page_text.py" < <(zkctl status --html)
+  assert_line --partial "respgate|$HOSTNAME|unix:$PWD/<i>resp"
+
+  zkctl profile set 1
+  zkctl status --json | jq -e '.profile == 1'
+  run -0 zkctl status
+  assert_line -n 0 --regexp '^cluster cantle .*  profile 1$'
+  zkctl profile set none
+  zkctl status --json | jq -e 'has("profile") and .profile == null'
+  run -0 zkctl status --html
+  assert_output --partial 'profile none'
+}
+
+@test "a table is writable only while enough of its servers answer" {
+  cluster_up --servers 3 --mdservers 1 --partd-arg --session-ms=30000
+  zkctl table create q --replication quorum
+  zkctl table create t --replication push
+  zkctl wait table:q:writable table:t:writable
+  server kill p2 p3 --signal STOP
+  run zkctl wait table:t:writable --timeout 100ms
+  server kill p2 p3 --signal CONT
+  assert_failure 75
+  assert_output --regexp 'table t takes no writes in 1 of 1 partitions; region 1 .*p2 is not responding'
+  zkctl wait table:q:writable table:t:writable
+  server kill p1 p2 p3
+  run -75 zkctl wait table:q:writable --timeout 100ms
+  assert_output --partial 'it has no leader'
+  zkctl wait table:q:available
+}
+
+# bats test_tags=full
+@test "writable follows the write level, the size limit and a restore" {
+  cluster_up --servers 3 --mdservers 1
+  zkctl table create t --replication push
+  server kill p3 r3
+  zkctl wait table:t:writable
+  zkctl table set t write_level all
+  run -75 zkctl wait table:t:writable --timeout 100ms
+  assert_output --regexp 'p3 is .*, and write_level is all'
+  server start p3 r3
+  zkctl wait table:t:writable
+  records input 100 100
+  partc load t input --format tsv
+  zkctl table set t max_bytes 1K
+  is_full() { { zkctl wait table:t:writable --timeout 100ms 2>&1 || true; } | grep 'table t is full'; }
+  wait_for 30 is_full
+  zkctl table create r --replication quorum --option restoring=1-1-0
+  run -75 zkctl wait table:r:writable --timeout 100ms
+  assert_output --partial 'its restore has not finished'
+}
+
+# bats test_tags=full
+@test "a lost metadata server is one problem, and its fix repairs every map" {
+  cluster_up --servers 1 --mdservers 3
+  for table in a b; do zkctl table create $table --replication quorum --replicas 1; done
+  server kill m3
+  zkctl wait node:m3:gone
+  run -2 zkctl status -x
+  assert_output 'm3 is down
+  partition maps missing a copy: a, b
+  fix: start m3; if it is permanently lost, start a new mdserver and run zkctl recover --lost m3 --accept-loss'
+  server add mdserver
+  zkctl wait node:m4:active
+  zkctl recover --lost m3 --accept-loss
+  wait_for 30 zkctl status -x
 }
 
 # bats test_tags=full
@@ -97,7 +202,9 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
   server stop m3
   zkctl node dead m3
   run -2 zkctl status -x
-  assert_line 'table q: its partition map has 2 of 3 copies'
+  assert_line 'm3 is down and marked dead'
+  assert_line '  partition maps missing a copy: q'
+  zkctl status --json | jq -e '.problems == ["table q: its partition map has 2 of 3 copies"]'
   wait_for 30 metric_is m1 'cantle_map_copies_missing{table="q"}' 1
   zkctl md leave q m3
   run -0 zkctl status -x

@@ -107,8 +107,10 @@ bool Drill::check_status(Site site) {
   if (shell.run({site, "zkctl status -x"}, {0, 2}).status != 0) return false;
   count("checked: all is well");
   if (site == primary())
-    for (const auto& map : clients(site).maps())
+    for (const auto& map : clients(site).maps()) {
       require(clients(site).takes_writes(map->name), "all is well, but " + map->name + " takes no writes");
+      shell.run({site, "zkctl wait --timeout 40s table:" + map->name + ":writable"});
+    }
   check_jobs(site);
   return true;
 }

@@ -1,4 +1,4 @@
-// Groups the processes and problems of zkctl status by host. No I/O.
+// Groups the processes and problems of zkctl status by host and cause. No I/O.
 #pragma once
 
 #include "cmd/zkctl/overview.h"
@@ -20,10 +20,12 @@ struct HostSummary {
 };
 std::map<std::string, HostSummary> summarize_hosts(const Overview& o);
 
-// A problem as it is shown. A host that is down is one of these, in place of the problems that follow from it.
+// A problem as it is shown. A host or server that is down is one of these, in place of the problems that follow
+// from it.
 struct Cause {
   Problem problem;
-  std::vector<std::string> effects{};
+  std::vector<std::string> effects{};  // lines that name the first few of `tables`
+  std::set<std::string> tables{};      // whose problems it replaces
 };
 // By host. The empty name has the problems of no particular host, and all problems of a one-host cluster.
 std::map<std::string, std::vector<Cause>> group_problems(const Overview& o);

@@ -7,6 +7,7 @@
 #include <ctime>
 #include <set>
 
+#include "cmd/zkctl/hosts/gateways.h"
 #include "cmd/zkctl/hosts/host_groups.h"
 #include "cmd/zkctl/hosts/tolerance.h"
 #include "cmd/zkctl/page/html.h"
@@ -100,9 +101,8 @@ Html servers_section(const Overview& o) {
       6);
   for (const auto& [id, node] : o.nodes) {
     const std::string state = server_state(o, node);
-    const auto tone = state == "live"                                                     ? Tone::good
-                      : state == "catching up" || state == "rejoining" || state == "dead" ? Tone::warn
-                                                                                          : Tone::bad;
+    const bool expected = state == "catching up" || state == "rejoining" || state == "dead" || state == "removed";
+    const auto tone = state == "live" ? Tone::good : expected ? Tone::warn : Tone::bad;
     std::vector<Html> cells{tag("b", id.name), is_partd(node) ? "partd" : "mdserver", badge(tone, state),
                             node.info ? node.info->rack : "", node.active ? node.active->tcp : ""};
     if (const auto it = o.partds.find(id); it != o.partds.end() && it->second) add_partd_cells(cells, *it->second);
@@ -111,11 +111,19 @@ Html servers_section(const Overview& o) {
   return section("Servers", grid.finish(o.nodes.size()));
 }
 
+Html gateways_section(const Overview& o) {
+  const auto gateways = list_gateways(o);
+  if (gateways.empty()) return {};
+  Grid grid({"Program", "Host", "Address"});
+  for (const auto& gateway : gateways) grid.row({tag("b", gateway.program), gateway.host, gateway.address});
+  return section("Gateways", grid.finish(gateways.size()));
+}
+
 Html problems_section(const Overview& o) {
   Html sections;
   for (const auto& [host, causes] : group_problems(o)) {
     Html items;
-    for (const auto& [problem, effects] : causes) {
+    for (const auto& [problem, effects, tables] : causes) {
       auto lines = tag("p", problem.text);
       for (const auto& effect : effects) lines += tag("p", effect);
       items += tag("li", problem.text_has_fix() ? Html(problem.text) : lines + tag("p", "fix: " + problem.fix));
@@ -281,11 +289,13 @@ std::string status_page(const Overview& overview, const std::string& cluster, ba
   size_t problems = 0;
   for (const auto& [host, causes] : group_problems(overview)) problems += causes.size();
   const auto verdict = problems == 0 ? "healthy" : number_text(problems) + (problems == 1 ? " problem" : " problems");
-  const auto header = tag("h1", "Cluster " + cluster + " " + badge(problems == 0 ? Tone::good : Tone::bad, verdict)) +
-                      tag("p", "Generated " + utc_text(now) + " · format " + std::to_string(overview.format.format) +
-                                   " · " + to_string(overview.format.cluster));
+  const auto header =
+      tag("h1", "Cluster " + cluster + " " + badge(problems == 0 ? Tone::good : Tone::bad, verdict)) +
+      tag("p", "Generated " + utc_text(now) + " · format " + std::to_string(overview.format.format) + " · profile " +
+                   overview.profile_text() + " · " + to_string(overview.format.cluster));
   auto content = totals(overview, reports) + problems_section(overview) + conditions_section(overview) +
-                 operations_section(overview) + hosts_section(overview) + servers_section(overview);
+                 operations_section(overview) + hosts_section(overview) + servers_section(overview) +
+                 gateways_section(overview);
   for (const auto& table : overview.tables) content += table_section(table, reports);
   if (overview.tables.empty()) content += section("Tables", tag("p", "No tables. Create one with zkctl table create."));
   const auto page = tag("title", cluster + ": " + verdict) + tag("body", tag("header", header) + tag("main", content));

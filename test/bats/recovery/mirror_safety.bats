@@ -178,6 +178,9 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   server start p1
   wait_for 60 shows .old_primary_fenced
   run -75 partc put t k v
+  run -75 zkctl wait table:t:writable --timeout 100ms
+  assert_output --partial 'table t is fenced'
+  west zkctl wait table:t:writable
   wait_for 60 status_says 'is fenced; run partc mirror failback'
 }
 

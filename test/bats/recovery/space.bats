@@ -70,6 +70,8 @@ status_has() { { zkctl status || true; } | grep -q -- "$1"; }
   assert_line --regexp 'p1: index-full: .*; fix: restart partd'
   run ! partc put keep more 1 --timeout 1s
   assert_output --partial "the index map is full"
+  run -75 zkctl wait table:keep:writable --timeout 100ms
+  assert_output --partial "p1 is read-only"
   assert_equal "$(partc get keep acct)" balance=1000
   server kill p1
   server down

@@ -11,6 +11,7 @@ TEST(StatusPage, every_name_and_message_stays_text) {
   o.nodes[{markup}].info.emplace().rack = markup;
   o.problems.push_back({"kind", {}, {}, markup, markup});
   o.conditions.push_back({{markup}, {markup, markup, {}, markup, markup}});
+  o.processes[{}]->gateways.push_back({markup + " " + markup, markup});
   auto& op = o.operations.emplace_back();
   op.table = op.what = op.detail = op.phase = op.driver = markup;
   auto& table = o.tables.emplace_back().entry;
@@ -21,7 +22,7 @@ TEST(StatusPage, every_name_and_message_stays_text) {
   const std::string escaped = "&#34;&#39;&#62;&#60;em&#62;&#38;%1b%ff";
   int shown = 0;
   for (auto at = page.find(escaped); at != std::string::npos; at = page.find(escaped, at + 1)) shown++;
-  EXPECT_EQ(shown, 18);
+  EXPECT_EQ(shown, 21);
 }
 
 TEST(StatusPage, a_long_list_keeps_the_unhealthy_partitions) {
