@@ -10,6 +10,7 @@
 #include "lib/client/txn/logic/contention.h"
 #include "lib/client/with_table_uuid.h"
 #include "lib/io/loop.h"
+#include "lib/model/client_version.h"
 #include "lib/model/scan_filter.h"
 #include "lib/wire/codec.h"
 
@@ -184,11 +185,16 @@ class GetFlow final : public Flow {
   base::Status succeeded(std::string_view result) override {
     TRY_ASSIGN(auto reply, wire::decode<model::GetReply>(result));
     if (reply.lsn) read_at(*reply.lsn);
-    client_.saw(reply.version);
+    client_.saw(model::attempts_bound(reply.version));
     done_(std::move(reply));
     return base::ok();
   }
   void failed(const base::Error& error) override {
+    if (error.code == Code::not_found && !of_quorum()) {
+      if (const auto raw = base::from_hex(error.detail))
+        if (const auto tombstone = model::Version::from_bytes(*raw)) client_.saw(model::attempts_bound(*tombstone));
+      return done_(base::fail(error.code, error.text));
+    }
     // That it was not there is something that was seen, too.
     uint64_t lsn = 0;
     const auto* end = error.detail.data() + error.detail.size();
@@ -253,6 +259,8 @@ class ScanFlow final : public Flow {
       saw_lsn(reply.lsn.value);
     else
       read_at(reply.lsn.value);
+    if (!of_quorum())
+      for (const auto& record : reply.records) client_.saw(model::attempts_bound(record.version));
     done_(std::move(reply));
     return base::ok();
   }

@@ -5,7 +5,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/client/marker.h"
-#include "lib/client/write_flow.h"
+#include "lib/client/push/push_flow.h"
 #include "lib/model/key_mapping.h"
 
 namespace cantle::client {
@@ -35,11 +35,11 @@ struct FencedBatch : model::BatchRequest {
   }
 };
 
-class BatchFlow final : public WriteFlow {
+class BatchFlow final : public PushFlow {
  public:
   BatchFlow(Client& client, const std::string& table, std::vector<model::BatchOp> ops, const WriteOptions& options,
             Done<model::WriteReply> done)
-      : WriteFlow(client, table, options.timeout, std::move(done), options.sequence, options.dimensions),
+      : PushFlow(client, table, options.timeout, std::move(done), options.sequence, options.dimensions),
         options_(options),
         ops_(std::move(ops)) {}
 
@@ -79,6 +79,7 @@ class BatchFlow final : public WriteFlow {
       give_up({Code::invalid, "sequence numbers require a quorum table; " + table_ + " is a push table"});
       return nullptr;
     }
+    if (!may_send(map)) return nullptr;
     const auto* partition = model::find_by_key(map, ops_.front().key);
     if (!partition) {
       give_up({Code::corrupt, "the map has no partition for the key"});
@@ -149,7 +150,10 @@ class BatchFlow final : public WriteFlow {
     auto join = std::make_shared<Join>();
     join->versions.resize(ops_.size());
     join->left = parts.size();
-    join->done = hand_over();
+    join->done = [this, self = shared_from_this(), done = hand_over()](base::Result<model::WriteReply> result) {
+      leave_queue();
+      done(std::move(result));
+    };
     for (auto& [partition, some] : parts) {
       auto part = std::make_shared<BatchFlow>(
           client_, table_, std::move(some.ops), options_,
@@ -159,6 +163,7 @@ class BatchFlow final : public WriteFlow {
       part->dimensions_ = dimensions_;
       part->writer = writer;
       part->attempts_ = attempts_;
+      part->continue_from(*this);
       part->begin();
     }
   }
@@ -186,9 +191,9 @@ class BatchFlow final : public WriteFlow {
   template <class Request>
   std::string fill(Request request, model::TxnSeq txnseq, uint32_t deadline_ms) {
     if (options_.level == model::Level::unspecified)
-      return complete(WithoutLevel<Request>{std::move(request)}, txnseq, deadline_ms);
+      return complete_with_version(WithoutLevel<Request>{std::move(request)}, txnseq, deadline_ms);
     request.level = options_.level;
-    return complete(std::move(request), txnseq, deadline_ms);
+    return complete_with_version(std::move(request), txnseq, deadline_ms);
   }
   std::string encode(model::TxnSeq txnseq, uint32_t deadline_ms) override {
     auto& first = ops_.front();

@@ -237,6 +237,7 @@ void Flow::attempt_failed(const model::ServerId& server, const base::Error& erro
   if (!server.name.empty()) tried_.insert(server);
   if (of_leader_ && !server.name.empty()) learn_leader(server, error);
   Next next = attempts_.failed(error, now, others, client_.random_);
+  if (error.code == Code::outcome_unknown) attempt_ended_unknown();
   if (!next.retry) return give_up(error);
   ++client_.counts_.retries;
   last_error_ = std::make_unique<base::Error>(error);

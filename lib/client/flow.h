@@ -45,6 +45,8 @@ class Flow : public std::enable_shared_from_this<Flow> {
   // malformed: cannot be read.
   virtual base::Status succeeded(std::string_view result) = 0;
   virtual void failed(const base::Error& error) = 0;
+  // The last attempt may have taken effect. A retry or failed() follows.
+  virtual void attempt_ended_unknown() {}
   // A reply suggests that a cached map is outdated.
   virtual void refresh_maps() { client_.refresh_in_background(table_); }
 

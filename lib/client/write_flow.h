@@ -35,19 +35,16 @@ class WriteFlow : public NumberedFlow {
 
   // With what every write says.
   template <class Request>
-  std::string complete(Request request, model::TxnSeq txnseq, uint32_t deadline_ms) {
+  std::string complete(Request request, model::TxnSeq txnseq, uint32_t deadline_ms,
+                       std::optional<uint64_t> before_ms = {}) {
     request.table = table_;
     request.txnseq = txnseq;
     request.hop = false;
     request.deadline_ms = deadline_ms;
-    if constexpr (requires { request.after; })
-      if (!of_quorum()) {  // a push table tells its writes by their versions
-        request.version = attempts_.version();
-        request.after = client_.newest_;
-      }
     add_number(request);
-    return wire::encode(WithTableUuid<Request>{std::move(request), table_uuid_});
+    return wire::encode(WithTableUuid<Request>{std::move(request), table_uuid_, before_ms});
   }
+  const std::optional<model::Version>& newest_seen() const { return client_.newest_; }
   // To send what it says under other numbers may write it twice.
   bool may_be_new_writes() const {
     return !has_drawn_number() || !attempts_.maybe_happened() || client_.options_.retry.repeat_unknown;
@@ -61,33 +58,24 @@ class WriteFlow : public NumberedFlow {
   // Completes a successful reply.
   virtual void finish(model::WriteReply&) const {}
 
-  std::optional<size_t> dimensions_;
-
- private:
-  template <class Request>
-  struct WithTableUuid {
-    Request request;
-    model::TableUuid table_uuid;
-    template <class Visitor>
-    void each_field(Visitor&& visitor) const {
-      request.each_field(visitor);
-      visitor("table_uuid", table_uuid);
-    }
-  };
-
   base::Status succeeded(std::string_view result) override {
     auto reply = wire::decode<model::WriteReply>(result);
-    // It was acknowledged, whatever else the answer says.
-    if (!reply) return base::fail(base::Code::outcome_unknown, "unreadable acknowledgement: " + reply.error().text);
-    client_.saw(reply->version);
-    saw_lsn(reply->lsn.value);
-    end_number();
-    finish(*reply);
-    done_(std::move(*reply));
+    if (!reply) return unreadable(reply.error());
+    acknowledged(std::move(*reply));
     return base::ok();
   }
+  // It was acknowledged, whatever else the answer says.
+  static base::Status unreadable(const base::Error& why) {
+    return base::fail(base::Code::outcome_unknown, "unreadable acknowledgement: " + why.text);
+  }
+  void acknowledged(model::WriteReply&& reply) {
+    client_.saw(reply.version);
+    saw_lsn(reply.lsn.value);
+    end_number();
+    finish(reply);
+    done_(std::move(reply));
+  }
   void failed(const base::Error& error) override {
-    if (attempts_.version()) client_.saw(*attempts_.version());
     end_number();
     auto reported = error;
     if (model::is_unknown_method(error) && method().ends_with(model::kTtlMethodSuffix)) {
@@ -98,6 +86,22 @@ class WriteFlow : public NumberedFlow {
     }
     done_(base::fail(std::move(reported)));
   }
+
+  std::optional<size_t> dimensions_;
+
+ private:
+  template <class Request>
+  struct WithTableUuid {
+    Request request;
+    model::TableUuid table_uuid;
+    std::optional<uint64_t> before_ms;
+    template <class Visitor>
+    void each_field(Visitor&& visitor) const {
+      request.each_field(visitor);
+      visitor("table_uuid", table_uuid);
+      visitor("before_ms", before_ms);
+    }
+  };
 
   model::TableUuid table_uuid_;
   Done<model::WriteReply> done_;

@@ -222,6 +222,7 @@ base::Result<WriteRequest> decode_one(std::string_view params, model::Op op) {
     if (write_field(r, name, in, &ok)) return ok;
     if (name == "version") return version(r.version, in, status);
     if (name == "after") return version(r.after, in, status);
+    if (name == "before_ms") return in.nil() || in.uint(&r.before_ms.emplace());
     if (unknown.empty()) unknown = name;
     return skip_unknown(name, in, status);
   }));
@@ -401,6 +402,7 @@ base::Result<WriteRequest> decode_batch(std::string_view params) {
     if (write_field(r, name, in, &ok)) return ok;
     if (name == "version") return version(r.version, in, status);
     if (name == "after") return version(r.after, in, status);
+    if (name == "before_ms") return in.nil() || in.uint(&r.before_ms.emplace());
     return skip_unknown(name, in, status);
   });
   if (too_many) return base::fail(std::move(status).error());

@@ -60,6 +60,7 @@ struct WriteRequest : RequestCommon {
   model::TableUuid table_uuid;                                  // none: any table of that name
   bool keep_ttl = false, keep_value = false;                    // update and touch, which are of kind cas
   uint64_t writer = 0;                                          // batch: the closed fence that it names
+  std::optional<uint64_t> before_ms;                            // push tables: assign no version at or after this time
 };
 base::Result<WriteRequest> decode_put(std::string_view params);
 base::Result<WriteRequest> decode_delete(std::string_view params);

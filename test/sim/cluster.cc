@@ -84,7 +84,6 @@ void Cluster::start_partd(Host& host) {
   config.engine = engine;
   config.timing = timing;
   config.scrub = {scrub ? 1024U : 0U, 1};
-  config.report_tombstones = true;
   config.on_push_effect = EffectObserver(watchers, host);
   const auto failed = [this, &host](const base::Error& error) {
     if (error.code == base::Code::identity) host.exit_text = error.text;

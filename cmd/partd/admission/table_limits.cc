@@ -21,6 +21,13 @@ std::string raise_limit(const std::string& table, const std::string& setting) {
   return "raise the limit with zkctl table set " + table + " " + setting;
 }
 
+// The client will send such a write again. Counting both would halve the rate of short-lived clients.
+bool only_reads_clock(const model::Metadata& map, std::string_view params, decltype(&wire::decode_put) decode) {
+  if (decode == nullptr || map.replication != model::Replication::push) return false;
+  const auto write = decode(params);
+  return write && !write->version && write->before_ms == 0U;
+}
+
 // Consumers of a queue have to write in order to empty it.
 uint64_t drain_margin(uint64_t max_bytes) { return std::max(max_bytes / 10, uint64_t{16} << 20); }
 
@@ -70,7 +77,7 @@ base::Status TableLimits::admit(std::string_view params, DecodeWrite decode, boo
         !write->keep_value && std::ranges::any_of(write->ops, [](const auto& op) { return op.op != model::Op::del; });
   }
   TRY(check(table, grows));
-  charge(table);
+  if (table.max_rate != 0 && !only_reads_clock(*table.map, params, decode)) charge(table);
   return base::ok();
 }
 

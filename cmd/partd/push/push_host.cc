@@ -46,6 +46,7 @@ void PushHost::write(const wire::WriteRequest& request, std::string_view method,
   asked.hop = request.hop;
   asked.version = request.version;
   asked.after = request.after;
+  asked.before = request.before_ms;
   asked.only_deletes = std::ranges::all_of(request.ops, [](const auto& op) { return op.op == model::Op::del; });
   const PushWrites::Write origin{request, method, run_.clock()};
   step(asked, &origin);

@@ -101,15 +101,22 @@ void PushWrites::perform(push::Reply& e) {
   if (!e.result) return node.mapped().responder.fail(e.result.error());
   answer_.clear();
   wire::Writer w(answer_);
-  w.map(4);
+  w.map(e.late ? 3 : 5);
   w.str("version");
   w.bin(e.result->version.view());
-  w.str("lsn");
-  w.uint(e.result->lsn.value);
-  w.str("epoch");
-  w.uint(e.result->epoch.value);
-  w.str("txnseq");
-  w.uint(e.result->txnseq.value);
+  if (e.late) {
+    w.str("late");
+    w.boolean(true);
+  } else {
+    w.str("lsn");
+    w.uint(e.result->lsn.value);
+    w.str("epoch");
+    w.uint(e.result->epoch.value);
+    w.str("txnseq");
+    w.uint(e.result->txnseq.value);
+  }
+  w.str("clock_ms");
+  w.uint(e.clock);
   node.mapped().responder.ok(answer_);
 }
 

@@ -14,8 +14,6 @@ using base::Code;
 
 namespace {
 
-base::Error not_found() { return {Code::not_found, "no such key"}; }
-
 void encode_get(std::string& out, std::string_view value, const model::Version& version, base::WallMs expires_ms) {
   out.clear();
   wire::BufferedWriter w(out);
@@ -94,6 +92,13 @@ void Gets::get(std::string_view params, rpc::Responder responder, bool parked, b
   }
 }
 
+// The client orders its next write after the tombstone or expired record, if there is one.
+base::Error Gets::not_found(const model::Version& version) const {
+  base::Error error{Code::not_found, "no such key"};
+  if (report_tombstones_ && !version.none()) error.detail = to_string(version);
+  return error;
+}
+
 void Gets::answer_with(std::string_view params, model::Level level, const store::Found& record,
                        const rpc::Responder& responder) {
   if (!record.deleted && !expiry_.has_expired(record.expires_ms)) {
@@ -106,7 +111,9 @@ void Gets::answer_with(std::string_view params, model::Level level, const store:
   if (const auto map = tables_.installed(request.table)) wire::map_keys(model::key_mapping(*map), request);
   expiry_.confirm(std::string(request.table), level,
                   {{std::string(request.key), record.version, record.deleted, record.expires_ms}},
-                  [responder](const base::Status& status) { responder.fail(status ? not_found() : status.error()); });
+                  [responder, absent = not_found(record.version)](const base::Status& status) {
+                    responder.fail(status ? absent : status.error());
+                  });
 }
 
 void Gets::get_here(const wire::GetView& request, const push::Where& where, std::string_view params,
@@ -115,7 +122,8 @@ void Gets::get_here(const wire::GetView& request, const push::Where& where, std:
     const auto found = engine_.get(where.log, request.key);
     if (!found && store::is_record_damage(found.error())) return get(params, std::move(responder), true, true);
     if (!found) return responder.fail(found.error());
-    if (!*found || (*found)->deleted) return responder.fail(not_found());
+    if (!*found) return responder.fail(not_found({}));
+    if ((*found)->deleted) return responder.fail(not_found((*found)->version));
     return answer_with(params, model::Level::one, **found, responder);
   }
   engine_.get_async(where.log, request.key,
@@ -123,7 +131,8 @@ void Gets::get_here(const wire::GetView& request, const push::Where& where, std:
                                         base::Result<std::optional<store::Engine::Fetched>> found) {
                       if (!found && store::is_record_damage(found.error())) return get(kept, responder, true, true);
                       if (!found) return responder.fail(found.error());
-                      if (!*found || (*found)->deleted) return responder.fail(not_found());
+                      if (!*found) return responder.fail(not_found({}));
+                      if ((*found)->deleted) return responder.fail(not_found((*found)->version));
                       answer_with(kept, model::Level::one,
                                   {false, (*found)->version, (*found)->value, 0, (*found)->expires_ms}, responder);
                     }));
@@ -147,9 +156,8 @@ void Gets::get_many(const wire::GetView& request, const push::Where& where, std:
     if (!state->quorum.done()) return state->give_up();
     if (const auto expired = state->quorum.partial_expiry())
       return answer_with(state->params, level, {true, state->quorum.version(), {}, 0, *expired}, state->responder);
-    auto result = state->quorum.result();
-    if (!result && report_tombstones_) result.error().detail = base::to_hex(state->quorum.version().view());
-    if (!result) return state->responder.fail(result.error());
+    const auto result = state->quorum.result();
+    if (!result) return state->responder.fail(not_found(state->quorum.version()));
     answer_with(state->params, level, {false, result->version, result->value, 0, result->expires_ms.value_or(0)},
                 state->responder);
   };

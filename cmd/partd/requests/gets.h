@@ -32,6 +32,7 @@ class Gets {
   uint64_t count() const { return count_; }
 
  private:
+  base::Error not_found(const model::Version& version) const;
   void serve_get(const rpc::Call& call, rpc::Responder responder);
   // `damaged`: the local read failed its checksum, so even level one asks the other replicas.
   void get(std::string_view params, rpc::Responder responder, bool parked, bool damaged = false);

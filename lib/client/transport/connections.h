@@ -18,6 +18,7 @@
 
 #include "lib/base/backoff.h"
 #include "lib/base/lifetime.h"
+#include "lib/client/push/write_order.h"
 #include "lib/client/servers.h"
 #include "lib/client/transport/logic/distances.h"
 #include "lib/client/transport/logic/key_order.h"
@@ -56,6 +57,7 @@ class Connections {
   std::vector<model::ServerId> partition_servers() const;
   coord::Timers& timers() { return timers_; }
   Throttle& throttle() { return throttle_; }
+  WriteOrder& write_order() { return write_order_; }
   // For a client that serves applications: the servers apply lib/model/map/redis_guard.h to its requests.
   void guard_redis_values() { guards_redis_values_ = true; }
   bool guards_redis_values() const { return guards_redis_values_; }
@@ -108,6 +110,7 @@ class Connections {
   std::vector<Ordered> ordered_;
   std::vector<size_t> free_slots_;  // of ordered_
   Throttle throttle_{loop_};
+  WriteOrder write_order_{loop_};
   uint64_t held_count_ = 0;
   Distances distances_;
   std::list<Waiter> waiters_;

@@ -181,6 +181,10 @@ TEST_F(TransportTest, a_slow_server_is_used_only_as_the_last_resort) {
 }
 
 TEST_F(TransportTest, a_write_follows_a_pending_one_to_the_same_key_when_verdicts_change) {
+  // The client learns that the servers report no clock. Otherwise the second write would wait for the first.
+  put("a", 1);
+  ASSERT_TRUE(finish());
+  cluster.log.clear();
   cluster.verdict("p2").slow = cluster.verdict("p3").slow = true;
   cluster.silent = true;
   put("a", 1);

@@ -105,6 +105,7 @@ struct WriteAsked {
   std::optional<model::Version> version;  // a repeat of an unknown outcome
   std::optional<model::Version> after;    // stamp it above this one: the client's own write before it
   bool only_deletes = false;              // accepted although the disk is full
+  std::optional<base::WallMs> before{};   // stamp it before this time, or not at all
 };
 struct Flush {};  // the turn's requests are all there: blocks may be closed
 // The gathered block is durable and has these LSNs, or it is known not to be in the log.
@@ -249,6 +250,8 @@ struct Forget {
 struct Reply {
   RequestId request = 0;
   base::Result<model::WriteReply> result;
+  base::WallMs clock = 0;  // with a result: the time for new versions
+  bool late = false;       // WriteAsked::before has passed. Nothing was written; the result has the newest version here
 };
 // Pass the client's request on, with hop = false and this txnseq.
 struct Forward {

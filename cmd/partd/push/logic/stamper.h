@@ -13,7 +13,10 @@ class Stamper {
  public:
   explicit Stamper(const Self& self) : hlc_(self.number, self.incarnation, self.newest) {}
 
-  model::Version stamp(const Now& now) { return hlc_.stamp(now.stamp.value_or(now.wall)); }
+  static base::WallMs time(const Now& now) { return now.stamp.value_or(now.wall); }
+  model::Version stamp(const Now& now) { return hlc_.stamp(time(now)); }
+  // What stamp() would return.
+  model::Version next(const Now& now) const { return Hlc(hlc_).stamp(time(now)); }
   void observe(const model::Version& version) { hlc_.observe(version); }
   const model::Version& newest() const { return hlc_.last(); }
   void set_clock(model::ClockState state) { clock_ = state; }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/base/check.h"
+#include "lib/model/client_version.h"
 
 namespace cantle::proto::push {
 
@@ -23,6 +24,9 @@ void WriteBatches::write(Table& t, const model::Partition& p, Replica& r, const 
   const auto& plan = r.plan(*t.map(), ctx_.server(), {&p, side});
   CHECK(plan != nullptr);
   if (auto error = rejection(in, *plan)) return ctx_.fail_request(in.request, *std::move(error));
+  // `after` keeps a client's writes in order if it fails over within a millisecond, or to a server with a slow clock.
+  if (const auto& seen = in.version ? in.version : in.after) stamper_.observe(model::attempts_bound(*seen));
+  if (!in.version && in.before && stamper_.next(ctx_.now()).ms() >= *in.before) return reply_late(in);
   BatchId& id = r.open_batch(side, !in.version);
   if (id != 0) {
     Batch& b = batches_.at(id);
@@ -49,9 +53,13 @@ std::optional<base::Error> WriteBatches::rejection(const WriteAsked& in, const P
   if (payloads_ >= kBatchesInFlightMax || bytes_ + in.bytes > kBytesInFlightMax || requests_ >= kRequestsInFlightMax)
     return with_retry({Code::overloaded, "too many writes in progress (limit " + std::to_string(kRequestsInFlightMax) +
                                              "); retry later"});
-  if (in.version && (in.version->none() || too_far_ahead(*in.version, ctx_.now().wall)))
+  const auto ahead = [&](const model::Version& v) { return too_far_ahead(model::attempts_bound(v), ctx_.now().wall); };
+  // The client took it from another server's clock, so another replica may accept it.
+  if (in.version && model::is_client_version(*in.version) && ahead(*in.version))
+    return unavailable("version " + to_string(*in.version) + " is ahead of this server's clock; retry later");
+  if (in.version && (in.version->none() || ahead(*in.version)))
     return base::Error{Code::invalid, "version " + to_string(*in.version) + " is ahead of this server's clock"};
-  if (in.after && too_far_ahead(*in.after, ctx_.now().wall))
+  if (in.after && ahead(*in.after))
     return unavailable("cannot order the write after version " + to_string(*in.after) +
                        ": this server's clock is behind it; retry later");
   if (plan.reached(reachable) >= in.level) return std::nullopt;
@@ -61,10 +69,14 @@ std::optional<base::Error> WriteBatches::rejection(const WriteAsked& in, const P
   return with_retry({Code::no_quorum, "too few replicas are reachable for consistency level " + level});
 }
 
+void WriteBatches::reply_late(const WriteAsked& in) const {
+  model::WriteReply reply;
+  reply.version = stamper_.newest();
+  ctx_.emit(Reply{in.request, std::move(reply), Stamper::time(ctx_.now()), true});
+}
+
 void WriteBatches::add(Batch& b, const WriteAsked& in) {
   CHECK(b.open());
-  // `after` keeps a client's writes in order if it fails over within a millisecond, or to a server with a slow clock.
-  if (const auto& seen = in.version ? in.version : in.after) stamper_.observe(*seen);
   const auto version = in.version ? *in.version : stamper_.stamp(ctx_.now());
   if (b.count == 0 || version < b.oldest) b.oldest = version;
   b.newest = std::max(b.newest, version);
@@ -211,7 +223,7 @@ void WriteBatches::reply_reached(Batch& b) {
     reply.lsn = model::Lsn{durable->end.lsn.value - b.count + w.last};
     reply.epoch = durable->end.epoch;
     reply.txnseq = b.table.txnseq();
-    ctx_.emit(Reply{w.request, std::move(reply)});
+    ctx_.emit(Reply{w.request, std::move(reply), Stamper::time(ctx_.now())});
     return true;
   });
 }

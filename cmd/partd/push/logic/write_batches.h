@@ -92,6 +92,7 @@ class WriteBatches {
   };
 
   std::optional<base::Error> rejection(const WriteAsked& in, const Plan& plan) const;
+  void reply_late(const WriteAsked& in) const;
   void add(Batch& b, const WriteAsked& in);
   void close(Batch& b);
   void send_missing(Batch& b);

@@ -1,5 +1,6 @@
 #include <gtest/gtest.h>
 
+#include "lib/model/client_version.h"
 #include "test/unit/partd/push/push_rig.h"
 
 namespace cantle::proto {
@@ -193,6 +194,46 @@ TEST(PushWrite, a_write_is_stamped_above_what_its_client_saw) {
   EXPECT_TRUE(r.take<push::Append>().at(0).newest);
   const auto ahead = model::Version::make(r.now.wall + 9000, 0, {9}, {9});
   EXPECT_EQ(r.answer(r.write({"a"}, Level::one, 2s, true, {}, {}, false, ahead)), "UNAVAILABLE");
+}
+
+TEST(PushWrite, a_write_that_cannot_be_stamped_within_its_window_has_no_effect) {
+  DriverWorld w;
+  PushRig r(w);
+  r.install();
+  const std::string_view key = "a";
+  const auto write = [&](base::WallMs before, std::optional<model::Version> after = {}) {
+    push::WriteAsked in;
+    in.table = "t";
+    in.keys = {&key, 1};
+    in.level = Level::one;
+    in.after = after;
+    in.before = before;
+    r.feed(in);
+    r.feed(push::Flush{});
+    return r.take<push::Reply>().at(0);
+  };
+  const auto late = write(r.now.wall);
+  EXPECT_TRUE(late.late);
+  EXPECT_EQ(late.clock, r.now.wall);
+  EXPECT_EQ(r.count<push::Append>(), 0U);
+  EXPECT_FALSE(write(r.now.wall + 1).late);
+  // The clock is within the window, but the counter carries over into the next millisecond.
+  EXPECT_TRUE(write(r.now.wall + 1, model::Version::make(r.now.wall, UINT16_MAX, {9}, {9})).late);
+  EXPECT_EQ(r.count<push::Append>(), 1U);
+}
+
+TEST(PushWrite, later_versions_follow_the_window_of_a_retry_unless_it_ends_too_far_ahead) {
+  DriverWorld w;
+  PushRig r(w);
+  r.install();
+  base::SeededRandom random(1);
+  const auto retry_at = [&](base::WallMs ms) {
+    return r.answer(r.write({"a"}, Level::one, 2s, true,
+                            model::draw_client_version(model::next_timestamp(ms, {}), true, random)));
+  };
+  EXPECT_EQ(retry_at(r.now.wall + kSkewMaxMs), "UNAVAILABLE");
+  EXPECT_EQ(retry_at(r.now.wall), "ok");
+  EXPECT_EQ(r.reply(r.put("a", Level::one)).version.ms(), r.now.wall + model::kStampWindowMs);
 }
 
 TEST(PushWrite, versions_never_go_back_whatever_the_clock_does) {
