@@ -252,6 +252,7 @@ constexpr Mutant kMutants[] = {
     {"apply_ahead_of_journal", "SimPush.s63_a_write_is_invisible_until_it_is_durable",
      "the index is applied before the journal is durable (S63)"},
     {"cache_is_not_told_of_writes", "quorum", "a record that was read once is read as it was then"},
+    {"retry_with_a_new_version", "push_retries", "a late or repeated attempt overwrites the write that followed it"},
     {"apply_older_version", "push", "an older version takes the place of a newer one"},
     {"damaged_end_is_torn", "journal_damaged", "what only the live page knows to be durable is taken for torn (S62)"},
     {"damaged_end_not_kept", "journal_damaged", "a damaged end is written over (S62)"},
