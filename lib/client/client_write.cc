@@ -6,6 +6,7 @@
 #include "lib/base/bytes.h"
 #include "lib/client/marker.h"
 #include "lib/client/push/push_flow.h"
+#include "lib/client/refusals.h"
 #include "lib/model/key_mapping.h"
 
 namespace cantle::client {
@@ -76,7 +77,7 @@ class BatchFlow final : public PushFlow {
   const model::Partition* locate(const model::Metadata& map) override {
     if (!use_table(map)) return nullptr;
     if (options_.sequence && map.replication != model::Replication::quorum) {
-      give_up({Code::invalid, "sequence numbers require a quorum table; " + table_ + " is a push table"});
+      give_up(push_table_error("sequence numbers require a quorum table", table_));
       return nullptr;
     }
     if (!may_send(map)) return nullptr;
