@@ -14,10 +14,11 @@ clean_up() {
 trap clean_up EXIT
 missed=0
 
-# With NEW_SITE=1, tables and gateways get the options of a new site, if the build has them.
+# Uses the profile or, in a release that has none, the options of its sites.
 up() {
   local flags=()
-  if [ -n "${NEW_SITE:-}" ] && grep -q -e --scale-out "$(command -v cantle-local)"; then flags=(--scale-out); fi
+  if grep -q -e --scale-out "$(command -v cantle-local)"; then flags=(--scale-out); fi
+  if grep -q -e --profile "$(command -v cantle-local)"; then flags=(--profile 1); fi
   cluster up --mdservers 1 "${flags[@]}" "$@" >"$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
   eval "$(cluster env)"
 }

@@ -27,8 +27,7 @@ GROUP = 3  # servers per gateway and per load
 KEYS = 20000
 QUOTA_PERIOD_US = 20000
 TARGET = 0.9  # of the control's gain
-TABLE_FLAGS = ["--scale-out"]
-GATEWAY_FLAGS = ["--pipeline-order", "slot", "--full-sweep-interval", "7d"]
+GATEWAY_FLAGS = ["--pipeline-order", "slot"]
 
 
 def output(*command, env=None):
@@ -77,11 +76,12 @@ class Cluster:
         self.dir, self.size = Path(directory), size
         local = ["cantle-local", "--dir", directory]
         stack.callback(subprocess.run, [*local, "down", "--purge"], capture_output=True)
-        output(*local, "up", "--servers", str(size), "--mdservers", "1", "--tcp-only")
+        output(*local, "up", "--servers", str(size), "--mdservers", "1", "--tcp-only",
+               *([] if released else ["--profile", "1"]))
         exports = output("bash", "-c", 'eval "$("$@" env)" && env -0', "-", *local)
         self.env = dict(pair.split("=", 1) for pair in exports.split("\0") if pair)
         output("zkctl", "table", "create", "resp", "--replication", "quorum", "--keyspace", "hash", "--option",
-               "redis_format=3", *(["--buckets", str(size * 16 // 3)] if released else TABLE_FLAGS), env=self.env)
+               "redis_format=3", *(["--buckets", str(size * 16 // 3)] if released else []), env=self.env)
         output("partc", "bench", "put", "resp", "--records", str(KEYS), "--count", str(3 * KEYS), "--in-flight", "64",
                "--timeout", "60s", env=self.env)
         self.pids = [int((self.dir / f"run/p{n}.pid").read_text().split()[0]) for n in range(1, size + 1)]
@@ -194,7 +194,7 @@ def main():
     parser.add_argument("--quota", type=int, default=9, help="percent of a core for each partd; 0: no limit")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=4, help="of one measurement")
-    parser.add_argument("--released", action="store_true", help="use the defaults instead of a new site's options")
+    parser.add_argument("--released", action="store_true", help="use neither the profile nor slot order")
     flags = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     programs = os.path.abspath(os.environ.get("CANTLE_BIN", "build/release/bin"))
