@@ -51,7 +51,7 @@ set_option() { zkctl table set "$@" --json | jq .txnseq; }
 
 # bats test_tags=full
 @test "write_level=all does not acknowledge a write while a replica is down" {
-  zkctl table create w --option write_level=all
+  zkctl table create w --replication push --option write_level=all
   partc put w k v
   server stop p3
   run -1 rpc p1 put '{"table":"w","key":"k","value":"v","deadline_ms":300}'
@@ -67,7 +67,7 @@ set_option() { zkctl table set "$@" --json | jq .txnseq; }
 # bats test_tags=full
 @test "read_level and write_level apply to a push table without a majority" {
   local method seq
-  zkctl table create r
+  zkctl table create r --replication push
   partc put r k v --level all
   server stop p2 p3
   run ! partc get r k --timeout 500ms
@@ -89,7 +89,7 @@ set_option() { zkctl table set "$@" --json | jq .txnseq; }
 
 # bats test_tags=full
 @test "a majority scan with a small limit skips many tombstones in one request" {
-  zkctl table create s
+  zkctl table create s --replication push
   seq -f '{"key":"m%05g","deleted":true}' 3000 | partc load s - --level all
   printf '%s\tv\n' a b y z | partc load s - --format tsv --level all
   keys() { rpc p1 scan '{"table":"s","level":2,'"$1}" | jq -j '.records[].key'; }

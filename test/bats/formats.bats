@@ -68,7 +68,7 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
 }
 
 @test "a server that was never seen upgraded blocks new features until it is marked dead" {
-  cluster_up --servers 3 --mdservers 1
+  cluster_up --profile none --servers 3 --mdservers 1
   edit_format '/^format:/d'
   server stop r1 p1
   set_format id p1 1

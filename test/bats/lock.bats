@@ -40,7 +40,7 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
   run -64 partc lock locks plain
   run -1 partc lock locks plain --ttl 10ms -- true
   run -3 partc lock missing plain -- true
-  zkctl table create pushed
+  zkctl table create pushed --replication push
   run -1 partc lock pushed plain -- touch ran
   assert_output --partial "a lock requires a quorum table"
   assert_not_exists ran

@@ -25,7 +25,7 @@ up() {
   export CANTLE_METRICS_LISTEN=127.0.0.1:0
   cluster_up --servers 3 --mdservers 1 "$@"
   zkctl table create q --replication quorum >/dev/null
-  zkctl table create t >/dev/null
+  zkctl table create t --replication push >/dev/null
   wait_for 30 leads
 }
 start() { # NAME COMMAND...
@@ -324,7 +324,7 @@ troubled_cluster() {
   server stop p3
   records input 100
   partc load q input --format tsv
-  zkctl table create stuck --replicas 1 --servers p1
+  zkctl table create stuck --replication push --replicas 1 --servers p1
   server stop r1
   partc put stuck k v
   splitter split stuck 1 --at "$MARKUP" --high p2 --no-wait

@@ -7,7 +7,7 @@ load ../lib/cluster
 setup_file() {
   cluster_up --servers 3 --mdservers 3
   zkctl table create q --replication quorum --replicas 3 --no-wait >/dev/null
-  zkctl table create p --replicas 3 >/dev/null
+  zkctl table create p --replication push --replicas 3 >/dev/null
 }
 teardown_file() { cluster_down; }
 setup() { cluster_env; }

@@ -197,7 +197,7 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
 
 # bats test_tags=full
 @test "a partition map that has lost copies is reported until it has others" {
-  cluster_up --servers 1 --mdservers 3
+  cluster_up --servers 1 --mdservers 3 --mdserver-arg --map-copies=0
   zkctl table create q --replication quorum --replicas 1
   server stop m3
   zkctl node dead m3

@@ -12,7 +12,7 @@ rpc() { "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/$1.sock" "${@:2}"; 
 counter() { rpc "$1" status | jq --arg name "$2" '.counts[] | select(.name == $name).value'; }
 positive() { [ "$(counter "$@")" -gt 0 ]; }
 create() {
-  zkctl table create t --keyspace range --replicas 3 "$@"
+  zkctl table create t --replication push --keyspace range --replicas 3 "$@"
   zkctl table set t tombstone_grace 1
 }
 insert() { seq -f '{"key":"k%060g","value":"v"}' "$1" "$2" | partc load t - "${@:3}" >/dev/null; }

@@ -2,12 +2,12 @@
 # zkctl on a cluster: tables, placement, replacing servers, checks and explanations. COORD=zk: on ZooKeeper.
 load ../lib/cluster
 
-setup_file() { cluster_up --servers 4 --mdservers 3; }
+setup_file() { cluster_up --servers 4 --mdservers 3 --mdserver-arg --map-copies=0; }
 teardown_file() { cluster_down; }
 setup() { cluster_env; }
 teardown() { cluster_diagnose; }
 
-new_table() { zkctl table create "$@" >/dev/null; }
+new_table() { zkctl table create --replication push "$@" >/dev/null; }
 partition_of() { partc route "$1" "${2:-a}" -o json | jq -r .partition; }
 servers_of() { zkctl cat "$1" --json | jq -r '[.partitions[0].assignments[].server] | sort | join(",")'; }
 set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set "nodes/info/$1" - >/dev/null; }
@@ -30,7 +30,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
 }
 
 @test "a dry run says where a table would go, and makes nothing" {
-  run -0 zkctl table create dry --replicas 2 --dry-run
+  run -0 zkctl table create dry --replication push --replicas 2 --dry-run
   assert_output --regexp 'servers +p[1-4],p[1-4]'
   run -3 zkctl table show dry
 }
@@ -55,7 +55,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
 @test "a longer timeout makes table create wait longer for a slow server" {
   server kill p1 --signal STOP
   (sleep 2.8 && server kill p1 --signal CONT) 3>&- &
-  run zkctl table create wide --replicas 4 --timeout 5m --dry-run
+  run zkctl table create wide --replication push --replicas 4 --timeout 5m --dry-run
   wait $!
   assert_success
 }

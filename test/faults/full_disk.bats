@@ -111,7 +111,7 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   cluster_up --servers 1 --mdservers 1
   small_disk 260m p1
   zkctl table create bulk --replicas 1 --replication quorum
-  zkctl table create small --replicas 1
+  zkctl table create small --replication push --replicas 1
   rows 8000 | partc load bulk --format tsv
   wait_for 30 applied bulk 8000
   zkctl node compact
@@ -128,7 +128,7 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   MOUNTED+=("$PWD/fast")
   cluster_up --servers 1 --mdservers 1 --{partd,replpush}-arg="--index-dir=$PWD/fast"
   zkctl table create bulk --replicas 1 --replication quorum
-  zkctl table create small --replicas 1
+  zkctl table create small --replication push --replicas 1
   rows 2000 | partc load bulk --format tsv
   wait_for 30 applied bulk 2000
   zkctl node compact
@@ -146,7 +146,7 @@ applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = 
   cluster_up --servers 1 --mdservers 1
   small_disk 200m p1
   zkctl table create bulk --replicas 1 --replication quorum
-  zkctl table create small --replicas 1
+  zkctl table create small --replication push --replicas 1
   rows 25000 >in
   wait_for 60 fails_with "no space" partc load bulk in --format tsv --timeout 5s
   wait_for 30 applied bulk "$(partc count bulk -o name)"

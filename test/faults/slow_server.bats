@@ -30,7 +30,7 @@ epoch() { zkctl cat distribution/1_q/regions/1/government | grep '^epoch:'; }
   run -0 zkctl status
   run -0 curl -sSf --noproxy '*' "http://$(grep -oP 'metrics address=\K\S+' "c/run/$OLD.log")/metrics"
   assert_line 'cantle_unfit{reason="slow"} 1'
-  zkctl table create t --keyspace hash --buckets 2
+  zkctl table create t --replication push --keyspace hash --buckets 2
 }
 
 # bats test_tags=full

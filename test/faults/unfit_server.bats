@@ -32,7 +32,7 @@ led_by_another() { leads && [ "$(leader)" != "$1" ]; }
 
 @test "a fast clock expires nothing and hides no later write, even while no peer can contradict it" {
   local_cluster
-  zkctl table create alone --replicas 1 --servers p1
+  zkctl table create alone --replication push --replicas 1 --servers p1
   records in.tsv 50
   for table in q t alone; do partc load $table in.tsv --ttl 1h; done
   verified t
@@ -109,7 +109,7 @@ led_by_another() { leads && [ "$(leader)" != "$1" ]; }
   wait_for 20 registered "$full" 'disk: full'
   wait_for 20 leads_none
   for key in {1..16}; do partc put other "$key" v; partc put t "$key" v; done
-  zkctl table create alone --replicas 1
+  zkctl table create alone --replication push --replicas 1
   for child in --low --high; do
     run -4 splitter split alone 1 --at m $child "$full"
     assert_output --partial "$full has a full disk"
@@ -122,8 +122,8 @@ led_by_another() { leads && [ "$(leader)" != "$1" ]; }
 @test "requests and watches go around a server that is cut off, and it stops answering majority reads from an unconfirmed map" {
   net_have || skip "$(net_why)"
   net_up 3
-  zkctl table create t --servers p3,p1,p2
-  zkctl table create alone --replicas 1 --servers p3
+  zkctl table create t --replication push --servers p3,p1,p2
+  zkctl table create alone --replication push --replicas 1 --servers p3
   partc put alone k v
   # Each watch picks a replica at random.
   for n in {1..8}; do client "watch$n" "$CANTLE_BIN/partc" watch t --json --timeout 120s; WATCHES+=("$SPAWN_PID"); done

@@ -100,7 +100,8 @@ kill_jobs() {
 eval "library_$(declare -f cluster_up)"
 eval "library_$(declare -f cluster_down)"
 
-cluster_up() { library_cluster_up --coord "${COORD:-file}" "$@"; }
+# A test of the defaults without a profile passes --profile none.
+cluster_up() { library_cluster_up --profile 1 --coord "${COORD:-file}" "$@"; }
 
 cluster_down() {
   library_cluster_down "$@"

@@ -66,7 +66,7 @@ grep -q -- --no-auth "$work/log"
 echo "ok: without a token or --no-auth, the image refuses to start"
 
 token=$(openssl rand -hex 16)
-start "CANTLE_LOCAL_TOKEN=$token" "${entry_point[@]}"
+start "CANTLE_LOCAL_TOKEN=$token" "${entry_point[@]}" --profile 1
 [ "$(inside id -un)" = cantle ]
 [ "$(ps -o uid= -p "$(init)")" -gt 0 ]
 [[ $(redis set k v) == NOAUTH* ]]
@@ -75,7 +75,7 @@ start "CANTLE_LOCAL_TOKEN=$token" "${entry_point[@]}"
 [ "$(http_status -H "Authorization: Bearer $token")" = 200 ]
 [ "$(http_status -H "Authorization: Bearer $token" -H 'Host: cantle')" = 200 ]
 # shellcheck disable=SC2016  # as in the manual
-inside bash -c 'eval "$(cantle-local env)" && zkctl table create orders --replication quorum --replicas 1'
+inside bash -c 'eval "$(cantle-local env)" && zkctl table create orders && partc incr orders n'
 echo "ok: it runs as an ordinary user, and both gateways require the token"
 
 inside cantle-local stop respgate

@@ -117,7 +117,7 @@ session() { printf '%s\n' "$@" | cli | grep . | cut -d' ' -f1-3 | paste -sd';'; 
   zkctl table create later --keyspace hash --buckets 1 --replication quorum --replicas 1
   URL=$RESP_URL wait_for 60 cli -e set k v
   resp_down
-  zkctl table create pushed --keyspace hash --buckets 1 --replicas 1
+  zkctl table create pushed --replication push --keyspace hash --buckets 1 --replicas 1
   resp_up --table pushed --timeout 120s
   URL=$RESP_URL run -1 cli -e set k v
   assert_output --partial 'table pushed is not a quorum hash table'

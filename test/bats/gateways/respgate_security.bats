@@ -123,7 +123,8 @@ as() { printf '%s\n' "auth $(<"$1")" "${@:2}" | tls_cli | grep .; }
 # bats test_tags=full
 @test "a writer's token and the unit's system calls suffice for imports, scripts, messages and sweeps" {
   command -v systemd-analyze >/dev/null || skip "no systemd-analyze"
-  cluster_up --servers 1 --mdservers 1 --resp --tls --respgate-arg --timeout=120s --respgate-arg --sweep-interval=200ms
+  cluster_up --servers 1 --mdservers 1 --resp --tls --respgate-arg --timeout=120s --respgate-arg --sweep-interval=200ms \
+    --respgate-arg --full-sweep-interval=0
   zkctl token create reader --reader resp >reader.token
   zkctl token create writer --writer resp,copy >writer.token
   server reload

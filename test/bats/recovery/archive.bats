@@ -141,7 +141,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
   assert_equal "$(contents copy)" "$(contents t)"
   partc backup --all sets
   partc backup --all sets --full --keep 0s
-  assert_equal "$(cd sets && echo *.segment t/*)" '000002.segment t/000002.manifest t/000002.zst'
+  assert_equal "$(cd sets && echo *.segment t/* | sed 's/-[0-9]*//')" '000002.segment t/000002.zst t/000002.manifest'
 }
 
 # bats test_tags=full
@@ -199,7 +199,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
   local marker
   fill t --replication quorum
   partc backup t dir
-  zkctl table create copy --replication push --replicas 1 --servers p4
+  zkctl table create copy --replication push --replicas 1 --servers p4 --scale-out=false
   wait_for 30 partc count copy
   drain() { "$BATS_TEST_DIRNAME/../../lib/rpc.py" "$CLUSTER_DIR/run/p4.sock" drain "{\"on\": $1}"; }
   drain true

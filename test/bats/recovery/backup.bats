@@ -98,7 +98,7 @@ backup_reports() { assert_equal "$(partc backup "$T" dir --json "${@:2}" | jq -r
 
 # bats test_tags=full
 @test "an empty table is backed up, and a chain ends after 32 backups" {
-  zkctl table create "$T" --replicas 1
+  zkctl table create "$T" --replication push --replicas 1
   for _ in {1..33}; do partc backup "$T" dir; done
   assert_equal "$(partc backup --verify dir --json | jq -sc 'map(select(.kind == "full").backup)')" '[1,33]'
   partc restore dir --as empty --backup 32
@@ -106,9 +106,10 @@ backup_reports() { assert_equal "$(partc backup "$T" dir --json "${@:2}" | jq -r
 }
 
 # bats test_tags=full
-@test "a damaged backup is refused before anything is written" {
+@test "a damaged backup of format 1 is refused before anything is written" {
   local damage
-  fill
+  export CANTLE_BACKUP_RANGE_MIB=0
+  fill --replication push
   partc backup "$T" good
   partc backup "$T" other
   partc put "$T" k v
@@ -131,7 +132,7 @@ backup_reports() { assert_equal "$(partc backup "$T" dir --json "${@:2}" | jq -r
 
 # bats test_tags=full
 @test "a failed backup leaves earlier ones usable" {
-  fill
+  fill --replication push
   partc backup "$T" dir
   head -c 100000 /dev/urandom | partc put "$T" big -
   run -4 flock dir/.lock partc backup "$T" dir

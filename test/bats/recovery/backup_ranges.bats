@@ -230,7 +230,7 @@ END
 # bats test_tags=full
 @test "damage is found by a check, and before the last other backup is pruned" {
   four_partitions quorum
-  partc backup --all dir --verify
+  partc backup --all dir --verify --backup-range-mib 0
   partc backup --all dir --verify --backup-range-mib 1 --json | jq -e '.kind == "full"'
   damage "$(find dir/t -name '000002-*' | head -n 1)"
   run -2 partc backup --verify dir

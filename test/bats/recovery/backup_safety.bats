@@ -29,7 +29,7 @@ checkpoint() { partc archive dir --once --json "$@" | jq -er .instant; }
   table t
   run -0 partc backup --all dir --keep 0s
   assert_output --partial dir/gone.final-000002
-  assert_equal "$(cd dir && echo *.segment gone/* t/*.zst)" '000003.segment gone/* t/000002.zst'
+  assert_equal "$(cd dir && echo *.segment gone/* t/*.zst | sed 's/-[0-9]*//')" '000003.segment gone/* t/000002.zst'
   assert_equal "$(partc archive dir --verify --json | jq -sc 'map(.directory)')" \
     '["dir/gone.final-000002","dir/t.final-000002",null]'
   partc restore dir --table gone
@@ -44,7 +44,7 @@ checkpoint() { partc archive dir --once --json "$@" | jq -er .instant; }
   checkpoint
   partc put t k second
   checkpoint
-  truncate -s 5 dir/t/000001.zst
+  truncate -s 5 dir/t/000001*.zst
   run -0 partc archive dir --once
   assert_output --partial 'cannot be restored'
   partc restore dir --as copy

@@ -298,7 +298,7 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   table gone
   west partc mirror run dir --from "$EAST" --once --job stopped
   zkctl table drop gone --accept-loss
-  west zkctl table create events --replicas 1
+  west zkctl table create events --replication push --replicas 1
   west table extra
   partc mirror switchover dir
   west status_says 'table gone is fenced'

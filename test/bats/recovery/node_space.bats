@@ -22,7 +22,7 @@ disk_bytes() { du -scB1 "$@" | tail -n 1 | cut -f1; }
 
 @test "space moves from records to the trash, to free pages and to the file system" {
   cluster_up --servers 1 --mdservers 1
-  zkctl table create t --replicas 1
+  zkctl table create t --replication push --replicas 1
   head -c 7500000 /dev/urandom | base64 -w 100000 | nl -n rz -w 3 | partc load t --format tsv
   partc delete t 001 002
   wait_for 30 shows '.records == 98 and .tombstones == 2 and .live_logical_bytes == 98 * 100003 and .exact'
@@ -48,7 +48,7 @@ disk_bytes() { du -scB1 "$@" | tail -n 1 | cut -f1; }
 
 @test "a stopped replica holds the journal and tombstones of a push table until it returns" {
   cluster_up --mdservers 1
-  zkctl table create t --option tombstone_grace=1
+  zkctl table create t --replication push --option tombstone_grace=1
   server stop p3
   partc delete t gone
   fill_segment t
@@ -71,7 +71,7 @@ write_and_find_reader() { partc put t k v && held free-pages reader ".text | sta
 @test "a process that holds an index snapshot is named" {
   command -v mdb_dump || skip "needs lmdb-utils"
   cluster_up --servers 1 --mdservers 1
-  zkctl table create t --replicas 1
+  zkctl table create t --replication push --replicas 1
   seq -f $'k%g\tv' 5000 | partc load t --format tsv
   wait_for 30 shows '.records == 5000'
   mkfifo pipe
@@ -84,7 +84,7 @@ write_and_find_reader() { partc put t k v && held free-pages reader ".text | sta
 
 @test "silent partition and metadata servers do not hide the others" {
   cluster_up --mdservers 1
-  zkctl table create t
+  zkctl table create t --replication push
   partc delete t gone --level all
   wait_for 30 held tombstones grace
   server kill p2 p3 m1 --signal STOP
@@ -99,7 +99,7 @@ write_and_find_reader() { partc put t k v && held free-pages reader ".text | sta
   zkctl token create operator --operator >operator.token
   zkctl token create reader --reader t >reader.token
   server reload
-  zkctl table create t --replicas 1
+  zkctl table create t --replication push --replicas 1
   partc delete t gone
   CANTLE_TOKEN_FILE=operator.token wait_for 30 held tombstones grace
   run -77 zkctl node space --token-file reader.token

@@ -11,7 +11,7 @@ teardown() { own_cluster_down; }
 
 up() {
   cluster_up "$@"
-  zkctl table create orders
+  zkctl table create orders --replication push
   partc put orders old balance=1000 --level all
 }
 keys() { partc scan "$1" --level all --keys-only -o name | xargs; }
@@ -70,7 +70,7 @@ apply_fix() {
 
 @test "a timeout does not give up the only server with a write while another replica is being rebuilt" {
   up --mdservers 1
-  zkctl table create fewer
+  zkctl table create fewer --replication push
   server stop r1 p1
   cp -a --sparse=always c/p1 copy
   server start p1 r1
@@ -100,7 +100,7 @@ apply_fix() {
 }
 
 @test "a metadata server with a damaged store rejoins with an empty directory" {
-  up --mdservers 3
+  up --mdservers 3 --mdserver-arg --map-copies=0
   server stop m1
   dd if=/dev/zero of=c/m1/meta/data.mdb bs=4096 seek=2 count=16 conv=notrunc status=none
   run server start m1

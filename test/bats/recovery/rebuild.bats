@@ -42,7 +42,7 @@ recovers() {
   local epoch number
   up --servers 3 --mdservers 2
   splitter split quorum 1 --at k0000050
-  zkctl table create buckets --keyspace hash --buckets 2 --option move_copies=7
+  zkctl table create buckets --replication push --keyspace hash --buckets 2 --option move_copies=7
   partc put buckets k v
   epoch=$(field distribution/1_quorum/regions/2/government epoch)
   number=$(field nodes/info/p3 number)
@@ -130,7 +130,7 @@ recovers() {
 # bats test_tags=full
 @test "outdated coordination data is replaced, and an unfinished split completes" {
   COORD='file' up --servers 3 --mdservers 3
-  zkctl table create gone
+  zkctl table create gone --replication push
   server down
   cp -r c/coord old
   server start m1 m2 {p,r}{1,2,3}
@@ -175,7 +175,7 @@ recovers() {
 @test "groups, points and TTLs survive a rebuild" {
   cluster_up --servers 1 --mdservers 1
   zkctl table create places --keyspace space:2 --replication quorum --replicas 1 --group geo
-  zkctl table create cars --group geo --option ttl=1h
+  zkctl table create cars --replication push --group geo --option ttl=1h
   partc put cars k v --point 1,2
   partc dump cars >expected
   lose_coordination

@@ -48,9 +48,9 @@ procedure() {
 @test "the manual's procedure recovers push tables, quorum tables, groups and maps in one command" {
   cluster_up --servers 5 --mdservers 3
   both_kinds --servers p1,p2,p3 --keyspace hash --buckets 4
-  zkctl table create first --group g --servers p1,p2,p3
+  zkctl table create first --replication push --group g --servers p1,p2,p3
   zkctl table create second --group g --replication quorum
-  zkctl table create mild --servers p1,p2,p4
+  zkctl table create mild --replication push --servers p1,p2,p4
   run -0 zkctl recover
   lose p2 p3 m2 m3
   server add mdserver
@@ -176,7 +176,7 @@ assert_p2_replaced() {
   cluster_up --servers 5 --mdservers 1 --partd-arg --session-ms=8s
   both_kinds --servers p1,p2,p3 --option move_rate=1K
   zkctl table create splitting --replication quorum --servers p1,p2,p3
-  zkctl table create mild --servers p1,p3,p4
+  zkctl table create mild --replication push --servers p1,p3,p4
   partc bench put push --count 200 --value-size 1000 --level all
   server kill p2 p3 --signal STOP # still registered, so the split starts
   splitter split splitting 1 --at m --detach
@@ -205,7 +205,7 @@ assert_p2_replaced() {
 # bats test_tags=full
 @test "only --accept-loss empties a partition that has no replica left" {
   cluster_up --servers 2 --mdservers 1
-  zkctl table create first --group g --replicas 1 --servers p1
+  zkctl table create first --replication push --group g --replicas 1 --servers p1
   both_kinds --replicas 1 --servers p2
   partc watch push --initial --until-synced --json | tail -n 1 | jq -er .cursor >cursor
   lose p2
@@ -231,8 +231,8 @@ assert_p2_replaced() {
 # bats test_tags=full
 @test "node remove needs --force for a down server that holds only a secondary table" {
   cluster_up --servers 2 --mdservers 1
-  zkctl table create first --group g --replicas 1 --servers p1
-  zkctl table create second --replicas 1 --servers p2
+  zkctl table create first --replication push --group g --replicas 1 --servers p1
+  zkctl table create second --replication push --replicas 1 --servers p2
   lose p2
   zkctl table set second group g
   run -5 zkctl node remove p2 --timeout 5s
@@ -243,8 +243,8 @@ assert_p2_replaced() {
 
 # bats test_tags=full
 @test "lost metadata servers leave before new ones join, and a map with no copy left is restored" {
-  cluster_up --servers 1 --mdservers 3
-  zkctl table create t --replicas 1
+  cluster_up --servers 1 --mdservers 3 --mdserver-arg --map-copies=0
+  zkctl table create t --replication push --replicas 1
   partc put t k v
   lose m2 m3
   server add mdserver

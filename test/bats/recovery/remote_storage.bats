@@ -92,13 +92,13 @@ has_segments() { (($(find "$1" -name '*.segment' | wc -l) >= $2)); }
   partc restore "$dir" --at "$first" --as early
   assert_equal "$(partc get early k)" first
   partc backup --all "$dir" --full --keep 0s
-  assert_equal "$(cd "$OBJECTS/log" && echo orders/*)" 'orders/000002.manifest orders/000002.zst'
+  assert_equal "$(cd "$OBJECTS/log" && echo orders/* | sed 's/-[0-9]*//')" 'orders/000002.zst orders/000002.manifest'
   run -1 has_segments "$OBJECTS/log" 2
   partc restore "$OBJECTS/log" --table orders --as late
   assert_equal "$(partc get late k)" second
-  rclone deletefile store:log/orders/000002.zst
+  rclone delete store:log/orders --include '000002-*.zst'
   run -2 partc archive "$dir" --verify
-  assert_output --partial '000002.zst is missing'
+  assert_output --regexp '000002-[0-9]+.zst is missing'
 }
 
 # bats test_tags=full
@@ -114,7 +114,7 @@ has_segments() { (($(find "$1" -name '*.segment' | wc -l) >= $2)); }
   wait_for 20 ended "$uploader"
   run -3 partc restore rclone:store:killed --as never
   partc backup orders rclone:store:killed --verify
-  assert_equal "$(find "$OBJECTS/killed" -type f -printf '%f\n' | sort | xargs)" '000001.manifest 000001.zst'
+  assert_equal "$(find "$OBJECTS/killed" -type f -printf '%f\n' | sed 's/-[0-9]*//' | sort | xargs)" '000001.manifest 000001.zst'
 }
 
 # bats test_tags=full
@@ -159,7 +159,7 @@ has_segments() { (($(find "$1" -name '*.segment' | wc -l) >= $2)); }
 # bats test_tags=full
 @test "an archiver does not download its base again after an outage" {
   local before
-  base_downloads() { grep -c 'blip/orders/000001.zst: GET' webdav.log; }
+  base_downloads() { grep -c 'blip/orders/000001-[0-9]*.zst: GET' webdav.log; }
   more_segments() { wait_for 120 has_segments objects/blip $(($(find objects/blip -name '*.segment' | wc -l) + 12)); }
   RCLONE_VERBOSE=1 own_remote webdav
   record_calls

@@ -217,7 +217,7 @@ has_same_records() { partc dump "$2" --direct "$CLUSTER_DIR/$1" | diff "$BATS_TE
 # bats test_tags=full
 @test "the scrubber resumes after a restart" {
   cluster_up --servers 1 --mdservers 1 --partd-arg --scrub-interval-seconds=1
-  zkctl table create t --keyspace range --replicas 1 >/dev/null
+  zkctl table create t --replication push --keyspace range --replicas 1 >/dev/null
   records "$BATS_TEST_TMPDIR/in" 1500 92 # 100 bytes each; 512 to a page
   partc load t "$BATS_TEST_TMPDIR/in" --format tsv >/dev/null
   server stop p1

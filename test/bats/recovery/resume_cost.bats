@@ -53,7 +53,7 @@ p2_has() { [ "$(zkctl table size t --json | jq 'select(.server == "p2").records'
 @test "after a restart, replpush reads only the journal that a lagging replica needs" {
   cluster_up --servers 3 --mdservers 1
   zkctl table create history --replication quorum --replicas 3
-  zkctl table create t --replicas 3 --keyspace hash --buckets 256
+  zkctl table create t --replication push --replicas 3 --keyspace hash --buckets 256
   write_mib history 256
   wait_for 60 starts_after 3
   server stop p2

@@ -10,7 +10,7 @@ teardown() {
 
 one_server() {
   cluster_up --servers 1 --mdservers 1 "$@"
-  zkctl table create keep --replicas 1
+  zkctl table create keep --replication push --replicas 1
   partc put keep acct balance=1000
 }
 sized() { [ "$(zkctl table size "$1" --json | jq .records)" = "$2" ]; }

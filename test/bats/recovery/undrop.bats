@@ -46,7 +46,7 @@ trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
     partc dump "$table" | diff expected -
     definition "$table" | diff defined -
   done
-  zkctl table create purged --replicas 1
+  zkctl table create purged --replication push --replicas 1
   drop purged
   zkctl wait table:purged:gone
   zkctl trash purge purged --accept-loss
@@ -62,7 +62,7 @@ trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
   partc put places home first --point 1,2
   first=$(zkctl table show places --json | jq -r .uuid)
   drop places
-  zkctl table create places
+  zkctl table create places --replication push
   run -4 zkctl table undrop places
   assert_output --partial 'another name with --as'
   drop places
@@ -105,7 +105,7 @@ trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
 
 # bats test_tags=full
 @test "the trash is read only with the reader role on the dropped table's name" {
-  zkctl table create secret
+  zkctl table create secret --replication push
   partc put secret k v
   uuid=$(zkctl table show secret --json | jq -r .uuid)
   drop secret
@@ -141,7 +141,7 @@ trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
 
 # bats test_tags=full
 @test "the newest write of a push table wins, although one replica missed it" {
-  zkctl table create lagging --servers p1,p2,p3
+  zkctl table create lagging --replication push --servers p1,p2,p3
   partc put lagging changed old --level all
   partc put lagging deleted v --level all
   server stop r1 p1
@@ -164,7 +164,7 @@ trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
   export CLUSTER_DIR=$PWD/c
   unset CANTLE_TOKEN_FILE CANTLE_ROLES_FILE CANTLE_AUDIT_LOG
   cluster_up --servers 1 --mdservers 1 --replpush-arg "--index-dir=$MOUNTED" --partd-arg "--index-dir=$MOUNTED"
-  zkctl table create large --replicas 1
+  zkctl table create large --replication push --replicas 1
   for n in {1..14}; do printf 'k%s\t%01000000d\n' "$n" "$n"; done >input
   partc load large input --format tsv --timeout 2m
   drop large

@@ -20,7 +20,7 @@ create() { zkctl table create "$1" --replication quorum --keyspace hash --bucket
 serve() {
   resp_down
   METRICS=127.0.0.1:$(free_port)
-  resp_up --table "$1" --sweep-interval "${INTERVAL:-200ms}" --metrics-listen "$METRICS" "${@:2}"
+  CANTLE_FULL_SWEEP_INTERVAL=${FULL_SWEEP-0} resp_up --table "$1" --sweep-interval "${INTERVAL:-200ms}" --metrics-listen "$METRICS" "${@:2}"
   export URL=$RESP_URL
 }
 elements() { seq -f '%0500.0f' 400; }
@@ -74,7 +74,7 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
 @test "with --full-sweep-interval, a sweep frees what its gateway has listed, and the slow search frees the rest" {
   for hash in slots murmur3; do
     create "$hash" --option redis_format=3 --hash "$hash"
-    serve "$hash" --full-sweep-interval 3650d
+    FULL_SWEEP='' serve "$hash" # the profile's 7 days
     fill '{a}kept'
     pages=$(reserved "$hash" p)
     fill '{b}unlisted'

@@ -3,7 +3,7 @@
 load ../../lib/cluster
 
 setup_file() {
-  cluster_up --servers 5 --mdservers 2
+  cluster_up --servers 5 --mdservers 2 --mdserver-arg --map-copies=0
   export INPUT=$BATS_FILE_TMPDIR/input.tsv
   records "$INPUT" 1000
 }
@@ -12,7 +12,7 @@ teardown_file() { cluster_down; }
 # The maps are on different metadata servers, so that one can be stopped without the other.
 setup() {
   cd "$BATS_TEST_TMPDIR" || return
-  zkctl table create users --group shop --servers p1,p2,p3 --metadata-servers m1
+  zkctl table create users --replication push --group shop --servers p1,p2,p3 --metadata-servers m1
   zkctl table create carts --group shop --replication quorum --metadata-servers m2
   partc load carts "$INPUT" --format tsv
 }
@@ -39,7 +39,7 @@ holds() { layout "$1" | grep -q "\"$2\""; }
   splitter split carts 1 --high p3,p4,p5 # users is empty, so the median must come from carts
   aligned 2 users carts
   holds carts p5
-  zkctl table create orders --group shop
+  zkctl table create orders --replication push --group shop
   aligned 2 users orders
   assert_equal "$(zkctl tree --json | jq -c .groups)" '[{"group":"shop","primary":"users","tables":["users","carts","orders"]}]'
   run -0 zkctl tree
@@ -52,10 +52,10 @@ holds() { layout "$1" | grep -q "\"$2\""; }
 # bats test_tags=full
 @test "a table that does not fit the group is refused" {
   for flag in --keyspace=hash --replicas=1 --servers=p3,p4,p5 --option=split_bytes=1M; do
-    run -4 zkctl table create other --group shop "$flag"
+    run -4 zkctl table create other --replication push --group shop "$flag"
     assert_output --partial "group shop"
   done
-  run -64 zkctl table create other --group 'Not a name'
+  run -64 zkctl table create other --replication push --group 'Not a name'
   run -4 zkctl table set users replicas 2
   assert_output --partial "table carts does not fit"
 }
@@ -112,7 +112,7 @@ holds() { layout "$1" | grep -q "\"$2\""; }
   splitter split users 1 --at k0000300
   partc restore carts.backup --as restored
   aligned 2 users restored
-  zkctl table create joiner --servers p3,p4,p5 --points - <<<k0000700
+  zkctl table create joiner --replication push --servers p3,p4,p5 --points - <<<k0000700
   partc load joiner "$INPUT" --format tsv
   zkctl table set joiner group shop
   routegen status joiner --wait --timeout 90s
@@ -132,8 +132,8 @@ holds() { layout "$1" | grep -q "\"$2\""; }
   zkctl table create h2 --group hashed --replication quorum
   splitter double h2
   aligned 4 h1 h2
-  zkctl table create s1 --group plane --keyspace space:2
-  zkctl table create s2 --group plane
+  zkctl table create s1 --replication push --group plane --keyspace space:2
+  zkctl table create s2 --replication push --group plane
   assert_equal "$(splitter split s2 1 --at 1,2 --json | jq -r .coordinates)" 1,2
   aligned 2 s1 s2
 }
@@ -151,7 +151,7 @@ holds() { layout "$1" | grep -q "\"$2\""; }
 
 # bats test_tags=full
 @test "live and lost servers are replaced in every table" {
-  zkctl table create orders --group shop
+  zkctl table create orders --replication push --group shop
   partc load orders "$INPUT" --format tsv --level all
   zkctl node replace p1 p4 --table carts --timeout 90s
   aligned 1 users carts orders

@@ -6,7 +6,7 @@ setup_file() {
   cluster_up --servers 3 --mdservers 1
   export INPUT=$BATS_FILE_TMPDIR/input.tsv
   records "$INPUT" 2000
-  zkctl table create push --keyspace hash --buckets 4
+  zkctl table create push --replication push --keyspace hash --buckets 4
   zkctl table create quorum --keyspace hash --buckets 4 --replication quorum --hash xxhash
   for table in push quorum; do
     partc load "$table" "$INPUT" --format tsv

@@ -47,7 +47,7 @@ map_has() { zkctl cat "$TABLE" --json | jq -e "$1" >/dev/null; }
 
 @test "a split that was aborted is reported as aborted" {
   # A push-table split cannot finish while the server of a child is stopped.
-  zkctl table create push --keyspace range --replicas 1 --servers p1 >/dev/null
+  zkctl table create push --replication push --keyspace range --replicas 1 --servers p1 >/dev/null
   pause 1 split push 1 --at m --low p4
   server kill --signal STOP p4
   run -0 splitter abort "$(splitter status push -o name)"

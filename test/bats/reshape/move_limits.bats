@@ -6,11 +6,11 @@ load ../../lib/cluster
 setup() { export CLUSTER_DIR=$BATS_TEST_TMPDIR/c; }
 teardown() { own_cluster_down; }
 
-# loaded_table PARTITIONS: 4 MB on three of four servers.
+# loaded_table PARTITIONS [FLAG...]: 4 MB on three of four servers.
 loaded_table() {
   cluster_up --servers 4 --mdservers 1
   seq -f 'k%04.0f' $((4000 / $1)) $((4000 / $1)) 3999 >"$BATS_TEST_TMPDIR/points"
-  zkctl table create t --replication quorum --servers p1,p2,p3 --points "$BATS_TEST_TMPDIR/points"
+  zkctl table create t --replication quorum --servers p1,p2,p3 --points "$BATS_TEST_TMPDIR/points" "${@:2}"
   seq -f "k%04.0f"$'\t'"$(printf '%01000d' 0)" 0 3999 >"$BATS_TEST_TMPDIR/records"
   partc load t "$BATS_TEST_TMPDIR/records" --format tsv
 }
@@ -27,7 +27,7 @@ throttled_then_released() {
 }
 
 @test "node replace needs fewer transactions than partitions, and keeps format 1" {
-  loaded_table 32
+  loaded_table 32 --scale-out=false
   run -0 zkctl node replace p3 p4 --timeout 60s
   assert_equal "$(replicas_on p4)" 32
   zkctl table show t --json | jq -e '.txnseq < 32 and .format == 1'

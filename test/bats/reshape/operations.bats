@@ -9,7 +9,7 @@ setup_file() {
   cluster_up --servers 3 --mdservers 1 --partd-arg --scrub-rate-kib=0
   zkctl table create q --keyspace range --replication quorum --replicas 3
   wait_for 20 leads
-  zkctl table create t
+  zkctl table create t --replication push
 }
 teardown_file() { cluster_down; }
 teardown() {

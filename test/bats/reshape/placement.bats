@@ -37,8 +37,8 @@ all_balanced() { routegen status --json | jq -es 'all(.state == "balanced")'; }
 # bats test_tags=full
 @test "a drain, a restore and a higher replica count fill the servers that other tables use least" {
   cluster_up --servers 3 --mdservers 1
-  for table in a b c d; do zkctl table create "$table" --replicas 1 --servers p1; done
-  for table in e f; do zkctl table create "$table" --replicas 1 --servers p2; done
+  for table in a b c d; do zkctl table create "$table" --replication push --replicas 1 --servers p1; done
+  for table in e f; do zkctl table create "$table" --replication push --replicas 1 --servers p2; done
   zkctl node drain p1
   assert_equal "$(counts '.servers[]' a b c d e f)" 'p2=3 p3=3'
   zkctl node undrain p1
@@ -53,10 +53,10 @@ all_balanced() { routegen status --json | jq -es 'all(.state == "balanced")'; }
   cluster_up --servers 2 --mdservers 1
   records data 240 50000
   for table in big1 big2; do
-    zkctl table create "$table" --replicas 1 --servers p1
+    zkctl table create "$table" --replication push --replicas 1 --servers p1
     partc load "$table" data --format tsv
   done
-  for table in small1 small2; do zkctl table create "$table" --replicas 1 --servers p2; done
+  for table in small1 small2; do zkctl table create "$table" --replication push --replicas 1 --servers p2; done
   wait_for 30 lacks routegen plan big1
   routegen plan big1 >plan.json || [ $? = 2 ]
   partc put big2 grows "$(head -c 100000 /dev/zero | tr '\0' x)" # this does not make the plan stale
@@ -86,7 +86,7 @@ all_balanced() { routegen status --json | jq -es 'all(.state == "balanced")'; }
   start_watch --routegen-arg=--level=repair
   wait_for 90 counts_are 'p1=2 p2=2 p4=2' '.servers[]' push quorum
   for kind in push quorum; do assert_equal "$(partc get "$kind" k)" v; done
-  zkctl table create later --keyspace hash --buckets 4
+  zkctl table create later --replication push --keyspace hash --buckets 4
   counts_are 'p1=4 p2=4 p4=4' '.servers[]' later
 }
 

@@ -60,7 +60,7 @@ below() { partc hash "$1" --json | jq -se "all(.bytes != null and .bytes <= $2)"
   wait_for 30 logged first state=active
   start_auto second
   wait_for 30 logged second state=standby
-  zkctl table create apart --servers p1,p2,p3 --option split_cooldown=1
+  zkctl table create apart --replication push --servers p1,p2,p3 --option split_cooldown=1
   partc load apart "$INPUT" --format tsv
   splitter split apart 1 --high p2,p3,p4
   kill -KILL "${STARTED[0]}"
@@ -74,7 +74,7 @@ below() { partc hash "$1" --json | jq -se "all(.bytes != null and .bytes <= $2)"
 
 # bats test_tags=full
 @test "it stops cleanly, like partd, while the metadata servers are down" {
-  zkctl table create idle
+  zkctl table create idle --replication push
   server stop p4 m1
   server start p4 --no-wait
   start_auto late
