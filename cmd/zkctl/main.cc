@@ -152,7 +152,8 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   create->add_flag("--redis", f.create.redis, "Create a table for respgate, with the newest Redis format");
   create
       ->add_option("--replicas", f.create.replicas,
-                   "Replicas per partition; default: 3, or with a profile as many as fit a smaller cluster")
+                   "Replicas per partition; the profile lowers the default in a small cluster")
+      ->capture_default_str()
       ->check(CLI::Range(1, 9));
   create->add_option("--servers", f.create.servers,
                      "Partition servers, such as p1,p2,p3; default: unused servers first, in distinct racks");

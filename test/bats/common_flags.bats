@@ -88,8 +88,8 @@ setting() { "${@:2}" config --json | jq -r --arg name "$1" 'select(.setting == $
   zkctl table create once --if-not-exists
   run -0 partc get once k
   run -4 zkctl table create once --replicas 1
-  run -4 zkctl table create once --if-not-exists --replication quorum
-  assert_output --partial "already exists as a push table"
+  run -4 zkctl table create once --if-not-exists --replication push
+  assert_output --partial "already exists as a quorum table"
 }
 
 # bats test_tags=full

@@ -51,7 +51,7 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
 # bats test_tags=full
 @test "servers refuse newer METADATA and a newer cluster with exit status 78" {
   cluster_up --servers 1 --mdservers 1
-  zkctl table create t --replicas 1
+  zkctl table create t --replicas 1 --profile none # a map of format 1
   server stop m1
   set_format metadata m1 9
   run -78 start_by_hand mdserver m1

@@ -12,7 +12,7 @@ rpc() { "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/$1.sock" "${@:2}"; 
 counter() { rpc "$1" status | jq --arg name "$2" '.counts[] | select(.name == $name).value'; }
 positive() { [ "$(counter "$@")" -gt 0 ]; }
 create() {
-  zkctl table create t --replication push --keyspace range --replicas 3 "$@"
+  zkctl table create t --replication "$1" --keyspace range --replicas 3
   zkctl table set t tombstone_grace 1
 }
 insert() { seq -f '{"key":"k%060g","value":"v"}' "$1" "$2" | partc load t - "${@:3}" >/dev/null; }
@@ -43,19 +43,19 @@ queue_is_steady() {
 
 # bats test_tags=full
 @test "a queue in a push table reaches a steady index size and scan cost" {
-  create
+  create push
   queue_is_steady
 }
 
 # bats test_tags=full
 @test "a queue in a quorum table reaches a steady index size and scan cost" {
-  create --replication quorum
+  create quorum
   queue_is_steady
 }
 
 # bats test_tags=full
 @test "push tombstones wait for an absent replica, whose own writes survive" {
-  create
+  create push
   insert 1 20 --level all
   server stop p1 p2
   wait_for 20 rpc p3 put '{"table":"t","key":"only-on-p3","value":"v","level":1}'
@@ -69,7 +69,7 @@ queue_is_steady() {
 }
 
 @test "a quorum replica that was absent during collection loses the keys and verifies as equal" {
-  create --replication quorum
+  create quorum
   insert 1 20
   wait_for 30 holds 20 0 p3
   server stop p3
@@ -84,7 +84,7 @@ queue_is_steady() {
 # bats test_tags=full
 @test "a late retry, a replayed log, a rebuilt index and an old snapshot do not bring back a key" {
   local version partition
-  create
+  create push
   insert 1 10 --level all
   version=$(partc put t gone v --level all --json | jq -r .version)
   partition=$(zkctl table show t --json | jq -r '.partitions[0].partition')
@@ -110,7 +110,7 @@ queue_is_steady() {
 
 # Leaves p3 down with ten keys that were deleted and collected after p4 replaced it.
 replace_p3_and_collect() {
-  create
+  create push
   insert 0 20 --level all
   remove 0 0
   wait_for 60 holds 20 0 p1 p2 p3
@@ -143,7 +143,7 @@ replace_p3_and_collect() {
 
 # bats test_tags=full
 @test "a directory that is rolled back to before a collection does not bring back deleted keys" {
-  create
+  create push
   insert 1 20 --level all
   server stop p3 r3
   cp -a "$CLUSTER_DIR/p3" "$BATS_TEST_TMPDIR/old"
@@ -159,7 +159,7 @@ replace_p3_and_collect() {
 
 # Leaves all servers down. p1 and p2 will rebuild their indexes with the deleted key `gone`.
 lose_tombstone() {
-  create
+  create push
   insert 1 10 --level all
   partc put t gone v --level all
   # The tombstone reaches p1 and p2 by repair, so their journals have only the put.
@@ -199,7 +199,7 @@ refused() { replpush list --socket "$CLUSTER_DIR/run/$1.sock" --json | grep -q '
 
 # bats test_tags=full
 @test "replicas keep their records when every index is rebuilt after a collection" {
-  create
+  create push
   insert 1 20 --level all
   remove 1 10 --level all
   wait_for 60 holds 10 0 p1 p2 p3

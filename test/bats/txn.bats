@@ -294,7 +294,7 @@ assert_absent() { run -3 partc get "$@"; }
   (
     export CLUSTER_DIR=$PWD/old
     trap 'cluster_down && free_journals' EXIT
-    cluster_up --servers 1 --mdservers 1
+    cluster_up --profile none --servers 1 --mdservers 1
     zkctl table create q --replication quorum --replicas 1
     zkctl set format "$(zkctl cat format | sed 's/^format:.*/format: 4/')" --force
     server stop p1

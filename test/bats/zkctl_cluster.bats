@@ -18,7 +18,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   run -0 partc put made a 1
   run -4 zkctl table create made --replicas 3
   run -0 --separate-stderr zkctl table show made --json
-  assert_equal "$(jq -r '.keyspace, .replication, .replicas, (.partitions | length), .dropped' <<<"$output" | paste -sd' ')" "range push 3 1 false"
+  assert_equal "$(jq -r '.keyspace, .replication, .replicas, (.partitions | length), .dropped' <<<"$output" | paste -sd' ')" "range quorum 3 1 false"
   run -0 zkctl cat made
   assert_line --regexp '^partition [0-9a-f]{32}  region [0-9]+  \[, \)  active'
   run -0 zkctl table list -o name

@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Databases, blocking commands, publish/subscribe and statistics, on two gateways.
+# shellcheck disable=SC2030,SC2031  # some tests start a cluster of their own
 # bats file_tags=san
 load ../../lib/cluster
 load ../../lib/recovery
@@ -135,5 +136,8 @@ start_listeners() {
 
 # bats test_tags=full
 @test "subscribers, waiters and INFO have limits" {
+  # INFO samples a table of murmur3 hashes. With slots it keeps a count for each slot.
+  export CLUSTER_DIR=$PWD/own
+  cluster_up --profile none --servers 1 --mdservers 1 --resp --respgate-arg --timeout=120s
   on_two_gateways Limits
 }

@@ -87,7 +87,7 @@ address() { zkctl cat nodes/active/p1 | sed -n 's/^tcp: //p'; }
   reads() {
     run -0 request "${1}stored=true" "${@:2}"
     assert_output --partial "$record"
-    run -0 request "$@"
+    run request "$@" # curl fails if the error ends a stream that has begun
     assert_output --regexp '"INVALID".*key long.*the parameter stored=true'
   }
   reads 'http/scan?'
