@@ -16,30 +16,32 @@ teardown() {
 }
 
 small_cluster() { cluster_up --servers 1 --mdservers 1 --respgate-arg --timeout=120s "$@"; }
+# The tests of resp/gateways.py start three gateways, which must be the only Cluster nodes.
+NOT_A_NODE=(--respgate-arg --cluster-listen --respgate-arg '')
 tls_cli() { cli --cacert "$CANTLE_TLS_CA" --no-auth-warning "$@"; }
 as() { printf '%s\n' "auth $(<"$1")" "${@:2}" | tls_cli --raw | grep .; }
 primary_port() { cli sentinel get-master-addr-by-name mymaster | tail -n 1; }
 names_itself() { [ "$(URL=$1 primary_port)" = "${1##*:}" ]; }
 
 @test "Sentinel and Cluster clients find the gateways" {
-  small_cluster
+  small_cluster "${NOT_A_NODE[@]}"
   resp_python resp/gateways.py Discovery
 }
 
 @test "keyspace events and invalidations reach the clients of other gateways" {
-  small_cluster
+  small_cluster "${NOT_A_NODE[@]}"
   resp_python resp/gateways.py Changes
 }
 
 # bats test_tags=full
 @test "counts follow a crashed or paused gateway, and large commands keep their events and scans" {
-  small_cluster
+  small_cluster "${NOT_A_NODE[@]}"
   resp_python resp/gateways.py Counts Large
 }
 
 # bats test_tags=full
 @test "redis-py keeps writing through a rolling restart, a killed gateway and a silent one" {
-  cluster_up --servers 3 --mdservers 1 --resp --tls
+  cluster_up --servers 3 --mdservers 1 --resp --tls "${NOT_A_NODE[@]}"
   resp_python resp/gateways.py Failover
 }
 
@@ -135,6 +137,6 @@ names_itself() { [ "$(URL=$1 primary_port)" = "${1##*:}" ]; }
 
 # bats test_tags=full
 @test "tracking and keyspace events outlast a failover and a split, and end with the table" {
-  cluster_up --servers 3 --mdservers 1 --resp --respgate-arg --timeout=120s
+  cluster_up --servers 3 --mdservers 1 --resp --respgate-arg --timeout=120s "${NOT_A_NODE[@]}"
   resp_python resp/gateways.py Faults
 }
