@@ -9,7 +9,7 @@ namespace cantle::zkctl {
 
 struct GatewayEntry {
   std::string host, program, address;
-  friend auto operator<=>(const GatewayEntry&, const GatewayEntry&) = default;
+  auto operator<=>(const GatewayEntry&) const = default;  // NOLINT(modernize-use-nullptr): false positive
 };
 
 inline std::set<GatewayEntry> list_gateways(const Overview& o) {
