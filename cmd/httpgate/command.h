@@ -18,7 +18,6 @@ struct Command {
   model::Point point;
   model::Level level = model::Level::unspecified;
   base::Duration timeout{0};  // 0: the default
-  bool stored = false;        // reads return encoded Redis values as they are stored
 
   // Writes.
   std::optional<model::Expect> expect;
@@ -32,6 +31,7 @@ struct Command {
   uint64_t limit = 0;  // 0: none
   bool reverse = false, keys_only = false, consistent = false, initial = false;
   bool one_object = false;  // scans and multi-gets: the caller prefers application/json to JSON lines
+  bool stored = false;      // reads return encoded Redis values as they are stored
 
   bool is_write() const { return httpgate::is_write(operation); }
 };
