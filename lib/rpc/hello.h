@@ -18,7 +18,8 @@ struct Hello {
   wire::Text from;
   std::optional<bool> token_only{};
   std::optional<bool> admin{};  // asks for a reserved connection
-  CANTLE_FIELDS(protocol_min, protocol_max, cluster, token, from, token_only, admin)
+  std::optional<bool> probe{};  // on a Unix socket: asks who listens, before a second hello with the token
+  CANTLE_FIELDS(protocol_min, protocol_max, cluster, token, from, token_only, admin, probe)
 };
 struct HelloReply {
   uint32_t protocol = 0;  // the highest that both speak

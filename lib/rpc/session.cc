@@ -356,8 +356,10 @@ void Session::request(const wire::Frame& frame) {
 base::Result<std::string> Session::greet(std::string_view params) {
   TRY_ASSIGN(const auto said, wire::decode<Hello>(params));
   auto identity = core->identity;
-  if (core->enforces_roles()) identity.token.clear();  // the policy lists the valid tokens
+  const bool probe = caller.local && said.probe.value_or(false);
+  if (core->enforces_roles() || probe) identity.token.clear();  // the policy lists the valid tokens
   TRY_ASSIGN(auto reply, answer_hello(identity, said));
+  if (probe) return wire::encode(reply);  // the caller stays unauthenticated
   token_only_ = token_only_ || said.token_only.value_or(false);
   const auto& tls = core->loop.tls();
   if (token_only_ && !core->enforces_roles() && identity.token.empty() && tls && tls->requires_client_certificate()) {
