@@ -77,7 +77,7 @@ MAINS := $(BINARIES:%=$(B)/obj/cmd/%/main.o)
 # links or replaces them, or they would make partc load libsystemd, or a private name collides with a name in a header,
 # or they include liburing, whose macros have common names.
 UNITY ?= 32
-ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/io/address.cc lib/io/certificate.cc lib/io/resolver.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/store/index/lmdb/read_ring.cc lib/wire/block.cc test/sim/metadata/metadata_aging_test.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/partc/write_queue_test.cc
+ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/daemon/await_addresses.cc lib/io/address.cc lib/io/certificate.cc lib/io/resolver.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/store/index/lmdb/read_ring.cc lib/wire/block.cc test/sim/metadata/metadata_aging_test.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/partc/write_queue_test.cc
 # The drill changes with every new operator action, and is quicker to rebuild alone.
 ALONE += $(wildcard test/sim/drill/*.cc)
 # So is the simulation of respgate, which depends on most of its headers.

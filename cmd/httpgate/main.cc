@@ -5,6 +5,7 @@
 #include "cmd/httpgate/monitor.h"
 #include "lib/client/gateway/setup.h"
 #include "lib/client/gateway/status_reporter.h"
+#include "lib/daemon/await_addresses.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/supervisor.h"
@@ -38,6 +39,7 @@ base::Result<int> serve(const Flags& flags) {
   TRY_ASSIGN(auto options, gateway_options(flags));
   TRY_ASSIGN(const auto settings, https_settings(flags));
   TRY_ASSIGN(const auto https, io::Tls::load(settings));
+  daemon::await_addresses(flags.listen, flags.monitoring.listen);
   io::Loop loop;
   TRY_ASSIGN(const auto cluster, gateway::find_cluster(loop, flags.global, flags.endpoints));
   Monitor monitor(loop);

@@ -4,6 +4,7 @@
 #include "cmd/mdserver/daemon.h"
 #include "lib/base/ownership.h"
 #include "lib/daemon/access/access_flags.h"
+#include "lib/daemon/await_addresses.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/profile/flag.h"
 #include "lib/model/ids.h"
@@ -23,6 +24,7 @@ base::Result<int> serve(const daemon::GlobalFlags& flags, mdserver::Config& conf
     return base::fail(base::Code::usage, "--id: " + valid.error().text);
   if (config.own.data_dir.empty()) return base::fail(base::Code::usage, "--data-dir is required");
   TRY(daemon::load_access(flags, config.own));
+  daemon::await_addresses(config.own.listen, config.monitoring.listen);
   mdserver::Daemon daemon(config);
   const auto reload = [&]() -> base::Status {
     TRY(flags.reload({"rack", "slow-request-ms", "roles-file", "audit-log"}));

@@ -16,6 +16,7 @@
 #include "lib/base/ownership.h"
 #include "lib/coord/layout.h"
 #include "lib/daemon/access/access_flags.h"
+#include "lib/daemon/await_addresses.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/profile/flag.h"
 #include "lib/daemon/supervisor.h"
@@ -84,6 +85,7 @@ base::Status check(partd::Config& config, const daemon::GlobalFlags& flags) {
 base::Result<int> serve(const daemon::GlobalFlags& flags, partd::Config& config, const metrics::Flags& monitoring) {
   TRY(check(config, flags));
   TRY(daemon::load_access(flags, config.own));
+  daemon::await_addresses(config.own.listen, monitoring.listen);
   put_heap_in_huge_pages(config.memory.budget);
   io::Loop loop;
   partd::Service service(loop, config);

@@ -5,6 +5,7 @@
 #include "cmd/replpush/verbs.h"
 #include "lib/base/ownership.h"
 #include "lib/daemon/access/access_flags.h"
+#include "lib/daemon/await_addresses.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/sockets.h"
 #include "lib/daemon/supervisor.h"
@@ -49,6 +50,7 @@ base::Result<int> serve(Flags& flags) {
   if (flags.own.id.empty()) return base::fail(base::Code::usage, "--id is required; use the partition server's ID");
   TRY_ASSIGN(const auto config, config_of(flags));
   TRY(daemon::load_access(flags.global, flags.own));
+  daemon::await_addresses(flags.own.listen, flags.monitoring.listen);
   io::Loop loop;
   host::SystemHost host(loop, config.data_dir, config.index_dir);
   Service service(host, config);

@@ -7,6 +7,7 @@
 #include "cmd/respgate/transfer/transfer.h"
 #include "lib/client/gateway/setup.h"
 #include "lib/client/gateway/status_reporter.h"
+#include "lib/daemon/await_addresses.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/output_stream.h"
@@ -133,6 +134,8 @@ base::Result<int> serve(CLI::App& app, const Flags& flags) {
   TRY_ASSIGN(const auto addresses, gateway::listen_addresses(flags.listen));
   TRY_ASSIGN(const auto settings, gateway::listener_tls(flags.global, flags.certificate));
   TRY_ASSIGN(const auto tls, io::Tls::load(settings));
+  daemon::await_addresses(flags.listen, flags.monitoring.listen);
+  daemon::await_addresses({flags.cluster_listen}, "");
   io::Loop loop;
   TRY_ASSIGN(const auto cluster, gateway::find_cluster(loop, flags.global, flags.endpoints));
   if (cluster.session) TRY(daemon::follow_profile(app, *cluster.session, flags.global.cluster));

@@ -5,6 +5,7 @@
 #include "cmd/routegen/connection.h"
 #include "lib/base/log.h"
 #include "lib/client/op_driver.h"
+#include "lib/daemon/await_addresses.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/io/held_signal.h"
@@ -181,6 +182,7 @@ base::Result<int> watch(const daemon::GlobalFlags& global, const WatchFlags& fla
     return base::ok();
   };
   io::hold_signal(SIGHUP);
+  daemon::await_addresses({}, flags.monitoring.listen);
   Connection c;
   TRY(c.open(global));
   Watcher watcher(c, settings);

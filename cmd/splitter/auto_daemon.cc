@@ -8,6 +8,7 @@
 #include "cmd/splitter/wave.h"
 #include "lib/base/log.h"
 #include "lib/client/op_driver.h"
+#include "lib/daemon/await_addresses.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/io/signal.h"
@@ -215,6 +216,7 @@ class AutoDaemon {
 base::Result<int> run_auto(const daemon::GlobalFlags& global, const AutoFlags& flags) {
   TRY_ASSIGN(const auto interval, daemon::parse_duration(flags.interval));
   if (interval < kIntervalMin) return base::fail(base::Code::usage, "--interval must be at least 100ms");
+  daemon::await_addresses({}, flags.monitoring.listen);
   Cluster cluster(global);
   // Only the log level needs a reload: the thresholds are table options, which every round reads again.
   const io::Signal hangup(cluster.loop(), SIGHUP, [&] {
