@@ -35,6 +35,9 @@ owners=$(dpkg-query -S "${sources[@]/#/*}") ||
   die "cannot find every library's licence notice; build on Debian, with the libraries that make deps installs"
 mapfile -t packages < <(grep -oP '^[^ ]+(?=: /)' <<<"$owners" | sort -u)
 for package in "${packages[@]%:*}"; do install -m 644 "/usr/share/doc/$package/copyright" "$notices/$package"; done
+# The Apache licence requires this file, which Debian's package lacks.
+install -m 644 "$(dirname "$0")/NOTICE.zookeeper" "$notices"
+"$(dirname "$0")/pending_updates.sh" "${packages[@]}"
 {
   echo "cantle includes code from these Debian packages. Each has its notice in this directory."
   echo "To get the source code, run apt-get source with the name and version in the second column."

@@ -27,7 +27,7 @@ done
 top="$root/home/user/any place"
 ! objdump -p "$top"/lib/cantle/* "$top"/bin/!(cantle-local) | grep -E 'GLIBC_2\.(3[7-9]|[4-9][0-9])' ||
   die "the archive needs a glibc after 2.36; build it on Debian 12"
-for file in man/man7/cantle.7 cantle/bats/cantle.bash doc/cantle/licenses/{README,libssl3,libcli11-dev,libaio1,common-licenses/LGPL-2.1}; do
+for file in man/man7/cantle.7 cantle/bats/cantle.bash doc/cantle/licenses/{README,NOTICE.zookeeper,libssl3,libcli11-dev,libaio1,common-licenses/LGPL-2.1}; do
   [ -s "$top/share/$file" ] || die "the archive lacks share/$file"
 done
 echo "test-dist: ok"
