@@ -125,7 +125,7 @@ purge() {
       */coord) files+=(coord/{bell,data.mdb,lock.mdb,sessions,writer}) ;;
       */zk*) files+=("$name"/{data,zoo.cfg}) ;;
       */m*) files+=("$name"/{id,id.lock,id.new,meta,profile,profile.new}) ;;
-      *) files+=("$name"/{generation,id,id.lock,id.new,index,index.bad,journal,partd,partd.new,push,scrub,sync-test,trash}) ;;
+      *) files+=("$name"/{generation,id,id.lock,id.new,index,index-mount,index.bad,journal,partd,partd.new,push,scrub,sync-test,trash}) ;;
     esac
   done
   mapfile -t -O "${#files[@]}" files < <(echo ports && run_files)

@@ -13,6 +13,7 @@
 #include "lib/model/map/partition_name.h"
 #include "cmd/partd/engine/engine.h"
 #include "lib/store/index/direct_reader.h"
+#include "lib/store/index/index_dir.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/wire/block.h"
 #include "lib/wire/snapshot_file.h"
@@ -301,6 +302,7 @@ base::Result<int> restore(const Offline& what) {
   store::LmdbOptions lmdb{.write = true};
   const auto index_path = what.index_dir.empty() ? what.data_dir + "/" + std::string(store::kIndexDir) : what.index_dir;
   lmdb.map_bytes = what.index_map_bytes != 0 ? what.index_map_bytes : store::default_map_bytes(index_path);
+  TRY_ASSIGN(const auto index_claim, store::IndexDir::claim(disk, index_path, known));
   store::LmdbIndexFactory indexes(index_path, lmdb);
   store::EngineConfig config;
   config.retention_time = kKeepAll;  // what the journal need not keep is the server's to say

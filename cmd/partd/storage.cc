@@ -43,6 +43,7 @@ std::unique_ptr<TimedExecutor> Storage::make_executor() {
 // the store opened, only then.
 base::Status Storage::open_dir(const model::ClusterUuid& cluster) {
   TRY_ASSIGN(dir_, store::DataDir::open(host_.disk(), {{config_.own.id}, cluster}));
+  TRY(host_.claim_index(dir_->identity()));
   TRY_ASSIGN(state_, StateFile::load(host_.disk(), host_.random()));
   saved_children_ = state_.children;
   if (dir_->identity().number.value != 0) TRY(open_store());

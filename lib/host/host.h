@@ -19,6 +19,7 @@
 #include "lib/base/result.h"
 #include "lib/coord/coord.h"
 #include "lib/io/loop.h"
+#include "lib/store/disk/data_dir.h"
 #include "lib/store/disk/disk.h"
 #include "lib/store/disk/executor.h"
 #include "lib/store/disk/live_page.h"
@@ -59,6 +60,8 @@ class Host {
   virtual base::Result<std::unique_ptr<store::PositionStore>> open_positions(bool write) = 0;
   // Calls `changed` on the loop after LivePage::tell() in another process. Calls may be coalesced.
   virtual std::unique_ptr<Watch> watch(std::shared_ptr<store::LivePage> page, std::function<void()> changed) = 0;
+  // Locks the index directory for as long as the host lives; see IndexDir. Call it before make_index_factory().
+  virtual base::Status claim_index(const store::Identity& /*self*/) { return base::ok(); }
 };
 
 }  // namespace cantle::host

@@ -102,6 +102,11 @@ uint64_t SystemHost::disk_waits() {
   return static_cast<uint64_t>(used.ru_majflt) + static_cast<uint64_t>(used.ru_inblock);
 }
 
+base::Status SystemHost::claim_index(const store::Identity& self) {
+  TRY_ASSIGN(index_claim_, store::IndexDir::claim(disk_, index_dir_, self));
+  return base::ok();
+}
+
 std::unique_ptr<store::IndexFactory> SystemHost::make_index_factory() {
   store::LmdbOptions options{.write = true, .map_bytes = index_map_bytes_, .cache_bytes = cache_bytes_};
   // On a shared disk, the next journal segment is the spare. The index directory may not exist yet.

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "lib/host/host.h"
+#include "lib/store/index/index_dir.h"
 
 namespace cantle::host {
 
@@ -24,12 +25,14 @@ class SystemHost final : public Host {
   base::Result<std::unique_ptr<store::DirectReader>> open_index_reader() override;
   base::Result<std::unique_ptr<store::PositionStore>> open_positions(bool write) override;
   std::unique_ptr<Watch> watch(std::shared_ptr<store::LivePage> page, std::function<void()> changed) override;
+  base::Status claim_index(const store::Identity& self) override;
 
  private:
   io::Loop& loop_;
   std::string data_dir_, index_dir_;
   uint64_t index_map_bytes_, cache_bytes_;
   store::RealDisk disk_;
+  std::unique_ptr<store::IndexDir> index_claim_;
 };
 
 }  // namespace cantle::host

@@ -7,6 +7,7 @@
 #include "lib/base/check.h"
 #include "lib/store/disk/position.h"
 #include "lib/store/index/content.h"
+#include "lib/store/index/index_dir.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/index/scan.h"
@@ -109,6 +110,8 @@ base::Result<std::unique_ptr<DirectReader>> DirectReader::open(const std::string
                                                                const std::string& index_dir) {
   auto impl = std::make_unique<Impl>();
   impl->dir = index_dir.empty() ? data_dir + "/" + std::string(kIndexDir) : index_dir;
+  if (RealDisk data(data_dir); !index_dir.empty())
+    if (const auto self = DataDir::read(data)) TRY(IndexDir::check_owner(index_dir, *self));
   TRY(impl->open_index());
   auto reader = std::unique_ptr<DirectReader>(new DirectReader(*impl->index));
   reader->impl_ = std::move(impl);

@@ -25,6 +25,7 @@
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
 #include "lib/store/index/checked_index.h"
+#include "lib/store/index/index_dir.h"
 #include "lib/store/index/lmdb/direct_io.h"
 #include "lib/store/index/lmdb/lmdb_audit.h"
 #include "lib/store/index/lmdb/page_probe.h"
@@ -671,10 +672,12 @@ base::Result<std::unique_ptr<Env>> open_env(const std::string& dir, const LmdbOp
   return env;
 }
 
-// Where an index that is set aside goes, in order of preference.
-std::array<std::string, 2> discard_dirs(std::string dir) {
+// Where an index that is set aside goes, in order of preference. Never another server's index directory.
+std::vector<std::string> discard_dirs(std::string dir) {
   while (dir.size() > 1 && dir.back() == '/') dir.pop_back();
-  return {dir + ".bad", dir + "/bad"};
+  std::vector<std::string> dirs{dir + ".bad", dir + "/bad"};
+  std::erase_if(dirs, IndexDir::has_owner);
+  return dirs;
 }
 
 base::Status unlink_if_present(const std::string& path) {
@@ -758,7 +761,7 @@ base::Status LmdbIndexFactory::set_aside(std::string_view why) {
   mark_suspect(dir_, why);
   if (const auto data = dir_ + "/data.mdb"; ::access(data.c_str(), F_OK) == 0) {
     TRY(purge_discarded());
-    int error = 0;
+    int error = EEXIST;
     for (const auto& bad : discard_dirs(dir_)) {
       ::mkdir(bad.c_str(), 0750);
       error = ::rename(data.c_str(), (bad + "/data.mdb").c_str()) == 0 ? 0 : errno;
