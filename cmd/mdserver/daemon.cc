@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cmd/mdserver/methods.h"
+#include "cmd/mdserver/new_store_check.h"
 #include "cmd/mdserver/table_metrics.h"
 #include "lib/base/log.h"
 #include "lib/base/version.h"
@@ -60,7 +61,6 @@ Daemon::~Daemon() {
 base::Status Daemon::open_disk() {
   if (::mkdir(config_.own.data_dir.c_str(), 0750) != 0 && errno != EEXIST)
     return base::fail(base::errno_error("data directory " + config_.own.data_dir, errno));
-  TRY(disk_.make_dir("meta"));
   TRY_ASSIGN(const bool has_id, disk_.exists("id"));
   TRY_ASSIGN(const bool has_files, disk_.exists("meta/data.mdb"));
   if (!has_id && has_files)
@@ -68,12 +68,14 @@ base::Status Daemon::open_disk() {
                       config_.own.data_dir +
                           ": found METADATA files but no `id` file; restore it, or give this server a new, "
                           "empty data directory and add it again (zkctl md leave, then join)");
+  may_open_store_ = has_files;
   return base::ok();
 }
 
 base::Status Daemon::open_identity(const model::ClusterUuid& cluster) {
   TRY_ASSIGN(dir_, store::DataDir::open(disk_, {model::ServerId{config_.own.id}, cluster}));
   cluster_ = cluster;
+  TRY(disk_.make_dir("meta"));
   auto instance = disk_.read_whole("meta/instance", 64);
   if (!instance && instance.error().code == Code::not_found) {
     std::string raw;
@@ -113,10 +115,10 @@ base::Status Daemon::run(std::function<base::Status()> reload) {
                           .healthy = healthy,
                           .drain_limit = std::chrono::seconds(config_.own.drain_seconds)});
   const auto known = store::DataDir::read(disk_);
-  if (known) {
+  if (known && may_open_store_) {
     // Later starts know their cluster, and go on though the coordination service is away.
     TRY(begin(known->cluster));
-  } else if (known.error().code != Code::not_found) {
+  } else if (!known && known.error().code != Code::not_found) {
     return base::fail(known.error());
   }
   read_format();
@@ -143,6 +145,7 @@ void Daemon::read_format() {
 
 void Daemon::format_read(const coord::Format& format) {
   if (auto supported = coord::check_can_join(format); !supported) return fail(std::move(supported).error());
+  if (!may_open_store_) return check_before_creating_store();
   if (!dir_) {
     if (auto begun = begin(format.cluster); !begun) return fail(std::move(begun).error());
   }
@@ -159,6 +162,15 @@ void Daemon::format_read(const coord::Format& format) {
   });
   profile_.emplace(*session_, layout_, timers_, disk_, [this](uint32_t number) { follow_profile(number); });
   clone_check_->run(active(), [this](const base::Status& alone) { alone ? register_self() : fail(alone.error()); });
+}
+
+void Daemon::check_before_creating_store() {
+  check_new_store(*session_, layout_, {config_.own.id}, config_.own.data_dir,
+                  lifetime_.guard([this](const base::Status& allowed) {
+                    if (!allowed && allowed.error().code == Code::identity) return fail(allowed.error());
+                    may_open_store_ = allowed.has_value();
+                    timers_.after(allowed ? base::Duration() : kFormatRetry, lifetime_.guard([this] { read_format(); }));
+                  }));
 }
 
 void Daemon::follow_profile(uint32_t number) {

@@ -43,6 +43,7 @@ class Daemon {
   base::Status begin(const model::ClusterUuid& cluster);
   void read_format();
   void format_read(const coord::Format& format);
+  void check_before_creating_store();
   void follow_profile(uint32_t number);
   coord::Active active() const;
   void register_self();
@@ -65,6 +66,7 @@ class Daemon {
   std::string instance_;
   model::ClusterUuid cluster_;
   bool format_checked_ = false;
+  bool may_open_store_ = false;  // it exists, or no table depends on it
 
   std::unique_ptr<store::ThreadExecutor> executor_;
   std::unique_ptr<store::Index> index_;
