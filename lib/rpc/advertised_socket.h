@@ -1,8 +1,8 @@
 // The address of a Unix socket that a server has advertised.
 //
 // In the caller's mount namespace, the path may be stale or belong to another server. So the address also carries the
-// server's ID and TCP address, as "ID@HOST" in `host` and in `port`. Peer sends no call before the hello reply has
-// shown that ID, and otherwise connects over TCP.
+// server's ID and TCP address, as "ID@HOST" in `host` and in `port`. Peer sends no call or token before a hello reply
+// has shown that ID, and otherwise connects over TCP.
 #pragma once
 
 #include <string>

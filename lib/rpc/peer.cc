@@ -19,6 +19,7 @@
 #include "lib/io/tls.h"
 #include "lib/rpc/advertised_socket.h"
 #include "lib/rpc/hello.h"
+#include "lib/rpc/socket_trust.h"
 #include "lib/wire/frame.h"
 
 namespace cantle::rpc {
@@ -83,6 +84,8 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
   void drop_queue();
   size_t consume(std::string_view bytes);
   void dispatch(const wire::Frame& frame);
+  void say_hello(bool probe);
+  void reject_socket(const std::string& why);
   void greeted(base::Result<std::string_view> reply);
   void set_ready();
   void fail_all(const base::Error& why, uint64_t handed_over);
@@ -97,7 +100,9 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
 
   io::Loop& loop;
   io::Address address;
-  // These four are for an advertised socket.
+  // These six are for an advertised socket.
+  bool probing = false;      // the hello in progress has no token
+  bool skip_probe = false;   // the next connection sends its token at once
   bool over_tcp = false;     // the latest connection went to its TCP address
   bool skip_socket = false;  // so will the next
   bool socket_retried = false;
@@ -287,17 +292,44 @@ void Peer::Core::on_connected(io::Conn&) {
   // With TLS, only a reply shows that the server has accepted our certificate.
   if (!must_greet && !conn->credentials().tls && !is_advertised_socket(address)) return set_ready();
   state = State::greeting;
+  const bool guards_token = is_advertised_socket(address) && !over_tcp && !options.identity.token.empty();
+  const bool probed = std::exchange(skip_probe, false);
+  if (guards_token && !may_receive_token(address.path, conn->credentials().uid))
+    return reject_socket("belongs to another user, in a directory that others can write to");
+  say_hello(guards_token && !probed);
+  send_queue();
+}
+
+void Peer::Core::say_hello(bool probe) {
+  auto hello = hello_of(options.identity);
+  probing = probe;
+  if (probe) {
+    hello.token.clear();
+    hello.probe = true;
+  }
   hello_msgid = draw_msgid();
   auto& out = conn->output();
-  wire::append_request(out, hello_msgid, "hello", wire::encode(hello_of(options.identity)));
-  stream += out.size();
+  const auto before = out.size();
+  wire::append_request(out, hello_msgid, "hello", wire::encode(hello));
+  stream += out.size() - before;
   conn->wrote();
-  send_queue();
+}
+
+void Peer::Core::reject_socket(const std::string& why) {
+  if (can_fall_back()) return begin(true);
+  lost(not_sent(to_string(target()) + " " + why + "; start " + advertised_id(address) +
+                " with --listen or another --socket"));
 }
 
 void Peer::Core::greeted(base::Result<std::string_view> reply) {
   if (!reply) {
     if (reply.error().code == base::Code::unavailable) return fail_and_skip_socket(reply.error());
+    if (probing && reply.error().detail == kUnauthenticated) {
+      // Up to release 0.8.0, a server with a shared secret answers a probe like this, after checking the cluster.
+      if (options.identity.cluster.none()) return reject_socket("does not say which server it belongs to");
+      skip_probe = true;
+      return begin();
+    }
     // Every server of the cluster would refuse this token.
     if (!over_tcp && reply.error().detail == kUnauthenticated) return lost(reply.error());
     return failed(reply.error());
@@ -306,11 +338,9 @@ void Peer::Core::greeted(base::Result<std::string_view> reply) {
   const auto hello = wire::decode<HelloReply>(*reply).value_or(HelloReply{});
   const auto &id = hello.id.value, expected = advertised_id(address);
   // A replpush has the ID of its partd, and is never advertised.
-  if (!over_tcp && !id.empty() && !expected.empty() && (id != expected || hello.role.value == "replpush")) {
-    if (can_fall_back()) return begin(true);
-    return lost(not_sent(to_string(target()) + " belongs to " + hello.role.value + " " + id + " here; start " +
-                         expected + " with --listen or another --socket"));
-  }
+  if (!over_tcp && (probing || !id.empty()) && !expected.empty() && (id != expected || hello.role.value == "replpush"))
+    return reject_socket("belongs to " + hello.role.value + " " + id + " here");
+  if (probing) return say_hello(false);
   if (hello.anonymous.value_or(false)) {
     if (could_use_certificate()) return begin(true);
     if (retry_socket()) return;

@@ -11,7 +11,7 @@ setup() {
   export CANTLE_COORD=file://$PWD/coord CANTLE_CONFIG=/dev/null
   zkctl init --profile 1
 }
-teardown() { kill_jobs KILL; }
+teardown() { kill_jobs TERM; }
 
 ON_HOST=(nsenter --user --net --preserve-credentials --target)
 # unit NAME COMMAND...: starts it as systemd would. Its notifications go to NAME.status.

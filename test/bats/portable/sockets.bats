@@ -7,6 +7,7 @@ setup() { export CLUSTER_DIR=$BATS_TEST_TMPDIR/c; }
 teardown() {
   containers_down
   own_cluster_down
+  kill_jobs TERM
 }
 
 @test "clients reach the right servers when their paths are stale or lead elsewhere" {
@@ -22,6 +23,19 @@ teardown() {
   for id in p1 p2 p3; do
     partc status --server "$id" --json | jq -e ".server == \"$id\""
   done
+}
+
+@test "a token is not sent to a stranger on a server's socket path" {
+  cd "$BATS_TEST_TMPDIR"
+  echo the-cluster-secret >token
+  cluster_up --servers 1 --mdservers 1 --token-file token
+  zkctl table create t --replicas 1
+  rm "$CLUSTER_DIR/run/p1.sock"
+  spawn socat.log socat -u -T 0.2 "UNIX-LISTEN:$CLUSTER_DIR/run/p1.sock,fork" OPEN:received,creat,append
+  wait_for 10 test -S "$CLUSTER_DIR/run/p1.sock"
+  partc put t k v
+  wait_for 10 grep -aq hello received
+  run -1 grep -a the-cluster-secret received
 }
 
 # bats test_tags=full

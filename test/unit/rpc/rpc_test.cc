@@ -11,8 +11,10 @@
 #include "lib/io/timer.h"
 #include "lib/model/fields.h"
 #include "lib/rpc/advertised_socket.h"
+#include "lib/rpc/hello.h"
 #include "lib/rpc/peer.h"
 #include "lib/rpc/server.h"
+#include "lib/rpc/socket_trust.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/frame.h"
 
@@ -460,6 +462,44 @@ TEST_F(AdvertisedSocket, of_another_server_is_named_if_there_is_no_tcp_address) 
   ASSERT_EQ(code_of(answer), Code::unavailable);
   EXPECT_NE(answer->error().text.find("belongs to partd p2"), std::string::npos) << answer->error().text;
   EXPECT_EQ(neighbour_calls, 0);
+}
+
+TEST_F(AdvertisedSocket, gets_a_token_only_after_it_has_shown_the_right_id) {
+  const auto strict = to_string(serve({.token = "secret", .role = "partd", .id = "p1"}));
+  const auto call_with = [&](const std::string& token) {
+    dial(*advertised_socket(path, "p1", strict), {.identity = {.token = token}});
+    Answer answer;
+    peer->call("echo", wire::encode(Ping{}), 30s, into(answer));
+    EXPECT_TRUE(wait([&] { return answer.has_value(); }));
+    return code_of(answer);
+  };
+  // It would refuse the token if it saw it.
+  start_neighbour({.token = "another", .role = "partd", .id = "p2"});
+  EXPECT_EQ(call_with("secret"), Code{});
+  EXPECT_EQ(neighbour->counters().denied, 0U);
+
+  start_neighbour({.token = "secret", .role = "partd", .id = "p1"});
+  EXPECT_EQ(call_with("secret"), Code{});
+  EXPECT_EQ(neighbour_calls, 1);
+  EXPECT_EQ(neighbour->counters().denied, 0U);
+  EXPECT_EQ(call_with("wrong"), Code::denied);
+}
+
+TEST_F(AdvertisedSocket, does_not_authenticate_a_probe) {
+  start_neighbour({.token = "secret", .role = "partd", .id = "p1"});
+  dial(*io::parse_address(path));
+  EXPECT_TRUE(call_sync(loop, *peer, "hello", wire::encode(Hello{.cluster = {}, .token = {}, .from = {}, .probe = true}), 30s));
+  EXPECT_EQ(code_of(call_sync(loop, *peer, "echo", wire::encode(Ping{}), 30s)), Code::denied);
+}
+
+TEST_F(AdvertisedSocket, of_another_user_gets_no_token_in_a_shared_directory) {
+  start_neighbour({.role = "partd", .id = "p1"});
+  const uint32_t stranger = geteuid() + 1;
+  EXPECT_FALSE(may_receive_token(path, stranger));
+  EXPECT_FALSE(may_receive_token(path, std::nullopt));
+  EXPECT_TRUE(may_receive_token(path, geteuid()));
+  EXPECT_TRUE(may_receive_token(path, 0));
+  EXPECT_TRUE(may_receive_token("/etc/passwd", stranger)) << "only root can create a path there";
 }
 
 TEST_F(AdvertisedSocket, that_is_silent_is_skipped_by_the_next_attempt) {
