@@ -84,7 +84,7 @@ ALONE += $(wildcard test/sim/drill/*.cc)
 ALONE += $(wildcard test/sim/resp/*.cc)
 # The assembler embeds the script, so neither the compiler's dependencies nor its cache see it.
 ALONE += cmd/zkctl/deploy/host_script.cc
-$(call obj,cmd/zkctl/deploy/host_script.cc): cmd/zkctl/deploy/host_script.sh cmd/zkctl/setup/zoo.sh
+$(call obj,cmd/zkctl/deploy/host_script.cc): cmd/zkctl/deploy/host_script.sh cmd/zkctl/setup/zoo.sh etc/prometheus/alerts.yml
 $(call obj,cmd/zkctl/deploy/host_script.cc): private CCACHE :=
 GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc $(d)/*/*/*/*.cc $(d)/*/*/*/*/*.cc))))
 UNITY_DIR := build/unity$(UNITY)
