@@ -34,6 +34,7 @@ constexpr size_t kKeepBuffer = size_t{16} << 20;   // a buffer that grew beyond 
 constexpr size_t kLingerBytes = size_t{16} << 20;  // discarded of what a peer sends behind our last word
 constexpr size_t kFileCopy = size_t{16} << 10;     // of a file range, copied when sendfile() takes nothing
 constexpr size_t kEncryptMax = size_t{256} << 10;  // encrypted at a time, so that a backlog is not held twice
+constexpr int kKernelBacklog = 32 << 10;
 
 base::Error broken(std::string_view what, int uv_error) {
   return {base::Code::unavailable, std::string(what) + ": " + uv_strerror(uv_error)};
@@ -350,7 +351,7 @@ bool Conn::Core::encrypt_output() {
 void Conn::Core::drop_plaintext(size_t n) {
   if (n == large_bytes + out.size()) return clear_output();
   large_bytes = large_bytes + out.size() - n;
-  if (!out.empty()) large.push_back({{}, std::make_shared<const std::string>(std::exchange(out, {}))});
+  if (!out.empty()) large.push_back({std::exchange(out, {}), std::make_shared<const std::string>()});
   large_encrypted = erase_leading(large, large_encrypted + n);
 }
 
@@ -698,7 +699,15 @@ void Conn::trim() {
 }
 
 size_t Conn::held() const {
-  return core_->out.capacity() + core_->sending.capacity() + (core_->tls ? core_->tls->output().capacity() : 0);
+  size_t bytes = core_->out.capacity() + core_->sending.capacity() + (core_->tls ? core_->tls->output().capacity() : 0);
+  for (const auto* messages : {&core_->large, &core_->sending_large})
+    for (const auto& message : *messages) bytes += message.before.capacity();
+  return bytes;
+}
+
+void Conn::limit_kernel_backlog() {
+  if (core_->kind == Address::Kind::tcp)
+    set_option(core_->descriptor(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, kKernelBacklog);
 }
 
 void Conn::pause() {

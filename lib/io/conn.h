@@ -84,7 +84,9 @@ class Conn {
   size_t unsent() const;  // bytes written and not yet taken by the kernel
   // Buffers keep the size they grew to, for the next large message. An owner gives them back when it is quiet.
   void trim();
-  size_t held() const;  // bytes of memory in them
+  size_t held() const;  // bytes of memory in them, without the messages of write_shared()
+  // TCP: the kernel takes little more output than it can send at once, so it does not copy a whole shared message.
+  void limit_kernel_backlog();
 
   // Stops and resumes on_bytes; the kernel's window then holds the peer back.
   void pause();

@@ -11,6 +11,9 @@ namespace {
 constexpr size_t kLocalExtra = 16;  // connections over a Unix socket beyond the limit: an operator gets in
 constexpr base::Duration kSweepEvery = std::chrono::seconds(1);
 constexpr base::Duration kHelloGrace = std::chrono::seconds(1);  // for a distant peer's TLS handshake and hello
+constexpr base::Duration kReviewEvery = std::chrono::milliseconds(10);
+constexpr base::Duration kReviewPerSession = std::chrono::microseconds(10);
+constexpr size_t kConnectionBytes = size_t{3} << 10, kTlsConnectionBytes = size_t{28} << 10;  // when idle
 }  // namespace
 
 Server::Core::Core(io::Loop& l, Identity i, ServerLimits limits_given)
@@ -96,16 +99,35 @@ void Server::Core::closed(Session& session) {
   check_drained();
 }
 
-void Server::Core::sweep() {
+std::vector<std::shared_ptr<Session>> Server::Core::all_sessions() const {
   std::vector<std::shared_ptr<Session>> all;
   all.reserve(sessions.size());
   for (const auto& [number, session] : sessions) all.push_back(session);
-  for (const auto& session : all) session->sweep(loop.now());
+  return all;
+}
+
+void Server::Core::sweep() {
+  for (const auto& session : all_sessions()) session->sweep(loop.now());
+}
+
+void Server::Core::measure_replies() {
+  for (const auto& [number, session] : sessions) session->measure_output(true);
+}
+
+void Server::Core::plan_review() {
+  if (replies.used() < replies.limit() / 4 || review_timer.active()) return;
+  review_planned_at = loop.now();
+  review_timer.start(kReviewEvery + kReviewPerSession * std::ssize(sessions));
+}
+
+void Server::Core::review_replies() {
+  const bool demand = replies.take_demand();
+  for (const auto& session : all_sessions()) session->review_output(loop.now() - review_planned_at, demand);
+  plan_review();
 }
 
 void Server::Core::policy_changed() {
-  const auto all = sessions;  // a session that closes removes itself
-  for (const auto& [number, session] : all) session->policy_changed();
+  for (const auto& session : all_sessions()) session->policy_changed();
 }
 
 std::string Server::Core::access_status() const {
@@ -136,10 +158,8 @@ void Server::Core::begin_drain(base::Duration limit, std::function<void()> done)
 void Server::Core::check_drained() {
   if (!draining) return;
   if (inflight > 0) return;
-  std::vector<std::shared_ptr<Session>> all;
   if (!std::exchange(finished_all, true))
-    for (const auto& [number, session] : sessions) all.push_back(session);
-  for (const auto& session : all) session->finish();
+    for (const auto& session : all_sessions()) session->finish();
   if (sessions.empty()) end_drain();
 }
 
@@ -200,13 +220,19 @@ void Server::stop_accepting() {
 }
 
 void Server::limit_connections(size_t clients, size_t reserve) {
-  core_->limits.connections = clients;
+  const size_t fitting = core_->limits.connection_memory / (core_->loop.tls() ? kTlsConnectionBytes : kConnectionBytes);
+  core_->memory_limits_clients = fitting < clients;
+  if (fitting < clients)
+    base::log(base::Level::notice, "max-connections-lowered", {{"to", fitting}, {"fix", "raise --memory-mib"}});
+  core_->limits.connections = std::min(clients, fitting);
   core_->limits.reserve = reserve;
 }
 
 bool Server::full() const { return core_->clients >= core_->limits.connections; }
 size_t Server::connections() const { return core_->sessions.size(); }
 size_t Server::inflight() const { return core_->inflight; }
+
+ReplyBudget& Server::replies() { return core_->replies; }
 
 Counters Server::counters() const {
   auto counters = core_->counters;

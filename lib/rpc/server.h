@@ -22,6 +22,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -42,6 +43,7 @@ struct Principal;
 namespace cantle::rpc {
 
 class Guard;
+class ReplyBudget;
 struct Session;
 
 struct ServerLimits {
@@ -53,6 +55,8 @@ struct ServerLimits {
   base::Duration eof_grace = std::chrono::seconds(3);       // for answers, once a peer has shut down its sending side
   // Further connections, for servers and administrators. They must say who they are in hello, or are closed again.
   size_t reserve = 0;
+  size_t output_total = SIZE_MAX;  // bytes of undelivered replies, all connections together; see reply_budget.h
+  size_t connection_memory = SIZE_MAX;  // for the state of idle clients; it lowers the limit of limit_connections()
 };
 constexpr size_t kCallsPerTurn = 256;  // of one connection
 
@@ -104,7 +108,12 @@ class Responder {
   // Like ok(), but if the connection waits for no other answer, sends without waiting for the end of the turn. If that
   // fails, the connection may close inside the call.
   void ok_and_flush(std::string_view result) const;
+  // Like ok(), for a result that many clients get at once. `parts` are views into `result`, in order and without
+  // overlap. The server keeps one copy of equal parts, however many connections are waiting to send them.
+  void ok_shared(std::string_view result, std::span<const std::string_view> parts) const;
   void fail(const base::Error& error) const;
+  // Declares that the request has no effect, so ok() may answer OVERLOADED if there is no memory for a large result.
+  void set_refusable() const;
   // False when the answer would reach nobody: answered, or the connection is gone.
   bool alive() const;
   // Attributes the request to the local replica that serves it.
@@ -164,6 +173,7 @@ class Server {
   size_t connections() const;
   size_t inflight() const;
   Counters counters() const;
+  ReplyBudget& replies();
 
  private:
   friend struct Session;

@@ -14,6 +14,7 @@
 #include "lib/io/log_gate.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
+#include "lib/rpc/reply_budget.h"
 #include "lib/rpc/server.h"
 #include "lib/rpc/session.h"
 
@@ -50,10 +51,15 @@ struct Server::Core {
   uint64_t next_number = 1;
   size_t inflight = 0;
   size_t input_bytes = 0;  // of unfinished frames
+  size_t input_capacity = 0;  // of their buffers
+  ReplyBudget replies{limits.output_total, [this] { measure_replies(); }};
+  io::Timer review_timer{loop, [this] { review_replies(); }};
+  base::Instant review_planned_at{};
+  bool memory_limits_clients = false;
   io::Timer sweeper, drain_timer;
   std::function<void()> drained;
   bool draining = false, finished_all = false;
-  io::LogGate malformed_gate, hello_gate, full_gate;
+  io::LogGate malformed_gate, hello_gate, full_gate, stall_gate;
 
   base::Status add_listener(const std::function<base::Status(io::Listener&)>& open);
   void accept(std::unique_ptr<io::Conn> conn);
@@ -68,7 +74,12 @@ struct Server::Core {
   bool enforces_roles() const { return guard && guard->enforcing(); }
   void policy_changed();
   std::string access_status() const;
+  std::vector<std::shared_ptr<Session>> all_sessions() const;  // a copy, because a session that closes removes itself
   void sweep();
+  void measure_replies();
+  // While replies take much of their budget, the connections are measured often and checked for progress.
+  void plan_review();
+  void review_replies();
   void begin_drain(base::Duration limit, std::function<void()> done);
   void answered();  // a request has its answer
   void check_drained();

@@ -1,5 +1,6 @@
 #include "lib/rpc/session.h"
 
+#include "lib/base/check.h"
 #include "lib/base/compare.h"
 #include "lib/base/log.h"
 #include "lib/io/tls.h"
@@ -16,7 +17,10 @@ constexpr size_t kGatheredMax = size_t{16} << 10;
 // Once a loop iteration has served this many calls, each client gets only a few, so that heartbeats stay on time.
 constexpr size_t kLongTurnCalls = 8192, kCallsPerLongTurn = 16;
 constexpr size_t kHelloBytesMax = 1024;
+constexpr size_t kFrameOverhead = 8;
 constexpr size_t kOutputPiece = size_t{2} << 20;
+// What TLS and the kernel may copy of a large reply before the connection is next measured.
+constexpr size_t kTransitBytes = size_t{256} << 10;
 constexpr base::Duration kIdentifyWithin = std::chrono::seconds(3);
 
 // A connection usually repeats its last method. Handlers are never removed, so `last` stays valid.
@@ -68,11 +72,19 @@ Responder Responder::local_with_result(std::function<void(base::Result<std::stri
   return Responder(std::move(pending));
 }
 
-void Responder::ok(std::string_view result) const {
+void Responder::set_refusable() const {
+  if (pending_) pending_->refusable = true;
+}
+
+void Responder::ok(std::string_view result) const { ok_shared(result, {}); }
+
+void Responder::ok_shared(std::string_view result, std::span<const std::string_view> parts) const {
   if (pending_ && pending_->local) return std::exchange(pending_->local, nullptr)(result);
   if (!pending_ || !pending_->session) return;
+  if (result.size() >= kLargeReply)
+    if (const auto room = pending_->session->admit_large_reply(pending_->refusable); !room) return fail(room.error());
   pending_->report(result.size(), nullptr);
-  std::exchange(pending_->session, nullptr)->answer(pending_->msgid, result);
+  std::exchange(pending_->session, nullptr)->answer(pending_->msgid, result, parts);
 }
 
 void Responder::ok_and_flush(std::string_view result) const {
@@ -148,7 +160,8 @@ base::Status Session::require_slot() {
       !displace(core->limits.connections, [](const Session&) { return size_t{1}; }))
     return base::fail(base::Code::unavailable, "server " + core->identity.id + " has too many connections (limit " +
                                                    std::to_string(core->limits.connections) +
-                                                   "); close idle clients or raise --max-connections");
+                                                   "); close idle clients or raise " +
+                                                   (core->memory_limits_clients ? "--memory-mib" : "--max-connections"));
   set_slot(Slot::client);
   return base::ok();
 }
@@ -195,6 +208,11 @@ void Session::keep(std::string_view rest) {
 void Session::account() {
   core->input_bytes += pending_.size() - accounted_;
   accounted_ = pending_.size();
+  // A buffer keeps its size for the next large request, but not if many connections do so.
+  if (core->input_capacity > core->limits.input_total / 2 && pending_.capacity() > 2 * pending_.size() + kHelloBytesMax)
+    pending_.shrink_to_fit();
+  core->input_capacity += pending_.capacity() - accounted_capacity_;
+  accounted_capacity_ = pending_.capacity();
 }
 
 void Session::consume_pending() {
@@ -237,6 +255,11 @@ size_t Session::consume(std::string_view bytes) {
 // Backpressure: the limits of one connection.
 bool Session::must_wait() {
   if (inflight - queued >= core->limits.inflight || conn_->unsent() >= io::kOutputHigh) return true;
+  // Even its errors would pile up. review_output() resumes it.
+  if (progress_.unread() >= kLargeReply && !caller.server && !core->replies.has_room(core->replies.limit())) {
+    core->plan_review();
+    return true;
+  }
   if (turn_ != core->loop.turns()) {
     turn_ = core->loop.turns();
     turn_calls_ = 0;
@@ -405,7 +428,17 @@ void Session::say_last(const base::Error& error) {
   finish();
 }
 
-void Session::answer(uint32_t msgid, std::string_view result) {
+base::Status Session::admit_large_reply(bool refusable) {
+  if (!core || !core->replies.limited() || (!refusable && slot_ == Slot::reserve)) return base::ok();
+  if (core->replies.has_room(core->replies.limit() * (refusable ? 1 : 2))) return base::ok();
+  return base::fail(refusable ? base::Code::overloaded : base::Code::outcome_unknown,
+                    "server " + core->identity.id +
+                        " is short of memory and dropped the reply; lower the concurrency, or raise its --memory-mib");
+}
+
+void Session::answer(uint32_t msgid, std::string_view result) { answer(msgid, result, {}); }
+
+void Session::answer(uint32_t msgid, std::string_view result, std::span<const std::string_view> shared) {
   if (core) {
     ++core->counters.answers;
     core->counters.bytes_out += result.size();
@@ -413,18 +446,73 @@ void Session::answer(uint32_t msgid, std::string_view result) {
   if (conn_ && !conn_->finishing()) {
     // Queue a backlog in pieces: doubling one large buffer would briefly take twice its memory.
     if (conn_->output().size() >= kOutputPiece)
-      conn_->write_shared(std::make_shared<const std::string>(std::exchange(conn_->output(), {})));
-    wire::append_result(conn_->output(), msgid, result);
-    conn_->wrote();
+      conn_->write_shared(core->replies.adopt(std::exchange(conn_->output(), {})));
+    if (!shared.empty() || (result.size() >= kLargeReply && core->replies.limited()))
+      write_blocks(msgid, result, shared);
+    else
+      wire::append_result(conn_->output(), msgid, result);
+    wrote(result.size());
   }
   answered();
+}
+
+// A block is freed when it has been sent, unlike the connection's buffer.
+void Session::write_blocks(uint32_t msgid, std::string_view result, std::span<const std::string_view> shared) {
+  const auto write_own = [this](std::string_view bytes) {
+    bytes.size() < kLargeReply ? conn_->write(bytes) : conn_->write_shared(core->replies.adopt(std::string(bytes)));
+  };
+  wire::append_result(conn_->output(), msgid, result.substr(0, 1));  // the result is the last element of its frame
+  const char* next = result.data() + 1;
+  for (const auto part : shared) {
+    CHECK(part.data() >= next);
+    write_own({next, part.data()});
+    auto block = core->replies.share(part);
+    if (block.use_count() > 1 && core->replies.limited()) conn_->limit_kernel_backlog();
+    conn_->write_shared(std::move(block));
+    next = part.data() + part.size();
+  }
+  write_own({next, result.data() + result.size()});
+}
+
+void Session::wrote(size_t bytes) {
+  conn_->wrote();
+  if (!core->replies.limited()) return;
+  bytes += kFrameOverhead;
+  progress_.wrote(bytes);
+  core->replies.recharge(charge_, {charge_.buffers + std::min(bytes, kTransitBytes), charge_.kernel});
+  core->plan_review();
+}
+
+void Session::measure_output(bool trim) {
+  if (!core || !core->replies.limited()) return;
+  if (trim) conn_->trim();
+  const size_t unsent = conn_->unsent();
+  const size_t undelivered = progress_.unread() == 0 ? unsent : conn_->undelivered();
+  progress_.measured(undelivered);
+  core->replies.recharge(charge_, {conn_->held(), undelivered - unsent});
+}
+
+void Session::review_output(base::Duration interval, bool demand) {
+  if (!core) return;
+  progress_.waited(interval);
+  measure_output(true);
+  if (!demand || !progress_.stalled() || caller.server) {
+    if (held_) resume_later();
+    return;
+  }
+  ++core->counters.slow_readers;
+  if (core->stall_gate.open(core->loop.now()))
+    base::log(base::Level::warn, "slow-reader",
+              {{"peer", caller.peer}, {"unsent", progress_.unread()}, {"missed", core->stall_gate.take_missed()}});
+  conn_->reset_unless_finished();  // or the kernel would keep its queue
+  drop();
 }
 
 void Session::answer_error(uint32_t msgid, const base::Error& error) {
   if (core) ++core->counters.errors;
   if (conn_ && !conn_->finishing()) {
     wire::append_error(conn_->output(), msgid, error);
-    conn_->wrote();
+    wrote(error.text.size() + error.detail.size());
   }
   answered();
 }
@@ -452,7 +540,7 @@ void Session::flush_if_idle() {
 void Session::notify(std::string_view method, std::string_view params) {
   if (!connected()) return;
   wire::append_notification(conn_->output(), method, params);
-  conn_->wrote();
+  wrote(method.size() + params.size());
 }
 
 void Session::sweep(base::Instant now) {
@@ -462,7 +550,9 @@ void Session::sweep(base::Instant now) {
   if (std::exchange(bytes_swept_, bytes) == bytes) {
     conn_->trim();
     if (pending_.empty()) pending_.shrink_to_fit();
+    account();
   }
+  measure_output(false);
   if (eof_ && now - eof_since_ >= core->limits.eof_grace) return finish();
   if (!partial_ || held_) return;
   const auto grace = std::chrono::seconds(pending_.size() / kSlowestBytesPerSecond);
@@ -484,6 +574,8 @@ void Session::drop() {
   auto* server = std::exchange(core, nullptr);
   if (!server) return;
   server->input_bytes -= accounted_;
+  server->input_capacity -= accounted_capacity_;
+  server->replies.recharge(charge_, {});
   server->closed(*this);
 }
 

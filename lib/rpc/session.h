@@ -13,6 +13,8 @@
 
 #include "lib/io/conn.h"
 #include "lib/rpc/access/guard.h"
+#include "lib/rpc/logic/read_progress.h"
+#include "lib/rpc/reply_budget.h"
 #include "lib/rpc/server.h"
 #include "lib/wire/frame.h"
 
@@ -35,6 +37,7 @@ struct Responder::Pending {
   std::function<void(base::Result<std::string_view>)> local;  // instead of a session
   std::function<void()> on_answer;
   bool queued = false;
+  bool refusable = false;
 };
 
 struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
@@ -49,6 +52,8 @@ struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
   void start() { conn_->start(*this); }
   bool connected() const { return conn_ && !conn_->finishing(); }
   void answer(uint32_t msgid, std::string_view result);
+  void answer(uint32_t msgid, std::string_view result, std::span<const std::string_view> shared);
+  base::Status admit_large_reply(bool refusable);
   void answer_error(uint32_t msgid, const base::Error& error);
   void flush_if_idle();
   void notify(std::string_view method, std::string_view params);
@@ -56,6 +61,11 @@ struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
   void finish();                  // answers are sent, then it closes
   void drop();                    // at once
   void shut_if_idle();            // for a drain
+
+  // Corrects its charge in the ReplyBudget, after freeing its empty buffers if `trim` is set.
+  void measure_output(bool trim);
+  // Also closes the connection if it has stalled while others need the memory.
+  void review_output(base::Duration interval, bool demand);
 
   void policy_changed();
   void serve();  // what it has read in this turn
@@ -91,6 +101,8 @@ struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
   void say_last(const base::Error& error);
   void answered();
   void account();
+  void write_blocks(uint32_t msgid, std::string_view result, std::span<const std::string_view> shared);
+  void wrote(size_t bytes);
 
   std::unique_ptr<io::Conn> conn_;
   Slot slot_ = Slot::reserve;
@@ -103,6 +115,9 @@ struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
   std::string pending_;
   uint64_t bytes_swept_ = 0;  // in and out at the last sweep: without change the buffers are given back
   size_t accounted_ = 0;      // bytes of pending_ in the server's total
+  size_t accounted_capacity_ = 0;
+  ReplyBudget::Charge charge_;
+  ReadProgress progress_;
   base::Instant read_at_{}, eof_since_{};
   base::Instant partial_since_{};  // when the frame in pending_ began to arrive
   bool partial_ = false;

@@ -58,6 +58,7 @@ size_t Conn::unsent() const { return core_->socket->unsent(); }
 size_t Conn::undelivered() const { return core_->socket->undelivered(); }
 size_t Conn::held() const { return 0; }
 void Conn::trim() {}
+void Conn::limit_kernel_backlog() {}
 void Conn::allow_slow_reader() {}
 int64_t Conn::bytes_delivered() const { return static_cast<int64_t>(core_->socket->bytes_delivered()); }
 bool Conn::all_delivered() const { return core_->socket->undelivered() == 0; }

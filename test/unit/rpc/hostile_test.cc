@@ -5,13 +5,16 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <list>
 #include <optional>
 
 #include "lib/base/random.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
 #include "lib/rpc/hello.h"
+#include "lib/rpc/logic/read_progress.h"
 #include "lib/rpc/peer.h"
+#include "lib/rpc/reply_budget.h"
 #include "lib/rpc/server.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/frame.h"
@@ -422,6 +425,120 @@ TEST_F(Hostile, only_the_last_outstanding_answer_is_flushed_and_its_client_may_b
   }
   held[3].ok_and_flush({});
   all_gone();
+}
+
+// Clients that ask for a large reply and do not read it.
+class UnreadReplies : public Hostile {
+ protected:
+  static constexpr size_t kValueBytes = size_t{6} << 20;  // more than the kernel's buffers take
+
+  UnreadReplies() {
+    wire::Writer out(result);
+    out.map(1);
+    out.str("value");
+    out.bin(std::string(kValueBytes, 'v'));
+  }
+  void serve_with(size_t output_total, Server::Handler handler) {
+    serve({.output_total = output_total});
+    server->handle("large", std::move(handler));
+  }
+  Raw& ask() {
+    const auto before = server->counters().requests;
+    std::string request;
+    wire::append_request(request, 7, "large", {});
+    auto& client = clients.emplace_back(loop, address);
+    EXPECT_TRUE(client.send(request));
+    EXPECT_TRUE(wait([&] { return server->counters().requests > before; }));
+    return client;
+  }
+  std::string answer_to(Raw& client) {
+    EXPECT_TRUE(wait([&] { return answers_in(client.got()) == 1; }));
+    return client.got();
+  }
+  std::optional<Code> error_code(Raw& client) {
+    const auto error = error_in(answer_to(client));
+    return error ? std::optional(error->code) : std::nullopt;
+  }
+
+  std::string result;
+  std::list<Raw> clients;
+};
+
+TEST_F(UnreadReplies, equal_parts_are_kept_once_and_arrive_intact) {
+  serve_with(8 * kValueBytes, [&](const Call&, const Responder& r) {
+    r.ok_shared(result, std::vector{std::string_view(result).substr(20, kValueBytes - 100)});
+  });
+  for (int i = 0; i < 20; i++) ask();
+  EXPECT_GE(server->replies().used(), kValueBytes - 100);
+  EXPECT_LT(server->replies().used(), 4 * kValueBytes);
+  std::string frame;
+  wire::append_result(frame, 7, result);
+  for (auto& client : clients) EXPECT_TRUE(answer_to(client) == frame);
+  EXPECT_TRUE(wait([&] { return server->replies().used() < kLargeReply; }));
+}
+
+TEST_F(UnreadReplies, a_read_is_refused_at_the_limit_and_any_other_reply_at_twice_the_limit) {
+  bool refusable = true;
+  serve_with(kValueBytes, [&](const Call&, const Responder& r) {
+    if (refusable) r.set_refusable();
+    r.ok(result);
+  });
+  auto& first = ask();
+  EXPECT_EQ(error_code(ask()), Code::overloaded);
+  refusable = false;
+  auto& second = ask();
+  EXPECT_EQ(error_code(ask()), Code::outcome_unknown);
+  EXPECT_EQ(error_code(first), std::nullopt);
+  EXPECT_EQ(error_code(second), std::nullopt);
+}
+
+TEST_F(UnreadReplies, a_stalled_client_is_closed_when_another_needs_the_room) {
+  serve_with(kValueBytes, [&](const Call&, const Responder& r) { r.ok(result); });
+  ask();
+  EXPECT_TRUE(wait([&] { return server->replies().has_room(kValueBytes); }));
+  EXPECT_EQ(server->counters().slow_readers, 1U);
+  all_gone();
+  EXPECT_TRUE(wait([&] { return server->replies().used() == 0; }));
+}
+
+TEST_F(Hostile, connections_are_limited_by_their_memory) {
+  serve({.connection_memory = 16 << 10});
+  all_gone();
+  server->limit_connections(1000, 10);
+  std::list<Raw> clients;
+  for (int i = 0; i < 8; i++) {
+    ASSERT_TRUE(clients.emplace_back(loop, address).send(echo(1)));
+    ASSERT_TRUE(wait([&] { return answers_in(clients.back().got()) == 1; }));
+  }
+  EXPECT_FALSE(error_in(clients.front().got()));
+  const auto error = error_in(clients.back().got());
+  ASSERT_TRUE(error);
+  EXPECT_TRUE(error->text.ends_with("raise --memory-mib")) << error->text;
+}
+
+TEST(ReadProgress, only_a_client_that_takes_too_little_stalls) {
+  const auto stalls = [](size_t backlog, size_t written_per_step, size_t read_per_step) {
+    ReadProgress progress;
+    progress.wrote(backlog);
+    for (int step = 0; step < 100 && !progress.stalled(); step++) {
+      progress.wrote(written_per_step);
+      progress.waited(100ms);
+      progress.measured(progress.unread() - std::min(progress.unread(), read_per_step));
+    }
+    return progress.stalled();
+  };
+  EXPECT_TRUE(stalls(100, 0, 0));
+  EXPECT_TRUE(stalls(10 << 20, 0, 1 << 10));
+  EXPECT_FALSE(stalls(10 << 20, 0, 10 << 10));
+  EXPECT_FALSE(stalls(0, 0, 0));
+  EXPECT_FALSE(stalls(300, 100, 100)) << "a distant client always has some bytes in flight";
+}
+
+TEST(ReadProgress, a_pause_of_the_server_is_not_a_stall) {
+  ReadProgress progress;
+  progress.measured(1 << 20);
+  progress.waited(10s);
+  EXPECT_FALSE(progress.stalled());
 }
 
 }  // namespace
