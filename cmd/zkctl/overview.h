@@ -81,7 +81,6 @@ struct Overview {
   std::vector<BlockedLink> blocked_links{};
   std::map<model::ServerId, Problem> absent{};  // servers that are down or dead, as the cause of tables' problems
   uint32_t profile = 0;                         // 0: none
-  std::string profile_text() const { return profile == 0 ? "none" : std::to_string(profile); }
 };
 
 // Asks all servers at once, and waits up to `timeout` for them.

@@ -21,6 +21,7 @@
 #include "lib/base/printable.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
+#include "lib/daemon/profile/profile.h"
 #include "lib/daemon/profile/stored.h"
 #include "lib/model/restore_marker.h"
 
@@ -407,6 +408,7 @@ const char* server_state(const Overview& o, const NodeEntry& node) {
     if (!status->second->ready) return "catching up";
     if (has_problem(*status->second, "clock")) return "bad clock";
     if (has_problem(*status->second, "slow")) return "slow";
+    if (status->second->verdict.memory_short) return "low memory";
   }
   if (node.info && node.info->timed_out) return "rejoining";
   return node.active->readonly ? "read-only" : "live";
@@ -438,7 +440,7 @@ base::Result<int> status(Tool& tool, const StatusFlags& flags) {
     return exit;
   }
   daemon::print_line("cluster " + tool.flags().cluster + "  " + to_string(o.format.cluster) + "  profile " +
-                     o.profile_text());
+                     daemon::profile_name(o.profile));
   if (several_hosts) print_hosts(o);
   print_nodes(o);
   print_gateways(o);

@@ -165,6 +165,7 @@ std::string active_text(const Active& active) {
   if (active.verdict.disk_full) lines.add("disk", "full");
   if (active.verdict.cut_off) lines.add("peers", "unreachable");
   if (active.verdict.slow) lines.add("speed", "slow");
+  if (active.verdict.memory_short) lines.add("memory", "short");
   return lines.text();
 }
 
@@ -183,6 +184,7 @@ base::Result<Active> parse_active(std::string_view text) {
   a.verdict.disk_full = lines.get("disk") == "full";
   a.verdict.cut_off = lines.get("peers") == "unreachable";
   a.verdict.slow = lines.get("speed") == "slow";
+  a.verdict.memory_short = lines.get("memory") == "short";
   return a;
 }
 

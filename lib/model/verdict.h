@@ -27,21 +27,23 @@ struct ServerVerdict {
   bool disk_full = false;  // refuses writes that need space
   bool cut_off = false;    // cannot exchange messages with a majority of the running servers, itself included
   bool slow = false;       // syncs or responds much more slowly than most other servers; still usable as a last resort
+  bool memory_short = false;  // has been refusing clients' requests for lack of memory
 
   // Should take clients' writes, lead partitions and receive new replicas.
-  bool fit() const { return clock == ClockState::confirmed && keeps_up() && !slow; }
+  bool fit() const { return clock == ClockState::confirmed && keeps_up() && !slow && !memory_short; }
   // Receives and stores other servers' writes, so its replicas stay current.
   bool keeps_up() const { return !disk_full && !cut_off; }
   // Why the server is not fit, to follow its name in a message; empty if it is.
   std::string_view fault() const {
     if (cut_off) return "is cut off from the other servers";
     if (disk_full) return "has a full disk";
+    if (memory_short) return "is short of memory";
     if (clock == ClockState::confirmed) return slow ? "is much slower than the other servers" : "";
     return clock == ClockState::wrong ? "has a wrong clock" : "has an unconfirmed clock";
   }
 
   friend bool operator==(const ServerVerdict&, const ServerVerdict&) = default;
-  CANTLE_FIELDS(clock, disk_full, cut_off, slow)
+  CANTLE_FIELDS(clock, disk_full, cut_off, slow, memory_short)
 };
 
 }  // namespace cantle::model

@@ -41,8 +41,11 @@ void Health::serve_probe(const rpc::Call& call, const rpc::Responder& responder)
   const auto& clock = monitor_.clock();
   if (request->test_disk) monitor_.speed().comparison_requested(at.at);
   parts_.storage.executor().measure();
+  auto verdict = parts_.run.verdict();
+  // Release 0.8.0 does not know memory_short, and would hand leaderships back.
+  verdict.slow = verdict.slow || verdict.memory_short;
   responder.ok(wire::encode(model::HealthReply{at.wall, clock.time(at).value_or(0), clock.versions_until(),
-                                               parts_.session.connected(), parts_.run.verdict(), parts_.run.id(),
+                                               parts_.session.connected(), verdict, parts_.run.id(),
                                                monitor_.speed().report(at.at)}));
   monitor_.probed_by(at, request->from);
   if (!clock.time(at) && !monitor_.many_peers()) tick();
@@ -114,7 +117,8 @@ void Health::publish() {
                 {{"clock", std::string(clock_state_name(verdict.clock))},
                  {"disk", verdict.disk_full ? "full" : "ok"},
                  {"peers", verdict.cut_off ? "unreachable" : "ok"},
-                 {"speed", verdict.slow ? "slow" : "ok"}});
+                 {"speed", verdict.slow ? "slow" : "ok"},
+                 {"memory", verdict.memory_short ? "short" : "ok"}});
     parts_.run.set_verdict(verdict);
     parts_.storage.engine().set_clock_confirmed(verdict.clock == model::ClockState::confirmed);
     if (!parts_.run.draining()) parts_.membership.update_active();
@@ -122,7 +126,7 @@ void Health::publish() {
 
   auto unfit = monitor_.unfit_peers(), slow = monitor_.slow_peers();
   if (!verdict.fit()) unfit.insert(parts_.peers.self());
-  if (verdict.slow) slow.insert(parts_.peers.self());
+  if (verdict.slow || verdict.memory_short) slow.insert(parts_.peers.self());
   publish_speeds(slow);
 
   push::HealthChanged for_push{verdict.clock, monitor_.unreachable(), {}, members_.written_off()};

@@ -51,6 +51,7 @@ void collect_verdict(metrics::Scrape& scrape, const model::StatusReply& status) 
   scrape.add("cantle_unfit", status.verdict.disk_full, {"disk-full"});
   scrape.add("cantle_unfit", status.verdict.cut_off, {"cut-off"});
   scrape.add("cantle_unfit", status.verdict.slow, {"slow"});
+  scrape.add("cantle_unfit", status.verdict.memory_short, {"memory-short"});
   scrape.add("cantle_unreachable_peers", status.unreachable.size());
 }
 

@@ -144,6 +144,11 @@ Monitor::Servers Monitor::unfit_peers() const {
   return unfit;
 }
 
+bool Monitor::has_fit_peer() const {
+  const auto unfit = unfit_peers();
+  return std::ranges::any_of(peers_, [&](const auto& p) { return p.second.running && !unfit.contains(p.first); });
+}
+
 Monitor::Servers Monitor::slow_peers() const {
   Servers slow;
   for (const auto& [id, peer] : peers_)

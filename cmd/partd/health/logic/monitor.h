@@ -1,4 +1,4 @@
-// Monitor: computes this server's verdict (lib/model/verdict.h) from its disk and from probes of every other server.
+// Monitor: computes this server's verdict (lib/model/verdict.h) from its disk, its memory and probes of its peers.
 //
 // Use
 //   monitor.set_servers(now, members, running);     // from the coordination service
@@ -37,6 +37,7 @@ class Monitor {
   // Neither set contains this server. `members`: all that are not marked dead. `running`: those that are registered.
   void set_servers(const Now& now, const Servers& members, const Servers& running);
   void set_disk_full(bool full) { disk_full_ = full; }
+  void set_memory_short(bool on) { memory_short_ = on; }
   void saw_version(const Now& now, base::WallMs version_ms) { clock_.saw_version(now, version_ms); }
   void saw_published_version(base::Instant at, base::WallMs ms) { clock_.saw_published_version(at, ms); }
   // Returns the peers to probe now.
@@ -51,12 +52,13 @@ class Monitor {
   const Speed& speed() const { return speed_; }
   const ClusterClock& clock() const { return clock_; }
   model::ServerVerdict verdict(const Now& now) const {
-    return {clock_.state(now), disk_full_, cut_off_, speed_.slow()};
+    return {clock_.state(now), disk_full_, cut_off_, speed_.slow(), memory_short_};
   }
   // Running peers that do not answer.
   const Servers& unreachable() const { return unreachable_; }
   // Peers that are unreachable or not known to be fit.
   Servers unfit_peers() const;
+  bool has_fit_peer() const;
   Servers slow_peers() const;
   // Peers that have not shown a much faster disk than this server's. Empty while this server's syncs are fast.
   Servers peers_without_faster_disk(const Now& now) const;
@@ -98,7 +100,7 @@ class Monitor {
   std::deque<uint64_t> runs_;  // oldest first
   base::Instant ticked_at_;
   std::optional<base::Instant> unfit_since_ = base::Instant{};
-  bool servers_known_ = false, disk_full_ = false, cut_off_ = false;
+  bool servers_known_ = false, disk_full_ = false, cut_off_ = false, memory_short_ = false;
 };
 
 }  // namespace cantle::proto::health
