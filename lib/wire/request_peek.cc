@@ -30,9 +30,14 @@ std::string_view peek_table(std::string_view params) {
 }
 
 std::string_view peek_txn_table(std::string_view params) {
+  const auto ops = peek_list(params, "ops");
+  return ops.count > 0 ? peek_table(ops.items.rest()) : std::string_view();
+}
+
+PeekedList peek_list(std::string_view params, std::string_view field) {
   Reader in(params);
   uint32_t count = 0;
-  return seek_field(in, "ops") && in.array(&count) && count > 0 ? peek_table(in.rest()) : std::string_view();
+  return {seek_field(in, field) && in.array(&count) ? count : 0, in};
 }
 
 uint64_t peek_uint(std::string_view params, std::string_view field) {

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "lib/base/time.h"
+#include "lib/wire/msgpack.h"
 
 namespace cantle::wire {
 
@@ -20,6 +21,11 @@ base::Duration peek_deadline(std::string_view params);
 void replace_deadline(std::string& params, base::Duration deadline);
 // Zero if the field is missing.
 uint64_t peek_uint(std::string_view params, std::string_view field);
+struct PeekedList {
+  uint32_t count = 0;  // as the message claims; zero if the field is missing
+  Reader items;
+};
+PeekedList peek_list(std::string_view params, std::string_view field);
 // The field `stored`. It defaults to true in a request that names a table's UUID, because gateways and tools since
 // release 0.6.0 do that and need the stored records.
 bool wants_stored(std::string_view params, bool has_table_uuid);

@@ -53,7 +53,7 @@ void Feeds::publish(const model::BlockHeader& header, std::string_view payload) 
   }
   feed.blocks.push_back({header, std::string(payload)});
   bytes_ += sizeof(model::Block) + payload.size();
-  while (bytes_ > kBytesMax)
+  while (bytes_ > bytes_max_)
     for (auto& [partition, each] : feeds_) evict(each, (each.blocks.size() + 15) / 16);
 }
 

@@ -8,6 +8,7 @@
 //   * All feeds together cache at most kBytesMax.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <functional>
 #include <map>
@@ -55,6 +56,7 @@ class Feeds {
   // Closes unused feeds, empties those without recent writes, and wakes the waiters of those that `current` rejects.
   void check(base::Instant now, const std::function<bool(const model::PartitionId&, const Feed&)>& current);
   size_t bytes() const { return bytes_; }
+  void limit_bytes(size_t bytes) { bytes_max_ = std::min(bytes_max_, bytes); }
 
  private:
   void restart(Feed& feed, model::Lsn end);
@@ -64,7 +66,7 @@ class Feeds {
 
   std::function<void(uint64_t)> wake_;
   std::map<model::PartitionId, Feed> feeds_;
-  size_t bytes_ = 0;
+  size_t bytes_ = 0, bytes_max_ = kBytesMax;
 };
 
 }  // namespace cantle::partd::watch

@@ -2,9 +2,12 @@
 
 #include "cmd/partd/requests/principal.h"
 #include "cmd/partd/watch/range_reader.h"
+#include "cmd/partd/watch/shared_parts.h"
 #include "lib/base/lifetime.h"
 #include "lib/base/quota.h"
+#include "lib/io/timer.h"
 #include "lib/model/shifted_lsn.h"
+#include "lib/rpc/reply_budget.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -19,6 +22,11 @@ constexpr size_t kPollBytesMax = size_t{64} << 20;  // of all requests in progre
 constexpr size_t kDiskReadsMax = 4;
 constexpr base::Duration kDiskTime = std::chrono::milliseconds(200);  // a poll starts no further reads after this
 constexpr base::Duration kCheckInterval = std::chrono::milliseconds(50);
+constexpr size_t kTurnBytesMax = size_t{8} << 20;  // of replies built in one loop iteration, so heartbeats stay on time
+constexpr size_t kSmallPageBytes = size_t{2} << 10;  // a reply up to this size needs no room
+// Past the end of its wait. Clients allow two seconds.
+constexpr base::Duration kRoomWait = std::chrono::milliseconds(1500);
+constexpr base::Duration kRoomCheckInterval = std::chrono::milliseconds(1);
 
 base::Status check_request(const model::WatchRequest& request, const model::Metadata& map) {
   if (request.prefix.size() > model::kKeyMax)
@@ -65,17 +73,27 @@ struct Watches::Impl : Parts {
   };
 
   explicit Impl(const Parts& parts) : Parts(parts) {
+    feeds.limit_bytes(storage.config().memory.watch_cache);
     changes.on_visible(std::bind_front(&watch::Feeds::publish, &feeds));
   }
   ~Impl() { changes.on_visible(nullptr); }
 
   void handle(const rpc::Call& call, const rpc::Responder& responder);
   base::Status accept(const rpc::Caller& caller, std::string_view params, const rpc::Responder& responder);
+  void start(Poll& poll);
+  bool has_room();
+  bool run_if_small(Poll& poll);
+  void wait_for_room(Poll& poll);
+  void resume_queued();
+  void expire_queued();
+  watch::RangeReader::DiskRead advance(Poll& poll, model::WatchResult& result);
+  void refresh_map(Poll& poll) const;
   void run(Poll& poll);
   void read_done(Poll& poll);
   void wait(Poll& poll);
   void wake(uint64_t number);
   void answer(Poll& poll);
+  rpc::Responder remove(Poll& poll);
   void tick();
   base::Result<model::PartitionId> serves(const model::Metadata& map, std::string_view key) const;
 
@@ -88,7 +106,13 @@ struct Watches::Impl : Parts {
   std::map<uint64_t, std::set<std::pair<uint64_t, uint64_t>>> connections;  // the (ID, number) of their polls
   std::deque<Poll*> disk_queue;
   size_t disk_reads = 0;
-  base::Quota memory{kPollBytesMax};
+  size_t poll_bytes_max = std::min(kPollBytesMax, storage.config().memory.watches);
+  base::Quota memory{poll_bytes_max};
+  rpc::ReplyBudget* replies = nullptr;
+  std::deque<Poll*> room_queue;
+  io::Timer room_timer{loop, [this] { resume_queued(); }};
+  uint64_t turn = 0;
+  size_t turn_bytes = 0;
   uint64_t poll_count = 0, event_count = 0, checked_generation = 0;
   base::Instant check_at{};
   bool upgraded = false, stopped = false;
@@ -133,10 +157,11 @@ base::Status Watches::Impl::accept(const rpc::Caller& caller, std::string_view p
       return base::fail(Code::overloaded, "too many watches on this connection (limit " +
                                               std::to_string(kConnectionPollsMax) + "); use another connection");
   }
-  const size_t size = sizeof(Poll) + params.size() + request.positions.size() * sizeof(model::WatchResult);
+  const size_t size =
+      sizeof(Poll) + params.size() + request.positions.size() * (sizeof(model::WatchResult) + request.prefix.size());
   if (!memory.take(principal_name(caller), size))
     return base::fail(Code::overloaded, "too many watches on this server (limit " +
-                                            std::to_string(kPollBytesMax >> 20) + " MiB of requests); retry later");
+                                            std::to_string(poll_bytes_max >> 20) + " MiB of requests); retry later");
   auto& poll = polls[++poll_count];
   poll.number = poll_count;
   poll.connection = connection;
@@ -157,29 +182,94 @@ base::Status Watches::Impl::accept(const rpc::Caller& caller, std::string_view p
   connections[connection].emplace(poll.id, poll.number);
   const auto begin = [this, &poll](auto history) {
     poll.page.history = std::move(history);
-    run(poll);
+    start(poll);
   };
   const auto& results = poll.page.reply.results;
   const auto cached = std::ranges::find_if(results, [&](const auto& r) {
     return r.position.lsn && changes.is_cached(poll.page.map->table, r.position.keys.begin, *r.position.lsn);
   });
   poll.first = static_cast<size_t>(cached - results.begin());
-  rollbacks.wants_read(results) ? rollbacks.read(results, begin) : run(poll);
+  rollbacks.wants_read(results) ? rollbacks.read(results, begin) : start(poll);
   return base::ok();
 }
 
-void Watches::Impl::run(Poll& poll) {
-  // The timeline may have changed while the poll waited.
+void Watches::Impl::start(Poll& poll) {
+  if (room_queue.empty() && has_room()) return run(poll);
+  if (!run_if_small(poll)) wait_for_room(poll);
+}
+
+// Watches leave half of the room to other requests, which are refused if there is none.
+bool Watches::Impl::has_room() {
+  if (std::exchange(turn, loop.turns()) != loop.turns()) turn_bytes = 0;
+  return turn_bytes < kTurnBytesMax && replies->has_room(replies->limit() / 2);
+}
+
+// Keeps watchers of small changes from waiting behind the others. False: the poll is unchanged.
+bool Watches::Impl::run_if_small(Poll& poll) {
+  auto before = poll.page.reply;
+  const bool may_wait = poll.may_wait;
+  refresh_map(poll);
+  poll.page.room = kSmallPageBytes;
+  if (std::ranges::none_of(poll.page.reply.results,
+                           [&](auto& result) { return advance(poll, result) || poll.page.room == 0; })) {
+    poll.may_wait ? wait(poll) : answer(poll);
+    return true;
+  }
+  poll.page.reply = std::move(before);
+  poll.page.room = watch::Page::kBytesMax;
+  poll.may_wait = may_wait;
+  return false;
+}
+
+void Watches::Impl::wait_for_room(Poll& poll) {
+  poll.deadline = std::max(poll.deadline, loop.now());
+  room_queue.push_back(&poll);
+  if (!room_timer.active()) room_timer.start(kRoomCheckInterval);
+}
+
+void Watches::Impl::resume_queued() {
+  while (!room_queue.empty() && has_room()) {
+    auto* poll = room_queue.front();
+    room_queue.pop_front();
+    run(*poll);
+  }
+  if (!room_queue.empty()) room_timer.start(kRoomCheckInterval);
+}
+
+void Watches::Impl::expire_queued() {
+  const auto server = "server " + storage.identity().server.name;
+  for (auto* poll : std::exchange(room_queue, {})) {
+    if (stopped)
+      remove(*poll).fail({Code::unavailable, "the server is shutting down"});
+    else if (loop.now() >= poll->deadline + kRoomWait || !poll->responder.alive())
+      remove(*poll).fail(
+          {Code::overloaded,
+           server + " has too many watch replies to send; retry, use fewer watchers, or raise its --memory-mib"});
+    else
+      room_queue.push_back(poll);
+  }
+}
+
+// The timeline may have changed while the poll waited.
+void Watches::Impl::refresh_map(Poll& poll) const {
   if (auto map = tables.installed(poll.page.map->name); map && map->table == poll.page.map->table)
     poll.page.map = std::move(map);
+}
+
+watch::RangeReader::DiskRead Watches::Impl::advance(Poll& poll, model::WatchResult& result) {
+  const bool started = result.position.lsn.has_value();
+  const auto end = result.position.keys.end;
+  auto read = reader.advance(poll.page, result);
+  if (!started || !result.caught_up || !result.changes.empty() || result.position.keys.end != end)
+    poll.may_wait = false;
+  return read;
+}
+
+void Watches::Impl::run(Poll& poll) {
+  refresh_map(poll);
   auto& results = poll.page.reply.results;
   for (; poll.next < results.size(); poll.next++) {
-    auto& result = results[(poll.first + poll.next) % results.size()];
-    const bool started = result.position.lsn.has_value();
-    const auto end = result.position.keys.end;
-    const auto read = reader.advance(poll.page, result);
-    if (!started || !result.caught_up || !result.changes.empty() || result.position.keys.end != end)
-      poll.may_wait = false;
+    const auto read = advance(poll, results[(poll.first + poll.next) % results.size()]);
     if (!read || poll.page.room == 0 || !poll.responder.alive()) continue;
     if (poll.first_read && loop.now() > *poll.first_read + kDiskTime) continue;
     if (disk_reads >= kDiskReadsMax) {
@@ -200,7 +290,7 @@ void Watches::Impl::read_done(Poll& poll) {
   while (disk_reads < kDiskReadsMax && !disk_queue.empty()) {
     auto* queued = disk_queue.front();
     disk_queue.pop_front();
-    run(*queued);
+    has_room() ? run(*queued) : wait_for_room(*queued);
   }
   run(poll);
 }
@@ -230,7 +320,7 @@ void Watches::Impl::wake(uint64_t number) {
   poll.next = 0;
   poll.may_wait = false;
   poll.page.room = watch::Page::kBytesMax;
-  loop.defer(lifetime.guard([this, &poll] { run(poll); }));
+  loop.defer(lifetime.guard([this, &poll] { start(poll); }));
 }
 
 void Watches::Impl::answer(Poll& poll) {
@@ -240,12 +330,18 @@ void Watches::Impl::answer(Poll& poll) {
     if (auto& source = result.position.source; source && rollbacks.is_own(*source))
       rollbacks.stamp(*source, !result.changes.empty());
   }
+  const auto reply = wire::encode(poll.page.reply);
+  turn_bytes += reply.size();
+  remove(poll).ok_shared(reply, watch::shared_parts(reply));
+}
+
+rpc::Responder Watches::Impl::remove(Poll& poll) {
   const auto node = polls.extract(poll.number);
   memory.release(poll.principal, poll.bytes);
   auto& own = connections.at(poll.connection);
   own.erase({poll.id, poll.number});
   if (own.empty()) connections.erase(poll.connection);
-  poll.responder.ok(wire::encode(poll.page.reply));
+  return std::move(poll.responder);
 }
 
 base::Result<model::PartitionId> Watches::Impl::serves(const model::Metadata& map, std::string_view key) const {
@@ -274,6 +370,7 @@ void Watches::Impl::tick() {
   if (now < check_at) return;
   check_at = now + kCheckInterval;
   rollbacks.expire(false);
+  if (!room_queue.empty()) expire_queued();
   for (const auto& [number, poll] : polls)
     if (now >= poll.deadline || !poll.responder.alive()) wake(number);
   feeds.check(now, [this](const model::PartitionId& partition, const watch::Feed& feed) {
@@ -287,12 +384,17 @@ void Watches::Impl::tick() {
 Watches::Watches(const Parts& parts) : impl_(std::make_unique<Impl>(parts)) {}
 Watches::~Watches() = default;
 
-void Watches::add_handlers(rpc::Server& server) { server.handle("watch", std::bind_front(&Impl::handle, impl_.get())); }
+void Watches::add_handlers(rpc::Server& server) {
+  impl_->replies = &server.replies();
+  server.handle("watch", std::bind_front(&Impl::handle, impl_.get()));
+}
+
 void Watches::tick() { impl_->tick(); }
 
 void Watches::stop() {
   impl_->stopped = true;
   impl_->rollbacks.expire(true);
+  impl_->expire_queued();
   for (const auto& [number, poll] : impl_->polls) impl_->wake(number);
 }
 

@@ -1,5 +1,8 @@
 // Watches: answers the `watch` RPC. A request with nothing to report waits until a matching record is committed. The
-// server keeps no state for a watcher between requests, so a slow consumer costs it nothing.
+// server keeps no state for a watcher between requests, so a slow consumer costs it one reply at most.
+//
+// One change can wake thousands of requests. They build their replies in turn, as the server's ReplyBudget has room,
+// and equal changes in those replies are kept once.
 #pragma once
 
 #include <memory>

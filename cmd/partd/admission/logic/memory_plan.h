@@ -20,6 +20,9 @@ struct MemoryPlan {
   uint64_t journal_queue = UINT64_MAX, uncommitted = UINT64_MAX, kept_blocks = UINT64_MAX;
   uint64_t request_queues = UINT64_MAX, partial_frames = UINT64_MAX, uploads = UINT64_MAX;
   uint64_t locks = UINT64_MAX, large_locks = UINT64_MAX;  // of ordinary and of large transactions
+  uint64_t requests = UINT64_MAX, replies = UINT64_MAX, connections = UINT64_MAX;
+  uint64_t watches = UINT64_MAX, watch_cache = UINT64_MAX;
+  uint64_t reservations = UINT64_MAX, partial_blocks = UINT64_MAX, delayed_blocks = UINT64_MAX;
 };
 
 constexpr MemoryPlan plan_memory(uint32_t budget_mib) {
@@ -37,7 +40,21 @@ constexpr MemoryPlan plan_memory(uint32_t budget_mib) {
           .partial_frames = std::max(budget / 16, kTwoFrames),
           .uploads = budget / 4,
           .locks = budget / 16,
-          .large_locks = budget / 4};
+          .large_locks = budget / 4,
+          .requests = budget / 4,
+          .replies = budget / 4,
+          .connections = budget / 4,
+          .watches = budget / 8,
+          .watch_cache = budget / 32,
+          .reservations = budget / 16,
+          .partial_blocks = std::max(budget / 16, kTwoFrames),
+          .delayed_blocks = budget / 16};
+}
+
+// What a client's request takes until it is answered: its bytes as parameters, decoded and in a block, and the state
+// of each operation. Every request fits in the share by itself.
+constexpr uint64_t request_memory(uint64_t bytes, uint64_t operations, uint64_t share) {
+  return std::min(1024 + 3 * bytes + 384 * operations, share);
 }
 
 enum class MemoryPressure : uint8_t { none, throttle, refuse };
