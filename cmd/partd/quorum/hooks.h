@@ -50,9 +50,12 @@ struct QuorumHooks {
   std::function<void(bool busy, std::function<void()>)> close_batches = [](bool, const auto& close) { close(); };
   // A read is about to return the stamp of a range or an absent key.
   std::function<void(const model::PartitionId&)> stamp_issued = [](const model::PartitionId&) {};
-  // RequestGate::check_memory(), before a get is answered, and before a transaction reads values or takes many locks.
+  // RequestGate::check_memory(), before a get is answered, and before a transaction reads values.
   std::function<base::Status()> check_memory = [] { return base::ok(); };
   std::function<void(size_t bytes)> note_read = [](size_t) {};  // RequestGate::note_read()
+  // RequestGate::check_pressure(), before a transaction takes many locks.
+  std::function<base::Status()> check_pressure = [] { return base::ok(); };
+  std::function<bool()> memory_stuck = [] { return false; };  // RequestGate::memory_stuck()
 };
 
 }  // namespace cantle::partd

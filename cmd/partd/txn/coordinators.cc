@@ -534,8 +534,20 @@ void Coordinators::run_at_home(const AttemptPtr& attempt, const proto::txn::Send
   parts_.participant.run(std::move(job));
 }
 
+void Coordinators::tick() {
+  uploads_.expire(parts_.loop.now());
+  parts_.participant.set_competing_uploads(uploads_.count() > 1);
+  if (upload_exhausts_memory()) uploads_.reject_unfinished();
+}
+
+// Such an upload would keep the server refusing all requests, its own included, until it expires.
+bool Coordinators::upload_exhausts_memory() const {
+  return parts_.quorum.hooks.memory_stuck() && uploads_.has_one_large() && !parts_.participant.has_many_large_locks();
+}
+
 void Coordinators::retry(const RequestPtr& request, const base::Error& reason) {
   if (!request->responder.alive()) return;
+  if (request->upload && upload_exhausts_memory()) return request->responder.fail(does_not_fit());
   if (request->txn.fail_fast == true && may_last_long(reason))
     return request->responder.fail(reason.code == Code::not_leader ? base::Error(Code::unavailable, reason.text)
                                                                    : reason);

@@ -46,7 +46,7 @@ class Coordinators {
     receive(params, responder, waited, false);
   }
   void serve_piece(std::string_view params, const rpc::Responder& responder) { receive(params, responder, 0, true); }
-  void tick() { uploads_.expire(parts_.loop.now()); }
+  void tick();
   void report(model::StatusReply& reply) const;
 
  private:
@@ -76,6 +76,7 @@ class Coordinators {
   void renew_reservation(const model::TxnRequest& txn, Upload& upload);
   void tell_all_partitions(const Upload& upload, const model::TxnPartRequest& common);
   void answer_when_resolved(const RequestPtr& request, const model::AttemptId& attempt, model::TxnReply reply);
+  bool upload_exhausts_memory() const;
   void retry(const RequestPtr& request, const base::Error& reason);
   void answer(const Request& request, const base::Result<model::TxnReply>& reply);
 

@@ -22,10 +22,11 @@ namespace cantle::partd::txn {
 
 struct LockReport {
   model::ServerId from;
-  uint64_t above = 0;          // the threshold or limit that the locks exceed, in bytes; 0: neither
-  bool full = false;           // they exceed the limit
-  base::WallMs oldest_ms = 0;  // the start of the oldest large transaction with locks on that server
-  CANTLE_FIELDS(from, above, full, oldest_ms)
+  uint64_t above = 0;                           // the threshold or limit that the locks exceed, in bytes; 0: neither
+  bool full = false;                            // they exceed the limit
+  base::WallMs oldest_ms = 0;                   // the start of the oldest large transaction with locks on that server
+  std::optional<model::AttemptId> oversized{};  // its locks alone exceed the limit
+  CANTLE_FIELDS(from, above, full, oldest_ms, oversized)
 
   bool stops(base::WallMs started_ms) const { return above != 0 && (full || started_ms > oldest_ms); }
 };
@@ -37,13 +38,17 @@ inline LockReport make_lock_report(const store::TxnEntries& entries, const model
   const auto limit = std::min<uint64_t>(model::kLargeTxnLockBytesMax, share);
   if (!entries.live_large_bytes_exceed(threshold, now)) return {self};
   const bool full = entries.live_large_bytes_exceed(limit, now);
-  return {self, full ? limit : threshold, full, entries.oldest_large_ms()};
+  const auto& [largest, bytes] = entries.largest_attempt();
+  return {self, full ? limit : threshold, full, entries.oldest_large_ms(),
+          full && bytes > limit ? std::optional(largest) : std::nullopt};
 }
 
 class LockReports {
  public:
   LockReports(io::Loop& loop, Links& links, const store::TxnEntries& entries, model::ServerId self, uint64_t share)
       : loop_(loop), links_(links), entries_(entries), self_(std::move(self)), share_(share) {}
+
+  uint64_t share() const { return share_; }
 
   void add_handlers(rpc::Server& server) {
     server.handle_notify("txn.full", [this](const rpc::Call& call) {
@@ -70,6 +75,14 @@ class LockReports {
     consider(own());
     for (const auto& [peer, entry] : received_) consider(entry.report);
     return found;
+  }
+
+  // A server that can never hold this attempt's locks, because its budget is smaller than the coordinator's.
+  std::optional<LockReport> too_small_for(const model::AttemptId& attempt) const {
+    for (const auto& [peer, entry] : received_)
+      if (entry.report.oversized == attempt) return entry.report;
+    auto report = own();
+    return report.oversized == attempt ? std::optional(std::move(report)) : std::nullopt;
   }
 
  private:

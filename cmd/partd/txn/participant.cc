@@ -7,6 +7,7 @@
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/quorum/space_check.h"
 #include "cmd/partd/txn/logic/slice_queue.h"
+#include "cmd/partd/txn/uploads.h"
 
 namespace cantle::partd::txn {
 
@@ -191,6 +192,11 @@ base::Status Participant::check_lock_space(const quorum::Replica& r, const std::
   return space;
 }
 
+bool Participant::has_many_large_locks() const {
+  return large_locks_ != nullptr &&
+         engine_.txn_entries().live_large_bytes_exceed(large_locks_->share() / 8, loop_.now());
+}
+
 base::Status Participant::admit_large(const model::TxnPartRequest& prepare) const {
   const auto refuse = [](std::string text, bool must_release) {
     base::Error error(Code::overloaded, std::move(text));
@@ -200,7 +206,20 @@ base::Status Participant::admit_large(const model::TxnPartRequest& prepare) cons
   };
   if (waiting_marks_.refuses(prepare, loop_.now()))
     return refuse("large transactions are paused for a consistent backup", true);
-  if (const auto room = quorum_.hooks.check_memory(); !room) return refuse(room.error().text, true);
+  const auto give_up = [](base::Error error) {
+    error.detail = proto::txn::kMustRelease;
+    return base::fail(std::move(error));
+  };
+  if (const auto small = large_locks_ ? large_locks_->too_small_for(prepare.attempt) : std::nullopt)
+    return give_up({Code::too_large, "the transaction's locks need more than " + std::to_string(small->above >> 20) +
+                                         " MiB on server " + small->from.name +
+                                         "; split it, or raise that server's --memory-mib"});
+  if (const auto room = quorum_.hooks.check_pressure(); !room) {
+    // The attempt with the most locks keeps them, to see whether it fits once all other work has ended.
+    const bool largest = !competing_uploads_ && has_many_large_locks() &&
+                         engine_.txn_entries().largest_attempt().first == prepare.attempt;
+    return largest && quorum_.hooks.memory_stuck() ? give_up(does_not_fit()) : refuse(room.error().text, !largest);
+  }
   const auto full = large_locks_ ? large_locks_->obstacle(prepare.started_ms)
                                  : make_lock_report(engine_.txn_entries(), {}, loop_.now());
   if (!full || !full->stops(prepare.started_ms)) return base::ok();

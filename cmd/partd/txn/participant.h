@@ -61,6 +61,9 @@ class Participant {
 
   // Lowers the limit on the locks and decisions of ordinary transactions.
   void limit_locks(uint64_t bytes) { entry_bytes_max_ = std::min(entry_bytes_max_, bytes); }
+  // While this is on, a lack of memory may be another large transaction's doing.
+  void set_competing_uploads(bool on) { competing_uploads_ = on; }
+  bool has_many_large_locks() const;  // on this server, for its memory budget
   void run(Job&& job);
   // Makes a step wait, or fails it at once if it must give way. It also fails on a stuck lock: while it waited, its own
   // locks would block requests that do not need that key.
@@ -110,6 +113,7 @@ class Participant {
   std::map<model::TableUuid, base::Instant> drained_until_;
   std::unordered_map<model::PartitionId, std::vector<std::weak_ptr<Running>>> reservers_;
   proto::txn::WaitingMarks waiting_marks_;
+  bool competing_uploads_ = false;
   base::Lifetime lifetime_;
 };
 

@@ -53,6 +53,7 @@ base::Result<Uploads::Added> Uploads::add(const model::access::PrincipalPtr& sen
     return Added{};
   }
   auto& partial = found->second;
+  if (partial.rejected) return base::fail(does_not_fit());
   if (piece.index != partial.next) return Added{partial.upload, partial.next};
   auto status = partial.add(std::move(ops));
   partial.used = now;
@@ -76,6 +77,24 @@ base::Result<Uploads::Added> Uploads::add(const model::access::PrincipalPtr& sen
 
 void Uploads::expire(base::Instant now) {
   std::erase_if(partial_, [&](const auto& entry) { return now - entry.second.used > kUploadIdleMax; });
+}
+
+size_t Uploads::count() const {
+  return static_cast<size_t>(std::ranges::count_if(all_, [](const auto& weak) { return !weak.expired(); }));
+}
+
+bool Uploads::has_one_large() const {
+  return count() == 1 && std::ranges::any_of(all_, [this](const auto& weak) {
+           const auto upload = weak.lock();
+           return upload && upload->bytes >= bytes_max_ / 8;
+         });
+}
+
+void Uploads::reject_unfinished() {
+  for (auto& [id, partial] : partial_) {
+    partial.rejected = true;
+    partial.upload = std::make_shared<Upload>();  // not in all_, so it does not count
+  }
 }
 
 // Discards only the uploads of other principals.

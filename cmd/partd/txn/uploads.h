@@ -51,6 +51,13 @@ struct Upload {
   base::Instant renew_at{};  // of its reservation
 };
 
+// For a transaction that is within the shares, but that the server's other needs leave no room for.
+inline base::Error does_not_fit() {
+  return {
+      base::Code::too_large,
+      "the transaction does not fit in the server's free memory, even alone; split it, or raise partd's --memory-mib"};
+}
+
 class Uploads {
  public:
   // `lock_bytes_max` is for the locks of one transaction.
@@ -66,6 +73,11 @@ class Uploads {
   base::Result<Added> add(const model::access::PrincipalPtr& sender, const model::TxnPiece& piece,
                           std::vector<model::TxnOp> ops, base::Instant now);
   void expire(base::Instant now);
+  size_t count() const;
+  // Whether there is just one upload, and it takes a good part of the budget.
+  bool has_one_large() const;
+  // Frees the unfinished uploads. Their next pieces fail with does_not_fit().
+  void reject_unfinished();
 
  private:
   struct Partial {
@@ -81,6 +93,7 @@ class Uploads {
     std::pair<std::string, std::string> last{};  // table and key
     std::map<std::string, size_t> guards{};      // by table
     model::access::PrincipalPtr sender{};        // with its roles at the last piece
+    bool rejected = false;
   };
   base::Status make_room(const std::string& owner);
 

@@ -95,10 +95,15 @@ void TxnEntries::recount(base::Instant now) const {
   removed_bytes_ = bytes_ - large_bytes_;
   removed_large_bytes_ = large_bytes_;
   oldest_large_ms_ = UINT64_MAX;
+  largest_attempt_ = {};
+  std::map<model::AttemptId, uint64_t> by_attempt;
   const Each subtract = [&](const std::string& key, const model::TxnEntry& entry) {
     auto& removed = entry.large ? removed_large_bytes_ : removed_bytes_;
     removed -= std::min(removed, txn_entry_bytes(key, entry));
-    if (entry.large) oldest_large_ms_ = std::min(oldest_large_ms_, entry.started_ms);
+    if (!entry.large) return;
+    oldest_large_ms_ = std::min(oldest_large_ms_, entry.started_ms);
+    const auto bytes = by_attempt[entry.attempt] += txn_entry_bytes(key, entry);
+    if (bytes > largest_attempt_.second) largest_attempt_ = {entry.attempt, bytes};
   };
   for (const auto& [partition, log] : catalog_.live()) {
     each_lock(partition, {}, subtract);

@@ -35,6 +35,8 @@ class TxnEntries {
   bool live_bytes_exceed(uint64_t limit, base::Instant now) const;
   bool live_large_bytes_exceed(uint64_t limit, base::Instant now) const;
   base::WallMs oldest_large_ms() const { return oldest_large_ms_; }  // its start, while that limit is exceeded
+  // Likewise, the attempt with the most bytes of large locks.
+  const std::pair<model::AttemptId, uint64_t>& largest_attempt() const { return largest_attempt_; }
   bool has_large_locks() const { return large_bytes_ != 0; }
   std::span<const model::TxnEntry> locks(const model::PartitionId& partition, std::string_view key) const;
   const model::TxnEntry* decision(const model::PartitionId& partition, std::string_view key,
@@ -87,6 +89,7 @@ class TxnEntries {
   uint64_t bytes_ = 0, large_bytes_ = 0;         // the first includes the second
   mutable uint64_t removed_bytes_ = 0, removed_large_bytes_ = 0;
   mutable base::WallMs oldest_large_ms_ = 0;
+  mutable std::pair<model::AttemptId, uint64_t> largest_attempt_{};
   mutable base::Instant recount_at_{};
 };
 

@@ -43,7 +43,7 @@ void SliceQueue::replied(Slice slice, base::Result<model::TxnPartReply> reply, b
 
 void SliceQueue::refused(Slice slice, base::Error error, base::Instant now) {
   // Only the participant knows how large the results of appends are.
-  if (error.code == Code::too_large && slice.middle != 0 && !operation_error_) {
+  if (error.code == Code::too_large && error.detail != kMustRelease && slice.middle != 0 && !operation_error_) {
     unsent_.push_front({slice.chunk, slice.offset, slice.middle, slice.end});
     return unsent_.push_front({slice.chunk, slice.offset, slice.begin, slice.middle});
   }

@@ -15,7 +15,7 @@ namespace cantle::proto::txn {
 
 constexpr size_t kSlicesAtOnce = 4;
 constexpr base::Duration kSlicePatience = std::chrono::seconds(2);
-constexpr const char* kMustRelease = "release";  // the detail of OVERLOADED if the attempt must give up its locks
+constexpr const char* kMustRelease = "release";  // an error's detail if the attempt must give up its locks
 
 struct Slice {
   size_t chunk = 0;
