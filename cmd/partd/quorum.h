@@ -128,6 +128,8 @@ class Quorum {
   // Blocks in memory that its leaders may have to send again.
   size_t kept_bytes() const { return kept_room_.bytes; }
   void limit_kept_bytes(size_t bytes) { kept_room_.most = std::min(kept_room_.most, bytes); }
+  void limit_partial_blocks(size_t bytes) { pipes_.limit_partial_blocks(bytes); }
+  void limit_reservations(size_t bytes) { waits_.reservations().limit_bytes(bytes); }
   // Gives every partition that it leads to the replica that is most level with it; then, or at the deadline, done().
   void hand_over(base::Instant deadline, std::function<void()> done);
 

@@ -92,6 +92,8 @@ QuorumHooks Serving::quorum_hooks() {
     return server == peers_.self() ? run_.verdict() : run_.health().verdict_of(server);
   };
   hooks.check_memory = [this] { return gate_->check_memory(); };
+  hooks.check_pressure = [this] { return gate_->check_pressure(); };
+  hooks.memory_stuck = [this] { return gate_->memory_stuck(); };
   hooks.note_read = [this](size_t bytes) { gate_->note_read(bytes); };
   hooks.check_ttl = std::bind_front(&PushHost::check_ttl, &push_);
   hooks.expiry_time = std::bind_front(&Expiry::now, &expiry_);
@@ -124,6 +126,8 @@ RepairParts Serving::repair_parts() {
 
 void Serving::start() {
   quorum_.limit_kept_bytes(config_.memory.kept_blocks);
+  quorum_.limit_partial_blocks(config_.memory.partial_blocks);
+  quorum_.limit_reservations(config_.memory.reservations);
   quorum_.add_handlers(server_);
   writes_.add_handlers(server_);
   transactions_.add_handlers(server_);
@@ -225,7 +229,9 @@ void Serving::tick() {
     expire_scans_at_ = at + config_.timing.store_tick;
     scans_.expire();
   }
+  run_.health().set_memory_short(gate_->lasting_shortage());
   health_.tick();
+  if (run_.verdict().memory_short && run_.health().has_fit_peer()) gate_->redirect_clients();
   push_.input(push::Tick{});
   peers_.links().want(tables_.partners());
   parked_.expire_parked();

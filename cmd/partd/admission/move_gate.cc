@@ -10,7 +10,6 @@
 namespace cantle::partd {
 namespace {
 
-constexpr size_t kMoveGateMemory = size_t{32} << 20;
 constexpr size_t kMoveTargetsKept = 4096;
 constexpr base::Duration kMoveActiveFor = std::chrono::seconds(2);
 
@@ -63,7 +62,7 @@ void MoveGate::serve(const rpc::Server::Handler& handler, const rpc::Call& call,
 void MoveGate::release() {
   while (!waiting_.empty()) {
     const auto wait = waiting_.front().due - loop_.now();
-    if (wait.count() > 0 && memory_ <= kMoveGateMemory && overloaded_()) return timer_.start(wait);
+    if (wait.count() > 0 && memory_ <= memory_max_ && overloaded_()) return timer_.start(wait);
     const auto part = std::move(waiting_.front());
     waiting_.pop_front();
     memory_ -= part.memory;

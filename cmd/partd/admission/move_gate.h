@@ -3,6 +3,7 @@
 // It passes the writes made since a move began, or it might never end, and data for voters, which a majority may need.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <functional>
 #include <map>
@@ -16,6 +17,8 @@
 
 namespace cantle::partd {
 
+constexpr size_t kMoveGateMemory = size_t{32} << 20;
+
 class MoveGate {
  public:
   MoveGate(io::Loop& loop, const Tables& tables, std::function<bool()> overloaded)
@@ -26,6 +29,7 @@ class MoveGate {
   // A part has arrived recently.
   bool active() const { return loop_.now() < active_until_; }
   uint64_t delayed() const { return delayed_; }
+  void limit_bytes(size_t bytes) { memory_max_ = std::min(memory_max_, bytes); }
 
  private:
   struct Part {
@@ -45,7 +49,7 @@ class MoveGate {
   proto::admission::CopyPace pace_;
   std::deque<Part> waiting_;
   std::map<model::AssignmentId, model::Lsn> first_commits_;  // of the first relay to each target
-  size_t memory_ = 0;
+  size_t memory_ = 0, memory_max_ = kMoveGateMemory;
   uint64_t delayed_ = 0;
   base::Instant active_until_;
   io::Timer timer_{loop_, [this] { release(); }};

@@ -6,6 +6,7 @@
 
 #include "lib/base/log.h"
 #include "lib/model/expiry.h"
+#include "lib/rpc/reply_budget.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/request_peek.h"
 
@@ -26,6 +27,8 @@ constexpr base::Duration kOverloadMemory = std::chrono::seconds(2);
 constexpr size_t kMeasureEveryBytes = size_t{4} << 20;
 constexpr base::Duration kMeasureIdle = std::chrono::milliseconds(250);
 constexpr base::Duration kShortOfMemoryFor = std::chrono::seconds(10);  // in the status
+// Long enough for a flush of the memtable, and shorter than the time for which a large transaction repeats a request.
+constexpr base::Duration kStuckAfter = std::chrono::milliseconds(1500);
 
 constexpr base::Duration kActivityPeriod = std::chrono::milliseconds(250);
 constexpr base::Duration kActivityPerPeer = std::chrono::milliseconds(25);
@@ -48,7 +51,10 @@ RequestGate::RequestGate(io::Loop& loop, rpc::Server& server, Storage& storage, 
       tables_(tables),
       limits_(loop, storage.engine(), peers, tables),
       pacing_timer_(loop, [this] { pump(); }) {
-  queue_.limit_bytes(storage.config().memory.request_queues);
+  const auto& memory = storage.config().memory;
+  queue_.limit_bytes(memory.request_queues);
+  moves_.limit_bytes(memory.delayed_blocks);
+  if (memory.budget != 0) request_memory_.emplace(memory.requests);
 }
 
 void RequestGate::start() {
@@ -85,7 +91,11 @@ void RequestGate::start() {
 
 void RequestGate::serve(const Route& route, const rpc::Call& call, rpc::Responder&& responder) {
   using proto::admission::RequestKind;
-  if (const auto room = check_memory(); !room) return responder.fail(room.error());
+  if (auto room = check_memory(); !room) {
+    // A client repeats a request on the same server after OVERLOADED, and so would never find the new leader.
+    if (redirecting_) room.error().code = base::Code::unavailable;
+    return responder.fail(room.error());
+  }
   if (!call.caller.server) {
     if (!limits_.empty()) {
       const auto allowed = route.txn ? limits_.admit_txn(call.params)
@@ -93,22 +103,32 @@ void RequestGate::serve(const Route& route, const rpc::Call& call, rpc::Responde
       if (!allowed) return responder.fail(allowed.error());
     }
     // Large transactions have their own budget, and their duration says nothing about the server's load.
-    if (route.txn && route.method == "txn.add") return route.handler(call, std::move(responder));
+    if (route.txn && route.method == "txn.add") return run(route, call, responder, {});
     if (route.kind == RequestKind::scan || route.kind == RequestKind::batch) return schedule(route, call, responder);
     // A load sends a group of one record as a put, and must not pace itself.
     if (batch_table_.empty() || route.decode == nullptr || wire::peek_table(call.params) != batch_table_)
       interactive_requests_++;
-    if (congested() || call.params.size() > kUngatedBytes || server_.inflight() > kUngatedRequests ||
-        loop_.now() - call.arrived > kGateFresh)
+    if (congested() || !is_light(call) || loop_.now() - call.arrived > kGateFresh)
       return schedule(route, call, responder);
+  } else if (request_memory_ && !is_light(call)) {
+    return run(route, call, responder, {});
   }
   route.handler(call, std::move(responder));
 }
 
+bool RequestGate::is_light(const rpc::Call& call) const {
+  return call.params.size() <= kUngatedBytes && server_.inflight() <= kUngatedRequests;
+}
+
+// Empty for all unknown tables, so that they share one lane and one quota.
+std::string_view RequestGate::known_table(const Route& route, const rpc::Call& call) const {
+  const auto table = route.txn ? wire::peek_txn_table(call.params) : wire::peek_table(call.params);
+  return tables_.installed(table) ? table : "";
+}
+
 void RequestGate::schedule(const Route& route, const rpc::Call& call, const rpc::Responder& responder) {
   const auto now = loop_.now();
-  auto table = route.txn ? wire::peek_txn_table(call.params) : wire::peek_table(call.params);
-  if (!tables_.installed(table)) table = "";  // unknown tables share one lane
+  const auto table = known_table(route, call);
   auto request = queue_.arrive(table, route.kind, call.params.size(), now);
   if (request.batch) {
     batch_table_ = table;
@@ -133,8 +153,22 @@ void RequestGate::schedule(const Route& route, const rpc::Call& call, const rpc:
 
 void RequestGate::run(const Route& route, const rpc::Call& call, const rpc::Responder& responder,
                       const Queue::Request& request) {
-  responder.on_answer(lifetime_.guard([this, started = request] {
-    queue_.finish(started, loop_.now());
+  std::string table;
+  size_t charge = 0;
+  if (request_memory_) {
+    table = known_table(route, call);
+    const bool has_list = route.txn || route.kind == proto::admission::RequestKind::batch;
+    charge =
+        proto::admission::request_memory(call.params.size(), has_list ? wire::peek_list(call.params, "ops").count : 0,
+                                         storage_.config().memory.requests);
+    if (!request_memory_->take(table, charge)) {
+      if (request.lane) queue_.finish(request, loop_.now());
+      return responder.fail(memory_refusal("requests in progress fill their share; "));
+    }
+  }
+  responder.on_answer(lifetime_.guard([this, started = request, table = std::move(table), charge] {
+    if (charge != 0) request_memory_->release(table, charge);
+    if (started.lane) queue_.finish(started, loop_.now());
     pump_soon();
   }));
   route.handler(call, responder);
@@ -192,6 +226,8 @@ void RequestGate::tick() {
   if (loop_.now() < tick_at_) return;
   tick_at_ = loop_.now() + kGateTick;
   if (loop_.now() >= measure_at_) update_memory();
+  shortage_.observe(loop_.now(), pressure_);
+  redirecting_ = redirecting_ && shortage_.lasting();
   limits_.tick();
   for (const auto& expired : queue_.tick(loop_.now())) resume(expired);
   update_pacing();
@@ -208,13 +244,22 @@ void RequestGate::update_memory() {
   const auto& config = storage_.config();
   if (!config.memory_used) return;
   measured_traffic_ = traffic();
-  memory_used_ = config.memory_used() + reserved_bytes_;
+  memory_used_ = config.memory_used() + reserved_bytes_ + server_.replies().in_kernel();
   pressure_ = proto::admission::memory_pressure(memory_used_, config.memory.budget);
   queue_.set_throttled(pressure_ != MemoryPressure::none);
   measure_at_ = loop_.now() + (server_.inflight() == 0 && pressure_ == MemoryPressure::none ? kMeasureIdle : kGateTick);
-  if (pressure_ == MemoryPressure::none) return;
+  if (pressure_ != MemoryPressure::none) note_shortage();
+  if (pressure_ != MemoryPressure::refuse) had_room_at_ = loop_.now();
+}
+
+bool RequestGate::memory_stuck() {
+  return pressure_ == MemoryPressure::refuse && loop_.now() - had_room_at_ >= kStuckAfter &&
+         server_.replies().used() < server_.replies().limit() / 4;
+}
+
+void RequestGate::note_shortage() {
   if (loop_.now() >= short_of_memory_until_)
-    base::log(base::Level::warn, "memory-short", {{"used", memory_used_}, {"budget", config.memory.budget}});
+    base::log(base::Level::warn, "memory-short", {{"used", memory_used_}, {"budget", storage_.config().memory.budget}});
   short_of_memory_until_ = loop_.now() + kShortOfMemoryFor;
   overloaded_until_ = loop_.now() + kOverloadMemory;
 }
@@ -232,14 +277,26 @@ std::string RequestGate::memory_text() const {
 }
 
 base::Status RequestGate::check_memory() {
+  TRY(check_pressure());
+  auto& replies = server_.replies();
+  if (reserved_bytes_ < replies.limit() && replies.has_room(replies.limit())) return base::ok();
+  return base::fail(memory_refusal("undelivered replies fill their share; "));
+}
+
+base::Status RequestGate::check_pressure() {
   // A burst of requests or replies can take much memory between two ticks.
   if (memory_used_ != 0 && traffic() - measured_traffic_ > kMeasureEveryBytes) update_memory();
-  if (pressure_ != MemoryPressure::refuse) return base::ok();
+  return pressure_ != MemoryPressure::refuse ? base::ok() : base::fail(memory_refusal(""));
+}
+
+base::Error RequestGate::memory_refusal(std::string_view cause) {
   constexpr uint64_t kRetryMs = 100;
+  note_shortage();
   base::Error error(base::Code::overloaded, "server " + peers_.self().name + " is short of memory (" + memory_text() +
-                                                "); lower the concurrency, or raise its --memory-mib");
+                                                "); " + std::string(cause) +
+                                                "lower the concurrency, or raise its --memory-mib");
   error.retry_after_ms = static_cast<uint32_t>(kRetryMs + ++refused_for_memory_ * 7919 % (2 * kRetryMs));
-  return base::fail(std::move(error));
+  return error;
 }
 
 void RequestGate::update_pacing() {
@@ -276,13 +333,16 @@ void RequestGate::report(model::StatusReply& status) const {
   status.counts.push_back({"memory_budget_bytes", storage_.config().memory.budget});
   status.counts.push_back({"memory_used_bytes", memory_used_});
   status.counts.push_back({"memory_refusals", refused_for_memory_});
+  status.counts.push_back({"memory_reply_bytes", server_.replies().used()});
   limits_.report(status);
-  if (loop_.now() < short_of_memory_until_)
-    status.problems.push_back({"memory-short",
-                               {},
-                               {},
-                               "the server has slowed or refused requests for lack of memory (" + memory_text() + ")",
-                               "raise its --memory-mib or its cgroup's limit, or move replicas to other servers"});
+  if (loop_.now() < short_of_memory_until_ || shortage_.lasting())
+    status.problems.push_back(
+        {"memory-short",
+         {},
+         {},
+         "the server has slowed or refused requests for lack of memory (" + memory_text() + ")" +
+             (shortage_.lasting() ? ", and gives its leaderships to fit servers until its memory use stays low" : ""),
+         "raise its --memory-mib or its cgroup's limit, or move replicas to other servers"});
   if (server_.full())
     status.problems.push_back(
         {"connections-full",

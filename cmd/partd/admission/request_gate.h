@@ -5,13 +5,16 @@
 #pragma once
 
 #include <list>
+#include <optional>
 #include <string>
 
 #include "cmd/partd/admission/logic/fair_queue.h"
+#include "cmd/partd/admission/logic/memory_shortage.h"
 #include "cmd/partd/admission/move_gate.h"
 #include "cmd/partd/admission/table_limits.h"
 #include "cmd/partd/storage.h"
 #include "lib/base/lifetime.h"
+#include "lib/base/quota.h"
 #include "lib/io/timer.h"
 
 namespace cantle::partd {
@@ -28,6 +31,13 @@ class RequestGate {
   void report(model::StatusReply& status) const;
   // overloaded: the server is too close to its memory budget to take a request or to send a large reply.
   base::Status check_memory();
+  // The same, whatever the room for replies.
+  base::Status check_pressure();
+  // Requests have been refused for so long that the others have ended, and their replies are not the cause.
+  bool memory_stuck();
+  bool lasting_shortage() const { return shortage_.lasting(); }
+  // Until that shortage ends, requests that lack memory fail with UNAVAILABLE, so that clients try another server.
+  void redirect_clients() { redirecting_ = true; }
   // Reserves memory for values that were read in this turn and will be copied into a reply.
   void note_read(size_t bytes);
   // Clients have recently had to wait, so background work should slow down.
@@ -47,13 +57,18 @@ class RequestGate {
   bool congested() const { return queue_.size() != 0; }
   void serve(const Route& route, const rpc::Call& call, rpc::Responder&& responder);
   void schedule(const Route& route, const rpc::Call& call, const rpc::Responder& responder);
+  // `request` is empty if it bypasses the queue.
   void run(const Route& route, const rpc::Call& call, const rpc::Responder& responder, const Queue::Request& request);
+  std::string_view known_table(const Route& route, const rpc::Call& call) const;
+  bool is_light(const rpc::Call& call) const;
   void refuse(const Queue::Request& request, const rpc::Responder& responder);
   void resume(const Queue::Popped& popped);
   void pump_soon();
   void pump();
   uint64_t traffic() const;  // bytes of requests, replies and note_read() so far
   void update_memory();
+  void note_shortage();
+  base::Error memory_refusal(std::string_view cause);
   std::string memory_text() const;
   void update_pacing();
   void ask_peers();
@@ -67,15 +82,17 @@ class RequestGate {
   MoveGate moves_{loop_, tables_, [this] { return overloaded() || loop_.now() < peer_overloaded_until_; }};
   std::list<Route> routes_;
   Queue queue_;
-  std::string batch_table_;  // of the last batch, if that was recent
-  bool pump_planned_ = false, interactive_ = false;
+  std::optional<base::Quota> request_memory_;  // by table; empty without a budget
+  std::string batch_table_;                    // of the last batch, if that was recent
+  bool pump_planned_ = false, interactive_ = false, redirecting_ = false;
   uint64_t interactive_requests_ = 0, refused_ = 0;
   base::Instant tick_at_, sample_at_, batch_at_, ask_peers_at_, peer_interactive_until_;
   base::Instant overloaded_until_, peer_overloaded_until_;
   uint64_t memory_used_ = 0, measured_traffic_ = 0, refused_for_memory_ = 0;
   uint64_t read_bytes_ = 0, reserved_bytes_ = 0;  // of note_read(): in all, and in this turn
   proto::admission::MemoryPressure pressure_ = proto::admission::MemoryPressure::none;
-  base::Instant measure_at_, short_of_memory_until_;
+  proto::admission::MemoryShortage shortage_;
+  base::Instant measure_at_, had_room_at_, short_of_memory_until_;
   io::Timer pacing_timer_;
   base::Lifetime lifetime_;
 };

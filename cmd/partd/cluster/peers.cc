@@ -68,6 +68,7 @@ model::ServerNumber Peers::number_of(const model::ServerId& server) const {
 void Peers::forward(const model::ServerId& to, std::string_view method, std::string_view params, model::TxnSeq txnseq,
                     base::Duration timeout, rpc::Responder responder) {
   forwarded_++;
+  if (method == "get" || method == "scan") responder.set_refusable();
   const auto relay = [responder](const base::Result<std::string_view>& answer) {
     answer ? responder.ok(*answer) : responder.fail(answer.error());
   };

@@ -25,6 +25,7 @@ class Pipes {
       : loop_(loop), replicas_(replicas), transport_(transport), log_(log), reports_(reports) {}
 
   void add_handlers(rpc::Server& server);
+  void limit_partial_blocks(size_t bytes) { assembler_.limit_bytes(bytes); }
 
   // Leader.
   void perform(Replica& r, proto::quorum::SendOpen& e);

@@ -13,7 +13,7 @@ std::optional<std::string> BlockAssembler::add(base::Instant now, const model::A
       if (drop) reserved_ -= entry.second.header.length;
       return drop;
     });
-    if (reserved_ + header.length > kAssemblingBytesMax) return std::nullopt;
+    if (reserved_ + header.length > bytes_max_) return std::nullopt;
     reserved_ += header.length;
     partial_.emplace(replica, Partial{header, now, {}}).first->second.payload.reserve(header.length);
   }

@@ -4,6 +4,7 @@
 // The payload's checksum is verified when the block is appended.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -27,6 +28,7 @@ class BlockAssembler {
   std::optional<std::string> add(base::Instant now, const model::AssignmentId& replica,
                                  const model::BlockHeader& header, uint64_t offset, std::string_view bytes);
   size_t reserved_bytes() const { return reserved_; }
+  void limit_bytes(size_t bytes) { bytes_max_ = std::min(bytes_max_, bytes); }
 
  private:
   struct Partial {
@@ -35,7 +37,7 @@ class BlockAssembler {
     std::string payload;
   };
   std::map<model::AssignmentId, Partial> partial_;
-  size_t reserved_ = 0;
+  size_t reserved_ = 0, bytes_max_ = kAssemblingBytesMax;
 };
 
 }  // namespace cantle::proto::quorum

@@ -50,7 +50,7 @@ std::optional<Blocker> Reservations::blocker(const model::PartitionId& partition
 }
 
 Reservations::Entry* Reservations::make_room(const Claim& claim, size_t bytes) {
-  if (bytes_ + bytes > kReservedBytesMax) return nullptr;
+  if (bytes_ + bytes > bytes_max_) return nullptr;
   auto& all = partitions_[claim.partition];
   auto own =
       std::ranges::find_if(all, [&](const Entry& e) { return e.priority.reservation == claim.priority.reservation; });
@@ -66,9 +66,9 @@ Reservations::Entry* Reservations::make_room(const Claim& claim, size_t bytes) {
 
 void Reservations::add_key(Entry& entry, std::string_view key) {
   constexpr size_t kKeyCost = 80, kHashCost = 20;
-  const bool exact = entry.keys.size() < model::kTxnKeysMax && bytes_ < kReservedBytesMax / 3;
+  const bool exact = entry.keys.size() < model::kTxnKeysMax && bytes_ < bytes_max_ / 3;
   const size_t bytes = exact ? kKeyCost + key.size() : kHashCost;
-  if (bytes_ + bytes > kReservedBytesMax || entry.has_key(key)) return;
+  if (bytes_ + bytes > bytes_max_ || entry.has_key(key)) return;
   if (exact)
     entry.keys.emplace(key);
   else

@@ -7,6 +7,7 @@
 
 #include <absl/container/flat_hash_set.h>
 
+#include <algorithm>
 #include <compare>
 #include <cstdint>
 #include <map>
@@ -55,6 +56,7 @@ class Reservations {
   void extend(const model::PartitionId& partition, uint64_t id, base::Instant until);  // if it is still held
   void release(const model::PartitionId& partition, uint64_t id);
   void expire(base::Instant now);
+  void limit_bytes(size_t bytes) { bytes_max_ = std::min(bytes_max_, bytes); }
 
   bool empty() const { return partitions_.empty(); }
   bool holds(const model::PartitionId& partition, uint64_t id) const;
@@ -79,7 +81,7 @@ class Reservations {
   void add_key(Entry& entry, std::string_view key);
 
   std::map<model::PartitionId, std::vector<Entry>> partitions_;
-  size_t bytes_ = 0;
+  size_t bytes_ = 0, bytes_max_ = kReservedBytesMax;
 };
 
 }  // namespace cantle::proto::quorum
