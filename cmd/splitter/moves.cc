@@ -5,7 +5,7 @@
 
 #include "lib/base/random.h"
 #include "lib/daemon/duration.h"
-#include "lib/route/place.h"
+#include "lib/route/move_order.h"
 #include "lib/route/topology.h"
 
 namespace cantle::splitter {
@@ -20,6 +20,20 @@ constexpr base::Duration kLookAgain = std::chrono::milliseconds(200);
 std::vector<Move> moves_to(const model::Partition& partition, const std::vector<ServerId>& servers) {
   std::vector<Move> moves;
   for (const auto& r : route::replacements(partition, servers)) moves.push_back({r.from, r.to});
+  return moves;
+}
+
+base::Result<std::vector<Move>> ordered_moves(Cluster& cluster, const model::Partition& partition,
+                                              const std::vector<ServerId>& servers) {
+  std::vector<Move> moves;
+  if (moves_to(partition, servers).empty()) return moves;
+  TRY_ASSIGN(const auto all, cluster.partition_servers());
+  route::FailureDomains domains;
+  for (const auto& server : all) {
+    domains.hosts[server.id] = server.host;
+    domains.racks[server.id] = server.rack;
+  }
+  for (const auto& r : route::safe_replacements(partition, servers, domains)) moves.push_back({r.from, r.to});
   return moves;
 }
 
@@ -61,7 +75,7 @@ base::Result<Driven> move_replicas(Cluster& cluster, const std::string& table, c
     TRY_ASSIGN(const auto map, cluster.map(table));
     const auto* p = map->find(partition);
     if (p == nullptr) return base::fail(Code::conflict, "the partition no longer exists");
-    const auto moves = moves_to(*p, servers);
+    TRY_ASSIGN(const auto moves, ordered_moves(cluster, *p, servers));
     if (moves.empty()) return all;
     const bool late = !flags.timeout.empty() && cluster.loop().refresh_now() >= until;
     if (late || cluster.interrupted()) return Driven{late ? DriveEnd::timed_out : DriveEnd::detached, "", all.seconds};

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <map>
 
+#include "lib/route/move_order.h"
+
 namespace cantle::route {
 
 using base::Code;
@@ -58,27 +60,7 @@ base::Result<std::vector<model::ServerId>> place(std::vector<Candidate> candidat
 }
 
 std::vector<Replacement> replacements(const model::Partition& partition, const std::vector<model::ServerId>& servers) {
-  std::vector<model::ServerId> missing;
-  for (const auto& server : servers)
-    if (model::find_assignment(partition, server) == nullptr) missing.push_back(server);
-  std::vector<Replacement> moves;
-  const auto pair = [&](const model::Assignment& a, std::vector<model::ServerId>::iterator to) {
-    moves.push_back({a.server, *to});
-    missing.erase(to);
-  };
-  std::vector<const model::Assignment*> rest;
-  for (const auto& a : partition.assignments) {
-    if (std::find(servers.begin(), servers.end(), a.server) != servers.end()) continue;
-    const auto own =
-        a.slot < servers.size() ? std::find(missing.begin(), missing.end(), servers[a.slot]) : missing.end();
-    if (own != missing.end())
-      pair(a, own);
-    else
-      rest.push_back(&a);
-  }
-  for (const auto* a : rest)
-    if (!missing.empty()) pair(*a, missing.begin());
-  return moves;
+  return safe_replacements(partition, servers, {});
 }
 
 }  // namespace cantle::route

@@ -34,8 +34,10 @@ base::Result<std::vector<model::ServerId>> place(std::vector<Candidate> candidat
 
 struct Replacement {
   model::ServerId from, to;
+  friend bool operator==(const Replacement&, const Replacement&) = default;
 };
-// The moves that put the partition on `servers`, each in its listed slot where possible.
+// The moves that put the partition on `servers`, each in its listed slot where possible. It ignores hosts and racks;
+// see move_order.h.
 std::vector<Replacement> replacements(const model::Partition& partition, const std::vector<model::ServerId>& servers);
 
 }  // namespace cantle::route

@@ -96,6 +96,44 @@ TEST(MoveBatch, no_step_towards_a_goal_puts_two_replicas_on_one_host) {
   EXPECT_FALSE(has_moves(*w.map));
 }
 
+// p1 and p4 are on host a, p2 and p5 on host b, and p3 on host c.
+std::map<ServerId, std::string> two_servers_per_host() {
+  return {{{"p1"}, "a"}, {{"p2"}, "b"}, {{"p3"}, "c"}, {{"p4"}, "a"}, {{"p5"}, "b"}};
+}
+
+TEST(MoveBatch, a_replica_waits_for_the_target_on_its_own_host) {
+  for (const auto replication : {model::Replication::push, model::Replication::quorum}) {
+    GoalWorld w(1, replication);
+    w.hosts = two_servers_per_host();
+    w.live.erase({"p4"});
+    w.aim({4, 5, 3});
+    w.converge();
+    EXPECT_EQ(model::settled_servers(w.only()), numbered_servers({1, 5, 3}));
+    w.live.insert({"p4"});
+    w.converge();
+    EXPECT_EQ(model::settled_servers(w.only()), numbered_servers({4, 5, 3}));
+  }
+}
+
+TEST(MoveBatch, a_dead_replica_waits_for_the_target_in_its_own_rack) {
+  GoalWorld w(1, model::Replication::quorum);
+  w.live.erase({"p1"});
+  w.live.erase({"p4"});
+  w.aim({4, 5, 3});
+  EXPECT_TRUE(next_move_batch({w.world(), {{"p1"}}, two_servers_per_host()}, w.random).empty());
+}
+
+TEST(MoveBatch, a_move_that_would_crowd_a_host_is_cancelled_before_its_copy_starts) {
+  GoalWorld w(1, model::Replication::quorum);
+  w.aim({5, 4, 3});
+  w.round();
+  ASSERT_EQ(find_assignment(w.only(), ServerId{"p5"})->slot, find_assignment(w.only(), ServerId{"p1"})->slot);
+  w.hosts = two_servers_per_host();
+  w.converge();
+  EXPECT_EQ(w.commits["CANCEL_MOVE"], 1);
+  EXPECT_EQ(model::settled_servers(w.only()), numbered_servers({4, 5, 3}));
+}
+
 TEST(MoveBatch, only_a_small_batch_waits_to_grow) {
   GoalWorld w(100);
   w.aim({1, 2, 4});

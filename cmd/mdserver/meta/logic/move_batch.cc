@@ -5,6 +5,7 @@
 
 #include "lib/model/map/table_config.h"
 #include "lib/proto/reshape/replace_driver.h"
+#include "lib/route/move_order.h"
 
 namespace cantle::proto {
 namespace {
@@ -12,7 +13,11 @@ namespace {
 class MoveBatch {
  public:
   MoveBatch(const MoveView& view, base::Random& random)
-      : view_(view), map_(*view.world.map), random_(random), limit_(model::number_option(map_, "move_copies")) {}
+      : view_(view),
+        map_(*view.world.map),
+        domains_{view.hosts, view.racks},
+        random_(random),
+        limit_(model::number_option(map_, "move_copies")) {}
 
   std::vector<model::Operation> decide() && {
     std::vector<const model::Partition*> pending;
@@ -54,6 +59,28 @@ class MoveBatch {
   size_t& pool(bool running) { return running ? copies_ : stalled_; }
   bool take_slot(bool running) { return pool(running)++ < limit_; }
 
+  // The moves towards the goal that keep the replicas apart, starting from the settled servers.
+  std::vector<route::Replacement> safe_moves(const model::Partition& p, bool repair_first) const {
+    const auto current = model::settled_servers(p);
+    std::vector<model::ServerId> unwanted, dead;
+    for (const auto& server : current) {
+      if (in_goal(p, server)) continue;
+      unwanted.push_back(server);
+      if (gone(find_assignment(p, server))) dead.push_back(server);
+    }
+    return route::safe_moves(current, repair_first && !dead.empty() ? dead : unwanted, p.goal, domains_);
+  }
+
+  // A move can be committed on a newer map than the one that it was chosen for, so it is checked again before its
+  // copy starts. A repair is exempt, because an operator may have ordered it to the only server that is up.
+  bool out_of_order(const model::Partition& p, const model::Move& move) const {
+    const auto* from = find_assignment(p, move.from);
+    const auto* to = find_assignment(p, move.to);
+    if (to == nullptr || to->state != model::AssignmentState::proposed || move.from_dead) return false;
+    const route::Replacement started{from != nullptr ? from->server : model::ServerId{}, to->server};
+    return std::ranges::count(safe_moves(p, false), started) == 0;
+  }
+
   bool abandoned(const model::Partition& p, const model::Move& move) const {
     const auto* from = find_assignment(p, move.from);
     const auto* to = find_assignment(p, move.to);
@@ -61,6 +88,7 @@ class MoveBatch {
     if (gone(to) && from != nullptr && live(from->server) && (model::answers_reads(to->state) || votes(p, move.to)))
       return true;
     if (p.goal.empty() || model::target_filled(p, move)) return false;
+    if (out_of_order(p, move)) return true;
     // The target may be all that a recovery can continue from.
     if (to != nullptr && live(to->server) && !has_source(p)) return false;
     // A source that is down cannot get its vote back (S60).
@@ -103,37 +131,15 @@ class MoveBatch {
     }
   }
 
-  // The replica to give up next: the least useful one that is not in the goal.
-  const model::Assignment* source_of(const model::Partition& p) const {
-    const auto use = [&](const model::Assignment& a) {
-      return std::tuple(!gone(&a), model::answers_reads(a.state), live(a.server));
-    };
-    const model::Assignment* source = nullptr;
-    for (const auto& a : p.assignments)
-      if (!in_goal(p, a.server) && (source == nullptr || use(a) < use(*source))) source = &a;
-    return source;
-  }
-
-  // A live server of the goal that has no replica yet. The one that shares a host, and then a rack, with the fewest of
-  // the other replicas keeps them apart between moves.
-  const model::ServerId* target_of(const model::Partition& p, const model::Assignment* from) const {
-    const auto share = [](const model::Racks& domains, const model::ServerId& a, const model::ServerId& b) {
-      return domains.contains(a) && domains.contains(b) && !domains.at(a).empty() && domains.at(a) == domains.at(b);
-    };
-    const auto crowding = [&](const model::ServerId& server) {
-      int on_host = 0, in_rack = 0;
-      for (const auto& a : p.assignments) {
-        on_host += &a != from && share(view_.hosts, a.server, server) ? 1 : 0;
-        in_rack += &a != from && share(view_.racks, a.server, server) ? 1 : 0;
-      }
-      return std::tuple(on_host, in_rack, from == nullptr || !share(view_.racks, from->server, server));
-    };
-    const model::ServerId* target = nullptr;
-    for (const auto& server : p.goal) {
-      if (find_assignment(p, server) != nullptr || !live(server)) continue;
-      if (target == nullptr || crowding(server) < crowding(*target)) target = &server;
-    }
-    return target;
+  // Of the safe moves whose target is up, the one that gives up the least useful replica.
+  std::optional<route::Replacement> next_move(const model::Partition& p) const {
+    auto moves = safe_moves(p, true);
+    std::erase_if(moves, [&](const auto& move) { return !move.to.name.empty() && !live(move.to); });
+    if (moves.empty()) return std::nullopt;
+    return std::ranges::min(moves, {}, [&](const route::Replacement& move) {
+      const auto* from = find_assignment(p, move.from);
+      return std::pair(from != nullptr && model::answers_reads(from->state), live(move.from));
+    });
   }
 
   // A slot is removed last, and only if that leaves a live majority.
@@ -144,8 +150,10 @@ class MoveBatch {
   }
 
   void start(const model::Partition& p) {
-    const auto* from = source_of(p);
-    const auto* to = target_of(p, from);
+    const auto move = next_move(p);
+    if (!move) return;
+    const auto* from = find_assignment(p, move->from);
+    const auto* to = move->to.name.empty() ? nullptr : &move->to;
     if (!has_source(p) || !model::may_move(p, from, gone(from))) return;
     if (to == nullptr && (from == nullptr || !may_remove(p, *from))) return;
     model::ops::StartMove op{p.id, model::AttemptId::draw(random_), {}, {}, gone(from)};
@@ -157,6 +165,7 @@ class MoveBatch {
 
   const MoveView& view_;
   const model::Metadata& map_;
+  const route::FailureDomains domains_;
   base::Random& random_;
   size_t limit_, copies_ = 0, stalled_ = 0, at_barrier_ = 0;
   std::vector<std::pair<bool, model::Operation>> ready_to_copy_;  // true: the copy can run now

@@ -8,6 +8,8 @@
 // Invariants
 //   * It keeps no state. Every operation names what it expects, so a batch from a stale view is refused or harmless.
 //   * A partition has one move at a time. Replicas on dead servers are replaced before any others (S58).
+//   * Each move towards a goal is one of route::safe_moves(), so that the replicas stay on different hosts and in
+//     different racks. If the targets of all such moves are down, the partition waits.
 //   * A running replica is not dropped while its successor, or a majority of the voters, is down.
 //   * At most `move_copies` copies to live servers are started. Copies that cannot finish, because their target
 //     or too many sources are down, hold up nothing.
