@@ -16,6 +16,13 @@ Rebalancer::Rebalancer(Scheduler& scheduler, CoordService& coord, Hooks hooks, s
   turn();
 }
 
+void Rebalancer::use_hosts(size_t hosts, Duration dead_timeout) {
+  for (size_t i = 0; i < servers_.size(); i++) servers_[i].host = "h" + std::to_string(i % hosts);
+  auto options = watch_.options();
+  options.dead_timeout = dead_timeout;
+  watch_ = route::Watch(options);
+}
+
 route::Server& Rebalancer::server(const model::ServerId& id) {
   return *std::find_if(servers_.begin(), servers_.end(), [&](const auto& s) { return s.id == id; });
 }
@@ -79,6 +86,7 @@ void Rebalancer::move() {
   for (const auto& s : servers_) {
     if (s.live) view.world.live.insert(s.id);
     if (s.dead) view.dead.insert(s.id);
+    view.hosts[s.id] = s.host;
     if (const auto* text = coord_.value(layout.observed(table, s.id)))
       view.world.observed[s.id] = coord::parse_observed(*text).value().txnseq;
   }
@@ -89,6 +97,7 @@ void Rebalancer::move() {
 
 void Rebalancer::submit(std::vector<model::Operation> operations, bool bound_to_base) {
   const bool late = hooks_.striking() && scheduler_.random().chance(0.15);
+  if (on_submit) on_submit();
   in_flight_++;
   scheduler_.after(scheduler_.between(1ms, late ? 1500ms : 10ms),
                    [this, operations = std::move(operations), bound_to_base, base = hooks_.map()->txnid] {

@@ -29,6 +29,10 @@ class Rebalancer {
   Rebalancer(Scheduler& scheduler, CoordService& coord, Hooks hooks, size_t servers, size_t members,
              std::vector<uint32_t> replica_counts);
 
+  // Puts the servers on `hosts` hosts in turn, and sets how long one may be down before it is marked dead.
+  void use_hosts(size_t hosts, Duration dead_timeout);
+  std::function<void()> on_submit;  // if set, it is called with servers() as a transaction's author saw them
+
   // Why the table is not yet at rest and balanced. Empty: it is.
   std::string unsettled() const;
   const std::vector<route::Server>& servers() const { return servers_; }

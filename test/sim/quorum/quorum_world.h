@@ -208,6 +208,7 @@ class QuorumWorld {
   void merge(size_t partition, const model::PartitionId& low, const model::PartitionId& high);
   void hold_drivers(bool on) { drivers_held_ = on; }
   bool aborts_are_heard = true;
+  std::function<void(const model::Metadata&)> on_commit;  // if set, it is called with each new map
   void committed(const QuorumHost& host, size_t partition, const model::PartitionId& id, const model::LogPoint& point);
   // A write in that partition's log: not behind the cut by which it ended.
   void acknowledged(const QuorumHost& host, size_t partition, const model::PartitionId& id, model::Lsn lsn);
@@ -221,7 +222,6 @@ class QuorumWorld {
   bool striking() const { return striking_; }
   std::function<std::string()> unsettled;  // if set, must become empty after the faults stop
   const QuorumChaos& chaos() const { return chaos_; }
-  void stop_merging() { chaos_.merges = false; }  // merges in progress continue
 
   Scheduler scheduler;
   Network network;

@@ -36,6 +36,7 @@ base::Status QuorumWorld::commit(size_t p, const model::Operation& operation, mo
   make_governments(p, was);
   note_merge(p, was, operation);
   publish(p);
+  if (on_commit) on_commit(*maps_[p]);
   return base::ok();
 }
 
@@ -372,7 +373,7 @@ void QuorumWorld::split(size_t p, const model::PartitionId& which, const std::st
 
 void QuorumWorld::plan_merge() {
   scheduler.after(50ms + some(600ms), [this] {
-    if (!striking_ || !chaos_.merges) return;
+    if (!striking_) return;
     merge_somewhere();
     plan_merge();
   });

@@ -150,6 +150,86 @@ class ScaleOutWorld {
   proto::AutoSplit splitter_;
 };
 
+// Three or four hosts with two servers each. Whole hosts restart while the table is rebalanced and servers are drained.
+// After every committed map, no host has more of a partition's voters than it must.
+class PlacementWorld {
+ public:
+  explicit PlacementWorld(uint64_t seed) : random_(seed * 73 + 31), world_(seed, draw_chaos()) {
+    rebalancer_.use_hosts(hosts_, random_.chance(0.3) ? Duration(1s) : Duration(1h));
+    CHECK(world_.commit(0, model::ops::SetOption{"move_copies", "1"}));  // so that most moves start late
+  }
+
+  Verdict run() {
+    raise_limits();
+    rebalancer_.on_submit = [this] { raise_limits(); };
+    world_.on_commit = [this](const model::Metadata& map) { check(map); };
+    world_.unsettled = [this] { return unsettled_placement(world_, 0, rebalancer_); };
+    restart_hosts();
+    return world_.run();
+  }
+
+ private:
+  QuorumChaos draw_chaos() {
+    auto chaos = draw_rebalance_chaos(random_);
+    chaos.spares = 2 * hosts_ - 3;
+    chaos.points = {"k1", "k2", "k3", "k4", "n"};
+    chaos.moves = chaos.losses = false;  // the world's own replacements go to random servers
+    chaos.lasts = 10s;
+    return chaos;
+  }
+
+  void restart_hosts() {
+    world_.scheduler.after(world_.scheduler.between(500ms, 2s), [this] {
+      const auto host = random_.below(hosts_);
+      const auto down_for = world_.scheduler.between(200ms, 2s);
+      for (size_t i = host; i < world_.hosts.size() && world_.striking(); i += hosts_) {
+        world_.kill(*world_.hosts[i]);
+        world_.scheduler.after(down_for, [this, i] { world_.start(*world_.hosts[i]); });
+      }
+      world_.scheduler.after(down_for, [this] { restart_hosts(); });
+    });
+  }
+
+  // Drains and dead servers can leave too few hosts, and what is planned then takes a while to undo. A server that is
+  // merely down could still take a replica, unless a repair cannot wait for it.
+  void raise_limits() {
+    const auto& servers = rebalancer_.servers();
+    const bool repairing = std::ranges::any_of(servers, &route::Server::dead);
+    std::map<std::string, size_t> usable;
+    for (const auto& s : servers) usable[s.host] += s.member() && (s.live || !repairing) ? 1 : 0;
+    const auto capacity = [&](size_t per_host) {
+      size_t sum = 0;
+      for (const auto& [host, count] : usable) sum += std::min(count, per_host);
+      return sum;
+    };
+    for (auto& [replicas, limit] : limits_)
+      while (limit < replicas && capacity(limit) < replicas) ++limit;
+  }
+
+  void check(const model::Metadata& map) {
+    for (const auto& p : map.partitions) {
+      const auto voters = model::should_vote(p);
+      std::map<std::string, size_t> on_host;
+      for (const auto* voter : voters) {
+        const auto& host = std::ranges::find(rebalancer_.servers(), voter->server, &route::Server::id)->host;
+        if (++on_host[host] > limits_.lower_bound(voters.size())->second)
+          world_.violation("host " + host + " has " + std::to_string(on_host[host]) + " of the " +
+                           std::to_string(voters.size()) + " voters of region " + to_string(p.region) +
+                           ", although another host could take one");
+      }
+    }
+  }
+
+  base::SeededRandom random_;
+  const size_t hosts_ = 3 + random_.below(2);
+  QuorumWorld world_;
+  Rebalancer rebalancer_{world_.scheduler, world_.coord, rebalancer_hooks(world_, 0),
+                         2 * hosts_,       2 * hosts_,   {3, 3, 5}};
+  std::map<size_t, size_t> limits_{{3, 1}, {5, 1}};  // voters per host, by replica count
+};
+
+Verdict run_placement(uint64_t seed) { return PlacementWorld(seed).run(); }
+
 Verdict run_push_rebalance(uint64_t seed) {
   base::SeededRandom random(seed * 61 + 23);
   auto chaos = Chaos::draw_merges(random);
@@ -172,11 +252,13 @@ Verdict run_push_rebalance(uint64_t seed) {
 }
 
 const Simulation quorum_rebalance("quorum_rebalance", run_quorum_rebalance);
+const Simulation placement_simulation("placement", run_placement);
 const Simulation push_rebalance("push_rebalance", run_push_rebalance);
 
 TEST(SimRebalance, s51_to_s60_a_quorum_table_ends_balanced_and_linearizable) {
   run_seeds("quorum_rebalance", 100, run_quorum_rebalance);
 }
+TEST(SimRebalance, voters_stay_on_different_hosts_while_hosts_restart) { run_seeds("placement", 100, run_placement); }
 TEST(SimRebalance, a_table_with_the_options_of_a_new_site_grows_with_the_cluster) {
   run_seeds("scale_out", narrow(30), [](uint64_t seed) { return ScaleOutWorld(seed).run(); });
 }

@@ -33,9 +33,6 @@ class TxnWorld {
     clients_.start(large ? 6 : faults_ == Faults::all_kinds ? 40 : 24);
     if (faults_ == Faults::half_working) world_.scheduler.after(500ms, [this] { begin_half_working(); });
     world_.run_faults();
-    // Two leaders that cannot reach each other pause writes until they abort their merge. splitter waits longer after
-    // each failure, but the simulated operator would try again at once.
-    if (defect_ == Defect::one_link) world_.stop_merging();
     // Membership changes come with crashes and cuts of their own, so they can leave a partition without a majority.
     if (faults_ == Faults::half_working && !world_.chaos().moves) clients_.commit_everywhere(15s);
     under_faults_ = clients_.counts();
@@ -87,7 +84,6 @@ class TxnWorld {
     const size_t victim = random_.below(3);
     const size_t peer = (victim + 1 + random_.below(2)) % 3;
     const auto defect = static_cast<Defect>(random_.below(static_cast<uint64_t>(Defect::count)));
-    defect_ = defect;
     auto& host = *world_.hosts[victim];
     world_.scheduler.note("half-working", host.id.name, static_cast<int64_t>(defect));
     if (defect == Defect::full_disk) {
@@ -104,7 +100,6 @@ class TxnWorld {
   }
 
   Faults faults_;
-  std::optional<Defect> defect_;
   base::SeededRandom random_;
   QuorumWorld world_;
   TxnClients clients_;
