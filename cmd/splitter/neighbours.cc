@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cmd/splitter/leader_link.h"
 #include "lib/base/random.h"
 #include "lib/model/key_mapping.h"
 
@@ -60,10 +61,11 @@ base::Result<MergePlan> make_merge(Cluster& cluster, const MergeFlags& flags) {
   TRY(check_still(*high));
   std::vector<model::ServerId> servers;
   for (const auto& a : stays->assignments) servers.push_back(a.server);
-  const auto moves = moves_to(*moved, servers);
+  TRY_ASSIGN(const auto moves, ordered_moves(cluster, *moved, servers));
   TRY(check_there(cluster, *low));
   if (!moves.empty()) TRY(check_there(cluster, *high));
   TRY(check_moves(cluster, moves));
+  if (moves.empty()) TRY(check_leader_link(cluster, *map, *low, *high));
   base::SystemRandom random;
   return MergePlan{map->name,
                    map->txnid,

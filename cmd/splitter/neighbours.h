@@ -15,7 +15,8 @@ struct MergeFlags : FollowFlags {
 };
 
 // The merge as it would be committed: checked as far as it can be checked before. Refusals
-//   conflict   one of the two is being reshaped or filled, too few of their servers are there
+//   conflict   one of the two is being reshaped or filled, too few of their servers are there, their leaders
+//              cannot reach each other
 //   invalid    they are not neighbours
 struct MergePlan {
   std::string table;

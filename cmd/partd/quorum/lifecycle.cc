@@ -212,6 +212,9 @@ void Lifecycle::perform(Replica& r, proto::quorum::ReadReshape& e) {
         seen = proto::quorum::ReshapeSeen{};
       else
         seen = proto::quorum::reshape_of(**map, to.partition);
+      if (seen && seen->merge)
+        if (const auto* other = replicas_.find(seen->merge->low == to.partition ? seen->merge->high : seen->merge->low))
+          seen->unreachable_leader = other->machine->unreachable_leader(loop_.now());
       to.machine->reshape_read(loop_.now(), number, seen, out);
     });
   }));

@@ -149,7 +149,8 @@ DriverBase::Decision SplitDriver::decide_ended(const model::Metadata& map) const
              std::any_of(map.ended.begin(), map.ended.end(), [&](const auto& e) { return e.id == id; });
     };
     if (known(seen_->low.id) || known(seen_->high.id)) return end(Outcome::done);
-    return end(Outcome::aborted, abort_reason() != nullptr ? *abort_reason() : abort_text(map.replication, waiting()));
+    return end(Outcome::aborted,
+               abort_reason() != nullptr ? *abort_reason() : abort_text(map.replication, waiting(), false));
   }
   return end(Outcome::failed, "the split is not in METADATA: it was already finished or aborted");
 }

@@ -16,7 +16,7 @@ class QuorumMergeScenario : public QuorumScenario {
     c.points = {"m"};
     return c;
   }
-  QuorumMergeScenario() : QuorumScenario(two()) {}
+  explicit QuorumMergeScenario(const QuorumChaos& chaos = two()) : QuorumScenario(chaos) {}
   void SetUp() override {
     QuorumScenario::SetUp();
     low = map()->find("a")->id;
@@ -56,8 +56,52 @@ class QuorumMergeScenario : public QuorumScenario {
       if (host.get() != world.leader(low) && host.get() != world.leader(high)) return host.get();
     return nullptr;
   }
+  // Makes p1 and p2 the two leaders, and drops everything between them.
+  void separate_leaders() {
+    std::vector<model::ServerId> servers;
+    for (const auto& a : map()->find(low)->assignments) servers.push_back(a.server);
+    ASSERT_TRUE(world.commit(0, model::ops::SetGoals{0, {{low, servers, {"p1"}}, {high, servers, {"p2"}}}}));
+    const auto in_place = [&] {
+      return world.leader(low) == world.hosts[0].get() && world.leader(high) == world.hosts[1].get();
+    };
+    ASSERT_TRUE(world.wait(in_place, 30s)) << world.describe();
+    world.network.cut_both("p1", "p2");
+    world.scheduler.run_for(2s);
+    ASSERT_TRUE(in_place()) << world.describe();
+  }
   model::PartitionId low, high;
 };
+
+class QuorumMergeOfFive : public QuorumMergeScenario {
+ protected:
+  static QuorumChaos five() {
+    auto c = two();
+    c.servers = 5;
+    return c;
+  }
+  QuorumMergeOfFive() : QuorumMergeScenario(five()) {}
+};
+
+TEST_F(QuorumMergeScenario, leaders_that_cannot_reach_each_other_abort_the_merge_without_pausing_writes) {
+  ASSERT_NO_FATAL_FAILURE(separate_leaders());
+  begin_merge();
+  const auto paused = [&] {
+    return world.hosts[0]->node->replica(low)->parked() || world.hosts[1]->node->replica(high)->parked();
+  };
+  ASSERT_TRUE(world.wait([&] { return paused() || !is_merging(); }, 8s)) << world.describe();
+  EXPECT_FALSE(paused());
+  EXPECT_FALSE(is_merged());
+  world.network.heal();
+  ASSERT_TRUE(world.wait([&] { return served(); }, 10s)) << world.describe();
+  begin_merge();
+  EXPECT_TRUE(world.wait([&] { return is_merged() && served(); }, 10s)) << world.describe();
+}
+
+TEST_F(QuorumMergeOfFive, the_other_three_servers_let_separated_leaders_merge) {
+  ASSERT_NO_FATAL_FAILURE(separate_leaders());
+  begin_merge();
+  EXPECT_TRUE(world.wait([&] { return is_merged(); }, 5s)) << world.describe();
+}
 
 TEST_F(QuorumMergeScenario, two_neighbours_become_one_that_goes_on_from_both) {
   for (int i = 0; i < 5; ++i) ASSERT_TRUE(sent_to_leader("a", incr("a", 1)));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 namespace cantle::proto::quorum {
 
@@ -29,6 +30,14 @@ bool on_majority(const CutReport& report, const ReshapeSeen& state) {
   const auto& has = report.holders;
   return majority_of_each(state.children,
                           [&](const model::ServerId& s) { return std::find(has.begin(), has.end(), s) != has.end(); });
+}
+
+// Without a link between the two leaders, neither gets the other's cut, so the other servers must form the majority.
+bool blocked_by_link(const Leader& leader, const ReshapeSeen& state) {
+  if (state.unreachable_leader.name.empty()) return false;
+  return !majority_of_each(state.children, [&](const model::ServerId& s) {
+    return s != leader.self().server && s != state.unreachable_leader && leader.has_joined(s);
+  });
 }
 
 void add_holders(CutReport& report, const std::vector<model::ServerId>& more) {
@@ -102,7 +111,7 @@ std::optional<Cut::Report> Cut::think(Instant now, Leader* leader, const Log& lo
   // What an earlier leadership asked says nothing in this one.
   if (leader->epoch() != epoch_) {
     epoch_ = leader->epoch();
-    open_ = over_ = {};
+    open_ = over_ = refused_ = {};
     answer_.reset();
     read_.out = false;
   }
@@ -142,9 +151,21 @@ void Cut::consider_cut(Instant now, Leader& leader, Effects& out) {
   const bool fresh = answer_ && now < answer_->fresh_until && answer_->state.may_cut &&
                      answer_->state.attempt == seen_.attempt && majority_joined(leader, answer_->state.children);
   if (!fresh) return ask(now, out);
+  if (blocked_by_link(leader, answer_->state)) return refuse_merge(now, answer_->state, out);
   out.emplace_back(Say{base::Level::notice, "cut", "attempt " + to_string(seen_.attempt)});
   answer_.reset();
   leader.cut(now, BlockKind::cut, seen_.attempt, out);
+}
+
+// It waits before it aborts, because a leader that has crashed is also unreachable until its successor is elected.
+void Cut::refuse_merge(Instant now, const ReshapeSeen& state, Effects& out) {
+  if (std::exchange(refused_, state.attempt) != state.attempt) abort_at_ = now + kAbortMergeAfter;
+  if (now < abort_at_) return;
+  abort_at_ = now + kAbortAfter;
+  out.emplace_back(Say{base::Level::notice, "merge-refused",
+                       "aborting attempt " + to_string(state.attempt) + " without pausing writes: cannot reach " +
+                           state.unreachable_leader.name + ", which leads the other partition"});
+  out.emplace_back(AskAbort{state.attempt, state.merge});
 }
 
 std::optional<Cut::Report> Cut::care(Instant now, Leader& leader, const model::CutMark& cut, bool committed,

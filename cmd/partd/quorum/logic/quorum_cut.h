@@ -29,6 +29,8 @@
 //   * Reported is a cut that is committed, while the log ends in it.
 //   * After kAbortAfter in which a log ends in the cut, ABORT_SPLIT or ABORT_MERGE is asked for, again and again.
 //     A merge gets kAbortMergeAfter. Slow syncs, slow coordination reads and full links extend both times.
+//   * No cut is appended for a merge that cannot finish because the two leaders cannot reach each other. Writes go on,
+//     and ABORT_MERGE is requested if that lasts for kAbortMergeAfter.
 //   * A report names a server only when its log has the cut, durable (S27: one that has not starts empty), and a
 //     majority of each child's servers, or of the target's (SimQuorum, a_cut_that_one_voter_of_one_has_ends_nothing).
 #pragma once
@@ -58,6 +60,8 @@ struct ReshapeSeen {
   bool may_cut = false;                                // of a split: INITIALIZE is committed
   std::vector<std::vector<model::ServerId>> children;  // the servers of each, or of the target
   std::optional<MergePair> merge = {};                 // it is a merge, of these two
+  // Only in the answer to ReadReshape: the leader of the merge's other partition, if this server cannot reach it.
+  model::ServerId unreachable_leader = {};
   friend bool operator==(const ReshapeSeen&, const ReshapeSeen&) = default;
 };
 
@@ -87,6 +91,7 @@ class Cut {
   base::Duration read_time() const;
   void ask(base::Instant now, Effects& out);
   void consider_cut(base::Instant now, Leader& leader, Effects& out);
+  void refuse_merge(base::Instant now, const ReshapeSeen& state, Effects& out);
   std::optional<Report> care(base::Instant now, Leader& leader, const model::CutMark& cut, bool committed,
                              const Report& reported, Effects& out);
   const ReshapeSeen* known(const model::AttemptId& attempt) const;
@@ -99,6 +104,7 @@ class Cut {
   model::AttemptId open_;         // the log ends in its cut
   model::AttemptId over_;         // and METADATA says that it is over
   base::Instant ask_at_{}, abort_at_{}, open_since_{};
+  model::AttemptId refused_;      // a merge that gets no cut while the other leader is unreachable
   base::Duration disk_allowance_{};
   base::Instant next_ = base::Instant{base::Duration::max()};
 };

@@ -279,6 +279,12 @@ void QuorumReplica::reshape_read(Instant now, uint64_t number, const base::Resul
   think_of_cut(now, out);
 }
 
+model::ServerId QuorumReplica::unreachable_leader(Instant now) const {
+  const auto* government = election_.government();
+  const auto* leader = government != nullptr ? model::find_voter(government->voters, government->leader) : nullptr;
+  return leader == nullptr || beacons_.both_ways(now, {*leader}) ? model::ServerId{} : leader->server;
+}
+
 void QuorumReplica::think_of_cut(Instant now, Out& out) {
   const auto* g = election_.government();
   auto* leader = role_.leader();

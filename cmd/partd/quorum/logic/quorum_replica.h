@@ -108,6 +108,8 @@ class QuorumReplica {
   // Its state in the installed map, each time that one is; and as an answer to ReadReshape.
   void reshape_seen(base::Instant now, const quorum::ReshapeSeen& seen, Out& out);
   void reshape_read(base::Instant now, uint64_t number, const base::Result<quorum::ReshapeSeen>& seen, Out& out);
+  // The server in the leader record, if it has stopped answering this server's heartbeats; otherwise empty.
+  model::ServerId unreachable_leader(base::Instant now) const;
   // The log ends in a cut that is committed: it answers no linearizable reads, and others only up to there.
   std::optional<model::CutMark> cut() const { return log_.committed_cut(); }
   bool parked() const { return role_.leader() && role_.leader()->parked(); }

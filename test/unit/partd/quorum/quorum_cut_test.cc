@@ -361,6 +361,38 @@ TEST_F(MergeCutRig, an_abort_logs_the_servers_that_lack_the_marker) {
   EXPECT_TRUE(logged.ends_with("5000 ms: the marker is not durable on p2 p3")) << logged;
 }
 
+TEST_F(MergeCutRig, a_merge_is_aborted_without_a_cut_while_the_other_leader_is_unreachable) {
+  lead_three(1);
+  join(third);  // an idle stream does not notice the broken link
+  auto state = merging();
+  state.unreachable_leader = third.server;
+  cut.seen(merging());
+  think();
+  for (int second_number = 0; second_number <= 5; ++second_number) {
+    EXPECT_TRUE(aborts.empty());
+    answer(state);
+    pass(1s);
+  }
+  EXPECT_FALSE(log.open_cut());
+  EXPECT_EQ(aborts, std::vector{attempt});
+  EXPECT_EQ(abort_pair, pair);
+  EXPECT_TRUE(logged.ends_with("cannot reach p3, which leads the other partition")) << logged;
+}
+
+TEST_F(MergeCutRig, a_merge_goes_on_when_the_other_partition_has_elected_a_reachable_leader) {
+  lead_three(1);
+  auto state = merging();
+  state.unreachable_leader = third.server;
+  cut.seen(merging());
+  think();
+  answer(state);
+  pass(1s);
+  EXPECT_FALSE(log.open_cut());
+  answer(merging());
+  EXPECT_TRUE(log.open_cut());
+  EXPECT_TRUE(aborts.empty());
+}
+
 TEST(CutTable, knows_what_the_log_ends_in_whatever_is_cut_away) {
   base::SeededRandom random(3);
   const auto one = model::AttemptId::draw(random), two = model::AttemptId::draw(random);
