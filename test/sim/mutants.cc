@@ -472,6 +472,22 @@ constexpr Mutant kMutants[] = {
      "a replica goes on in a child from where its parent's log ends (S46)"},
     {"name_not_synced", "QuorumFailover.sim_s64_what_was_acknowledged_in_a_new_segment_is_there_after_a_power_cut",
      "a segment's name is not synced (S64)"},
+    {"move_to_any_live_target", "placement", "a replica moves next to another while the target on its own host is down"},
+    {"merge_across_cut_link",
+     "QuorumMergeScenario.leaders_that_cannot_reach_each_other_abort_the_merge_without_pausing_writes",
+     "leaders that cannot reach each other pause writes for a merge"},
+    {"copysets_ignore_domains", "unit_route:Copysets.histories_stay_legal*", "a copyset has two servers of one host"},
+    {"copysets_one_block", "unit_route:Copysets.an_arrival_or_a_loss*", "the loss of a server regroups all later ones"},
+    {"copysets_always_replan", "unit_route:Copysets.histories_stay_legal*", "a balanced table moves again"},
+    {"copysets_keep_rounding", "unit_route:Copysets.histories_stay_legal*",
+     "rounding errors add up on a server that is in several sets"},
+    {"gateway_joins_first", "unit_respgate:RespDirectory.a_gateway_that_becomes*", "a new gateway displaces the primary"},
+    {"slots_by_position", "unit_respgate:RespSlotMap.redirections_end*",
+     "gateways with different lists redirect a client in a cycle"},
+    {"evict_loaded_scripts", "unit_respgate:RespScriptIndex.drops_scripts_of_eval_first*",
+     "scripts of EVAL push out a script of SCRIPT LOAD"},
+    {"flush_drops_shared_scripts", "unit_respgate:RespScriptIndex.a_flush_keeps*",
+     "SCRIPT FLUSH deletes a script that another principal has sent"},
 };
 
 // What the child tells: which seed it is at, and what it saw.
