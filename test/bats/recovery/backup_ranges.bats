@@ -40,8 +40,14 @@ restores() {
   zkctl table drop copy --accept-loss
 }
 has_expired() { ! partc get t "$1"; }
-has_progress() { [ "$(grep -s ^ranges: "$1"/*.progress | wc -w)" -gt "$2" ]; }
 damage() { printf damaged | dd of="$1" bs=1 seek=100 conv=notrunc status=none; }
+# small_staging SIZE: mounts a file system for TMPDIR on $MOUNTED. With under 4 GiB free, a backup reads ahead only into
+# its 16 MiB of memory, however slow the servers are.
+small_staging() {
+  mkdir staging
+  mount -t tmpfs -o "size=$1" tmpfs staging || skip "cannot mount a tmpfs here"
+  MOUNTED=$PWD/staging
+}
 
 # A remote on the local disk. rclone logs each call in `calls`, and runs the script `hook` first if there is one.
 local_remote() {
@@ -61,6 +67,7 @@ END
 # at_upload N COMMAND: runs the command before the Nth data file from now is published. If it fails, so does the upload.
 at_upload() {
   cat >hook <<END
+unset TMPDIR
 case "\$1" in moveto*.zst*) echo >>"$PWD/uploads" ;; *) exit 0 ;; esac
 [ "\$(wc -l <"$PWD/uploads")" -lt $1 ] || { $2; }
 END
@@ -145,9 +152,7 @@ END
 # bats test_tags=full
 @test "a partition larger than the staging space is backed up and restored through rclone" {
   local_remote
-  mkdir staging
-  mount -t tmpfs -o size=4m tmpfs staging || skip "cannot mount a tmpfs here"
-  MOUNTED=$PWD/staging
+  small_staging 4m
   fill quorum 800 10000
   TMPDIR=$MOUNTED run ! partc backup t rclone:store:whole
   assert_output --partial 'No space'
@@ -185,9 +190,11 @@ END
   start_bank
   head -c 3000000 /dev/urandom | base64 -w 10000 | awk '{ print "b" NR "\t" $0 }' |
     partc load right --format tsv
-  background backup.log env RCLONE_BWLIMIT=1M partc backup --all rclone:store:all --backup-range-mib 1
-  wait_for 120 has_progress objects/all/right 2
+  at_upload 4 "touch '$PWD/blocked'; while [ -e '$PWD/hook' ]; do sleep 0.1; done"
+  background backup.log partc backup --all rclone:store:all --backup-range-mib 1
+  wait_for 120 test -e blocked
   crash "$SPAWN_PID"
+  rm hook
   run -0 partc backup --all rclone:store:all --backup-range-mib 1 --verify
   assert_output --partial 'resuming backup 1 of table left'
   assert_output --partial 'resuming backup 1 of table right'
@@ -201,16 +208,17 @@ END
 # bats test_tags=full
 @test "a push partition keeps its snapshot during a slow upload, and is read again if that is lost" {
   local_remote
+  small_staging 100m
   local RANGE_MIB=8
   fill push 6000 10000 --replicas 1 --servers p1 # much more than is read ahead
   contents t >before
   at_upload 1 "rm '$PWD/hook'; partc put t k0000 late && partc put t k5999 late && sleep 13"
-  back_up rclone:store:slow
+  TMPDIR=$MOUNTED back_up rclone:store:slow
   assert_equal "$SCANNED" 6000
   partc restore objects/slow --as slow
   cmp before <(contents slow)
   at_upload 1 "rm '$PWD/hook'; partc delete t k0000 && partc delete t k5999 && cantle-local stop p1 && cantle-local start p1"
-  back_up rclone:store:lost
+  TMPDIR=$MOUNTED back_up rclone:store:lost
   ((SCANNED > 6000))
   jq -e '.records == 5998' report
   restores objects/lost
@@ -219,11 +227,13 @@ END
 # bats test_tags=full
 @test "a quorum partition continues where its snapshot was lost" {
   local_remote
-  fill quorum 900 10000 --replicas 1 --servers p1
+  small_staging 100m
+  local RANGE_MIB=4
+  fill quorum 3600 10000 --replicas 1 --servers p1 # much more than is read ahead
   at_upload 1 "rm '$PWD/hook'; partc delete t k0000 && cantle-local stop p1 && cantle-local start p1 && partc put t z v"
-  back_up rclone:store:dir
-  assert_equal "$SCANNED" 901 # z is only in the second snapshot
-  jq -e '.records == 900 and .consistent' report
+  TMPDIR=$MOUNTED back_up rclone:store:dir
+  assert_equal "$SCANNED" 3601 # z is only in the second snapshot
+  jq -e '.records == 3600 and .consistent' report
   restores objects/dir
 }
 
@@ -292,9 +302,7 @@ END
 # bats test_tags=full
 @test "a backup stops when concurrent writes fill a third of the staging space, and resumes" {
   local_remote
-  mkdir staging
-  mount -t tmpfs -o size=60m tmpfs staging || skip "cannot mount a tmpfs here"
-  MOUNTED=$PWD/staging
+  small_staging 60m
   fill quorum 300 10000 --replicas 1
   head -c 30000000 /dev/urandom | base64 -w 100000 | awk '{ print "w" NR "\t" $0 }' >writes
   at_upload 2 "rm '$PWD/hook'; partc load t '$PWD/writes' --format tsv"
