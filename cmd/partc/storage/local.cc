@@ -1,5 +1,6 @@
 // Storage in a local directory.
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -60,6 +61,23 @@ class LocalStorage final : public Storage {
   base::Result<Names> list() override {
     TRY(injected_fault("list", path()));
     return list_directory(path(), [this] { return tick(); });
+  }
+
+  base::Result<Sizes> list_sizes() override {
+    constexpr size_t kSizesPerTick = 256;
+    TRY_ASSIGN(const auto names, list());
+    Sizes sizes;
+    for (const auto& name : names) {
+      const auto path = path_of(name);
+      if (struct stat file{}; ::stat(path.c_str(), &file) == 0)
+        sizes.emplace(name, static_cast<uint64_t>(file.st_size));
+      else if (errno == EACCES || errno == ELOOP)  // a link that is not ours must not fail the listing
+        sizes.emplace(name, kUnknownSize);
+      else if (errno != ENOENT)
+        return base::fail(base::errno_error("cannot read " + path, errno));
+      if ((sizes.size() + 1) % kSizesPerTick == 0) TRY(tick());
+    }
+    return sizes;
   }
 
   base::Status remove(const Names& names) override {

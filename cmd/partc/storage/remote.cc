@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <charconv>
 #include <cstdlib>
 #include <filesystem>
 #include <map>
@@ -134,16 +135,21 @@ class RemoteStorage final : public Storage, public std::enable_shared_from_this<
     return base::ok();
   }
 
-  base::Result<Names> list() override {
-    auto text = output_of({"lsf", target(), "--dir-slash=false"});
-    if (!text && text.error().code == base::Code::not_found) return Names{};
+  base::Result<Names> list() override { return list_sizes().map(names_in); }
+
+  base::Result<Sizes> list_sizes() override {
+    auto text = output_of({"lsf", target(), "--dir-slash=false", "--format=sp", "--separator=;"});
+    if (!text && text.error().code == base::Code::not_found) return Sizes{};
     if (!text) return base::fail(std::move(text).error().wrap("cannot list " + path()));
-    Names names;
+    Sizes sizes;
     for (std::string_view rest = *text; !rest.empty();) {
-      const auto& name = names.emplace_back(rest.substr(0, rest.find('\n')));
-      rest.remove_prefix(std::min(rest.size(), name.size() + 1));
+      const auto line = rest.substr(0, rest.find('\n'));
+      rest.remove_prefix(std::min(rest.size(), line.size() + 1));
+      uint64_t size = kUnknownSize;  // rclone prints -1
+      std::from_chars(line.data(), line.data() + line.size(), size);
+      sizes.emplace(line.substr(line.find(';') + 1), size);
     }
-    return names;
+    return sizes;
   }
 
   base::Status remove(const Names& names) override {

@@ -6,6 +6,8 @@
 //   * not_found and corrupt describe the stored data. Other errors may be transient and say nothing about it.
 #pragma once
 
+#include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -20,6 +22,9 @@ class Loop;
 namespace cantle::storage {
 
 using Names = std::vector<std::string>;
+using Sizes = std::map<std::string, uint64_t>;  // in bytes, by name
+constexpr uint64_t kUnknownSize = UINT64_MAX;
+Names names_in(const Sizes& sizes);
 using Tick = std::function<base::Status()>;
 
 // An object that is being written. It is discarded unless it is committed.
@@ -44,6 +49,8 @@ class Storage {
   virtual base::Result<Object> get(const std::string& name) = 0;
   // Objects and folders, in any order. A folder that does not exist is empty.
   virtual base::Result<Names> list() = 0;
+  // The same with the size of each object, without reading it. The size of a folder means nothing.
+  virtual base::Result<Sizes> list_sizes();
   // In any order. A missing object is no error.
   virtual base::Status remove(const Names& names) = 0;
   // Announces calls of get(), so that a remote can fetch the objects together.
