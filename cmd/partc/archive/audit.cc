@@ -1,10 +1,33 @@
 #include "cmd/partc/archive/audit.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "cmd/partc/backup/ranges/range_reader.h"
 
 namespace cantle::backup {
+
+namespace {
+
+// Adds up the listed sizes of consecutive segments.
+class SegmentSizes {
+ public:
+  SegmentSizes(const storage::Sizes& sizes, const std::set<uint64_t>& numbers) {
+    uint64_t total = 0;
+    for (const auto number : numbers)
+      before_[number] = std::exchange(total, total + sizes.at(numbered_name(number, kSegmentSuffix)));
+    before_[UINT64_MAX] = total;
+  }
+  // Without `end`.
+  uint64_t sum(uint64_t first, uint64_t end) const {
+    return before_.lower_bound(end)->second - before_.lower_bound(first)->second;
+  }
+
+ private:
+  std::map<uint64_t, uint64_t> before_;
+};
+
+}  // namespace
 
 Audit::Audit(const Archive& archive, Progress earlier) : archive_(archive), tables_(std::move(earlier)) {
   // What looked like damage may have been the outage, and the numbers of lost segments are used again.
@@ -22,8 +45,9 @@ base::Status Audit::run() {
   }
 
   // The newest segment may be replaced during the listing. It is read below.
-  TRY_ASSIGN(const auto names, archive_.folder()->list());
-  const auto present = numbers_in(names, kSegmentSuffix);
+  TRY_ASSIGN(const auto listing, archive_.folder()->list_sizes());
+  const auto present = numbers_in(storage::names_in(listing), kSegmentSuffix);
+  const SegmentSizes sizes(listing, present);
   auto missing = last.number - 1;
   while (present.contains(missing)) missing--;
 
@@ -36,13 +60,16 @@ base::Status Audit::run() {
     auto status = check_base(table, checked);
     if (!status && !is_damage(status.error())) return status;
     checked.status = status;
+    if (sizes.sum(table.since, checked.through) != checked.segment_bytes) checked.through = 0;
     if (status) unread.emplace_back(table).since = std::max(table.since, checked.through);
   }
   auto read = archive_.for_each_change(last, unread, [](size_t, const Record&) { return base::ok(); });
   if (!read && !is_damage(read.error())) return read;
   for (const auto& table : unread) {
-    tables_.at(table.name).status = read;
-    tables_.at(table.name).through = last.number;
+    auto& checked = tables_.at(table.name);
+    checked.status = read;
+    checked.through = last.number;
+    checked.segment_bytes = sizes.sum(last.find(table.name)->since, last.number);
   }
   for (const auto& [name, checked] : tables_)
     if (!checked.status)
@@ -53,13 +80,19 @@ base::Status Audit::run() {
 
 base::Status Audit::check_base(const SegmentTable& table, Checked& checked) const {
   TRY_ASSIGN(const auto found, archive_.base_of(table));
-  if (checked.chain.empty()) {
+  const auto chain_bytes = [&] {
+    uint64_t bytes = 0;
+    for (const auto number : checked.chain) bytes += found.directory.data_bytes(number);
+    return bytes;
+  };
+  if (checked.chain.empty() || (checked.chain_bytes && *checked.chain_bytes != chain_bytes())) {
     const auto& backup = found.manifest;
     TRY(backup.has_ranges() && backup.base != 0 && backup.base_id == checked.intact_id
             ? verify_new_ranges(*found.directory.folder(), backup)
             : found.directory.verify(backup, [](const Record&) { return base::ok(); }));
     TRY_ASSIGN(checked.chain, found.directory.open_chain(found.manifest));
   }
+  checked.chain_bytes = chain_bytes();
   for (const auto number : checked.chain) TRY(found.directory.require_files(number));
   return archive_.folder()->tick();
 }

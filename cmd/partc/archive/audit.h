@@ -1,7 +1,7 @@
 // Audit: checks for an archive's writer that the newest instant can be restored.
 //
-// It reads each base and segment back once, and afterwards checks only that they still exist. The same holds for the
-// ranges that a base shares with the previous one.
+// It reads each base and segment back once, and afterwards checks only that they still exist and have the same size.
+// The same holds for the ranges that a base shares with the previous one.
 #pragma once
 
 #include "cmd/partc/archive/archive.h"
@@ -16,6 +16,9 @@ class Audit {
     uint64_t through = 0;           // the last segment that was read
     base::Status status = base::ok();
     std::string intact_id{};  // of the previous base, if it was read back
+    // The sizes when they were read: of the data files of format 1, and of the segments before `through`.
+    std::optional<uint64_t> chain_bytes{};
+    uint64_t segment_bytes = 0;
   };
   using Progress = std::map<std::string, Checked>;  // by table
 

@@ -31,8 +31,10 @@ Directory::Directory(StoragePtr folder, const storage::Names& names)
       range_files_(range_files_in(names)) {}
 
 base::Result<Directory> Directory::open(const StoragePtr& folder) {
-  TRY_ASSIGN(const auto names, folder->list());
+  TRY_ASSIGN(auto sizes, folder->list_sizes());
+  const auto names = storage::names_in(sizes);
   Directory directory(folder, names);
+  directory.sizes_ = std::move(sizes);
   if (!directory.backups_.empty()) return directory;
   return base::fail(base::Code::not_found,
                     "no complete backup in " + folder->path() +
@@ -42,13 +44,15 @@ base::Result<Directory> Directory::open(const StoragePtr& folder) {
 
 base::Result<Directory> Directory::open_for_writing(const StoragePtr& folder) {
   TRY_ASSIGN(auto lock, folder->lock());
-  TRY_ASSIGN(const auto names, folder->list());
+  TRY_ASSIGN(auto sizes, folder->list_sizes());
+  const auto names = storage::names_in(sizes);
   if (!numbers_in(names, kSegmentSuffix).empty())
     return base::fail(base::Code::conflict,
                       folder->path() + " holds an archive of several tables; use another directory");
   TRY(folder->remove_partial(names));
   Directory directory(folder, names);
   directory.lock_ = std::move(lock);
+  directory.sizes_ = std::move(sizes);
   return directory;
 }
 
@@ -62,6 +66,8 @@ std::string Directory::manifest_path(uint64_t number) const {
   return folder_->path_of(numbered_name(number, kManifestSuffix));
 }
 
+uint64_t Directory::data_bytes(uint64_t number) const { return size_of(numbered_name(number, kDataSuffix)); }
+
 base::Status Directory::require_files(uint64_t number) const {
   if (backups_.contains(number) && data_.contains(number)) return base::ok();
   TRY_ASSIGN(const auto backup, manifest(number));
@@ -70,14 +76,26 @@ base::Status Directory::require_files(uint64_t number) const {
 }
 
 base::Status Directory::require_range_files(const Manifest& backup) const {
-  for (const auto& range : backup.ranges)
-    for (const auto& file : range.files) {
-      const auto name = range_file_name(file);
-      if (const auto listed = range_files_.find(file.backup);
-          listed == range_files_.end() || !listed->second.contains(name))
-        return base::fail(base::Code::corrupt, folder_->path_of(name) + " is missing");
-    }
+  for (const auto& range : backup.ranges) TRY(require_range(range));
   return base::ok();
+}
+
+base::Status Directory::require_range(const Range& range) const {
+  for (const auto& file : range.files) {
+    const auto name = range_file_name(file);
+    if (const auto listed = range_files_.find(file.backup);
+        listed == range_files_.end() || !listed->second.contains(name))
+      return base::fail(base::Code::corrupt, folder_->path_of(name) + " is missing");
+    if (const auto size = size_of(name); size != storage::kUnknownSize && size != file.data.bytes)
+      return base::fail(base::Code::corrupt, folder_->path_of(name) + " is damaged: it has " + std::to_string(size) +
+                                                 " bytes instead of " + std::to_string(file.data.bytes));
+  }
+  return base::ok();
+}
+
+uint64_t Directory::size_of(const std::string& name) const {
+  const auto listed = sizes_.find(name);
+  return listed == sizes_.end() ? storage::kUnknownSize : listed->second;
 }
 
 base::Result<Manifest> Directory::load(const std::string& name) const {
@@ -184,19 +202,19 @@ base::Status Directory::remove_data(uint64_t number) { return folder_->remove({n
 
 // An incremental backup builds on the one before it. A backup with a damaged manifest counts as incremental.
 base::Result<std::vector<uint64_t>> Directory::unused_below(uint64_t number) const {
+  std::set<uint64_t> stored = backups_;
+  stored.insert(data_.begin(), data_.end());
+  for (const auto& files : range_files_) stored.insert(files.first);
   auto next = backups_.lower_bound(number);
-  auto first = next == backups_.end() ? highest_number() + 1 : *next;
-  while (next != backups_.end() && next != backups_.begin()) {
+  for (; next != backups_.end() && *next != *stored.begin(); --next) {
     const auto link = manifest(*next);
     if (!link && !is_damage(link.error())) return base::fail(link.error());
     if (link && link->base == 0) break;
-    first = *--next;
+    // The manifest of the full backup is lost. In format 2, later backups still restore from its files.
+    if (next == backups_.begin()) return std::vector<uint64_t>();
   }
-  std::set<uint64_t> unused(backups_.begin(), backups_.lower_bound(first));
-  unused.insert(data_.begin(), data_.lower_bound(first));
-  for (const auto& files : range_files_)
-    if (files.first < first) unused.insert(files.first);
-  return std::vector(unused.rbegin(), unused.rend());
+  if (next != backups_.end()) stored.erase(stored.find(*next), stored.end());
+  return std::vector(stored.rbegin(), stored.rend());
 }
 
 // One manifest at a time, so that every remaining backup keeps its base if this is interrupted.

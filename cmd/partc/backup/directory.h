@@ -27,13 +27,17 @@ class Directory {
   uint64_t highest_number() const;
   std::string data_path(uint64_t number) const;
   std::string manifest_path(uint64_t number) const;
-  // Fails unless the manifest and the data files that it names were listed.
+  // Fails unless the manifest and the data files that it names were listed. In format 2, it also checks their sizes.
   base::Status require_files(uint64_t number) const;
+  // corrupt: a file of the range was not listed, or with the wrong size.
+  base::Status require_range(const Range& range) const;
+  // The listed size of a data file of format 1, or storage::kUnknownSize.
+  uint64_t data_bytes(uint64_t number) const;
 
   base::Result<Manifest> manifest(uint64_t number) const;
   // Returns the numbers of the backups that `last` needs, newest first. Their files stay open until another chain is
   // opened, so they are downloaded once and survive pruning. A backup of format 2 needs no other manifest, and its
-  // files are only checked to exist.
+  // files are only checked to exist and to have the right size.
   base::Result<std::vector<uint64_t>> open_chain(const Manifest& last) const;
   // For format 1. `files` has later changes, newest first.
   base::Result<ChainReader> read(const Manifest& last, std::vector<DataReader> files = {}) const;
@@ -69,11 +73,13 @@ class Directory {
   base::Result<Manifest> load(const std::string& name) const;
   base::Status store(const std::string& name, const Manifest& manifest);
   base::Status require_range_files(const Manifest& backup) const;
+  uint64_t size_of(const std::string& name) const;
 
   StoragePtr folder_;
   storage::Storage::Lock lock_;
   std::set<uint64_t> backups_, data_;
   std::map<uint64_t, std::set<std::string>> range_files_;  // by backup; includes its progress
+  storage::Sizes sizes_;
   mutable std::map<uint64_t, Link> chain_;
 };
 

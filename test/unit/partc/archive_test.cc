@@ -238,6 +238,21 @@ TEST(Prune, reads_only_the_ends_of_a_run_and_lets_instants_continue) {
   EXPECT_TRUE(world.restores("t", world.archive->newest()));
 }
 
+TEST(Audit, notices_a_file_that_is_truncated_after_it_was_read) {
+  for (const char* file : {"/000002.segment", "/000003.segment", "/t/000001.zst", "/t/000002.zst"}) {
+    TestArchive world;
+    for (int i = 0; i < 4; i++) {
+      if (i < 2) world.back_up("t", false, false);
+      world.store();
+    }
+    Audit audit(*world.archive);
+    ASSERT_TRUE(audit.run());
+    std::filesystem::resize_file(world.path + file, 5);
+    EXPECT_FALSE(audit.run()) << file;
+    EXPECT_TRUE(audit.is_damaged(world.tables["t"]));
+  }
+}
+
 TEST(Audit, notices_every_file_that_disappears_until_there_is_a_new_base) {
   for (const char* file :
        {"/000002.segment", "/000003.segment", "/t/000001.zst", "/t/000001.manifest", "/t/000002.zst"}) {
