@@ -1,5 +1,6 @@
 #include "cmd/partc/backup/manifest.h"
 
+#include <algorithm>
 #include <charconv>
 
 #include "lib/base/bytes.h"
@@ -122,6 +123,11 @@ base::Status parse_ranges(const coord::Lines& lines, Manifest& m) {
       return base::fail(base::Code::invalid, "range " + std::to_string(m.ranges.size() + 1) + " is invalid");
     m.ranges.push_back(std::move(range));
   }
+  const auto read_times = lines.get("read_ms");
+  std::string_view times = read_times;
+  for (auto& range : m.ranges)
+    if (!read_times.empty() && !take_number(times, ' ', range.read_ms))
+      return base::fail(base::Code::invalid, "read_ms needs a time for each range");
   const auto unread = lines.get("unread");
   for (std::string_view rest = unread; !rest.empty();) {
     auto word = take_until(rest, ' ');
@@ -147,12 +153,22 @@ std::string ranges_text(const Manifest& m) {
       text += "," + std::to_string(file.backup) + "-" + std::to_string(file.id) + "-" +
               std::to_string(file.data.bytes) + "-" + std::to_string(file.data.crc);
   }
+  if (std::ranges::any_of(m.ranges, [](const Range& range) { return range.read_ms != 0; })) {
+    text += "\nread_ms:";
+    for (const auto& range : m.ranges) text += " " + std::to_string(range.read_ms);
+  }
   if (!m.unread.empty()) text += "\nunread:";
   for (const auto& keys : m.unread) text += " " + base::to_hex(keys.begin) + "," + base::to_hex(keys.end);
   return text + "\n";
 }
 
 }  // namespace
+
+uint64_t stored_bytes(const Range& range) {
+  uint64_t bytes = 0;
+  for (const auto& file : range.files) bytes += file.data.bytes;
+  return bytes;
+}
 
 std::string range_end(const Manifest& manifest, size_t index) {
   return index + 1 < manifest.ranges.size() ? manifest.ranges[index + 1].begin : "";

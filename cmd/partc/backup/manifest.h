@@ -34,6 +34,7 @@ struct Range {
   std::string begin{};
   uint64_t records = 0;
   std::vector<RangeFile> files{};  // newest first; their entries with other keys do not count
+  uint64_t read_ms = 0;            // start of the last backup that wrote or read all of these files; 0: unknown
   friend bool operator==(const Range&, const Range&) = default;
 };
 
@@ -67,6 +68,7 @@ struct Manifest {
   friend bool operator==(const Manifest&, const Manifest&) = default;
 };
 
+uint64_t stored_bytes(const Range& range);
 // Empty for the last range.
 std::string range_end(const Manifest& manifest, size_t index);
 // Sets `records` and `data` from the ranges.

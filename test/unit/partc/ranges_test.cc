@@ -4,6 +4,7 @@
 
 #include "cmd/partc/backup/directory.h"
 #include "cmd/partc/backup/logic/changed_keys.h"
+#include "cmd/partc/backup/ranges/range_check.h"
 #include "cmd/partc/backup/ranges/range_writer.h"
 
 namespace cantle::backup {
@@ -36,6 +37,11 @@ class CountingStorage final : public storage::Storage {
     storage::Names names;
     for (const auto& object : objects) names.push_back(object.first);
     return names;
+  }
+  base::Result<storage::Sizes> list_sizes() override {
+    storage::Sizes sizes;
+    for (const auto& [name, bytes] : objects) sizes[name] = bytes.size();
+    return sizes;
   }
   base::Status remove(const storage::Names& names) override {
     for (const auto& name : names) objects.erase(name);
@@ -228,6 +234,83 @@ TEST_F(Ranges, a_missing_damaged_or_swapped_file_is_found) {
   }
 }
 
+TEST_F(Ranges, a_file_of_the_wrong_size_is_found_without_reading_it) {
+  fill(60);
+  const auto& range = manifest_.ranges.at(1);
+  auto& file = folder_->objects.at(range_file_name(range.files.at(0)));
+  const auto intact = file;
+  folder_->downloads = 0;
+  for (const auto& bytes : {std::string(), intact.substr(1), intact + "x", intact}) {
+    file = bytes;
+    EXPECT_EQ(Directory::open_for_writing(folder_)->require_range(range).has_value(), bytes == intact);
+  }
+  EXPECT_EQ(folder_->downloads, 0U);
+}
+
+TEST_F(Ranges, exactly_the_damaged_ranges_are_read_from_the_table_again) {
+  for (unsigned seed = 0; seed < 40; seed++) {
+    SCOPED_TRACE(seed);
+    start(seed);
+    auto table = fill(200);
+    manifest_.number++;
+    RangeWriter writer(*folder_, manifest_, kTestRangeBytes);
+    for (size_t n = 0; n < 200; n += 1 + random_() % 30) ASSERT_TRUE(writer.apply({key(n), table[key(n)] = value()}));
+    ASSERT_TRUE(writer.finish());
+    const auto victim =
+        std::next(folder_->objects.begin(), static_cast<ptrdiff_t>(random_() % folder_->objects.size()));
+    KeyIntervals expected;
+    for (size_t index = 0; index < manifest_.ranges.size(); index++)
+      for (const auto& file : manifest_.ranges[index].files)
+        if (range_file_name(file) == victim->first)
+          expected.push_back({manifest_.ranges[index].begin, range_end(manifest_, index)});
+    const size_t at = random_() % victim->second.size();
+    if (seed % 3 == 0) victim->second[at] ^= 1;
+    if (seed % 3 == 1) victim->second.resize(at);
+    if (seed % 3 == 2) folder_->objects.erase(victim);
+
+    const auto directory = Directory::open_for_writing(folder_).value();
+    ASSERT_EQ(drop_damaged_ranges(directory, manifest_, {2000, 1000, 7000}, false).value().size(), expected.size());
+    ASSERT_EQ(manifest_.unread, unite(expected, {}));
+    for (const auto& keys : manifest_.unread) replace(writer, table, keys);
+    ASSERT_TRUE(writer.finish());
+    EXPECT_EQ(stored().value(), table);
+  }
+}
+
+TEST_F(Ranges, a_range_counts_as_read_only_when_all_its_files_were) {
+  manifest_.started_ms = 1;
+  auto table = fill(60);
+  manifest_.number = manifest_.started_ms = 2;
+  bool divided = false;
+  RangeWriter writer(*folder_, manifest_, kTestRangeBytes, [&](const std::string&) {
+    // The first range is divided before its old file has been read to the end.
+    if (!std::exchange(divided, true)) {
+      EXPECT_EQ(manifest_.ranges[0].read_ms, 1U);
+    }
+    return base::ok();
+  });
+  for (size_t n = 0; n < 30; n++) ASSERT_TRUE(writer.apply({key(0) + key(n), value()}));
+  ASSERT_TRUE(writer.finish());
+  ASSERT_TRUE(divided);
+  const auto parsed = parse_manifest(manifest_text(manifest_)).value();
+  EXPECT_EQ(parsed.ranges.at(1).read_ms, 2U);
+  EXPECT_EQ(parsed.ranges.back().read_ms, 1U);
+}
+
+TEST_F(Ranges, pruning_keeps_the_files_of_a_chain_whose_first_manifest_is_lost) {
+  const auto directory = [&] { return Directory::open_for_writing(folder_).value(); };
+  const auto table = fill(60);
+  ASSERT_TRUE(directory().commit(manifest_));
+  for (manifest_.number = 2; manifest_.number <= 3; manifest_.number++) {
+    manifest_.base = manifest_.number - 1;
+    ASSERT_TRUE(directory().commit(manifest_));
+  }
+  folder_->objects.erase("000001.manifest");
+  ASSERT_TRUE(directory().remove(directory().unused_below(3).value()));
+  ASSERT_TRUE(stored());
+  EXPECT_EQ(stored().value(), table);
+}
+
 TEST_F(Ranges, progress_is_no_backup_and_a_commit_removes_what_it_does_not_use) {
   const auto directory = [&] { return Directory::open_for_writing(folder_).value(); };
   fill(60);
@@ -253,8 +336,40 @@ TEST_F(Ranges, a_manifest_with_invalid_ranges_is_refused) {
   const auto text = std::string(without_checksum(manifest_text(manifest_)).value());
   EXPECT_TRUE(parse_manifest(with_checksum(text + "ranges: ,0 61,1,1-2-3-4\n")));
   for (const char* line : {"ranges:", "ranges: 61,0", "ranges: ,0 62,0 61,0", "ranges: ,1,2-2-3-4", "ranges: ,1,1-2-3",
-                           "ranges: ,0 6x,0", "unread: 62,61", "unread: 61, 62,63", "range_mib: 0"})
+                           "ranges: ,0 6x,0", "unread: 62,61", "unread: 61, 62,63", "range_mib: 0", "read_ms: x"})
     EXPECT_FALSE(parse_manifest(with_checksum(text + line + "\n"))) << line;
+}
+
+constexpr uint64_t kDayMs = uint64_t{24} * 3600 * 1000, kWeekMs = 7 * kDayMs;
+
+TEST(Reread, daily_backups_read_a_seventh_each) {
+  std::vector<StoredRange> ranges(700, {kRereadBytesMin, kDayMs});
+  for (uint64_t now = 2 * kDayMs; now < 30 * kDayMs; now += kDayMs) {
+    const auto chosen = ranges_to_reread(ranges, {now, now - kDayMs, kWeekMs});
+    EXPECT_NEAR(static_cast<double>(chosen.size()), 100, 1);
+    for (const auto index : chosen) ranges[index].read_ms = now;
+  }
+}
+
+TEST(Reread, no_range_stays_unread_for_a_period) {
+  std::mt19937_64 random(1);
+  std::vector<StoredRange> ranges(200);
+  uint64_t now = 100 * kWeekMs;
+  for (int run = 0; run < 500; run++) {
+    const auto previous = now;
+    now = run % 50 == 49 ? now - kWeekMs : now + (random() % (run % 10 == 0 ? 2 * kWeekMs : kDayMs));
+    for (auto& range : ranges)
+      if (run == 0 || random() % 20 == 0) range.bytes = 1 + (random() % (8 * kRereadBytesMin));
+    for (const auto index : ranges_to_reread(ranges, {now, previous, kWeekMs})) ranges[index].read_ms = now;
+    for (const auto& range : ranges) ASSERT_TRUE(range.read_ms <= now && now - range.read_ms < kWeekMs) << run;
+  }
+}
+
+TEST(Reread, a_small_table_and_a_period_of_zero_read_everything) {
+  EXPECT_EQ(ranges_to_reread({{10, 5}, {0, 0}, {10, 4}}, {5, 5, kWeekMs}), (std::vector<size_t>{2, 0}));
+  const std::vector<StoredRange> large(3, {kRereadBytesMin, 5});
+  EXPECT_EQ(ranges_to_reread(large, {5, 5, kWeekMs}).size(), 1U);
+  EXPECT_EQ(ranges_to_reread(large, {5, 5, 0}).size(), 3U);
 }
 
 TEST(ChangedKeys, a_partition_is_skipped_exactly_if_all_its_keys_had_its_position) {
@@ -301,6 +416,10 @@ TEST(ChangedKeys, intervals_are_united_and_trimmed) {
   EXPECT_EQ(united, (KeyIntervals{{"", "c"}, {"d", "e"}, {"f", ""}}));
   EXPECT_EQ(keys_from(united, "e"), (KeyIntervals{{"f", ""}}));
   EXPECT_EQ(keys_from(united, "d1"), (KeyIntervals{{"d1", "e"}, {"f", ""}}));
+  EXPECT_EQ(subtract(united, {{"a", "b"}, {"b1", "d1"}, {"e", "f"}, {"x", ""}}),
+            (KeyIntervals{{"", "a"}, {"b", "b1"}, {"d1", "e"}, {"f", "x"}}));
+  EXPECT_EQ(subtract(united, united), KeyIntervals());
+  EXPECT_EQ(subtract(KeyIntervals(1), united), (KeyIntervals{{"c", "d"}, {"e", "f"}}));
 }
 
 }  // namespace

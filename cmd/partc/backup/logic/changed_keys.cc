@@ -49,6 +49,21 @@ KeyIntervals unite(KeyIntervals a, const KeyIntervals& b) {
   return united;
 }
 
+KeyIntervals subtract(const KeyIntervals& a, const KeyIntervals& b) {
+  KeyIntervals rest;
+  for (auto keys : a) {
+    auto hole =
+        std::partition_point(b.begin(), b.end(), [&](const auto& other) { return ends_before(other, keys.begin); });
+    for (; hole != b.end() && !ends_before(keys, hole->begin); ++hole) {
+      if (keys.begin < hole->begin) rest.push_back({keys.begin, hole->begin});
+      keys.begin = hole->end;
+      if (hole->end.empty()) return rest;
+    }
+    if (!keys.empty()) rest.push_back(std::move(keys));
+  }
+  return rest;
+}
+
 KeyIntervals keys_from(const KeyIntervals& keys, const std::string& begin) {
   KeyIntervals rest;
   for (const auto& interval : keys)

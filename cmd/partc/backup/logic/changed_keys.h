@@ -16,6 +16,8 @@ KeyIntervals changed_keys(const proto::watch::Cursor& before, const proto::watch
 KeyIntervals whole_partitions(const KeyIntervals& keys, const proto::watch::Cursor& now);
 // Joins the intervals that overlap or touch.
 KeyIntervals unite(KeyIntervals a, const KeyIntervals& b);
+// The keys of `a` that are not in `b`.
+KeyIntervals subtract(const KeyIntervals& a, const KeyIntervals& b);
 // Removes the keys below `begin`.
 KeyIntervals keys_from(const KeyIntervals& keys, const std::string& begin);
 bool overlaps(const KeyIntervals& keys, const model::Interval& other);

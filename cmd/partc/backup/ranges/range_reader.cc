@@ -69,12 +69,16 @@ base::Status read_ranges(storage::Storage& folder, const Manifest& manifest, Cha
   return changes.for_each(pass_live);
 }
 
+base::Status verify_range(storage::Storage& folder, const Manifest& manifest, size_t index) {
+  TRY_ASSIGN(auto reader, RangeReader::open(folder, manifest, index));
+  while (reader.record() != nullptr) TRY(reader.next());
+  return base::ok();
+}
+
 base::Status verify_new_ranges(storage::Storage& folder, const Manifest& manifest) {
   for (size_t index = 0; index < manifest.ranges.size(); index++) {
     const auto& files = manifest.ranges[index].files;
-    if (files.empty() || files.front().backup != manifest.number) continue;
-    TRY_ASSIGN(auto reader, RangeReader::open(folder, manifest, index));
-    while (reader.record() != nullptr) TRY(reader.next());
+    if (!files.empty() && files.front().backup == manifest.number) TRY(verify_range(folder, manifest, index));
   }
   return base::ok();
 }

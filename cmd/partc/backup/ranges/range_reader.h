@@ -28,6 +28,8 @@ class RangeReader {
 // Passes all live records to `sink` in key order, after applying `changes`, which includes deletes.
 base::Status read_ranges(storage::Storage& folder, const Manifest& manifest, ChainReader changes,
                          const RecordSink& sink);
+// Reads and checks all files of one range.
+base::Status verify_range(storage::Storage& folder, const Manifest& manifest, size_t index);
 // Reads and checks the ranges to which this backup has added a file.
 base::Status verify_new_ranges(storage::Storage& folder, const Manifest& manifest);
 

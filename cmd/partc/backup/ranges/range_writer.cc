@@ -51,10 +51,8 @@ base::Status RangeWriter::advance(Bound bound, Old old) {
 
 base::Status RangeWriter::open() {
   if (old_) return base::ok();
-  const auto& files = manifest_.ranges[index_].files;
-  uint64_t bytes = 0;
-  for (const auto& file : files) bytes += file.data.bytes;
-  piece_ = {.rewrite = files.size() >= kRangeFilesMax || bytes >= 2 * range_bytes_};
+  const auto& range = manifest_.ranges[index_];
+  piece_ = {.rewrite = range.files.size() >= kRangeFilesMax || stored_bytes(range) >= 2 * range_bytes_};
   TRY_ASSIGN(old_, RangeReader::open(folder_, manifest_, index_));
   return base::ok();
 }
@@ -125,6 +123,8 @@ base::Result<Range> RangeWriter::store_piece() {
   auto range = manifest_.ranges[index_];
   range.records = piece_.records;
   if (piece_.rewrite || piece_.old_records == 0 || piece_.records == 0) range.files.clear();
+  // Old files are known to be intact only once they have been read to the end.
+  if (range.files.empty() || !old_) range.read_ms = manifest_.started_ms;
   if (piece_.out && piece_.records != 0) {
     TRY(piece_.out->flush());
     piece_.file.data = piece_.out->written();

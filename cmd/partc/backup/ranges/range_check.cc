@@ -1,0 +1,41 @@
+#include "cmd/partc/backup/ranges/range_check.h"
+
+#include "cmd/partc/backup/logic/changed_keys.h"
+#include "cmd/partc/backup/meter.h"
+#include "cmd/partc/backup/ranges/range_reader.h"
+
+namespace cantle::backup {
+
+base::Result<std::vector<base::Error>> drop_damaged_ranges(const Directory& directory, Manifest& manifest,
+                                                           const RereadTimes& times, bool progress) {
+  std::vector<base::Error> damage;
+  KeyIntervals lost;
+  const auto drop = [&](size_t index, const base::Error& error) {
+    auto& range = manifest.ranges[index];
+    damage.push_back(error);
+    lost.push_back({range.begin, range_end(manifest, index)});
+    range = {.begin = range.begin};
+  };
+  for (size_t index = 0; index < manifest.ranges.size(); index++)
+    if (const auto listed = directory.require_range(manifest.ranges[index]); !listed) drop(index, listed.error());
+
+  std::vector<StoredRange> stored;
+  for (const auto& range : manifest.ranges) stored.push_back({stored_bytes(range), range.read_ms});
+  const size_t due = ranges_to_reread(stored, times).size();
+  const auto oldest_first = ranges_to_reread(stored, {.now_ms = times.now_ms});
+  Meter meter(progress, "checked", 0, "earlier ranges");
+  for (size_t i = 0; i < (damage.empty() ? due : oldest_first.size()); i++) {
+    const size_t index = oldest_first[i];
+    const auto read = verify_range(*directory.folder(), manifest, index);
+    if (!read && !is_damage(read.error())) return base::fail(read.error());
+    if (read)
+      manifest.ranges[index].read_ms = times.now_ms;
+    else
+      drop(index, read.error());
+    meter.step();
+  }
+  manifest.unread = unite(std::move(lost), manifest.unread);
+  return damage;
+}
+
+}  // namespace cantle::backup

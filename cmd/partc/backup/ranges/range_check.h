@@ -1,0 +1,15 @@
+// Checks the files that a backup of format 2 takes over from earlier runs.
+#pragma once
+
+#include "cmd/partc/backup/directory.h"
+#include "cmd/partc/backup/logic/reread.h"
+
+namespace cantle::backup {
+
+// Checks the size of every file, and reads the ranges that are due. If anything is damaged, it reads all ranges,
+// because damage rarely hits only one file. Each damaged range loses its files and is added to the manifest's unread
+// keys. Returns one error for each such range.
+base::Result<std::vector<base::Error>> drop_damaged_ranges(const Directory& directory, Manifest& manifest,
+                                                           const RereadTimes& times, bool progress);
+
+}  // namespace cantle::backup
