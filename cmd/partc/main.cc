@@ -461,6 +461,11 @@ void add_job(CLI::App* sub, JobFlags& f, const char* max_age) {
       ->capture_default_str();
 }
 
+void add_reread_within(CLI::App* sub, std::string& duration) {
+  sub->add_option("--reread-within", duration, "In format 2, read each file of earlier backups again within this time; 0s: all")
+      ->capture_default_str();
+}
+
 void add_archive_verb(Verbs& verbs, backup::ArchiveFlags& f) {
   auto* sub = verbs.add("archive", "Store changes continuously, for restore --at", f, backup::run_archive);
   sub->add_option("dir", f.directory, "Archive directory, or rclone:REMOTE:PATH")->required();
@@ -469,6 +474,7 @@ void add_archive_verb(Verbs& verbs, backup::ArchiveFlags& f) {
   sub->add_option("--backup-every", f.backup_every, "Time between the backups that a restore starts from")
       ->capture_default_str();
   sub->add_option("--keep", f.keep, "How far back a restore must remain possible")->capture_default_str();
+  add_reread_within(sub, f.reread_within);
   auto* once = sub->add_flag("--once", f.once, "Catch up, store one instant and exit");
   sub->add_flag("--list", f.list, "List the restorable periods and exit")->excludes(tables, once);
   sub->add_flag("--verify", f.verify, "Like --list, but also check all data")->excludes(tables, once);
@@ -541,6 +547,7 @@ void add_backup_verbs(Verbs& verbs, AllFlags& f) {
   add_job(save, f.backup.job, "26h");
   save->add_flag("--full", f.backup.full, "Store all records, independently of earlier backups");
   save->add_flag("--verify", f.backup.verify, "Read the backup back; with only DIR, list and check its backups");
+  add_reread_within(save, f.backup.reread_within);
   save->add_option("--level", f.backup.level,
                    "Push replicas that must be read (default: majority, or all if write_level is one)")
       ->type_name("TEXT:{one,majority,all}");

@@ -19,7 +19,7 @@ constexpr base::Duration kPruneEvery = std::chrono::hours(1), kMaintenancePause 
 constexpr int kInstantsPerAudit = 30, kInterruptionsMax = 3;
 
 struct ArchiveTimes {
-  base::Duration interval{}, backup_every{}, keep{}, timeout{};
+  base::Duration interval{}, backup_every{}, keep{}, timeout{}, reread_within{};
 };
 
 // Work that is repeated regularly, and sooner after a failure.
@@ -73,6 +73,10 @@ class Archiver final : public Destination {
   base::Result<SegmentTable> copy(const client::MapPtr& map, const Tick& tick) override {
     archive_.folder()->set_tick(tick);
     auto entry = back_up(map);
+    if (!entry && is_damage(entry.error()) && !std::exchange(bases_[map->name].suspect, true)) {
+      tool_.report(entry.error().code, "warning: " + entry.error().text + "; starting again to replace damaged ranges");
+      entry = back_up(map);
+    }
     archive_.folder()->set_tick({});
     if (entry) copied_ = now();
     if (entry || is_damage(entry.error())) bases_[map->name].suspect = !entry;
@@ -155,7 +159,8 @@ class Archiver final : public Destination {
                                  .versions = true,
                                  .timeout = times_.timeout,
                                  .range_mib = range_mib_,
-                                 .read_base = bases_[map->name].suspect};
+                                 .read_base = bases_[map->name].suspect,
+                                 .reread_within = times_.reread_within};
     auto backup = TableBackup::open(map, folder, options);
     if (!backup && is_damage(backup.error())) {
       tool_.report(backup.error().code, "warning: the last backup of " + map->name + " is damaged; taking a full one");
@@ -193,6 +198,7 @@ base::Result<ArchiveTimes> archive_times(const ArchiveFlags& flags) {
   TRY_ASSIGN(times.backup_every, daemon::parse_duration(flags.backup_every));
   TRY_ASSIGN(times.keep, daemon::parse_duration(flags.keep));
   TRY_ASSIGN(times.timeout, daemon::parse_duration(flags.timeout));
+  TRY_ASSIGN(times.reread_within, daemon::parse_duration(flags.reread_within));
   return times;
 }
 

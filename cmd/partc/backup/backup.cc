@@ -3,6 +3,7 @@
 #include "cmd/partc/archive/prune.h"
 #include "cmd/partc/backup/capture.h"
 #include "cmd/partc/backup/commands.h"
+#include "cmd/partc/backup/meter.h"
 #include "cmd/partc/backup/table_backup.h"
 #include "cmd/partc/backup/time_text.h"
 #include "lib/client/rebalancer.h"
@@ -81,13 +82,37 @@ void report_backups(partc::Tool& tool, const TableBackups& backups, bool as_list
   }
 }
 
-// One run of partc backup, for one table or all.
+struct BackupTimes {
+  base::Duration timeout{}, keep{}, reread_within{};
+};
+
+// One attempt of partc backup, for one table or all.
 class BackupRun {
  public:
+  // It reads all earlier files of the `suspect` tables.
   BackupRun(partc::Tool& tool, client::Client& client, const BackupFlags& flags, StoragePtr folder,
-            base::Duration timeout)
-      : tool_(tool), client_(client), flags_(flags), folder_(std::move(folder)), timeout_(timeout) {}
+            const BackupTimes& times, std::set<std::string> suspect)
+      : tool_(tool),
+        client_(client),
+        flags_(flags),
+        folder_(std::move(folder)),
+        times_(times),
+        suspect_(std::move(suspect)) {}
 
+  base::Result<int> run(partc::Job& job) {
+    const auto taken = take(job);
+    for (const auto& [name, backup] : backups_)
+      if (backup->found_damage()) damaged_.insert(name);
+    TRY(taken);
+    if (has_damaged_keys_) return daemon::kExitFindings;  // older backups may have their only intact copies
+    if (!flags_.keep.empty()) TRY(remove_older());
+    return daemon::kExitDone;
+  }
+
+  // The tables whose damaged files have made run() fail.
+  const std::set<std::string>& damaged() const { return damaged_; }
+
+ private:
   base::Status take(partc::Job& job) {
     TRY(open_tables());
     TRY_ASSIGN(auto cut, read_tables());
@@ -95,12 +120,7 @@ class BackupRun {
       return base::fail(base::Code::no_such_table, "table " + flags_.table + " was dropped while it was being read");
     const auto previous_ms = archive_ ? archive_->newest_time_ms() : backups_.begin()->second->previous_instant_ms();
     cut.segment.time_ms = time_after(previous_ms, cut.segment.time_ms);
-    for (size_t i = 0; i < cut.changes.size(); i++) {
-      const auto& table = cut.segment.tables[i];
-      if (table.standby) tool_.report(base::Code::read_only, standby_warning(table.name));
-      TRY(backups_.at(table.name)->roll_forward(cut.changes[i], cut.segment.time_ms, table.standby, table.cursor));
-    }
-    for (const auto& [name, backup] : backups_) TRY(commit(*backup));
+    TRY(store_tables(cut));
     if (archive_) TRY(append_set(*archive_, cut.segment));
     report_backups(tool_, backups_, flags_.all);
     for (const auto& [name, backup] : backups_) {
@@ -112,9 +132,37 @@ class BackupRun {
     return base::ok();
   }
 
-  bool has_damaged_keys() const { return has_damaged_keys_; }
+  // Counts the tables of --all.
+  std::unique_ptr<Meter> table_meter(const char* phase, size_t total) const {
+    return flags_.all ? std::make_unique<Meter>(flags_.progress, phase, total, "tables") : nullptr;
+  }
 
-  base::Status remove_older(base::Duration keep) {
+  base::Status store_tables(const Cut& cut) {
+    auto meter = table_meter("updated", cut.changes.size());
+    for (size_t i = 0; i < cut.changes.size(); i++) {
+      const auto& table = cut.segment.tables[i];
+      auto& backup = *backups_.at(table.name);
+      if (table.standby) tool_.report(base::Code::read_only, standby_warning(table.name));
+      if (unstaged_.contains(table.name)) TRY(replay(backup));
+      TRY(backup.roll_forward(cut.changes[i], cut.segment.time_ms, table.standby, table.cursor));
+      if (meter) meter->step();
+    }
+    meter = table_meter("stored", backups_.size());
+    for (const auto& [name, backup] : backups_) {
+      TRY(commit(*backup));
+      if (meter) meter->step();
+    }
+    return base::ok();
+  }
+
+  base::Status replay(TableBackup& backup) {
+    auto status = backup.replay(tool_, mark_, std::max<uint64_t>(staging_max_, kChangeMemory) / 2);
+    if (status || status.error().code != base::Code::feed_lost) return status;
+    tool_.report(status.error().code, "warning: " + status.error().text);
+    return base::fail(unstaged_.at(backup.manifest().table.name));
+  }
+
+  base::Status remove_older() {
     if (!archive_) return base::ok();
     auto& archive = *archive_;
     const auto verify = [&](const std::vector<std::string>& shrinking) {
@@ -123,13 +171,15 @@ class BackupRun {
       // Files that earlier backups wrote may have been damaged since.
       for (const auto& table : shrinking)
         if (with_ranges_.contains(table)) audit.forget(table);
-      return audit.run();
+      auto status = audit.run();
+      for (const auto& [table, checked] : audit.progress())
+        if (!checked.status && with_ranges_.contains(table)) damaged_.insert(table);
+      return status;
     };
     const auto notify = [&](const std::string& text) { tool_.report(base::Code::exists, text); };
-    return prune(archive, {keep_since(archive.newest_time_ms(), keep), verify, notify});
+    return prune(archive, {keep_since(archive.newest_time_ms(), times_.keep), verify, notify});
   }
 
- private:
   // For --keep, format 2 is verified here, because that reads only its new files.
   base::Status commit(TableBackup& backup) {
     const auto& m = backup.manifest();
@@ -156,19 +206,27 @@ class BackupRun {
     if (flags_.all) {
       TRY_ASSIGN(archive_, Archive::open_for_writing(folder_, tool_.cluster_uuid()));
     }
-    for (const auto& map : maps) TRY(open_table(map));
+    const auto meter = table_meter("opened", maps.size());
+    for (const auto& map : maps) {
+      TRY(open_table(map));
+      if (meter) meter->step();
+    }
     return base::ok();
   }
 
   base::Status open_table(const client::MapPtr& map) {
     TRY_ASSIGN(const auto level, backup_level(flags_, *map));
+    const auto staging = [this, name = map->name] { return capture_ ? capture_->staging_status(name) : base::ok(); };
     const TableBackup::Options options{.cluster = tool_.cluster_uuid(),
                                        .in_archive = flags_.all,
                                        .full = flags_.full,
                                        .progress = flags_.progress,
                                        .level = level,
-                                       .timeout = timeout_,
-                                       .range_mib = flags_.range_mib};
+                                       .timeout = times_.timeout,
+                                       .range_mib = flags_.range_mib,
+                                       .read_base = suspect_.contains(map->name),
+                                       .reread_within = times_.reread_within,
+                                       .staging = staging};
     backups_.erase(map->name);
     TRY_ASSIGN(auto backup, TableBackup::open(map, flags_.all ? folder_->folder(map->name) : folder_, options));
     backups_.emplace(map->name, std::move(backup));
@@ -184,20 +242,26 @@ class BackupRun {
 
   // Leaves the backups of the tables that exist at the instant. The result lists only the quorum tables.
   base::Result<Cut> read_tables() {
-    std::optional<Capture> capture(std::in_place, client_, folder_->scratch_directory());
+    capture_.emplace(client_, folder_->scratch_directory());
     if (std::ranges::any_of(backups_, [](const auto& b) { return b.second->manifest().has_ranges(); }))
-      capture->limit_staging();
-    folder_->set_tick([&capture] { return capture->staging_status(); });
+      capture_->limit_staging();
+    auto meter = table_meter("copied", backups_.size());
     bool read_failed = false;
     const auto read = [&](const client::MapPtr& map) {
       auto status = read_table(map);
       read_failed = !status;
+      if (meter && status) meter->step();
       return status;
     };
-    auto cut = capture->read_all(tool_, flags_.all ? storage::Names{} : storage::Names{flags_.table}, timeout_, read);
-    folder_->set_tick({});
-    const auto listed = capture->listed();
-    capture.reset();
+    auto cut =
+        capture_->read_all(tool_, flags_.all ? storage::Names{} : storage::Names{flags_.table}, times_.timeout, read);
+    meter.reset();
+    const auto listed = capture_->listed();
+    for (const auto& [name, config] : listed)
+      if (const auto staged = capture_->staging_status(name); !staged) unstaged_.emplace(name, staged.error());
+    mark_ = capture_->mark();
+    staging_max_ = capture_->staging_max();
+    capture_.reset();
     // Marks need new servers, and watches an upgraded cluster.
     if (!cut && cut.error().code == base::Code::invalid && !read_failed) return read_without_mark();
     if (!cut) return cut;
@@ -244,7 +308,13 @@ class BackupRun {
   client::Client& client_;
   const BackupFlags& flags_;
   StoragePtr folder_;
-  base::Duration timeout_;
+  BackupTimes times_;
+  std::set<std::string> suspect_, damaged_;
+  std::optional<Capture> capture_;  // while the tables are read
+  // The tables whose changes did not fit in temporary files, and what their replay needs.
+  std::map<std::string, base::Error> unstaged_;
+  model::Mark mark_;
+  uint64_t staging_max_ = 0;
   std::optional<Archive> archive_;
   TableBackups backups_;
   Audit::Progress read_back_;
@@ -253,16 +323,21 @@ class BackupRun {
 };
 
 base::Result<int> take_backup(partc::Tool& tool, const BackupFlags& flags, partc::Job& job) {
-  TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
-  TRY_ASSIGN(const auto keep, flags.keep.empty() ? base::Duration{} : daemon::parse_duration(flags.keep));
+  BackupTimes times;
+  TRY_ASSIGN(times.timeout, daemon::parse_duration(flags.timeout));
+  TRY_ASSIGN(times.keep, flags.keep.empty() ? base::Duration{} : daemon::parse_duration(flags.keep));
+  TRY_ASSIGN(times.reread_within, daemon::parse_duration(flags.reread_within));
   TRY_ASSIGN(const auto folder, open_storage(tool, flags.all ? flags.table : flags.directory, flags.timeout));
   TRY(tool.require_coordination("backup"));
   TRY_ASSIGN(auto* client, tool.client());
-  BackupRun run(tool, *client, flags, folder, timeout);
-  TRY(run.take(job));
-  if (run.has_damaged_keys()) return daemon::kExitFindings;  // older backups may have their only intact copies
-  if (!flags.keep.empty()) TRY(run.remove_older(keep));
-  return daemon::kExitDone;
+  // Damage can also show while changes are merged, during --verify or before pruning. Each table gets one more attempt.
+  for (std::set<std::string> suspect;;) {
+    BackupRun run(tool, *client, flags, folder, times, suspect);
+    auto status = run.run(job);
+    if (status || std::ranges::includes(suspect, run.damaged())) return status;
+    tool.report(status.error().code, "warning: " + status.error().text + "; starting again to replace damaged ranges");
+    suspect.insert(run.damaged().begin(), run.damaged().end());
+  }
 }
 
 }  // namespace

@@ -17,6 +17,8 @@ namespace cantle::backup {
 constexpr base::Duration kCutWait = std::chrono::seconds(2);
 constexpr base::Duration kTurnEvery = std::chrono::milliseconds(10);
 constexpr int kMarksPerCut = 3;
+// A server refuses more than 768 waiting watches on one connection, so further tables are polled.
+constexpr size_t kWaitingFeedsMax = 256;
 
 static bool ends_feed(const base::Error& error) {
   return error.code == base::Code::feed_lost || error.code == base::Code::no_such_table;
@@ -99,6 +101,7 @@ base::Status Capture::with_table(const std::string& name, const ReadTable& use) 
 
 Capture::Table& Capture::add(const client::MapPtr& map, const std::string& cursor) {
   auto feed = std::make_unique<Feed>(client_, map, cursor, directory_, [this] { limit_memory(); });
+  if (feed->ordered() && tables_.size() >= kWaitingFeedsMax) feed->poll_slowly();
   return tables_.insert_or_assign(map->name, Table{std::move(feed)}).first->second;
 }
 
@@ -235,7 +238,7 @@ base::Status Capture::begin_cut() {
     }
     table.feed->pause(false);
   }
-  TRY(mark);
+  TRY_ASSIGN(mark_, mark);
   auto& segment = pending_.emplace();
   segment.time_ms = mark->time_ms;
   segment.cluster = tool_->cluster_uuid();
@@ -276,23 +279,38 @@ void Capture::limit_staging() {
   if (const auto space = std::filesystem::space(directory_, unknown); !unknown) staging_max_ = space.available / 3;
 }
 
+base::Status Capture::staging_status(const std::string& name) const {
+  if (const auto found = tables_.find(name); found == tables_.end() || !found->second.feed->dropped())
+    return base::ok();
+  return base::fail(base::Code::too_large,
+                    "the writes during the backup need more than " + std::to_string(staging_max_ >> 20) +
+                        " MiB of temporary files, a third of the free space in " + directory_ +
+                        "; free space there or wait for fewer writes, and repeat the command to resume");
+}
+
 void Capture::limit_memory() {
   size_t total = 0;
-  uint64_t staged = 0;
   Feed* largest = nullptr;
   for (const auto& [name, table] : tables_) {
     total += table.feed->memory();
-    staged += table.feed->file_bytes();
     if (largest == nullptr || table.feed->memory() > largest->memory()) largest = table.feed.get();
   }
-  if (staged > staging_max_) {
-    staging_status_ = base::fail(base::Code::too_large,
-                                 "the writes during the backup need more than " + std::to_string(staging_max_ >> 20) +
-                                     " MiB of temporary files, a third of the free space in " + directory_ +
-                                     "; free space there or wait for fewer writes, and repeat the command to resume");
-    for (const auto& [name, table] : tables_) table.feed->fail(staging_status_.error());
-  }
   if (largest != nullptr && total > kChangeMemory) largest->spill();
+  if (staging_max_ != UINT64_MAX) limit_files();
+}
+
+void Capture::limit_files() {
+  uint64_t staged = 0;
+  for (const auto& [name, table] : tables_) staged += table.feed->file_bytes();
+  for (const auto& [name, table] : tables_) {
+    auto& feed = *table.feed;
+    const bool full = feed.status() ? staged > staging_max_ && feed.file_bytes() != 0
+                                    : feed.status().error().code == base::Code::no_space;
+    if (!full) continue;
+    feed.drop();
+    tool_->report(base::Code::too_large, "warning: the writes to table " + name + " during the backup do not fit in " +
+                                             directory_ + "; from now on, only the servers' journals keep them");
+  }
 }
 
 }  // namespace cantle::backup

@@ -33,9 +33,13 @@ class Capture {
                              const ReadTable& read);
 
   // Limits the temporary files to a third of the space that is free now. Merging them can need as much again.
+  // At the limit, the changes of the tables that have such files are dropped. A cut then has none for these tables, and
+  // the caller must read them from the servers' journals, up to mark().
   void limit_staging();
-  // too_large: the changes have exceeded that limit, and no cut is possible.
-  const base::Status& staging_status() const { return staging_status_; }
+  uint64_t staging_max() const { return staging_max_; }
+  // too_large: the table's changes were dropped.
+  base::Status staging_status(const std::string& name) const;
+  const model::Mark& mark() const { return mark_; }  // of the last cut
 
   // Must precede the calls below. The tool is connected. No `tables` selects all.
   void select(partc::Tool& tool, std::vector<std::string> tables);
@@ -85,6 +89,7 @@ class Capture {
   base::Status require_all() const;
   base::Status wait(const std::function<bool(const Table&)>& ready);
   void limit_memory();
+  void limit_files();
 
   client::Client& client_;
   std::string directory_;
@@ -98,7 +103,7 @@ class Capture {
   base::Instant taken_{};           // of the pending cut
   base::Instant turn_at_{};
   uint64_t staging_max_ = UINT64_MAX;
-  base::Status staging_status_ = base::ok();
+  model::Mark mark_;
 };
 
 }  // namespace cantle::backup

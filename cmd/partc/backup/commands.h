@@ -12,6 +12,7 @@ struct BackupFlags : partc::CommonFlags {
   std::string keep{};
   partc::JobFlags job{};
   std::optional<uint32_t> range_mib{};
+  std::string reread_within = "7d";
 };
 base::Result<int> run_backup(partc::Tool& tool, const BackupFlags& flags);
 
@@ -22,6 +23,7 @@ struct ArchiveFlags : partc::CommonFlags {
   bool once = false, list = false, verify = false;
   partc::JobFlags job{};
   std::optional<uint32_t> range_mib{};
+  std::string reread_within = "7d";
 };
 base::Result<int> run_archive(partc::Tool& tool, const ArchiveFlags& flags);
 

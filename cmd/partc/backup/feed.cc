@@ -10,7 +10,7 @@
 namespace cantle::backup {
 
 // A watch polls again only when its reply has been consumed. Waiting makes the polls few and large.
-constexpr base::Duration kCollectEvery = std::chrono::milliseconds(50);
+constexpr base::Duration kCollectEvery = std::chrono::milliseconds(50), kSlowCollectEvery = std::chrono::seconds(5);
 constexpr size_t kBacklogBytes = size_t{256} << 10, kEventBytes = 128;
 
 Feed::Feed(client::Client& client, client::MapPtr map, const std::string& cursor, std::string scratch_directory,
@@ -30,11 +30,11 @@ void Feed::open(const std::string& cursor) {
 
 void Feed::on_ready() {
   if (backlog_ || !caught_up_) return collect();
-  if (!timer_.active()) timer_.start(kCollectEvery);
+  if (!timer_.active()) timer_.start(slow_ ? kSlowCollectEvery : kCollectEvery);
 }
 
 void Feed::collect() {
-  if (paused_) return;
+  if (paused_ || dropped_) return;
   size_t bytes = 0;
   while (status_) {
     const auto next = watch_->next();
@@ -51,7 +51,8 @@ void Feed::collect() {
   backlog_ = bytes >= kBacklogBytes;
   received_bytes_ += bytes;
   check_end();
-  collected_();
+  if (slow_ && caught_up_) watch_->resync();  // makes the servers answer the next poll at once
+  if (bytes != 0) collected_();
 }
 
 base::Status Feed::add(const model::WatchEvent& event) {
@@ -79,6 +80,13 @@ void Feed::spill() {
   if (status_) status_ = later_.spill();
 }
 
+void Feed::drop() {
+  dropped_ = true;
+  complete_ = end_.has_value();
+  status_ = base::ok();
+  take_part();
+}
+
 void Feed::pause(bool paused) {
   paused_ = paused;
   collect();
@@ -96,6 +104,7 @@ void Feed::end_at(const model::Mark& mark) {
       status_ = base::fail(model::timeline_change("table " + map_->name + " is on a new timeline"));
   end_ = proto::marks::cursor_at(mark, map_->table);
   end_cursor_ = proto::watch::format_cursor(*end_);
+  if (dropped_) complete_ = true;
 }
 
 void Feed::cancel_end() {
@@ -115,6 +124,11 @@ Feed::Batch Feed::take() {
   complete_ = false;
   begin_cursor_ = end_cursor_;
   return {std::exchange(changes_, std::exchange(later_, ChangeSet(directory_))), std::move(end_cursor_)};
+}
+
+ChangeSet Feed::take_part() {
+  later_ = ChangeSet(directory_);
+  return std::exchange(changes_, ChangeSet(directory_));
 }
 
 }  // namespace cantle::backup

@@ -22,8 +22,11 @@ class Feed {
   size_t memory() const { return changes_.memory() + later_.memory(); }
   uint64_t file_bytes() const { return changes_.file_bytes() + later_.file_bytes(); }
   void spill();
-  // Stops collecting, and sets status().
-  void fail(base::Error error) { status_ = base::fail(std::move(error)); }
+  // Discards the changes and collects no more. The batch is then empty, and complete as soon as it has an end.
+  void drop();
+  bool dropped() const { return dropped_; }
+  // Checks for changes every few seconds while there are few, instead of keeping a request open on the servers.
+  void poll_slowly() { slow_ = true; }
   // Of all changes so far, with an overhead for each.
   uint64_t received_bytes() const { return received_bytes_; }
 
@@ -46,6 +49,9 @@ class Feed {
   };
   // Once complete.
   Batch take();
+  // For a caller that wants one large batch in parts: returns what it has so far, and discards the changes after its
+  // end.
+  ChangeSet take_part();
 
  private:
   void open(const std::string& cursor);
@@ -63,7 +69,7 @@ class Feed {
   std::string begin_cursor_, end_cursor_;  // of the batch
   base::Status status_ = base::ok();
   uint64_t received_bytes_ = 0;
-  bool paused_ = false, caught_up_ = false, complete_ = false, backlog_ = false;
+  bool paused_ = false, caught_up_ = false, complete_ = false, backlog_ = false, dropped_ = false, slow_ = false;
   bool confirmed_ = false;  // the servers have accepted the first cursor
   std::unique_ptr<client::Watch> watch_;
   io::Timer timer_{client_.loop(), [this] { collect(); }};

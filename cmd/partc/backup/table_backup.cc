@@ -24,7 +24,8 @@ base::Status verify_backup(const Directory& directory, const Manifest& manifest,
 static bool may_skip_shared_ranges(const Manifest& manifest, const Manifest& intact) {
   if (!manifest.has_ranges() || manifest.base != intact.number || manifest.base_id != intact.id) return false;
   return !client::has_redis_pages(manifest.table) ||
-         (manifest.puts + manifest.deletes == 0 && intact.instant_ms != 0 && client::has_redis_pages(intact.table));
+         (manifest.puts + manifest.deletes == 0 && manifest.records == intact.records && intact.instant_ms != 0 &&
+          client::has_redis_pages(intact.table));
 }
 
 base::Result<partc::DamagedKeys> audit_backup(const Directory& directory, const Manifest& manifest, bool progress,
@@ -52,9 +53,10 @@ base::Result<std::unique_ptr<TableBackup>> TableBackup::open(client::MapPtr map,
   auto backup = std::make_unique<TableBackup>(std::move(map), folder, std::move(directory), options);
   TRY(backup->choose_base());
   if (backup->manifest_.has_ranges()) {
-    TRY_ASSIGN(backup->ranges_,
-               RangeBackup::open(backup->directory_, backup->manifest_, backup->base_ ? &*backup->base_ : nullptr,
-                                 {backup->stores_versions(), options.progress, options.timeout}));
+    const RangeBackup::Options ranges{backup->stores_versions(), options.progress, options.timeout,
+                                      options.read_base ? base::Duration{} : options.reread_within, options.staging};
+    TRY_ASSIGN(backup->ranges_, RangeBackup::open(backup->directory_, backup->manifest_,
+                                                  backup->base_ ? &*backup->base_ : nullptr, ranges));
   }
   return backup;
 }
@@ -107,14 +109,16 @@ base::Status TableBackup::choose_base() {
   }
   if (options_.full || (last && !is_same_history(*last, *map_))) return base::ok();
   if (last && last->has_ranges() != manifest_.has_ranges()) return base::ok();
-  const auto intact = last.and_then([&](const Manifest& m) -> base::Status {
-    if (!m.has_ranges() || options_.read_base) return verify_backup(directory_, m, options_.progress);
-    TRY(directory_.open_chain(m));
+  if (!last && manifest_.has_ranges() && is_damage(last.error())) {
+    base_damage_ = last.error();
     return base::ok();
-  });
+  }
+  // RangeBackup checks the files of format 2.
+  const auto intact = last.and_then(
+      [&](const Manifest& m) { return m.has_ranges() ? base::ok() : verify_backup(directory_, m, options_.progress); });
   if (!intact)
     return base::fail(intact.error().code, intact.error().text + "; pass --full to take an independent backup");
-  TRY_ASSIGN(const auto chain, directory_.open_chain(*last));
+  TRY_ASSIGN(const auto chain, last->has_ranges() ? std::vector<uint64_t>() : directory_.open_chain(*last));
   if (std::max<size_t>(chain.size(), last->depth) >= kChainMax) return base::ok();
   base_ = *last;
   manifest_.base = last->number;
@@ -128,6 +132,8 @@ base::Result<ChainReader> TableBackup::read_base(std::vector<DataReader> files) 
 
 base::Status TableBackup::scan(partc::Tool& tool) {
   TRY_ASSIGN(auto* client, tool.client());
+  if (const auto damage = std::exchange(base_damage_, std::nullopt))
+    tool.report(damage->code, "warning: " + damage->text + "; taking a full backup of table " + map_->name);
   client::Rebalancer cluster(tool.coordination(), tool.metadata());
   TableReader table(*client, cluster, map_, options_.level, options_.timeout, folder_->scratch_directory());
   TRY(ranges_ ? ranges_->scan(tool, map_, table) : write_data_file(table));
@@ -188,6 +194,12 @@ base::Status TableBackup::roll_forward(const ChangeSet& changes, uint64_t instan
   TRY_ASSIGN(auto previous, read_base({}));
   TRY_ASSIGN(upload_, directory_.write_data(manifest_, std::move(previous), merge));
   return base::ok();
+}
+
+base::Status TableBackup::replay(partc::Tool& tool, const model::Mark& mark, uint64_t batch_bytes) {
+  if (!ranges_) return base::fail(base::Code::feed_lost, "a backup of format 1 cannot use the journals");
+  TRY_ASSIGN(auto* client, tool.client());
+  return ranges_->replay(*client, map_, mark, batch_bytes);
 }
 
 base::Status TableBackup::commit(bool verify) {

@@ -19,6 +19,9 @@ class TableBackup {
     base::Duration timeout{};
     std::optional<uint32_t> range_mib{};  // 0: format 1; unset: as the previous backup
     bool read_base = false;               // in format 2 also, check all data of the base first
+    // In format 2: reads the files of earlier backups that nothing has read for this long, and a share of the others.
+    base::Duration reread_within = std::chrono::days(7);
+    std::function<base::Status()> staging = base::ok;  // see RangeBackup
   };
 
   // Locks the directory and checks the backup that the new one builds on.
@@ -34,12 +37,16 @@ class TableBackup {
   // Applies the changes from before the scan up to a later instant, whose watch cursor is `cursor`.
   base::Status roll_forward(const ChangeSet& changes, uint64_t instant_ms, bool standby,
                             const std::string& cursor = "");
+  // For format 2, before roll_forward(), if staging has failed: applies the changes up to `mark` from the journals.
+  base::Status replay(partc::Tool& tool, const model::Mark& mark, uint64_t batch_bytes);
   void set_options(const std::map<std::string, std::string>& options) { manifest_.table.options = options; }
   // With `verify`, reads the stored data back first.
   base::Status commit(bool verify);
 
   const Manifest& manifest() const { return manifest_; }
   const partc::DamagedKeys& damaged_keys() const { return damaged_keys_; }  // found by commit()
+  // True if it has failed because of a damaged file of format 2. Another backup with `read_base` replaces that.
+  bool found_damage() const { return ranges_ && ranges_->found_damage(); }
   // Of the newest earlier backup; 0 if unknown.
   uint64_t previous_instant_ms() const { return previous_instant_ms_; }
 
@@ -58,6 +65,7 @@ class TableBackup {
   Options options_;
   Manifest manifest_;
   std::optional<Manifest> base_;
+  std::optional<base::Error> base_damage_;  // why this backup is a full one
   uint64_t previous_instant_ms_ = 0;
   std::unique_ptr<storage::Upload> upload_;  // format 1
   std::unique_ptr<RangeBackup> ranges_;      // format 2

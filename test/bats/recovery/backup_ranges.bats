@@ -40,6 +40,8 @@ restores() {
   zkctl table drop copy --accept-loss
 }
 has_expired() { ! partc get t "$1"; }
+# range_file DIR N: the newest file of the Nth range in the first backup.
+range_file() { awk -v n="$2" -v dir="$1" '/^ranges:/ { split($(n + 1), f, "[,-]"); print dir "/000001-" f[4] ".zst" }' "$1/000001.manifest"; }
 damage() { printf damaged | dd of="$1" bs=1 seek=100 conv=notrunc status=none; }
 # small_staging SIZE: mounts a file system for TMPDIR on $MOUNTED. With under 4 GiB free, a backup reads ahead only into
 # its 16 MiB of memory, however slow the servers are.
@@ -72,6 +74,12 @@ case "\$1" in moveto*.zst*) echo >>"$PWD/uploads" ;; *) exit 0 ;; esac
 [ "\$(wc -l <"$PWD/uploads")" -lt $1 ] || { $2; }
 END
   : >uploads
+}
+# overflow_at_upload N: at that upload, writes 40 MB to 400 keys and waits until the backup has dropped them.
+overflow_at_upload() {
+  head -c 30000000 /dev/urandom | base64 -w 100000 | awk '{ print "w" NR "\t" $0 }' >writes
+  at_upload "$1" "rm '$PWD/hook'; partc load t '$PWD/writes' --format tsv &&
+    timeout 50 sh -c 'until grep -q \"do not fit\" \"$PWD/log\"; do sleep 0.1; done'"
 }
 
 @test "an incremental backup of a quorum table reads only its changes" {
@@ -159,7 +167,8 @@ END
   TMPDIR=$MOUNTED back_up rclone:store:dir --verify
   : >calls
   TMPDIR=$MOUNTED back_up rclone:store:dir --verify
-  assert_equal "$(grep -cE '^(cat|copy) ' calls)" 1 # the previous manifest
+  # The previous manifest, and each range once.
+  assert_equal "$(grep -cE '^(cat|copy) ' calls)" $((1 + $(find objects/dir -name '*.zst' | wc -l)))
   awk -F '\t' '{ print $1 "\t" substr($2, 2) }' input | partc load t --format tsv
   TMPDIR=$MOUNTED back_up rclone:store:dir --verify
   assert_equal "$REPORT" 'incremental 800 800 0'
@@ -238,24 +247,90 @@ END
 }
 
 # bats test_tags=full
-@test "damage is found by a check, and before the last other backup is pruned" {
+@test "damage is found by a check, and replaced before the last other backup is pruned" {
   four_partitions quorum
   partc backup --all dir --verify --backup-range-mib 0
   partc backup --all dir --verify --backup-range-mib 1 --json | jq -e '.kind == "full"'
   damage "$(find dir/t -name '000002-*' | head -n 1)"
   run -2 partc backup --verify dir
-  run ! partc backup --all dir --verify --keep 0s
+  run -0 partc backup --all dir --verify --keep 0s
   assert_output --partial 'is damaged'
-  assert_file_exists dir/t/000001.zst
-  rm dir/t/000002-*
-  run ! partc backup --all dir
-  assert_output --partial 'pass --full'
+  assert_not_exists dir/t/000001.zst
+  restores dir
   partc backup --all dir --full --keep 0s
   run -0 find dir/t -name '0*' ! -name '000004*'
   assert_output ''
   restores dir
   partc backup --all dir --backup-range-mib 0 --json | jq -e '.kind == "full"'
   assert_file_exists dir/t/000005.zst
+}
+
+@test "a backup replaces missing, truncated and changed files of earlier ones" {
+  four_partitions quorum
+  back_up dir --verify
+  rm "$(range_file dir 1)"
+  truncate -s 0 "$(range_file dir 2)"
+  damage "$(range_file dir 4)"
+  partc put t k0250 changed
+  back_up dir --verify
+  grep 'replaces 3 damaged ranges' log
+  ((SCANNED > 250 && SCANNED < 300))
+  restores dir
+  run -2 partc backup --verify dir --json
+  assert_equal "$(grep '^{"backup' <<<"$output" | jq -r .state | xargs)" 'unusable ok'
+}
+
+# bats test_tags=full
+@test "a push table's remote backup replaces damaged files and manifests" {
+  local fault
+  local_remote
+  four_partitions push
+  for fault in rm 'truncate -s -1' damage; do
+    rm -rf objects/dir
+    back_up rclone:store:dir
+    $fault "$(range_file objects/dir 2)"
+    back_up rclone:store:dir
+    grep 'replaces 1 damaged range ' log
+    restores rclone:store:dir
+  done
+  damage objects/dir/000002.manifest
+  back_up rclone:store:dir
+  grep 'taking a full backup' log
+  restores objects/dir
+}
+
+# bats test_tags=full
+@test "a large table's files are checked by size, read in turns, and replaced whenever damage shows" {
+  local RANGE_MIB=4
+  fill quorum 4000 10000 --replicas 1 # 30 MB in 10 ranges, of which a backup reads 16 MiB
+  back_up first --verify
+  # start N COMMAND: copies the first backup to dir, and applies the command to the file of the Nth range.
+  start() { rm -rf dir && cp -r first dir && "${@:2}" "$(range_file dir "$1")"; }
+  replaces() { back_up dir "$@" && grep 'replaces 1 damaged range ' log && restores dir; }
+  start 9 truncate -s -1
+  replaces
+  start 9 damage
+  replaces --reread-within 0s
+  start 9 damage
+  back_up dir
+  grep 'checked 6 earlier ranges' log
+  replaces
+  start 9 damage
+  partc put t k3500 changed
+  replaces
+  grep 'starting again' log
+}
+
+# bats test_tags=full
+@test "damage that only the check before pruning finds is replaced" {
+  fill quorum 4000 10000 --replicas 1
+  partc backup --all dir --backup-range-mib 0
+  partc backup --all dir --backup-range-mib 4 --verify
+  damage "dir/t/000002-$(awk '/^ranges:/ { split($10, f, "[,-]"); print f[4] }' dir/t/000002.manifest).zst"
+  run -0 partc backup --all dir --keep 0s
+  assert_output --regexp 'cannot prune.*starting again'
+  assert_not_exists dir/t/000001.zst
+  restores dir
 }
 
 # bats test_tags=full
@@ -304,13 +379,52 @@ END
   local_remote
   small_staging 60m
   fill quorum 300 10000 --replicas 1
-  head -c 30000000 /dev/urandom | base64 -w 100000 | awk '{ print "w" NR "\t" $0 }' >writes
-  at_upload 2 "rm '$PWD/hook'; partc load t '$PWD/writes' --format tsv"
-  TMPDIR=$MOUNTED run ! partc backup t rclone:store:dir --backup-range-mib 1
+  overflow_at_upload 2
+  TMPDIR=$MOUNTED run ! back_up rclone:store:dir
   assert_output --partial "need more than 20 MiB of temporary files, a third of the free space in $MOUNTED"
   TMPDIR=$MOUNTED run -0 partc backup t rclone:store:dir --backup-range-mib 16
   assert_output --partial 'resuming backup 1'
   restores objects/dir
+}
+
+# bats test_tags=full
+@test "a resumed backup reads new keys first, although all partitions have changed" {
+  local_remote
+  four_partitions quorum
+  local first_unread=() key
+  for _ in 1 2 3; do
+    at_upload 2 false
+    run ! back_up rclone:store:dir
+    first_unread+=("$(grep -oP '^unread: \K\w*' objects/dir/000001.progress)")
+    for key in k0001 k0101 k0201 k0301; do incompressible 1000000 | partc put t $key -; done
+  done
+  printf '%s\n' "${first_unread[@]}" | LC_ALL=C sort --check --unique
+  rm hook
+  back_up rclone:store:dir --verify
+  restores objects/dir
+}
+
+# bats test_tags=full
+@test "a backup that has read every key finishes from the journals when the writes do not fit" {
+  local_remote
+  small_staging 60m
+  local RANGE_MIB=2
+  four_partitions quorum
+  # The overflow comes with the last range of a full backup, and then with the first range of a rescan.
+  overflow_at_upload 2
+  TMPDIR=$MOUNTED back_up rclone:store:dir --verify
+  grep 'do not fit' log
+  jq -e '.records == 800 and .consistent' report
+  restores objects/dir
+  awk -F '\t' '{ print $1 "\t" substr($2, 2) }' input | partc load t --format tsv
+  partc delete t k0399
+  overflow_at_upload 1
+  TMPDIR=$MOUNTED back_up rclone:store:dir
+  grep 'do not fit' log
+  ((SCANNED < 399))
+  restores objects/dir
+  back_up objects/dir
+  assert_equal "$REPORT, $SCANNED" 'incremental 799 0 0, 0'
 }
 
 # bats test_tags=full

@@ -2,10 +2,10 @@
 
 #include <utility>
 
-#include "cmd/partc/backup/feed.h"
 #include "cmd/partc/backup/logic/positions.h"
-#include "cmd/partc/backup/meter.h"
+#include "cmd/partc/backup/ranges/journal_replay.h"
 #include "cmd/partc/backup/ranges/push_positions.h"
+#include "cmd/partc/backup/ranges/range_check.h"
 #include "cmd/partc/catalog.h"
 #include "lib/client/marker.h"
 #include "lib/coord/layout.h"
@@ -16,7 +16,7 @@ namespace {
 
 // Each save lists all ranges, so a large table is saved less often.
 constexpr size_t kSavesPerPass = 1000;
-constexpr base::Duration kCatchUpTick = std::chrono::milliseconds(20);
+constexpr size_t kDamageLinesMax = 10;
 
 // An interrupted full backup is worth finishing even if an incremental one is possible.
 bool can_resume(const Manifest& saved, const Manifest& next) {
@@ -120,6 +120,10 @@ base::Result<std::unique_ptr<RangeBackup>> RangeBackup::open(Directory& director
     manifest.puts = saved->puts;
     manifest.deletes = saved->deletes;
   }
+  if (start == nullptr) return backup;
+  const RereadTimes times{manifest.started_ms, (base != nullptr ? base : start)->started_ms,
+                          static_cast<uint64_t>(base::to_ms(options.reread_within))};
+  TRY_ASSIGN(backup->damage_, drop_damaged_ranges(directory, manifest, times, options.progress));
   return backup;
 }
 
@@ -129,15 +133,29 @@ RangeBackup::RangeBackup(Directory& directory, Manifest& manifest, const Options
 base::Status RangeBackup::scan(partc::Tool& tool, const client::MapPtr& map, TableReader& table) {
   if (std::exchange(resumed_, false))
     tool.report(base::Code::exists, "resuming backup " + std::to_string(manifest_.number) + " of table " + map->name);
-  const bool quorum = map->replication == model::Replication::quorum;
-  TRY(checked(quorum ? plan_quorum(tool, map) : plan_push(tool, map)));
-  TRY(read_unread(table, quorum));
+  report_damage(tool);
+  Meter meter(options_.progress, "read", 0);
+  TRY(map->replication == model::Replication::quorum ? scan_quorum(tool, map, table, meter)
+                                                     : scan_push(tool, map, table, meter));
   count_ranges(manifest_);
-  scanned_ = true;
+  scanned_ = options_.staging().has_value();
   return base::ok();
 }
 
-base::Status RangeBackup::plan_quorum(partc::Tool& tool, const client::MapPtr& map) {
+void RangeBackup::report_damage(partc::Tool& tool) {
+  const auto damage = std::exchange(damage_, {});
+  if (damage.empty()) return;
+  for (size_t i = 0; i < std::min(damage.size(), kDamageLinesMax); i++)
+    tool.report(base::Code::corrupt, "warning: " + damage[i].text);
+  tool.report(base::Code::corrupt,
+              "warning: backup " + std::to_string(manifest_.number) + " of table " + manifest_.table.name +
+                  " replaces " + std::to_string(damage.size()) +
+                  (damage.size() == 1 ? " damaged range" : " damaged ranges") +
+                  " with records from the table; earlier backups stay damaged; list them with partc backup --verify " +
+                  folder_.path());
+}
+
+base::Status RangeBackup::scan_quorum(partc::Tool& tool, const client::MapPtr& map, TableReader& table, Meter& meter) {
   TRY_ASSIGN(auto* client, tool.client());
   tool.loop().refresh_now();
   const auto mark = partc::mark_table(tool, *client, map, options_.timeout);
@@ -150,16 +168,28 @@ base::Status RangeBackup::plan_quorum(partc::Tool& tool, const client::MapPtr& m
   if (mark && before && !changed.empty()) {
     TRY_ASSIGN(const auto changes, changes_until(*client, map, *mark));
     if (changes) {
-      TRY(apply(*changes));
+      TRY(checked(apply(*changes, true)));
       changed.clear();
     }
   }
-  manifest_.unread = unite(std::move(changed), manifest_.unread);
-  manifest_.positions = mark ? proto::watch::format_cursor(now) : "";
+  const auto positions = mark ? proto::watch::format_cursor(now) : "";
+  if (changed.empty()) manifest_.positions = positions;
+  changed = subtract(changed, manifest_.unread);
+  TRY(read_unread(table, meter));
+
+  auto old_positions = std::exchange(manifest_.positions, positions);
+  manifest_.unread = std::move(changed);
+  auto status = read_unread(table, meter);
+  const auto staging = options_.staging();
+  if (status || staging || status.error() != staging.error() || !before) return status;
+  // Every key has a value from the old positions or later, so the journals can supply the rest. In case they cannot,
+  // this state is not saved.
+  manifest_.positions = std::move(old_positions);
+  manifest_.unread.clear();
   return base::ok();
 }
 
-base::Status RangeBackup::plan_push(partc::Tool& tool, const client::MapPtr& map) {
+base::Status RangeBackup::scan_push(partc::Tool& tool, const client::MapPtr& map, TableReader& table, Meter& meter) {
   TRY_ASSIGN(auto* client, tool.client());
   tool.loop().refresh_now();
   TRY_ASSIGN(const auto current, client::Rebalancer(tool.coordination(), tool.metadata()).map(map->name));
@@ -171,27 +201,24 @@ base::Status RangeBackup::plan_push(partc::Tool& tool, const client::MapPtr& map
   manifest_.unread =
       unite(before ? changed_keys(*before, now) : KeyIntervals(1), whole_partitions(manifest_.unread, now));
   manifest_.positions = proto::watch::format_cursor(now);
-  return base::ok();
+  return read_unread(table, meter);
 }
 
 // Empty if the journals no longer have the changes since the manifest's positions, or if they exceed the range size or
 // the timeout.
 base::Result<std::optional<ChangeSet>> RangeBackup::changes_until(client::Client& client, const client::MapPtr& map,
                                                                   const model::Mark& mark) {
-  auto& loop = client.loop();
   Feed feed(client, map, manifest_.positions, folder_.scratch_directory(), [] {});
   feed.end_at(mark);
-  const auto ended = [&] { return feed.complete() || !feed.status() || feed.received_bytes() > range_bytes(); };
-  for (const auto deadline = loop.refresh_now() + options_.timeout; !ended() && loop.refresh_now() < deadline;) {
-    loop.run_for(kCatchUpTick, ended);
-    TRY(folder_.tick());
-  }
+  const auto full = [&] { return feed.received_bytes() > range_bytes(); };
+  TRY(wait_for_feed(client.loop(), folder_, feed, options_.timeout, full));
   if (!feed.complete() || !feed.status()) return std::nullopt;
   return feed.take().changes;
 }
 
-base::Status RangeBackup::apply(const ChangeSet& changes) {
-  RangeWriter writer(folder_, manifest_, range_bytes(), [this](const std::string&) { return range_stored(); });
+base::Status RangeBackup::apply(const ChangeSet& changes, bool saves_progress) {
+  RangeWriter writer(folder_, manifest_, range_bytes(),
+                     [&](const std::string&) { return saves_progress ? range_stored() : base::ok(); });
   const auto apply_change = [&](const Record& change) -> base::Status {
     const std::string key(change.key);
     if (!overlaps(manifest_.unread, {key, key + '\0'})) TRY(writer.apply(change));
@@ -201,18 +228,22 @@ base::Status RangeBackup::apply(const ChangeSet& changes) {
   return writer.finish();
 }
 
-base::Status RangeBackup::read_unread(TableReader& table, bool quorum) {
-  Meter meter(options_.progress, "read", 0);
+base::Status RangeBackup::read_unread(TableReader& table, Meter& meter) {
   if (manifest_.unread.empty()) return base::ok();
+  const bool quorum = manifest_.table.replication == model::Replication::quorum;
   const auto wanted = manifest_.unread;
   const auto set_unread = [&](KeyIntervals keys) {
     manifest_.unread = std::move(keys);
     // The next backup must not rely on records that lack a replica or a snapshot.
     if (!table.consistent() || !table.skipped_servers().empty()) manifest_.positions.clear();
   };
-  RangeWriter writer(folder_, manifest_, range_bytes(), [&](const std::string& key) {
+  RangeWriter writer(folder_, manifest_, range_bytes(), [&](const std::string& key) -> base::Status {
     set_unread(keys_from(wanted, key));
-    return range_stored();
+    // A run stops only after it has stored something, so that each one gets further.
+    auto staging = options_.staging();
+    if (staging || manifest_.unread == wanted || manifest_.unread.empty()) return range_stored();
+    TRY(directory_.save_progress(manifest_));
+    return staging;
   });
   IntervalCopy copy(table, writer, quorum, [&](Record record) -> base::Status {
     meter.count();
@@ -228,8 +259,18 @@ base::Status RangeBackup::read_unread(TableReader& table, bool quorum) {
 }
 
 base::Status RangeBackup::roll_forward(const ChangeSet& changes, const std::string& positions) {
-  TRY(checked(apply(changes)));
+  TRY(checked(apply(changes, true)));
   if (!positions.empty()) manifest_.positions = positions;
+  count_ranges(manifest_);
+  return base::ok();
+}
+
+base::Status RangeBackup::replay(client::Client& client, const client::MapPtr& map, const model::Mark& mark,
+                                 uint64_t batch_bytes) {
+  TRY_ASSIGN(auto from, proto::watch::parse_cursor(manifest_.positions));
+  TRY(replay_journals(client, folder_, {map, std::move(from), batch_bytes, options_.timeout}, mark,
+                      [this](const ChangeSet& changes) { return checked(apply(changes, false)); }));
+  manifest_.positions = proto::watch::format_cursor(proto::marks::cursor_at(mark, map->table));
   count_ranges(manifest_);
   return base::ok();
 }
@@ -240,14 +281,14 @@ base::Status RangeBackup::range_stored() {
   return directory_.save_progress(manifest_);
 }
 
-// On a local disk, the files would also take the space that an archive needs for its segments.
+// Damage that appears although all earlier files were read is in the new ones. On a full local disk, the files would
+// take the space that an archive needs for its segments.
 base::Status RangeBackup::checked(base::Status status) {
   if (status) return status;
-  auto& error = status.error();
-  const bool damaged = error.code == base::Code::corrupt;
-  if (damaged || (error.code == base::Code::no_space && !folder_.remote()))
+  const auto code = status.error().code;
+  found_damage_ = code == base::Code::corrupt;
+  if (found_damage_ ? options_.reread_within == base::Duration{} : code == base::Code::no_space && !folder_.remote())
     (void)directory_.remove_unused_files(manifest_.number, {});
-  if (damaged && manifest_.base != 0) error.text += "; pass --full to take an independent backup";
   return status;
 }
 
