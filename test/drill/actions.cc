@@ -16,6 +16,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <fstream>
 
 #include "cmd/partc/backup/time_text.h"
 #include "lib/model/map/buckets.h"
@@ -566,6 +567,73 @@ bool prune(Drill& d) {
   return store_instant(d, continuous, keep + (continuous ? " --backup-every 1s" : " --full"));
 }
 
+// Deletes, truncates, extends or changes a data file, a manifest or a segment.
+void damage_file(Drill& d, const std::string& directory) {
+  const auto suffix = d.pick(std::array{".zst", ".zst", ".zst", ".manifest", ".segment"});
+  std::set<std::string> files;
+  for (const auto& file : std::filesystem::recursive_directory_iterator(directory))
+    if (file.path().extension() == suffix) files.insert(file.path());
+  if (files.empty()) return;
+  const auto path = d.pick(files);
+  auto bytes = file_text(path);
+  const std::string how =
+      bytes.empty() ? "extend" : d.pick(std::array{"delete", "truncate", "extend", "flip a bit of"});
+  log(d.now(), "  " + how + " " + path);
+  count("faults: backup files damaged");
+  std::filesystem::remove(path);
+  if (how == "delete") return;
+  if (how == "extend")
+    bytes += 'x';
+  else if (const auto at = d.random.below(bytes.size()); how == "truncate")
+    bytes.resize(at);
+  else
+    bytes[at] = static_cast<char>(bytes[at] ^ (1 << d.random.below(8)));
+  std::ofstream(path) << bytes;
+}
+
+// A backup must succeed, except that format 1 may ask for a full one.
+void back_up_beside_damage(Drill& d, const std::string& directory, bool ranges) {
+  const Site site = d.archives.at(directory);
+  const std::string flags = ranges ? " --backup-range-mib 1" : " --backup-range-mib 0";
+  const auto line = d.pick(std::array<std::string, 4>{"partc backup --all", "partc backup --all --verify",
+                                                      "partc backup --all --keep 1s", "partc archive --once"}) +
+                    " " + directory + flags;
+  const auto began = d.now();
+  const auto output = d.shell.perform({site, line, true}, {0, daemon::kExitFailed, kExitNotThere});
+  if (output.status != 0) {
+    require(!ranges && output.says("pass --full"), line + " fails: " + output.errors);
+    d.shell.perform({site, line + " --full", true});
+  }
+  count("checked: replaced ranges", output.says("replaces", "damaged range") ? 1 : 0);
+  d.check_backup(directory, std::nullopt, began);
+}
+
+// The damage stays, so these backups have their own directories. The tables are small, so every backup rereads all.
+bool damage_backups(Drill& d) {
+  const Site site = draw_site(d);
+  if (d.sites[site].tables.empty()) return false;
+  const bool ranges = d.random.chance(0.8);
+  const auto directory = (ranges ? "store/damaged-ranges-" : "store/damaged-chains-") + kSiteNames[site];
+  d.archives[directory] = site;
+  back_up_beside_damage(d, directory, ranges);
+  for (auto rounds = 1 + d.random.below(2); rounds > 0; rounds--) {
+    d.wait_up_to(1s);
+    for (auto files = 1 + d.random.below(2); files > 0; files--) damage_file(d, directory);
+    back_up_beside_damage(d, directory, ranges);
+  }
+  const auto periods = d.shell.run({site, "partc archive --verify " + directory}, {0, kExitFindings}).rows;
+  require(!periods.empty(), directory + " has no intact instant");
+  const auto period = d.pick(periods);
+  const auto table = period["table"];
+  if (!period.has("directory")) {
+    const auto check =
+        d.shell.run({site, "partc restore --check " + directory + " --table " + table + " --at " + period["to"]});
+    d.check_restored(directory, check, d.clients(site).read_backup(directory, period.time("to"), {table}));
+  }
+  d.archives.erase(directory);
+  return true;
+}
+
 bool restore(Drill& d) {
   if (d.archives.empty()) return false;
   const Site site = d.primary();
@@ -822,6 +890,7 @@ const std::vector<Action> kActions{
     {"accept", 2, accept_rollback},
     {"rebuild", 2, rebuild, true},
     {"backup", 2, back_up},
+    {"damage", 3, damage_backups},
     {"archive", 3, archive},
     {"prune", 2, prune},
     {"restore", 4, restore},
