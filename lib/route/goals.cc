@@ -70,15 +70,17 @@ class TablePlanner {
     if (policy.replicas != map_.replicas) out_.goals.replicas = policy.replicas;
     sizes_ = options.background.sizes;
     sizes_.resize(stored_.size());
-    avoid_unfit();
+    drop_bad_targets();
+    drop_unfit_leaders();
     if (!options.relieve.name.empty()) vacate(index(options.relieve), options.relieve_kib);
     Plan next = plan_within_room(policy, options);
     choose_leaders_in_racks(next, stored_, servers_, policy);
 
     bool needed = options.store_leaders;
+    const Topology all_up(members_, policy.replicas);
     size_t i = 0;
     for (const auto& p : map_.partitions) {
-      needed |= adopt(p, next.table.row(i), next.table.leaders[i], sizes_[i]);
+      needed |= adopt(p, next.table.row(i), next.table.leaders[i], sizes_[i], all_up);
       ++i;
     }
     if (!needed) out_.goals.goals.clear();
@@ -89,23 +91,48 @@ class TablePlanner {
   }
 
  private:
-  // Takes the moves towards unfit servers out of the starting point. The replicas that they would replace may stay.
-  void avoid_unfit() {
-    const auto unfit = [&](const ServerId& id) { return servers_[index(id)].unfit(); };
-    if (std::none_of(servers_.begin(), servers_.end(), [](const Server& s) { return s.unfit(); })) return;
-    const auto without_unfit = [&](const model::Partition& p, ServerIds row) {
-      const auto settled = model::settled_servers(p);
-      if (std::erase_if(row, [&](const ServerId& id) { return unfit(id) && !lists(settled, id); }) == 0) return row;
+  // The new replicas in `target` that exceed a limit per host or rack. The planner's own limits can be higher than
+  // those of `all_up`, because it leaves out the servers that are down or unfit and hold nothing. A partition with a
+  // replica on a dead server is exempt: a crowded replica is better than none.
+  ServerIds crowding_targets(const model::Partition& p, const ServerIds& target, const Topology& all_up) {
+    const auto settled = model::settled_servers(p);
+    if (std::ranges::any_of(settled, [&](const ServerId& id) { return servers_[index(id)].dead; })) return {};
+    std::vector<Index> row;
+    row.reserve(target.size());
+    for (const auto& id : target) row.push_back(index(id));
+    ServerIds crowding;
+    for (size_t slot = 0; slot < row.size(); ++slot)
+      if (!lists(settled, target[slot]) && !all_up.fits(row, slot, row[slot])) crowding.push_back(target[slot]);
+    return crowding;
+  }
+
+  // Takes two kinds of moves out of the starting point: those towards unfit servers, and those that crowd a host or
+  // rack because they were planned while another was dead. The replicas that they would replace may stay.
+  void drop_bad_targets() {
+    if (std::none_of(map_.partitions.begin(), map_.partitions.end(), in_transition)) return;
+    const Topology all_up(members_, map_.replicas);
+    const auto without_bad = [&](const model::Partition& p, ServerIds row) {
+      if (!in_transition(p)) return row;
+      // A move without a goal was ordered by hand, and may crowd a host on purpose.
+      const auto settled = model::settled_servers(p), crowding = crowding_targets(p, p.goal, all_up);
+      const auto bad = [&](const ServerId& id) {
+        return lists(crowding, id) || (servers_[index(id)].unfit() && !lists(settled, id));
+      };
+      if (std::erase_if(row, bad) == 0) return row;
       for (const auto& id : settled)
         if (!lists(row, id)) row.push_back(id);
       return row;
     };
-    stored_ = table_of([&](const auto& p) { return without_unfit(p, target_servers(p)); });
-    holders_ = table_of([&](const auto& p) { return without_unfit(p, holding_servers(p)); });
+    stored_ = table_of([&](const auto& p) { return without_bad(p, target_servers(p)); });
+    holders_ = table_of([&](const auto& p) { return without_bad(p, holding_servers(p)); });
+  }
+
+  void drop_unfit_leaders() {
+    if (std::none_of(servers_.begin(), servers_.end(), [](const Server& s) { return s.unfit(); })) return;
     size_t i = 0;
     for (const auto& p : map_.partitions) {
       const auto row = stored_.row(i);
-      if (!p.preferred_leader.name.empty() && unfit(p.preferred_leader) &&
+      if (!p.preferred_leader.name.empty() && servers_[index(p.preferred_leader)].unfit() &&
           std::any_of(row.begin(), row.end(), [&](Index s) { return s != kNone && servers_[s].receives(); }))
         stored_.leaders[i] = holders_.leaders[i] = kNone;
       ++i;
@@ -304,19 +331,24 @@ class TablePlanner {
   }
 
   // Adds the partition's goal. Returns whether it differs from the stored target.
-  bool adopt(const model::Partition& p, std::span<const Index> row, Index leader_index, int64_t kib) {
+  bool adopt(const model::Partition& p, std::span<const Index> row, Index leader_index, int64_t kib,
+             const Topology& all_up) {
     ServerIds chosen;
     for (const Index s : row)
       if (s != kNone) chosen.push_back(servers_[s].id);
     const auto stored = target_servers(p);
     auto target = in_slot_order(p, chosen, row.size());
     const bool can_copy = same_servers(target, stored) || has_source(p);
+    const bool crowded = !same_servers(target, stored) && !crowding_targets(p, target, all_up).empty();
     if (!can_copy)
       block(p, "has too few live replicas to copy from; start its servers");
+    else if (crowded && chosen.size() == row.size())
+      block(p,
+            "would have too many replicas on one host or rack; restore or remove the servers that are down or unfit");
     else if (chosen.size() < row.size())
       block(p, "needs " + std::to_string(row.size()) + " servers but only " + std::to_string(chosen.size()) +
                    " can hold it; add, start or undrain a server");
-    if (!can_copy || target.size() != row.size() || same_servers(target, stored)) target = stored;
+    if (!can_copy || crowded || target.size() != row.size() || same_servers(target, stored)) target = stored;
 
     auto leader = preferred_among(map_, p, target);
     if (can_copy && !leader.name.empty() && leader_index != kNone && lists(target, servers_[leader_index].id))

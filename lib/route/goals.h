@@ -6,6 +6,8 @@
 //     replicas that exist, and copies in progress are reused where they fit.
 //   * A partition with too few live replicas to copy from is never given a new goal.
 //   * An unfit server keeps its replicas, but moves towards it and its stored preferences as a leader are redirected.
+//   * A server that is down or unfit still counts for the limits per host and rack, except in the repair of a
+//     partition that has a replica on a dead server. A stored target that exceeds these limits is replaced.
 //   * A slow server receives a replica only if no other server can take it.
 //   * Balancing gives no server more bytes than it has room for. A repair does so only if there is no other server.
 #pragma once

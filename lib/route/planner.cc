@@ -13,6 +13,15 @@ namespace {
 constexpr size_t kMissesBeforeSweep = 512;
 constexpr int kReceiverTries = 48;  // random picks per slot; refine() places what they miss
 
+// A repair tolerates replicas that already share a domain: separating them is balancing. But a row with surplus
+// replicas may share one only briefly, as during a move within a host, so it gets a new replica if a server fits.
+bool keeps_crowded(const Draft& d, size_t p, size_t kept) {
+  if (d.before.width - std::ranges::count(d.before.row(p), kNone) <= d.topology.replicas()) return true;
+  for (Index s = 0; s < d.topology.size(); ++s)
+    if (d.topology.receives(s) && d.topology.fits(d.plan.table.row(p).first(kept), kept, s)) return false;
+  return true;
+}
+
 // Copies the replicas that may stay into the draft. Where not all can, the least loaded servers keep theirs.
 // Returns the number of empty slots.
 int64_t keep_replicas(Draft& d) {
@@ -23,7 +32,6 @@ int64_t keep_replicas(Draft& d) {
     holders.clear();
     for (const Index s : d.before.row(p))
       if (d.topology.member(s)) holders.push_back(s);
-    // A repair tolerates replicas that already share a domain: separating them is balancing.
     const auto fill = [&](size_t kept, bool apart) {
       for (const Index s : holders)
         if (kept < row.size() && (apart ? d.topology.fits(row.first(kept), kept, s) : !d.plan.table.holds(p, s)))
@@ -35,7 +43,7 @@ int64_t keep_replicas(Draft& d) {
       const auto rank = [&](Index s) { return std::tuple(!d.topology.receives(s), d.load[s] - d.shares[s].low, s); };
       std::sort(holders.begin(), holders.end(), [&](Index a, Index b) { return rank(a) < rank(b); });
       kept = fill(0, true);
-      if (d.plan.repair_only) kept = fill(kept, false);
+      if (d.plan.repair_only && keeps_crowded(d, p, kept)) kept = fill(kept, false);
       for (const Index s : holders) d.load[s] -= d.plan.table.holds(p, s) ? 0 : 1;
     }
     empty += static_cast<int64_t>(row.size() - kept);

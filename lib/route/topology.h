@@ -20,7 +20,7 @@ constexpr size_t kServersMax = 4096;  // refine() keeps a matrix of server pairs
 
 // An unconfirmed clock does not count. Every server starts with one, and if no majority agrees on a time, all have one.
 inline bool unfit_for_placement(const model::ServerVerdict& verdict) {
-  return !verdict.keeps_up() || verdict.clock == model::ClockState::wrong;
+  return !verdict.keeps_up() || verdict.memory_short || verdict.clock == model::ClockState::wrong;
 }
 
 struct Server {

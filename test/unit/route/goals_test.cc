@@ -1,6 +1,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <set>
 
 #include "test/unit/route/cluster.h"
 
@@ -86,6 +87,60 @@ TEST(Goals, a_new_replica_count_names_every_partition_or_is_refused) {
   EXPECT_TRUE(c.plan().goals.goals.empty());
   EXPECT_FALSE(cancel_goals(c.map));
   EXPECT_EQ(c.plan({.replicas = 3}).moves, 0);
+}
+
+// Adds `count` servers to p1 to p3. Server pN is on host N % 3.
+TestCluster on_three_hosts(int count) {
+  TestCluster c(3);
+  for (int i = 0; i < count; ++i) c.add();
+  for (auto& s : c.servers) s.host = "h" + std::to_string(s.number % 3);
+  return c;
+}
+
+size_t crowded_targets(const TestCluster& c) {
+  return std::count_if(c.map.partitions.begin(), c.map.partitions.end(), [](const model::Partition& p) {
+    std::set<int> hosts;
+    for (const auto& id : target_servers(p)) hosts.insert(std::stoi(id.name.substr(1)) % 3);
+    return hosts.size() < 3;
+  });
+}
+
+TEST(Goals, a_drain_waits_for_an_empty_server_that_is_down_rather_than_crowd_a_host) {
+  auto c = on_three_hosts(3);
+  c.servers[0].drain = true;
+  c.servers[3].live = false;
+  const auto waiting = c.plan({.repair_only = true});
+  EXPECT_EQ(waiting.moves, 0);
+  EXPECT_NE(waiting.blocked.find("too many replicas on one host"), std::string::npos);
+  c.servers[3].live = true;
+  c.commit(c.plan({.repair_only = true}).goals);
+  EXPECT_EQ(c.on("p4"), 60U);
+}
+
+TEST(Goals, a_repair_that_crowds_a_host_is_dropped_when_the_dead_host_returns) {
+  auto c = on_three_hosts(3);
+  c.servers[0].dead = true;
+  c.servers[0].live = c.servers[3].live = false;
+  c.commit(c.plan({.repair_only = true}).goals);
+  EXPECT_EQ(crowded_targets(c), 60U);
+  c.servers[0].dead = false;
+  c.servers[0].live = c.servers[3].live = true;
+  c.commit(c.plan({.repair_only = true}).goals);
+  EXPECT_EQ(crowded_targets(c), 0U);
+}
+
+TEST(Goals, a_copy_in_progress_on_the_same_host_does_not_stand_in_for_a_lost_replica) {
+  for (const auto leaves : {&Server::dead, &Server::drain}) {
+    auto c = on_three_hosts(3);
+    const auto first = c.map.partitions.front();
+    c.commit(model::draw_replace(first, *find_assignment(first, model::ServerId{"p1"}), {"p4"}, false, c.random));
+    c.servers[2].*leaves = true;
+    const auto repair = c.plan({.repair_only = true});
+    EXPECT_EQ(repair.blocked, "");
+    c.commit(repair.goals);
+    EXPECT_EQ(c.on("p6"), 60U);
+    EXPECT_EQ(crowded_targets(c), 0U);
+  }
 }
 
 }  // namespace

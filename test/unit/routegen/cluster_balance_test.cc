@@ -299,8 +299,10 @@ TEST(ClusterBalance, new_tables_and_repairs_go_to_the_least_loaded_servers) {
 }
 
 TEST(Unfit, a_lasting_fault_redirects_moves_and_a_brief_one_does_not) {
-  for (const auto verdict :
-       {model::ServerVerdict{.disk_full = true}, {.cut_off = true}, {.clock = model::ClockState::wrong}}) {
+  for (const auto verdict : {model::ServerVerdict{.disk_full = true},
+                             {.cut_off = true},
+                             {.clock = model::ClockState::wrong},
+                             {.memory_short = true}}) {
     auto c = with_servers(4, 1, Level::repair);
     c.moves_finish = false;
     c.add_tables(1, 8);
