@@ -16,11 +16,28 @@ namespace cantle::zkctl {
 using base::Code;
 using base::fail;
 
+namespace {
+
+// The cluster's profile affects every user, so init does not change it in passing.
+base::Result<int> keep_cluster(Tool& tool, const InitFlags& flags) {
+  if (!flags.profile) return daemon::kExitDone;
+  TRY_ASSIGN(auto* session, tool.coord());
+  TRY(session->sync("/"));
+  TRY_ASSIGN(const auto stored, daemon::read_profile(*session, tool.at()));
+  if (stored != *flags.profile)
+    print_note(tool.format(), "cluster " + tool.flags().cluster + " already exists and keeps its profile (" +
+                                  daemon::profile_name(stored) + "); to change that, run zkctl profile set " +
+                                  daemon::profile_name(*flags.profile));
+  return daemon::kExitDone;
+}
+
+}  // namespace
+
 base::Result<int> init(Tool& tool, const InitFlags& flags) {
   TRY_ASSIGN(auto* session, tool.coord(false));
   const auto& at = tool.at();
   const auto there = tool.cluster();
-  if (there && flags.if_missing) return daemon::kExitDone;
+  if (there && flags.if_missing) return keep_cluster(tool, flags);
   if (there)
     return fail(Code::exists,
                 "cluster " + tool.flags().cluster + " already exists with ID " + to_string(there->cluster));
@@ -37,7 +54,7 @@ base::Result<int> init(Tool& tool, const InitFlags& flags) {
       {coord::OpCreate{at.format(), coord::format_text(format)},
        coord::OpSet{at.root(), daemon::stored_profile_text(flags.profile.value_or(daemon::kNoProfile))}},
       0);
-  if (!made && made.error().code == Code::exists && flags.if_missing) return daemon::kExitDone;
+  if (!made && made.error().code == Code::exists && flags.if_missing) return keep_cluster(tool, flags);
   if (!made) return fail(made.error());
   daemon::print_object(
       tool.format(),

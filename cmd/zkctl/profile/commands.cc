@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "lib/base/printable.h"
 #include "lib/daemon/profile/stored.h"
 #include "lib/model/map/redis_format.h"
 
@@ -73,6 +74,12 @@ void explain_defaults(const Tool& tool, const TableCreateFlags& flags) {
   else if (!flags.has_replicas && flags.servers.empty() && flags.group.empty() && flags.replicas < 3)
     print_hint(tool,
                "with three servers, zkctl table set " + flags.name + " replicas 3 lets the table survive a failure");
+}
+
+void print_note(daemon::Format format, const std::string& text) {
+  if (format == daemon::Format::json)
+    return daemon::print_error("zkctl", {base::Code::exists, "note: " + text}, format);
+  std::fprintf(stderr, "zkctl: note: %s\n", base::printable(text).c_str());
 }
 
 void print_hint(const Tool& tool, const std::string& text) {

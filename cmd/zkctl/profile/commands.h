@@ -16,6 +16,8 @@ base::Result<TableCreateFlags> with_table_defaults(Tool& tool, TableCreateFlags 
 // After a table was created: mentions a default with which it can lose data.
 void explain_defaults(const Tool& tool, const TableCreateFlags& flags);
 
+// Prints on stderr something that the user must know, although the command succeeds.
+void print_note(daemon::Format format, const std::string& text);
 // Prints advice on stderr if that is a terminal, so that scripts see no new output.
 void print_hint(const Tool& tool, const std::string& text);
 
