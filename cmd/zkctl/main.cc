@@ -468,6 +468,7 @@ CLI::App* add_setup_verb(CLI::App& app, Verbs& verbs, setup::SetupFlags& f) {
   sub->add_flag("--zookeeper", f.zookeeper, "Run ZooKeeper on the hosts; the default for a new site without --coord");
   sub->add_flag("--http", f.http, "Run the HTTP gateway on every host");
   sub->add_flag("--resp", f.resp, "Run the Redis gateway on every host");
+  sub->add_flag("--metrics", f.metrics, "Turn on every daemon's metrics, and write Prometheus's files; in profile 1");
   sub->add_option("--name", f.names, "Add a name, such as a load balancer's, to every host's certificate; repeatable")
       ->delimiter(',')
       ->allow_extra_args(false);

@@ -27,8 +27,8 @@ case ${1:-} in
     ;;
   apply)
     mkdir -p "$copy"
-    rm -rf "${copy:?}"/{.build,cmd,lib,test}
-    cp -a Makefile .build cmd lib test "$copy"
+    rm -rf "${copy:?}"/{.build,cmd,etc,lib,test}
+    cp -a Makefile .build cmd etc lib test "$copy"
     apply_patches --directory="$copy"
     mutated_files "$copy" | while read -r file; do sed -i "1i $include" "$copy/$file"; done
     ;;

@@ -9,5 +9,7 @@ namespace cantle::deploy {
 std::string_view host_script();
 // The text of setup/zoo.sh.
 std::string_view zookeeper_script();
+// The text of etc/prometheus/alerts.yml.
+std::string_view alert_rules();
 
 }  // namespace cantle::deploy

@@ -35,6 +35,7 @@ struct SetupFlags {
   std::string disks{}, replace_disk{};
   bool undo = false;
   std::optional<uint32_t> profile{};
+  bool metrics = false;
 };
 base::Result<int> write_setup(Tool& tool, const SetupFlags& flags);
 

@@ -73,7 +73,7 @@ base::Status restore_snapshot(const Site& site, const Snapshot& present, const S
 base::Result<Snapshot> take_snapshot(const Site& site) {
   Snapshot snapshot;
   for (const char* name : {"plan", "roles.conf", "admin.conf", "admin.token", "zk.auth", "zk-admin.auth",
-                           "zk-peers.auth", "certs", "hosts", "apps", "mirror"})
+                           "zk-peers.auth", "certs", "hosts", "apps", "mirror", "prometheus"})
     TRY(add_to_snapshot(site, name, snapshot));
   snapshot.erase("certs/ca.key");
   return snapshot;

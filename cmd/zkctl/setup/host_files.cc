@@ -6,6 +6,7 @@
 #include "cmd/zkctl/setup/ensemble.h"
 #include "cmd/zkctl/setup/instances.h"
 #include "cmd/zkctl/setup/principals.h"
+#include "cmd/zkctl/setup/prometheus.h"
 
 namespace cantle::zkctl::setup {
 namespace {
@@ -66,7 +67,7 @@ base::Status write_host(const Site& site, const Plan& plan, const Host& host) {
 base::Status write_derived_files(const Site& site, const Plan& plan) {
   TRY(copy_client_certificates(site));
   for (const auto& host : plan.current_hosts()) TRY(write_host(site, plan, host));
-  return base::ok();
+  return plan.metrics ? write_prometheus_files(site, plan) : base::ok();
 }
 
 base::Status relocate(const Site& site) {

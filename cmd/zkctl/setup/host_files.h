@@ -5,7 +5,7 @@
 
 namespace cantle::zkctl::setup {
 
-// Those of every host, application and mirror. The operator's edits are kept.
+// Those of every host, application and mirror, and of Prometheus. The operator's edits are kept.
 base::Status write_derived_files(const Site& site, const Plan& plan);
 // Points admin.conf at the directory's present path.
 base::Status relocate(const Site& site);

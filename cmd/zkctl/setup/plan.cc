@@ -28,6 +28,13 @@ constexpr const char* kScaleOutGateway = "full-sweep-interval = \"7d\"\n";
 constexpr std::array kPlanCounts{
     std::pair{"rotation-stages", &Plan::rotation_stages}, std::pair{"revoked-hosts", &Plan::revoked_hosts},
     std::pair{"earlier-clusters", &Plan::earlier_clusters}, std::pair{"profile", &Plan::profile}};
+constexpr std::array<std::pair<const char*, uint16_t>, 7> kMetricsPorts{{{"mdserver", 7500},
+                                                                         {"partd", 7510},
+                                                                         {"replpush", 7520},
+                                                                         {"splitter", 7530},
+                                                                         {"routegen", 7540},
+                                                                         {"httpgate", 7550},
+                                                                         {"respgate", 7560}}};
 
 tl::unexpected<base::Error> bad_plan(std::string why) { return base::fail(base::Code::usage, std::move(why)); }
 
@@ -77,6 +84,18 @@ void add_profile(std::string& config, size_t profile) {
   config.insert(at, "profile = " + std::to_string(profile) + "\n");
 }
 
+// The endpoints need a client certificate, as the servers' own ports do, so they listen on the same addresses.
+void add_metrics(std::string& config, const Host& host, const std::vector<std::string>& units) {
+  if (line_of(config, {}, "metrics-listen") != 0) return;
+  for (const auto& entry : kMetricsPorts) {
+    const std::string program = entry.first, header = "\n[" + program + "]\n";
+    const auto runs_it = [&](const std::string& unit) { return unit.starts_with(program); };
+    if (std::ranges::none_of(units, runs_it) || line_of(config, {program}, "metrics-listen") != 0) continue;
+    if (config.find(header) == std::string::npos) config += header;
+    config.insert(config.find(header) + header.size(), setting("metrics-listen", listen_address(host, entry.second)));
+  }
+}
+
 base::Result<Host> parse_host(const std::string& argument) {
   const size_t equals = argument.find('=');
   Host host{argument.substr(0, equals), equals == std::string::npos ? "" : argument.substr(equals + 1)};
@@ -88,7 +107,7 @@ base::Result<Host> parse_host(const std::string& argument) {
   TRY(validate_host(host.address));
   TRY(check_quotable(host.rack));
   if (host.name() == kCaName || host.name() == kAdminName || host.name() == kMirrorName ||
-      !model::validate_server_id(host.name()))
+      host.name() == kScraperName || !model::validate_server_id(host.name()))
     return bad_plan("cannot name a certificate after host " + host.address + "; use another name or its IP address");
   return host;
 }
@@ -272,6 +291,7 @@ std::string Plan::host_config(size_t index, std::string existing) const {
             (scale_out || profile != daemon::kNoProfile ? discovery_settings(host) : "");
   if (explicit_settings && host.address == backup && line_of(text, {"partc"}, "backup-range-mib") == 0)
     text += "\n[partc]\nbackup-range-mib = 128\n";
+  if (metrics) add_metrics(text, host, unit_names(host));
   add_profile(text, profile);
   return text;
 }
@@ -346,6 +366,7 @@ std::string Plan::text() const {
   if (own_ensemble) lines.word("zookeeper");
   if (http) lines.word("http");
   if (resp) lines.word("resp");
+  if (metrics) lines.word("metrics");
   if (scale_out) lines.word("scale-out");
   if (order_reviewed) lines.word("order-reviewed");
   for (size_t i = 0; i < names.size(); ++i) lines.add("name" + std::to_string(i + 1), names[i]);
@@ -374,6 +395,7 @@ base::Result<Plan> Plan::parse(std::string_view text) {
   plan.own_ensemble = lines.has_word("zookeeper");
   plan.http = lines.has_word("http");
   plan.resp = lines.has_word("resp");
+  plan.metrics = lines.has_word("metrics");
   plan.scale_out = lines.has_word("scale-out");
   plan.order_reviewed = lines.has_word("order-reviewed");
   for (size_t n = 1; const auto* name = lines.find("name" + std::to_string(n)); ++n) plan.names.push_back(*name);

@@ -13,7 +13,8 @@
 namespace cantle::zkctl::setup {
 
 constexpr const char* kAdminName = "admin";
-constexpr const char* kMirrorName = "site-mirror";  // of its certificate and its principal
+constexpr const char* kMirrorName = "site-mirror";    // of its certificate and its principal
+constexpr const char* kScraperName = "site-metrics";  // of Prometheus's certificate, which has no role
 constexpr uint16_t kPortHttp = 7480, kPortResp = 6379;
 
 struct Host {
@@ -43,6 +44,7 @@ struct Plan {
   size_t earlier_clusters = 0;       // whose backups are on the backup host
   size_t profile = 0;                // 0: none
   bool order_reviewed = false;       // any pipeline-order setting is the operator's; see slot_order.h
+  bool metrics = false;
 
   bool uses_zookeeper() const { return coord.starts_with("zk://"); }
   std::vector<Host> current_hosts() const;

@@ -140,7 +140,7 @@ base::Status add_mirror(const Site& site, base::Random& random) {
 }
 
 base::Status validate_application(const Site& site, const Plan& plan, const SetupFlags& flags) {
-  std::set<std::string> taken{kCaName, kAdminName, kMirrorName, "servers", "anonymous", "default"};
+  std::set<std::string> taken{kCaName, kAdminName, kMirrorName, kScraperName, "servers", "anonymous", "default"};
   for (const auto& host : plan.hosts) taken.insert(host.name());
   if (!model::validate_table_name(flags.app))
     return base::fail(base::Code::usage, "--app must match [a-z][a-z0-9_-]*, not " + base::excerpt(flags.app));
@@ -195,6 +195,11 @@ base::Status finish_rotation(const Site& site, const std::string& name) {
   TRY_ASSIGN(const auto roles, site.read(kRolesFile));
   TRY_ASSIGN(const auto rest, without_settings(roles, name, "token-sha256"));
   return site.write(kRolesFile, rest + Plan::role(name, "token-sha256", hash));
+}
+
+base::Status add_scraper(const Site& site, const std::string& directory) {
+  TRY(issue_client(site, kScraperName));
+  return copy_client(site, kScraperName, directory, "client");
 }
 
 base::Status copy_client_certificates(const Site& site) {

@@ -24,6 +24,8 @@ base::Status revoke_principal(const Site& site, const std::string& name);
 // Issues a new token. The earlier ones stay valid until finish_rotation().
 base::Status rotate_token(const Site& site, base::Random& random, const std::string& name);
 base::Status finish_rotation(const Site& site, const std::string& name);
+// Gives Prometheus a certificate without a role, in `directory`.
+base::Status add_scraper(const Site& site, const std::string& directory);
 // Updates the certificates in the directories of the mirror and the applications.
 base::Status copy_client_certificates(const Site& site);
 

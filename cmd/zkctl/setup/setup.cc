@@ -12,6 +12,7 @@
 #include "cmd/zkctl/setup/site.h"
 #include "cmd/zkctl/setup/slot_order.h"
 #include "lib/coord/zookeeper/zk_hosts.h"
+#include "lib/daemon/profile/profile.h"
 
 namespace cantle::zkctl::setup {
 namespace {
@@ -54,6 +55,7 @@ base::Status apply_settings(Plan& plan, const daemon::GlobalFlags& global, const
     return base::fail(base::Code::conflict, flags.directory + " has profile " + std::to_string(plan.profile) +
                                                 ", which setup cannot remove; change single settings in cantle.conf");
   if (flags.profile) plan.profile = *flags.profile;
+  plan.metrics |= flags.metrics || daemon::profile(static_cast<uint32_t>(plan.profile)).site_metrics;
   for (const auto& name : flags.names)
     if (std::ranges::count(plan.names, name) == 0) plan.names.push_back(name);
   return base::ok();

@@ -16,7 +16,8 @@ const Profile& profile(uint32_t number) {
                            {"mdserver", "map-copies", "3"},
                            {"partd", "memory-mib", "auto"},
                            {"respgate", "full-sweep-interval", "7d"},
-                           {"partc", "backup-range-mib", "128"}}}};
+                           {"partc", "backup-range-mib", "128"}},
+              .site_metrics = true}};
   return profiles.at(number);
 }
 

@@ -61,7 +61,12 @@ range_mib() { sed -n 's/^range_mib: //p' "$1"/*.manifest; }
   run -0 on_terminal zkctl table create chosen --replicas 1 --replication push
   refute_output --partial hint
 
+  run -0 zkctl init --if-missing --profile 1
+  assert_output --partial 'keeps its profile (none); to change that, run zkctl profile set 1'
+  assert_equal "$(profile)" none
   zkctl profile set 1
+  run -0 zkctl init --if-missing --profile 1
+  assert_output ''
   zkctl table create after
   zkctl table create before --if-not-exists
   assert_equal "$(table before .replication) $(table after .replication)" '"push" "quorum"'
@@ -120,7 +125,7 @@ END
 # for Redis Cluster clients it keeps whether there is one.
 behaviour() {
   jq -r --arg program "$1" '
-    select(.setting | test("^(coord|id|rack|listen|advertise|announce|socket|partd|pusher|data-dir)$") | not)
+    select(.setting | test("^(coord|id|rack|listen|metrics-listen|advertise|announce|socket|partd|pusher|data-dir)$") | not)
     | select(.setting | test("^(tls-.*|token-file|roles-file|audit-log|coord-auth-file)$") | not)
     | "\($program) \(.setting) \(if .setting == "cluster-listen" then .value != "" else .value end)"'
 }
@@ -153,6 +158,7 @@ site_settings() {
   site_settings >site.txt
   [ "$(grep -c ' profile 1$' site.txt)" = 5 ]
   grep -qx 'respgate pipeline-order connection' site.txt
+  assert_equal "$(grep -c '^metrics-listen' site/hosts/db1/cantle.conf)" 7
 
   server up --profile 1 --servers 1 --mdservers 1 --http --resp
   local_settings >local.txt
