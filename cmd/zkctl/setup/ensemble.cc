@@ -29,9 +29,14 @@ constexpr const char* kEnsembleUnit = R"(# Written by zkctl setup. Use systemctl
 [Unit]
 Description=ZooKeeper server {id} of a cantle cluster
 Documentation=man:cantle-install(7)
-After=network-online.target nss-lookup.target
+# With default dependencies, multi-user.target would wait for this unit's disk and network.
+DefaultDependencies=no
+Requires=sysinit.target
+After=basic.target network-online.target nss-lookup.target
 Wants=network-online.target
-Before=mdserver@m{id}.service partd@p{id}.service
+RequiresMountsFor=%S/cantle-zookeeper/{id}
+Conflicts=shutdown.target
+Before=shutdown.target mdserver@m{id}.service partd@p{id}.service
 StartLimitIntervalSec=0
 
 [Service]
@@ -43,6 +48,8 @@ WorkingDirectory=%S/cantle-zookeeper/{id}
 # It is in a private /etc made of links, because a mount on the file would vanish when an editor replaces it.
 RuntimeDirectory=cantle-zookeeper
 BindReadOnlyPaths=/etc:%t/cantle-zookeeper/system -%t/cantle-zookeeper/etc:/etc
+# zoo.mount names the mount point of the data, which need not be in /etc/fstab. The sandbox would hide its absence.
+ExecStartPre=+sh -c '[ ! -e "$$0" ] || xargs -a "$$0" -d "\\n" mountpoint' "{config}/zoo.mount"
 ExecStartPre=sh -ec 'cd %t/cantle-zookeeper; mkdir etc; find %t/cantle-zookeeper/system -mindepth 1 -maxdepth 1 \
   -name hosts -o -type l -exec cp -P -t etc {} + -o -exec ln -s -t etc {} +'
 ExecStart=bash "{config}/zoo.sh" start "{config}" {id} {address}

@@ -13,6 +13,8 @@ namespace cantle::zkctl::setup {
 
 constexpr uint16_t kPortZooKeeper = 2181, kPortZooKeeperQuorum = 2888, kPortZooKeeperElection = 3888;
 constexpr const char* kPeerSecretsFile = "zk-peers.auth";
+// zkctl deploy writes these two from what it finds on the host.
+constexpr const char *kZooKeeperAddressFile = "zoo.address", *kZooKeeperMountFile = "zoo.mount";
 
 // `credentials` is the user:password that may change the members.
 std::string ensemble_config(const std::string& credentials);

@@ -61,11 +61,15 @@ std::string instance_settings(const Host& host, const std::string& config, const
   if (server == nullptr) return text;
   if (program == "partd" && host.layout.memory_mib != 0)
     text += environment_line("memory-mib", std::to_string(host.layout.memory_mib / host.layout.current().size()));
-  if (const auto index = config_values(config, "partd", "index-dir"); !index.empty() && server->index != 0)
+  const auto index = config_values(config, "partd", "index-dir");
+  if (!index.empty() && server->index != 0)
     text += environment_line("index-dir", index[0] + "/" + server->id(host.number));
-  if (server->disk == kDefaultDisk) return text;
   const char* peer = program == "partd" ? "--pusher %t/cantle/replpush" : "--partd %t/cantle/partd";
-  return text + absl::StrReplaceAll(kOtherDisk, {{"{disk}", server->disk}, {"{program}", program}, {"{peer}", peer}});
+  if (server->disk != kDefaultDisk)
+    text += absl::StrReplaceAll(kOtherDisk, {{"{disk}", server->disk}, {"{program}", program}, {"{peer}", peer}});
+  if (!index.empty() && index[0].starts_with('/'))
+    text += "\n[Unit]\nRequiresMountsFor=\"" + absl::StrReplaceAll(index[0], {{"%", "%%"}}) + "\"\n";
+  return text;
 }
 
 }  // namespace

@@ -5,29 +5,55 @@ set -euo pipefail
 shopt -s nullglob
 config=$2 id=$3 host=$4 run=${RUNTIME_DIRECTORY:-}
 
-resolve() { getent ahosts "$1" | awk '$2 == "STREAM" { print $1 }' || true; }
-
-# The host's own name may resolve to 127.0.1.1, or to the outside of a NAT. Then its route to a peer gives the address.
-cluster_address() {
-  local own peer ip
-  read -ra own < <(hostname -I)
-  for ip in $(resolve "$host"); do
-    if [[ " ${own[*]} 127.0.0.1 " == *" $ip "* ]]; then echo "$ip" && return; fi
-  done
-  while read -r peer; do
-    for ip in $(resolve "$peer"); do
-      if ip route get "$ip" | grep -oP ' src \K\S+'; then return; fi
-    done
-  done < <(sed -E "/^server[.]$id=/d; s/^[^=]*=//; s/:[0-9]+:[0-9]+;.*//; s/[][]//g" "$config/zoo.members")
-  echo "${own[0]:?this host has no network address}"
+# Prints the addresses of the host's name that Java connects to, which are the IPv4 ones if it has any.
+# getent would hide them until the host has an IPv4 address.
+resolve() {
+  local all
+  all=$(perl -MSocket=:all -le '(undef, @found) = getaddrinfo(shift, "", {socktype => SOCK_STREAM});
+    print((getnameinfo($_->{addr}, NI_NUMERICHOST))[1]) for @found' -- "$host" | sed -E '/^(127[.]|::1$)/d')
+  grep -v : <<<"$all" || echo "$all"
 }
 
-# write_hosts [ADDRESS]: the unit has a private copy of /etc/hosts, in which the host's name has its cluster address.
+loopback_address() {
+  awk -v host="$host" '$1 ~ /^127[.]/ { for (i = 2; i <= NF; i++) if (tolower($i) == host) { print $1; exit } }' \
+    "$run/system/hosts"
+}
+
+# ZooKeeper has no TLS, so its address is never guessed: before a private network is up, every route is a public one.
+configured_addresses() {
+  if [[ $host =~ :|^[0-9.]+$ ]]; then
+    echo "$host"
+  elif [ -e "$config/zoo.address" ]; then
+    cat "$config/zoo.address"
+  else
+    resolve | grep . || [ "$(wc -l <"$config/zoo.members")" != 1 ] || loopback_address
+  fi
+}
+
+# Sets `address`. There is no time limit, because nobody could restart the unit on a host without its address.
+await_address() {
+  local addresses reason reported=''
+  while true; do
+    write_hosts
+    addresses=$(configured_addresses)
+    for address in $addresses; do
+      if [[ $(ip route get "$address" 2>/dev/null) == local* ]]; then return; fi
+    done
+    reason="waiting for the address ${addresses//$'\n'/ or } to appear on this host"
+    [ -n "$addresses" ] || reason="waiting for $host to resolve to an address other than loopback"
+    [ "$reason" = "$reported" ] || echo "$reason; to use another address, write it to $config/zoo.address" >&2
+    reported=$reason
+    sleep 1
+  done
+}
+
+# write_hosts [ADDRESS]: the unit has a private copy of /etc/hosts, in which the host's name has only this address.
 write_hosts() {
   {
     if [ $# = 1 ]; then echo "$1 $host"; fi
     echo 127.0.0.1 localhost
-    sed -E '/^[[:space:]]*(127[.]|::1)/d' "$run/system/hosts"
+    awk -v host="${1:+$host}" '{ sub(/#.*/, ""); for (i = 2; i <= NF; i++) if (tolower($i) == host) $i = "" }
+      $1 !~ /^(127[.]|::1$)/' "$run/system/hosts"
   } >"$run/hosts"
   mv "$run/hosts" "$run/etc/hosts"
 }
@@ -35,9 +61,9 @@ write_hosts() {
 # ZooKeeper binds one address, but programs on this host connect to the loopback address of its name, if it has one.
 forward_loopback() {
   local ip
-  ip=$(awk -v host="$host" '$1 ~ /^127[.]/ { for (i = 2; i <= NF; i++) if (tolower($i) == host) { print $1; exit } }' \
-    "$run/system/hosts")
+  ip=$(loopback_address)
   [[ -n $ip && $ip != "$1" ]] || return 0
+  [[ $1 != *:* ]] || set -- "[$1]"
   systemd-socket-activate -l "$ip:2181" /lib/systemd/systemd-socket-proxyd -c 1000 "$1:2181" &
 }
 
@@ -52,6 +78,8 @@ peer_settings() {
     echo '; };'
   } >"$jaas"
   echo quorum.auth.enableSasl=true
+  # From version 3.9.4, FIPS mode is on by default and refuses these passwords, because they use DIGEST-MD5.
+  echo fips-mode=false
   [ "${lines[0]}" = 0: ] || echo quorum.auth.learnerRequireSasl=true
   [[ " ${lines[*]} " == *' 0: '* ]] || echo quorum.auth.serverRequireSasl=true
 }
@@ -62,9 +90,7 @@ if [ "$1" = reload ]; then
 fi
 
 if [ -n "$run" ]; then
-  write_hosts
-  address=$host
-  [[ $host =~ :|^[0-9.]+$ ]] || address=$(cluster_address)
+  await_address
   write_hosts "$address"
   echo "$address" >"$run/address"
   forward_loopback "$address"

@@ -29,6 +29,34 @@ sandbox() { sed -n '/^NoNewPrivileges/,/^SystemCallErrorNumber/p' "$1"; }
   run -1 grep -vE '/partc-(backup|job-.*)@' <(grep -L '^ExecReload=kill -HUP' "$ROOT"/systemd/*.service)
 }
 
+@test "no unit that restarts ever gives up" {
+  local unit
+  for unit in "$ROOT"/systemd/*.service; do
+    if grep -q '^Restart=' "$unit"; then grep -x StartLimitIntervalSec=0 "$unit"; fi
+  done
+}
+
+@test "a site's servers and ZooKeeper require their disks, and the boot waits for none of them" {
+  local unit
+  unset CANTLE_COORD CANTLE_CLUSTER
+  zkctl setup site db1 --disks /var/lib/cantle,/srv/a
+  sed -i '/^\[partd\]/a index-dir = "/srv/index"' site/hosts/db1/cantle.conf
+  zkctl setup site
+  for unit in "$ROOT"/systemd/{md,partd,repl}*; do sed "s|@PREFIX@/bin|$CANTLE_BIN|" "$unit" >"${unit##*/}"; done
+  for unit in partd@p1 partd@p1-2; do install -D "site/hosts/db1/$unit.dropin" $unit.service.d/50-site.conf; done
+  sed -i "s|^ExecStart=partd|ExecStart=$CANTLE_BIN/partd|" ./*.d/50-site.conf
+  cp site/hosts/db1/cantle-zookeeper.service .
+  printf '[Unit]\nWants=cantle-zookeeper.service\n' >multi-user.target
+  dump() { SYSTEMD_UNIT_PATH=$PWD: SYSTEMD_LOG_LEVEL=debug systemd-analyze verify --man=no "$1" 2>&1; }
+  dump mdserver@m1.service | grep 'RequiresMountsFor: /var/lib/cantle/m1 '
+  dump partd@p1.service | grep 'RequiresMountsFor: /srv/index '
+  dump partd@p1-2.service | grep 'RequiresMountsFor: /srv/a '
+  dump cantle-zookeeper.service | grep 'RequiresMountsFor: /var/lib/cantle-zookeeper/1 '
+  dump multi-user.target >boot
+  grep 'Wants: cantle-zookeeper.service' boot
+  run -1 grep 'After: cantle-zookeeper.service' boot
+}
+
 @test "each job's unit requires its own mount, registers the job and reports its failure" {
   local unit kind
   for unit in "$ROOT"/systemd/partc-*; do sed "s|@PREFIX@/bin|$CANTLE_BIN|" "$unit" >"${unit##*/}"; done
