@@ -3,14 +3,15 @@
 #include <absl/strings/str_join.h>
 #include <unistd.h>
 
-#include <cstdio>
 #include <filesystem>
+#include <thread>
 
 #include "cmd/zkctl/deploy/executor.h"
 #include "cmd/zkctl/deploy/logic/checks.h"
 #include "cmd/zkctl/deploy/logic/recovery.h"
 #include "cmd/zkctl/deploy/lost_site.h"
 #include "cmd/zkctl/deploy/survey.h"
+#include "cmd/zkctl/profile/commands.h"
 #include "cmd/zkctl/setup/history.h"
 #include "cmd/zkctl/setup/host_files.h"
 #include "lib/base/printable.h"
@@ -25,8 +26,8 @@ using zkctl::setup::Site;
 
 constexpr const char* kRebuildWarning =
     "ZooKeeper has lost its majority. The cluster can be rebuilt from the remaining hosts, without the writes that "
-    "only "
-    "the lost hosts had; first read Recover from the loss of most hosts in cantle-install(7)";
+    "only the lost hosts had; first read Recover from the loss of most hosts in cantle-install(7)";
+constexpr auto kZooKeeperNoticeTime = std::chrono::seconds(5);  // twice its tickTime times syncLimit
 
 // Prints each step as it happens, so that the output is complete even if zkctl is killed.
 class StepReport {
@@ -118,19 +119,24 @@ class Deployment {
   }
 
   void advise(const std::string& text) {
-    if (!advice_.insert(text).second) return;
-    if (format_ == daemon::Format::json)
-      return daemon::print_error("zkctl", {base::Code::exists, "note: " + text}, format_);
-    std::fprintf(stderr, "zkctl: note: %s\n", base::printable(text).c_str());
+    if (advice_.insert(text).second) zkctl::print_note(format_, text);
   }
 
   void print_plan(const std::vector<Step>& steps) {
     for (size_t i = 0; i < steps.size(); ++i) report_.print(done_ + i + 1, "planned", steps[i]);
   }
 
+  // Directly after the loss of its majority, a ZooKeeper server still answers, and the lost servers seem to run.
+  base::Result<State> settled_survey() {
+    auto state = survey(remote_, payload_, options_, claimed_);
+    if (!state || !lacks_majority(*state) || !state->any_host("serving", "zookeeper")) return state;
+    std::this_thread::sleep_for(kZooKeeperNoticeTime);
+    return survey(remote_, payload_, options_, claimed_);
+  }
+
   base::Result<State> read_state() {
     daemon::set_interrupt_progress(progress());
-    TRY_ASSIGN(auto state, survey(remote_, payload_, options_, claimed_));
+    TRY_ASSIGN(auto state, settled_survey());
     state.allow_downtime = flags_.allow_downtime;
     state.reset_zookeeper = reset_zookeeper_;
     if (read_only_ && (state.old_ca || state.old_passwords))
@@ -148,8 +154,9 @@ class Deployment {
     if (const auto problems = find_problems(state); !problems.empty()) {
       for (const auto& problem : problems)
         daemon::print_error("zkctl", {base::Code::condition_failed, problem}, format_);
-      return base::fail(base::Code::condition_failed,
-                        "the checks failed, and " + progress() + "; fix the problems and run the command again");
+      if (const auto text = partition_recovery_advice(state); !text.empty()) advise(text);
+      const char* next = recovery_procedure(state).empty() ? "; fix the problems and run the command again" : "";
+      return base::fail(base::Code::condition_failed, "the checks failed, and " + progress() + next);
     }
     for (const auto& text : find_advice(state)) advise(text);
     for (const auto& found : state.deployed_revisions()) payload_.revisions.adopt(found.second);
@@ -164,19 +171,29 @@ class Deployment {
       const auto status = take(state, step);
       if (status) continue;
       const auto text = status.error().text + "; " + progress() + "; ";
-      const auto restored = step.tests.empty() ? false : roll_back(step);
-      return base::fail(status.error().code,
-                        text + (!restored ? "the rollback failed too (" + restored.error().text +
-                                                "); correct the cause and deploy again"
-                                : *restored ? "the previous files are back; correct the new ones and deploy again"
-                                            : "run the command again to finish"));
+      return base::fail(status.error().code, text + handle_failure(state, step));
     }
     return base::ok();
   }
 
+  // Returns what the operator should do next. Hosts may have been lost since `planned` was read.
+  std::string handle_failure(const State& planned, const Step& failed) {
+    const char* repeat = "run the command again to finish";
+    if (failed.tests.empty() && !planned.has_established_host()) return repeat;
+    const auto state = read_state();
+    if (state && state->needs_rebuild() && !planned.needs_rebuild())
+      return kRebuildWarning + std::string(", then pass --accept-loss");
+    if (auto procedure = state ? recovery_procedure(*state) : ""; !procedure.empty()) return procedure;
+    base::Result<bool> restored = false;
+    if (!failed.tests.empty()) restored = state ? roll_back(*state, failed) : base::fail(state.error());
+    if (!restored) return "the rollback failed too (" + restored.error().text + "); correct the cause and deploy again";
+    if (*restored) return "the previous files are back; correct the new ones and deploy again";
+    const auto advice = state ? partition_recovery_advice(*state) : "";
+    return advice.empty() ? repeat : advice;
+  }
+
   // False: no host had new files.
-  base::Result<bool> roll_back(const Step& failed) {
-    TRY_ASSIGN(const auto before, read_state());
+  base::Result<bool> roll_back(const State& before, const Step& failed) {
     const auto rollback = plan_rollback(before, failed);
     if (rollback.empty()) return false;
     print_plan(rollback);

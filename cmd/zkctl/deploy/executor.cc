@@ -19,6 +19,7 @@ namespace cantle::deploy {
 namespace {
 
 constexpr base::Duration kDrainLimit = std::chrono::hours(24);  // as in zkctl node drain
+constexpr base::Duration kRegistrationTime = std::chrono::seconds(20);
 
 // Every planned command is safe to repeat. Roles differ until the servers have finished reloading.
 bool is_temporary(const Words& command, int status) {
@@ -33,8 +34,23 @@ base::Status Executor::perform(const Step& step) const {
   if (step.host == 0) return perform_here(step);
   TRY_ASSIGN(const auto data, data_for(step));
   const auto input = step.action == "install-package" ? std::string_view(payload_.package) : std::string_view();
-  TRY(remote_.call(payload_.plan.hosts[step.host - 1], step.action, step.arguments, data, input));
+  const auto arguments = step.action == "restart-unregistered" ? still_unregistered(step.arguments) : step.arguments;
+  TRY(remote_.call(payload_.plan.hosts[step.host - 1], step.action, arguments, data, input));
   return base::ok();
+}
+
+// After an outage of ZooKeeper, servers that have kept serving need a moment to register again.
+Words Executor::still_unregistered(Words units) const {
+  base::SystemClock clock;
+  const auto deadline = clock.now() + std::min(kRegistrationTime, remote_.timeout);
+  std::erase_if(units, [&](const std::string& unit) {
+    const auto left = std::max<base::Duration>(deadline - clock.now(), std::chrono::seconds(2));
+    const auto result = remote_.run_zkctl({"wait", "node:" + unit.substr(unit.find('@') + 1) + ":active",
+                                           "--timeout=" + std::to_string(base::to_ms(left)) + "ms"},
+                                          left);
+    return result && result->status == 0;
+  });
+  return units;
 }
 
 base::Status Executor::perform_here(const Step& step) const {

@@ -18,6 +18,7 @@ class Executor {
  private:
   base::Status perform_here(const Step& step) const;
   base::Result<Remote::Variables> data_for(const Step& step) const;
+  Words still_unregistered(Words units) const;
   base::Status zkctl(Words command) const;
   bool has_loaded_roles(const std::string& report) const;
   base::Status write_record(const Words& skipped, bool closed) const;

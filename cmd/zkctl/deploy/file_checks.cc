@@ -5,6 +5,7 @@
 #include <absl/strings/str_replace.h>
 #include <absl/strings/str_split.h>
 
+#include "cmd/zkctl/setup/ensemble.h"
 #include "cmd/zkctl/setup/instances.h"
 #include "cmd/zkctl/tool.h"
 #include "lib/base/printable.h"
@@ -72,6 +73,9 @@ base::Status check_file_text(const std::string& file, const std::string& text, N
     for (const auto& setting : settings)
       for (const auto& value : setting.values) TRY(at_line(setting.line, check_setting(setting.name, value, paths)));
   }
+  if (file == zkctl::setup::kZooKeeperAddressFile &&
+      !io::is_numeric_host(std::string(absl::StripAsciiWhitespace(text))))
+    return base::fail(base::Code::invalid, "it must hold one IP address and nothing else, not " + base::excerpt(text));
   size_t number = 0;
   for (const auto line : absl::StrSplit(text, '\n')) {
     const std::pair<std::string, std::string> parts = absl::StrSplit(line, absl::MaxSplits('=', 1));

@@ -63,11 +63,14 @@ begin_change() {
 }
 
 probe_zookeeper() {
-  local members
+  local members mount
   if command -v java >/dev/null && [[ $(version libzookeeper-java) == installed* ]]; then echo installed zookeeper; fi
   if compgen -G "$zookeeper/version-2/snapshot.*" >/dev/null; then echo installed zookeeper-data; fi
   members=$(grep -soP '^dynamicConfigFile=\K.*' "$zookeeper/zoo.cfg") || members=$zookeeper/zoo.cfg
   grep -soP '^server[.]\K\d+' "$members" | sed 's/^/member /' || true
+  sed -n '1s/^/zookeeper-address /p' /etc/cantle/zoo.address 2>/dev/null || true
+  sed -n '1s/^/zookeeper-bound /p' /run/cantle-zookeeper/address 2>/dev/null || true
+  if read -r mount 2>/dev/null </etc/cantle/zoo.mount && ! mountpoint -q "$mount"; then echo "zookeeper-unmounted $mount"; fi
   # An election is no failure.
   for _ in 1 2 3 4 5; do
     systemctl -q is-active cantle-zookeeper 2>/dev/null || break
@@ -88,6 +91,36 @@ probe_files() {
   # shellcheck disable=SC2154
   for item in "${backup_jobs[@]}"; do
     [ -z "$(find "/var/lib/cantle-backup/$item/" -type f -print -quit 2>/dev/null)" ] || echo installed backups
+  done
+}
+
+probe_storage() {
+  local item path mount listed
+  mapfile -t listed < <(findmnt --fstab -nlo TARGET 2>/dev/null)
+  for item in "${storage_paths[@]:?}"; do
+    path=$(realpath -m "$item")
+    for mount in "${listed[@]}"; do
+      if [[ $mount == /?* && $path/ == "${mount%/}"/* ]] && ! mountpoint -q "$mount"; then echo "unmounted ${mount%/}"; fi
+    done
+    until [ -e "$path" ]; do path=$(dirname "$path"); done
+    mount=$(findmnt -nlo TARGET -T "$path" | tail -n 1)
+    echo "storage $item $(stat -f -c '%a %S' "$path" | awk '{ printf "%d", $1 * $2 / 1048576 }') $mount"
+    [ -w "$path" ] || echo "read-only $mount"
+    [[ $mount == / || " ${listed[*]%/} " == *" $mount "* || -n $(systemctl show --value -p FragmentPath "$mount" 2>/dev/null) ]] ||
+      echo "unlisted $mount"
+  done
+}
+
+# getent would hide a name's IPv4 addresses from a host that has none.
+probe_names() {
+  local item found
+  hostname -I | xargs -r printf 'address %s\n'
+  for item in "${peers[@]:?}"; do
+    mapfile -t found < <(perl -MSocket=:all -le '(undef, @found) = getaddrinfo(shift, "", {socktype => SOCK_STREAM});
+      print((getnameinfo($_->{addr}, NI_NUMERICHOST))[1]) for @found' -- "$item")
+    if [ ${#found[@]} = 0 ]; then echo "unresolved $item" && continue; fi
+    printf 'resolves %s\n' "${found[@]/#/$item }"
+    if [[ ${found[0]} == 127.* || ${found[0]} == ::1 ]]; then echo "loopback $item"; fi
   done
 }
 
@@ -144,10 +177,8 @@ probe() {
   if is_embedded; then echo pending embedded; fi
   probe_files
   awk '$4 == "0A" { sub(/.*:/, "0x", $2); print $2 }' /proc/net/tcp* | xargs -r printf 'listening %d\n'
-  for item in "${peers[@]:?}"; do
-    found=$(getent ahosts "$item") || echo "unresolved $item"
-    if [[ $found == 127.* || $found == '::1 '* ]]; then echo "loopback $item"; fi
-  done
+  probe_storage
+  probe_names
   echo "clock $(date +%s%3N)"
 }
 
@@ -308,12 +339,23 @@ launch() {
   systemctl start --no-block cantle.target "$@"
 }
 
+status_of() { systemctl show --value -p StatusText "$1"; }
+
+# A unit can wait without a limit, so the deploy's timeout reports what for.
 start_or_explain() {
+  starting=("$@")
+  trap 'for unit in "${starting[@]}"; do status_of "$unit" | sed "/^waiting/!d; s/^/$unit is /"; done >&2; exit 1' TERM
   systemctl start "$@" || { journalctl --no-pager -q -o cat -n 10 "${@/#/--unit=}" >&2; return 1; }
+  trap - TERM
 }
 
 start() {
+  local unit
   enable_units "$@"
+  # One that waits for an address has done no work yet, and may have been started with a wrong setting.
+  for unit; do
+    if [[ $(status_of "$unit") =~ ^waiting\ for\ [^\ ]+:[0-9]+: ]]; then systemctl stop "$unit"; fi
+  done
   start_or_explain "$@"
   # The job counts as overdue until its first backup.
   if [[ $* =~ (partc-backup@[a-z0-9]+)[.]timer ]]; then systemctl start --no-block "${BASH_REMATCH[1]}"; fi
@@ -328,6 +370,8 @@ stop-unready() {
     if [ "$unit" = cantle-zookeeper ]; then zookeeper_serves; else systemctl -q is-active "$unit"; fi || systemctl stop "$unit"
   done
 }
+
+restart-unregistered() { [ $# = 0 ] || systemctl restart --no-block "$@"; }
 
 # Gateways drain while the servers still run.
 stop_cantle() {
@@ -358,7 +402,7 @@ retire() {
   stop_cantle
   running "${others[@]}" | each stop
   rm -f /etc/systemd/system/{cantle.target.wants/*,*.wants/cantle-zookeeper.service,*.wants/partc-backup@*.timer}
-  rm -rf /etc/cantle/{host.key,zk.auth,zk-peers.auth} $state/{pending,trial,revision}
+  rm -rf /etc/cantle/{host.key,zk.auth,zk-peers.auth,zoo.address,zoo.mount} $state/{pending,trial,revision}
   systemctl daemon-reload
 }
 

@@ -2,10 +2,14 @@
 
 #include <absl/strings/str_split.h>
 
+#include <cstdlib>
 #include <utility>
 
 #include "cmd/zkctl/deploy/file_checks.h"
+#include "cmd/zkctl/deploy/logic/storage.h"
+#include "cmd/zkctl/deploy/logic/zookeeper_address.h"
 #include "cmd/zkctl/deploy/process.h"
+#include "cmd/zkctl/setup/ensemble.h"
 #include "cmd/zkctl/setup/history.h"
 #include "cmd/zkctl/setup/instances.h"
 #include "cmd/zkctl/setup/rotation.h"
@@ -56,9 +60,19 @@ base::Status read_package(Payload& payload, const std::string& path) {
              run_process({"dpkg-deb", "--field", "/dev/stdin"}, payload.package, std::chrono::minutes(1)));
   if (control.status != 0) return base::fail(base::Code::io_error, "cannot read " + path + ": " + control.message);
   payload.package_control = control.output;
+  constexpr std::string_view kSizeField = "\nInstalled-Size:";  // in KiB
+  if (const size_t at = control.output.find(kSizeField); at != std::string::npos)
+    payload.package_mib = std::strtoul(&control.output[at + kSizeField.size()], nullptr, 10) / 1024 + 1;
   payload.package_architecture = fields.second;
   payload.package_hash = content_hash(payload.package);
   return base::ok();
+}
+
+void add_zookeeper_files(const State& state, const HostState& host, Payload::Files& files) {
+  if (const auto address = choose_zookeeper_address(state, host).address; !address.empty())
+    files[zkctl::setup::kZooKeeperAddressFile] = address + "\n";
+  files.erase(zkctl::setup::kZooKeeperMountFile);  // deploy --recover-from copies it into the directory
+  if (const auto mount = zookeeper_mount(host); !mount.empty()) files[zkctl::setup::kZooKeeperMountFile] = mount + "\n";
 }
 
 }  // namespace
@@ -97,6 +111,8 @@ base::Result<Payload> Payload::load(const Site& site, const std::string& package
 
 Payload::Files Payload::files_for(size_t host, const State& state) const {
   auto files = host_files.contains(host) ? host_files.at(host) : Files{{"roles.conf", roles}};
+  for (const auto& found : state.hosts)
+    if (found.number == host && found.waits_for_address) add_zookeeper_files(state, found, files);
   for (const auto& leaving : state.leaving)
     if (state.keeps_role(leaving)) files["roles.conf"] += zkctl::setup::Plan::host_role(plan.hosts[leaving.number - 1]);
   return files;

@@ -23,9 +23,11 @@ struct Payload {
   std::map<size_t, Files> host_files{};    // by host number
   std::string roles{}, roles_checksum{}, zookeeper_credentials{};
   std::string package{}, package_hash{}, package_architecture{}, package_control{};
+  size_t package_mib = 0;  // once installed
 
   // `package_path` may be empty.
   static base::Result<Payload> load(const zkctl::setup::Site& site, const std::string& package_path);
+  // ZooKeeper also gets its address and mount point, which depend on the facts.
   // The roles file also admits the leaving hosts that still need their role. Those get only that file.
   Files files_for(size_t host, const State& state) const;
 };

@@ -1,5 +1,6 @@
 #include "cmd/zkctl/deploy/survey.h"
 
+#include <absl/strings/ascii.h>
 #include <absl/strings/str_split.h>
 
 #include <algorithm>
@@ -8,6 +9,7 @@
 #include <utility>
 
 #include "cmd/zkctl/deploy/logic/site_record.h"
+#include "cmd/zkctl/deploy/logic/storage.h"
 #include "cmd/zkctl/setup/ensemble.h"
 #include "cmd/zkctl/setup/instances.h"
 #include "lib/daemon/profile/stored.h"
@@ -48,8 +50,30 @@ Words backup_units(const setup::Plan& plan) {
   return {"partc-backup@daily" + plan.job_suffix() + ".timer", "partc-archive@log" + plan.job_suffix()};
 }
 
+void add_settings(const Payload& payload, HostState& host) {
+  const auto& plan = payload.plan;
+  auto files = payload.host_files.at(host.number);
+  host.needed_paths = payload.needed_paths.at(host.number);
+  for (const auto& unit : host.units) host.ports[unit] = ports_of(payload, host.number, unit);
+  host.other_directories = setup::config_values(files["cantle.conf"], "partd", "index-dir");
+  std::erase(host.other_directories, "");
+  for (const char* job : {"daily", "log"})
+    if (host.address == plan.backup)
+      host.other_directories.push_back("/var/lib/cantle-backup/" + (job + plan.job_suffix()));
+  host.waits_for_address = files["zoo.sh"].find(setup::kZooKeeperAddressFile) != std::string::npos;
+  host.zookeeper_address = absl::AsciiStrToLower(absl::StripAsciiWhitespace(files[setup::kZooKeeperAddressFile]));
+}
+
+// A single host has no peer that could say where its name leads.
+void resolve_here(const Remote& remote, HostState& host) {
+  if (!host.waits_for_address || !host.facts.has("loopback", host.address)) return;
+  const auto result = run_process({"getent", "ahosts", host.address}, "", remote.timeout);
+  const Words lines = absl::StrSplit(result ? result->output : "", '\n', absl::SkipEmpty());
+  for (const auto& line : lines) host.addresses_here.push_back(line.substr(0, line.find(' ')));
+}
+
 void probe(const Remote& remote, const setup::Plan& plan, HostState& host, Remote::Variables data) {
-  data.insert({{"needed_paths", host.needed_paths}, {"backup_jobs", {}}});
+  data.insert({{"needed_paths", host.needed_paths}, {"backup_jobs", {}}, {"storage_paths", storage_paths(host)}});
   for (const auto& peer : plan.current_hosts()) data["peers"].push_back(peer.address);
   if (host.address == plan.backup) data["backup_jobs"] = {"daily" + plan.job_suffix(), "log" + plan.job_suffix()};
   auto units = host.units;
@@ -206,13 +230,13 @@ base::Result<State> survey(const Remote& remote, const Payload& payload, const S
               .package_architecture = payload.package_architecture,
               .revisions = payload.revisions,
               .old_passwords = payload.old_passwords,
-              .old_ca = payload.old_ca};
+              .old_ca = payload.old_ca,
+              .package_mib = payload.package_mib};
   for (const auto& planned : plan.current_hosts()) {
     const bool skip = options.skip.contains(planned.number);
     auto& host = (skip ? state.skipped : state.hosts).emplace_back(planned_host(plan, planned));
     if (skip) continue;
-    host.needed_paths = payload.needed_paths.at(host.number);
-    for (const auto& unit : host.units) host.ports[unit] = ports_of(payload, host.number, unit);
+    add_settings(payload, host);
     probe(remote, plan, host,
           {{"claim", {options.claim}},
            {"package_hash", {payload.package_hash}},
@@ -222,6 +246,7 @@ base::Result<State> survey(const Remote& remote, const Payload& payload, const S
       return base::fail(base::Code::conflict, "another deploy is running: " + host.address + " is reserved for " +
                                                   holder + "; wait, or pass --force if it was killed");
   }
+  if (plan.current_hosts().size() == 1) resolve_here(remote, state.hosts.front());
   if (!plan.uses_zookeeper()) TRY(check_is_this_machine(state.hosts.front()));
   const auto table = setup::config_values(payload.host_files.begin()->second.at("cantle.conf"), "respgate", "table");
   state.profile = static_cast<uint32_t>(plan.profile);

@@ -54,6 +54,20 @@ END
   run -1 grep -Ff <(cut -d: -f2 site/*.auth && base64 site/zk.auth) arguments
 }
 
+@test "deploy gives the recovery procedure if two hosts are lost while it runs" {
+  printf '%s\n' 'cluster c1' 'installed zookeeper-data' 'member '{1,2,3} | tee db{1,2,3}.facts
+  cat >>bin/ssh <<'END'
+echo "clock $(date +%s%3N)"
+[ "$host" = db1 ] || ! grep -v ' probe ' calls | grep -q ^db2 || exit 255
+END
+  run -69 zkctl deploy site
+  assert_line --regexp 'are done; ZooKeeper has no majority without db2 and db3.* --replace db3, .* --accept-loss'
+  refute_output --partial 'command again'
+  run -4 zkctl deploy site
+  assert_line --regexp 'ZooKeeper has no majority without db2 and db3'
+  refute_output --regexp 'command again|--skip'
+}
+
 @test "deploy checks that the package fits every host before it changes one" {
   command -v apt-get dpkg-deb || skip "needs apt"
   # The hosts run the real check. Their apt has one source, whose list has not been downloaded. db3's is empty.
@@ -113,6 +127,10 @@ cantle.conf coord = "db3:2181"
 cantle.conf tls-key = "/missing"
 partd-p3.env CANTLE_LISTEN="db3"
 END
+  echo db3 >site/hosts/db3/zoo.address
+  run -4 zkctl deploy site
+  assert_output --partial 'db3/zoo.address: it must hold one IP address'
+  rm site/hosts/db3/zoo.address
   sed -i /db2/d site/roles.conf site/hosts/*/roles.conf
   run -4 zkctl deploy site
   assert_output --partial 'db2: roles.conf would lock this host out'

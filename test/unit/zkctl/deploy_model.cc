@@ -37,19 +37,20 @@ void ModelDirectory::commit() {
 }
 
 bool ModelHost::works(const std::string& unit) const {
-  return up && running.contains(unit) &&
+  return up && running.contains(unit) && !hung.contains(unit) &&
          !running.at(unit).at(is_zookeeper(unit) ? "zoo.cfg" : "cantle.conf").starts_with("bad");
 }
 
 void ModelHost::start(const std::string& unit) {
   enabled.insert(unit);
   started.insert(part_of(unit));
-  running.emplace(unit, files);
+  if (running.emplace(unit, files).second) hung.erase(unit);
 }
 
 void ModelHost::reboot() {
   up = true;
   running.clear();
+  hung.clear();
   for (const auto& unit : enabled) running[unit] = files;
 }
 
@@ -101,7 +102,7 @@ HostState SiteModel::probe(const ModelDirectory& directory, const zkctl::setup::
     if (!host.data.contains(id)) facts["missing"].insert(id);
   for (const auto& [unit, files] : host.running) {
     facts["running"].insert(unit);
-    if (host.works(unit) || is_zookeeper(unit)) facts["active"].insert(unit);
+    if (host.works(unit) || host.hung.contains(unit) || is_zookeeper(unit)) facts["active"].insert(unit);
   }
   for (const auto& [name, text] : planned.removed ? ModelFiles() : directory.files(planned))
     if (!host.files.contains(name) || host.files.at(name) != text) state.changed_files.insert(name);
@@ -201,11 +202,18 @@ bool SiteModel::change_host(const ModelDirectory& directory, const Step& step) {
     for (auto& [unit, files] : host.running) {
       if (std::ranges::count(words, part_of(unit)) == 0) continue;
       files = host.files;
+      host.hung.erase(unit);
       host.started.insert(part_of(unit));
       ready = ready && works(unit);
     }
     for (const auto& part : words) host.pending.erase(part);
     return ready;
+  } else if (action == "restart-unregistered") {
+    for (const auto& unit : words) {
+      EXPECT_FALSE(host.works(unit)) << "a working server was restarted out of turn";
+      host.running.erase(unit);
+      host.start(unit);
+    }
   } else if (action == "await-zookeeper") {
     return serves(step.host);
   } else if (action == "join-zookeeper") {

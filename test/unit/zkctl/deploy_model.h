@@ -28,7 +28,8 @@ struct ModelHost {
   std::optional<ModelFiles> saved{};
   std::map<std::string, ModelFiles> running{};  // the files that each unit was started with
   std::set<std::string> enabled{}, pending{}, started{}, data{};
-  std::set<size_t> members{};  // empty without ZooKeeper data
+  std::set<std::string> hung{};  // units that are active, but do nothing until they restart
+  std::set<size_t> members{};    // empty without ZooKeeper data
   Revision revision{};
 
   bool works(const std::string& unit) const;

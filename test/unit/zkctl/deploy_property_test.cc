@@ -70,7 +70,7 @@ class ModelOperator {
   void fault() {
     const auto& host = any_host();
     auto& machine = site_.hosts[host.number];
-    const auto kind = random_.below(4);
+    const auto kind = random_.below(5);
     log += "fault " + std::to_string(kind) + " on " + host.address + "\n";
     if (kind == 0) machine.up = false;
     if (kind == 1 && site_.is_available(host.number)) lose(host.number);
@@ -79,6 +79,10 @@ class ModelOperator {
     if (kind == 3 && site_.is_live("m" + std::to_string(host.number)))
       for (const size_t other : site_.cluster.ensemble)
         if (other != host.number) lose(other);
+    if (kind != 4) return;
+    for (const auto& [unit, files] : machine.running)
+      if (!is_client(unit) && !unit.starts_with("replpush") && machine.works(unit) && random_.chance(0.5))
+        machine.hung.insert(unit);
   }
   void lose(size_t host) {
     site_.hosts[host].up = false;
@@ -155,13 +159,14 @@ class ModelOperator {
     if (says("interrupted")) return true;
     if (advice == "failed") return correct_files() || restore_hosts();
     if (says("restore or replace")) return restore_hosts();
+    if (says("when they return")) return restore_hosts();
     if (!advice.starts_with("db")) return false;
     const size_t host = std::stoul(advice.substr(2));
     if (says("--replace-disk"))
       return plan().hosts[host - 1].layout.replace_disk(zkctl::setup::kDefaultDisk).has_value();
     if (says("shut it down")) return lose(host), true;
-    if (!says("--skip")) return false;
-    if (skip_.empty() && random_.chance(0.4)) return skip_.insert(host).second;
+    if (!says("restore access")) return false;
+    if (skip_.empty() && says("--skip") && random_.chance(0.4)) return skip_.insert(host).second;
     return lost_.contains(host) ? plan().replace_host("db" + std::to_string(host), next_address()).has_value()
                                 : restore_hosts();
   }
@@ -224,7 +229,7 @@ TEST(DeployProperty, no_deploy_takes_a_majority_down_and_repeating_it_reaches_th
     ASSERT_FALSE(HasFailure()) << person.log << "seed " << seed;
   }
   for (const char* event : {"restore-files", "stop-unready", "rebuild", "retire", "rotate-secrets", "interrupted",
-                            "--skip", "--replace-disk"})
+                            "--skip", "--replace-disk", "restart-unregistered"})
     EXPECT_GT(tally[event], 0U) << event;
 }
 

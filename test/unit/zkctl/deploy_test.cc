@@ -1,7 +1,10 @@
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include "cmd/zkctl/deploy/logic/checks.h"
-#include "cmd/zkctl/deploy/logic/steps.h"
+#include "cmd/zkctl/deploy/logic/recovery.h"
+#include "cmd/zkctl/deploy/logic/zookeeper_address.h"
 
 namespace cantle::deploy {
 namespace {
@@ -166,6 +169,148 @@ TEST(Deploy, the_checks_protect_existing_data) {
   state = replacing_db2();
   state.hosts.pop_back();
   expect_one_problem(state, "table t has 3 replicas, but only 2");
+}
+
+bool mentions(const Words& texts, const std::string& part) {
+  return std::ranges::any_of(texts, [&](const std::string& text) { return text.find(part) != std::string::npos; });
+}
+
+TEST(Deploy, a_unit_that_runs_but_does_not_serve_is_restarted) {
+  auto state = running_site();
+  state.hosts[1].facts.values["serving"] = {};
+  EXPECT_EQ(steps_of(state),
+            (Words{"2 stop-unready cantle-zookeeper", "2 start cantle-zookeeper", "2 await-zookeeper"}));
+  state = running_site();
+  state.cluster.live.erase("p3");
+  EXPECT_EQ(steps_of(state), Words{"3 restart-unregistered partd@p3"});
+  // One that is not ready yet may be replaying its journal.
+  state.hosts[2].facts.values["active"].erase("partd@p3");
+  EXPECT_EQ(steps_of(state), (Words{"3 launch partd@p3", "3 start partd@p3"}));
+}
+
+TEST(Deploy, no_server_is_created_on_a_disk_that_is_not_mounted) {
+  auto state = replacing_db2();
+  auto& facts = state.hosts[2].facts.values;
+  facts["missing"] = {"p4", "m4"};
+  facts["storage"] = {"/srv/a/p4 9000 /"};
+  EXPECT_EQ(find_problems(state), Words{});
+  EXPECT_TRUE(mentions(find_advice(state), "db4: /srv/a is on the root file system"));
+  state.profile = 1;
+  expect_one_problem(state, "db4: /srv/a is on the root file system; mount its disk");
+  state.profile = 0;
+  state.hosts[0].facts.values["storage"] = {"/srv/a/p1 9000 /srv/a"};
+  expect_one_problem(state, "db4: /srv/a is on the root file system; mount its disk");
+  facts["storage"] = {"/srv/a/p4 9000 /srv"};
+  EXPECT_EQ(find_problems(state), Words{});
+}
+
+TEST(Deploy, data_on_an_unmounted_disk_is_not_called_lost) {
+  auto state = running_site();
+  auto& facts = state.hosts[1].facts.values;
+  facts["missing"] = {"p2"};
+  facts["unmounted"] = {"/srv/a"};
+  EXPECT_EQ(find_problems(state), Words{"db2: /srv/a is in /etc/fstab, but is not mounted; mount it; to deploy to the "
+                                        "other hosts meanwhile, pass --skip db2"});
+  facts["missing"] = facts["unmounted"] = facts["serving"] = {};
+  facts["zookeeper-unmounted"] = {"/var/lib/cantle-zookeeper"};
+  EXPECT_EQ(find_problems(state), Words{});  // the operator has moved the data
+  facts["installed"].erase("zookeeper-data");
+  expect_one_problem(state, "db2: ZooKeeper's data is on /var/lib/cantle-zookeeper, which is not mounted");
+  state.reset_zookeeper = 2;
+  EXPECT_EQ(find_problems(state), Words{});
+}
+
+TEST(Deploy, a_full_disk_stops_only_what_would_need_it) {
+  auto state = running_site();
+  auto& facts = state.hosts[0].facts.values;
+  facts["storage"] = {"/srv/a/p1 0 /srv/a", "/usr 100 /", "/etc/cantle 100 /", "/var/lib/cantle-deploy 100 /"};
+  EXPECT_EQ(find_problems(state), Words{});
+  EXPECT_TRUE(mentions(find_advice(state), "db1: the file system on /srv/a has 0 MiB free"));
+  state.package_hash = "new";
+  state.package_mib = 50;
+  for (auto& host : state.hosts) host.facts.values["architecture"] = {""};
+  expect_one_problem(state, "db1: the file system on / has 100 MiB free, but this deploy needs 116 MiB");
+  state.package_hash = "";
+  facts["read-only"] = {"/srv/a"};
+  expect_one_problem(state, "db1: the file system on /srv/a is read-only");
+  facts["read-only"] = {};
+  state.cluster.known.erase("p1");
+  facts["missing"] = {"p1"};
+  expect_one_problem(state, "db1: the file system on /srv/a has 0 MiB free, but this deploy needs 512 MiB");
+}
+
+TEST(Deploy, the_loss_of_two_hosts_gives_the_recovery_procedure_and_not_skip) {
+  auto state = running_site();
+  const auto lose = [&](size_t index) {
+    state.hosts[index].unreachable = "no route";
+    state.hosts[index].facts = {};
+  };
+  lose(1);
+  EXPECT_TRUE(mentions(find_problems(state), "--skip db2"));
+  EXPECT_EQ(recovery_procedure(state), "");
+
+  lose(2);
+  state.cluster = {.unreachable = "down"};
+  state.hosts[0].facts.values["serving"] = {};
+  EXPECT_FALSE(mentions(find_problems(state), "--skip"));
+  EXPECT_TRUE(mentions(find_problems(state),
+                       "--replace db2, then zkctl setup DIRECTORY NEW-HOST --replace db3, then "
+                       "zkctl deploy DIRECTORY --package FILE --accept-loss"));
+
+  state.leaving = {state.hosts[1]};
+  state.skipped = {state.hosts[2]};
+  state.hosts = {state.hosts[0], new_host(4)};
+  expect_one_problem(state, "ZooKeeper has no majority without db2 and db3");
+  EXPECT_FALSE(mentions(find_problems(state), "--replace db2"));
+}
+
+TEST(Deploy, the_loss_of_two_hosts_without_zookeeper_names_the_recovery_of_partitions) {
+  auto state = running_site();
+  for (const size_t number : {4, 5}) {
+    EXPECT_EQ(find_advice(state), Words{});
+    state.leaving.push_back(new_host(number));
+    state.leaving.back().unreachable = "no route";
+    state.cluster.known.insert(state.leaving.back().partds[0]);
+  }
+  EXPECT_TRUE(mentions(find_advice(state), "LOST MAJORITY"));
+}
+
+TEST(Deploy, zookeeper_gets_the_address_that_its_peers_connect_to) {
+  auto state = running_site();
+  auto& host = state.hosts[1];
+  auto& facts = host.facts.values;
+  const auto chosen = [&] { return choose_zookeeper_address(state, host).address; };
+  host.waits_for_address = true;
+  facts["address"] = {"203.0.113.2", "2001:db8::2", "192.0.2.2"};
+  state.hosts[0].facts.values["resolves"] = {"db2 2001:db8::2", "db2 192.0.2.2", "db22 192.0.2.22"};
+  for (const char* own : {"db2 127.0.1.1", "db2 2001:db8::2", "db2 203.0.113.2"}) {
+    facts["resolves"] = {own};
+    EXPECT_EQ(chosen(), "192.0.2.2") << own;
+  }
+
+  // Its private IPv4 address has not arrived, or is outside a NAT.
+  facts["resolves"] = {"db2 2001:db8::2"};
+  facts["address"] = {"10.0.0.2", "2001:db8::2"};
+  facts["zookeeper-bound"] = {"10.0.0.2"};
+  EXPECT_EQ(chosen(), "10.0.0.2");
+  facts["serving"] = {};
+  expect_one_problem(state, "db2: ZooKeeper needs the address 192.0.2.2");
+  host.zookeeper_address = "10.0.0.2";
+  EXPECT_EQ(chosen(), "10.0.0.2");
+  host.zookeeper_address = "10.0.0.3";
+  expect_one_problem(state, "db2: it does not have the address 10.0.0.3");
+}
+
+TEST(Deploy, zookeeper_follows_a_new_address_but_not_a_skipped_peer) {
+  auto state = running_site();
+  auto& facts = state.hosts[0].facts.values;
+  facts["address"] = {"192.0.2.1", "198.51.100.1"};
+  facts["zookeeper-address"] = {"192.0.2.1"};
+  facts["resolves"] = {"db1 198.51.100.1"};
+  EXPECT_EQ(choose_zookeeper_address(state, state.hosts[0]).address, "198.51.100.1");
+  state.skipped = {state.hosts[2]};
+  state.hosts.pop_back();
+  EXPECT_EQ(choose_zookeeper_address(state, state.hosts[0]).address, "192.0.2.1");
 }
 
 }  // namespace

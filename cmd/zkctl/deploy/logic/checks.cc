@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "cmd/zkctl/deploy/logic/steps.h"
+#include "cmd/zkctl/deploy/logic/recovery.h"
+#include "cmd/zkctl/deploy/logic/storage.h"
+#include "cmd/zkctl/deploy/logic/zookeeper_address.h"
 
 namespace cantle::deploy {
 namespace {
@@ -83,15 +85,33 @@ void check_identity(const State& state, const HostState& host, Words& problems) 
   }
 }
 
+// The other hosts can do without it, unless they must form an ensemble or take over from a running host.
+bool skip_helps(const State& state) {
+  if (state.hosts.size() == 1 || std::ranges::count(state.leaving, "", &HostState::unreachable) > 0) return false;
+  if (!state.own_ensemble || state.cluster.unreachable.empty()) return !state.needs_rebuild();
+  return state.has_established_host() && !state.needs_rebuild() && !lacks_majority(state);
+}
+
+// Those that may take a while to repair, and need not keep the other hosts waiting.
+Words resource_problems(const State& state, const HostState& host) {
+  auto storage = check_storage(state, host);
+  auto problems = std::move(storage.problems);
+  if (!storage.unmounted) check_data(state, host, problems);
+  if (host.waits_for_address)
+    if (auto problem = choose_zookeeper_address(state, host).problem; !problem.empty()) problems.push_back(problem);
+  return problems;
+}
+
 Words host_problems(const State& state, const HostState& host) {
-  if (!host.unreachable.empty())
-    return {host.unreachable + "; restore access, pass --skip " + host.address +
-            ", or replace a lost host with zkctl setup --replace"};
-  Words problems;
+  auto problems = host.unreachable.empty()
+                      ? resource_problems(state, host)
+                      : Words{host.unreachable + "; restore access, or replace a lost host with zkctl setup --replace"};
+  if (skip_helps(state))
+    for (auto& problem : problems) problem += "; to deploy to the other hosts meanwhile, pass --skip " + host.address;
+  if (!host.unreachable.empty()) return problems;
   check_software(state, host, problems);
   check_network(host, problems);
   check_peers(state, host, problems);
-  check_data(state, host, problems);
   check_identity(state, host, problems);
   for (const auto& path : host.needed_paths)
     if (!host.facts.has("found", path)) problems.push_back(path + " does not exist; create it, or correct the setting");
@@ -179,12 +199,15 @@ Words find_problems(const State& state) {
     check_coordination(state, problems);
   if (problems.empty() && state.needs_rebuild() && !state.skipped.empty())
     problems.push_back("the rebuild needs every host; restore or replace " + state.skipped[0].address);
+  if (auto procedure = recovery_procedure(state); !procedure.empty()) problems.push_back(procedure);
   return problems;
 }
 
 Words find_advice(const State& state) {
   Words advice;
+  if (auto text = partition_recovery_advice(state); !text.empty()) advice.push_back(text);
   for (const auto& host : state.hosts) {
+    for (const auto& text : check_storage(state, host).advice) advice.push_back(host.address + ": " + text);
     const size_t cores = std::strtoul(host.facts.one("cores").c_str(), nullptr, 10);
     const size_t servers = host.partds.size() + host.unknown_partds().size(),
                  advised = std::min<size_t>(cores / kCoresPerServer, 32);

@@ -29,11 +29,13 @@ void StepList::confirm_files(const HostState& host) {
   if (std::exchange(on_trial, false)) on(host, "confirm-files");
 }
 
-// Only if they have old files, because a server may be in the middle of a long recovery.
+// A server that is not ready may be in the middle of a long recovery, so it stops only if it has old files.
+// ZooKeeper loses nothing, and some of its failures last until a restart.
 void StepList::stop_broken(const HostState& host) {
   const auto parts = host.outdated_parts();
   auto units = parts.contains("cantle") || state_.needs_package(host) ? host.broken(is_server) : Words();
-  if (parts.contains("zookeeper") && !host.broken(is_zookeeper).empty()) units.emplace_back(kZooKeeperUnit);
+  const bool restarts_zookeeper = parts.contains("zookeeper") || host.facts.has("active", kZooKeeperUnit);
+  if (restarts_zookeeper && !host.broken(is_zookeeper).empty()) units.emplace_back(kZooKeeperUnit);
   std::erase_if(units, [&](const std::string& unit) { return !host.runs(unit); });
   if (!units.empty()) on(host, "stop-unready", units);
 }
@@ -44,6 +46,20 @@ bool StepList::start(const HostState& host, UnitKind kind, const char* action) {
   const auto units = stopped.stopped(kind);
   if (units.empty()) return false;
   on(host, action, units);
+  blame(host);
+  return true;
+}
+
+bool StepList::restart_unregistered(const HostState& host) {
+  Words units;
+  for (const auto& unit : host.units) {
+    const auto id = unit.substr(unit.find('@') + 1);
+    const bool registers = unit.starts_with("partd@") || unit.starts_with("mdserver@");
+    if (registers && host.is_healthy(unit) && state_.cluster.known.contains(id) && !state_.cluster.live.contains(id))
+      units.push_back(unit);
+  }
+  if (units.empty()) return false;
+  on(host, "restart-unregistered", units);
   blame(host);
   return true;
 }

@@ -22,6 +22,8 @@ class StepList {
   void stop_broken(const HostState& host);
   // "launch" or "start". False: no unit needed it.
   bool start(const HostState& host, UnitKind kind, const char* action);
+  // For the servers that became ready, but that the cluster lists as down. False: there are none.
+  bool restart_unregistered(const HostState& host);
   void await_servers(const HostState& host);
   void await_turn(const HostState& host);
   void restart(const HostState& host, const std::set<std::string>& parts);

@@ -1,5 +1,7 @@
 #include "cmd/zkctl/deploy/logic/recovery.h"
 
+#include <absl/strings/str_join.h>
+
 #include <algorithm>
 
 #include "cmd/zkctl/deploy/logic/host_steps.h"
@@ -38,7 +40,71 @@ void recover_tables(const State& state, StepList& list) {
   for (const auto& host : state.hosts) list.on(host, "end-rebuild");
 }
 
+// Those of `hosts` for which the probe failed.
+void add_unreachable(const std::vector<HostState>& hosts, std::map<size_t, std::string>& addresses) {
+  for (const auto& host : hosts)
+    if (!host.unreachable.empty()) addresses[host.number] = host.address;
+}
+
+// A skipped host may be up, so it counts only if the deploy can repair nothing on the other members.
+std::map<size_t, std::string> down_hosts(const State& state) {
+  std::map<size_t, std::string> down;
+  add_unreachable(state.hosts, down);
+  add_unreachable(state.leaving, down);
+  const auto can_repair = [](const HostState& host) {
+    return host.facts.has("installed", "zookeeper-data") &&
+           (!host.facts.has("active", kZooKeeperUnit) || host.facts.has("pending", "trial"));
+  };
+  if (!state.cluster.unreachable.empty() && std::ranges::none_of(state.hosts, can_repair))
+    for (const auto& host : state.skipped) down[host.number] = host.address;
+  return down;
+}
+
 }  // namespace
+
+bool lacks_majority(const State& state) {
+  const auto down = down_hosts(state);
+  bool has_members = false;
+  for (const auto& host : state.hosts) {
+    const auto members = host.facts.all("member");
+    size_t up = members.size();
+    for (const auto& entry : down) up -= members.count(std::to_string(entry.first));
+    if (2 * up > members.size()) return false;
+    has_members |= !members.empty();
+  }
+  return state.own_ensemble && has_members && state.has_established_host();
+}
+
+std::string recovery_procedure(const State& state) {
+  if (state.cluster.unreachable.empty() || state.needs_rebuild() || !lacks_majority(state)) return "";
+  Words addresses;
+  std::string commands;
+  for (const auto& [number, address] : down_hosts(state)) {
+    addresses.push_back(address);
+    if (std::ranges::count(state.leaving, number, &HostState::number) == 0)
+      commands += "zkctl setup DIRECTORY NEW-HOST --replace " + address + ", then ";
+  }
+  return "ZooKeeper has no majority without " + absl::StrJoin(addresses, " and ") +
+         ". The cluster resumes without loss when they return. If they never will, make sure that they stay off and "
+         "run " +
+         commands +
+         "zkctl deploy DIRECTORY --package FILE --accept-loss; first read Recover from the loss of most hosts in "
+         "cantle-install(7)";
+}
+
+std::string partition_recovery_advice(const State& state) {
+  Words addresses;
+  const auto has_replicas = [&](const std::string& id) { return state.cluster.known.contains(id); };
+  for (const auto* hosts : {&state.hosts, &state.skipped, &state.leaving})
+    for (const auto& host : *hosts)
+      if ((hosts == &state.skipped || !host.unreachable.empty()) && !state.is_live(host) &&
+          std::ranges::any_of(host.partds, has_replicas))
+        addresses.push_back(host.address);
+  if (addresses.size() < 2) return "";
+  return absl::StrJoin(addresses, " and ") +
+         " are down, and a partition with most of its replicas there takes no writes and cannot move; if zkctl status "
+         "lists one and the hosts will never return, follow LOST MAJORITY in cantle-operations(7)";
+}
 
 std::vector<Step> plan_rebuild(const State& state) {
   StepList list(state);

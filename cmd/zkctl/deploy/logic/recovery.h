@@ -12,4 +12,11 @@ std::vector<Step> plan_restarts(const State& state, const std::vector<Step>& rol
 // A survivor's ZooKeeper data may lack committed changes, so the ensemble starts empty and zkctl rebuild fills it.
 std::vector<Step> plan_rebuild(const State& state);
 
+// Whether the hosts that are down, or skipped, leave ZooKeeper without a majority.
+bool lacks_majority(const State& state);
+// What to do when repeating the deploy cannot help, because too many hosts are down. Otherwise empty.
+std::string recovery_procedure(const State& state);
+// Empty unless two hosts are down while ZooKeeper works. Partitions may then have lost their majority.
+std::string partition_recovery_advice(const State& state);
+
 }  // namespace cantle::deploy

@@ -10,6 +10,15 @@ bool is_server(const std::string& unit) {
 }
 bool is_client(const std::string& unit) { return !is_server(unit) && !is_zookeeper(unit); }
 
+Words Facts::about(const std::string& kind, const std::string& subject) const {
+  Words found;
+  for (const auto& fact : all(kind))
+    if (fact.starts_with(subject + " ")) found.push_back(fact.substr(subject.size() + 1));
+  return found;
+}
+
+bool HostState::has_zookeeper() const { return std::ranges::any_of(units, is_zookeeper); }
+
 Words HostState::servers() const {
   Words ids{mdserver()};
   for (const auto* list : {&partds, &leaving_partds}) ids.insert(ids.end(), list->begin(), list->end());
@@ -43,7 +52,8 @@ Words HostState::broken(UnitKind kind) const {
 }
 
 std::string HostState::part_using(const std::string& file) const {
-  if (file == "zoo.cfg" || file == "zoo.sh" || file == "zk-peers.auth" || file.ends_with(".service"))
+  if (file == "zoo.cfg" || file == "zoo.sh" || file == "zoo.address" || file == "zk-peers.auth" ||
+      file.ends_with(".service"))
     return runs(kZooKeeperUnit) ? "zookeeper" : "";
   if (file.ends_with(".dropin")) return runs(file.substr(0, file.rfind('.'))) ? "cantle" : "";
   const auto daemon = [](const std::string& unit) { return !is_zookeeper(unit) && !unit.ends_with(".timer"); };

@@ -34,6 +34,8 @@ struct Facts {
     return values.contains(kind) && values.at(kind).contains(value);
   }
   std::string one(const std::string& kind) const { return all(kind).empty() ? "" : *values.at(kind).begin(); }
+  // For facts of the form SUBJECT VALUE.
+  Words about(const std::string& kind, const std::string& subject) const;
 };
 
 struct HostState {
@@ -50,11 +52,16 @@ struct HostState {
   Facts facts{};
   std::set<std::string> changed_files{};
   int64_t clock_ahead_ms_min = 0, clock_ahead_ms_max = 0;  // of this machine's clock
+  Words other_directories{};                               // for its backups and indexes
+  std::string zookeeper_address{};                         // the operator's, from zoo.address
+  Words addresses_here{};                                  // of its name on this machine, if it is the only host
+  bool waits_for_address = false;                          // its zoo.sh reads zoo.address; that of 0.8.0 does not
 
   std::string mdserver() const { return "m" + std::to_string(number); }
   Words servers() const;         // its mdserver and partds, including the leaving ones
   Words unknown_partds() const;  // running, but never planned
   bool runs(const std::string& unit) const { return facts.has("running", unit); }
+  bool has_zookeeper() const;  // in the plan
   bool has_data() const { return !facts.one("cluster").empty(); }
   bool is_healthy(const std::string& unit) const;
   Words stopped(UnitKind kind) const;  // or unhealthy, or not enabled
@@ -99,7 +106,8 @@ struct State {
   std::vector<HostState> skipped{};  // without facts
   std::vector<HostState> leaving{};  // removed from the plan, but not yet from the cluster
   ClusterState cluster{};
-  uint32_t profile = 0;  // of the plan
+  uint32_t profile = 0;    // of the plan
+  size_t package_mib = 0;  // once installed
 
   bool any_host(const std::string& kind, const std::string& value) const;
   bool is_live(const HostState& host) const;

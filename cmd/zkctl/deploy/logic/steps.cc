@@ -107,6 +107,7 @@ class Planner {
 
   // Servers without data stay down, because together they could form a second, empty ensemble.
   void revive_ensemble() {
+    for (const auto& host : state_.leaving) list_.stop_broken(host);
     for (const auto* hosts : {&state_.hosts, &state_.leaving})
       for (const auto& host : *hosts)
         if (host.facts.has("installed", "zookeeper-data") && host.number != state_.reset_zookeeper)
@@ -128,8 +129,11 @@ class Planner {
   // A server may become ready only once its peers run.
   void start_servers() {
     for (const auto& host : state_.hosts) list_.start(host, is_server, "launch");
+    std::set<size_t> restarted;
     for (const auto& host : state_.hosts)
-      if (list_.start(host, is_server, "start")) list_.await_servers(host);
+      if (list_.restart_unregistered(host)) restarted.insert(host.number);
+    for (const auto& host : state_.hosts)
+      if (list_.start(host, is_server, "start") || restarted.contains(host.number)) list_.await_servers(host);
   }
 
   void create_resp_table() {
