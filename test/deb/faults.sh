@@ -10,7 +10,10 @@ trap '[ -e passed ] || show_journals' EXIT
 new_hosts() {
   local host
   power_on "$@"
-  for host; do on "$host" mkdir /srv/a /srv/b; done
+  for host; do
+    add_disk "$host" a /srv/a
+    add_disk "$host" b /srv/b
+  done
 }
 as_shop() { partc --token-file "$1" get resp k0; }
 

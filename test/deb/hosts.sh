@@ -43,21 +43,23 @@ create_network() {
   mkdir -p /root/.ssh
   ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
   cp /root/.ssh/{id_ed25519.pub,authorized_keys}
-  echo "db* $(cat /image/etc/ssh/ssh_host_ed25519_key.pub)" >/root/.ssh/known_hosts
+  sed 's/^/db* /' /image*/etc/ssh/ssh_host_ed25519_key.pub >/root/.ssh/known_hosts
   printf '%s\n' 'KexAlgorithms curve25519-sha256' 'Host db3' 'User deployer' >/root/.ssh/config
 }
 
+# create_host NAME [IMAGE]
 create_host() {
   local host=/hosts/$1 root=/hosts/$1/root
   mkdir -p "$host"/{root,upper,work}
-  mount -t overlay overlay -o "lowerdir=/image,upperdir=$host/upper,workdir=$host/work" "$root"
+  mount -t overlay overlay -o "lowerdir=${2:-/image},upperdir=$host/upper,workdir=$host/work" "$root"
   echo "$1" >"$root/etc/hostname"
   sed "s/.* $1\$/127.0.1.1 $1/" /etc/hosts >"$root/etc/hosts" # as Debian's installer writes it
   chroot "$root" useradd -m deployer
   echo 'deployer ALL=NOPASSWD: ALL' >"$root/etc/sudoers.d/deployer"
   cp -a /root/.ssh "$root/root"
   install -D -m 644 -t "$root/home/deployer/.ssh" /root/.ssh/authorized_keys
-  echo 'DefaultEnvironment="JAVA_TOOL_OPTIONS=-Xmx128m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC"' >>"$root/etc/systemd/system.conf"
+  printf '%s\n' '[Manager]' 'DefaultEnvironment="JAVA_TOOL_OPTIONS=-Xmx128m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC"' \
+    >>"$root/etc/systemd/system.conf"
   ip netns add "$1"
   ip link add "$1" master lan type veth peer eth0 address "02:00:00:00:00:0${1#db}" netns "$1"
   ip -n "$1" address add "$network${1#db}/$network_bits" dev eth0
@@ -65,16 +67,25 @@ create_host() {
   ip -n "$1" link set lo up
 }
 
+start_host() {
+  ip link set "$1" up
+  systemd-run --collect --unit "$1" -p Delegate=yes -p KillSignal=SIGKILL \
+    systemd-nspawn --quiet --keep-unit --register=no --link-journal=no --console=read-only --machine "$1" \
+    --directory "/hosts/$1/root" --network-namespace-path "/run/netns/$1" --boot
+}
+
 power_on() {
   local host
   for host; do
     [ -d "/hosts/$host" ] || create_host "$host"
-    ip link set "$host" up
-    systemd-run --collect --unit "$host" -p Delegate=yes -p KillSignal=SIGKILL \
-      systemd-nspawn --quiet --keep-unit --register=no --link-journal=no --console=read-only --machine "$host" \
-      --directory "/hosts/$host/root" --network-namespace-path "/run/netns/$host" --boot
+    start_host "$host"
   done
   for host; do eventually "ssh -n root@$host true"; done
+}
+
+# add_disk HOST NAME MOUNT-POINT: a disk is a directory in the host's /disks.
+add_disk() {
+  on "$1" "mkdir -p /disks/$2 $3 && echo '/disks/$2 $3 none bind,nofail' >>/etc/fstab && systemctl daemon-reload && mount $3"
 }
 
 # The link goes first, so that peers see silence and no reset. The page cache survives.

@@ -1,18 +1,19 @@
 #!/bin/bash
 # run.sh DIR [TEST...]: checks the packages in DIR with lintian, then boots a copy of a clean Debian root without a
-# network for each test: guest (one host), and deploy, grow, faults and secrets (several). Needs root.
-# DEB_ROOT names the cached clean root, and DEB_CODENAME its release. DEB_LINT=0 skips lintian.
+# network for each test: guest (one host), and deploy, grow, faults, secrets and boot (several). Needs root.
+# DEB_ROOT names the cached clean root, and DEB_CODENAME its release. DEB_TRIXIE_ROOT is that of boot's Debian 13 host.
+# DEB_LINT=0 skips lintian.
 set -euo pipefail
 here=$(realpath "$(dirname "$0")")
 packages=$(realpath "$1")
-clean=${DEB_ROOT:-build/deb-root}
+clean=$(realpath -m "${DEB_ROOT:-build/deb-root}")
+trixie=$(realpath -m "${DEB_TRIXIE_ROOT:-build/roots/trixie-systemd}")
 [ "$EUID" = 0 ] || { echo "run make test-deb as root" >&2; exit 1; }
 
 [ "${DEB_LINT:-1}" = 0 ] || lintian --allow-root --fail-on error "$packages"/*.changes
 "$here/root.sh" "$clean" "${DEB_CODENAME:-}"
 root=$(mktemp -d "$packages/root.XXXXXX")
 trap 'rm -rf --one-file-system "$root"' EXIT
-image=$(realpath "$clean")-hosts
 
 # in_root DIR COMMAND...: only these commands use the network.
 in_root() {
@@ -20,10 +21,10 @@ in_root() {
   DEBIAN_FRONTEND=noninteractive unshare --mount --pid --fork sh -c 'mount -t proc proc "$1/proc" && chroot "$@"' sh "$@"
 }
 
-# The hosts' image has everything but cantle and ZooKeeper, which zkctl deploy must install.
+# prepare_image ROOT: the hosts' image, ROOT-hosts, has everything but cantle and ZooKeeper, which zkctl deploy installs.
 prepare_image() {
-  local needs
-  [ -d "$image" ] || { cp -aT "$clean" "$image.new" && mv "$image.new" "$image"; }
+  local needs image=$1-hosts
+  [ -d "$image" ] || { cp -aT "$1" "$image.new" && mv "$image.new" "$image"; }
   needs="$(dpkg-deb -f "$packages"/cantle_*.deb Depends), default-jre-headless, libzookeeper-java, openssh-server, sudo"
   needs+=", iproute2, systemd-container, haproxy, python3-redis"
   ! grep -qsxF "$needs" "$image/needs" || return 0
@@ -43,9 +44,14 @@ run_test() {
   if [ "$1" = guest ]; then
     cp -a "$clean" "$root"
   else
-    prepare_image >"$packages/image.log"
-    cp -a "$image" "$root"
-    options+=(--bind-ro "$image:/image")
+    prepare_image "$clean" >"$packages/image.log"
+    cp -a "$clean-hosts" "$root"
+    options+=(--bind-ro "$clean-hosts:/image")
+  fi
+  if [ "$1" = boot ]; then
+    "$here/root.sh" "$trixie" trixie
+    prepare_image "$trixie" >>"$packages/image.log"
+    options+=(--bind-ro "$trixie-hosts:/image-trixie")
   fi
   mkdir "$root/test"
   cp "$packages"/{cantle,libcantle0,libcantle-dev}_*.deb "$here"/*.{sh,py,service} "$here/../lib/example_config.sh" "$root/test"
@@ -73,6 +79,6 @@ END
 }
 
 shift
-[ $# -gt 0 ] || set -- guest deploy grow faults secrets
+[ $# -gt 0 ] || set -- guest deploy grow faults secrets boot
 for name; do run_test "$name"; done
 echo "test-deb: ok"
