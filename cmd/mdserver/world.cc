@@ -1,6 +1,7 @@
 #include "cmd/mdserver/world.h"
 
 #include "lib/client/servers.h"
+#include "lib/rpc/pooled_peer.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::mdserver {
@@ -21,16 +22,11 @@ rpc::Peer* World::peer(const model::ServerId& to) {
   if (it == nodes_.actives().end()) return nullptr;
   const auto address = client::ServerEntry{to, it->second, true}.address();
   if (!address) return nullptr;
-  auto& slot = peers_[to];
-  if (!slot)
-    slot = std::make_unique<rpc::Peer>(loop_, *address, rpc::PeerOptions{.identity = self_.identity});
-  else if (!(slot->address() == *address))
-    slot->move_to(*address);
-  return slot.get();
+  return &rpc::pooled_peer(peers_[to], loop_, *address, self_.identity);
 }
 
 template <class Reply>
-void World::call(const model::ServerId& to, const char* method, std::string params, base::Duration timeout,
+void World::call(const model::ServerId& to, std::string_view method, std::string params, base::Duration timeout,
                  Done<Reply> done) {
   auto* p = peer(to);
   if (p == nullptr) {

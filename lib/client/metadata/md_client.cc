@@ -5,6 +5,7 @@
 #include "lib/base/retryable.h"
 #include "lib/client/metadata/md_client_core.h"
 #include "lib/rpc/hello.h"
+#include "lib/rpc/pooled_peer.h"
 
 namespace cantle::client {
 
@@ -162,12 +163,7 @@ base::Result<rpc::Peer*> MdClient::Core::peer_of(const model::ServerId& to) {
   if (entry == nullptr) return base::fail(Code::unavailable, "metadata server " + to.name + " is not registered");
   auto address = entry->address();
   if (!address) return base::fail(Code::unavailable, to.name + ": " + address.error().text);
-  auto& peer = peers[to];
-  if (!peer)
-    peer = std::make_unique<rpc::Peer>(loop, *address, rpc::PeerOptions{.identity = identity});
-  else if (!(peer->address() == *address))
-    peer->move_to(*address);
-  return peer.get();
+  return &rpc::pooled_peer(peers[to], loop, *address, identity);
 }
 
 void MdClient::Core::query(const model::ServerId& to, std::string method, std::string params, base::Duration stall,

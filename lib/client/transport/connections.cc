@@ -5,6 +5,7 @@
 
 #include "lib/io/loop.h"
 #include "lib/rpc/hello.h"
+#include "lib/rpc/pooled_peer.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/request_peek.h"
 
@@ -43,11 +44,7 @@ base::Result<rpc::Peer*> Connections::peer(const model::ServerId& server, Channe
   auto& connection = links_[server].peers[static_cast<size_t>(channel)];
   if (connection && connection->connected()) return connection.get();
   TRY_ASSIGN(const auto address, entry->address());
-  if (connection)
-    connection->move_to(address);
-  else
-    connection = std::make_unique<rpc::Peer>(loop_, address, rpc::PeerOptions{.identity = identity()});
-  return connection.get();
+  return &rpc::pooled_peer(connection, loop_, address, identity());
 }
 
 void Connections::preconnect(const model::ServerId& server) {
