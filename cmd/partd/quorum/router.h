@@ -47,6 +47,7 @@ class Router {
          const ReplicaSet& replicas, model::ServerId self)
       : loop_(loop), links_(links), hooks_(hooks), tables_(tables), replicas_(replicas), self_(std::move(self)) {}
 
+  const model::ServerId& self() const { return self_; }
   const model::KeyMapping& mapping_of(std::string_view table) const;
   // Returns the local replica, or null after refusing or forwarding the request.
   Replica* route(const proto::quorum_tables::Where& where, const ClientCall& call, const rpc::Responder& responder);

@@ -43,27 +43,17 @@ inline LockReport make_lock_report(const store::TxnEntries& entries, const model
           full && bytes > limit ? std::optional(largest) : std::nullopt};
 }
 
-class LockReports {
+// Decides from this server's own locks and from the reports that it is given.
+class LockLimit {
  public:
-  LockReports(io::Loop& loop, Links& links, const store::TxnEntries& entries, model::ServerId self, uint64_t share)
-      : loop_(loop), links_(links), entries_(entries), self_(std::move(self)), share_(share) {}
+  LockLimit(io::Loop& loop, const store::TxnEntries& entries, model::ServerId self, uint64_t share = UINT64_MAX)
+      : loop_(loop), entries_(entries), self_(std::move(self)), share_(share) {}
 
   uint64_t share() const { return share_; }
-
-  void add_handlers(rpc::Server& server) {
-    server.handle_notify("txn.full", [this](const rpc::Call& call) {
-      if (const auto report = wire::decode<LockReport>(call.params); report && links_.up(report->from))
-        received_[report->from] = {*report, loop_.now() + kValidFor};
-    });
-  }
-
-  // Call it many times within kValidFor. `peers` are the servers that share a partition with this one.
-  void tick(const std::set<model::ServerId>& peers) {
+  LockReport own() const { return make_lock_report(entries_, self_, loop_.now(), share_); }
+  void record(const LockReport& report) { received_[report.from] = {report, loop_.now() + kValidFor}; }
+  void expire_reports() {
     std::erase_if(received_, [this](const auto& entry) { return loop_.now() >= entry.second.until; });
-    const auto report = own();
-    if (!std::exchange(was_above_, report.above != 0) && report.above == 0) return;
-    const auto bytes = wire::encode(report);
-    for (const auto& peer : peers) links_.notify(peer, "txn.full", bytes);
   }
 
   // Of the servers that have no room for this transaction's locks, the one with the oldest transaction.
@@ -92,15 +82,37 @@ class LockReports {
     base::Instant until;
   };
 
-  LockReport own() const { return make_lock_report(entries_, self_, loop_.now(), share_); }
-
   io::Loop& loop_;
-  Links& links_;
   const store::TxnEntries& entries_;
   model::ServerId self_;
   uint64_t share_;
-  bool was_above_ = false;
   std::map<model::ServerId, Received> received_;
+};
+
+// Exchanges the reports with the peers.
+class LockReports : public LockLimit {
+ public:
+  LockReports(io::Loop& loop, Links& links, const store::TxnEntries& entries, model::ServerId self, uint64_t share)
+      : LockLimit(loop, entries, std::move(self), share), links_(links) {}
+
+  void add_handlers(rpc::Server& server) {
+    server.handle_notify("txn.full", [this](const rpc::Call& call) {
+      if (const auto report = wire::decode<LockReport>(call.params); report && links_.up(report->from)) record(*report);
+    });
+  }
+
+  // Call it many times within kValidFor. `peers` are the servers that share a partition with this one.
+  void tick(const std::set<model::ServerId>& peers) {
+    expire_reports();
+    const auto report = own();
+    if (!std::exchange(was_above_, report.above != 0) && report.above == 0) return;
+    const auto bytes = wire::encode(report);
+    for (const auto& peer : peers) links_.notify(peer, "txn.full", bytes);
+  }
+
+ private:
+  Links& links_;
+  bool was_above_ = false;
 };
 
 }  // namespace cantle::partd::txn

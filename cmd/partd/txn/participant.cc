@@ -193,8 +193,7 @@ base::Status Participant::check_lock_space(const quorum::Replica& r, const std::
 }
 
 bool Participant::has_many_large_locks() const {
-  return large_locks_ != nullptr &&
-         engine_.txn_entries().live_large_bytes_exceed(large_locks_->share() / 8, loop_.now());
+  return engine_.txn_entries().live_large_bytes_exceed(large_locks_.share() / 8, loop_.now());
 }
 
 base::Status Participant::admit_large(const model::TxnPartRequest& prepare) const {
@@ -210,7 +209,7 @@ base::Status Participant::admit_large(const model::TxnPartRequest& prepare) cons
     error.detail = proto::txn::kMustRelease;
     return base::fail(std::move(error));
   };
-  if (const auto small = large_locks_ ? large_locks_->too_small_for(prepare.attempt) : std::nullopt)
+  if (const auto small = large_locks_.too_small_for(prepare.attempt))
     return give_up({Code::too_large, "the transaction's locks need more than " + std::to_string(small->above >> 20) +
                                          " MiB on server " + small->from.name +
                                          "; split it, or raise that server's --memory-mib"});
@@ -220,12 +219,11 @@ base::Status Participant::admit_large(const model::TxnPartRequest& prepare) cons
                          engine_.txn_entries().largest_attempt().first == prepare.attempt;
     return largest && quorum_.hooks.memory_stuck() ? give_up(does_not_fit()) : refuse(room.error().text, !largest);
   }
-  const auto full = large_locks_ ? large_locks_->obstacle(prepare.started_ms)
-                                 : make_lock_report(engine_.txn_entries(), {}, loop_.now());
-  if (!full || !full->stops(prepare.started_ms)) return base::ok();
+  const auto full = large_locks_.obstacle(prepare.started_ms);
+  if (!full) return base::ok();
   // The oldest keeps its locks, or none might ever finish.
   return refuse("unfinished large transactions take more than " + std::to_string(full->above >> 20) +
-                    " MiB on the server" + (large_locks_ ? " " + full->from.name : "") + "; retry later",
+                    " MiB on the server " + full->from.name + "; retry later",
                 prepare.started_ms > full->oldest_ms);
 }
 

@@ -56,7 +56,8 @@ class Participant {
       : loop_(loop),
         engine_(engine),
         quorum_(quorum),
-        large_locks_(large_locks),
+        own_locks_(loop, engine.txn_entries(), quorum.router.self()),
+        large_locks_(large_locks != nullptr ? *large_locks : own_locks_),
         ask_to_yield_(std::move(ask_to_yield)) {}
 
   // Lowers the limit on the locks and decisions of ordinary transactions.
@@ -104,7 +105,8 @@ class Participant {
   io::Loop& loop_;
   store::Engine& engine_;
   QuorumRequests quorum_;
-  const LockReports* large_locks_;
+  const LockLimit own_locks_;  // the default for large_locks_
+  const LockLimit& large_locks_;
   AskToYield ask_to_yield_;
   uint64_t entry_bytes_max_ = kTxnEntryBytesMax;
   std::set<model::AttemptId> yielding_;
