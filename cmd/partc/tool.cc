@@ -8,6 +8,7 @@
 #include "lib/base/bytes.h"
 #include "lib/base/printable.h"
 #include "lib/client/await.h"
+#include "lib/client/cluster/cluster.h"
 #include "lib/client/endpoints/endpoints.h"
 #include "lib/client/metadata/md_maps.h"
 #include "lib/client/route_maps.h"
@@ -30,10 +31,8 @@ struct Tool::Parts {
       : own_loop(shared == nullptr ? std::make_unique<io::Loop>() : nullptr), loop(own_loop ? *own_loop : *shared) {}
   std::unique_ptr<io::Loop> own_loop;  // built first, dies last
   io::Loop& loop;
-  std::unique_ptr<coord::SyncSession> coord;
-  std::unique_ptr<client::CoordServers> servers;
+  std::unique_ptr<client::Cluster> coord;  // null while only endpoints are used
   rpc::Identity identity;
-  std::unique_ptr<client::MdClient> md;
   std::unique_ptr<client::MdMaps> md_maps;
   client::RouteMaps route_maps;
   std::unique_ptr<client::FallbackMaps> maps;
@@ -42,15 +41,15 @@ struct Tool::Parts {
   std::unique_ptr<client::Endpoints> endpoints;
   std::unique_ptr<client::Client> client;
   coord::LoopTimers timers{loop};
-  bool servers_known = false, distant = false;
+  bool distant = false;
 
   // Saves round trips by connecting while the map is fetched. In a large cluster, most connections would be wasted.
   void preconnect(coord::Role role) {
-    auto entries = servers ? servers->all() : endpoints->all();
+    auto entries = coord ? coord->servers().all() : endpoints->all();
     std::erase_if(entries, [&](const auto& entry) { return !entry.live || entry.active.role != role; });
     if (entries.size() > kPreconnectMax) return;
     for (const auto& entry : entries)
-      role == coord::Role::mdserver ? md->preconnect(entry.id) : client->connections().preconnect(entry.id);
+      role == coord::Role::mdserver ? coord->md().preconnect(entry.id) : client->connections().preconnect(entry.id);
   }
 };
 
@@ -59,8 +58,8 @@ Tool::Tool(const daemon::GlobalFlags& flags, io::Loop& loop) : flags_(flags), pa
 Tool::~Tool() = default;
 
 io::Loop& Tool::loop() { return parts_->loop; }
-coord::SyncSession& Tool::coordination() { return *parts_->coord; }
-client::MdClient& Tool::metadata() { return *parts_->md; }
+coord::SyncSession& Tool::coordination() { return parts_->coord->session(); }
+client::MdClient& Tool::metadata() { return parts_->coord->md(); }
 const model::ClusterUuid& Tool::cluster_uuid() const { return parts_->identity.cluster; }
 
 base::Status Tool::use_endpoints(const std::vector<std::string>& endpoints, const std::string& cluster) {
@@ -102,27 +101,13 @@ base::Status Tool::connect_endpoints() {
 
 base::Status Tool::connect_coordination() {
   if (parts_->coord) return base::ok();
-  TRY_ASSIGN(const auto url, daemon::need_coord(flags_));
-  TRY_ASSIGN(auto session, coord::SyncSession::open(parts_->loop, {.url = url, .must_exist = true, .read_only = true}));
-  const coord::Layout layout(flags_.cluster);
-  parts_->servers_known = false;
-  // The servers are listed while the format is read.
-  auto servers = std::make_unique<client::CoordServers>(parts_->loop, session->session(), layout);
-  servers->refresh([parts = parts_.get(), begun = parts_->loop.now(), remote = url.starts_with("zk://")] {
-    parts->servers_known = true;
-    parts->distant = remote && parts->loop.now() - begun >= kDistantListing;
-  });
-  auto node = session->get(layout.format());
-  if (!node && node.error().code == Code::not_found)
-    return base::fail(Code::not_found, "no cluster " + flags_.cluster + " at " + url + "; create it with zkctl init");
-  if (!node) return base::fail(node.error());
-  TRY_ASSIGN(const auto format, coord::parse_format(node->value));
-  parts_->identity.cluster = format.cluster;
-  parts_->coord = std::move(session);
-  parts_->servers = std::move(servers);
-  parts_->md = std::make_unique<client::MdClient>(parts_->loop, parts_->coord->session(), layout, *parts_->servers,
-                                                  parts_->identity);
-  parts_->md_maps = std::make_unique<client::MdMaps>(*parts_->md);
+  auto cluster = std::make_unique<client::Cluster>(
+      parts_->loop, flags_,
+      client::Cluster::Options{.role = parts_->identity.role, .read_only = true, .token = parts_->identity.token});
+  TRY(cluster->start());
+  parts_->identity = cluster->identity();
+  parts_->coord = std::move(cluster);
+  parts_->md_maps = std::make_unique<client::MdMaps>(metadata());
   parts_->maps = std::make_unique<client::FallbackMaps>(*parts_->md_maps, parts_->route_maps, parts_->timers);
   return base::ok();
 }
@@ -134,9 +119,8 @@ base::Result<client::Client*> Tool::client(const client::RetryOptions& retry) {
     if (!parts_->coord && parts_->distant) parts_->preconnect(coord::Role::partd);
     if (!parts_->coord) return parts_->client.get();
     parts_->route_maps.attach(*parts_->client);
-    if (!parts_->loop.run_for(std::chrono::seconds(10), [&] { return parts_->servers_known; }))
-      return base::fail(Code::unavailable, "the coordination service is not responding");
-    if (parts_->distant)
+    TRY(parts_->coord->connect());
+    if (flags_.coord.starts_with("zk://") && parts_->coord->listing_time() >= kDistantListing)
       for (const auto role : {coord::Role::mdserver, coord::Role::partd}) parts_->preconnect(role);
   }
   return parts_->client.get();
@@ -149,7 +133,7 @@ base::Result<std::unique_ptr<client::Client>> Tool::another_client(const client:
   options.retry = retry;
   if (!parts_->coord)
     return std::make_unique<client::Client>(parts_->loop, *parts_->endpoints, *parts_->endpoints, std::move(options));
-  return std::make_unique<client::Client>(parts_->loop, *parts_->servers, *parts_->maps, std::move(options));
+  return std::make_unique<client::Client>(parts_->loop, parts_->coord->servers(), *parts_->maps, std::move(options));
 }
 
 base::Result<std::vector<model::ServerId>> Tool::partition_servers() {
@@ -158,10 +142,10 @@ base::Result<std::vector<model::ServerId>> Tool::partition_servers() {
     return client::await<std::vector<model::ServerId>>(parts_->loop, client::kMapTimeout + kSlack,
                                                        [&](auto done) { parts_->endpoints->members(std::move(done)); });
   const coord::Layout layout(flags_.cluster);
-  TRY_ASSIGN(const auto names, parts_->coord->children_or_none(layout.infos()));
+  TRY_ASSIGN(const auto names, coordination().children_or_none(layout.infos()));
   std::vector<model::ServerId> servers;
   for (const auto& name : names) {
-    const auto node = parts_->coord->get(layout.info({name}));
+    const auto node = coordination().get(layout.info({name}));
     if (!node) continue;  // gone since
     const auto info = coord::parse_info(node->value);
     if (info && info->role == coord::Role::partd && !info->dead) servers.push_back({name});

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "lib/base/bytes.h"
-#include "lib/daemon/access/access_control.h"
 #include "lib/model/map/partition_name.h"
 #include "lib/rpc/peer.h"
 
@@ -19,27 +18,7 @@ namespace {
 constexpr base::Duration kMapTimeout = std::chrono::seconds(15);
 }
 
-base::Status Cluster::connect() {
-  TRY_ASSIGN(const auto options, daemon::tool_coord_options(flags_));
-  TRY_ASSIGN(identity_.token, daemon::read_token(flags_));
-  TRY_ASSIGN(coord_, coord::SyncSession::open(loop_, options));
-  const coord::Layout layout(flags_.cluster);
-  auto node = coord_->get(layout.format());
-  if (!node && node.error().code == Code::not_found)
-    return base::fail(Code::not_found,
-                      "no cluster " + flags_.cluster + " at " + options.url + "; create it with zkctl init");
-  if (!node) return base::fail(std::move(node).error());
-  TRY_ASSIGN(const auto format, coord::parse_format(node->value));
-  identity_.cluster = format.cluster;
-  identity_.role = "splitter";
-  servers_ = std::make_unique<client::CoordServers>(loop_, coord_->session(), layout);
-  md_ = std::make_unique<client::MdClient>(loop_, coord_->session(), layout, *servers_, identity_);
-  bool known = false;
-  servers_->refresh([&] { known = true; });
-  loop_.run_for(std::chrono::seconds(10), [&] { return known; });
-  if (!known) return base::fail(Code::unavailable, "the coordination service is not responding");
-  return base::ok();
-}
+base::Status Cluster::connect() { return cluster_.connect(); }
 
 const bool& Cluster::interrupted() {
   if (!interrupt_) {
@@ -52,7 +31,7 @@ const bool& Cluster::interrupted() {
 base::Result<MapPtr> Cluster::map(const std::string& table) {
   TRY(model::validate_table_name(table));
   const auto answer = std::make_shared<std::optional<base::Result<MapPtr>>>();
-  md_->get(table, {}, kMapTimeout, [answer](base::Result<MapPtr> map) { *answer = std::move(map); });
+  md().get(table, {}, kMapTimeout, [answer](base::Result<MapPtr> map) { *answer = std::move(map); });
   const bool was_interrupted = interrupted_;
   TRY(client::turn_until(loop_, kMapTimeout + std::chrono::seconds(1),
                          [&] { return answer->has_value() || interrupted_ != was_interrupted; }));
@@ -62,8 +41,8 @@ base::Result<MapPtr> Cluster::map(const std::string& table) {
 }
 
 base::Result<std::vector<std::string>> Cluster::tables() {
-  TRY(coord_->sync(layout().distributions()));
-  TRY_ASSIGN(const auto names, coord_->children_or_none(layout().distributions()));
+  TRY(coord().sync(layout().distributions()));
+  TRY_ASSIGN(const auto names, coord().children_or_none(layout().distributions()));
   std::vector<std::string> out;
   for (const auto& name : names)
     if (auto d = coord::parse_distribution(name)) out.push_back(d->table);
@@ -71,15 +50,15 @@ base::Result<std::vector<std::string>> Cluster::tables() {
 }
 
 base::Result<std::string> Cluster::distribution(const std::string& table) {
-  TRY_ASSIGN(const auto names, coord_->children_or_none(layout().distributions()));
+  TRY_ASSIGN(const auto names, coord().children_or_none(layout().distributions()));
   return coord::find_distribution(names, table);
 }
 
 base::Result<std::set<model::ServerId>> Cluster::live() {
   std::set<model::ServerId> out;
-  TRY_ASSIGN(const auto names, coord_->children_or_none(layout().active()));
+  TRY_ASSIGN(const auto names, coord().children_or_none(layout().active()));
   for (const auto& name : names) {
-    auto node = coord_->get(layout().active(model::ServerId{name}));
+    auto node = coord().get(layout().active(model::ServerId{name}));
     if (!node && node.error().code == Code::not_found) continue;
     if (!node) return base::fail(std::move(node).error());
     auto active = coord::parse_active(node->value);
@@ -91,9 +70,9 @@ base::Result<std::set<model::ServerId>> Cluster::live() {
 base::Result<std::map<model::ServerId, model::TxnSeq>> Cluster::observed(const std::string& table) {
   std::map<model::ServerId, model::TxnSeq> out;
   TRY_ASSIGN(const auto d, distribution(table));
-  TRY_ASSIGN(const auto names, coord_->children_or_none(layout().observed(d)));
+  TRY_ASSIGN(const auto names, coord().children_or_none(layout().observed(d)));
   for (const auto& name : names) {
-    auto node = coord_->get(layout().observed(d, model::ServerId{name}));
+    auto node = coord().get(layout().observed(d, model::ServerId{name}));
     if (!node) continue;
     if (auto o = coord::parse_observed(node->value)) out[model::ServerId{name}] = o->txnseq;
   }
@@ -101,7 +80,7 @@ base::Result<std::map<model::ServerId, model::TxnSeq>> Cluster::observed(const s
 }
 
 base::Result<std::optional<coord::Active>> Cluster::registration(const model::ServerId& server) {
-  const auto node = coord_->get(layout().active(server));
+  const auto node = coord().get(layout().active(server));
   if (!node && node.error().code == Code::not_found) return std::nullopt;
   if (!node) return base::fail(node.error());
   TRY_ASSIGN(auto active, coord::parse_active(node->value));
@@ -109,32 +88,32 @@ base::Result<std::optional<coord::Active>> Cluster::registration(const model::Se
 }
 
 base::Result<coord::NodeInfo> Cluster::info(const model::ServerId& server) {
-  TRY_ASSIGN(const auto node, coord_->get(layout().info(server)));
+  TRY_ASSIGN(const auto node, coord().get(layout().info(server)));
   return coord::parse_info(node.value);
 }
 
 base::Result<std::string> Cluster::call(const model::ServerId& server, const char* method, const std::string& params,
                                         base::Duration timeout) {
-  const auto* entry = servers_->find(server);
+  const auto* entry = servers().find(server);
   if (entry == nullptr) return base::fail(Code::unavailable, server.name + " has never registered");
   TRY_ASSIGN(const auto address, entry->address());
   rpc::PeerOptions options;
-  options.identity = identity_;
+  options.identity = identity();
   rpc::Peer peer(loop_, address, options);
   return rpc::call_sync(loop_, peer, method, params, timeout);
 }
 
 std::vector<std::string> Cluster::call_all(const char* method, const std::string& params, base::Duration timeout) {
   const auto refreshed = std::make_shared<bool>(false);
-  servers_->refresh([refreshed] { *refreshed = true; });
+  servers().refresh([refreshed] { *refreshed = true; });
   loop_.run_for(timeout, [&] { return *refreshed; });
   std::vector<std::string> results;
   size_t finished = 0;
   std::list<rpc::Peer> peers;
-  for (const auto& entry : servers_->all()) {
+  for (const auto& entry : servers().all()) {
     const auto address = entry.address();
     if (!entry.live || entry.active.role != coord::Role::partd || !address) continue;
-    auto& peer = peers.emplace_back(loop_, *address, rpc::PeerOptions{.identity = identity_});
+    auto& peer = peers.emplace_back(loop_, *address, rpc::PeerOptions{.identity = identity()});
     peer.call(method, params, timeout, [&](base::Result<std::string_view> result) {
       finished++;
       if (result) results.emplace_back(*result);

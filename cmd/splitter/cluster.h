@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "lib/base/result.h"
+#include "lib/client/cluster/cluster.h"
 #include "lib/client/metadata/md_client.h"
 #include "lib/client/rebalancer.h"
 #include "lib/client/servers.h"
@@ -30,11 +31,11 @@ class Cluster {
   // Connects and learns the cluster; before anything else.
   base::Status connect();
   io::Loop& loop() { return loop_; }
-  const rpc::Identity& identity() const { return identity_; }
-  coord::SyncSession& coord() { return *coord_; }
-  client::MdClient& md() { return *md_; }
-  const coord::Layout& layout() const { return md_->layout(); }
-  client::Servers& servers() { return *servers_; }
+  const rpc::Identity& identity() const { return cluster_.identity(); }
+  coord::SyncSession& coord() { return cluster_.session(); }
+  client::MdClient& md() { return cluster_.md(); }
+  const coord::Layout& layout() const { return cluster_.layout(); }
+  client::Servers& servers() { return cluster_.servers(); }
   const daemon::GlobalFlags& flags() const { return flags_; }
   // From the first call on SIGINT and SIGTERM end the waiting, and not the process: until the end, as whoever sends one
   // may send it twice (timeout: to its child and then to the group) and what is to be said then is still to be said.
@@ -47,7 +48,7 @@ class Cluster {
   base::Result<std::set<model::ServerId>> live();
   // All partition servers, as placement sees them.
   base::Result<std::vector<route::Server>> partition_servers() {
-    if (!rebalancer_) rebalancer_.emplace(*coord_, *md_);
+    if (!rebalancer_) rebalancer_.emplace(coord(), md());
     return rebalancer_->servers();
   }
   base::Result<std::map<model::ServerId, model::TxnSeq>> observed(const std::string& table);
@@ -65,10 +66,7 @@ class Cluster {
   io::Loop loop_;
   bool interrupted_ = false;
   std::optional<io::Signal> interrupt_, term_;
-  rpc::Identity identity_;
-  std::unique_ptr<coord::SyncSession> coord_;
-  std::unique_ptr<client::CoordServers> servers_;
-  std::unique_ptr<client::MdClient> md_;
+  client::Cluster cluster_{loop_, flags_, {.role = "splitter"}};
   std::optional<client::Rebalancer> rebalancer_;
 };
 

@@ -6,7 +6,6 @@
 #include <csignal>
 
 #include "lib/client/hosts/server_hosts.h"
-#include "lib/daemon/access/access_control.h"
 #include "lib/daemon/descriptor.h"
 #include "lib/daemon/text_input.h"
 #include "lib/rpc/peer.h"
@@ -18,60 +17,35 @@ using base::Code;
 using base::fail;
 using model::ServerId;
 
-Tool::Tool(const daemon::GlobalFlags& flags) : flags_(flags), layout_("") {}
+Tool::Tool(const daemon::GlobalFlags& flags) : flags_(flags) {}
 Tool::~Tool() = default;
 
 base::Result<coord::SyncSession*> Tool::coord(bool must_exist, base::Duration timeout) {
-  if (coord_) return coord_.get();
-  if (auto valid = coord::validate_cluster_name(flags_.cluster); !valid) return fail(Code::usage, valid.error().text);
-  layout_ = coord::Layout(flags_.cluster);
-  TRY_ASSIGN(auto options, daemon::tool_coord_options(flags_));
-  options.must_exist = must_exist;
-  TRY_ASSIGN(coord_, coord::SyncSession::open(loop_, options, timeout));
-  return coord_.get();
+  TRY(cluster_.open(must_exist, timeout));
+  return &cluster_.session();
 }
 
 base::Result<coord::Format> Tool::cluster() {
-  if (format_) return *format_;
-  TRY_ASSIGN(auto* session, coord());
-  const auto node = session->get(layout_.format());
-  if (!node && node.error().code == Code::not_found)
-    return fail(Code::not_found,
-                "no cluster " + flags_.cluster + " at " + flags_.coord +
-                    "; create it with zkctl init, or use zkctl rebuild if its coordination data was lost");
-  if (!node) return fail(node.error());
-  TRY_ASSIGN(format_, coord::parse_format(node->value));
-  return *format_;
+  TRY(cluster_.open());
+  auto found = cluster_.format();
+  if (!found && found.error().code == Code::not_found)
+    found.error().text += ", or use zkctl rebuild if its coordination data was lost";
+  return found;
 }
 
 base::Status Tool::connect_servers() {
-  if (md_) return base::ok();
-  TRY_ASSIGN(const auto format, cluster());
-  TRY_ASSIGN(identity_.token, daemon::read_token(flags_));
-  identity_.cluster = format.cluster;
-  identity_.role = "zkctl";
-  servers_ = std::make_unique<client::CoordServers>(loop_, coord_->session(), layout_);
-  TRY(refresh_servers());
-  md_ = std::make_unique<client::MdClient>(loop_, coord_->session(), layout_, *servers_, identity_);
-  return base::ok();
-}
-
-base::Status Tool::refresh_servers() {
-  const auto known = std::make_shared<bool>(false);
-  servers_->refresh([known] { *known = true; });
-  if (!loop_.run_for(std::chrono::seconds(10), [&] { return *known; }))
-    return fail(Code::unavailable, "the coordination service is not responding");
-  return base::ok();
+  TRY(cluster());
+  return cluster_.connect();
 }
 
 base::Result<client::MdClient*> Tool::md() {
   TRY(connect_servers());
-  return md_.get();
+  return &cluster_.md();
 }
 
 base::Result<client::Servers*> Tool::servers() {
   TRY(connect_servers());
-  return servers_.get();
+  return &cluster_.servers();
 }
 
 namespace {
@@ -98,10 +72,10 @@ TableEntry read_table(coord::SyncSession& session, const coord::Layout& at, cons
 
 base::Result<std::vector<TableEntry>> Tool::tables() {
   TRY(cluster());
-  TRY(coord_->sync(layout_.root()));
-  TRY_ASSIGN(const auto names, coord_->children_or_none(layout_.distributions()));
+  TRY(cluster_.session().sync(at().root()));
+  TRY_ASSIGN(const auto names, cluster_.session().children_or_none(at().distributions()));
   std::vector<TableEntry> list;
-  for (const auto& d : names) list.push_back(read_table(*coord_, layout_, d));
+  for (const auto& d : names) list.push_back(read_table(cluster_.session(), at(), d));
   return list;
 }
 
@@ -127,18 +101,18 @@ base::Result<std::map<std::string, std::string>> values_under(coord::SyncSession
 
 base::Result<std::map<ServerId, NodeEntry>> Tool::nodes() {
   TRY(cluster());
-  TRY(coord_->sync(layout_.root()));
+  TRY(cluster_.session().sync(at().root()));
   std::map<ServerId, NodeEntry> list;
   const auto entry = [&](const std::string& name) -> NodeEntry& {
     auto& e = list[ServerId{name}];
     e.id = ServerId{name};
     return e;
   };
-  TRY_ASSIGN(const auto active, values_under(*coord_, layout_.active()));
+  TRY_ASSIGN(const auto active, values_under(cluster_.session(), at().active()));
   std::map<ServerId, coord::Active> actives;
   for (const auto& [name, text] : active)
     if (const auto a = coord::parse_active(text)) entry(name).active = actives[{name}] = *a;
-  TRY_ASSIGN(const auto info_texts, values_under(*coord_, layout_.infos()));
+  TRY_ASSIGN(const auto info_texts, values_under(cluster_.session(), at().infos()));
   std::map<ServerId, coord::NodeInfo> infos;
   for (const auto& [name, text] : info_texts)
     if (const auto i = coord::parse_info(text)) infos[{name}] = *i;
@@ -147,7 +121,7 @@ base::Result<std::map<ServerId, NodeEntry>> Tool::nodes() {
     entry(id.name).info = info;
     entry(id.name).host = located.for_placement(id);
   }
-  TRY_ASSIGN(const auto versions, values_under(*coord_, layout_.versions()));
+  TRY_ASSIGN(const auto versions, values_under(cluster_.session(), at().versions()));
   for (const auto& [name, text] : versions)
     if (const auto v = coord::parse_version(text)) entry(name).version = *v;
   return list;
@@ -180,12 +154,12 @@ base::Result<model::MdChangeReply> Tool::change(client::ChangeSpec spec, base::D
 base::Result<std::string> Tool::ask(const ServerId& server, std::string_view method, const std::string& params,
                                     base::Duration timeout) {
   TRY(connect_servers());
-  TRY(refresh_servers());  // it may have come since, or with another address
-  const auto* entry = servers_->find(server);
+  TRY(client::await_servers(loop_, cluster_.servers()));  // it may have come since, or with another address
+  const auto* entry = cluster_.servers().find(server);
   if (!entry || !entry->live) return fail(Code::unavailable, server.name + " is not registered");
   TRY_ASSIGN(const auto address, entry->address());
   rpc::PeerOptions options;
-  options.identity = identity_;
+  options.identity = identity();
   rpc::Peer peer(loop_, address, options);
   return rpc::call_sync(loop_, peer, method, params, timeout);
 }

@@ -12,6 +12,7 @@
 
 #include "lib/base/random.h"
 #include "lib/base/result.h"
+#include "lib/client/cluster/cluster.h"
 #include "lib/client/metadata/md_client.h"
 #include "lib/client/servers.h"
 #include "lib/coord/layout.h"
@@ -52,10 +53,10 @@ class Tool {
 
   const daemon::GlobalFlags& flags() const { return flags_; }
   daemon::Format format() const { return flags_.format; }
-  const coord::Layout& at() const { return layout_; }
+  const coord::Layout& at() const { return cluster_.layout(); }
   io::Loop& loop() { return loop_; }
   base::Random& random() { return random_; }
-  const rpc::Identity& identity() const { return identity_; }
+  const rpc::Identity& identity() const { return cluster_.identity(); }
 
   // Connected; the cluster need not be there.
   // `must_exist` false makes an embedded coordination service where there is none.
@@ -87,17 +88,11 @@ class Tool {
 
  private:
   base::Status connect_servers();
-  base::Status refresh_servers();
 
   const daemon::GlobalFlags& flags_;
-  coord::Layout layout_;
   io::Loop loop_;  // built first, dies last
   base::SystemRandom random_;
-  rpc::Identity identity_;
-  std::optional<coord::Format> format_;
-  std::unique_ptr<coord::SyncSession> coord_;
-  std::unique_ptr<client::CoordServers> servers_;
-  std::unique_ptr<client::MdClient> md_;
+  client::Cluster cluster_{loop_, flags_, {.role = "zkctl"}};
   std::optional<io::Signal> interrupt_, terminate_;
   bool interrupted_ = false;
 };

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/log.h"
+#include "lib/client/cluster/cluster.h"
 #include "lib/client/endpoints/endpoints.h"
 #include "lib/daemon/duration.h"
 
@@ -15,16 +16,10 @@ base::Result<Cluster> find_cluster(io::Loop& loop, const daemon::GlobalFlags& gl
     TRY_ASSIGN(cluster.discovery.endpoints, client::parse_endpoints(endpoints));
     return cluster;
   }
-  TRY_ASSIGN(const auto url, daemon::need_coord(global));
-  TRY_ASSIGN(cluster.session, coord::SyncSession::open(loop, {.url = url, .must_exist = true, .read_only = true}));
-  const coord::Layout layout(global.cluster);
-  const auto node = cluster.session->get(layout.format());
-  if (!node && node.error().code == base::Code::not_found)
-    return base::fail(base::Code::not_found,
-                      "no cluster " + global.cluster + " at " + url + "; create it with zkctl init");
-  if (!node) return base::fail(node.error());
-  TRY_ASSIGN(const auto format, coord::parse_format(node->value));
-  cluster.servers = std::make_unique<client::CoordServers>(loop, cluster.session->session(), layout);
+  client::Cluster found(loop, global, {.read_only = true});
+  TRY_ASSIGN(const auto format, found.format());
+  cluster.session = found.release_session();
+  cluster.servers = std::make_unique<client::CoordServers>(loop, cluster.session->session(), found.layout());
   cluster.servers->refresh([] {});
   cluster.discovery = {.servers = cluster.servers.get(), .cluster = format.cluster};
   return cluster;
