@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
-# Conventions that all programs share: durations with units, --no-wait and --detach, and repeatable table creation.
+# Conventions that all programs share: durations with units, --no-wait and --detach, repeatable table creation, and
+# errors about the cluster's name.
 load ../lib/cluster
 
 # The long session keeps p1 registered while a test pauses it.
@@ -20,6 +21,19 @@ setting() { "${@:2}" config --json | jq -r --arg name "$1" 'select(.setting == $
   run -64 partd config --trash-hours 90m
   assert_output --partial "is not a whole number of hours"
   run -64 partd config --session-ms 2h
+}
+
+@test "every tool and gateway reports an invalid or unknown cluster name in the same way" {
+  local command
+  for command in "splitter status" "routegen status" "partc tables" "zkctl table list" \
+    "httpgate run --listen 127.0.0.1:0" "respgate run --listen 127.0.0.1:0"; do
+    # shellcheck disable=SC2086  # several words
+    CANTLE_CLUSTER=Orders run -64 $command
+    assert_output --partial "cluster name must match"
+    # shellcheck disable=SC2086
+    CANTLE_CLUSTER=other run -3 $command
+    assert_output --partial "no cluster other at $CANTLE_COORD; create it with zkctl init"
+  done
 }
 
 @test "table options in seconds accept units and are stored as numbers" {
