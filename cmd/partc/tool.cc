@@ -9,6 +9,7 @@
 #include "lib/base/printable.h"
 #include "lib/client/await.h"
 #include "lib/client/cluster/cluster.h"
+#include "lib/client/cluster/listing.h"
 #include "lib/client/endpoints/endpoints.h"
 #include "lib/client/metadata/md_maps.h"
 #include "lib/client/route_maps.h"
@@ -141,15 +142,10 @@ base::Result<std::vector<model::ServerId>> Tool::partition_servers() {
   if (!parts_->coord)
     return client::await<std::vector<model::ServerId>>(parts_->loop, client::kMapTimeout + kSlack,
                                                        [&](auto done) { parts_->endpoints->members(std::move(done)); });
-  const coord::Layout layout(flags_.cluster);
-  TRY_ASSIGN(const auto names, coordination().children_or_none(layout.infos()));
+  TRY_ASSIGN(const auto infos, client::list_servers(coordination(), parts_->coord->layout().infos(), coord::parse_info));
   std::vector<model::ServerId> servers;
-  for (const auto& name : names) {
-    const auto node = coordination().get(layout.info({name}));
-    if (!node) continue;  // gone since
-    const auto info = coord::parse_info(node->value);
-    if (info && info->role == coord::Role::partd && !info->dead) servers.push_back({name});
-  }
+  for (const auto& [id, info] : infos)
+    if (info.role == coord::Role::partd && !info.dead) servers.push_back(id);
   return servers;
 }
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "lib/base/bytes.h"
+#include "lib/client/cluster/listing.h"
 #include "lib/model/map/partition_name.h"
 #include "lib/rpc/peer.h"
 
@@ -40,14 +41,7 @@ base::Result<MapPtr> Cluster::map(const std::string& table) {
   return map;
 }
 
-base::Result<std::vector<std::string>> Cluster::tables() {
-  TRY(coord().sync(layout().distributions()));
-  TRY_ASSIGN(const auto names, coord().children_or_none(layout().distributions()));
-  std::vector<std::string> out;
-  for (const auto& name : names)
-    if (auto d = coord::parse_distribution(name)) out.push_back(d->table);
-  return out;
-}
+base::Result<std::vector<std::string>> Cluster::tables() { return client::list_tables(coord(), layout()); }
 
 base::Result<std::string> Cluster::distribution(const std::string& table) {
   TRY_ASSIGN(const auto names, coord().children_or_none(layout().distributions()));
@@ -56,14 +50,9 @@ base::Result<std::string> Cluster::distribution(const std::string& table) {
 
 base::Result<std::set<model::ServerId>> Cluster::live() {
   std::set<model::ServerId> out;
-  TRY_ASSIGN(const auto names, coord().children_or_none(layout().active()));
-  for (const auto& name : names) {
-    auto node = coord().get(layout().active(model::ServerId{name}));
-    if (!node && node.error().code == Code::not_found) continue;
-    if (!node) return base::fail(std::move(node).error());
-    auto active = coord::parse_active(node->value);
-    if (active && active->role == coord::Role::partd) out.insert(model::ServerId{name});
-  }
+  TRY_ASSIGN(const auto registered, client::list_servers(coord(), layout().active(), coord::parse_active));
+  for (const auto& [id, active] : registered)
+    if (active.role == coord::Role::partd) out.insert(id);
   return out;
 }
 

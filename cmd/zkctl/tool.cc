@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <csignal>
 
+#include "lib/client/cluster/listing.h"
 #include "lib/client/hosts/server_hosts.h"
 #include "lib/daemon/descriptor.h"
 #include "lib/daemon/text_input.h"
@@ -68,6 +69,12 @@ TableEntry read_table(coord::SyncSession& session, const coord::Layout& at, cons
   return entry;
 }
 
+// A dropped table's configuration is removed together with its directory, so that is not damage.
+bool was_removed(coord::SyncSession& session, const std::string& directory) {
+  const auto found = session.exists(directory);
+  return !found && found.error().code == Code::not_found;
+}
+
 }  // namespace
 
 base::Result<std::vector<TableEntry>> Tool::tables() {
@@ -75,7 +82,10 @@ base::Result<std::vector<TableEntry>> Tool::tables() {
   TRY(cluster_.session().sync(at().root()));
   TRY_ASSIGN(const auto names, cluster_.session().children_or_none(at().distributions()));
   std::vector<TableEntry> list;
-  for (const auto& d : names) list.push_back(read_table(cluster_.session(), at(), d));
+  for (const auto& d : names) {
+    auto entry = read_table(cluster_.session(), at(), d);
+    if (entry.config || !was_removed(cluster_.session(), at().table(d))) list.push_back(std::move(entry));
+  }
   return list;
 }
 
@@ -87,16 +97,7 @@ base::Result<TableEntry> Tool::table(const std::string& name) {
 }
 
 base::Result<std::map<std::string, std::string>> values_under(coord::SyncSession& coord, const std::string& directory) {
-  TRY_ASSIGN(const auto names, coord.children_or_none(directory));
-  std::map<std::string, std::string> values;
-  for (const auto& name : names) {
-    const auto node = coord.get(directory + "/" + name);
-    if (node)
-      values[name] = node->value;
-    else if (node.error().code != Code::not_found)
-      return fail(node.error());
-  }
-  return values;
+  return client::read_children(coord, directory);
 }
 
 base::Result<std::map<ServerId, NodeEntry>> Tool::nodes() {
@@ -108,22 +109,17 @@ base::Result<std::map<ServerId, NodeEntry>> Tool::nodes() {
     e.id = ServerId{name};
     return e;
   };
-  TRY_ASSIGN(const auto active, values_under(cluster_.session(), at().active()));
-  std::map<ServerId, coord::Active> actives;
-  for (const auto& [name, text] : active)
-    if (const auto a = coord::parse_active(text)) entry(name).active = actives[{name}] = *a;
-  TRY_ASSIGN(const auto info_texts, values_under(cluster_.session(), at().infos()));
-  std::map<ServerId, coord::NodeInfo> infos;
-  for (const auto& [name, text] : info_texts)
-    if (const auto i = coord::parse_info(text)) infos[{name}] = *i;
+  auto& session = cluster_.session();
+  TRY_ASSIGN(const auto actives, client::list_servers(session, at().active(), coord::parse_active));
+  for (const auto& [id, active] : actives) entry(id.name).active = active;
+  TRY_ASSIGN(auto infos, client::list_servers(session, at().infos(), coord::parse_info));
   const auto located = hosts::locate(infos, actives);
   for (const auto& [id, info] : infos) {
     entry(id.name).info = info;
     entry(id.name).host = located.for_placement(id);
   }
-  TRY_ASSIGN(const auto versions, values_under(cluster_.session(), at().versions()));
-  for (const auto& [name, text] : versions)
-    if (const auto v = coord::parse_version(text)) entry(name).version = *v;
+  TRY_ASSIGN(const auto versions, client::list_servers(session, at().versions(), coord::parse_version));
+  for (const auto& [id, version] : versions) entry(id.name).version = version;
   return list;
 }
 
@@ -134,14 +130,13 @@ base::Result<client::MdClient::MapPtr> Tool::map(const std::string& table, base:
 }
 
 base::Result<std::vector<client::MdClient::MapPtr>> Tool::maps(base::Duration timeout) {
-  std::vector<client::MdClient::MapPtr> all;
   TRY_ASSIGN(const auto list, tables());
-  for (const auto& t : list) {
-    if (!t.config || t.config->dropped) continue;
-    TRY_ASSIGN(auto one, map(t.name, timeout));
-    all.push_back(std::move(one));
-  }
-  return all;
+  std::vector<std::string> names;
+  for (const auto& t : list)
+    if (t.config && !t.config->dropped) names.push_back(t.name);
+  if (names.empty()) return {};
+  TRY(connect_servers());
+  return client::read_table_maps(cluster_.md(), names, timeout);
 }
 
 base::Result<model::MdChangeReply> Tool::change(client::ChangeSpec spec, base::Duration timeout) {

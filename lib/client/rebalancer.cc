@@ -7,6 +7,7 @@
 #include <set>
 
 #include "lib/base/retryable.h"
+#include "lib/client/cluster/listing.h"
 #include "lib/client/groups.h"
 #include "lib/client/hosts/server_hosts.h"
 #include "lib/io/loop.h"
@@ -76,34 +77,15 @@ base::Result<std::vector<route::Server>> Rebalancer::servers() {
   return list;
 }
 
-base::Result<std::vector<std::string>> Rebalancer::table_names() {
-  TRY(coord_.sync(md_.layout().distributions()));
-  TRY_ASSIGN(const auto children, coord_.children_or_none(md_.layout().distributions()));
-  std::vector<std::string> names;
-  for (const auto& child : children)
-    if (const auto d = coord::parse_distribution(child)) names.push_back(d->table);
-  return names;
-}
+base::Result<std::vector<std::string>> Rebalancer::table_names() { return list_tables(coord_, md_.layout()); }
 
 base::Result<MdClient::MapPtr> Rebalancer::map(const std::string& table) {
-  TRY(model::validate_table_name(table));
-  TRY_ASSIGN(auto found, wait_for<MdClient::MapPtr>(md_.loop(), 2 * kRebalancerRead,
-                                                    [&](auto done) { md_.get(table, {}, kRebalancerRead, done); }));
-  if (found->dropped) return base::fail(Code::no_such_table, "table " + table + " was dropped");
-  return found;
+  return read_table_map(md_, table, kRebalancerRead);
 }
 
 base::Result<std::vector<MdClient::MapPtr>> Rebalancer::maps() {
   TRY_ASSIGN(const auto names, table_names());
-  std::vector<MdClient::MapPtr> all;
-  for (const auto& name : names) {
-    auto one = map(name);
-    if (one)
-      all.push_back(std::move(*one));
-    else if (one.error().code != Code::no_such_table)
-      return base::fail(std::move(one).error());
-  }
-  return all;
+  return read_table_maps(md_, names, kRebalancerRead);
 }
 
 base::Result<route::ClusterLoad> Rebalancer::load(const std::optional<route::Sizes>& sizes) {
