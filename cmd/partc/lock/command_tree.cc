@@ -16,6 +16,7 @@
 #include <set>
 
 #include "lib/base/printable.h"
+#include "lib/daemon/process/child.h"
 #include "lib/io/init_process.h"
 
 namespace cantle::partc {
@@ -64,24 +65,15 @@ void kill_tree_and_crash(int number) {
 }  // namespace
 
 base::Status CommandTree::start(std::vector<std::string> arguments) {
-  std::vector<char*> argv;
-  argv.reserve(arguments.size() + 1);
-  for (auto& argument : arguments) argv.push_back(argument.data());
-  argv.push_back(nullptr);
   const auto name = base::excerpt(arguments.at(0));
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
   for (const int number : kCrashSignals) std::signal(number, kill_tree_and_crash);
-  const pid_t parent = ::getpid();
-  command_ = ::fork();
-  if (command_ < 0) return base::fail(base::errno_error("cannot start " + name, errno));
-  if (command_ > 0) return base::ok();
-  ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-  if (::getppid() != parent) ::_exit(1);
-  std::signal(SIGPIPE, SIG_DFL);
-  ::execvp(argv[0], argv.data());
-  const int error = errno;
-  ::dprintf(STDERR_FILENO, "partc: cannot run %s: %s\n", name.c_str(), std::strerror(error));
-  ::_exit(error == ENOENT ? 127 : 126);
+  const auto report = [&](int error) {
+    ::dprintf(STDERR_FILENO, "partc: cannot run %s: %s\n", name.c_str(), std::strerror(error));
+    return error == ENOENT ? 127 : 126;
+  };
+  TRY_ASSIGN(command_, daemon::spawn_process(std::move(arguments), {.restore_sigpipe = true, .on_exec_error = report}));
+  return base::ok();
 }
 
 bool CommandTree::reap() {
@@ -91,7 +83,7 @@ bool CommandTree::reap() {
     if (pid <= 0) return pid == 0;
     if (pid != command_ || exit_status_) continue;
     killed_ = WIFSIGNALED(status);
-    exit_status_ = killed_ ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+    exit_status_ = daemon::shell_exit_status(status);
   }
 }
 

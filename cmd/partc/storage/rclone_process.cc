@@ -1,24 +1,21 @@
 #include "cmd/partc/storage/rclone_process.h"
 
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <csignal>
 #include <cstdlib>
 #include <optional>
 
 #include "cmd/partc/storage/rclone_log.h"
-#include "lib/io/init_process.h"
+#include "lib/daemon/process/child.h"
 #include "lib/io/loop.h"
 
 namespace cantle::storage {
 namespace {
 
-constexpr int kExitNoFolder = 3, kExitNotStarted = 127;
+constexpr int kExitNoFolder = 3;
 constexpr size_t kLogTailBytes = 65536;
 constexpr uint64_t kProgressBytes = 8192;  // more than an idle process reads and writes
 constexpr base::Duration kChildPoll = std::chrono::milliseconds(5);
@@ -36,83 +33,44 @@ bool is_withheld(std::string_view variable) {
   return std::ranges::any_of(kWithheld, [&](const char* name) { return variable.starts_with(name); });
 }
 
-class RcloneChild {
- public:
-  RcloneChild() { instances_++; }
-  RcloneChild(const RcloneChild&) = delete;
-  RcloneChild& operator=(const RcloneChild&) = delete;
-  ~RcloneChild() {
-    if (pid_ > 0) ::kill(pid_, SIGKILL);
-    while (pid_ > 0 && ::waitpid(pid_, nullptr, 0) < 0 && errno == EINTR) continue;
-    if (--instances_ == 0) io::reap_orphans();
+// Unlike rclone's statistics, this also advances during listings and checksums. If the kernel does not provide it,
+// only rclone's own timeouts apply.
+std::optional<uint64_t> transferred_by(pid_t pid) {
+  const auto text = file_object("/proc/" + std::to_string(pid) + "/io").and_then([](const Object& file) {
+    return file.read(0, 256);
+  });
+  uint64_t sum = 0;
+  for (const std::string_view field : {"rchar:", "wchar:"}) {
+    const auto at = text ? text->find(field) : std::string::npos;
+    if (at == std::string::npos) return std::nullopt;
+    sum += std::strtoull(text->c_str() + at + field.size(), nullptr, 10);
   }
+  return sum;
+}
 
-  base::Status start(Names arguments, const std::array<int, 3>& streams) {
-    std::vector<char*> words, variables;
-    for (auto& argument : arguments) words.push_back(argument.data());
-    for (char** variable = environ; *variable != nullptr; variable++)
-      if (!is_withheld(*variable)) variables.push_back(*variable);
-    words.push_back(nullptr);
-    variables.push_back(nullptr);
-    std::signal(SIGCHLD, SIG_DFL);  // if it is ignored, the exit status is lost
-    const pid_t parent = ::getpid();
-    pid_ = ::fork();
-    if (pid_ < 0) return base::fail(base::errno_error("cannot start rclone", errno));
-    if (pid_ > 0) return base::ok();
-    // An upload that outlived partc could overwrite an object of the next writer.
-    if (::prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && ::getppid() == parent && ::dup2(streams[0], 0) == 0 &&
-        ::dup2(streams[1], 1) == 1 && ::dup2(streams[2], 2) == 2)
-      ::execvpe("rclone", words.data(), variables.data());
-    ::_exit(kExitNotStarted);
-  }
-
-  // Returns the exit status.
-  base::Result<int> wait(const RemoteOptions& options, const Tick& tick) {
-    uint64_t seen = 0;
-    for (auto deadline = options.loop.refresh_now() + options.timeout;;) {
-      int status = 0;
-      if (const auto ended = ::waitpid(pid_, &status, WNOHANG); ended != 0) {
-        pid_ = 0;
-        if (ended < 0) return base::fail(base::errno_error("cannot wait for rclone", errno));
-        return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-      }
-      const auto now = options.loop.refresh_now();
-      if (const auto bytes = transferred(); !bytes || *bytes >= seen + kProgressBytes) {
-        seen = bytes.value_or(0);
-        deadline = now + options.timeout;
-      }
-      if (now >= deadline)
-        return base::fail(base::Code::unavailable, "rclone made no progress for " +
-                                                       std::to_string(base::to_ms(options.timeout)) +
-                                                       " ms; check the remote, or raise --timeout");
-      options.loop.run_for(kChildPoll, [] { return false; });
-      TRY(tick());
+// Returns the exit status.
+base::Result<int> await_rclone(daemon::Child& child, const RemoteOptions& options, const Tick& tick) {
+  uint64_t seen = 0;
+  for (auto deadline = options.loop.refresh_now() + options.timeout;;) {
+    TRY_ASSIGN(const auto status, child.poll());
+    if (status) return *status;
+    const auto now = options.loop.refresh_now();
+    if (const auto bytes = transferred_by(child.pid()); !bytes || *bytes >= seen + kProgressBytes) {
+      seen = bytes.value_or(0);
+      deadline = now + options.timeout;
     }
+    if (now >= deadline)
+      return base::fail(base::Code::unavailable, "rclone made no progress for " +
+                                                     std::to_string(base::to_ms(options.timeout)) +
+                                                     " ms; check the remote, or raise --timeout");
+    options.loop.run_for(kChildPoll, [] { return false; });
+    TRY(tick());
   }
-
- private:
-  // Unlike rclone's statistics, this also advances during listings and checksums. If the kernel does not provide it,
-  // only rclone's own timeouts apply.
-  std::optional<uint64_t> transferred() const {
-    const auto text = file_object("/proc/" + std::to_string(pid_) + "/io").and_then([](const Object& file) {
-      return file.read(0, 256);
-    });
-    uint64_t sum = 0;
-    for (const std::string_view field : {"rchar:", "wchar:"}) {
-      const auto at = text ? text->find(field) : std::string::npos;
-      if (at == std::string::npos) return std::nullopt;
-      sum += std::strtoull(text->c_str() + at + field.size(), nullptr, 10);
-    }
-    return sum;
-  }
-
-  static inline int instances_ = 0;  // a tick may run rclone too
-  pid_t pid_ = 0;
-};
+}
 
 base::Error rclone_error(int status, std::string_view log) {
   using base::Code;
-  if (status == kExitNotStarted) return {Code::usage, "cannot run rclone; install it with apt install rclone"};
+  if (status == daemon::kExitNotExecuted) return {Code::usage, "cannot run rclone; install it with apt install rclone"};
   const auto message = rclone_message(log);
   const auto says = [&](const char* text) { return message.find(text) != std::string::npos; };
   if (says("didn't find section in config"))
@@ -135,9 +93,9 @@ base::Result<Object> run_rclone(Names arguments, const Descriptor& input, const 
   arguments.insert(arguments.begin(), "rclone");
   arguments.insert(arguments.end(), {"--quiet", "--ask-password=false", "--retries=1", "--low-level-retries=3",
                                      "--buffer-size=1M", "--timeout=" + timeout, "--contimeout=" + timeout});
-  RcloneChild child;
-  TRY(child.start(std::move(arguments), {*input, *output, *errors}));
-  TRY_ASSIGN(const int status, child.wait(options, tick));
+  daemon::Child child;  // an upload that outlived partc could overwrite an object of the next writer
+  TRY(child.start(std::move(arguments), {.streams = {{*input, *output, *errors}}, .withholds = is_withheld}));
+  TRY_ASSIGN(const int status, await_rclone(child, options, tick));
   if (status == 0) return file_object(output, name);
   TRY_ASSIGN(const auto log, file_object(errors, name));
   TRY_ASSIGN(const auto tail, log.read(log.size - std::min(log.size, kLogTailBytes), kLogTailBytes));
