@@ -21,6 +21,7 @@
 #include "lib/daemon/interrupt.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/profile/flag.h"
+#include "lib/model/map/table_options.h"
 
 namespace {
 
@@ -189,7 +190,7 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   set->add_flag("--no-wait,--detach", f.table_set.no_wait, "replicas: return once the change is committed");
   set->add_flag("--progress", f.table_set.progress, "replicas: show progress even if stderr is not a terminal");
   set->add_option("--timeout", f.table_set.timeout, "How long to wait (default 15s; 24h for replicas)");
-  set->footer("example: zkctl table set orders ttl 30d");
+  set->footer("Table options:\n" + model::options_help() + "\nexample: zkctl table set orders ttl 30d");
 
   auto* drop = verbs.add(table, "drop", "Drop a table and all its records", f.drop, zkctl::table_drop);
   drop->add_option("name", f.drop.name, "Table")->required();

@@ -22,11 +22,11 @@
 #include "lib/model/map/buckets.h"
 #include "lib/model/expiry.h"
 #include "lib/model/key_mapping.h"
-#include "lib/model/map/compression.h"
 #include "lib/model/map/hash_slots.h"
 #include "lib/model/map/operation.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/model/map/scale_options.h"
+#include "lib/model/map/table_options.h"
 #include "lib/model/restore_marker.h"
 #include "lib/model/space/point.h"
 #include "lib/route/goals.h"
@@ -65,15 +65,26 @@ std::string with_single_unit(uint64_t ms) {
 
 // Durations are stored in a form that every release can read: seconds as plain numbers, and a TTL with one unit.
 base::Result<std::string> stored_value(const std::string& option, const std::string& value) {
-  if (option == "ttl" && !model::validate_option(option, value))
+  using Kind = model::OptionValues::Kind;
+  const auto* row = model::find_option(option);
+  if (row == nullptr) return value;
+  if (row->values.kind == Kind::ttl && !model::validate_option(option, value))
     if (const auto ms = model::parse_ttl(value)) return with_single_unit(*ms);
-  const bool seconds = option == "tombstone_grace" || option == "split_cooldown";
-  if (!seconds || model::validate_option(option, value)) return value;
+  if (row->values.kind != Kind::seconds || model::validate_option(option, value)) return value;
   const auto time = daemon::parse_duration(value);
   if (!time || *time % std::chrono::seconds(1) != base::Duration::zero())
     return fail(Code::invalid, "option " + option + " must be a whole number of seconds, such as 90, 5m or 2d, not " +
                                    base::excerpt(value));
   return std::to_string(*time / std::chrono::seconds(1));
+}
+
+void warn_of_old_clients(const model::OptionFormat& format) {
+  if (format.number < model::kLimitsFormat) return;
+  const auto clients = format.number == model::kLimitsFormat
+                           ? "clients of release 0.5.0 and older"
+                           : "clients without cluster format " + std::to_string(format.number);
+  base::log(base::Level::warn, "old-clients",
+            {{"problem", clients + " cannot use the table while this option is set"}});
 }
 
 uint64_t free_bytes(const model::StatusReply& status) {
@@ -655,12 +666,9 @@ base::Result<int> table_show(Tool& tool, const TableFlags& flags) {
                                                             {"txnid", to_string(map->txnid)},
                                                             {"metadata_servers", join(table.config->metadata_servers)},
                                                             {"partitions", map->partitions.size()}};
-  for (const auto& rule : model::option_rules())
-    if ((rule.name != model::kHashOption || map->keyspace == model::Keyspace::hash) &&
-        (rule.name != model::kRestoringOption || map->options.contains(model::kRestoringOption)) &&
-        (rule.name != model::kRedisFormatOption || map->options.contains(model::kRedisFormatOption)) &&
-        (!rule.name.starts_with(route::kGroupOption) || map->options.contains(route::kGroupOption)))
-      members.emplace_back(std::string(rule.name), model::option(*map, rule.name));
+  for (const auto& row : model::table_options())
+    if (const std::string with(row.extras.shown_with); with.empty() || map->options.contains(with))
+      members.emplace_back(std::string(row.name), model::option(*map, row.name));
   members.emplace_back("timeline", model::timeline_of(*map).value);
   daemon::print_object(tool.format(), members);
   return daemon::kExitDone;
@@ -682,16 +690,11 @@ base::Result<int> table_set(Tool& tool, const TableSetFlags& flags) {
     TRY(prepare_redis_upgrade(tool, flags.name, flags.value, timeout));
   TRY_ASSIGN(auto spec, option_change(tool, flags.name, op));
   TRY_ASSIGN(const auto reply, tool.change(std::move(spec), timeout));
-  if (op.value && model::option_format(flags.option) == model::kLimitsFormat &&
-      !(redis && op.value == model::kRedisPlainValue))
-    base::log(base::Level::warn, "old-clients",
-              {{"problem", "clients of release 0.5.0 and older cannot use the table while this option is set"}});
-  if (op.value && (flags.option == model::kCompressionOption || (redis && op.value == model::kRedisSmallWritesValue)))
-    base::log(base::Level::warn, "old-clients",
-              {{"problem", "clients without cluster format 7 cannot use the table while this option is set"}});
-  if (op.value && model::is_scale_option(flags.option, *op.value))
-    base::log(base::Level::warn, "old-clients",
-              {{"problem", "clients without cluster format 8 cannot use the table while this option is set"}});
+  if (op.value && !(redis && op.value == model::kRedisPlainValue)) {  // that value unsets the option
+    const auto& row = *model::find_option(flags.option);
+    warn_of_old_clients(row.format);
+    if (op.value == row.extras.newer_value) warn_of_old_clients(row.extras.newer_format);
+  }
   daemon::print_object(tool.format(), {{"table", flags.name},
                                        {"option", flags.option},
                                        {"value", op.value.value_or(model::default_option(flags.option))},

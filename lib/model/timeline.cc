@@ -6,9 +6,8 @@
 #include "lib/base/bytes.h"
 #include "lib/model/map/apply_parts.h"
 #include "lib/model/map/operation.h"
-#include "lib/model/map/redis_format.h"
-#include "lib/model/map/scale_options.h"
 #include "lib/model/map/table_config.h"
+#include "lib/model/map/table_options.h"
 
 namespace cantle::model {
 namespace {
@@ -83,9 +82,10 @@ base::Status apply_system_setting(Metadata& map, const ops::SetOption& op) {
 }
 
 uint32_t server_format(const Metadata& map) {
-  return std::max({map.format, has_reserved_entry(map) ? kTimelineFormat : kFormatMin,
-                   has_redis_small_writes(map.options) ? kRedisSmallWritesClusterFormat : kFormatMin,
-                   has_scale_option(map.options) ? kScaleFormat : kFormatMin});
+  auto format = std::max(map.format, has_reserved_entry(map) ? kTimelineFormat : kFormatMin);
+  for (const auto& [name, value] : map.options)
+    format = std::max(format, required_format(name, value, FormatScope::servers));
+  return format;
 }
 
 bool is_reserved(const ChangeId& id) { return id.view().starts_with(kReservedTag); }

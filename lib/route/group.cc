@@ -1,18 +1,25 @@
 #include "lib/route/group.h"
 
 #include <algorithm>
-#include <array>
+#include <set>
 
 #include "lib/model/key_mapping.h"
 #include "lib/model/map/table_config.h"
+#include "lib/model/map/table_options.h"
 #include "lib/route/goals.h"
 
 namespace cantle::route {
 namespace {
 
-constexpr auto kLayoutOptions =
-    std::to_array<std::string_view>({"buckets_per_server", "min_partitions", "move_copies", "move_rate", "placement",
-                                     "split_bytes", "split_bytes_max", "split_cooldown", "split_writes"});
+const std::set<std::string_view>& layout_options() {
+  static const auto names = [] {
+    std::set<std::string_view> shared;
+    for (const auto& row : model::table_options())
+      if (is_layout_option(row.name)) shared.insert(row.name);
+    return shared;
+  }();
+  return names;
+}
 
 std::optional<std::string> stored_option(const std::map<std::string, std::string>& options, std::string_view name) {
   const auto it = options.find(std::string(name));
@@ -34,7 +41,7 @@ class GroupStep {
       : primary_(primary), secondary_(secondary), live_(live), random_(random) {}
 
   std::vector<model::Operation> decide() && {
-    for (const auto name : kLayoutOptions)
+    for (const auto name : layout_options())
       if (auto value = stored_option(primary_.options, name); value != stored_option(secondary_.options, name))
         operations_.emplace_back(model::ops::SetOption{std::string(name), std::move(value)});
     if (secondary_.replicas != primary_.replicas) {
@@ -134,7 +141,7 @@ const model::Metadata* primary_of(const model::Metadata& map, const Maps& tables
   return primary;
 }
 
-bool is_layout_option(std::string_view name) { return std::ranges::count(kLayoutOptions, name) != 0; }
+bool is_layout_option(std::string_view name) { return model::is_inherited(name, model::OptionInheritance::group); }
 
 base::Status check_fits(const model::Metadata& primary, const model::Metadata& table) {
   const auto refuse = [&](const std::string& why) {

@@ -8,8 +8,8 @@
 #include "lib/coord/layout.h"
 #include "lib/model/map/operation.h"
 #include "lib/model/map/table_config.h"
+#include "lib/model/map/table_options.h"
 #include "lib/model/record.h"
-#include "lib/model/restore_marker.h"
 
 namespace cantle::backup {
 namespace {
@@ -192,7 +192,9 @@ void describe_table(const model::Metadata& map, Manifest& manifest) {
   table.replication = map.replication;
   table.replicas = map.replicas;
   table.options = map.options;
-  table.options.erase(model::kRestoringOption);
+  std::erase_if(table.options, [](const auto& option) {
+    return !model::is_inherited(option.first, model::OptionInheritance::restore);
+  });
   const size_t step = (map.partitions.size() - 1) / model::kPartitionsAtCreation + 1;
   size_t index = 0;
   for (const auto& partition : map.partitions)

@@ -7,6 +7,7 @@
 #include "lib/client/groups.h"
 #include "lib/coord/format_survey.h"
 #include "lib/model/map/redis_format.h"
+#include "lib/model/map/table_options.h"
 #include "lib/redis/presence.h"
 #include "lib/route/goals.h"
 
@@ -51,10 +52,9 @@ model::ops::CreateTable define_table(const std::string& name, const model::Metad
   create.replication = source.replication;
   if (!flags.replication.empty())
     create.replication = flags.replication == "quorum" ? model::Replication::quorum : model::Replication::push;
-  // A quorum table always commits on a majority, and refuses this option.
-  if (create.replication == model::Replication::quorum && model::option(source, "write_level") == "all")
-    create.options.erase("write_level");
-  if (create.replication == model::Replication::push) create.options.erase(std::string(model::kLeaderRacksOption));
+  std::erase_if(create.options, [&](const auto& option) {
+    return !model::option_conflict(create.replication, option.first, option.second).empty();
+  });
   return create;
 }
 

@@ -10,6 +10,7 @@
 #include "lib/client/rebalancer.h"
 #include "lib/coord/format_survey.h"
 #include "lib/model/map/redis_format.h"
+#include "lib/model/map/table_options.h"
 #include "lib/model/restore_marker.h"
 
 namespace cantle::mirror {
@@ -17,10 +18,8 @@ namespace cantle::mirror {
 namespace why = backup::omission;
 using proto::mirror::Source;
 
-// These depend on a site's servers and network, or cannot be changed.
 static bool is_site_option(std::string_view name) {
-  return name.starts_with("group") || name.starts_with("move_") || name == "placement" || name == "pipeline" ||
-         name == "hash" || name == model::kLeaderRacksOption;
+  return !model::is_inherited(name, model::OptionInheritance::mirror);
 }
 
 base::Status Standby::recover() {

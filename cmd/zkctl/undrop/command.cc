@@ -14,6 +14,7 @@
 #include "lib/client/metadata/md_maps.h"
 #include "lib/daemon/duration.h"
 #include "lib/model/map/operation.h"
+#include "lib/model/map/table_options.h"
 #include "lib/model/messages/txn_messages.h"
 #include "lib/route/goals.h"
 
@@ -65,7 +66,8 @@ TableCreateFlags creation_flags(const UndropFlags& flags, const model::Metadata&
   create.timeout = flags.timeout;
   for (const auto& [name, value] : dropped.options) {
     if (name == route::kGroupOption) create.group = value;
-    if (name != route::kGroupOption && name != route::kGroupRankOption && name != model::kRestoringOption)
+    if (name != route::kGroupOption && name != route::kGroupRankOption &&
+        model::is_inherited(name, model::OptionInheritance::restore))
       create.options.push_back(name + "=" + value);
   }
   auto& boundaries = create.boundaries.emplace();

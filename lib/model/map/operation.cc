@@ -6,12 +6,9 @@
 #include "lib/base/bytes.h"
 #include "lib/model/map/apply_parts.h"
 #include "lib/model/key_mapping.h"
-#include "lib/model/map/compression.h"
-#include "lib/model/map/hash_slots.h"
 #include "lib/model/map/redis_format.h"
-#include "lib/model/restore_marker.h"
-#include "lib/model/map/scale_options.h"
 #include "lib/model/map/table_config.h"
+#include "lib/model/map/table_options.h"
 #include "lib/model/map/validate.h"
 #include "lib/model/timeline.h"
 
@@ -41,10 +38,8 @@ void Draft::ended(EndedPartition ended) {
 
 // Checked when the option is set rather than in validate(), so that a table that already has it still loads.
 static base::Status check_option_applies(Replication replication, std::string_view name, std::string_view value) {
-  if (replication == Replication::quorum && name == "write_level" && value == "all")
-    return refused("options", "write_level=all needs a push table: a quorum table always commits on a majority");
-  if (replication == Replication::push && name == kLeaderRacksOption && !value.empty())
-    return refused("options", "leader_racks needs a quorum table: a push table has no leaders");
+  if (const auto why = option_conflict(replication, name, value); !why.empty())
+    return refused("options", std::string(why));
   return base::ok();
 }
 
@@ -125,7 +120,8 @@ base::Status apply(Draft& draft, const ops::DropTable& op) {
 base::Status apply(Draft& draft, const ops::SetOption& op) {
   if (is_system_setting(op.name)) return apply_system_setting(draft.file, op);
   if (op.name == kHashOption) return refused("options", "the hash function is fixed when a hash table is created");
-  const bool has_no_default = op.name == "group" || op.name == kRestoringOption || op.name == kLeaderRacksOption;
+  const auto* row = find_option(op.name);
+  const bool has_no_default = row != nullptr && row->fallback.empty();
   if (op.value || !has_no_default) TRY(validate_option(op.name, op.value ? *op.value : default_option(op.name)));
   TRY(check_option_applies(draft.file.replication, op.name, op.value.value_or("")));
   if (op.name == kRedisFormatOption) return apply_redis_format(draft.file, op.value.value_or(kRedisPlainValue));
@@ -173,36 +169,20 @@ base::Result<Draft> begin(const Metadata* before, std::span<const Operation> ope
 
 }  // namespace detail
 
-// Old clients can use a table with a timeline, and any table again once its marker, limits or compression are unset.
-static uint32_t option_format_for_clients(std::string_view name) {
-  if (name == kCompressionOption || is_scale_option(name)) return kFormatMin;
-  const auto format = option_format(name);
-  return is_system_setting(name) || name == kRestoringOption || format == kLimitsFormat ? kFormatMin : format;
-}
-
-static uint32_t format_with(const Operation& operation, uint32_t (*of_option)(std::string_view)) {
-  if (const auto* set = std::get_if<ops::SetOption>(&operation)) return of_option(set->name);
+static uint32_t format_with(const Operation& operation, FormatScope scope) {
+  // A change of the hash function is refused whatever its value, so it must not ask for an upgrade first.
+  if (const auto* set = std::get_if<ops::SetOption>(&operation))
+    return required_format(set->name, set->name == kHashOption ? "" : set->value.value_or(""), scope);
   if (const auto* create = std::get_if<ops::CreateTable>(&operation)) {
     uint32_t format = create->keyspace == Keyspace::range ? 1 : 2;
     if (dimensions(create->keyspace) != 0) format = 4;
-    if (const auto hash = create->options.find(std::string(kHashOption));
-        hash != create->options.end() && hash->second == kSlotsHash)
-      format = kSlotsFormat;
-    for (const auto& entry : create->options) format = std::max(format, of_option(entry.first));
+    for (const auto& [name, value] : create->options) format = std::max(format, required_format(name, value, scope));
     return format;
   }
   return std::holds_alternative<ops::SetGoals>(operation) || std::holds_alternative<ops::StartMove>(operation) ? 2 : 1;
 }
 
-uint32_t format_needed(const Operation& operation) {
-  const auto* set = std::get_if<ops::SetOption>(&operation);
-  const auto* create = std::get_if<ops::CreateTable>(&operation);
-  if (set != nullptr && is_scale_option(set->name, set->value.value_or(""))) return kScaleFormat;
-  if (create != nullptr && has_scale_option(create->options)) return kScaleFormat;
-  const bool small_writes = set != nullptr ? set->name == kRedisFormatOption && set->value == kRedisSmallWritesValue
-                                           : create != nullptr && has_redis_small_writes(create->options);
-  return std::max(format_with(operation, option_format), small_writes ? kRedisSmallWritesClusterFormat : kFormatMin);
-}
+uint32_t format_needed(const Operation& operation) { return format_with(operation, FormatScope::change); }
 
 base::Result<Metadata> apply(const Metadata* base, std::span<const Operation> operations, const ApplyContext& context) {
   TRY_ASSIGN(auto draft, detail::begin(base, operations, context));
@@ -211,7 +191,7 @@ base::Result<Metadata> apply(const Metadata* base, std::span<const Operation> op
   if (auto& ids = draft.file.changes; ids.size() > kChangeIdsMax)
     ids.erase(ids.begin() + (is_reserved(ids.front()) ? 1 : 0));
   for (const auto& op : operations) {
-    draft.file.format = std::max(draft.file.format, format_with(op, option_format_for_clients));
+    draft.file.format = std::max(draft.file.format, format_with(op, FormatScope::map));
     auto done = std::visit([&](const auto& x) { return detail::apply(draft, x); }, op);
     if (!done) return base::fail(std::move(done).error().wrap(operation_name(op)));
   }

@@ -8,8 +8,8 @@
 #include "lib/model/map/buckets.h"
 #include "lib/model/map/hash_slots.h"
 #include "lib/model/map/operation.h"
+#include "lib/model/map/table_options.h"
 #include "lib/model/record.h"
-#include "lib/model/map/scale_options.h"
 #include "lib/model/map/table_config.h"
 
 namespace cantle::model {
@@ -315,8 +315,9 @@ base::Status check_head(const Metadata& file) {
     return broken("quorum", "a quorum table must have 1, 3, 5 or 7 replicas, not " + std::to_string(file.replicas));
   for (const auto& [name, value] : file.options)
     if (auto valid = validate_option(name, value); !valid) return broken("options", valid.error().text);
-  if (file.keyspace != Keyspace::hash && file.options.contains(kBucketsPerServerOption))
-    return broken("options", "buckets_per_server needs a table with a hash keyspace");
+  for (const auto& [name, value] : file.options)
+    if (file.keyspace != Keyspace::hash && find_option(name)->extras.needs_hash_keyspace)
+      return broken("options", name + " needs a table with a hash keyspace");
   const bool first = file.txnseq.value == 1;
   if (file.txnid.none() || file.txnseq.value == 0 || first != file.prev_txnid.none() ||
       file.prev_hash.size() != (first ? 0U : 32U) || file.txnid == file.prev_txnid)
