@@ -1,5 +1,6 @@
 #include "cmd/respgate/blocking/push_back.h"
 
+#include "cmd/respgate/txn/errors.h"
 #include "lib/base/backoff.h"
 #include "lib/base/log.h"
 #include "lib/base/printable.h"
@@ -29,7 +30,9 @@ void push_back_next(const std::shared_ptr<PushBack>& job) {
     auto& client = job->table.client();
     const auto& reply = job->unit.reply;
     const bool failed = reply.kind == Reply::Kind::error;
-    if (!job->unit.finished || (failed && reply.text.starts_with("TRYAGAIN") && client.loop().now() < job->deadline))
+    const auto& error = job->unit.error;
+    const bool repeatable = error && is_try_again(*error) && error->code != base::Code::outcome_unknown;
+    if (!job->unit.finished || (repeatable && client.loop().now() < job->deadline))
       return client.after(job->backoff.next(), [job] { push_back_next(job); });
     const auto& step = job->steps[job->next++];
     if (failed) {

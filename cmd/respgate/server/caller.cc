@@ -6,6 +6,7 @@
 #include "cmd/respgate/commands/clients.h"
 #include "cmd/respgate/commands/discovery.h"
 #include "cmd/respgate/shared/scripts.h"
+#include "cmd/respgate/txn/errors.h"
 
 namespace cantle::respgate {
 
@@ -120,11 +121,11 @@ base::Status fill_unit(Caller& caller, Step&& step, Unit& unit) {
 }
 
 void reject_request(Caller& caller, Step step, const base::Error& error, Unit& unit) {
-  fail_unit(unit, error.text);
+  abort_unit(unit, error);
   unit.refused = error.code == base::Code::too_large && caller.multi && !caller.multi->failed;
   step.ready = unit.reply;
   track_select(caller.db, step);
-  const bool temporary = error.text.starts_with("TRYAGAIN");
+  const bool temporary = is_try_again(error);
   if (auto& multi = caller.multi) {
     if (!multi->failed || !temporary) multi->try_again = temporary ? error.text : "";
     multi->failed = true;

@@ -115,7 +115,7 @@ void Executor::send_plain(UnitJob job, PlainRequest request) {
   if (request.value != nullptr) {
     auto written = [this, sent, key = request.key](const base::Result<model::WriteReply>& reply) {
       auto& unit = *sent->units[0];
-      reply ? finish_plain_set(unit) : fail_unit(unit, resp_error(reply.error(), true).text);
+      reply ? finish_plain_set(unit) : abort_unit(unit, resp_error(reply.error(), true));
       if (reply && on_written) on_written(key);
       sent->done();
     };
@@ -126,7 +126,7 @@ void Executor::send_plain(UnitJob job, PlainRequest request) {
                      [this, sent](base::Result<model::GetReply> reply) {
                        auto& unit = *sent->units[0];
                        if (!reply && reply.error().code != base::Code::not_found)
-                         fail_unit(unit, resp_error(reply.error(), false).text);
+                         abort_unit(unit, resp_error(reply.error(), false));
                        else if (!finish_plain_get(unit, reply.has_value(), reply ? std::move(reply->value) : ""))
                          return start(*sent);
                        sent->done();
@@ -263,7 +263,7 @@ void Executor::start(UnitJob job, TxnTraits* traits) {
         run->work.done();
       });
   if (started) return;
-  for (auto* unit : run->work.units) fail_unit(*unit, resp_error(started.error(), false).text);
+  for (auto* unit : run->work.units) abort_unit(*unit, resp_error(started.error(), false));
   run->work.done();
 }
 

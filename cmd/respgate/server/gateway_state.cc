@@ -4,9 +4,11 @@
 
 #include "cmd/respgate/server/caller.h"
 #include "cmd/respgate/shared/scripts.h"
+#include "cmd/respgate/txn/errors.h"
 #include "lib/client/gateway/table_rights.h"
 #include "lib/io/loop.h"
 #include "lib/model/messages/error_phrases.h"
+#include "lib/model/messages/limit_messages.h"
 
 namespace cantle::respgate {
 
@@ -62,16 +64,14 @@ void GatewayState::deliver(const Message& message, const std::function<bool(uint
 }
 
 void GatewayState::record(const Caller& caller, const Unit& unit, base::Duration took) {
-  const auto error = error_label(unit.reply);
-  if (options.observe) options.observe(unit.name, error, took);
+  if (options.observe) options.observe(unit.name, error_label(unit.reply), took);
   statistics.record(unit, took, loop.now());
   if (unit.refused) refusals.add(unit, caller.peer, loop.now());
   if (slow_log.threshold.count() > 0 && took >= slow_log.threshold)
     slow_log.add({0, loop.wall_ms(), took, caller.token_id, caller.peer, caller.name}, unit);
-  // A script can return any error, but that does not abort its unit.
-  const bool full =
-      unit.aborted &&
-      (error == "OOM" || (error == "TRYAGAIN" && model::phrase::has(unit.reply.text, model::phrase::kNoSpace)));
+  const auto& error = unit.error;
+  const bool full = error && (model::is_table_full(*error) ||
+                              (is_try_again(*error) && model::phrase::has(error->text, model::phrase::kNoSpace)));
   if (full) short_of_space_until = loop.now() + kSpaceShortage;
   if (unit.wrote || full) {
     // A write that changes nothing may succeed for a reader, whose token could not sweep.
@@ -80,7 +80,7 @@ void GatewayState::record(const Caller& caller, const Unit& unit, base::Duration
     if (short_of_space) sweeper.note({});
     if (unit.left_garbage || short_of_space) sweeper.hurry();
   }
-  if (unit.wrote || (unit.aborted && error == "READONLY")) standby = !unit.wrote;
+  if (unit.wrote || (error && is_standby(*error))) standby = !unit.wrote;
 }
 
 }  // namespace cantle::respgate

@@ -37,9 +37,7 @@ GroupQueue::Job describe_job(uint64_t id, const Table& table, const std::vector<
   return job;
 }
 
-bool unit_timed_out(const Unit* unit) {
-  return unit->aborted && (unit->reply.text.starts_with("TRYAGAIN") || unit->reply.text.starts_with("OUTCOMEUNKNOWN"));
-}
+bool unit_timed_out(const Unit* unit) { return unit->error && is_try_again(*unit->error); }
 
 }  // namespace
 
@@ -177,9 +175,9 @@ void GroupCommit::finish_reads(Group& group, std::vector<model::TxnValue>& value
 void GroupCommit::failed(Group& group, const base::Error& error) {
   if (group.writes() && error.code == base::Code::outcome_unknown) {
     pause(group.table());
-    const auto text = resp_error(error, true).text;
+    const auto reply = resp_error(error, true);
     for (const auto& member : group.members) {
-      for (auto* unit : member.job.units) fail_unit(*unit, text);
+      for (auto* unit : member.job.units) abort_unit(*unit, reply);
       member.job.done();
     }
     return;

@@ -116,7 +116,7 @@ void Pipeline::follow_up() {
   caller_.followups.erase(caller_.followups.begin());
   next(start_async(), [this, self = shared_from_this(), at = batch_.size() - 1](const Outcome& outcome) {
     if (!outcome) {
-      fail_unit(batch_[at].unit, outcome.error().text);
+      abort_unit(batch_[at].unit, outcome.error());
       caller_.followups.clear();
     }
     if (!caller_.followups.empty()) return follow_up();
@@ -256,7 +256,7 @@ bool Pipeline::block(Unit& unit) {
     batch_ran();
   };
   const auto ticket = caller_.gateway.blocker.add({*caller_.table, may_write(unit), retry, end}, wait);
-  if (!ticket) fail_unit(unit, ticket.error().text);
+  if (!ticket) abort_unit(unit, ticket.error());
   caller_.ticket = ticket.value_or(0);
   return blocked();
 }

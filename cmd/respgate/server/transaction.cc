@@ -297,15 +297,14 @@ class Transaction {
   // A unit that only read cannot run again, because it could then see its client's later writes.
   void unknown_outcome(const base::Error& error) {
     for (const auto& [unit, needs_commit] : ran_) {
-      if (needs_commit || !reads_.is_snapshot())
-        fail_unit(*unit, resp_error(error, needs_commit && may_write(*unit)).text);
+      if (needs_commit || !reads_.is_snapshot()) abort_unit(*unit, resp_error(error, needs_commit && may_write(*unit)));
       unit->finished = true;
     }
     units_.clear();
   }
 
   void fail(Unit& unit, const base::Error& error) const {
-    fail_unit(unit, resp_error(error, false).text);
+    abort_unit(unit, resp_error(error, false));
     unit.refused = error.code == base::Code::too_large || (traits_.large && is_try_again(error));
   }
 

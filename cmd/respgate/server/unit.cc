@@ -83,6 +83,7 @@ void run_unit(Unit& unit, Workspace& workspace) {
   if (unit.lists_keys) view.accesses = &unit.accesses;
   workspace.write_log.reset();
   unit.aborted = false;
+  unit.error.reset();
   unit.reply = unit.exec ? run_exec(unit, view) : run_step(unit.steps[0], view, unit.resp3);
   if (unit.reply.oversized()) workspace.refuse("the reply size is out of range: the limit is 64 MiB");
   unit.wait = std::move(view.wait);
@@ -92,8 +93,11 @@ void run_unit(Unit& unit, Workspace& workspace) {
   unit.misses = view.misses;
 }
 
-void fail_unit(Unit& unit, std::string error_reply) {
-  unit.reply = Reply::error(std::move(error_reply));
+void fail_unit(Unit& unit, std::string error_reply) { abort_unit(unit, {base::Code::invalid, std::move(error_reply)}); }
+
+void abort_unit(Unit& unit, base::Error error) {
+  unit.reply = Reply::error(error.text);
+  unit.error = std::move(error);
   unit.wait.reset();
   unit.undo.clear();
   unit.hits = unit.misses = 0;

@@ -53,6 +53,8 @@ struct Unit {
   bool plain = false;       // it ran as a plain request instead
   uint64_t read_at = 0;
   std::vector<KeyAccess> accesses{};
+
+  std::optional<base::Error> error{};  // set by abort_unit()
 };
 
 bool may_write(const Unit& unit);
@@ -65,6 +67,8 @@ std::vector<std::string> declared_keys(const Unit& unit, bool upgraded);
 void prefetch_units(std::span<Unit* const> units, Workspace& workspace);
 void run_unit(Unit& unit, Workspace& workspace);
 
-void fail_unit(Unit& unit, std::string error_reply);
+// Fails the unit as a whole. The error's text is the reply.
+void abort_unit(Unit& unit, base::Error error);
+void fail_unit(Unit& unit, std::string error_reply);  // likewise, with the code `invalid`
 
 }  // namespace cantle::respgate

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cmd/respgate/shared/records.h"
+#include "cmd/respgate/txn/errors.h"
 #include "cmd/respgate/txn/workspace.h"
 #include "lib/base/log.h"
 #include "lib/io/loop.h"
@@ -82,7 +83,7 @@ bool Membership::await_announcement(Done done) {
   return true;
 }
 
-bool Membership::cut_off() const { return is_outage_reply(error_) && loop_.now() - answered_at_ > kCutOffAfter; }
+bool Membership::cut_off() const { return !error_.empty() && outage_ && loop_.now() - answered_at_ > kCutOffAfter; }
 
 bool Membership::needed() const {
   return !leaving_ && (self_.sentinel || self_.cluster_port != 0 || !census_.empty() ||
@@ -111,7 +112,7 @@ void Membership::renew_lease(const Done& done) {
                          .value = "1",
                          .ttl_ms = kGatewayLease.count()};
   table().transact({put}, {.timeout = kRoundTimeout, .drain = true}, [this, sent, done](const auto& reply) {
-    lease_error_ = reply ? "" : resp_error(reply.error(), false).text;
+    lease_ = reply ? base::ok() : base::fail(resp_error(reply.error(), false));
     if (reply) leased_until_ = std::max(leased_until_, sent + kGatewayLease);
     done();
   });
@@ -169,8 +170,10 @@ Outcome Membership::run_round(View& view, Round& round) const {
 void Membership::end_round(Round& round, const Outcome& outcome) {
   running_ = false;
   discovered_ = true;
-  auto error = !outcome ? outcome.error().text : round.writes ? "" : lease_error_;
-  if (outcome || !is_outage_reply(error)) answered_at_ = loop_.now();
+  const auto* failure = !outcome ? &outcome.error() : round.writes || lease_ ? nullptr : &lease_.error();
+  auto error = failure != nullptr ? failure->text : "";
+  outage_ = failure != nullptr && is_try_again(*failure);
+  if (outcome || !outage_) answered_at_ = loop_.now();
   if (outcome) listed_ = round.listed;
   if (outcome) undecided_ = !round.undecided.empty();
   if (!round.stays && loop_.now() > leased_until_) listed_ = false;  // its entry no longer counts
@@ -178,14 +181,14 @@ void Membership::end_round(Round& round, const Outcome& outcome) {
   // An earlier round may have joined without knowing it.
   if (round.stays && (round.joined || !outcome)) census_.mark_all_changed();
   if (outcome && round.writes && round.stays && !round.listed) error = "the table already has 256 gateways";
-  if (!outcome && !is_outage_reply(error)) {
+  if (!outcome && !outage_) {
     retry_at_ = loop_.now() + kRefusedPause;
     listed_ = false;
   }
   if (!round.complete && listed_)
     base::log(base::Level::warn, "census_full", {{"hint", "other gateways do not count some subscribers or clients"}});
   report(error);
-  if (outcome || !is_outage_reply(error)) set_live(outcome ? std::move(round.live) : Gateways());
+  if (outcome || !outage_) set_live(outcome ? std::move(round.live) : Gateways());
   for (const auto& done : round.waiting) done();
   if (!waiting_.empty() || (error_.empty() && listed_ && !census_.changed.empty())) start_round();
 }

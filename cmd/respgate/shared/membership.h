@@ -65,7 +65,9 @@ class Membership {
   std::vector<Done> waiting_;  // for the next round
   base::Instant used_at_{}, answered_at_{}, renewed_at_{}, leased_until_{}, polled_at_{}, retry_at_{};
   uint64_t rounds_ = 0;
-  std::string lease_error_, error_;
+  base::Status lease_ = base::ok();  // of the last renewal
+  std::string error_;
+  bool outage_ = false;  // error_ is temporary
   bool running_ = false, listed_ = false, discovered_ = false, leaving_ = false, undecided_ = false;
   io::Timer timer_{loop_, [this] { tick(); }};
   base::Lifetime lifetime_;

@@ -24,8 +24,9 @@ void transact_shared(Executor& executor, const Table& table, std::function<Outco
   const auto work = std::make_shared<SharedWork>(SharedWork{command, table, std::move(body)});
   work->unit.steps = {{.command = work.get(), .args = {"internal"}}};
   executor.submit(table, {&work->unit}, [work, done] {
-    auto& reply = work->unit.reply;
-    done(reply.kind == Reply::Kind::error ? Outcome(base::fail(base::Code::unavailable, reply.text)) : reply);
+    const auto& unit = work->unit;
+    if (unit.reply.kind != Reply::Kind::error) return done(unit.reply);
+    done(base::fail(unit.error.value_or(base::Error(base::Code::invalid, unit.reply.text))));
   });
 }
 

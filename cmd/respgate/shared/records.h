@@ -9,10 +9,6 @@ namespace cantle::respgate {
 // Runs `body` as a transaction, repeatedly if it conflicts, and then calls `done` with its reply or error.
 void transact_shared(Executor& executor, const Table& table, std::function<Outcome(View&)> body, const Respond& done);
 
-inline bool is_outage_reply(std::string_view error) {
-  return error.starts_with("TRYAGAIN") || error.starts_with("OUTCOMEUNKNOWN");
-}
-
 // Reads records by name. Unlike View::internal(), it does not make the commit depend on them. Throws RunStopped.
 std::vector<std::string> peek_shared(Workspace& workspace, const std::vector<std::string>& names);
 

@@ -4,6 +4,7 @@
 #include "cmd/respgate/server/access.h"
 #include "cmd/respgate/shared/logic/script_index.h"
 #include "cmd/respgate/shared/records.h"
+#include "cmd/respgate/txn/errors.h"
 #include "cmd/respgate/txn/workspace.h"
 #include "lib/client/gateway/table_rights.h"
 #include "lib/io/loop.h"
@@ -54,7 +55,7 @@ void share_script(Caller& caller, const std::string& source, bool loaded) {
     // An EVAL waits only briefly, because its own keys may be available.
     const auto limited = self->table->with_timeout(loaded ? self->table->timeout() : report_timeout(*self->table));
     transact_shared(self->gateway.executor, limited, store, [loaded, done](const Outcome& stored) {
-      done(loaded && !stored && is_outage_reply(stored.error().text) ? stored : Reply::ok());
+      done(loaded && !stored && is_try_again(stored.error()) ? stored : Reply::ok());
     });
   });
 }

@@ -10,21 +10,30 @@ namespace cantle::respgate {
 
 using base::Code;
 
+bool is_standby(const base::Error& error) {
+  return error.code == Code::read_only && error.detail == model::kStandbyDetail;
+}
+
 bool is_try_again(const base::Error& error) {
-  if (error.code == Code::read_only) return error.detail != model::kStandbyDetail && !model::is_table_full(error);
+  if (error.code == Code::read_only) return !is_standby(error) && !model::is_table_full(error);
   return base::is_retryable(error.code) || error.code == Code::conflict;
 }
 
+static std::string error_reply(const base::Error& error) {
+  if (error.code == Code::denied && error.detail == rpc::kUnauthenticated) return "NOAUTH Authentication required.";
+  if (error.code == Code::denied) return "NOPERM " + error.text;
+  if (model::is_table_full(error)) return "OOM " + error.text;
+  if (is_standby(error)) return "READONLY You can't write against a read only replica.";
+  if (error.code == Code::outcome_unknown)
+    return "OUTCOMEUNKNOWN the command may or may not have been applied: " + error.text;
+  return (is_try_again(error) ? "TRYAGAIN " : "ERR ") + error.text;
+}
+
 base::Error resp_error(const base::Error& error, bool wrote) {
-  if (error.code == Code::denied && error.detail == rpc::kUnauthenticated)
-    return {error.code, "NOAUTH Authentication required."};
-  if (error.code == Code::denied) return {error.code, "NOPERM " + error.text};
-  if (model::is_table_full(error)) return {error.code, "OOM " + error.text};
-  if (error.code == Code::read_only && error.detail == model::kStandbyDetail)
-    return {error.code, "READONLY You can't write against a read only replica."};
-  if (error.code == Code::outcome_unknown && wrote)
-    return {error.code, "OUTCOMEUNKNOWN the command may or may not have been applied: " + error.text};
-  return {error.code, (is_try_again(error) ? "TRYAGAIN " : "ERR ") + error.text};
+  auto reply = error;
+  if (error.code == Code::outcome_unknown && !wrote) reply.code = Code::unavailable;
+  reply.text = error_reply(reply);
+  return reply;
 }
 
 std::string upgrade_advice(std::string_view feature, std::string_view table) {

@@ -10,10 +10,12 @@ namespace cantle::respgate {
 
 constexpr const char* kPartialFlushNote = " (some keys may already be deleted)";
 
-// The error reply for a failed request.
+// The error reply for a failed request. It keeps the code and detail, so decide by those and not by the text. The code
+// is outcome_unknown only if the request wrote.
 base::Error resp_error(const base::Error& error, bool wrote);
 // Whether the request was retried until its deadline, rather than refused at once.
 bool is_try_again(const base::Error& error);
+bool is_standby(const base::Error& error);
 std::string upgrade_advice(std::string_view feature, std::string_view table);
 
 }  // namespace cantle::respgate
