@@ -1,4 +1,4 @@
-// Keyspace notifications: the setting notify-keyspace-events, and the events of each command.
+// Keyspace notifications: the setting notify-keyspace-events, and the messages for events.
 //
 // A command's events are published in its own commit, so none is lost or sent for a write that did not happen.
 #pragma once

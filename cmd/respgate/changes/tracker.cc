@@ -8,7 +8,7 @@ namespace {
 
 bool flushes_keys(const Unit& unit) {
   return unit.wrote && std::ranges::any_of(unit.steps, [](const Step& step) {
-           return step.command->name.starts_with("flush") || step.command->name == "swapdb";
+           return step.command->has(Command::keyspace) && step.command->has(Command::write);
          });
 }
 

@@ -282,10 +282,13 @@ Outcome bitop(const Call& call) {
 
 Commands bit_commands() {
   return {
-      {"bitcount", -2, kRead, kOneKey, bitcount},    {"bitfield", -2, kWrite, kOneKey, bitfield},
-      {"bitfield_ro", -2, kRead, kOneKey, bitfield}, {"bitop", -4, kWrite, {2, -1, 1}, bitop},
-      {"bitpos", -3, kRead, kOneKey, bitpos},        {"getbit", 3, kRead, kOneKey, getbit},
-      {"setbit", 4, kWrite, kOneKey, set_one_bit},
+      {"bitcount", -2, kRead, kOneKey, bitcount},
+      {"bitfield", -2, kWrite, kOneKey, bitfield, WriteKind::adds, kNoEvents},
+      {"bitfield_ro", -2, kRead, kOneKey, bitfield},
+      {"bitop", -4, kWrite, {2, -1, 1}, bitop, WriteKind::adds, result_event('$', "set")},
+      {"bitpos", -3, kRead, kOneKey, bitpos},
+      {"getbit", 3, kRead, kOneKey, getbit},
+      {"setbit", 4, kWrite, kOneKey, set_one_bit, WriteKind::adds, change_event('$', "setbit")},
   };
 }
 

@@ -236,6 +236,12 @@ Outcome client_command(Caller& caller, const Args& args) {
   return outcome;
 }
 
+Prerequisite before_client(const Caller&, const Args& args) {
+  if (is_word(args[1], "list") || is_word(args[1], "kill") || is_word(args[1], "unblock"))
+    return in_parallel<refresh_access, read_remote_clients>;
+  return is_word(args[1], "tracking") ? await_earlier_requests : nullptr;
+}
+
 }  // namespace
 
 Outcome set_label(std::string& label, const std::string& text) {
@@ -270,6 +276,8 @@ void read_remote_clients(const CallerPtr& caller, const std::function<void()>& d
   });
 }
 
-Commands client_commands() { return {{"client", -2, 0, kNoKeys, client_command}}; }
+Commands client_commands() {
+  return {{.name = "client", .arity = -2, .handler = client_command, .prerequisite = before_client}};
+}
 
 }  // namespace cantle::respgate

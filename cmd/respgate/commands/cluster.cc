@@ -1,6 +1,7 @@
 // The commands of Redis Cluster, on the cluster port. Every gateway is a primary without replicas.
 #include "cmd/respgate/commands/discovery.h"
 #include "cmd/respgate/commands/dispatch.h"
+#include "cmd/respgate/server/prerequisites.h"
 #include "lib/io/loop.h"
 #include "lib/model/map/hash_slots.h"
 
@@ -90,6 +91,12 @@ Outcome cluster_command(Caller& caller, const Args& args) {
 // Every gateway serves every key, so there is nothing to switch.
 Outcome cluster_mode(Caller& caller, const Args&) { return caller.cluster ? Outcome(Reply::ok()) : cluster_disabled(); }
 
+Prerequisite before_cluster(const Caller& caller, const Args&) {
+  if (!caller.cluster) return nullptr;
+  return
+      [](const CallerPtr& self, const std::function<void()>& done) { self->gateway.membership.discover(false, done); };
+}
+
 }  // namespace
 
 base::Status check_slot(const Caller& caller, const Command& command, const Args& args) {
@@ -110,7 +117,7 @@ base::Status check_slot(const Caller& caller, const Command& command, const Args
 Commands cluster_commands() {
   return {
       {"asking", 1, 0, kNoKeys, cluster_mode},
-      {"cluster", -2, 0, kNoKeys, cluster_command},
+      {.name = "cluster", .arity = -2, .handler = cluster_command, .prerequisite = before_cluster},
       {"readonly", 1, 0, kNoKeys, cluster_mode},
       {"readwrite", 1, 0, kNoKeys, cluster_mode},
   };

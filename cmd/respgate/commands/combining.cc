@@ -202,19 +202,25 @@ Commands combining_commands() {
   constexpr Command::Keys kCounted{.count_at = 1}, kStoreCounted{1, 1, 1, 2};
   return {
       {"sdiff", -2, kRead, kAllKeys, &combine_sets<Combine::subtract>},
-      {"sdiffstore", -3, kStore, kAllKeys, &combine_sets<Combine::subtract>},
+      {"sdiffstore", -3, kStore, kAllKeys, &combine_sets<Combine::subtract>, WriteKind::adds,
+       result_event('s', "sdiffstore")},
       {"sinter", -2, kRead, kAllKeys, &combine_sets<Combine::intersect>},
       {"sintercard", -3, kRead, kCounted, sintercard},
-      {"sinterstore", -3, kStore, kAllKeys, &combine_sets<Combine::intersect>},
+      {"sinterstore", -3, kStore, kAllKeys, &combine_sets<Combine::intersect>, WriteKind::adds,
+       result_event('s', "sinterstore")},
       {"sunion", -2, kRead, kAllKeys, &combine_sets<Combine::unite>},
-      {"sunionstore", -3, kStore, kAllKeys, &combine_sets<Combine::unite>},
+      {"sunionstore", -3, kStore, kAllKeys, &combine_sets<Combine::unite>, WriteKind::adds,
+       result_event('s', "sunionstore")},
       {"zdiff", -3, kRead, kCounted, &combine_sorted<Combine::subtract>},
-      {"zdiffstore", -4, kStore, kStoreCounted, &combine_sorted<Combine::subtract>},
+      {"zdiffstore", -4, kStore, kStoreCounted, &combine_sorted<Combine::subtract>, WriteKind::adds,
+       result_event('z', "zdiffstore")},
       {"zinter", -3, kRead, kCounted, &combine_sorted<Combine::intersect>},
       {"zintercard", -3, kRead, kCounted, &combine_sorted<Combine::intersect>},
-      {"zinterstore", -4, kStore, kStoreCounted, &combine_sorted<Combine::intersect>},
+      {"zinterstore", -4, kStore, kStoreCounted, &combine_sorted<Combine::intersect>, WriteKind::adds,
+       result_event('z', "zinterstore")},
       {"zunion", -3, kRead, kCounted, &combine_sorted<Combine::unite>},
-      {"zunionstore", -4, kStore, kStoreCounted, &combine_sorted<Combine::unite>},
+      {"zunionstore", -4, kStore, kStoreCounted, &combine_sorted<Combine::unite>, WriteKind::adds,
+       result_event('z', "zunionstore")},
   };
 }
 

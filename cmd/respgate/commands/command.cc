@@ -38,6 +38,16 @@ Outcome run_observed(const Call& call, const Command::Positions& positions) {
   return outcome;
 }
 
+void note_write(const Call& call, const Outcome& outcome) {
+  const auto& declared = call.command.write_kind;
+  const auto* fixed = std::get_if<WriteKind>(&declared);
+  const auto kind = fixed != nullptr ? *fixed : std::get<1>(declared)(call);
+  if (kind == WriteKind::undeclared && !call.command.has(Command::write)) return;  // a script's commands note their own
+  const bool found = outcome && outcome->kind > Reply::Kind::null_array &&
+                     (outcome->kind != Reply::Kind::integer || outcome->number != 0);
+  call.view.drain.note(kind, call.args, found);
+}
+
 }  // namespace
 
 Command::Positions Command::key_positions(const Args& args) const {
@@ -89,11 +99,7 @@ Outcome run_handler(const Call& call) {
   const bool observed =
       !command.has(Command::script) && (!call.view.event_classes.empty() || call.view.accesses != nullptr);
   auto outcome = observed ? run_observed(call, positions) : std::get<DataHandler>(command.handler)(call);
-  if (call.view.workspace.write_uses != write_uses && (command.has(Command::write) || command.name == "function")) {
-    const bool found = outcome && outcome->kind > Reply::Kind::null_array &&
-                       (outcome->kind != Reply::Kind::integer || outcome->number != 0);
-    call.view.drain.note(command.name, call.args, found);
-  }
+  if (call.view.workspace.write_uses != write_uses) note_write(call, outcome);
   if (outcome && outcome->oversized()) call.view.exceed("the reply size is out of range: the limit is 64 MiB");
   if (outcome && command.has(Command::read) && !command.has(Command::script))
     for (const auto at : positions) ++(call.view.exists(call.args[at]) ? call.view.hits : call.view.misses);

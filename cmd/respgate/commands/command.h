@@ -1,6 +1,7 @@
 // The command table. Dispatch, COMMAND, scripts and the check of the manual all use it.
 //
-// Each family of commands defines its rows next to its handlers.
+// Each family of commands defines its rows next to its handlers. A row holds all that the gateway needs to know about
+// the command. A write command must also give its WriteKind and its Events; command_table_test.cc checks that.
 #pragma once
 
 #include <absl/container/inlined_vector.h>
@@ -11,6 +12,7 @@
 #include <utility>
 #include <variant>
 
+#include "cmd/respgate/changes/event_list.h"
 #include "cmd/respgate/data/view.h"
 #include "cmd/respgate/protocol/parser.h"
 #include "cmd/respgate/protocol/reply.h"
@@ -38,9 +40,11 @@ using DataHandler = Outcome (*)(const Call&);
 using LocalHandler = Outcome (*)(Caller&, const Args&);
 // Sends its own requests, after the connection's earlier commands have finished. Not allowed in MULTI.
 using AsyncHandler = void (*)(const std::shared_ptr<Caller>&, const Args&, const Respond&);
+// Runs before a LocalHandler; see server/prerequisites.h.
+using Prerequisite = void (*)(const std::shared_ptr<Caller>&, const std::function<void()>& done);
 
 struct Command {
-  enum Flag : uint16_t {
+  enum Flag : uint32_t {
     read = 1,
     write = 2,
     script = 4,        // runs a script
@@ -53,7 +57,14 @@ struct Command {
     keyspace = 512,    // scans the table
     no_script = 1024,  // not allowed in scripts
     pubsub = 2048,
-    internal = 4096,  // the gateway's own work on shared records
+    internal = 4096,             // the gateway's own work on shared records
+    keeps_ttl = 1U << 13,        // neither reads nor sets its key's TTL, so its commit need not check it
+    member = 1U << 14,           // its second argument is a member of its key, whose page is prefetched
+    scored_member = 1U << 15,    // likewise, but its last two arguments are a score and a member
+    overwrites = 1U << 16,       // a replay can run it without the old values of its keys
+    deletes = 1U << 17,          // only deletes whole keys, which still works on a full disk
+    hidden_keys = 1U << 18,      // may use keys that it does not declare
+    when_subscribed = 1U << 19,  // allowed on a RESP2 connection that has subscriptions
   };
   struct Keys {
     int first = 0, last = 0, step = 0;                   // a negative `last` counts from the end
@@ -66,6 +77,11 @@ struct Command {
   unsigned flags = 0;
   Keys keys{};
   std::variant<std::monostate, DataHandler, LocalHandler, AsyncHandler> handler{};
+  // The function is called after the handler has written.
+  std::variant<WriteKind, WriteKind (*)(const Call&)> write_kind = WriteKind::undeclared;
+  Events events{};
+  bool (*blind_if)(const Args&) = nullptr;                             // limits `blind` to some arguments
+  Prerequisite (*prerequisite)(const Caller&, const Args&) = nullptr;  // may return null
 
   using Positions = absl::InlinedVector<size_t, 4>;
   Positions key_positions(const Args& args) const;

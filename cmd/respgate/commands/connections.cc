@@ -110,6 +110,13 @@ void hello(const std::shared_ptr<Caller>& caller, const Args& args, const Respon
   authenticate(caller, caller->token, greet);
 }
 
+// Earlier requests still need the token.
+Prerequisite before_reset(const Caller&, const Args&) { return await_earlier_requests; }
+
+Prerequisite before_select(const Caller& caller, const Args& args) {
+  return args[1] == "0" || (caller.table && caller.table->upgraded()) ? nullptr : refresh_format;
+}
+
 }  // namespace
 
 Commands connection_commands() {
@@ -117,11 +124,15 @@ Commands connection_commands() {
       {"auth", -2, Command::no_auth, kNoKeys, auth},
       {"echo", 2, 0, kNoKeys, ping},
       {"hello", -1, Command::no_auth, kNoKeys, hello},
-      {"ping", -1, 0, kNoKeys, ping},
-      {"quit", -1, Command::no_auth | Command::unqueued, kNoKeys, quit},
+      {"ping", -1, Command::when_subscribed, kNoKeys, ping},
+      {"quit", -1, Command::no_auth | Command::unqueued | Command::when_subscribed, kNoKeys, quit},
       {"ready", 1, Command::no_auth, kNoKeys, check_readiness},
-      {"reset", 1, Command::no_auth | Command::unqueued, kNoKeys, reset},
-      {"select", 2, 0, kNoKeys, select_db},
+      {.name = "reset",
+       .arity = 1,
+       .flags = Command::no_auth | Command::unqueued | Command::when_subscribed,
+       .handler = reset,
+       .prerequisite = before_reset},
+      {.name = "select", .arity = 2, .handler = select_db, .prerequisite = before_select},
   };
 }
 

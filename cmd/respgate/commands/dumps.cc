@@ -161,6 +161,11 @@ std::vector<size_t> restore_part_target(const Args& args) {
   return args.size() > 4 ? std::vector<size_t>{4} : std::vector<size_t>();
 }
 
+// Only the last part, which moves the value to its target key, has an event.
+void restore_part_events(EventList& list) {
+  if (list.written.back().name != list.call.key()) list.add('g', "restore", list.written.back());
+}
+
 }  // namespace
 
 Commands dump_commands() {
@@ -168,9 +173,17 @@ Commands dump_commands() {
       {"dump", 2, kRead, kOneKey, dump_key},
       {"dumppart", -2, kRead, kOneKey, dump_part},
       {"expiryclock", 1, kRead, kNoKeys, expiry_clock},
-      {"restore", -4, kWrite | Command::metadata, kOneKey, restore_key},
-      {"restore-asking", -4, kWrite | Command::metadata, kOneKey, restore_key},
-      {"restorepart", -4, kWrite, {1, 1, 1, 0, restore_part_target}, restore_part},
+      {"restore", -4, kWrite | Command::metadata | Command::overwrites, kOneKey, restore_key, WriteKind::adds,
+       result_event('g', "restore")},
+      {"restore-asking", -4, kWrite | Command::metadata | Command::overwrites, kOneKey, restore_key, WriteKind::adds,
+       result_event('g', "restore")},
+      {"restorepart",
+       -4,
+       kWrite,
+       {1, 1, 1, 0, restore_part_target},
+       restore_part,
+       WriteKind::adds,
+       custom_events(restore_part_events)},
   };
 }
 

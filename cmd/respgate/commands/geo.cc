@@ -303,16 +303,17 @@ std::vector<size_t> georadius_destination(const Args& args) {
 Commands geo_commands() {
   constexpr Command::Keys kRadiusKeys{1, 1, 1, 0, georadius_destination};
   return {
-      {"geoadd", -5, kWrite, kOneKey, geoadd},
+      {"geoadd", -5, kWrite, kOneKey, geoadd, WriteKind::adds, change_event('z', "zadd")},
       {"geodist", -4, kRead, kOneKey, geodist},
       {"geohash", -2, kRead, kOneKey, geopos},
       {"geopos", -2, kRead, kOneKey, geopos},
-      {"georadius", -6, kWrite, kRadiusKeys, geosearch},
+      {"georadius", -6, kWrite, kRadiusKeys, geosearch, WriteKind::adds, result_event('z', "georadiusstore")},
       {"georadius_ro", -6, kRead, kOneKey, geosearch},
-      {"georadiusbymember", -5, kWrite, kRadiusKeys, geosearch},
+      {"georadiusbymember", -5, kWrite, kRadiusKeys, geosearch, WriteKind::adds, result_event('z', "georadiusstore")},
       {"georadiusbymember_ro", -5, kRead, kOneKey, geosearch},
       {"geosearch", -7, kRead, kOneKey, geosearch},
-      {"geosearchstore", -8, kWrite | Command::stores, kTwoKeys, geosearch},
+      {"geosearchstore", -8, kWrite | Command::stores, kTwoKeys, geosearch, WriteKind::adds,
+       result_event('z', "geosearchstore")},
   };
 }
 

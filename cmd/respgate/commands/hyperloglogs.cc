@@ -59,9 +59,9 @@ Outcome pfmerge(const Call& call) {
 
 Commands hyperloglog_commands() {
   return {
-      {"pfadd", -2, kWrite, kOneKey, pfadd},
+      {"pfadd", -2, kWrite, kOneKey, pfadd, WriteKind::adds, change_event('$', "pfadd")},
       {"pfcount", -2, kRead, kAllKeys, pfcount},
-      {"pfmerge", -2, kWrite, kAllKeys, pfmerge},
+      {"pfmerge", -2, kWrite, kAllKeys, pfmerge, WriteKind::adds, change_event('$', "pfadd")},
   };
 }
 

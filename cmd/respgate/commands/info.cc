@@ -11,6 +11,7 @@
 
 #include "cmd/respgate/commands/dispatch.h"
 #include "cmd/respgate/server/caller.h"
+#include "cmd/respgate/server/prerequisites.h"
 #include "lib/base/version.h"
 #include "lib/io/loop.h"
 
@@ -248,6 +249,28 @@ Outcome latency_command(Caller& caller, const Args& args) {
   return dispatch_subcommand(kRows, args, caller, args);
 }
 
+void refresh_key_counts(const CallerPtr& caller, const std::function<void()>& done) {
+  caller->gateway.key_counter.refresh(*caller->table, done);
+}
+
+// TIME samples the servers' clock if the last sample is old.
+void refresh_clock(const CallerPtr& caller, const std::function<void()>& done) {
+  const auto unit = std::make_shared<Unit>(Unit{.steps = {{.command = find_command("time"), .args = {"time"}}}});
+  caller->gateway.executor.submit(*caller->table, {unit.get()}, [unit, done] { done(); });
+}
+
+Prerequisite before_info(const Caller&, const Args& args) {
+  if (wants_info_section(args, "keyspace")) return in_parallel<refresh_access, refresh_key_counts, refresh_clock>;
+  if (wants_info_section(args, "replication")) return in_parallel<refresh_access, refresh_clock>;
+  return wants_info_section(args, "server") ? refresh_clock : await_earlier_requests;
+}
+
+Prerequisite before_latency(const Caller&, const Args& args) {
+  return is_word(args[1], "latest") ? refresh_clock : nullptr;
+}
+
+Prerequisite before_slowlog(const Caller&, const Args&) { return in_parallel<refresh_access, refresh_clock>; }
+
 }  // namespace
 
 bool wants_info_section(const Args& args, std::string_view lower_case_name) {
@@ -260,9 +283,9 @@ bool wants_info_section(const Args& args, std::string_view lower_case_name) {
 
 Commands info_commands() {
   return {
-      {"info", -1, 0, kNoKeys, info_command},
-      {"latency", -2, 0, kNoKeys, latency_command},
-      {"slowlog", -2, 0, kNoKeys, slowlog_command},
+      {.name = "info", .arity = -1, .handler = info_command, .prerequisite = before_info},
+      {.name = "latency", .arity = -2, .handler = latency_command, .prerequisite = before_latency},
+      {.name = "slowlog", .arity = -2, .handler = slowlog_command, .prerequisite = before_slowlog},
   };
 }
 

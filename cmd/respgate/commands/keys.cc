@@ -180,29 +180,43 @@ Outcome persist(const Call& call) {
   return Reply::integer(1);
 }
 
+void rename_events(EventList& list) {
+  list.add('g', "rename_from", list.written.front());
+  list.add('g', "rename_to", list.written.back());
+}
+
+void move_events(EventList& list) {
+  list.add('g', "move_from", list.written.front());
+  list.add('g', "move_to", list.written.back());
+}
+
 }  // namespace
 
 Commands key_commands() {
   return {
-      {"copy", -3, kWrite, kTwoKeys, copy_key},
-      {"del", -2, kWrite | Command::metadata, kAllKeys, del},
+      {"copy", -3, kWrite, kTwoKeys, copy_key, WriteKind::adds, result_event('g', "copy_to")},
+      {"del", -2, kWrite | Command::metadata | Command::overwrites | Command::deletes, kAllKeys, del,
+       WriteKind::consumes, event_per_key('g', "del")},
       {"exists", -2, kRead | Command::metadata, kAllKeys, exists},
-      {"expire", -3, kWrite, kOneKey, expire},
-      {"expireat", -3, kWrite, kOneKey, expire},
+      {"expire", -3, kWrite, kOneKey, expire, WriteKind::expires, result_event('g', "expire")},
+      {"expireat", -3, kWrite, kOneKey, expire, WriteKind::expires, result_event('g', "expire")},
       {"expiretime", 2, kRead | Command::metadata, kOneKey, ttl},
-      {"move", 3, kWrite, kOneKey, move_key},
+      {"move", 3, kWrite, kOneKey, move_key, WriteKind::neutral, custom_events(move_events)},
       {"object", -2, kRead, {.find = object_key}, describe_object},
-      {"persist", 2, kWrite, kOneKey, persist},
-      {"pexpire", -3, kWrite, kOneKey, expire},
-      {"pexpireat", -3, kWrite, kOneKey, expire},
+      {"persist", 2, kWrite, kOneKey, persist, WriteKind::neutral, result_event('g', "persist")},
+      {"pexpire", -3, kWrite, kOneKey, expire, WriteKind::expires, result_event('g', "expire")},
+      {"pexpireat", -3, kWrite, kOneKey, expire, WriteKind::expires, result_event('g', "expire")},
       {"pexpiretime", 2, kRead | Command::metadata, kOneKey, ttl},
       {"pttl", 2, kRead | Command::metadata, kOneKey, ttl},
-      {"rename", 3, kWrite, kTwoKeys, rename_key},
-      {"renamenx", 3, kWrite, kTwoKeys, rename_key},
+      {"rename", 3, kWrite | Command::overwrites, kTwoKeys, rename_key, WriteKind::neutral,
+       custom_events(rename_events)},
+      {"renamenx", 3, kWrite | Command::overwrites, kTwoKeys, rename_key, WriteKind::neutral,
+       custom_events(rename_events)},
       {"touch", -2, kRead | Command::metadata, kAllKeys, exists},
       {"ttl", 2, kRead | Command::metadata, kOneKey, ttl},
       {"type", 2, kRead | Command::metadata, kOneKey, key_type},
-      {"unlink", -2, kWrite | Command::metadata, kAllKeys, del},
+      {"unlink", -2, kWrite | Command::metadata | Command::overwrites | Command::deletes, kAllKeys, del,
+       WriteKind::consumes, event_per_key('g', "del")},
   };
 }
 

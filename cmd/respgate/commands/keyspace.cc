@@ -135,10 +135,13 @@ Outcome swapdb(const Call& call) {
 Commands keyspace_commands() {
   constexpr unsigned kReadAll = kRead | Command::keyspace, kWriteAll = kWrite | Command::keyspace;
   return {
-      {"dbsize", 1, kReadAll, kNoKeys, dbsize},        {"flushall", -1, kWriteAll, kNoKeys, flush_keys},
-      {"flushdb", -1, kWriteAll, kNoKeys, flush_keys}, {"keys", 2, kReadAll, kNoKeys, matching_keys},
-      {"randomkey", 1, kReadAll, kNoKeys, randomkey},  {"scan", -2, kReadAll, kNoKeys, scan_keyspace},
-      {"swapdb", 3, kWriteAll, kNoKeys, swapdb},
+      {"dbsize", 1, kReadAll, kNoKeys, dbsize},
+      {"flushall", -1, kWriteAll, kNoKeys, flush_keys, WriteKind::neutral, kNoEvents},
+      {"flushdb", -1, kWriteAll, kNoKeys, flush_keys, WriteKind::neutral, kNoEvents},
+      {"keys", 2, kReadAll, kNoKeys, matching_keys},
+      {"randomkey", 1, kReadAll, kNoKeys, randomkey},
+      {"scan", -2, kReadAll, kNoKeys, scan_keyspace},
+      {"swapdb", 3, kWriteAll, kNoKeys, swapdb, WriteKind::neutral, kNoEvents},
   };
 }
 

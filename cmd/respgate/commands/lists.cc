@@ -226,32 +226,63 @@ Outcome lmove(const Call& call) {
   return out;
 }
 
+void add_list_move(EventList& list, bool from_left, bool to_left) {
+  list.add('l', to_left ? "lpush" : "rpush", list.written.back());
+  list.add_change('l', from_left ? "lpop" : "rpop", list.written.front());
+}
+
+void lmove_events(EventList& list) {
+  add_list_move(list, is_word(list.call.args[3], "left"), is_word(list.call.args[4], "left"));
+}
+
+void rpoplpush_events(EventList& list) { add_list_move(list, false, true); }
+
+void lmpop_events(EventList& list) {
+  const auto& args = list.call.args;
+  const auto& end = args[list.call.command.key_positions(args).back() + 1];
+  list.add_change('l', is_word(end, "left") ? "lpop" : "rpop", list.written.front());
+}
+
 }  // namespace
 
 Commands list_commands() {
   return {
-      {"blmove", 6, kBlockingWrite | Command::no_script, kTwoKeys, lmove},
-      {"blmpop", -5, kBlockingWrite, {.count_at = 2}, lmpop},
-      {"blpop", -3, kBlockingWrite | Command::no_script, {1, -2, 1}, blocking_pop},
-      {"brpop", -3, kBlockingWrite | Command::no_script, {1, -2, 1}, blocking_pop},
-      {"brpoplpush", 4, kBlockingWrite | Command::no_script, kTwoKeys, lmove},
+      {"blmove", 6, kBlockingWrite | Command::no_script, kTwoKeys, lmove, WriteKind::consumes,
+       custom_events(lmove_events)},
+      {"blmpop", -5, kBlockingWrite, {.count_at = 2}, lmpop, WriteKind::consumes, custom_events(lmpop_events)},
+      {"blpop",
+       -3,
+       kBlockingWrite | Command::no_script,
+       {1, -2, 1},
+       blocking_pop,
+       WriteKind::consumes,
+       change_event('l', "lpop")},
+      {"brpop",
+       -3,
+       kBlockingWrite | Command::no_script,
+       {1, -2, 1},
+       blocking_pop,
+       WriteKind::consumes,
+       change_event('l', "rpop")},
+      {"brpoplpush", 4, kBlockingWrite | Command::no_script, kTwoKeys, lmove, WriteKind::consumes,
+       custom_events(rpoplpush_events)},
       {"lindex", 3, kRead, kOneKey, lindex},
-      {"linsert", 5, kWrite, kOneKey, linsert},
+      {"linsert", 5, kWrite, kOneKey, linsert, WriteKind::appends, change_event('l', "linsert")},
       {"llen", 2, kRead, kOneKey, &count_members<List>},
-      {"lmove", 5, kWrite, kTwoKeys, lmove},
-      {"lmpop", -4, kWrite, {.count_at = 1}, lmpop},
-      {"lpop", -2, kWrite, kOneKey, pop},
+      {"lmove", 5, kWrite, kTwoKeys, lmove, WriteKind::consumes, custom_events(lmove_events)},
+      {"lmpop", -4, kWrite, {.count_at = 1}, lmpop, WriteKind::consumes, custom_events(lmpop_events)},
+      {"lpop", -2, kWrite | Command::keeps_ttl, kOneKey, pop, WriteKind::consumes, change_event('l', "lpop")},
       {"lpos", -3, kRead, kOneKey, lpos},
-      {"lpush", -3, kWrite, kOneKey, push},
-      {"lpushx", -3, kWrite, kOneKey, push},
+      {"lpush", -3, kWrite | Command::keeps_ttl, kOneKey, push, WriteKind::appends, change_event('l', "lpush")},
+      {"lpushx", -3, kWrite, kOneKey, push, WriteKind::appends, change_event('l', "lpush")},
       {"lrange", 4, kRead, kOneKey, lrange},
-      {"lrem", 4, kWrite, kOneKey, lrem},
-      {"lset", 4, kWrite, kOneKey, lset},
-      {"ltrim", 4, kWrite, kOneKey, lrange},
-      {"rpop", -2, kWrite, kOneKey, pop},
-      {"rpoplpush", 3, kWrite, kTwoKeys, lmove},
-      {"rpush", -3, kWrite, kOneKey, push},
-      {"rpushx", -3, kWrite, kOneKey, push},
+      {"lrem", 4, kWrite, kOneKey, lrem, WriteKind::consumes, change_event('l', "lrem")},
+      {"lset", 4, kWrite, kOneKey, lset, WriteKind::adds, change_event('l', "lset")},
+      {"ltrim", 4, kWrite, kOneKey, lrange, WriteKind::neutral, change_event('l', "ltrim")},
+      {"rpop", -2, kWrite | Command::keeps_ttl, kOneKey, pop, WriteKind::consumes, change_event('l', "rpop")},
+      {"rpoplpush", 3, kWrite, kTwoKeys, lmove, WriteKind::consumes, custom_events(rpoplpush_events)},
+      {"rpush", -3, kWrite | Command::keeps_ttl, kOneKey, push, WriteKind::appends, change_event('l', "rpush")},
+      {"rpushx", -3, kWrite, kOneKey, push, WriteKind::appends, change_event('l', "rpush")},
   };
 }
 

@@ -156,15 +156,16 @@ Outcome pubsub_command(const Call& call) {
 
 Commands pubsub_commands() {
   return {
-      {"psubscribe", -2, Command::pubsub, kNoKeys, &subscribe<Subscriptions::pattern>},
-      {"publish", 3, kWrite | Command::pubsub, kNoKeys, publish_message},
+      {"psubscribe", -2, Command::pubsub | Command::when_subscribed, kNoKeys, &subscribe<Subscriptions::pattern>},
+      {"publish", 3, kWrite | Command::pubsub, kNoKeys, publish_message, WriteKind::neutral, kNoEvents},
       {"pubsub", -2, Command::pubsub, kNoKeys, pubsub_command},
-      {"punsubscribe", -1, Command::pubsub, kNoKeys, &unsubscribe<Subscriptions::pattern>},
-      {"spublish", 3, kWrite | Command::pubsub | Command::blind, kOneKey, publish_message},
-      {"ssubscribe", -2, Command::pubsub, kAllKeys, &subscribe<Subscriptions::shard>},
-      {"subscribe", -2, Command::pubsub, kNoKeys, &subscribe<Subscriptions::channel>},
-      {"sunsubscribe", -1, Command::pubsub, kAllKeys, &unsubscribe<Subscriptions::shard>},
-      {"unsubscribe", -1, Command::pubsub, kNoKeys, &unsubscribe<Subscriptions::channel>},
+      {"punsubscribe", -1, Command::pubsub | Command::when_subscribed, kNoKeys, &unsubscribe<Subscriptions::pattern>},
+      {"spublish", 3, kWrite | Command::pubsub | Command::blind, kOneKey, publish_message, WriteKind::neutral,
+       kNoEvents},
+      {"ssubscribe", -2, Command::pubsub | Command::when_subscribed, kAllKeys, &subscribe<Subscriptions::shard>},
+      {"subscribe", -2, Command::pubsub | Command::when_subscribed, kNoKeys, &subscribe<Subscriptions::channel>},
+      {"sunsubscribe", -1, Command::pubsub | Command::when_subscribed, kAllKeys, &unsubscribe<Subscriptions::shard>},
+      {"unsubscribe", -1, Command::pubsub | Command::when_subscribed, kNoKeys, &unsubscribe<Subscriptions::channel>},
   };
 }
 

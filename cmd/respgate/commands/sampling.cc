@@ -123,7 +123,7 @@ Commands sampling_commands() {
   return {
       {"hrandfield", -2, kRead, kOneKey, &random_member<Hash>},
       {"hscan", -3, kRead, kOneKey, &scan_members<Hash>},
-      {"spop", -2, kWrite, kOneKey, spop},
+      {"spop", -2, kWrite, kOneKey, spop, WriteKind::consumes, change_event('s', "spop")},
       {"srandmember", -2, kRead, kOneKey, &random_member<Set>},
       {"sscan", -3, kRead, kOneKey, &scan_members<Set>},
       {"zrandmember", -2, kRead, kOneKey, &random_member<SortedSet>},

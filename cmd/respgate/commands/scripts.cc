@@ -6,6 +6,7 @@
 #include "cmd/respgate/script/interpreter.h"
 #include "cmd/respgate/script/libraries.h"
 #include "cmd/respgate/server/caller.h"
+#include "cmd/respgate/server/prerequisites.h"
 
 namespace cantle::respgate {
 
@@ -171,15 +172,19 @@ Outcome function_command(const Call& call) {
 
 constexpr Command::Keys kScriptKeys{.count_at = 2};
 
+Prerequisite before_script(const Caller&, const Args& args) {
+  return is_word(args[1], "flush") ? refresh_access : nullptr;
+}
+
 }  // namespace
 
 Commands script_commands() {
   return {
-      {"eval", -3, Command::script, kScriptKeys, eval},
-      {"eval_ro", -3, Command::script | kRead, kScriptKeys, eval},
-      {"evalsha", -3, Command::script, kScriptKeys, eval},
-      {"evalsha_ro", -3, Command::script | kRead, kScriptKeys, eval},
-      {"script", -2, 0, kNoKeys, script_command},
+      {"eval", -3, Command::script | Command::hidden_keys, kScriptKeys, eval},
+      {"eval_ro", -3, Command::script | kRead | Command::hidden_keys, kScriptKeys, eval},
+      {"evalsha", -3, Command::script | Command::hidden_keys, kScriptKeys, eval},
+      {"evalsha_ro", -3, Command::script | kRead | Command::hidden_keys, kScriptKeys, eval},
+      {.name = "script", .arity = -2, .handler = script_command, .prerequisite = before_script},
   };
 }
 
@@ -187,7 +192,7 @@ Commands function_commands() {
   return {
       {"fcall", -3, Command::script, kScriptKeys, fcall},
       {"fcall_ro", -3, Command::script | kRead, kScriptKeys, fcall},
-      {"function", -2, Command::script, kNoKeys, function_command},
+      {"function", -2, Command::script, kNoKeys, function_command, WriteKind::adds},
   };
 }
 

@@ -1,6 +1,7 @@
 // SENTINEL. Every gateway answers as a sentinel, and the oldest live one is the primary of every service name.
 #include "cmd/respgate/commands/discovery.h"
 #include "cmd/respgate/commands/dispatch.h"
+#include "cmd/respgate/server/prerequisites.h"
 #include "lib/base/log.h"
 
 namespace cantle::respgate {
@@ -90,6 +91,11 @@ Outcome sentinel_command(Caller& caller, const Args& args) {
   return dispatch_subcommand(kRows, args, caller, args);
 }
 
+Prerequisite before_sentinel(const Caller&, const Args&) {
+  return
+      [](const CallerPtr& self, const std::function<void()>& done) { self->gateway.membership.discover(true, done); };
+}
+
 }  // namespace
 
 bool is_sentinel_event(std::string_view name) {
@@ -129,6 +135,8 @@ void gateways_changed(GatewayState& gateway, const Gateways& previous, const Slo
   }
 }
 
-Commands sentinel_commands() { return {{"sentinel", -2, 0, kNoKeys, sentinel_command}}; }
+Commands sentinel_commands() {
+  return {{.name = "sentinel", .arity = -2, .handler = sentinel_command, .prerequisite = before_sentinel}};
+}
 
 }  // namespace cantle::respgate

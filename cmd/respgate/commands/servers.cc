@@ -6,6 +6,7 @@
 #include "cmd/respgate/server/prerequisites.h"
 #include "cmd/respgate/shared/records.h"
 #include "cmd/respgate/txn/workspace.h"
+#include "lib/client/gateway/table_rights.h"
 
 namespace cantle::respgate {
 
@@ -127,16 +128,30 @@ Outcome current_time(const Call& call) {
 
 Outcome last_save(const Call& call) { return Reply::integer(reported_time_ms(call) / 1000); }
 
+void reload_settings(const CallerPtr& caller, const std::function<void()>& done) {
+  caller->gateway.settings.reload(*caller->table, done);
+}
+
+Prerequisite before_config(const Caller& caller, const Args& args) {
+  if (is_word(args[1], "resetstat")) return refresh_access;
+  if (is_word(args[1], "set")) return await_earlier_requests;
+  const bool reader = caller.table && caller.table->rights()->allows(gateway::TableRights::Need::reader);
+  return reader && is_word(args[1], "get") ? reload_settings : nullptr;
+}
+
+Prerequisite before_role(const Caller&, const Args&) { return refresh_access; }
+Prerequisite before_wait(const Caller&, const Args&) { return await_earlier_requests; }
+
 }  // namespace
 
 Commands server_commands() {
   return {
-      {"config", -2, 0, kNoKeys, config_command},
+      {.name = "config", .arity = -2, .handler = config_command, .prerequisite = before_config},
       {"lastsave", 1, 0, kNoKeys, last_save},
       {"memory", -2, kRead, {.find = memory_keys}, memory_command},
-      {"role", 1, 0, kNoKeys, role_command},
+      {.name = "role", .arity = 1, .handler = role_command, .prerequisite = before_role},
       {"time", 1, 0, kNoKeys, current_time},
-      {"wait", 3, 0, kNoKeys, wait_for_replicas},
+      {.name = "wait", .arity = 3, .handler = wait_for_replicas, .prerequisite = before_wait},
   };
 }
 

@@ -34,17 +34,25 @@ Outcome smove(const Call& call) {
   return changed_count(call, 1);
 }
 
+// The destination is not written if it already has the member.
+void smove_events(EventList& list) {
+  list.add_change('s', "srem", list.written.back());
+  if (list.written.size() > 1) list.add('s', "sadd", list.written.front());
+}
+
 }  // namespace
 
 Commands set_commands() {
   return {
-      {"sadd", -3, kWrite, kOneKey, sadd},
+      {"sadd", -3, kWrite | Command::keeps_ttl | Command::member, kOneKey, sadd, WriteKind::adds,
+       change_event('s', "sadd")},
       {"scard", 2, kRead, kOneKey, &count_members<Set>},
-      {"sismember", 3, kRead, kOneKey, &look_up_member<Set, membership<Set>>},
+      {"sismember", 3, kRead | Command::member, kOneKey, &look_up_member<Set, membership<Set>>},
       {"smembers", 2, kRead, kOneKey, smembers},
       {"smismember", -3, kRead, kOneKey, &look_up_members<Set, membership<Set>>},
-      {"smove", 4, kWrite, kTwoKeys, smove},
-      {"srem", -3, kWrite, kOneKey, &remove_members<Set>},
+      {"smove", 4, kWrite, kTwoKeys, smove, WriteKind::consumes, custom_events(smove_events)},
+      {"srem", -3, kWrite | Command::keeps_ttl | Command::member, kOneKey, &remove_members<Set>, WriteKind::consumes,
+       change_event('s', "srem")},
   };
 }
 

@@ -239,8 +239,14 @@ Outcome sort_elements(const Call& call) {
 
 Commands sort_commands() {
   return {
-      {"sort", -2, kWrite, {1, 1, 1, 0, sort_destination}, sort_elements},
-      {"sort_ro", -2, kRead, kOneKey, sort_elements},
+      {"sort",
+       -2,
+       kWrite | Command::hidden_keys,
+       {1, 1, 1, 0, sort_destination},
+       sort_elements,
+       WriteKind::adds,
+       result_event('l', "sortstore")},
+      {"sort_ro", -2, kRead | Command::hidden_keys, kOneKey, sort_elements},
   };
 }
 

@@ -129,24 +129,53 @@ Outcome zmpop(const Call& call) {
   });
 }
 
+// A member may be named INCR, so the search ends at the first score.
+void zadd_events(EventList& list) {
+  const auto& args = list.call.args;
+  bool incr = false;
+  for (size_t i = 2; i < args.size() && !score_arg(args[i]); ++i) incr = incr || is_word(args[i], "incr");
+  list.add_change('z', incr ? "zincr" : "zadd", list.written.back());
+}
+
+void zmpop_events(EventList& list) {
+  const auto& args = list.call.args;
+  const auto& end = args[list.call.command.key_positions(args).back() + 1];
+  list.add_change('z', is_word(end, "min") ? "zpopmin" : "zpopmax", list.written.front());
+}
+
 }  // namespace
 
 Commands sorted_set_commands() {
   return {
-      {"bzmpop", -5, kBlockingWrite, {.count_at = 2}, zmpop},
-      {"bzpopmax", -3, kBlockingWrite | Command::no_script, {1, -2, 1}, blocking_zpop},
-      {"bzpopmin", -3, kBlockingWrite | Command::no_script, {1, -2, 1}, blocking_zpop},
-      {"zadd", -4, kWrite, kOneKey, zadd},
+      {"bzmpop", -5, kBlockingWrite, {.count_at = 2}, zmpop, WriteKind::consumes, custom_events(zmpop_events)},
+      {"bzpopmax",
+       -3,
+       kBlockingWrite | Command::no_script,
+       {1, -2, 1},
+       blocking_zpop,
+       WriteKind::consumes,
+       change_event('z', "zpopmax")},
+      {"bzpopmin",
+       -3,
+       kBlockingWrite | Command::no_script,
+       {1, -2, 1},
+       blocking_zpop,
+       WriteKind::consumes,
+       change_event('z', "zpopmin")},
+      {"zadd", -4, kWrite | Command::keeps_ttl | Command::scored_member, kOneKey, zadd, WriteKind::adds,
+       custom_events(zadd_events)},
       {"zcard", 2, kRead, kOneKey, &count_members<SortedSet>},
-      {"zincrby", 4, kWrite, kOneKey, zadd},
-      {"zmpop", -4, kWrite, {.count_at = 1}, zmpop},
+      {"zincrby", 4, kWrite | Command::keeps_ttl | Command::scored_member, kOneKey, zadd, WriteKind::adds,
+       change_event('z', "zincr")},
+      {"zmpop", -4, kWrite, {.count_at = 1}, zmpop, WriteKind::consumes, custom_events(zmpop_events)},
       {"zmscore", -3, kRead, kOneKey, &look_up_members<SortedSet, score_of>},
-      {"zpopmax", -2, kWrite, kOneKey, zpop},
-      {"zpopmin", -2, kWrite, kOneKey, zpop},
-      {"zrank", -3, kRead, kOneKey, zrank},
-      {"zrem", -3, kWrite, kOneKey, &remove_members<SortedSet>},
-      {"zrevrank", -3, kRead, kOneKey, zrank},
-      {"zscore", 3, kRead, kOneKey, &look_up_member<SortedSet, score_of>},
+      {"zpopmax", -2, kWrite, kOneKey, zpop, WriteKind::consumes, change_event('z', "zpopmax")},
+      {"zpopmin", -2, kWrite, kOneKey, zpop, WriteKind::consumes, change_event('z', "zpopmin")},
+      {"zrank", -3, kRead | Command::member, kOneKey, zrank},
+      {"zrem", -3, kWrite | Command::keeps_ttl | Command::member, kOneKey, &remove_members<SortedSet>,
+       WriteKind::consumes, change_event('z', "zrem")},
+      {"zrevrank", -3, kRead | Command::member, kOneKey, zrank},
+      {"zscore", 3, kRead | Command::member, kOneKey, &look_up_member<SortedSet, score_of>},
   };
 }
 

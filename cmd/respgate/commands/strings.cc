@@ -184,29 +184,61 @@ Outcome incrbyfloat(const Call& call) {
   return Reply::bulk(sum);
 }
 
+bool has_set_option(const Args& args, std::initializer_list<std::string_view> options) {
+  for (size_t i = 3; i < args.size(); ++i)
+    for (const auto option : options)
+      if (is_word(args[i], option)) return true;
+  return false;
+}
+
+bool is_plain_set(const Args& args) { return !has_set_option(args, {"nx", "xx", "get", "keepttl"}); }
+bool set_has_ttl(const Args& args) { return has_set_option(args, {"ex", "px", "exat", "pxat"}); }
+
+WriteKind set_kind(const Call& call) { return set_has_ttl(call.args) ? WriteKind::adds_with_ttl : WriteKind::adds; }
+
+void setex_events(EventList& list) {
+  const auto& key = list.written.back();
+  list.add('$', "set", key);
+  list.add('g', "expire", key);
+  if (!EventList::exists(key)) list.add('x', "expired", key);
+}
+
+void set_events(EventList& list) {
+  set_has_ttl(list.call.args) ? setex_events(list) : list.add_change('$', "set", list.written.back());
+}
+
+void getex_events(EventList& list) {
+  list.add_result('g', is_word(list.call.args.back(), "persist") ? "persist" : "expire", list.written.front());
+}
+
 }  // namespace
 
 Commands string_commands() {
+  constexpr Command::Keys kPairKeys{1, -1, 2};
   return {
-      {"append", 3, kWrite, kOneKey, append},
-      {"decr", 2, kWrite, kOneKey, incrby},
-      {"decrby", 3, kWrite, kOneKey, incrby},
+      {"append", 3, kWrite | Command::keeps_ttl, kOneKey, append, WriteKind::adds, change_event('$', "append")},
+      {"decr", 2, kWrite | Command::keeps_ttl, kOneKey, incrby, WriteKind::adds, change_event('$', "incrby")},
+      {"decrby", 3, kWrite | Command::keeps_ttl, kOneKey, incrby, WriteKind::adds, change_event('$', "incrby")},
       {"get", 2, kRead, kOneKey, get},
-      {"getdel", 2, kWrite, kOneKey, getdel},
-      {"getex", -2, kWrite, kOneKey, getex},
+      {"getdel", 2, kWrite, kOneKey, getdel, WriteKind::consumes, event_per_key('g', "del")},
+      {"getex", -2, kWrite, kOneKey, getex, WriteKind::neutral, custom_events(getex_events)},
       {"getrange", 4, kRead, kOneKey, getrange},
-      {"getset", 3, kWrite, kOneKey, getset},
-      {"incr", 2, kWrite, kOneKey, incrby},
-      {"incrby", 3, kWrite, kOneKey, incrby},
-      {"incrbyfloat", 3, kWrite, kOneKey, incrbyfloat},
+      {"getset", 3, kWrite, kOneKey, getset, WriteKind::adds, change_event('$', "set")},
+      {"incr", 2, kWrite | Command::keeps_ttl, kOneKey, incrby, WriteKind::adds, change_event('$', "incrby")},
+      {"incrby", 3, kWrite | Command::keeps_ttl, kOneKey, incrby, WriteKind::adds, change_event('$', "incrby")},
+      {"incrbyfloat", 3, kWrite, kOneKey, incrbyfloat, WriteKind::adds, change_event('$', "incrbyfloat")},
       {"mget", -2, kRead, kAllKeys, mget},
-      {"mset", -3, kWrite | Command::blind, {1, -1, 2}, mset},
-      {"msetnx", -3, kWrite | Command::metadata, {1, -1, 2}, msetnx},
-      {"psetex", 4, kWrite | Command::blind, kOneKey, setex},
-      {"set", -3, kWrite | Command::blind, kOneKey, set},
-      {"setex", 4, kWrite | Command::blind, kOneKey, setex},
-      {"setnx", 3, kWrite | Command::metadata, kOneKey, msetnx},
-      {"setrange", 4, kWrite, kOneKey, setrange},
+      {"mset", -3, kWrite | Command::blind | Command::overwrites, kPairKeys, mset, WriteKind::adds,
+       event_per_key('$', "set")},
+      {"msetnx", -3, kWrite | Command::metadata, kPairKeys, msetnx, WriteKind::adds, event_per_key('$', "set")},
+      {"psetex", 4, kWrite | Command::blind | Command::overwrites, kOneKey, setex, WriteKind::adds_with_ttl,
+       custom_events(setex_events)},
+      {"set", -3, kWrite | Command::blind | Command::overwrites, kOneKey, set, set_kind, custom_events(set_events),
+       is_plain_set},
+      {"setex", 4, kWrite | Command::blind | Command::overwrites, kOneKey, setex, WriteKind::adds_with_ttl,
+       custom_events(setex_events)},
+      {"setnx", 3, kWrite | Command::metadata, kOneKey, msetnx, WriteKind::adds, change_event('$', "set")},
+      {"setrange", 4, kWrite, kOneKey, setrange, WriteKind::adds, change_event('$', "setrange")},
       {"strlen", 2, kRead, kOneKey, string_length},
       {"substr", 4, kRead, kOneKey, getrange},
   };

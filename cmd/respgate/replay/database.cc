@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <random>
-#include <set>
 
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/data/value_items.h"
@@ -26,13 +25,6 @@ const std::string& placeholder_prefix() {
 std::string placeholder_reason(const Entry& entry) {
   const auto* text = std::get_if<std::string>(&entry.value);
   return text != nullptr && text->starts_with(placeholder_prefix()) ? text->substr(placeholder_prefix().size()) : "";
-}
-
-bool ignores_old_values(std::string_view command) {
-  static const std::set<std::string_view> names{"del",    "delex",  "delifeq",  "mset",    "msetex",
-                                                "psetex", "rename", "renamenx", "restore", "restore-asking",
-                                                "set",    "setex",  "unlink"};
-  return names.contains(command);
 }
 
 // Redis ignores errors during a replay. These depend only on the data; others can mean an option that is unknown here.
@@ -60,9 +52,9 @@ base::Status send_items(View& view, const Value& value, const rdb::ItemSink& sin
 
 }  // namespace
 
-bool uses_undeclared_keys(const Args& args) {
+bool uses_undeclared_keys(const Command& command, const Args& args) {
   const auto is_pattern = [](const std::string& arg) { return arg.find('*') != std::string::npos; };
-  return args[0].starts_with("eval") || (args[0] == "sort" && std::ranges::any_of(args, is_pattern));
+  return command.has(Command::hidden_keys) && (command.has(Command::script) || std::ranges::any_of(args, is_pattern));
 }
 
 base::Status Database::load(rdb::RecordReader& key) {
@@ -87,9 +79,10 @@ base::Status Database::run(const Command& command, const Args& args, const Scrip
   std::string obstacle;
   for (size_t i = 0; i < positions.size(); ++i)
     if (auto reason = placeholder_reason(entry(args[positions[i]]));
-        !reason.empty() && i >= destinations && !ignores_old_values(command.name))
+        !reason.empty() && i >= destinations && !command.has(Command::overwrites))
       obstacle = std::move(reason);
-  if (had_placeholders_ && uses_undeclared_keys(args)) obstacle = "it may depend on a key that cannot be imported";
+  if (had_placeholders_ && uses_undeclared_keys(command, args))
+    obstacle = "it may depend on a key that cannot be imported";
   if (obstacle.empty()) {
     const auto status = execute(command, args, script);
     if (!status && !also_fails_in_redis(status.error()))
@@ -113,7 +106,7 @@ base::Status Database::execute(const Command& command, const Args& args, const S
     TRY(std::get<DataHandler>(command.handler)({command, args, view}));
     return base::ok();
   };
-  if (uses_undeclared_keys(args)) return with_view(call, &slots_);
+  if (uses_undeclared_keys(command, args)) return with_view(call, &slots_);
   Slots declared;
   for (const auto at : command.key_positions(args))
     declared.insert(slots_.extract(stored_key(EmptyStore::kDatabase, args[at])));

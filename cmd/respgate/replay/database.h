@@ -17,7 +17,7 @@ namespace cantle::respgate::replay {
 using ReadValue = std::function<base::Status(const rdb::ItemSink&)>;
 using VisitRecord = std::function<base::Status(rdb::Record, const ReadValue&)>;
 
-bool uses_undeclared_keys(const Args& args);
+bool uses_undeclared_keys(const Command& command, const Args& args);
 
 class Database {
  public:

@@ -90,10 +90,13 @@ Outcome replay_bitop(const Call& call) {
 
 Commands newer_commands() {
   Commands all{
-      {"bitop", -4, kStore, {2, -1, 1}, replay_bitop}, {"delex", -2, kWrite, kOneKey, replay_delete},
-      {"delifeq", 3, kWrite, kOneKey, replay_delete},  {"hgetdel", -5, kWrite, kOneKey, replay_fields},
-      {"hsetex", -6, kWrite, kOneKey, replay_fields},  {"msetex", -4, kWrite, {.find = msetex_keys}, replay_msetex},
-      {"set", -3, kWrite, kOneKey, replay_set},
+      {"bitop", -4, kStore, {2, -1, 1}, replay_bitop},
+      {"delex", -2, kWrite | Command::overwrites, kOneKey, replay_delete},
+      {"delifeq", 3, kWrite | Command::overwrites, kOneKey, replay_delete},
+      {"hgetdel", -5, kWrite, kOneKey, replay_fields},
+      {"hsetex", -6, kWrite, kOneKey, replay_fields},
+      {"msetex", -4, kWrite | Command::overwrites, {.find = msetex_keys}, replay_msetex},
+      {"set", -3, kWrite | Command::overwrites, kOneKey, replay_set},
   };
   for (const auto& command : logged_stream_commands()) all.push_back(command);
   for (const char* name : {"hexpire", "hexpireat", "hpexpire", "hpexpireat"})

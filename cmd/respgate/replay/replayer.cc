@@ -11,7 +11,7 @@ namespace cantle::respgate::replay {
 void Replayer::expect(const Args& args) {
   const auto* command = find_logged_command(args[0]);
   if (command == nullptr || !command->accepts(args.size())) return;
-  all_named_ = all_named_ || uses_undeclared_keys(args);
+  all_named_ = all_named_ || uses_undeclared_keys(*command, args);
   for (const auto at : command->key_positions(args)) named_[std::hash<std::string>()(args[at]) % named_.size()] = true;
 }
 

@@ -22,9 +22,6 @@ size_t multi_limit(const Caller& caller) {
 
 // In RESP2, other replies could not be told from messages.
 bool only_receives(const Caller& caller) { return !caller.resp3 && caller.subscribed(); }
-bool allowed_while_receiving(std::string_view name) {
-  return name.ends_with("subscribe") || name == "ping" || name == "quit" || name == "reset";
-}
 
 base::Status check_request(const Caller& caller, const Command* command, const Args& args) {
   if (command == nullptr) {
@@ -34,7 +31,7 @@ base::Status check_request(const Caller& caller, const Command* command, const A
     return refuse("unknown command '" + args[0].substr(0, kQuotedMax) + "', with args beginning with: " + quoted);
   }
   if (!command->accepts(args.size())) return arity_error(command->name);
-  if (only_receives(caller) && !allowed_while_receiving(command->name))
+  if (only_receives(caller) && !command->has(Command::when_subscribed))
     return refuse("Can't execute '" + std::string(command->name) +
                   "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context");
   if (!caller.db && command->uses_data()) return no_database_error();

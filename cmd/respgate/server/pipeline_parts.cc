@@ -9,12 +9,12 @@ namespace cantle::respgate {
 
 namespace {
 
-// The patterns of SORT read further keys.
 const std::string* only_key(const Unit& unit) {
   if (unit.exec || unit.steps[0].ready) return nullptr;
   const auto& step = unit.steps[0];
-  constexpr unsigned kUsesMore = Command::blocking | Command::script | Command::keyspace | Command::pubsub;
-  if ((step.command->flags & kUsesMore) != 0 || step.command->name.starts_with("sort")) return nullptr;
+  constexpr unsigned kUsesMore =
+      Command::blocking | Command::script | Command::keyspace | Command::pubsub | Command::hidden_keys;
+  if ((step.command->flags & kUsesMore) != 0) return nullptr;
   const auto positions = step.command->key_positions(step.args);
   return positions.size() == 1 ? &step.args[positions[0]] : nullptr;
 }

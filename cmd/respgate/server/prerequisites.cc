@@ -3,8 +3,6 @@
 #include <algorithm>
 
 #include "cmd/respgate/commands/arguments.h"
-#include "cmd/respgate/commands/clients.h"
-#include "cmd/respgate/commands/info.h"
 #include "cmd/respgate/shared/scripts.h"
 #include "lib/client/gateway/table_rights.h"
 #include "lib/io/loop.h"
@@ -13,38 +11,9 @@ namespace cantle::respgate {
 
 namespace {
 
-void await_earlier_requests(const CallerPtr&, const std::function<void()>& done) { done(); }
-
-void refresh_key_counts(const CallerPtr& caller, const std::function<void()>& done) {
-  caller->gateway.key_counter.refresh(*caller->table, done);
-}
-
-// TIME samples the servers' clock if the last sample is old.
-void refresh_clock(const CallerPtr& caller, const std::function<void()>& done) {
-  const auto unit = std::make_shared<Unit>(Unit{.steps = {{.command = find_command("time"), .args = {"time"}}}});
-  caller->gateway.executor.submit(*caller->table, {unit.get()}, [unit, done] { done(); });
-}
-
 // admit() refuses the request if this fails.
 void start_tracking(const CallerPtr& caller, const std::function<void()>& done) {
   caller->gateway.tracker.join(*caller, [done](const base::Status&) { done(); });
-}
-
-void reload_settings(const CallerPtr& caller, const std::function<void()>& done) {
-  caller->gateway.settings.reload(*caller->table, done);
-}
-
-template <bool kSentinel>
-void find_gateways(const CallerPtr& caller, const std::function<void()>& done) {
-  caller->gateway.membership.discover(kSentinel, done);
-}
-
-template <Prerequisite... kEach>
-void in_parallel(const CallerPtr& caller, const std::function<void()>& done) {
-  const auto one_done = [pending = std::make_shared<size_t>(sizeof...(kEach)), done] {
-    if (--*pending == 0) done();
-  };
-  (kEach(caller, one_done), ...);
 }
 
 using Need = gateway::TableRights::Need;
@@ -116,28 +85,10 @@ void refresh_rights(const CallerPtr& caller, const std::function<void()>& done) 
 Prerequisite prerequisite_of(const Caller& caller, const Command* command, const Args& args) {
   if (command == nullptr || !command->accepts(args.size())) return nullptr;
   if (const auto needed = caller.table ? data_prerequisite(caller, *command, args) : nullptr) return needed;
-  if (!std::holds_alternative<LocalHandler>(command->handler)) return nullptr;
-  const auto name = command->name;
-  if (name == "sentinel") return find_gateways<true>;
-  if (name == "cluster") return caller.cluster ? find_gateways<false> : nullptr;
-  const auto is = [&](std::string_view first, std::string_view second) {
-    return name == first && is_word(args[1], second);
-  };
-  if (name == "select") return args[1] == "0" || (caller.table && caller.table->upgraded()) ? nullptr : refresh_format;
-  if (name == "info" && wants_info_section(args, "keyspace"))
-    return in_parallel<refresh_access, refresh_key_counts, refresh_clock>;
-  if (name == "slowlog" || (name == "info" && wants_info_section(args, "replication")))
-    return in_parallel<refresh_access, refresh_clock>;
-  if (name == "info") return wants_info_section(args, "server") ? refresh_clock : await_earlier_requests;
-  if (is("latency", "latest")) return refresh_clock;
-  if (name == "reset") return await_earlier_requests;  // they still need the token
-  if (is("client", "list") || is("client", "kill") || is("client", "unblock"))
-    return in_parallel<refresh_access, read_remote_clients>;
-  if (name == "role" || is("config", "resetstat") || is("script", "flush")) return refresh_access;
-  if (is("config", "get"))
-    return caller.table && caller.table->rights()->allows(Need::reader) ? reload_settings : nullptr;
-  return name == "wait" || is("config", "set") || is("client", "tracking") ? await_earlier_requests : nullptr;
+  return command->prerequisite != nullptr ? command->prerequisite(caller, args) : nullptr;
 }
+
+void await_earlier_requests(const CallerPtr&, const std::function<void()>& done) { done(); }
 
 void authenticate(const CallerPtr& caller, const std::string& token, const Respond& done) {
   const auto& options = caller->gateway.options;

@@ -9,9 +9,18 @@
 namespace cantle::respgate {
 
 using CallerPtr = std::shared_ptr<Caller>;
-using Prerequisite = void (*)(const CallerPtr&, const std::function<void()>& done);
 
 Prerequisite prerequisite_of(const Caller& caller, const Command* command, const Args& args);  // null if it has none
+
+void await_earlier_requests(const CallerPtr&, const std::function<void()>& done);  // needs nothing else
+
+template <Prerequisite... kEach>
+void in_parallel(const CallerPtr& caller, const std::function<void()>& done) {
+  const auto one_done = [pending = std::make_shared<size_t>(sizeof...(kEach)), done] {
+    if (--*pending == 0) done();
+  };
+  (kEach(caller, one_done), ...);
+}
 
 // Whether the caller's token may run the command, as far as the gateway must decide that itself: the servers do not see
 // its use of cached values, scripts and subscriptions. The error is a reply. Unless rights_known(), call

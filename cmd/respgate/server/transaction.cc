@@ -35,8 +35,7 @@ bool names_many_keys(const Unit* unit) {
 
 bool only_deletes_keys(const Unit& unit) {
   return std::ranges::all_of(unit.steps, [](const Step& step) {
-    return step.ready || step.command->has(Command::read) || step.command->name == "del" ||
-           step.command->name == "unlink";
+    return step.ready || step.command->has(Command::read) || step.command->has(Command::deletes);
   });
 }
 
@@ -48,11 +47,8 @@ bool is_outage(const base::Error& error) {
 // If a lone command neither reads nor sets its key's TTL, its commit can keep the TTL instead of checking the predicted
 // one. That makes it a compare-and-swap, which costs less than a transaction.
 void skip_expiry_check(const Unit& unit, std::vector<model::TxnOp>& ops) {
-  static const std::set<std::string_view> ignores_ttl{"append", "decr", "decrby", "hdel", "hincrby", "hmset",
-                                                      "hset",   "incr", "incrby", "lpop", "lpush",   "rpop",
-                                                      "rpush",  "sadd", "srem",   "zadd", "zincrby", "zrem"};
   if (ops.size() != 2 || ops[1].op != model::TxnOpKind::check || !ops[1].expires_ms || ops[0].key != ops[1].key) return;
-  if (unit.exec || unit.steps.size() != 1 || !ignores_ttl.contains(unit.steps[0].command->name)) return;
+  if (unit.exec || unit.steps.size() != 1 || !unit.steps[0].command->has(Command::keeps_ttl)) return;
   ops[0].keep_ttl = ops[0].op == model::TxnOpKind::put;
   ops[1].expires_ms.reset();
 }

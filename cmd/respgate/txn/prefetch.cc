@@ -1,7 +1,5 @@
 #include "cmd/respgate/txn/prefetch.h"
 
-#include <algorithm>
-
 #include "cmd/respgate/commands/arguments.h"
 
 namespace cantle::respgate {
@@ -11,10 +9,7 @@ constexpr size_t kPrefetchCommandsPerCheck = 1024;
 }
 
 bool is_blind_write(const Command& command, const Args& args) {
-  if (command.name != "set") return command.has(Command::blind);
-  return std::none_of(args.begin() + 3, args.end(), [](const std::string& option) {
-    return is_word(option, "nx") || is_word(option, "xx") || is_word(option, "get") || is_word(option, "keepttl");
-  });
+  return command.has(Command::blind) && (command.blind_if == nullptr || command.blind_if(args));
 }
 
 void Prefetch::add(const Command& command, const Args& args, uint8_t db) {
@@ -26,19 +21,16 @@ void Prefetch::add(const Command& command, const Args& args, uint8_t db) {
     const bool whole = !std::exchange(is_destination, false) && !command.has(Command::metadata);
     if (blind) overwritten_.insert(key);
     if (overwritten_.contains(key)) continue;
-    add_member(key, command.name, args);
+    add_member(key, command, args);
     keys_.push_back({std::move(key), whole});
   }
 }
 
 // A command with many members prefetches them itself.
-void Prefetch::add_member(const std::string& key, std::string_view command, const Args& args) {
-  static const std::set<std::string_view> member_first{
-      "hdel",    "hexists", "hget",      "hincrby", "hincrbyfloat", "hmget", "hmset",    "hset",  "hsetnx",
-      "hstrlen", "sadd",    "sismember", "srem",    "zrank",        "zrem",  "zrevrank", "zscore"};
-  if (member_first.contains(command)) {
+void Prefetch::add_member(const std::string& key, const Command& command, const Args& args) {
+  if (command.has(Command::member)) {
     members_[key].members.push_back(args[2]);
-  } else if (command == "zadd" || command == "zincrby") {
+  } else if (command.has(Command::scored_member)) {
     members_[key].scored.push_back(args.back());
     members_[key].scores.push_back(score_arg(args[args.size() - 2]).value_or(0));
   }

@@ -23,7 +23,7 @@ class Prefetch {
     std::vector<std::string> members{}, scored{};
     std::vector<double> scores{};  // one for each of `scored`
   };
-  void add_member(const std::string& key, std::string_view command, const Args& args);
+  void add_member(const std::string& key, const Command& command, const Args& args);
 
   Workspace& workspace_;
   size_t commands_ = 0;

@@ -101,6 +101,12 @@ Outcome xgroup(const Call& call) {
   return dispatch_subcommand(kRows, call.args, call);
 }
 
+WriteKind xgroup_kind(const Call& call) {
+  return lower(call.args[1]).starts_with("create") ? WriteKind::adds : WriteKind::neutral;
+}
+
+void xgroup_events(EventList& list) { list.add('t', "xgroup-" + lower(list.call.args[1]), list.written.front()); }
+
 }  // namespace
 
 StreamProgress::StreamProgress(const Stream& stream)
@@ -156,7 +162,8 @@ base::Result<Stream::Group> subcommand_group(const Call& call, const Stream& str
 }
 
 Commands stream_group_commands() {
-  Commands all{{"xgroup", -2, kWrite, {.find = stream_subcommand_keys}, xgroup}};
+  Commands all{
+      {"xgroup", -2, kWrite, {.find = stream_subcommand_keys}, xgroup, xgroup_kind, custom_events(xgroup_events)}};
   for (const auto family : {stream_read_commands, stream_pending_commands})
     for (const auto& command : family()) all.push_back(command);
   return all;

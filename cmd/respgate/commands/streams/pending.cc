@@ -221,9 +221,9 @@ void record_delivery(View& view, const StreamGroup& target, const Stream::Pendin
 
 Commands stream_pending_commands() {
   return {
-      {"xack", -4, kWrite, kOneKey, xack},
-      {"xautoclaim", -6, kWrite, kOneKey, xautoclaim},
-      {"xclaim", -6, kWrite, kOneKey, xclaim},
+      {"xack", -4, kWrite, kOneKey, xack, WriteKind::consumes, kNoEvents},
+      {"xautoclaim", -6, kWrite, kOneKey, xautoclaim, WriteKind::consumes, kNoEvents},
+      {"xclaim", -6, kWrite, kOneKey, xclaim, WriteKind::consumes, kNoEvents},
       {"xpending", -3, kRead, kOneKey, xpending},
   };
 }

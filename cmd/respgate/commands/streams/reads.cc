@@ -191,7 +191,13 @@ Outcome xreadgroup(const Call& call) {
 Commands stream_read_commands() {
   return {
       {"xread", -4, kRead | Command::blocking, {.find = stream_read_keys}, xread},
-      {"xreadgroup", -7, kWrite | Command::blocking, {.find = stream_read_keys}, xreadgroup},
+      {"xreadgroup",
+       -7,
+       kWrite | Command::blocking,
+       {.find = stream_read_keys},
+       xreadgroup,
+       WriteKind::consumes,
+       kNoEvents},
   };
 }
 

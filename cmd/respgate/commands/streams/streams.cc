@@ -242,10 +242,13 @@ Reply stream_range_reply(const Stream& stream, Stream::Range range, size_t limit
 
 Commands stream_commands() {
   return {
-      {"xadd", -5, kWrite, kOneKey, xadd},       {"xdel", -3, kWrite, kOneKey, xdel},
-      {"xlen", 2, kRead, kOneKey, xlen},         {"xrange", -4, kRead, kOneKey, xrange},
-      {"xrevrange", -4, kRead, kOneKey, xrange}, {"xsetid", -3, kWrite, kOneKey, xsetid},
-      {"xtrim", -4, kWrite, kOneKey, xtrim},
+      {"xadd", -5, kWrite, kOneKey, xadd, WriteKind::appends, change_event('t', "xadd")},
+      {"xdel", -3, kWrite, kOneKey, xdel, WriteKind::consumes, change_event('t', "xdel")},
+      {"xlen", 2, kRead, kOneKey, xlen},
+      {"xrange", -4, kRead, kOneKey, xrange},
+      {"xrevrange", -4, kRead, kOneKey, xrange},
+      {"xsetid", -3, kWrite, kOneKey, xsetid, WriteKind::adds, change_event('t', "xsetid")},
+      {"xtrim", -4, kWrite, kOneKey, xtrim, WriteKind::neutral, change_event('t', "xtrim")},
   };
 }
 

@@ -5,16 +5,27 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <span>
 #include <string>
-#include <string_view>
 
 namespace cantle::respgate {
 
+// What a command does to the size of a table.
+enum class WriteKind : uint8_t {
+  undeclared,  // counts as `adds`
+  adds,
+  adds_with_ttl,
+  appends,   // to a list or stream
+  consumes,  // pops, acknowledges or deletes
+  expires,   // only sets a TTL
+  neutral,   // includes trimming, because producers do that too
+};
+
 class DrainRule {
  public:
-  // Notes a command that wrote. `name` is in lower case. `found`: its reply was neither null nor 0.
-  void note(std::string_view name, std::span<const std::string> args, bool found);
+  // Notes a command that wrote. `found`: its reply was neither null nor 0.
+  void note(WriteKind kind, std::span<const std::string> args, bool found);
   void allow() { consumes_ = true; }
   // `compound`: it is a MULTI block or script.
   bool drains(bool compound) const;
