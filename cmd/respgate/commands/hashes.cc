@@ -97,7 +97,7 @@ Commands hash_commands() {
       {"hmget", -3, kRead | Command::member, kOneKey, &look_up_members<Hash, field_value>},
       {"hmset", -4, kWrite | Command::keeps_ttl | Command::member, kOneKey, hset, WriteKind::adds,
        change_event('h', "hset")},
-      {"hset", -4, kWrite | Command::keeps_ttl | Command::member, kOneKey, hset, WriteKind::adds,
+      {"hset", -4, kWrite | Command::keeps_ttl | Command::member, kOneKey, hset, WriteKind::adds_fields,
        change_event('h', "hset")},
       {"hsetnx", 4, kWrite | Command::member, kOneKey, hsetnx, WriteKind::adds, change_event('h', "hset")},
       {"hstrlen", 3, kRead | Command::member, kOneKey, &look_up_member<Hash, field_length>},

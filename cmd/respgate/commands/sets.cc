@@ -34,6 +34,14 @@ Outcome smove(const Call& call) {
   return changed_count(call, 1);
 }
 
+// Workers announce themselves in a set when they start. A large set is data, or a queue.
+WriteKind sadd_kind(const Call& call) {
+  constexpr size_t kRegistryMembersMax = 10'000;
+  if (call.args.size() != 3) return WriteKind::adds;
+  const auto* members = call.view.find<Set>(call.key()).value_or(nullptr);
+  return members != nullptr && members->size() <= kRegistryMembersMax ? WriteKind::registers : WriteKind::adds;
+}
+
 // The destination is not written if it already has the member.
 void smove_events(EventList& list) {
   list.add_change('s', "srem", list.written.back());
@@ -44,8 +52,7 @@ void smove_events(EventList& list) {
 
 Commands set_commands() {
   return {
-      {"sadd", -3, kWrite | Command::keeps_ttl | Command::member, kOneKey, sadd, WriteKind::adds,
-       change_event('s', "sadd")},
+      {"sadd", -3, kWrite | Command::keeps_ttl | Command::member, kOneKey, sadd, sadd_kind, change_event('s', "sadd")},
       {"scard", 2, kRead, kOneKey, &count_members<Set>},
       {"sismember", 3, kRead | Command::member, kOneKey, &look_up_member<Set, membership<Set>>},
       {"smembers", 2, kRead, kOneKey, smembers},

@@ -162,7 +162,7 @@ Commands sorted_set_commands() {
        blocking_zpop,
        WriteKind::consumes,
        change_event('z', "zpopmin")},
-      {"zadd", -4, kWrite | Command::keeps_ttl | Command::scored_member, kOneKey, zadd, WriteKind::adds,
+      {"zadd", -4, kWrite | Command::keeps_ttl | Command::scored_member, kOneKey, zadd, WriteKind::adds_scores,
        custom_events(zadd_events)},
       {"zcard", 2, kRead, kOneKey, &count_members<SortedSet>},
       {"zincrby", 4, kWrite | Command::keeps_ttl | Command::scored_member, kOneKey, zadd, WriteKind::adds,

@@ -194,7 +194,10 @@ bool has_set_option(const Args& args, std::initializer_list<std::string_view> op
 bool is_plain_set(const Args& args) { return !has_set_option(args, {"nx", "xx", "get", "keepttl"}); }
 bool set_has_ttl(const Args& args) { return has_set_option(args, {"ex", "px", "exat", "pxat"}); }
 
-WriteKind set_kind(const Call& call) { return set_has_ttl(call.args) ? WriteKind::adds_with_ttl : WriteKind::adds; }
+WriteKind set_kind(const Call& call) {
+  if (!set_has_ttl(call.args)) return WriteKind::adds;
+  return has_set_option(call.args, {"nx"}) ? WriteKind::locks : WriteKind::adds_with_ttl;
+}
 
 void setex_events(EventList& list) {
   const auto& key = list.written.back();

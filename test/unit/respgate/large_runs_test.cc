@@ -190,5 +190,27 @@ TEST_F(RespLargeRuns, AFullTableServesOnlyConsumers) {
   EXPECT_EQ(show({"lrange", "wait", "0", "-1"}), "[3, 4]");
 }
 
+TEST_F(RespLargeRuns, AFullTableAcceptsAWorkersBookkeeping) {
+  Args crowd{"sadd", "crowd"};
+  for (int i = 0; i < 10'000; ++i) crowd.push_back(std::to_string(i));
+  run(crowd);
+  store_.full = true;
+  const std::string large(100'000, 'x'), medium(600, 'x');
+  EXPECT_EQ(show({"set", "mutex", "token", "nx", "px", "9000"}), "OK");
+  EXPECT_EQ(show({"sadd", "workers", "w1"}), "1");
+  EXPECT_EQ(show_reply(exec({{"zadd", "deadlines", "5", "j1"}, {"hset", "running", "j1", large}})), "[1, 1]");
+  for (const auto& args : {Args{"set", "cached", medium, "nx", "px", "9000"},
+                           {"set", "permanent", "v", "nx"},
+                           {"sadd", "workers", "w2", "w3"},
+                           {"sadd", "workers", medium},
+                           {"sadd", "crowd", "one more"},
+                           {"hset", "unacked", "j2", "v"}})
+    EXPECT_EQ(show(args), "OOM full") << args[1];
+  for (const auto& block : {std::vector<Args>{{"zadd", "scheduled", "5", "j2"}, {"hset", "job:j2", "data", "v"}},
+                            {{"zadd", "ready", "5", "j2"}, {"hset", "jobs", "j2", "v"}, {"incr", "sent"}},
+                            {{"rpush", "queue", "j2"}, {"sadd", "queues", "queue"}}})
+    EXPECT_EQ(show_reply(exec(block)), "OOM full") << block[0][1];
+}
+
 }  // namespace
 }  // namespace cantle::respgate
