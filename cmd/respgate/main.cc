@@ -47,7 +47,6 @@ base::Result<Options> server_options(const Flags& flags) {
   TRY_ASSIGN(options.timeout, gateway::positive_duration("--timeout", flags.timeout));
   TRY_ASSIGN(options.idle_timeout, duration_flag("--idle-timeout", flags.idle_timeout));
   TRY_ASSIGN(options.sweep_interval, duration_flag("--sweep-interval", flags.sweep_interval));
-  TRY_ASSIGN(options.full_sweep_interval, duration_flag("--full-sweep-interval", flags.full_sweep_interval));
   options.order_by_slot = flags.pipeline_order == "slot";
   for (const auto& name : options.sentinel_names)
     if (name.empty() || !std::ranges::all_of(name, [](char c) { return c > ' ' && c <= '~'; }))
@@ -139,6 +138,7 @@ base::Result<int> serve(CLI::App& app, const Flags& flags) {
   io::Loop loop;
   TRY_ASSIGN(const auto cluster, gateway::find_cluster(loop, flags.global, flags.endpoints));
   if (cluster.session) TRY(daemon::follow_profile(app, *cluster.session, flags.global.cluster));
+  // The profile may have changed this flag's default.
   TRY_ASSIGN(options.full_sweep_interval, duration_flag("--full-sweep-interval", flags.full_sweep_interval));
   metrics::Requests requests(logged_as_slow());
   options.observe = [&](std::string_view command, std::string_view error, base::Duration took) {
