@@ -95,23 +95,10 @@ uint64_t free_bytes(const model::StatusReply& status) {
 
 }  // namespace
 
-// Skips a table that is dropped between the listing and the read of its map.
-static base::Result<route::Maps> existing_table_maps(Tool& tool, base::Duration timeout) {
-  TRY_ASSIGN(const auto tables, tool.tables());
-  route::Maps maps;
-  for (const auto& table : tables) {
-    if (!table.config || table.config->dropped) continue;
-    const auto map = tool.map(table.name, timeout);
-    if (!map && map.error().code != base::Code::no_such_table) return base::fail(map.error());
-    if (map) maps.push_back(*map);
-  }
-  return maps;
-}
-
 base::Result<std::vector<Candidate>> candidates(Tool& tool, base::Duration timeout) {
   TRY_ASSIGN(const auto nodes, tool.nodes());
   std::map<ServerId, uint64_t> assignments;
-  TRY_ASSIGN(const auto maps, existing_table_maps(tool, timeout));
+  TRY_ASSIGN(const auto maps, tool.maps(timeout));
   for (const auto& map : maps) {
     for (const auto& partition : map->partitions)
       for (const auto& a : partition.assignments) assignments[a.server]++;
@@ -139,7 +126,7 @@ namespace {
 
 // By count only: a new table has no bytes.
 base::Result<route::ClusterLoad> cluster_load(Tool& tool, base::Duration timeout) {
-  TRY_ASSIGN(const auto maps, existing_table_maps(tool, timeout));
+  TRY_ASSIGN(const auto maps, tool.maps(timeout));
   return route::ClusterLoad(maps, std::nullopt);
 }
 
