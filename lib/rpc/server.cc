@@ -2,6 +2,7 @@
 
 #include "lib/base/check.h"
 #include "lib/io/tls.h"
+#include "lib/model/messages/methods.h"
 #include "lib/rpc/server_core.h"
 #include "lib/wire/codec.h"
 
@@ -204,7 +205,7 @@ void Server::set_guard(std::shared_ptr<Guard> guard) {
   CHECK(!core_->guard && core_->sessions.empty());
   core_->guard = std::move(guard);
   core_->guard->on_policy_change([this] { core_->policy_changed(); });
-  handle("access.status", [this](const Call&, const Responder& responder) { responder.ok(core_->access_status()); });
+  handle(kRpc.access_status, [this](const Call&, const Responder& responder) { responder.ok(core_->access_status()); });
 }
 
 bool Server::notify(uint64_t connection, std::string_view method, std::string_view params) {

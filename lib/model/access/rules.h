@@ -1,4 +1,4 @@
-// Rules: the roles that may call each RPC method. A method without a rule is denied to everyone.
+// Rules: the roles that may call each RPC method, from messages/methods.h. Any other method is denied to everyone.
 //
 // A method for readers or writers names its table in a top-level `table` field. Its handler must not follow any other
 // field, such as a partition ID, a cursor or a hash, to the data of another table.
@@ -10,6 +10,7 @@ namespace cantle::model::access {
 
 // kAnyReader: a reader of at least one table, whichever table the request names.
 constexpr unsigned kReader = 1, kWriter = 2, kOperator = 4, kServer = 8, kAnyReader = 16;
+constexpr unsigned kAnyone = 32;  // also a caller without any role
 
 struct Rule {
   unsigned roles = 0;    // any one of them is enough

@@ -2,6 +2,7 @@
 
 #include "lib/base/printable.h"
 #include "lib/model/access/rules.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/messages/txn_messages.h"
 #include "lib/rpc/access/params.h"
 #include "lib/wire/codec.h"
@@ -32,7 +33,7 @@ std::string txn_objection(const access::Principal& who, std::string_view params)
 
 // A reservation delays writers, so a reader may not take one.
 bool is_reserving_scan(const Call& call) {
-  if (call.method != "scan") return false;
+  if (call.method != kRpc.scan) return false;
   const auto request = wire::decode<model::ScanRequest>(call.params);
   return request && request->reservation;
 }
@@ -42,11 +43,10 @@ std::string objection(const access::Principal& who, const Call& call, bool regis
   const auto rule =
       is_reserving_scan(call) ? access::Rule{access::kWriter | access::kServer} : access::rule_for(call.method);
   if (access::allows_all_tables(who, rule)) return {};
-  if (call.method == "gateway.ready") return {};  // a gateway has no token of its own
   // During a rolling upgrade, servers and tools rely on the "unknown method" error.
   if (!registered && (who.is_server || who.is_operator)) return {};
   if (rule.roles == 0) return "no role may call " + base::excerpt(call.method);
-  if (call.method == "txn" || call.method == "txn.add") return txn_objection(who, call.params);
+  if (call.method == kRpc.txn || call.method == kRpc.txn_add) return txn_objection(who, call.params);
   std::string scope;
   if ((rule.roles & (access::kReader | access::kWriter)) != 0) {
     const auto table = table_field(call.params);

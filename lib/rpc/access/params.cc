@@ -4,6 +4,7 @@
 #include "lib/model/messages/client_messages.h"
 #include "lib/model/messages/mark_messages.h"
 #include "lib/model/messages/md_messages.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/messages/repair_messages.h"
 #include "lib/model/messages/storage_messages.h"
 #include "lib/wire/codec.h"
@@ -45,9 +46,13 @@ Arguments arguments_of(const model::MdChange& r) {
   return text;
 }
 
-template <class Request>
-Arguments describe(std::string_view params) {
-  const auto request = wire::decode<Request>(params);
+template <class Method, class... Others>
+Arguments describe(std::string_view name, std::string_view params, const Method& method, const Others&... others) {
+  if (method != name) {
+    if constexpr (sizeof...(others) > 0) return describe(name, params, others...);
+    return "";
+  }
+  const auto request = wire::decode<typename Method::Request>(params);
   if (!request) return "(malformed)";
   auto text = arguments_of(*request);
   if (text && text->size() > kArgumentsMax) text->erase(kArgumentsMax).append("...");
@@ -71,16 +76,9 @@ std::optional<std::string_view> table_field(std::string_view params) {
 }
 
 std::optional<std::string> describe_change(std::string_view method, std::string_view params) {
-  if (method == "md.change") return describe<model::MdChange>(params);
-  if (method == "md.join") return describe<model::MdJoin>(params);
-  if (method == "md.leave") return describe<model::MdLeave>(params);
-  if (method == "drain") return describe<model::DrainRequest>(params);
-  if (method == "drop") return describe<model::DropRequest>(params);
-  if (method == "fence") return describe<model::MarkRequest>(params);
-  if (method == "repair.check") return describe<model::RepairCheck>(params);
-  if (method == "storage.purge") return describe<model::PurgeRequest>(params);
-  if (method == "hold" || method == "release" || method == "requeue") return describe<model::PushAsk>(params);
-  return "";
+  // Any other audited method is logged without its arguments.
+  return describe(method, params, kRpc.md_change, kRpc.md_join, kRpc.md_leave, kRpc.drain, kRpc.drop, kRpc.fence,
+                  kRpc.repair_check, kRpc.storage_purge, kRpc.hold, kRpc.release, kRpc.requeue);
 }
 
 }  // namespace cantle::rpc
