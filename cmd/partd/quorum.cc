@@ -5,6 +5,7 @@
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/quorum/logic/index_lag.h"
 #include "lib/base/printable.h"
+#include "lib/model/messages/methods.h"
 
 namespace cantle::partd {
 
@@ -64,9 +65,9 @@ void Quorum::perform(quorum::Replica& r, proto::quorum::ReplicaEffect& effect) {
 void Quorum::release_held(const model::PartitionId& partition) {
   for (auto& h : router_.release_held(partition)) {
     if (!h.responder.alive()) continue;
-    if (h.method == "get") {
+    if (h.method == kRpc.get) {
       if (const auto request = wire::decode_get(h.params)) get(*request, h.params, std::move(h.responder));
-    } else if (h.method == "scan") {
+    } else if (h.method == kRpc.scan) {
       hooks_.scan(h.params, std::move(h.responder));
     } else if (h.method.starts_with("txn")) {
       hooks_.txn(h.method, h.params, std::move(h.responder));

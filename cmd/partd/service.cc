@@ -1,13 +1,13 @@
 #include "cmd/partd/service.h"
 
 #include <algorithm>
-#include <array>
 
 #include "cmd/partd/health/published_versions.h"
 #include "cmd/partd/serving.h"
 #include "cmd/partd/stale/directory_guard.h"
 #include "lib/coord/format_survey.h"
 #include "lib/host/system_host.h"
+#include "lib/model/messages/method.h"
 
 namespace cantle::partd {
 
@@ -16,18 +16,6 @@ using base::Code;
 namespace {
 
 constexpr std::string_view kRole = "partd";
-// These answer "starting" until their parts exist.
-constexpr std::array kMethods = {
-    "get",           "put",           "delete",          "batch",      "cas",        "append",
-    "incr",          "scan",          "route",           "status",     "hash",       "sample",
-    "drop",          "drain",         "quorum.report",   "mover.view", "push.write", "push.read", "push.reads",
-    "push.scan",     "bulk.begin",    "bulk.block",      "bulk.end",   "digest",     "epochs",
-    "storage.usage", "storage.purge", "storage.compact", "watch",      "put.ttl",    "batch.ttl",
-    "cas.ttl",       "append.ttl",    "incr.ttl",        "servers",    "update",     "touch",
-    "trash.list",    "trash.read",    "tables",          "health",     "txn",        "txn.prepare",
-    "txn.resolve",   "txn.read",      "txn.status",      "txn.drain",  "mark",       "mark.step",
-    "fence",         "batch.fenced",  "scan.keep",       "fence.list", "table.size", "activity",
-    "table.access",  "processes",     "gateway.report",  "gateway.ready", "txn.add", "link.check"};
 
 rpc::Identity identity_of(const Config& config) {
   rpc::Identity identity;
@@ -82,10 +70,12 @@ base::Status Service::open() {
 void Service::start(std::function<void()> on_ready, std::function<void(base::Error)> on_fail) {
   on_ready_ = std::move(on_ready);
   run_.on_fail(std::move(on_fail));
-  for (const char* method : kMethods)
-    server_.handle(method, [](const rpc::Call&, const rpc::Responder& responder) {
-      responder.fail({Code::unavailable, "starting"});
-    });
+  // Callers would take "unknown method" to mean an older release.
+  for (const auto& method : model::all_methods())
+    if (method.served_by(model::kOnPartd) && !method.served_by(model::kAtStartup) && !method.traits().notification)
+      server_.handle(method, [](const rpc::Call&, const rpc::Responder& responder) {
+        responder.fail({Code::unavailable, "starting"});
+      });
   session_->on_event([this](coord::Event event) { on_coord(event); });
   if (session_->connected()) on_coord(coord::Event::connected);
   tick_timer_.start(push::kTickIdle);

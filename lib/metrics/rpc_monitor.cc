@@ -1,8 +1,17 @@
 #include "lib/metrics/rpc_monitor.h"
 
+#include "lib/model/messages/method.h"
+
 namespace cantle::metrics {
 
 constexpr std::string_view kTtlAlias = ".ttl";  // put.ttl counts as put
+
+std::set<std::string_view> slow_log_methods() {
+  std::set<std::string_view> names;
+  for (const auto& method : model::all_methods())
+    if (method.traits().slow_log) names.insert(method.name());
+  return names;
+}
 
 RpcMonitor::RpcMonitor(rpc::Server& server, std::set<std::string_view> slow_methods, PartitionHook hook)
     : server_(server), requests_(std::move(slow_methods)), hook_(std::move(hook)) {

@@ -8,6 +8,8 @@
 
 namespace cantle::metrics {
 
+std::set<std::string_view> slow_log_methods();  // those that are declared with slow_log
+
 class RpcMonitor {
  public:
   // Accounts for a request that a local replica served, and returns the name of its table.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "lib/model/messages/methods.h"
 #include "lib/model/messages/pipe.h"
 #include "lib/model/messages/quorum_snapshot.h"
 #include "lib/wire/codec.h"
@@ -16,16 +17,17 @@ constexpr base::Duration kMoveActiveFor = std::chrono::seconds(2);
 }  // namespace
 
 void MoveGate::start(rpc::Server& server) {
-  for (const char* method : {"quorum.snapshot", "pipe.relay", "bulk.block"})
-    server.handle(method, std::bind_front(&MoveGate::serve, this, *server.handler(method)));
+  for (const auto& method : model::all_methods())
+    if (method.admit() == model::Admit::move)
+      server.handle(method, std::bind_front(&MoveGate::serve, this, *server.handler(method)));
 }
 
 size_t MoveGate::part_bytes(const rpc::Call& call) {
-  if (call.method == "bulk.block") {
+  if (call.method == kRpc.bulk_block) {
     const bool snapshot = wire::peek_uint(call.params, "kind") == static_cast<uint64_t>(model::BulkKind::snapshot);
     return snapshot ? call.params.size() : 0;
   }
-  if (call.method == "pipe.relay") {
+  if (call.method == kRpc.pipe_relay) {
     const auto relay = wire::decode<model::PipeRelay>(call.params);
     if (!relay || !is_move_target(relay->envelope, relay->to.assignment)) return 0;
     if (first_commits_.size() >= kMoveTargetsKept) first_commits_.clear();

@@ -5,10 +5,11 @@
 #include <utility>
 
 #include "lib/base/log.h"
-#include "lib/model/expiry.h"
 #include "lib/rpc/reply_budget.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/request_peek.h"
+#include "lib/wire/write_methods.h"
 
 namespace cantle::partd {
 
@@ -34,6 +35,22 @@ constexpr base::Duration kActivityPeriod = std::chrono::milliseconds(250);
 constexpr base::Duration kActivityPerPeer = std::chrono::milliseconds(25);
 constexpr uint64_t kInteractiveRequests = 5;  // per period
 
+// Empty for methods that do not pass through the gate.
+std::optional<proto::admission::RequestKind> request_kind(model::Admit admit) {
+  using proto::admission::RequestKind;
+  switch (admit) {
+    case model::Admit::get: return RequestKind::get;
+    case model::Admit::scan: return RequestKind::scan;
+    case model::Admit::batch: return RequestKind::batch;
+    case model::Admit::write:
+    case model::Admit::txn:
+    case model::Admit::txn_piece: return RequestKind::write;
+    case model::Admit::always:
+    case model::Admit::move: break;
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 struct RequestGate::Waiting final : Queue::Job {
@@ -58,35 +75,20 @@ RequestGate::RequestGate(io::Loop& loop, rpc::Server& server, Storage& storage, 
 }
 
 void RequestGate::start() {
-  using proto::admission::RequestKind;
-  const auto wrap = [this](const std::string& name, RequestKind kind, TableLimits::DecodeWrite decode) {
-    for (const auto& method : {name, name + std::string(model::kTtlMethodSuffix)}) {
-      const auto* handler = server_.handler(method);
-      if (handler == nullptr) continue;
-      routes_.push_back({kind, decode, method.starts_with("txn"), method, *handler});
-      server_.handle(method, [this, route = &routes_.back()](const rpc::Call& call, rpc::Responder&& responder) {
-        serve(*route, call, std::move(responder));
-      });
-    }
-  };
-  wrap("get", RequestKind::get, nullptr);
-  wrap("scan", RequestKind::scan, nullptr);
-  wrap("txn", RequestKind::write, nullptr);
-  wrap("txn.add", RequestKind::write, nullptr);
-  wrap("put", RequestKind::write, wire::decode_put);
-  wrap("delete", RequestKind::write, wire::decode_delete);
-  wrap("cas", RequestKind::write, wire::decode_cas);
-  wrap("append", RequestKind::write, wire::decode_append);
-  wrap("incr", RequestKind::write, wire::decode_incr);
-  wrap("update", RequestKind::write, wire::decode_update);
-  wrap("touch", RequestKind::write, wire::decode_touch);
-  wrap("batch", RequestKind::batch, wire::decode_batch);
-  wrap("batch.fenced", RequestKind::batch, wire::decode_batch);
+  for (const auto& method : model::all_methods()) {
+    const auto kind = request_kind(method.admit());
+    const auto* handler = server_.handler(method);
+    if (!kind || handler == nullptr) continue;
+    const auto* write = wire::find_write_method(method);
+    const bool txn = method.admit() == model::Admit::txn || method.admit() == model::Admit::txn_piece;
+    routes_.push_back({*kind, write != nullptr ? write->decode : nullptr, txn, method, *handler});
+    server_.handle(method, [this, route = &routes_.back()](const rpc::Call& call, rpc::Responder&& responder) {
+      serve(*route, call, std::move(responder));
+    });
+  }
   limits_.add_handlers(server_);
   moves_.start(server_);
-  server_.handle("activity", [this](const rpc::Call&, const rpc::Responder& responder) {
-    responder.ok(wire::encode(model::ActivityReply{interactive_, overloaded()}));
-  });
+  rpc::serve(server_, kRpc.activity, [this](const auto& reply) { reply.ok({interactive_, overloaded()}); });
 }
 
 void RequestGate::serve(const Route& route, const rpc::Call& call, rpc::Responder&& responder) {
@@ -103,7 +105,7 @@ void RequestGate::serve(const Route& route, const rpc::Call& call, rpc::Responde
       if (!allowed) return responder.fail(allowed.error());
     }
     // Large transactions have their own budget, and their duration says nothing about the server's load.
-    if (route.txn && route.method == "txn.add") return run(route, call, responder, {});
+    if (route.txn && route.method == kRpc.txn_add) return run(route, call, responder, {});
     if (route.kind == RequestKind::scan || route.kind == RequestKind::batch) return schedule(route, call, responder);
     // A load sends a group of one record as a put, and must not pace itself.
     if (batch_table_.empty() || route.decode == nullptr || wire::peek_table(call.params) != batch_table_)
@@ -318,12 +320,11 @@ void RequestGate::ask_peers() {
   const auto period = std::max(kActivityPeriod, kActivityPerPeer * std::ssize(partners));
   ask_peers_at_ = now + period;
   for (const auto& server : partners)
-    peers_.links().call(server, "activity", {}, 2 * period,
-                        lifetime_.guard([this, period](const base::Result<std::string_view>& reply) {
-                          const auto activity = wire::decode<model::ActivityReply>(reply.value_or(""));
-                          if (activity && activity->interactive) peer_interactive_until_ = loop_.now() + 2 * period;
-                          if (activity && activity->overloaded) peer_overloaded_until_ = loop_.now() + 2 * period;
-                        }));
+    rpc::call(peers_.links(), server, kRpc.activity, {}, 2 * period,
+              lifetime_.guard([this, period](const base::Result<model::ActivityReply>& activity) {
+                if (activity && activity->interactive) peer_interactive_until_ = loop_.now() + 2 * period;
+                if (activity && activity->overloaded) peer_overloaded_until_ = loop_.now() + 2 * period;
+              }));
 }
 
 void RequestGate::report(model::StatusReply& status) const {

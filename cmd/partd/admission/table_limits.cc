@@ -7,6 +7,7 @@
 
 #include "cmd/partd/admission/logic/table_growth.h"
 #include "lib/model/messages/txn_messages.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/request_peek.h"
 
@@ -34,11 +35,9 @@ uint64_t drain_margin(uint64_t max_bytes) { return std::max(max_bytes / 10, uint
 }  // namespace
 
 void TableLimits::add_handlers(rpc::Server& server) {
-  server.handle("table.size", [this](const rpc::Call& call, const rpc::Responder& responder) {
-    const auto request = wire::decode<model::TableSizeRequest>(call.params);
-    if (!request) return responder.fail(request.error());
-    const auto map = tables_.installed(request->table);
-    responder.ok(wire::encode(map ? local_sizes(*map) : model::TableSizeReply{}));
+  rpc::serve(server, kRpc.table_size, [this](const auto& request, const auto& reply) {
+    const auto map = tables_.installed(request.table);
+    reply.ok(map ? local_sizes(*map) : model::TableSizeReply{});
   });
 }
 
@@ -166,13 +165,9 @@ void TableLimits::poll(const std::shared_ptr<Limited>& table) {
   holders.erase(peers_.self());
   table->awaited = holders.size() + 1;
   add_sizes(*table, local_sizes(*table->map));
-  const auto params = wire::encode(model::TableSizeRequest{table->map->name});
   for (const auto& server : holders)
-    peers_.links().call(server, "table.size", params, kSizePollTimeout,
-                        [table](const base::Result<std::string_view>& reply) {
-                          const auto sizes = wire::decode<model::TableSizeReply>(reply.value_or(""));
-                          add_sizes(*table, sizes.value_or(model::TableSizeReply{}));
-                        });
+    rpc::call(peers_.links(), server, kRpc.table_size, {table->map->name}, kSizePollTimeout,
+              [table](const auto& sizes) { add_sizes(*table, sizes.value_or(model::TableSizeReply{})); });
 }
 
 void TableLimits::add_sizes(Limited& table, const model::TableSizeReply& reply) {

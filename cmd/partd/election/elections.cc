@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/testing.h"
+#include "lib/rpc/typed.h"
 
 namespace cantle::partd::quorum {
 
@@ -11,13 +12,12 @@ using base::Code;
 namespace election = proto::election;
 
 void Elections::add_handlers(rpc::Server& server) {
-  server.handle("quorum.beacon",
-                [this](const rpc::Call& call, const rpc::Responder& responder) { serve_beacon(call, responder); });
-  server.handle_notify("quorum.release", [this](const rpc::Call& call) { serve_release(call); });
-  transport_.handle<model::QuorumSuspect>(server, "quorum.suspect",
-                                          [this](Replica& r, const auto& question, const rpc::Responder& responder) {
-                                            responder.ok(wire::encode(r.machine->suspect(loop_.now(), question)));
-                                          });
+  rpc::serve(server, kRpc.quorum_beacon, std::bind_front(&Elections::serve_beacon, this));
+  server.handle_notify(kRpc.quorum_release, [this](const rpc::Call& call) { serve_release(call); });
+  transport_.serve(server, kRpc.quorum_suspect,
+                   [this](Replica& r, const auto& question, const rpc::Responder& responder) {
+                     responder.ok(wire::encode(r.machine->suspect(loop_.now(), question)));
+                   });
 }
 
 void Elections::elect(const model::AssignmentId& id, const election::Input& in) {
@@ -38,23 +38,20 @@ void Elections::forget_table(const model::TableUuid& table) {
 
 void Elections::send_beacons() {
   for (auto& send : beacons_.turn(now()))
-    transport_.call<model::QuorumBeaconReply>(send.to, "quorum.beacon", send.beacon, kBeaconTimeout,
-                                              [this](const auto& reply) {
-                                                if (!reply) return;
-                                                beacons_.answered(now(), *reply);
-                                                news();
-                                              });
+    transport_.call(send.to, kRpc.quorum_beacon, send.beacon, kBeaconTimeout, [this](const auto& reply) {
+      if (!reply) return;
+      beacons_.answered(now(), *reply);
+      news();
+    });
   news();
 }
 
 // A replica whose map is not here yet has accepted no leader in this life: this answer grants nothing for it.
-void Elections::serve_beacon(const rpc::Call& call, const rpc::Responder& responder) {
-  const auto beacon = wire::decode<model::QuorumBeacon>(call.params);
-  if (!beacon) return responder.fail(beacon.error());
-  if (const auto reply = beacons_.heard(now(), *beacon))
-    responder.ok(wire::encode(*reply));
+void Elections::serve_beacon(const model::QuorumBeacon& beacon, const rpc::Reply<model::QuorumBeaconReply>& responder) {
+  if (const auto reply = beacons_.heard(now(), beacon))
+    responder.ok(*reply);
   else
-    responder.fail({Code::unavailable, "the heartbeat is from an older incarnation of " + beacon->from.name});
+    responder.fail({Code::unavailable, "the heartbeat is from an older incarnation of " + beacon.from.name});
   news();
 }
 
@@ -196,15 +193,14 @@ void Elections::perform(Replica& r, election::AskSuspect& e) {
   q.epoch = e.epoch;
   q.leader = e.leader;
   q.server = e.server;
-  transport_.call<model::QuorumSuspectReply>(
-      e.to.server, "quorum.suspect", q, kSuspectTimeout,
-      [this, id = r.assignment, by = e.to.assignment, number = e.number](const auto& answer) {
-        elect(id, election::SuspectAnswered{by, number, answer});
-      });
+  transport_.call(e.to.server, kRpc.quorum_suspect, q, kSuspectTimeout,
+                  [this, id = r.assignment, by = e.to.assignment, number = e.number](const auto& answer) {
+                    elect(id, election::SuspectAnswered{by, number, answer});
+                  });
 }
 
 void Elections::perform(Replica& r, election::SendRelease& e) {
-  transport_.notify(e.to.server, "quorum.release",
+  transport_.notify(e.to.server, kRpc.quorum_release,
                     model::QuorumRelease{transport_.envelope(r, e.to.assignment), e.epoch, e.successor});
 }
 

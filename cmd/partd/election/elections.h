@@ -10,6 +10,7 @@
 #include "lib/coord/drop_fence.h"
 #include "lib/coord/governments.h"
 #include "lib/io/loop.h"
+#include "lib/rpc/typed.h"
 
 namespace cantle::partd::quorum {
 
@@ -58,7 +59,7 @@ class Elections {
   void record_seen(const model::AssignmentId& id, int32_t version);
   void rung(const std::string& distribution, const coord::Ring& ring);
   bool may_stand(const std::string& distribution, model::Region region, const model::LogToken& vote);
-  void serve_beacon(const rpc::Call& call, const rpc::Responder& responder);
+  void serve_beacon(const model::QuorumBeacon& beacon, const rpc::Reply<model::QuorumBeaconReply>& responder);
   void serve_release(const rpc::Call& call);
 
   io::Loop& loop_;

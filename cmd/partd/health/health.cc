@@ -8,6 +8,7 @@
 #include "cmd/partd/health/published_versions.h"
 #include "lib/base/log.h"
 #include "lib/model/messages/unknown_method.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -27,27 +28,25 @@ std::string names_of(const std::vector<model::ServerId>& servers) {
 }  // namespace
 
 void Health::add_handlers(rpc::Server& server) {
-  server.handle("health", std::bind_front(&Health::serve_probe, this));
-  server.handle("gateway.ready", [this](const rpc::Call&, const rpc::Responder& responder) {
+  rpc::serve(server, kRpc.health, std::bind_front(&Health::serve_probe, this));
+  server.handle(kRpc.gateway_ready, [this](const rpc::Call&, const rpc::Responder& responder) {
     if (!parts_.run.verdict().cut_off) return responder.ok();
     responder.fail({base::Code::unavailable, "this server is cut off from the others"});
   });
 }
 
-void Health::serve_probe(const rpc::Call& call, const rpc::Responder& responder) {
-  const auto request = wire::decode<model::HealthProbe>(call.params);
-  if (!request) return responder.fail(request.error());
+void Health::serve_probe(const model::HealthProbe& request, const rpc::Reply<model::HealthReply>& responder) {
   const auto at = now();
   const auto& clock = monitor_.clock();
-  if (request->test_disk) monitor_.speed().comparison_requested(at.at);
+  if (request.test_disk) monitor_.speed().comparison_requested(at.at);
   parts_.storage.executor().measure();
   auto verdict = parts_.run.verdict();
   // Release 0.8.0 does not know memory_short, and would hand leaderships back.
   verdict.slow = verdict.slow || verdict.memory_short;
-  responder.ok(wire::encode(model::HealthReply{at.wall, clock.time(at).value_or(0), clock.versions_until(),
-                                               parts_.session.connected(), verdict, parts_.run.id(),
-                                               monitor_.speed().report(at.at)}));
-  monitor_.probed_by(at, request->from);
+  responder.ok(model::HealthReply{at.wall, clock.time(at).value_or(0), clock.versions_until(),
+                                  parts_.session.connected(), verdict, parts_.run.id(),
+                                  monitor_.speed().report(at.at)});
+  monitor_.probed_by(at, request.from);
   if (!clock.time(at) && !monitor_.many_peers()) tick();
 }
 
@@ -80,9 +79,8 @@ void Health::follow_published_versions() {
 }
 
 void Health::probe(const model::ServerId& peer) {
-  const auto done = lifetime_.guard([this, peer](const base::Result<std::string_view>& answer) {
-    const auto reply = answer.and_then(wire::decode<model::HealthReply>);
-    if (!answer && model::is_unknown_method(answer.error()))
+  const auto done = lifetime_.guard([this, peer](const base::Result<model::HealthReply>& reply) {
+    if (!reply && model::is_unknown_method(reply.error()))
       monitor_.answered(now(), peer, reply_of_old_release(peer));
     else if (reply)
       monitor_.answered(now(), peer, *reply);
@@ -92,7 +90,7 @@ void Health::probe(const model::ServerId& peer) {
     if (monitor_.verdict(now()) != parts_.run.verdict()) tick();
   });
   const model::HealthProbe request{parts_.peers.self(), monitor_.speed().wants_comparison(parts_.loop.now())};
-  parts_.peers.links().call(peer, "health", wire::encode(request), proto::health::kProbeTimeout, done);
+  rpc::call(parts_.peers.links(), peer, kRpc.health, request, proto::health::kProbeTimeout, done);
 }
 
 // Such a server shows its clock only to those that share a partition with it.

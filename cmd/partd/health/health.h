@@ -8,6 +8,7 @@
 #include "cmd/partd/quorum.h"
 #include "lib/base/lifetime.h"
 #include "lib/io/timer.h"
+#include "lib/rpc/typed.h"
 
 namespace cantle::partd {
 
@@ -39,7 +40,7 @@ class Health {
 
  private:
   proto::health::Now now() const { return {parts_.loop.refresh_now(), parts_.loop.wall_ms()}; }
-  void serve_probe(const rpc::Call& call, const rpc::Responder& responder);
+  void serve_probe(const model::HealthProbe& request, const rpc::Reply<model::HealthReply>& responder);
   void probe(const model::ServerId& peer);
   model::HealthReply reply_of_old_release(const model::ServerId& peer) const;
   void follow_published_versions();

@@ -10,6 +10,7 @@
 #include "lib/model/messages/mark_lapse.h"
 #include "lib/model/messages/table_access.h"
 #include "lib/model/shifted_lsn.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd::marks {
@@ -54,16 +55,16 @@ base::Status check_request(const model::MarkRequest& request, const rpc::Caller&
 }  // namespace
 
 void Marks::add_handlers(rpc::Server& server) {
-  const auto handle = [&](const char* method, auto serve) {
+  const auto handle = [&](const model::MethodInfo& method, auto serve) {
     server.handle(method, [this, serve](const rpc::Call& call, const rpc::Responder& responder) {
       if (const auto served = (this->*serve)(call, responder); !served) responder.fail(served.error());
     });
   };
-  handle("mark", &Marks::take);
-  handle("fence", &Marks::take);
-  handle("mark.step", &Marks::step);
-  handle("scan.keep", &Marks::keep);
-  server.handle("table.access", [this](const rpc::Call& call, const rpc::Responder& responder) {
+  handle(kRpc.mark, &Marks::take);
+  handle(kRpc.fence, &Marks::take);
+  handle(kRpc.mark_step, &Marks::step);
+  handle(kRpc.scan_keep, &Marks::keep);
+  server.handle(kRpc.table_access, [this](const rpc::Call& call, const rpc::Responder& responder) {
     const auto request = wire::decode<model::TableAccessRequest>(call.params);
     if (!request) return responder.fail(request.error());
     const auto& who = call.caller.principal;
@@ -77,15 +78,14 @@ void Marks::add_handlers(rpc::Server& server) {
       access.closed = states.at(map->table);
     responder.ok(wire::encode(access));
   });
-  server.handle("fence.list", [this](const rpc::Call&, const rpc::Responder& responder) {
-    responder.ok(wire::encode(fenced_tables(storage_.engine(), tables_)));
-  });
+  rpc::serve(server, kRpc.fence_list,
+             [this](const auto& reply) { reply.ok(fenced_tables(storage_.engine(), tables_)); });
 }
 
 base::Status Marks::take(const rpc::Call& call, const rpc::Responder& responder) {
   TRY_ASSIGN(auto request, wire::decode<model::MarkRequest>(call.params));
   TRY(check_request(request, call.caller));
-  TRY(check_fence(request, call.method == "fence"));
+  TRY(check_fence(request, call.method == kRpc.fence));
   if (request.tables.empty()) {
     const proto::health::Now now{loop_.now(), loop_.wall_ms()};
     answer(responder, model::Mark{clock_.time(now).value_or(now.wall)});
@@ -133,7 +133,7 @@ void Marks::send(const std::shared_ptr<Taking>& taking, const std::vector<proto:
     if (each.to == peers_.self())
       loop_.defer(lifetime_.guard([this, taking, request, done] { holder_.step(request, done, taking->principal); }));
     else
-      peers_.links().call(each.to, "mark.step", with_principal(wire::encode(request), taking->principal),
+      peers_.links().call(each.to, kRpc.mark_step, with_principal(wire::encode(request), taking->principal),
                           model::mark_round_limit(taking->request.lapse_ms, each.step) + kStepGrace,
                           [done](const base::Result<std::string_view>& bytes) {
                             done(bytes ? wire::decode<model::Mark>(*bytes) : base::fail(bytes.error()));

@@ -4,6 +4,7 @@
 
 #include "lib/base/printable.h"
 #include "lib/model/access/policy.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -11,7 +12,7 @@ namespace cantle::partd {
 constexpr base::Duration kReadJobsEvery = std::chrono::seconds(5);
 
 void JobReports::start(rpc::Server& server, bool export_metrics) {
-  server.handle("job.report", [this](const rpc::Call& call, const rpc::Responder& responder) {
+  server.handle(kRpc.job_report, [this](const rpc::Call& call, const rpc::Responder& responder) {
     if (const auto served = serve(call, responder); !served) responder.fail(served.error());
   });
   if (export_metrics) timer_.start(kReadJobsEvery, kReadJobsEvery);

@@ -10,6 +10,7 @@
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
 #include "lib/model/messages/link_messages.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -104,8 +105,8 @@ void serve_link_check(io::Loop& loop, rpc::Server& server) {
     GoodLinks good;
     std::list<LinkRequest> requests;
   };
-  server.handle("link.check", [&loop, checks = std::make_shared<Checks>()](const rpc::Call& call,
-                                                                           const rpc::Responder& responder) {
+  server.handle(kRpc.link_check, [&loop, checks = std::make_shared<Checks>()](const rpc::Call& call,
+                                                                              const rpc::Responder& responder) {
     const auto request = decode_link_check(call.params);
     if (!request) return responder.fail(request.error());
     checks->requests.remove_if(std::mem_fn(&LinkRequest::answered));

@@ -1,4 +1,5 @@
 #include "cmd/partd/monitoring/load_tracker.h"
+#include "lib/model/messages/methods.h"
 
 namespace cantle::partd {
 
@@ -12,7 +13,7 @@ std::string_view LoadTracker::record(const rpc::Answered& request, base::Duratio
     found = entries_.emplace(request.partition, Entry{std::move(*described), totals}).first;
   }
   auto& [load, table] = found->second;
-  const bool read = request.method == "get" || request.method == "scan";
+  const bool read = request.method == kRpc.get || request.method == kRpc.scan;
   (read ? load.reads : load.writes)++;
   (read ? table->reads : table->writes)++;
   load.bytes += request.bytes_in + request.bytes_out;

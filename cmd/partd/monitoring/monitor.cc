@@ -7,6 +7,7 @@
 #include "cmd/partd/serving.h"
 #include "lib/base/printable.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -83,12 +84,11 @@ void collect_status(metrics::Scrape& scrape, const model::StatusReply& status, c
 Monitor::Monitor(io::Loop& loop, Service& service)
     : loop_(loop),
       service_(service),
-      rpc_(service.server(), {"get", "scan", "put", "delete", "batch", "cas", "append", "incr", "update", "touch"},
-           std::bind_front(&LoadTracker::record, &load_)) {}
+      rpc_(service.server(), metrics::slow_log_methods(), std::bind_front(&LoadTracker::record, &load_)) {}
 
 base::Status Monitor::start(const metrics::Flags& flags) {
   set_slow_ms(flags.slow_request_ms);
-  service_.server().handle("partition.load",
+  service_.server().handle(kRpc.partition_load,
                            [this](const rpc::Call&, const rpc::Responder& responder) { serve_load(responder); });
   jobs_.emplace(loop_, *service_.session(), service_.layout()).start(service_.server(), !flags.listen.empty());
   prune_timer_.start(kPruneLoadEvery, kPruneLoadEvery);

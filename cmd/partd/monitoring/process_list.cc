@@ -8,6 +8,7 @@
 #include "lib/base/quota.h"
 #include "lib/io/loop.h"
 #include "lib/model/messages/process_messages.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -53,14 +54,14 @@ class GatewayReports {
 
 void serve_process_list(io::Loop& loop, rpc::Server& server, const client::Servers& servers) {
   const auto gateways = std::make_shared<GatewayReports>();
-  server.handle("gateway.report", [&loop, gateways](const rpc::Call& call, const rpc::Responder& responder) {
+  server.handle(kRpc.gateway_report, [&loop, gateways](const rpc::Call& call, const rpc::Responder& responder) {
     const auto added = gateways->add(principal_name(call.caller), call.params, loop.now());
     added ? responder.ok() : responder.fail(added.error());
   });
-  server.handle("processes", [&loop, &servers, gateways](const rpc::Call&, const rpc::Responder& responder) {
+  rpc::serve(server, kRpc.processes, [&loop, &servers, gateways](const auto& responder) {
     model::ProcessesReply reply{gateways->current(loop.now()), {}};
     for (const auto& entry : servers.all()) reply.last_addresses[entry.id.name] = entry.active.tcp;
-    responder.ok(wire::encode(reply));
+    responder.ok(reply);
   });
 }
 

@@ -6,6 +6,7 @@
 
 #include "lib/base/check.h"
 #include "lib/base/log.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -115,15 +116,13 @@ void PushHost::perform(push::FinishRemoval& e) {
 void PushHost::perform(push::AskEpochs& e) {
   const auto partition = e.envelope.partition;
   const auto of = e.envelope.to_assignment;
-  peers_.links().call(e.to, "epochs", wire::encode(model::Epochs{e.envelope}), kReadTimeout,
-                      [this, partition, of](base::Result<std::string_view> answer) {
-                        if (!answer) return input(push::EpochsAnswered{partition, of, base::fail(answer.error())});
-                        input(push::EpochsAnswered{partition, of, wire::decode<model::EpochsReply>(*answer)});
-                      });
+  rpc::call(peers_.links(), e.to, kRpc.epochs, {e.envelope}, kReadTimeout, [this, partition, of](const auto& reply) {
+    input(push::EpochsAnswered{partition, of, reply});
+  });
 }
 
 void PushHost::perform(push::SendBeacon& e) {
-  peers_.links().notify(e.to, "beacon",
+  peers_.links().notify(e.to, kRpc.beacon,
                         wire::encode(model::Beacon{peers_.self(), storage_.identity().incarnation, loop_.wall_ms()}));
 }
 

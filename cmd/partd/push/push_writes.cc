@@ -3,6 +3,7 @@
 #include "lib/base/check.h"
 #include "lib/base/testing.h"
 #include "lib/model/expiry.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 
@@ -85,7 +86,7 @@ void PushWrites::perform(push::Send& e) {
   CRASH_POINT("partd.before_send");
   if (e.only) records = filtered = wire::filter_records(records, *e.only, &count);
   const auto to = e.envelope.to_assignment;
-  peers_.links().call(e.to, "push.write", encode_push_write(e, records, count, loop_.wall_ms()), e.timeout,
+  peers_.links().call(e.to, kRpc.push_write, encode_push_write(e, records, count, loop_.wall_ms()), e.timeout,
                       [this, batch = e.batch, to](base::Result<std::string_view> answer) {
                         if (!answer) return input_(push::SendAnswered{batch, to, base::fail(answer.error())});
                         input_(push::SendAnswered{batch, to, wire::decode<model::PushWriteReply>(*answer)});

@@ -2,6 +2,7 @@
 
 #include "cmd/partd/tombstones/logic/opening.h"
 #include "lib/base/log.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
 
@@ -20,7 +21,7 @@ constexpr base::Duration kPusherGone = std::chrono::seconds(3), kPusherLate = st
 }  // namespace
 
 void PusherLink::start() {
-  server_.handle("mover.view", std::bind_front(&PusherLink::serve_view, this));
+  server_.handle(kRpc.mover_view, std::bind_front(&PusherLink::serve_view, this));
   server_.on_gone([this](uint64_t connection) { pusher_connections_.erase(connection); });
   if (!config_.pusher.empty())
     if (auto address = io::parse_address(config_.pusher))
@@ -35,12 +36,12 @@ void PusherLink::tick() {
 
 void PusherLink::map_shown(const push::MapShown& e) {
   positions_stale_at_ = {};
-  notify_pusher("map.changed", wire::encode(model::MapChanged{e.table, e.txnseq}));
+  notify_pusher(kRpc.map_changed, wire::encode(model::MapChanged{e.table, e.txnseq}));
 }
 
 // Who came back is waited for: the pusher hears of it now, and not when it asks the next time.
 void PusherLink::live_read(const Peers::Live& live) {
-  if (std::exchange(live_told_, live) != live) notify_pusher("wake", {});
+  if (std::exchange(live_told_, live) != live) notify_pusher(kRpc.wake, {});
 }
 
 // To the connections that asked for mover.view, and to the socket named by --pusher.

@@ -5,6 +5,7 @@
 
 #include "lib/base/log.h"
 #include "lib/model/map/table_config.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/block.h"
 
 namespace cantle::partd::quorum {
@@ -25,18 +26,17 @@ std::vector<model::LogBlock> encoded(std::vector<model::Block> blocks) {
 }  // namespace
 
 void CatchUp::add_handlers(rpc::Server& server) {
-  transport_.handle_notify<model::QuorumOutside>(server, "quorum.outside", [this](Replica& r, const auto& message) {
+  transport_.serve(server, kRpc.quorum_outside, [this](Replica& r, const auto& message) {
     replicas_.run(r, [&](Out& out) { r.machine->outside(loop_.now(), message, out); });
   });
-  transport_.handle_notify<model::QuorumRetain>(server, "quorum.retain", [this](Replica& r, const auto& message) {
-    engine_.retain_log(r.partition, message.snapshot);
+  transport_.serve(server, kRpc.quorum_retain,
+                   [this](Replica& r, const auto& message) { engine_.retain_log(r.partition, message.snapshot); });
+  transport_.serve(server, kRpc.pipe_relay, [this](Replica&, const auto& message, const rpc::Responder& responder) {
+    old_.relay(message, responder);
   });
-  transport_.handle<model::PipeRelay>(
-      server, "pipe.relay",
-      [this](Replica&, const auto& message, const rpc::Responder& responder) { old_.relay(message, responder); });
-  transport_.handle<model::QuorumSnapshot>(server, "quorum.snapshot", std::bind_front(&CatchUp::serve_snapshot, this));
-  transport_.handle<model::QuorumBlocks>(server, "quorum.blocks", std::bind_front(&CatchUp::serve_blocks, this));
-  transport_.handle<model::QuorumLend>(server, "quorum.lend", std::bind_front(&CatchUp::serve_lend, this));
+  transport_.serve(server, kRpc.quorum_snapshot, std::bind_front(&CatchUp::serve_snapshot, this));
+  transport_.serve(server, kRpc.quorum_blocks, std::bind_front(&CatchUp::serve_blocks, this));
+  transport_.serve(server, kRpc.quorum_lend, std::bind_front(&CatchUp::serve_lend, this));
 }
 
 void CatchUp::perform(Replica& r, proto::quorum::FindPoint& e) {
@@ -61,7 +61,7 @@ uint64_t CatchUp::copy_rate(const Replica& r, const model::AssignmentId& to) con
 // --- a snapshot in the place of the own copy ---------------------------------------------------------
 
 void CatchUp::perform(Replica& r, proto::quorum::SendOutside& e) {
-  transport_.notify(e.to.server, "quorum.outside",
+  transport_.notify(e.to.server, kRpc.quorum_outside,
                     model::QuorumOutside{transport_.envelope(r, e.to.assignment), e.epoch, std::move(e.sources)});
 }
 
@@ -78,7 +78,7 @@ void CatchUp::perform(Replica& r, proto::quorum::PullSnapshot& e) {
                      leader = e.leader](const base::Result<model::SnapshotPlace>& place) {
     replicas_.run(id, [&](Replica& to, Out& out) {
       if (place && leader)
-        transport_.notify(leader->server, "quorum.retain",
+        transport_.notify(leader->server, kRpc.quorum_retain,
                           model::QuorumRetain{transport_.envelope(to, leader->assignment), place->snapshot});
       to.machine->snapshot_pulled(loop_.now(), number, place, out);
     });
@@ -150,11 +150,11 @@ void CatchUp::perform(Replica& r, proto::quorum::FetchBlocks& e) {
     }
     return engine_.mend(partition, gap, std::move(blocks), tell);
   };
-  transport_.call<model::QuorumBlocksReply>(
-      e.from.server, "quorum.blocks", model::QuorumBlocks{transport_.envelope(r, e.from.assignment), e.gap},
-      proto::quorum::kGapTimeout, [fill, tell](base::Result<model::QuorumBlocksReply> answer) {
-        if (const auto begun = fill(std::move(answer)); !begun) tell(begun);
-      });
+  transport_.call(e.from.server, kRpc.quorum_blocks,
+                  model::QuorumBlocks{transport_.envelope(r, e.from.assignment), e.gap}, proto::quorum::kGapTimeout,
+                  [fill, tell](base::Result<model::QuorumBlocksReply> answer) {
+                    if (const auto begun = fill(std::move(answer)); !begun) tell(begun);
+                  });
 }
 
 // It has promised what the sender has, and nobody leads: nothing changes here meanwhile.
@@ -185,13 +185,13 @@ void CatchUp::perform(Replica& r, proto::quorum::BorrowBlocks& e) {
     for (auto& b : blocks) lent.blocks.push_back(log_.receive(std::move(b)));
     return lent;
   };
-  transport_.call<model::QuorumLendReply>(
-      e.from.server, "quorum.lend",
-      model::QuorumLend{transport_.envelope(r, e.from.assignment), e.promise, e.end, std::move(e.epochs)},
-      proto::quorum::kLendTimeout,
-      [this, id = r.assignment, number = e.number, kept](base::Result<model::QuorumLendReply> answer) {
-        replicas_.run(id, [&](Replica& to, Out& out) { to.machine->lent(loop_.now(), number, kept(answer), out); });
-      });
+  transport_.call(e.from.server, kRpc.quorum_lend,
+                  model::QuorumLend{transport_.envelope(r, e.from.assignment), e.promise, e.end, std::move(e.epochs)},
+                  proto::quorum::kLendTimeout,
+                  [this, id = r.assignment, number = e.number, kept](base::Result<model::QuorumLendReply> answer) {
+                    replicas_.run(
+                        id, [&](Replica& to, Out& out) { to.machine->lent(loop_.now(), number, kept(answer), out); });
+                  });
 }
 
 void CatchUp::perform(Replica& r, proto::quorum::MarkWhole&) {

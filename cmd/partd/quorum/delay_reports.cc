@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/model/messages/link_delay.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd::quorum {
@@ -27,13 +28,12 @@ DelayReports::DelayReports(io::Loop& loop, Links& links, const LogWriter& log, m
     : loop_(loop), links_(links), log_(log), self_(std::move(self)) {}
 
 void DelayReports::add_handlers(rpc::Server& server) {
-  server.handle_notify("link.delay", [this](const rpc::Call& call) {
-    const auto message = wire::decode<model::LinkDelay>(call.params);
-    if (!message || !links_.up(message->from)) return;
+  rpc::serve_notification(server, kRpc.link_delay, [this](const model::LinkDelay& message) {
+    if (!links_.up(message.from)) return;
     auto& delays = links_.delays();
-    delays.heard(loop_.now(), message->from);
-    if (message->sync_ms != 0) delays.sync_delayed(loop_.now(), message->from, reported_delay(message->sync_ms));
-    for (const auto& link : message->links)
+    delays.heard(loop_.now(), message.from);
+    if (message.sync_ms != 0) delays.sync_delayed(loop_.now(), message.from, reported_delay(message.sync_ms));
+    for (const auto& link : message.links)
       if (links_.up(link.to)) delays.link_delayed(loop_.now(), link.to, reported_delay(link.delay_ms));
   });
 }
@@ -59,7 +59,7 @@ void DelayReports::report() {
   if (longest == base::Duration{}) return;
   report_at_ = now + std::min(longest / 4, kDelayReportMax);
   const auto bytes = wire::encode(message);
-  for (const auto& [leader, at] : leaders_) links_.notify(leader, "link.delay", bytes);
+  for (const auto& [leader, at] : leaders_) links_.notify(leader, kRpc.link_delay, bytes);
 }
 
 }  // namespace cantle::partd::quorum

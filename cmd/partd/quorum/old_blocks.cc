@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/model/messages/methods.h"
 #include "lib/wire/pipe_block.h"
 
 namespace cantle::partd::quorum {
@@ -92,7 +93,7 @@ bool OldBlocks::begin(Own& waiting) {
   if (e.source) {
     asked_[e.source->server]++;
     const auto timeout = kRelayTimeout + transport_.links().delays().link_allowance(loop_.now(), e.to.server);
-    transport_.call<model::PipeRelayReply>(e.source->server, "pipe.relay", what, timeout, done);
+    transport_.call(e.source->server, kRpc.pipe_relay, what, timeout, done);
   } else {
     read(id, what, e.unchecked, done);
   }
@@ -173,9 +174,9 @@ void OldBlocks::read(const model::AssignmentId& id, const model::PipeRelay& what
         const LinkStream stream{Transport::stream_of(part->message).id, true};
         for (auto& block : part->blocks) {
           if (block.payload.size == 0)
-            links.notify(to, "pipe.block", block.bytes, stream);
+            links.notify(to, kRpc.pipe_block, block.bytes, stream);
           else
-            links.notify(to, "pipe.block", block.bytes, std::move(block.payload), stream);
+            links.notify(to, kRpc.pipe_block, block.bytes, std::move(block.payload), stream);
         }
         if (const auto* lane = links.large_lane(to); lane != nullptr && !part->blocks.empty())
           target.parts.emplace_back(lane->written(), target.transfer.sent(loop_.now(), part->reply.bytes));

@@ -1,4 +1,5 @@
 #include "cmd/partd/quorum/pipe_outbox.h"
+#include "lib/model/messages/methods.h"
 
 namespace cantle::partd::quorum {
 
@@ -29,7 +30,7 @@ wire::PipeBatchWriter* PipeOutbox::batch_for(const model::ServerId& to, size_t b
 
 void PipeOutbox::send(Peer& to) {
   if (to.batch.size() == 0) return;
-  links_.notify(to.server, "pipe.batch", to.batch.params());
+  links_.notify(to.server, kRpc.pipe_batch, to.batch.params());
   to.batch.clear();
 }
 

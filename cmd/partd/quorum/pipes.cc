@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/base/testing.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/block.h"
 #include "lib/wire/pipe_block.h"
 
@@ -15,22 +16,20 @@ constexpr size_t kBlockEntryOverhead = 256;  // approximate
 }  // namespace
 
 void Pipes::add_handlers(rpc::Server& server) {
-  transport_.handle<model::PipeOpen>(
-      server, "pipe.open", [this](Replica& r, const auto& message, rpc::Responder responder) {
-        opens_.emplace(++last_id_, std::move(responder));
-        outbox_.set_understands(message.envelope.from, message.batches.value_or(false));
-        replicas_.run(r, [&](Out& out) { r.machine->open(loop_.now(), last_id_, message, out); });
-      });
-  transport_.handle<model::PipeCut>(
-      server, "pipe.cut", [this](Replica& r, const auto& message, rpc::Responder responder) {
-        opens_.emplace(++last_id_, std::move(responder));
-        replicas_.run(r, [&](Out& out) { r.machine->cut(loop_.now(), last_id_, message, out); });
-      });
-  server.handle_notify("pipe.block", [this](const rpc::Call& call) { serve_block(call); });
-  server.handle_notify("pipe.part", [this](const rpc::Call& call) { serve_part(call); });
-  server.handle_notify("pipe.batch", [this](const rpc::Call& call) { serve_batch(call); });
-  transport_.handle_notify<model::PipeCommit>(server, "pipe.commit", std::bind_front(&Pipes::serve_commit, this));
-  transport_.handle_notify<model::PipeAck>(server, "pipe.ack", std::bind_front(&Pipes::serve_ack, this));
+  transport_.serve(server, kRpc.pipe_open, [this](Replica& r, const auto& message, rpc::Responder responder) {
+    opens_.emplace(++last_id_, std::move(responder));
+    outbox_.set_understands(message.envelope.from, message.batches.value_or(false));
+    replicas_.run(r, [&](Out& out) { r.machine->open(loop_.now(), last_id_, message, out); });
+  });
+  transport_.serve(server, kRpc.pipe_cut, [this](Replica& r, const auto& message, rpc::Responder responder) {
+    opens_.emplace(++last_id_, std::move(responder));
+    replicas_.run(r, [&](Out& out) { r.machine->cut(loop_.now(), last_id_, message, out); });
+  });
+  server.handle_notify(kRpc.pipe_block, [this](const rpc::Call& call) { serve_block(call); });
+  server.handle_notify(kRpc.pipe_part, [this](const rpc::Call& call) { serve_part(call); });
+  server.handle_notify(kRpc.pipe_batch, [this](const rpc::Call& call) { serve_batch(call); });
+  transport_.serve(server, kRpc.pipe_commit, std::bind_front(&Pipes::serve_commit, this));
+  transport_.serve(server, kRpc.pipe_ack, std::bind_front(&Pipes::serve_ack, this));
 }
 
 template <class Message>
@@ -66,7 +65,7 @@ void Pipes::open_pipes(const model::ServerId& server) {
     auto* r = replicas_.find(id);
     if (r == nullptr || r->machine->election().leads() != e.epoch) continue;
     ++opening.out;
-    call_pipe(*r, "pipe.open", e.to, e.epoch, e.generation,
+    call_pipe(*r, kRpc.pipe_open, e.to, e.epoch, e.generation,
               model::PipeOpen{transport_.envelope(*r, e.to.assignment), e.epoch, e.generation, e.commit, true},
               [this, server] {
                 --opening_[server].out;
@@ -76,7 +75,7 @@ void Pipes::open_pipes(const model::ServerId& server) {
 }
 
 void Pipes::perform(Replica& r, proto::quorum::SendCut& e) {
-  call_pipe(r, "pipe.cut", e.to, e.epoch, e.generation,
+  call_pipe(r, kRpc.pipe_cut, e.to, e.epoch, e.generation,
             model::PipeCut{transport_.envelope(r, e.to.assignment), e.epoch, e.generation, e.end, e.keep}, [] {});
 }
 
@@ -105,7 +104,7 @@ void Pipes::perform(Replica& r, proto::quorum::SendBlock& e) {
   wire::encode_header(block.header, part.message.block.data());
   for (; part.offset < block.payload.size(); part.offset += e.part_bytes) {
     part.bytes = std::string_view(block.payload).substr(part.offset, e.part_bytes);
-    transport_.notify(e.to.server, "pipe.part", part, Transport::stream_of(part.message));
+    transport_.notify(e.to.server, kRpc.pipe_part, part, Transport::stream_of(part.message));
   }
 }
 
@@ -136,7 +135,7 @@ void Pipes::send_notice(const Replica& r, const proto::quorum::SendCommit& e) {
                              e.agreed, e.quiet);
   const model::PipeCommit message{
       transport_.envelope(r, e.to.assignment), e.epoch, e.generation, e.commit, e.agreed, e.quiet};
-  transport_.notify(e.to.server, "pipe.commit", message, Transport::stream_of(message));
+  transport_.notify(e.to.server, kRpc.pipe_commit, message, Transport::stream_of(message));
 }
 
 void Pipes::serve_batch(const rpc::Call& call) {
@@ -190,7 +189,7 @@ void Pipes::serve_part(const rpc::Call& call) {
     onward.message.route.assign(route.begin() + 1, route.end());
     if (onward.message.urgent > 0) onward.message.urgent--;
     outbox_.send_now(route.front().server);
-    transport_.notify(route.front().server, "pipe.part", onward, Transport::stream_of(message));
+    transport_.notify(route.front().server, kRpc.pipe_part, onward, Transport::stream_of(message));
   }
   auto payload = assembler_.add(loop_.now(), r->assignment, *header, part->offset, part->bytes);
   if (!payload) return;
@@ -223,7 +222,7 @@ void Pipes::perform(Replica& r, proto::quorum::SendAck& e) {
     return batch->add_ack(transport_.head(r, e.to.assignment, e.epoch, e.generation, e.commit), transport_.self(),
                           e.durable);
   outbox_.send_now(e.to.server);
-  transport_.notify(e.to.server, "pipe.ack",
+  transport_.notify(e.to.server, kRpc.pipe_ack,
                     model::PipeAck{transport_.envelope(r, e.to.assignment), e.epoch, e.generation, e.refused, e.gap,
                                    std::move(e.error), e.durable, e.commit});
 }

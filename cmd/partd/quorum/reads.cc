@@ -7,6 +7,7 @@
 #include "cmd/partd/quorum/write_locks.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/map/redis_guard.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/request_peek.h"
 
@@ -187,7 +188,7 @@ void Reads::get(wire::GetView request, std::string_view params, rpc::Responder r
     if (!request.has_level) request.level = model::default_read_level(*map, request.level);
   }
   const auto where = tables_.where(request.table, request.key, request.txnseq);
-  const ClientCall call{"get", params, where.txnseq, request.hop, request.deadline()};
+  const ClientCall call{kRpc.get, params, where.txnseq, request.hop, request.deadline()};
   const auto* r = router_.route(where, call, responder);
   if (r == nullptr) return;
   const auto level = request.level;
@@ -229,7 +230,7 @@ void Reads::scan(const model::ScanRequest& request, const proto::quorum::KeyRang
       request.deadline_ms == 0 ? model::kDeadlineDefaultMs : std::min(request.deadline_ms, model::kDeadlineMaxMs));
   const model::ScanStart start{request.reverse ? range.routing_keys.end : range.routing_keys.begin, request.reverse};
   const auto where = tables_.where_scan(request.table, start, request.txnseq);
-  const ClientCall call{"scan", params, where.txnseq, request.hop, timeout};
+  const ClientCall call{kRpc.scan, params, where.txnseq, request.hop, timeout};
   const auto* r = router_.route(where, call, responder);
   if (r == nullptr) return;
   const auto may = may_answer(*r, request.level, request.session.value_or(0));

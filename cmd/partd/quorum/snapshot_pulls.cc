@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cmd/partd/engine/engine.h"
+#include "lib/model/messages/methods.h"
 
 namespace cantle::partd::quorum {
 
@@ -23,12 +24,11 @@ void SnapshotPulls::send(const Key& key, Pull next) {
   const auto streams = std::min<size_t>(1 + source.transfer.messages() + source.waiting.size(), store::kSnapshotsMax);
   next.request.bytes = static_cast<uint32_t>(source.transfer.chunk(next.request.bytes, streams));
   const auto ticket = source.transfer.sent(loop_.now(), next.request.bytes);
-  transport_.call<model::QuorumSnapshotPart>(
-      key.first, "quorum.snapshot", next.request, proto::quorum::kPartTimeout,
-      [this, key, ticket, done = next.done](base::Result<model::QuorumSnapshotPart> part) {
-        answered(key, ticket, part);
-        done(std::move(part));
-      });
+  transport_.call(key.first, kRpc.quorum_snapshot, next.request, proto::quorum::kPartTimeout,
+                  [this, key, ticket, done = next.done](base::Result<model::QuorumSnapshotPart> part) {
+                    answered(key, ticket, part);
+                    done(std::move(part));
+                  });
 }
 
 void SnapshotPulls::answered(const Key& key, const base::Transfer::Ticket& ticket,

@@ -1,5 +1,6 @@
 #include "cmd/partd/quorum/transport.h"
 
+#include "lib/model/messages/methods.h"
 #include "lib/wire/block.h"
 #include "lib/wire/pipe_block.h"
 
@@ -34,7 +35,8 @@ void Transport::send_block(const model::ServerId& to, const model::PipeBlock& me
                            std::string_view payload) {
   char bytes[wire::kBlockHeaderSize];
   wire::encode_header(header, bytes);
-  links_.notify(to, "pipe.block", wire::encode_pipe_block(message, {bytes, sizeof bytes}, payload), stream_of(message));
+  links_.notify(to, kRpc.pipe_block, wire::encode_pipe_block(message, {bytes, sizeof bytes}, payload),
+                stream_of(message));
 }
 
 }  // namespace cantle::partd::quorum

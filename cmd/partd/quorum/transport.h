@@ -8,6 +8,7 @@
 #include "cmd/partd/links.h"
 #include "cmd/partd/quorum/logic/quorum_tables.h"
 #include "cmd/partd/quorum/replica_set.h"
+#include "lib/model/messages/methods.h"
 #include "lib/rpc/server.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/pipe_batch.h"
@@ -49,6 +50,11 @@ class Transport {
         },
         stream);
   }
+  template <class Message, class Reply, class Done>
+  void call(const model::ServerId& to, const model::Method<Message, Reply>& method,
+            const std::type_identity_t<Message>& message, base::Duration timeout, Done done, LinkStream stream = {}) {
+    call<Reply>(to, method.name(), message, timeout, std::move(done), stream);
+  }
   template <class Message>
   void notify(const model::ServerId& to, std::string_view method, const Message& message, LinkStream stream = {}) {
     links_.notify(to, method, wire::encode(message), stream);
@@ -73,6 +79,14 @@ class Transport {
       const auto message = wire::decode<Message>(request.params);
       if (auto* r = message ? admit(message->envelope, nullptr) : nullptr) serve(*r, *message);
     });
+  }
+  // Either of these, for the message type of `method`.
+  template <class Message, class Reply, class Serve>
+  void serve(rpc::Server& server, const model::Method<Message, Reply>& method, Serve handler) {
+    if constexpr (std::is_invocable_v<Serve, Replica&, const Message&>)
+      handle_notify<Message>(server, method, std::move(handler));
+    else
+      handle<Message>(server, method, std::move(handler));
   }
 
  private:

@@ -9,9 +9,11 @@
 #include "lib/model/expiry.h"
 #include "lib/model/fence.h"
 #include "lib/model/map/redis_guard.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/request_peek.h"
+#include "lib/wire/write_methods.h"
 
 namespace cantle::partd::quorum {
 
@@ -22,18 +24,10 @@ using proto::quorum_tables::Where;
 
 namespace {
 
-struct Method {
-  std::string_view name;  // lives longer than any request
-  base::Result<wire::WriteRequest> (*decode)(std::string_view params);
-};
-constexpr Method kMethods[] = {
-    {"put", wire::decode_put},       {"delete", wire::decode_delete}, {"batch", wire::decode_batch},
-    {"cas", wire::decode_cas},       {"append", wire::decode_append}, {"incr", wire::decode_incr},
-    {"update", wire::decode_update}, {"touch", wire::decode_touch},   {"expire", wire::decode_expire}};
-const Method& method_of(std::string_view name) {
-  for (const auto& m : kMethods)
-    if (m.name == name) return m;
-  CHECK(false);
+const wire::WriteMethod& method_of(std::string_view name) {
+  const auto* method = wire::find_write_method(name);
+  CHECK(method != nullptr);
+  return *method;
 }
 
 // Removes the current items and visits them. Items that `visit` adds stay in the list.
@@ -419,8 +413,8 @@ void Writes::perform(Replica& r, proto::quorum::Reply& e) {
   const auto& outcome = std::get<model::WriteOutcome>(request.verdict);
   const bool number = outcome.kind != model::ResultKind::place;
   // The reply to a cas stays the same when it is repeated after the record has changed.
-  const bool expiry = request.expires_ms && request.method != "cas";
-  const bool batch = request.method == "batch";
+  const bool expiry = request.expires_ms && request.method != kRpc.cas;
+  const bool batch = request.method == kRpc.batch;
   const auto version = model::quorum_version(outcome.epoch, outcome.lsn);
   answer_.clear();
   wire::BufferedWriter w(answer_);

@@ -1,5 +1,6 @@
 #include "cmd/partd/repair/repair.h"
 
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -19,8 +20,8 @@ Repair::Repair(const RepairParts& parts, repair::ScrubOptions options)
       scrubber_(parts, checker_, options) {}
 
 void Repair::add_handlers(rpc::Server& server) {
-  server.handle("repair.read", std::bind_front(&ReplicaAccess::serve_read, &access_));
-  server.handle("repair.check", std::bind_front(&Repair::serve_check, this));
+  server.handle(kRpc.repair_read, std::bind_front(&ReplicaAccess::serve_read, &access_));
+  rpc::serve(server, kRpc.repair_check, std::bind_front(&Repair::serve_check, this));
 }
 
 void Repair::retry(const model::PartitionId& partition, const model::Interval& range, const rpc::Responder& responder,
@@ -41,18 +42,16 @@ void Repair::fetch_missing(const model::PartitionId& partition, const std::strin
                  [this, partition](const auto&) { fetching_.erase(partition); });
 }
 
-void Repair::serve_check(const rpc::Call& call, const rpc::Responder& responder) {
-  const auto request = wire::decode<model::RepairCheck>(call.params);
-  if (!request) return responder.fail(request.error());
-  if (request->mode < model::RepairMode::verify || request->mode > model::RepairMode::accept_loss)
+void Repair::serve_check(const model::RepairCheck& request, const rpc::Reply<model::RepairCheckReply>& responder) {
+  if (request.mode < model::RepairMode::verify || request.mode > model::RepairMode::accept_loss)
     return responder.fail({Code::invalid, "mode must be 1 (verify), 2 (repair) or 3 (accept loss)"});
   if (checks_ >= kChecksMax)
     return responder.fail(
         {Code::overloaded, "too many checks on this server (limit " + std::to_string(kChecksMax) + "); retry later"});
   checks_++;
-  checker_.check(*request, kCheckPage, kSettle, [this, responder](const base::Result<model::RepairCheckReply>& reply) {
+  checker_.check(request, kCheckPage, kSettle, [this, responder](const base::Result<model::RepairCheckReply>& reply) {
     checks_--;
-    reply ? responder.ok(wire::encode(*reply)) : responder.fail(reply.error());
+    reply ? responder.ok(*reply) : responder.fail(reply.error());
   });
 }
 

@@ -9,6 +9,7 @@
 #include <set>
 
 #include "cmd/partd/repair/scrubber.h"
+#include "lib/rpc/typed.h"
 
 namespace cantle::partd {
 
@@ -30,7 +31,7 @@ class Repair {
   void report(model::StatusReply& status) const;
 
  private:
-  void serve_check(const rpc::Call& call, const rpc::Responder& responder);
+  void serve_check(const model::RepairCheck& request, const rpc::Reply<model::RepairCheckReply>& responder);
 
   ReplicaAccess access_;
   DamageRepairer damage_;

@@ -5,6 +5,7 @@
 
 #include "cmd/partd/push/logic/hlc.h"
 #include "lib/model/expiry.h"
+#include "lib/model/messages/methods.h"
 #include "lib/proto/push/push_plan.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
@@ -172,7 +173,7 @@ void ReplicaAccess::step(const std::shared_ptr<Running>& running, repair::Input 
     ask.request.epoch = epoch_at(replica.partition, ask.request.lsn);
     const auto request = wire::encode(ask.request);
     running->bytes += request.size();
-    parts_.links.call(replica.peers[ask.peer].server, "repair.read", request, kPeerTimeout,
+    parts_.links.call(replica.peers[ask.peer].server, kRpc.repair_read, request, kPeerTimeout,
                       lifetime_.guard([this, running, peer = ask.peer](const base::Result<std::string_view>& reply) {
                         if (!reply) return step(running, repair::Answered{peer, base::fail(reply.error())});
                         running->bytes += reply->size();

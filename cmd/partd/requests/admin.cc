@@ -4,6 +4,7 @@
 #include "cmd/partd/requests/table_list.h"
 #include "lib/model/map/table_config.h"
 #include "lib/model/recovery.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
 
@@ -23,19 +24,15 @@ struct Hashing {
 }  // namespace
 
 void Admin::add_handlers(rpc::Server& server) {
-  server.handle("route", std::bind_front(&Admin::serve_route, this));
-  server.handle("tables", std::bind_front(&Admin::serve_tables, this));
-  server.handle("hash", std::bind_front(&Admin::serve_hash, this));
-  server.handle("sample", std::bind_front(&Admin::serve_sample, this));
-  server.handle("drop", std::bind_front(&Admin::serve_drop, this));
-  server.handle("drain", std::bind_front(&Admin::serve_drain, this));
-  server.handle("quorum.report", std::bind_front(&Admin::serve_quorum_report, this));
-  server.handle_notify("map.changed", std::bind_front(&Admin::serve_map_changed, this));
-}
-
-void Admin::serve_map_changed(const rpc::Call& call) {
-  const auto changed = wire::decode<model::MapChanged>(call.params);
-  if (changed) maps_.hint(changed->table, changed->txnseq);
+  server.handle(kRpc.route, std::bind_front(&Admin::serve_route, this));
+  server.handle(kRpc.tables, std::bind_front(&Admin::serve_tables, this));
+  server.handle(kRpc.hash, std::bind_front(&Admin::serve_hash, this));
+  server.handle(kRpc.sample, std::bind_front(&Admin::serve_sample, this));
+  server.handle(kRpc.drop, std::bind_front(&Admin::serve_drop, this));
+  rpc::serve(server, kRpc.drain, std::bind_front(&Admin::serve_drain, this));
+  rpc::serve(server, kRpc.quorum_report, std::bind_front(&Admin::serve_quorum_report, this));
+  rpc::serve_notification(server, kRpc.map_changed,
+                          [this](const auto& changed) { maps_.hint(changed.table, changed.txnseq); });
 }
 
 model::RoutePartition Admin::route_of(const model::Partition& p) const {
@@ -212,19 +209,16 @@ void Admin::serve_drop(const rpc::Call& call, rpc::Responder responder) {
   push_.input(in);
 }
 
-void Admin::serve_drain(const rpc::Call& call, rpc::Responder responder) {
-  const auto request = wire::decode<model::DrainRequest>(call.params);
-  if (!request) return responder.fail(request.error());
-  push_.input(push::DrainAsked{request->on});
-  run_.set_draining(request->on);
+void Admin::serve_drain(const model::DrainRequest& request, const rpc::Reply<model::DrainReply>& responder) {
+  push_.input(push::DrainAsked{request.on});
+  run_.set_draining(request.on);
   membership_.update_active();
-  responder.ok(wire::encode(model::DrainReply{push_.unanswered()}));
+  responder.ok(model::DrainReply{push_.unanswered()});
 }
 
 // quorum.report: how far each copy of one partition of a quorum table goes, for an operator who has lost its majority.
-void Admin::serve_quorum_report(const rpc::Call& call, rpc::Responder responder) {
-  const auto request = wire::decode<model::QuorumReportRequest>(call.params);
-  if (!request) return responder.fail(request.error());
+void Admin::serve_quorum_report(const model::QuorumReportRequest& request,
+                                const rpc::Reply<model::QuorumReportReply>& responder) {
   // Until its maps are here it cannot say which of its copies take part.
   if (!maps_.complete()) return responder.fail({Code::unavailable, "starting"});
   model::QuorumReportReply reply;
@@ -234,7 +228,7 @@ void Admin::serve_quorum_report(const rpc::Call& call, rpc::Responder responder)
   for (const auto& r : quorum_.replicas())
     if (r.replica) roles[r.copy.held.assignment] = r.replica->role;
   for (const auto& t : storage_.engine().tenures()) {
-    if (t.id.partition != request->partition || t.mode != store::LogMode::quorum) continue;
+    if (t.id.partition != request.partition || t.mode != store::LogMode::quorum) continue;
     if (reply.copies.size() == model::kCopyReportsMax) break;
     model::CopyReport c;
     c.server = peers_.self();
@@ -255,7 +249,7 @@ void Admin::serve_quorum_report(const rpc::Call& call, rpc::Responder responder)
     }
     reply.copies.push_back(std::move(c));
   }
-  responder.ok(wire::encode(reply));
+  responder.ok(reply);
 }
 
 }  // namespace cantle::partd

@@ -4,6 +4,7 @@
 #include "cmd/partd/cluster/membership.h"
 #include "cmd/partd/requests/parked_requests.h"
 #include "lib/base/lifetime.h"
+#include "lib/rpc/typed.h"
 
 namespace cantle::partd {
 
@@ -25,7 +26,6 @@ class Admin {
   void add_handlers(rpc::Server& server);
 
  private:
-  void serve_map_changed(const rpc::Call& call);
   model::RoutePartition route_of(const model::Partition& p) const;
   bool know(const std::string& table, const rpc::Call& call, const rpc::Responder& responder,
             void (Admin::*serve)(const rpc::Call&, rpc::Responder));
@@ -36,8 +36,9 @@ class Admin {
   base::Result<model::SampleReply> sampled(const model::PartitionId& partition, uint32_t points,
                                            const std::vector<std::string>& keys);
   void serve_drop(const rpc::Call& call, rpc::Responder responder);
-  void serve_drain(const rpc::Call& call, rpc::Responder responder);
-  void serve_quorum_report(const rpc::Call& call, rpc::Responder responder);
+  void serve_drain(const model::DrainRequest& request, const rpc::Reply<model::DrainReply>& responder);
+  void serve_quorum_report(const model::QuorumReportRequest& request,
+                           const rpc::Reply<model::QuorumReportReply>& responder);
 
   io::Loop& loop_;
   RunState& run_;

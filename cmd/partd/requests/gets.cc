@@ -5,6 +5,7 @@
 #include "cmd/partd/requests/asking.h"
 #include "lib/base/bytes.h"
 #include "lib/model/default_levels.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/space/point.h"
 #include "lib/wire/codec.h"
 
@@ -31,7 +32,7 @@ void encode_get(std::string& out, std::string_view value, const model::Version& 
 
 }  // namespace
 
-void Gets::add_handlers(rpc::Server& server) { server.handle("get", std::bind_front(&Gets::serve_get, this)); }
+void Gets::add_handlers(rpc::Server& server) { server.handle(kRpc.get, std::bind_front(&Gets::serve_get, this)); }
 
 void Gets::serve_get(const rpc::Call& call, rpc::Responder responder) { get(call.params, std::move(responder), false); }
 
@@ -67,7 +68,7 @@ void Gets::get(std::string_view params, rpc::Responder responder, bool parked, b
         return get_here(*request, where, params, std::move(responder));
       return get_many(*request, where, params, std::move(responder));
     case push::Where::Kind::forward:
-      return peers_.forward(where.to, "get", params, where.txnseq, request->deadline(), std::move(responder));
+      return peers_.forward(where.to, kRpc.get, params, where.txnseq, request->deadline(), std::move(responder));
     case push::Where::Kind::refuse:
       // A server that catches up may still ask the others.
       if (where.error.code == Code::catching_up && request->level != model::Level::one)

@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "lib/model/messages/unknown_method.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -45,7 +46,7 @@ void PeerReads::send(const model::ServerId& to, base::Duration timeout, Batch ba
   }
   const auto sent = std::make_shared<Batch>(std::move(batch));
   links_.call(
-      to, "push.reads", wire::encode(sent->message), timeout,
+      to, kRpc.push_reads, wire::encode(sent->message), timeout,
       lifetime_.guard([this, to = to, deadline = loop_.now() + timeout,
                        sent](const base::Result<std::string_view>& answer) { answered(to, deadline, *sent, answer); }));
 }
@@ -78,10 +79,7 @@ void PeerReads::answered(const model::ServerId& to, base::Instant deadline, Batc
 }
 
 void PeerReads::read_one(const model::ServerId& to, const model::PushRead& message, base::Duration timeout, Done done) {
-  links_.call(to, "push.read", wire::encode(message), timeout,
-              [done = std::move(done)](const base::Result<std::string_view>& answer) {
-                done(answer.and_then(wire::decode<model::PushReadReply>));
-              });
+  rpc::call(links_, to, kRpc.push_read, message, timeout, std::move(done));
 }
 
 }  // namespace cantle::partd

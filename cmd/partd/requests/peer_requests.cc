@@ -3,6 +3,7 @@
 #include "cmd/partd/engine/digest_ranges.h"
 #include "cmd/partd/push/logic/hlc.h"
 #include "cmd/partd/requests/asking.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/messages/push_read_batch.h"
 #include "lib/model/space/box.h"
 #include "lib/wire/block.h"
@@ -75,16 +76,16 @@ void leave_out_known(store::Engine& engine, const model::PartitionId& log, model
 }  // namespace
 
 void PeerRequests::add_handlers(rpc::Server& server) {
-  server.handle("push.write", std::bind_front(&PeerRequests::serve_push_write, this));
-  server.handle("push.read", std::bind_front(&PeerRequests::serve_push_read, this));
-  server.handle("push.reads", std::bind_front(&PeerRequests::serve_push_reads, this));
-  server.handle("push.scan", std::bind_front(&PeerRequests::serve_push_scan, this));
-  server.handle("bulk.begin", std::bind_front(&PeerRequests::serve_bulk_begin, this));
-  server.handle("bulk.block", std::bind_front(&PeerRequests::serve_bulk_block, this));
-  server.handle("bulk.end", std::bind_front(&PeerRequests::serve_bulk_end, this));
-  server.handle("digest", std::bind_front(&PeerRequests::serve_digest, this));
-  server.handle("epochs", std::bind_front(&PeerRequests::serve_epochs, this));
-  server.handle_notify("beacon", std::bind_front(&PeerRequests::serve_beacon, this));
+  server.handle(kRpc.push_write, std::bind_front(&PeerRequests::serve_push_write, this));
+  server.handle(kRpc.push_read, std::bind_front(&PeerRequests::serve_push_read, this));
+  server.handle(kRpc.push_reads, std::bind_front(&PeerRequests::serve_push_reads, this));
+  server.handle(kRpc.push_scan, std::bind_front(&PeerRequests::serve_push_scan, this));
+  server.handle(kRpc.bulk_begin, std::bind_front(&PeerRequests::serve_bulk_begin, this));
+  server.handle(kRpc.bulk_block, std::bind_front(&PeerRequests::serve_bulk_block, this));
+  server.handle(kRpc.bulk_end, std::bind_front(&PeerRequests::serve_bulk_end, this));
+  server.handle(kRpc.digest, std::bind_front(&PeerRequests::serve_digest, this));
+  server.handle(kRpc.epochs, std::bind_front(&PeerRequests::serve_epochs, this));
+  server.handle_notify(kRpc.beacon, std::bind_front(&PeerRequests::serve_beacon, this));
 }
 
 template <class Message>

@@ -9,6 +9,7 @@
 #include "lib/model/map/redis_guard.h"
 #include "lib/model/read_stamp.h"
 #include "lib/model/scan_filter.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/client_request.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/request_peek.h"
@@ -188,7 +189,7 @@ class ScanAnswer {
 
 }  // namespace
 
-void Scans::add_handlers(rpc::Server& server) { server.handle("scan", std::bind_front(&Scans::serve_scan, this)); }
+void Scans::add_handlers(rpc::Server& server) { server.handle(kRpc.scan, std::bind_front(&Scans::serve_scan, this)); }
 
 void Scans::expire() {
   if (!kept_scans_.empty()) kept_scans_.expire(loop_.now(), engine_.status().index.file_bytes);
@@ -248,7 +249,7 @@ void Scans::scan(std::string_view params, rpc::Responder responder, bool parked,
   if (!model::is_push_level(r.level) && map && !map->dropped) return responder.fail(quorum_level(r.level));
   const auto where = machine_.where_scan(r.table, plan.start, r.txnseq, r.hop);
   if (where.kind == push::Where::Kind::forward)
-    return peers_.forward(where.to, "scan", params, where.txnseq, deadline, std::move(responder));
+    return peers_.forward(where.to, kRpc.scan, params, where.txnseq, deadline, std::move(responder));
   const bool ask_others = where.error.code == Code::catching_up && r.level != model::Level::one;
   if (where.kind == push::Where::Kind::refuse && where.error.code == Code::no_such_table && !parked) {
     auto kept = std::make_shared<std::string>(params);
@@ -371,7 +372,7 @@ void Scans::scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::strin
     const base::Duration timeout = std::chrono::milliseconds(limited(
         plan.request.deadline_ms == 0 ? model::kDeadlineDefaultMs : plan.request.deadline_ms, model::kDeadlineMaxMs));
     if (plan.request.hop && peers_.links().up(cursor.server))
-      return peers_.forward(cursor.server, "scan", params, plan.request.txnseq, timeout, std::move(responder));
+      return peers_.forward(cursor.server, kRpc.scan, params, plan.request.txnseq, timeout, std::move(responder));
     return responder.fail(
         {Code::snapshot_too_old, "the scan's snapshot is on server " + cursor.server.name +
                                      (plan.request.hop ? ", which is unreachable; restart the scan" : "")});
@@ -537,11 +538,7 @@ void Scans::scan_replicas(const ScanPlan& plan, const push::ReadPlan& reads, con
   ask.bytes = static_cast<uint32_t>(window.bytes_max);
   for (const auto& a : reads.asks) {
     ask.envelope = a.envelope;
-    peers_.links().call(a.to, "push.scan", wire::encode(ask), kReadTimeout,
-                        [take, slot = a.slot](base::Result<std::string_view> answer) {
-                          if (!answer) return take(slot, base::fail(answer.error()));
-                          take(slot, wire::decode<model::PushScanReply>(*answer));
-                        });
+    rpc::call(peers_.links(), a.to, kRpc.push_scan, ask, kReadTimeout, std::bind_front(take, a.slot));
   }
 }
 

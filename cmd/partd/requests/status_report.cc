@@ -7,30 +7,30 @@
 #include "lib/base/version.h"
 #include "lib/model/server_list.h"
 #include "lib/rpc/access/guard.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
 
 void StatusReport::add_handlers(rpc::Server& server) {
-  server.handle("status", std::bind_front(&StatusReport::serve_status, this));
-  server.handle("servers", std::bind_front(&StatusReport::serve_servers, this));
+  server.handle(kRpc.status, std::bind_front(&StatusReport::serve_status, this));
+  rpc::serve(server, kRpc.servers, std::bind_front(&StatusReport::serve_servers, this));
   serve_process_list(loop_, server, peers_.servers());
   serve_link_check(loop_, server);
 }
 
-void StatusReport::serve_servers(const rpc::Call& call, const rpc::Responder& responder) {
-  const auto request = wire::decode<model::ServersRequest>(call.params);
-  if (!request) return responder.fail(request.error());
+void StatusReport::serve_servers(const model::ServersRequest& request,
+                                 const rpc::Reply<model::ServersReply>& responder) {
   std::set<model::ServerId> ids;
   for (const auto& entry : peers_.servers().all())
-    if (entry.active.role == coord::Role::partd && (entry.live || !request->members)) ids.insert(entry.id);
+    if (entry.active.role == coord::Role::partd && (entry.live || !request.members)) ids.insert(entry.id);
   const auto add_holders = [&](const auto& tables) {
     for (const auto& table : tables)
       if (const auto map = tables_.installed(table); map && !map->dropped)
         for (const auto& partition : map->partitions)
           for (const auto& assignment : partition.assignments) ids.insert(assignment.server);
   };
-  if (request->members) {
+  if (request.members) {
     add_holders(machine_.tables());
     add_holders(quorum_.tables().tables());
   }
@@ -40,7 +40,7 @@ void StatusReport::serve_servers(const rpc::Call& call, const rpc::Responder& re
     const auto active = entry != nullptr ? entry->active : coord::Active{};
     reply.servers.push_back({id, active.tcp, active.unix_socket, active.incarnation, peers_.live(id), active.verdict});
   }
-  responder.ok(wire::encode(reply));
+  responder.ok(reply);
 }
 
 void StatusReport::serve_status(const rpc::Call& call, rpc::Responder responder) {

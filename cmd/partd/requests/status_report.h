@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "cmd/partd/tables.h"
+#include "lib/rpc/typed.h"
 
 namespace cantle::partd {
 
@@ -32,7 +33,7 @@ class StatusReport {
 
  private:
   void serve_status(const rpc::Call& call, rpc::Responder responder);
-  void serve_servers(const rpc::Call& call, const rpc::Responder& responder);
+  void serve_servers(const model::ServersRequest& request, const rpc::Reply<model::ServersReply>& responder);
   void add_problems(model::StatusReply& r, const store::EngineStatus& store, const std::string& table) const;
   void add_lag(model::StatusReply& r) const;
 

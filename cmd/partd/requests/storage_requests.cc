@@ -4,32 +4,32 @@
 
 #include "cmd/partd/requests/index_problems.h"
 #include "lib/model/messages/storage_messages.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
 
 void StorageRequests::add_handlers(rpc::Server& server) {
-  server.handle("storage.usage", [this](const rpc::Call&, const rpc::Responder& responder) { send_usage(responder); });
-  server.handle("storage.purge", std::bind_front(&StorageRequests::serve_purge, this));
-  server.handle("storage.compact", [this](const rpc::Call&, const rpc::Responder& responder) {
+  rpc::serve(server, kRpc.storage_usage, [this](const auto& responder) { send_usage(responder); });
+  rpc::serve(server, kRpc.storage_purge, std::bind_front(&StorageRequests::serve_purge, this));
+  rpc::serve(server, kRpc.storage_compact, [this](const auto& responder) {
     engine_.compact();
     send_usage(responder);
   });
 }
 
-void StorageRequests::send_usage(const rpc::Responder& responder) {
+void StorageRequests::send_usage(const rpc::Reply<model::StorageUsage>& responder) {
   engine_.usage([responder, format = identity_.format](model::StorageUsage usage) {
     usage.format = format;
-    responder.ok(wire::encode(usage));
+    responder.ok(usage);
   });
 }
 
-void StorageRequests::serve_purge(const rpc::Call& call, const rpc::Responder& responder) {
-  const auto request = wire::decode<model::PurgeRequest>(call.params);
-  if (!request) return responder.fail(request.error());
-  if (!request->accept_loss)
+void StorageRequests::serve_purge(const model::PurgeRequest& request,
+                                  const rpc::Reply<model::StorageUsage>& responder) {
+  if (!request.accept_loss)
     return responder.fail({base::Code::invalid, "purged data cannot be recovered; set accept_loss to confirm"});
-  engine_.purge_trash(request->table, [this, responder](const base::Status& purged) {
+  engine_.purge_trash(request.table, [this, responder](const base::Status& purged) {
     purged ? send_usage(responder) : responder.fail(purged.error());
   });
 }

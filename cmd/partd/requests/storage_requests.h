@@ -4,6 +4,7 @@
 #include "cmd/partd/engine/engine.h"
 #include "lib/model/messages/client_messages.h"
 #include "lib/rpc/server.h"
+#include "lib/rpc/typed.h"
 
 namespace cantle::partd {
 
@@ -15,8 +16,8 @@ class StorageRequests {
   void add_status(model::StatusReply& reply) const;
 
  private:
-  void serve_purge(const rpc::Call& call, const rpc::Responder& responder);
-  void send_usage(const rpc::Responder& responder);
+  void serve_purge(const model::PurgeRequest& request, const rpc::Reply<model::StorageUsage>& responder);
+  void send_usage(const rpc::Reply<model::StorageUsage>& responder);
 
   store::Engine& engine_;
   const store::Identity& identity_;

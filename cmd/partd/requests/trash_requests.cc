@@ -5,19 +5,19 @@
 
 #include "cmd/partd/engine/index/trash_reader.h"
 #include "cmd/partd/requests/principal.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
 
 void TrashRequests::add_handlers(rpc::Server& server) {
-  server.handle("trash.list", std::bind_front(&TrashRequests::serve_list, this));
-  server.handle("trash.read", std::bind_front(&TrashRequests::serve_read, this));
+  rpc::serve(server, kRpc.trash_list, std::bind_front(&TrashRequests::serve_list, this));
+  server.handle(kRpc.trash_read, std::bind_front(&TrashRequests::serve_read, this));
 }
 
-void TrashRequests::serve_list(const rpc::Call& call, const rpc::Responder& responder) {
-  const auto request = wire::decode<model::TrashListRequest>(call.params);
-  if (!request) return responder.fail(request.error());
-  respond_with(responder, [list = *request](store::Source& index) -> base::Result<std::string> {
+void TrashRequests::serve_list(const model::TrashListRequest& request,
+                               const rpc::Reply<model::TrashListReply>& responder) {
+  respond_with(responder, [list = request](store::Source& index) -> base::Result<std::string> {
     TRY_ASSIGN(const auto reply, store::list_trash(index, list));
     return wire::encode(reply);
   });

@@ -10,6 +10,7 @@
 #include "lib/coord/coord.h"
 #include "lib/coord/layout.h"
 #include "lib/rpc/server.h"
+#include "lib/rpc/typed.h"
 
 namespace cantle::partd {
 
@@ -23,7 +24,7 @@ class TrashRequests {
  private:
   static constexpr size_t kTrashReadsMax = 8;
 
-  void serve_list(const rpc::Call& call, const rpc::Responder& responder);
+  void serve_list(const model::TrashListRequest& request, const rpc::Reply<model::TrashListReply>& responder);
   void serve_read(const rpc::Call& call, const rpc::Responder& responder);
   // Runs `read` on a read thread, and responds with its encoded reply.
   void respond_with(const rpc::Responder& responder, std::function<base::Result<std::string>(store::Source&)> read);

@@ -6,26 +6,19 @@
 #include "lib/model/expiry.h"
 #include "lib/model/far_expiry.h"
 #include "lib/model/fence.h"
+#include "lib/model/messages/method.h"
 #include "lib/model/space/point.h"
 #include "lib/model/timeline.h"
+#include "lib/wire/write_methods.h"
 
 namespace cantle::partd {
 
 using base::Code;
 
 void Writes::add_handlers(rpc::Server& server) {
-  const std::pair<std::string_view, DecodeWrite> methods[] = {
-      {"put", wire::decode_put}, {"delete", wire::decode_delete}, {"batch", wire::decode_batch},
-      {"cas", wire::decode_cas}, {"append", wire::decode_append}, {"incr", wire::decode_incr}};
-  for (const auto& [method, decode] : methods) {
-    const auto handler = std::bind_front(&Writes::decode_write, this, method, decode);
-    server.handle(std::string(method), handler);
-    if (method != "delete") server.handle(std::string(method).append(model::kTtlMethodSuffix), handler);
-  }
-  // Every server that has these methods also has TTLs.
-  server.handle("update", std::bind_front(&Writes::decode_write, this, "update", wire::decode_update));
-  server.handle("batch.fenced", std::bind_front(&Writes::decode_write, this, "batch", wire::decode_batch));
-  server.handle("touch", std::bind_front(&Writes::decode_write, this, "touch", wire::decode_touch));
+  for (const auto& method : model::all_methods())
+    if (const auto* write = wire::find_write_method(method))
+      server.handle(method, std::bind_front(&Writes::decode_write, this, write->name, write->decode));
 }
 
 void Writes::decode_write(std::string_view method, DecodeWrite decode, const rpc::Call& call,

@@ -5,6 +5,7 @@
 #include "lib/base/log.h"
 #include "lib/base/printable.h"
 #include "lib/coord/watch_history.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/timeline.h"
 #include "lib/wire/codec.h"
 
@@ -66,7 +67,7 @@ void Rebuilder::survey() {
     if (!server.live || server.active.role != coord::Role::partd || server.id == peers_.self() || !address) continue;
     // Not through Links, whose state changes the replication code must see from the beginning.
     connections_.push_back(std::make_unique<rpc::Peer>(loop_, *address, peers_.options()));
-    connections_.back()->call("status", {}, kSurveyTimeout,
+    connections_.back()->call(kRpc.status, {}, kSurveyTimeout,
                               [this, done = begin()](const base::Result<std::string_view>& answer) {
                                 if (answer)
                                   if (const auto status = wire::decode<model::StatusReply>(*answer))

@@ -5,6 +5,7 @@
 
 #include "lib/model/map/redis_format.h"
 #include "lib/model/map/table_config.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 
@@ -32,7 +33,7 @@ void TombstoneCollector::start(rpc::Server& server, std::function<base::Duration
                                std::optional<base::Duration> early_grace) {
   early_grace_ = early_grace;
   page_pause_ = std::move(page_pause);
-  server.handle("horizon.sync", [this](const rpc::Call& call, const rpc::Responder& responder) {
+  server.handle(kRpc.horizon_sync, [this](const rpc::Call& call, const rpc::Responder& responder) {
     const auto reply = serve_sync(call.params);
     reply ? responder.ok(wire::encode(*reply)) : responder.fail(reply.error());
   });
@@ -189,12 +190,10 @@ void TombstoneCollector::scan_next() {
 void TombstoneCollector::perform(const JobPtr& job, const tombstones::Sync& e) {
   const auto& replica = job->replica;
   const model::HorizonSync request{replica.partition, replica.txnseq, e.target, e.rows};
-  links_.call(replica.peers[e.peer], "horizon.sync", wire::encode(request), kSyncTimeout,
-              lifetime_.guard([this, job, peer = e.peer](const base::Result<std::string_view>& bytes) {
-                if (!bytes) return answer(job, tombstones::Failed{});
-                const auto reply = wire::decode<model::HorizonSyncReply>(*bytes);
-                reply ? answer(job, tombstones::Synced{peer, *reply}) : answer(job, tombstones::Failed{});
-              }));
+  rpc::call(links_, replica.peers[e.peer], kRpc.horizon_sync, request, kSyncTimeout,
+            lifetime_.guard([this, job, peer = e.peer](const base::Result<model::HorizonSyncReply>& reply) {
+              reply ? answer(job, tombstones::Synced{peer, *reply}) : answer(job, tombstones::Failed{});
+            }));
 }
 
 base::Result<model::HorizonSyncReply> TombstoneCollector::serve_sync(std::string_view params) {

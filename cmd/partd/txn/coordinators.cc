@@ -11,6 +11,7 @@
 #include "lib/base/backoff.h"
 #include "lib/model/expiry.h"
 #include "lib/model/far_expiry.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/space/point.h"
 #include "lib/model/txn_failure.h"
 #include "lib/wire/codec.h"
@@ -314,7 +315,8 @@ const quorum::Replica* Coordinators::route_to_home(model::TxnRequest& txn, std::
   const auto& home = model::txn_home(txn.ops);
   // Only the first attempt needs the client's map to be current.
   const auto where = quorum.tables.where(home.table, model::routed_key(home), std::exchange(txn.txnseq, {}));
-  const quorum::ClientCall call{txn.piece ? model::kTxnAdd : "txn", params, where.txnseq, txn.hop, timeout_of(txn)};
+  const quorum::ClientCall call{txn.piece ? model::kTxnAdd : kRpc.txn.name(), params, where.txnseq, txn.hop,
+                                timeout_of(txn)};
   const auto* r = quorum.router.route(where, call, responder);
   if (r == nullptr) return nullptr;
   if (quorum.router.draining())

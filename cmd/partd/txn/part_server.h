@@ -11,11 +11,12 @@
 #include "cmd/partd/requests/parked_requests.h"
 #include "cmd/partd/txn/participant.h"
 #include "cmd/partd/txn/range_checks.h"
+#include "lib/model/messages/methods.h"
 
 namespace cantle::partd::txn {
 
-constexpr std::string_view kPrepare = "txn.prepare", kResolve = "txn.resolve", kRead = "txn.read",
-                           kStatus = "txn.status";
+constexpr std::string_view kPrepare = kRpc.txn_prepare, kResolve = kRpc.txn_resolve, kRead = kRpc.txn_read,
+                           kStatus = kRpc.txn_status;
 
 // The attempts that this server coordinates now and that may hold locks. The function, if set, makes one stop queueing.
 using Attempts = std::map<model::AttemptId, std::function<void()>>;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cmd/partd/engine/log/txn_entries.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -45,25 +46,23 @@ Transactions::Transactions(io::Loop& loop, Storage& storage, MapTracker& maps, c
 }
 
 void Transactions::add_handlers(rpc::Server& server) {
-  for (const auto method :
-       {std::string_view("txn"), model::kTxnAdd, txn::kPrepare, txn::kResolve, txn::kRead, txn::kStatus})
+  for (const auto method : {kRpc.txn.name(), model::kTxnAdd, txn::kPrepare, txn::kResolve, txn::kRead, txn::kStatus})
     server.handle(std::string(method), [this, method](const rpc::Call& call, const rpc::Responder& responder) {
       serve(method, call.params, responder);
     });
-  server.handle("txn.drain", std::bind_front(&Transactions::serve_drain, this));
+  rpc::serve(server, kRpc.txn_drain, std::bind_front(&Transactions::serve_drain, this));
   large_locks_.add_handlers(server);
 }
 
 void Transactions::serve(std::string_view method, std::string_view params, const rpc::Responder& responder) {
   if (method == model::kTxnAdd) return coordinators_.serve_piece(params, responder);
-  method == "txn" ? coordinators_.serve(params, responder) : server_.serve(method, params, responder);
+  method == kRpc.txn ? coordinators_.serve(params, responder) : server_.serve(method, params, responder);
 }
 
-void Transactions::serve_drain(const rpc::Call& call, const rpc::Responder& responder) {
-  const auto request = wire::decode<model::TxnDrainRequest>(call.params);
-  if (!request) return responder.fail(request.error());
+void Transactions::serve_drain(const model::TxnDrainRequest& request,
+                               const rpc::Reply<model::TxnDrainReply>& responder) {
   model::TxnDrainReply reply;
-  if (const auto map = quorum_.tables.installed(request->table)) {
+  if (const auto map = quorum_.tables.installed(request.table)) {
     participant_.drain(map->table);
     const auto [locks, decisions] = count_entries(map->table);
     reply.unfinished = locks + decisions;
@@ -73,8 +72,8 @@ void Transactions::serve_drain(const rpc::Call& call, const rpc::Responder& resp
         reply.led.push_back(partition);
   }
   for (const auto& [partition, r] : quorum_.replicas.all())
-    list_at_risk(engine_.txn_entries(), *r, request->table, reply);
-  responder.ok(wire::encode(reply));
+    list_at_risk(engine_.txn_entries(), *r, request.table, reply);
+  responder.ok(reply);
 }
 
 void Transactions::tick() {

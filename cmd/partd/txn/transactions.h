@@ -11,6 +11,7 @@
 
 #include "cmd/partd/txn/coordinators.h"
 #include "cmd/partd/txn/lock_checker.h"
+#include "lib/rpc/typed.h"
 
 namespace cantle::partd {
 
@@ -26,7 +27,7 @@ class Transactions {
   txn::Participant& participant() { return participant_; }
 
  private:
-  void serve_drain(const rpc::Call& call, const rpc::Responder& responder);
+  void serve_drain(const model::TxnDrainRequest& request, const rpc::Reply<model::TxnDrainReply>& responder);
   // Locks and decisions on this server's replicas of the table, or of all tables.
   std::pair<uint64_t, uint64_t> count_entries(const model::TableUuid& table) const;
 

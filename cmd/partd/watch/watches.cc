@@ -6,6 +6,7 @@
 #include "lib/base/lifetime.h"
 #include "lib/base/quota.h"
 #include "lib/io/timer.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/shifted_lsn.h"
 #include "lib/rpc/reply_budget.h"
 #include "lib/wire/codec.h"
@@ -386,7 +387,7 @@ Watches::~Watches() = default;
 
 void Watches::add_handlers(rpc::Server& server) {
   impl_->replies = &server.replies();
-  server.handle("watch", std::bind_front(&Impl::handle, impl_.get()));
+  server.handle(kRpc.watch, std::bind_front(&Impl::handle, impl_.get()));
 }
 
 void Watches::tick() { impl_->tick(); }

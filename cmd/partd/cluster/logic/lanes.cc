@@ -1,9 +1,7 @@
 #include "cmd/partd/cluster/logic/lanes.h"
 
-#include <algorithm>
-#include <initializer_list>
-
 #include "lib/base/transfer.h"
+#include "lib/model/messages/method.h"
 
 namespace cantle::proto {
 
@@ -14,35 +12,28 @@ constexpr size_t kBacklogMin = size_t{16} << 10;  // less may only be waiting fo
 constexpr size_t kBacklogMarksMax = 4096;
 constexpr base::Duration kLaneLinger = std::chrono::seconds(1);
 
-bool method_in(std::string_view method, std::initializer_list<std::string_view> names) {
-  return std::ranges::find(names, method) != names.end();
-}
-
 bool is_large_message(size_t bytes, bool crowded) { return bytes >= (crowded ? kLargeIfCrowded : kLargeMessage); }
 
-bool copies_replica(std::string_view method) {
-  return method_in(method, {"quorum.snapshot", "quorum.blocks", "quorum.lend", "pipe.relay", "repair.read"});
+model::MethodTraits traits_of(std::string_view method) {
+  const auto* declared = model::find_method(method);
+  return declared == nullptr ? model::MethodTraits{} : declared->traits();
 }
 
 }  // namespace
 
 LinkLane lane_for(std::string_view method, size_t bytes, bool crowded) {
-  if (method == "pipe.batch") return LinkLane::small;  // each entry was checked with stays_small()
-  if (method_in(method, {"quorum.beacon", "quorum.suspect", "quorum.release", "beacon", "health", "link.delay"}))
-    return LinkLane::control;
-  if (method_in(method, {"get", "push.read", "push.reads"})) return LinkLane::read;
-  if (copies_replica(method) || method_in(method, {"scan", "push.scan"})) return LinkLane::bulk;
-  if (method_in(method.substr(0, method.find('.')),
-                {"put", "delete", "batch", "cas", "append", "incr", "update", "touch"}))
-    return LinkLane::forward;
-  if (method == "mark.step") return LinkLane::small;  // a cancel must not overtake the step that begins the pause
+  switch (traits_of(method).via) {
+    case model::Via::control: return LinkLane::control;
+    case model::Via::small: return LinkLane::small;
+    case model::Via::forward: return LinkLane::forward;
+    case model::Via::read: return LinkLane::read;
+    case model::Via::bulk: return LinkLane::bulk;
+    case model::Via::by_size: break;
+  }
   return is_large_message(bytes, crowded) ? LinkLane::large : LinkLane::small;
 }
 
-bool is_transfer_method(std::string_view method) {
-  return copies_replica(method) ||
-         method_in(method, {"push.write", "push.read", "push.reads", "push.scan", "pipe.open", "pipe.cut"});
-}
+bool is_transfer_method(std::string_view method) { return traits_of(method).transfer; }
 
 LinkLane StreamLanes::choose(base::Instant now, uint64_t stream, LinkLane wanted, base::Duration delay) {
   if (now >= sweep_at_) {
