@@ -201,8 +201,7 @@ base::Status Daemon::begin(const model::ClusterUuid& cluster) {
       std::make_unique<World>(loop_, *session_, layout_, *files_, World::Self{id.server, id.incarnation, identity});
   service_ = std::make_unique<meta::Service>(*world_);
   server_ = std::make_unique<rpc::Server>(loop_, identity);
-  const std::set<std::string_view> slow_methods{"md.change", "md.store", "md.get", "md.find"};
-  monitor_ = std::make_unique<metrics::RpcMonitor>(*server_, slow_methods);
+  monitor_ = std::make_unique<metrics::RpcMonitor>(*server_, metrics::slow_log_methods());
   monitor_->set_slow_ms(config_.monitoring.slow_request_ms);
   if (!config_.monitoring.listen.empty()) tolerance_.emplace(loop_, *session_, config_.coord);
   if (config_.map_copies != 0) joiner_.emplace(loop_, *world_, *service_, config_.map_copies);

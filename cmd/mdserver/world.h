@@ -54,7 +54,7 @@ class World final : public meta::Host {
  private:
   rpc::Peer* peer(const model::ServerId& to);
   template <class Reply>
-  void call(const model::ServerId& to, const char* method, std::string params, base::Duration timeout,
+  void call(const model::ServerId& to, std::string_view method, std::string params, base::Duration timeout,
             Done<Reply> done);
 
   io::Loop& loop_;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/base/log.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
 
@@ -124,7 +125,7 @@ void Service::refresh_view() {
   request.format_max = model::kFormatMax;
   for (const auto& [name, file] : maps_) request.have[name] = file.map->txnseq.value;
   request.since = attached_ ? view_serial_ : 0;
-  partd_.call("mover.view", wire::encode(request), kViewTimeout,
+  partd_.call(kRpc.mover_view, wire::encode(request), kViewTimeout,
               [this](base::Result<std::string_view> r) { view_answered(r); });
 }
 

@@ -5,6 +5,7 @@
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
 #include "lib/model/messages/client_messages.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/messages/repair_messages.h"
 #include "lib/store/index/range_digest.h"
 #include "lib/wire/codec.h"
@@ -111,7 +112,7 @@ void Service::perform(mv::ReadProof& e) {
 
 // partd does not know about damage that only this process has read. The failed read is retried as usual.
 void Service::request_repair(const model::PartitionId& partition, const std::string& from, int pages) {
-  partd_.call("repair.check", wire::encode(model::RepairCheck{partition, from, model::RepairMode::repair}), kLong,
+  partd_.call(kRpc.repair_check, wire::encode(model::RepairCheck{partition, from, model::RepairMode::repair}), kLong,
               [this, partition, pages](const auto& r) {
                 const auto page = as<model::RepairCheckReply>(r);
                 if (page && pages > 1 && !page->resume.empty() && page->repaired + page->damaged == 0)
@@ -123,7 +124,7 @@ void Service::request_repair(const model::PartitionId& partition, const std::str
 
 void Service::perform(mv::SendBegin& e) {
   mover_.set_window(e.to, targets_.window(e.to));
-  targets_.call(e.to, "bulk.begin", wire::encode(e.message), kShort,
+  targets_.call(e.to, kRpc.bulk_begin, wire::encode(e.message), kShort,
                 [this, stream = e.stream, ticket = e.ticket](auto r) {
                   feed(mv::Began{loop_.now(), stream, ticket, as<model::BulkBeginReply>(r)});
                 });
@@ -144,13 +145,13 @@ void Service::perform(mv::SendBlock& e) {
       in.status = base::fail(std::move(reply).error());
     feed(std::move(in));
   };
-  targets_.call(e.to, "bulk.block", wire::encode(out), kLong, answered, e.records);
+  targets_.call(e.to, kRpc.bulk_block, wire::encode(out), kLong, answered, e.records);
 }
 
 // Consecutive entries go as range digests first; only those in ranges that differ are then sent one by one.
 void Service::digest(const model::ServerId& to, model::Digest message, bool consecutive, Digested done) {
   if (!consecutive || message.entries.size() < store::kRangeEntries)
-    return targets_.call(to, "digest", wire::encode(message), kLong,
+    return targets_.call(to, kRpc.digest, wire::encode(message), kLong,
                          [done = std::move(done)](const auto& r) { done(as<model::DigestReply>(r)); });
   model::Digest summary{message.envelope, {}, message.delivered, store::summarize(message.entries)};
   const auto all = std::make_shared<model::Digest>(std::move(message));
@@ -177,7 +178,7 @@ void Service::perform(mv::SendDigest& e) {
 }
 void Service::perform(mv::SendEnd& e) {
   CRASH_POINT("replpush.before_end");
-  targets_.call(e.to, "bulk.end", wire::encode(e.message), kShort,
+  targets_.call(e.to, kRpc.bulk_end, wire::encode(e.message), kShort,
                 [this, stream = e.stream, ticket = e.ticket](auto r) {
                   const auto reply = as<model::BulkEndReply>(r);
                   feed(mv::EndTold{loop_.now(), stream, ticket, status_of(r), reply && reply->caught_up});
@@ -197,7 +198,7 @@ void Service::perform(mv::Drop& e) {
   m.assignment = e.own;
   m.txnseq = e.txnseq;
   m.proved_to = e.end;
-  partd_.call("drop", wire::encode(m), kLong, [this, own = e.own, ticket = e.ticket](auto r) {
+  partd_.call(kRpc.drop, wire::encode(m), kLong, [this, own = e.own, ticket = e.ticket](auto r) {
     feed(mv::Dropped{loop_.now(), own, ticket, status_of(r)});
   });
 }

@@ -5,6 +5,7 @@
 #include "lib/base/log.h"
 #include "lib/base/version.h"
 #include "lib/model/messages/client_messages.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::replpush {
@@ -47,13 +48,13 @@ void answer(const rpc::Responder& responder, const Fn& fn) {
 }  // namespace
 
 void Service::add_methods(rpc::Server& server) {
-  server.handle("status", [this](const rpc::Call&, rpc::Responder r) { r.ok(status()); });
-  server.handle("list",
+  server.handle(kRpc.status, [this](const rpc::Call&, rpc::Responder r) { r.ok(status()); });
+  server.handle(kRpc.list,
                 [this](const rpc::Call& call, rpc::Responder r) { answer(r, [&] { return list(call.params); }); });
-  const std::pair<const char*, mv::Verb> verbs[] = {{"hold", mv::Verb::hold},
-                                                    {"release", mv::Verb::release},
-                                                    {"requeue", mv::Verb::requeue},
-                                                    {"wake", mv::Verb::wake}};
+  const std::pair<std::string, mv::Verb> verbs[] = {{kRpc.hold, mv::Verb::hold},
+                                                    {kRpc.release, mv::Verb::release},
+                                                    {kRpc.requeue, mv::Verb::requeue},
+                                                    {kRpc.wake, mv::Verb::wake}};
   for (const auto& [name, verb] : verbs)
     server.handle(name, [this, verb = verb](const rpc::Call& call, rpc::Responder r) {
       answer(r, [&] { return asked(verb, call.params); });
@@ -62,9 +63,9 @@ void Service::add_methods(rpc::Server& server) {
     refresh_view();
     moved();
   };
-  server.handle_notify("map.changed", look);
-  server.handle_notify("wake", look);
-  server.handle("map.changed", [look](const rpc::Call& call, rpc::Responder r) {
+  server.handle_notify(kRpc.map_changed, look);
+  server.handle_notify(kRpc.wake, look);
+  server.handle(kRpc.map_changed, [look](const rpc::Call& call, rpc::Responder r) {
     look(call);
     r.ok();
   });

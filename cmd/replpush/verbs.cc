@@ -7,11 +7,12 @@
 #include "lib/daemon/duration.h"
 #include "lib/daemon/exit.h"
 #include "lib/daemon/output.h"
-#include "lib/io/address.h"
 #include "lib/host/system_host.h"
+#include "lib/io/address.h"
 #include "lib/io/loop.h"
 #include "lib/io/signal.h"
 #include "lib/model/map/partition_name.h"
+#include "lib/model/messages/methods.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
 
@@ -26,7 +27,7 @@ namespace {
 constexpr base::Duration kAsk = std::chrono::seconds(10);
 constexpr base::Duration kPoll = std::chrono::milliseconds(100);
 
-base::Result<std::string> call(const ToolFlags& flags, const char* method, const std::string& params) {
+base::Result<std::string> call(const ToolFlags& flags, std::string_view method, const std::string& params) {
   TRY_ASSIGN(const auto address, io::parse_address(flags.socket));
   rpc::PeerOptions options;
   options.identity.token = flags.token;
@@ -40,7 +41,7 @@ base::Result<std::string> call(const ToolFlags& flags, const char* method, const
 base::Result<model::PushList> fetch(const ToolFlags& flags) {
   model::PushList all;
   for (std::string after;;) {
-    TRY_ASSIGN(const auto bytes, call(flags, "list", wire::encode(model::PushListRequest{after, 0})));
+    TRY_ASSIGN(const auto bytes, call(flags, kRpc.list, wire::encode(model::PushListRequest{after, 0})));
     TRY_ASSIGN(auto page, wire::decode<model::PushList>(bytes));
     if (after.empty())
       all = page;
@@ -88,7 +89,7 @@ void say_what_is_missing(const model::PushList& list) {
 
 // The one that runs does the work; this one waits for it.
 base::Result<int> once_beside(const ToolFlags& flags, base::Duration limit, bool json) {
-  TRY(call(flags, "wake", wire::encode(model::PushAsk{})));
+  TRY(call(flags, kRpc.wake, wire::encode(model::PushAsk{})));
   base::SystemClock clock;
   const auto until = clock.now() + limit;
   model::PushList last;
