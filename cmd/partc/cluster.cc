@@ -11,8 +11,9 @@
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/io/loop.h"
-#include "lib/model/messages/client_messages.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/messages/client_messages.h"
+#include "lib/model/messages/methods.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
 
@@ -142,10 +143,10 @@ base::Result<int> status_at(Tool& tool, const StatusFlags& flags, base::Duration
   io::Loop loop;
   rpc::Peer peer(loop, address, options);
   const auto until = loop.now() + wait;
-  auto answer = rpc::call_sync(loop, peer, "status", {}, timeout);
+  auto answer = rpc::call_sync(loop, peer, kRpc.status, {}, timeout);
   while (!is_ready(answer) && loop.refresh_now() < until) {
     loop.run_for(kAskAgain, [] { return false; });
-    answer = rpc::call_sync(loop, peer, "status", {}, timeout);
+    answer = rpc::call_sync(loop, peer, kRpc.status, {}, timeout);
   }
   if (!answer) return base::fail(std::move(answer).error());
   return show_answer(tool, *answer, flags.ready);
@@ -156,7 +157,7 @@ base::Result<std::string> ask(client::Client& client, const model::ServerId& ser
   model::StatusRequest request;
   request.table = table;
   return client::await<std::string>(client.loop(), timeout + client::kAnswerGrace, [&](client::Done<std::string> done) {
-    client.call(server, "status", wire::encode(request), timeout, [done](base::Result<std::string_view> answer) {
+    client.call(server, kRpc.status, wire::encode(request), timeout, [done](base::Result<std::string_view> answer) {
       done(answer ? base::Result<std::string>(std::string(*answer)) : base::fail(answer.error()));
     });
   });

@@ -6,6 +6,7 @@
 #include "lib/client/await.h"
 #include "lib/client/marker.h"
 #include "lib/daemon/duration.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partc {
@@ -60,7 +61,7 @@ void Job::send(Tool& tool, client::Client& client, const std::function<void(base
   if (!server) return answered(base::fail(server.error()));
   auto request = job_;
   if (request.standby_tables && reported_site(tool) != standby_site_) request.standby_tables->clear();
-  client.call(*server, "job.report", wire::encode(request), kReportEvery, answered);
+  client.call(*server, kRpc.job_report, wire::encode(request), kReportEvery, answered);
 }
 
 base::Status Job::deliver(Tool& tool) {

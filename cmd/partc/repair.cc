@@ -5,6 +5,7 @@
 #include "lib/client/copy/redis_table.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/output.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partc {
@@ -104,10 +105,7 @@ class TableCheck {
 
   Reply ask(const model::ServerId& server, const model::RepairCheck& request) {
     const auto reply = client::await<Reply>(loop_, kPageTimeout + kSlack, [&](auto done) {
-      client_.call(server, "repair.check", wire::encode(request), kPageTimeout,
-                   [done](const base::Result<std::string_view>& bytes) {
-                     bytes ? done(wire::decode<Reply>(*bytes)) : done(base::fail(bytes.error()));
-                   });
+      rpc::call(client_, server, kRpc.repair_check, request, kPageTimeout, done);
     });
     if (reply) return *reply;
     if (reply.error().code == Code::denied) denied_ = reply.error();

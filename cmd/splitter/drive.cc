@@ -8,6 +8,7 @@
 #include "lib/client/op_driver.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/timer.h"
+#include "lib/model/messages/methods.h"
 #include "lib/proto/reshape/wait_text.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
@@ -67,7 +68,7 @@ class Progress {
     peer_ = std::make_unique<rpc::Peer>(cluster_.loop(), *address, rpc::PeerOptions{.identity = cluster_.identity()});
     model::StatusRequest request;
     request.table = map_->name;
-    peer_->call("status", wire::encode(request), std::chrono::seconds(1),
+    peer_->call(kRpc.status, wire::encode(request), std::chrono::seconds(1),
                 [this, server](base::Result<std::string_view> r) {
                   if (!r) return say(server.name + ": " + r.error().text);
                   auto status = wire::decode<model::StatusReply>(*r);

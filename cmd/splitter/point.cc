@@ -8,12 +8,13 @@
 #include "cmd/splitter/moves.h"
 #include "lib/base/bytes.h"
 #include "lib/base/random.h"
-#include "lib/model/map/buckets.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/map/buckets.h"
 #include "lib/model/map/hash_slots.h"
+#include "lib/model/map/validate.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/record.h"
 #include "lib/model/space/point.h"
-#include "lib/model/map/validate.h"
 #include "lib/store/index/direct_reader.h"
 #include "lib/wire/codec.h"
 
@@ -49,7 +50,7 @@ base::Result<Sample> ask_servers(Cluster& cluster, const model::Metadata& map, c
       request.partition = p.id;
       request.points = kQuantiles;
       request.deadline_ms = static_cast<uint32_t>(base::to_ms(kSampleTimeout));
-      auto answer = cluster.call(a.server, "sample", wire::encode(request), kSampleTimeout);
+      auto answer = cluster.call(a.server, kRpc.sample.c_str(), wire::encode(request), kSampleTimeout);
       if (!answer) {
         last = base::Error(Code::unavailable, a.server.name + ": " + answer.error().text);
         continue;

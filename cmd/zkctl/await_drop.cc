@@ -5,6 +5,7 @@
 
 #include "cmd/zkctl/poll.h"
 #include "lib/base/printable.h"
+#include "lib/model/messages/methods.h"
 
 namespace cantle::zkctl {
 namespace {
@@ -31,7 +32,7 @@ void await_drop(Tool& tool, const std::string& table, const model::TableUuid& uu
     std::map<model::ServerId, base::Result<model::StatusReply>> replies;
     Poll poll(tool, std::max<base::Duration>(deadline - tool.loop().refresh_now(), kDropConfirmTimeout / 10));
     for (const auto& [id, node] : *pending)
-      poll.ask(node, "status", wire::encode(model::StatusRequest{table}), replies);
+      poll.ask(node, kRpc.status, wire::encode(model::StatusRequest{table}), replies);
     poll.wait();
     for (const auto& [id, reply] : replies) {
       const bool serves = reply && std::ranges::any_of(reply->tables, is_served);

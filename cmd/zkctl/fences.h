@@ -7,6 +7,7 @@
 #include "cmd/zkctl/poll.h"
 #include "cmd/zkctl/reach.h"
 #include "lib/model/fence.h"
+#include "lib/model/messages/methods.h"
 
 namespace cantle::zkctl {
 
@@ -24,7 +25,7 @@ inline FenceLists ask_fences(Tool& tool, const Nodes& nodes, const Partds& partd
   FenceLists lists;
   Poll poll(tool, timeout);
   for (const auto& [id, status] : partds)
-    if (status) poll.ask(nodes.at(id), "fence.list", "", lists);
+    if (status) poll.ask(nodes.at(id), kRpc.fence_list, model::NoFields{}, lists);
   poll.wait();
   return lists;
 }

@@ -12,6 +12,7 @@
 
 #include "cmd/zkctl/tool.h"
 #include "lib/rpc/peer.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::zkctl {
@@ -38,6 +39,12 @@ class Poll {
           result = reply ? wire::decode<Reply>(*reply) : base::fail(reply.error());
           --pending_;
         });
+  }
+
+  template <class Request, class Reply>
+  void ask(const NodeEntry& node, const model::Method<Request, Reply>& method,
+           const std::type_identity_t<Request>& request, std::map<model::ServerId, base::Result<Reply>>& replies) {
+    ask(node, method.name(), rpc::encode_message(request), replies);
   }
 
   void wait(const std::function<bool()>& stop = nullptr) {

@@ -13,6 +13,7 @@
 #include <iostream>
 
 #include "cmd/zkctl/recover/copies.h"
+#include "cmd/zkctl/recover/logic/quorum_recovery.h"
 #include "cmd/zkctl/recover/plan.h"
 #include "cmd/zkctl/recover/redis_keys.h"
 #include "cmd/zkctl/ruling.h"
@@ -28,7 +29,7 @@
 #include "lib/daemon/json.h"
 #include "lib/daemon/text_input.h"
 #include "lib/model/map/partition_name.h"
-#include "cmd/zkctl/recover/logic/quorum_recovery.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::zkctl {
@@ -91,9 +92,7 @@ base::Status see_government(Tool& tool, Seen& seen) {
 
 base::Status ask_server(Tool& tool, const ServerId& server, base::Duration timeout, Seen& seen) {
   const model::QuorumReportRequest request{seen.view.partition};
-  auto answer = tool.ask(server, "quorum.report", wire::encode(request), timeout);
-  auto reply = answer ? wire::decode<model::QuorumReportReply>(*answer)
-                      : base::Result<model::QuorumReportReply>(fail(answer.error()));
+  auto reply = rpc::ask(tool, server, kRpc.quorum_report, request, timeout);
   if (!reply) {
     seen.view.silent.insert(server);
     seen.away[server] = "registered but not responding: " + reply.error().text;

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "cmd/zkctl/poll.h"
+#include "lib/model/messages/methods.h"
 #include "lib/proto/push/push_plan.h"
 #include "lib/wire/codec.h"
 
@@ -142,7 +143,7 @@ Partds ask_partds(Tool& tool, const Nodes& nodes, base::Duration timeout, bool s
   Partds partds;
   Poll poll(tool, timeout);
   for (const auto& [id, n] : nodes)
-    if (n.live() && is_partd(n)) poll.ask(n, "status", wire::encode(model::StatusRequest{"", sizes}), partds);
+    if (n.live() && is_partd(n)) poll.ask(n, kRpc.status, wire::encode(model::StatusRequest{"", sizes}), partds);
   poll.wait();
   return partds;
 }

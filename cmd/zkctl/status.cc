@@ -23,6 +23,7 @@
 #include "lib/daemon/json.h"
 #include "lib/daemon/profile/profile.h"
 #include "lib/daemon/profile/stored.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/restore_marker.h"
 
 namespace cantle::zkctl {
@@ -115,11 +116,11 @@ void ask_servers(Tool& tool, Overview& o, base::Duration timeout, bool sizes) {
   for (const auto& [id, node] : o.nodes) {
     if (!node.live()) continue;
     if (is_partd(node))
-      poll.ask(node, "status", wire::encode(model::StatusRequest{"", sizes}), o.partds);
+      poll.ask(node, kRpc.status, wire::encode(model::StatusRequest{"", sizes}), o.partds);
     else
-      poll.ask(node, "status", "", o.mdservers);
-    poll.ask(node, "access.status", "", o.access);
-    if (is_partd(node)) poll.ask(node, "processes", "", o.processes);
+      poll.ask(node, kRpc.status, "", o.mdservers);
+    poll.ask(node, kRpc.access_status, "", o.access);
+    if (is_partd(node)) poll.ask(node, kRpc.processes, "", o.processes);
   }
   poll.wait();
 }

@@ -7,6 +7,7 @@
 #include "lib/coord/format_survey.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/exit.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/messages/storage_messages.h"
 #include "lib/wire/codec.h"
 
@@ -77,7 +78,7 @@ class StorageCommand {
   }
 
   // The reply, without the tables that were not selected.
-  base::Result<StorageUsage> ask(const ServerId& server, std::string_view method = "storage.usage",
+  base::Result<StorageUsage> ask(const ServerId& server, std::string_view method = kRpc.storage_usage,
                                  const model::PurgeRequest& request = {}) const {
     const auto left = std::clamp<base::Duration>(deadline_ - tool_.loop().refresh_now(), std::chrono::seconds(1),
                                                  kStorageCallTimeout);
@@ -190,9 +191,9 @@ base::Result<int> trash_purge(Tool& tool, const StorageFlags& flags) {
     for (const auto& f : usage.files) bytes += f.bytes;
     while (!usage.trash.empty() || !usage.files.empty() || usage.freeing) {
       if (command.selects_all())
-        TRY(command.ask(server, "storage.purge", {{}, true}));
+        TRY(command.ask(server, kRpc.storage_purge, {{}, true}));
       else
-        for (const auto& t : usage.trash) TRY(command.ask(server, "storage.purge", {t.table, true}));
+        for (const auto& t : usage.trash) TRY(command.ask(server, kRpc.storage_purge, {t.table, true}));
       TRY(command.pause("the purge"));
       TRY_ASSIGN(usage, command.ask(server));
     }
@@ -205,7 +206,7 @@ base::Result<int> node_compact(Tool& tool, const StorageFlags& flags) {
   TRY_ASSIGN(const auto command, StorageCommand::start(tool, flags));
   daemon::Printer out(tool.format(), {"server", "bytes_before", "bytes_after"});
   return command.each_server([&](const ServerId& server) -> base::Status {
-    TRY_ASSIGN(auto usage, command.ask(server, "storage.compact"));
+    TRY_ASSIGN(auto usage, command.ask(server, kRpc.storage_compact));
     const uint64_t before = usage.index_disk_bytes;
     while (usage.compacting) {
       TRY(command.pause("the compaction"));

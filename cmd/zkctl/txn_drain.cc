@@ -9,6 +9,7 @@
 #include "cmd/zkctl/poll.h"
 #include "lib/base/printable.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/messages/txn_peer_messages.h"
 #include "lib/wire/codec.h"
 
@@ -37,7 +38,7 @@ base::Result<DrainSurvey> survey_drain(Tool& tool, client::MdClient::MapPtr map,
     Poll poll(tool, all_servers ? kDrainWait : kDrainCall);
     for (const auto& [id, node] : nodes)
       if (node.live() && node.active->role == coord::Role::partd && (all_servers || holders.contains(id)))
-        poll.ask(node, "txn.drain", wire::encode(model::TxnDrainRequest{survey.map->name}), survey.replies);
+        poll.ask(node, kRpc.txn_drain, model::TxnDrainRequest{survey.map->name}, survey.replies);
     poll.wait();
   }
   for (const auto& [id, reply] : survey.replies) {

@@ -11,6 +11,7 @@
 #include "lib/io/loop.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/map/redis_guard.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/messages/unknown_method.h"
 #include "lib/model/prefix.h"
 #include "lib/wire/codec.h"
@@ -150,7 +151,7 @@ class TableSearch : public std::enable_shared_from_this<TableSearch> {
     const auto servers = connections.partition_servers();
     Hedge hedge{.servers = servers.size(), .deadline = deadline_};
     hedge.ask = [this, servers](size_t i, base::Duration time_left, Hedge::Done done) {
-      client_.call(servers[i], "tables", {}, std::min(time_left, kPerServer), std::move(done));
+      client_.call(servers[i], kRpc.tables, {}, std::min(time_left, kPerServer), std::move(done));
     };
     hedge.settles = [this](size_t, const Hedge::Reply& reply) { return receive(reply); };
     hedge.exhausted = std::bind_front(&TableSearch::end_round, shared_from_this());

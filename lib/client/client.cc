@@ -11,6 +11,7 @@
 #include "lib/client/with_table_uuid.h"
 #include "lib/io/loop.h"
 #include "lib/model/client_version.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/scan_filter.h"
 #include "lib/wire/codec.h"
 
@@ -171,7 +172,7 @@ class GetFlow final : public Flow {
   bool needs_leader() const override { return model::is_linearizable(level()); }
   bool prefers_near() const override { return reads_any_replica(level()); }
   bool large_reply() const override { return bulk_; }
-  std::string_view method() const override { return "get"; }
+  std::string_view method() const override { return kRpc.get; }
   std::string encode(model::TxnSeq txnseq, uint32_t deadline_ms) override {
     request_.txnseq = txnseq;
     request_.deadline_ms = deadline_ms;
@@ -243,7 +244,7 @@ class ScanFlow final : public Flow {
   bool prefers_near() const override { return reads_any_replica(level()); }
   bool large_reply() const override { return request_.limit == 0 || request_.limit > kSmallPageRecords; }
   KeyHashes key_hashes() const override { return {}; }
-  std::string_view method() const override { return "scan"; }
+  std::string_view method() const override { return kRpc.scan; }
   std::string encode(model::TxnSeq txnseq, uint32_t deadline_ms) override {
     request_.txnseq = txnseq;
     request_.deadline_ms = deadline_ms;

@@ -17,6 +17,7 @@
 #include "lib/model/key_mapping.h"
 #include "lib/model/map/table_config.h"
 #include "lib/model/messages/error_phrases.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/messages/txn_messages.h"
 #include "lib/model/messages/unknown_method.h"
 #include "lib/model/series.h"
@@ -118,7 +119,7 @@ class TxnFlow : public NumberedFlow {
       return model::is_write(op.op) && !model::check_redis_write(op.key, op.value, op.op != model::TxnOpKind::del);
     });
   }
-  std::string_view method() const override { return "txn"; }
+  std::string_view method() const override { return kRpc.txn; }
   std::string encode(model::TxnSeq txnseq, uint32_t deadline_ms) override {
     sent_once_ = true;
     request_.txnseq = txnseq;

@@ -5,6 +5,7 @@
 #include "lib/client/write_flow.h"
 #include "lib/model/expiry.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/messages/methods.h"
 
 namespace cantle::client {
 
@@ -29,7 +30,7 @@ class UpdateFlow final : public WriteFlow {
 
   std::string what_requires() const {
     if constexpr (kIsUpdate) {
-      if (method_ == "touch") return "touch requires";
+      if (method_ == kRpc.touch) return "touch requires";
       if (request_.keep_ttl) return "keeping a TTL requires";
       return "checking whether a key exists requires";
     }
@@ -74,7 +75,7 @@ void Client::cas(const std::string& table, std::string key, model::Expect expect
     auto request = update_request(std::move(key), std::move(expect), options);
     request.op = value ? model::Op::put : model::Op::del;
     request.value = std::move(value);
-    return std::make_shared<UpdateFlow<model::UpdateRequest>>(*this, table, "update", std::move(request), options,
+    return std::make_shared<UpdateFlow<model::UpdateRequest>>(*this, table, kRpc.update, std::move(request), options,
                                                               std::move(done))
         ->begin();
   }
@@ -83,14 +84,14 @@ void Client::cas(const std::string& table, std::string key, model::Expect expect
   request.expect = std::move(expect);
   request.op = value ? model::Op::put : model::Op::del;
   request.value = std::move(value).value_or("");
-  std::make_shared<UpdateFlow<model::CasRequest>>(*this, table, "cas", std::move(request), options, std::move(done))
+  std::make_shared<UpdateFlow<model::CasRequest>>(*this, table, kRpc.cas, std::move(request), options, std::move(done))
       ->begin();
 }
 
 void Client::touch(const std::string& table, std::string key, model::Expect expect, const UpdateOptions& options,
                    Done<model::WriteReply> done) {
   std::make_shared<UpdateFlow<model::UpdateRequest>>(
-      *this, table, "touch", update_request(std::move(key), std::move(expect), options), options, std::move(done))
+      *this, table, kRpc.touch, update_request(std::move(key), std::move(expect), options), options, std::move(done))
       ->begin();
 }
 
@@ -111,7 +112,7 @@ void Client::append(const std::string& table, std::string key, std::string bytes
   model::AppendRequest request;
   request.key = std::move(key);
   request.value = std::move(bytes);
-  std::make_shared<UpdateFlow<model::AppendRequest>>(*this, table, "append", std::move(request), options,
+  std::make_shared<UpdateFlow<model::AppendRequest>>(*this, table, kRpc.append, std::move(request), options,
                                                      std::move(done))
       ->begin();
 }
@@ -121,7 +122,8 @@ void Client::incr(const std::string& table, std::string key, int64_t by, const U
   model::IncrRequest request;
   request.key = std::move(key);
   request.by = by;
-  std::make_shared<UpdateFlow<model::IncrRequest>>(*this, table, "incr", std::move(request), options, std::move(done))
+  std::make_shared<UpdateFlow<model::IncrRequest>>(*this, table, kRpc.incr, std::move(request), options,
+                                                   std::move(done))
       ->begin();
 }
 

@@ -8,6 +8,7 @@
 #include "lib/client/push/push_flow.h"
 #include "lib/client/refusals.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/messages/methods.h"
 
 namespace cantle::client {
 
@@ -183,10 +184,10 @@ class BatchFlow final : public PushFlow {
            std::any_of(ops_.begin(), ops_.end(), [](const auto& op) { return op.expires_ms.value_or(0) != 0; });
   }
   std::string_view method() const override {
-    if (writer != 0) return "batch.fenced";
-    if (needs_batch()) return sets_expiry() ? "batch.ttl" : "batch";
-    if (ops_.front().op != model::Op::put) return "delete";
-    return sets_expiry() ? "put.ttl" : "put";
+    if (writer != 0) return kRpc.batch_fenced;
+    if (needs_batch()) return sets_expiry() ? kRpc.batch_ttl.name() : kRpc.batch.name();
+    if (ops_.front().op != model::Op::put) return kRpc.del;
+    return sets_expiry() ? kRpc.put_ttl.name() : kRpc.put.name();
   }
 
   template <class Request>

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "lib/base/log.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {
@@ -51,7 +52,7 @@ void CloneCheck::probe(const coord::Active& registered) {
   if (!address) return silent();
   peer_ = std::make_unique<rpc::Peer>(loop_, *address, rpc::PeerOptions{.identity = identity_});
   peer_->call(
-      "status", {}, kCloneProbeTimeout,
+      kRpc.status, {}, kCloneProbeTimeout,
       [this, where, own_address, silent](const base::Result<std::string_view>& answer) {
         if (!answer) return silent();
         const auto reply = wire::decode<ProbeReply>(*answer);

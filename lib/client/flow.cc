@@ -7,6 +7,7 @@
 #include "lib/model/first_leader.h"
 #include "lib/model/map/redis_guard.h"
 #include "lib/model/messages/limit_messages.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/request_peek.h"
 
 namespace cantle::client {
@@ -31,7 +32,7 @@ model::ServerId likely_leader(const model::Partition& partition) {
 }
 
 // Others may be waiting for a transaction, and scans limit themselves.
-bool has_send_window(std::string_view method) { return !method.starts_with("txn") && method != "scan"; }
+bool has_send_window(std::string_view method) { return !method.starts_with("txn") && method != kRpc.scan; }
 
 void move_to_front(std::span<model::ServerId> servers, const model::ServerId& server) {
   if (const auto at = std::ranges::find(servers, server); at != servers.end()) std::rotate(servers.begin(), at, at + 1);
@@ -179,7 +180,7 @@ void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others)
   const auto sent = client_.loop_.now();
   const bool bulk = bytes >= kBulkRequestBytes || large_reply();
   rpc::CallOptions options{.timeout = limit + kAnswerGrace, .read_only = purpose_ == Purpose::read};
-  if (bulk || method() == "scan") options.stall = std::exchange(options.timeout, left + kAnswerGrace);
+  if (bulk || method() == kRpc.scan) options.stall = std::exchange(options.timeout, left + kAnswerGrace);
   // A request that was sent is abandoned only once, and only if repeating it is cheap and safe: the silence may be
   // that of a slow link.
   const bool may_repeat = (of_quorum_ || options.read_only) && bytes < kBulkRequestBytes && !attempts_.maybe_happened();
@@ -214,7 +215,7 @@ void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others)
 // With a fixed limit, a transfer that needs longer would never succeed, and each attempt would queue behind the last.
 // Small requests keep the limit at first, because there a timeout usually means that the server has failed.
 void Flow::attempt_timed_out(size_t request_bytes) {
-  const bool large = request_bytes >= kLargeRequestBytes || method() == "scan";
+  const bool large = request_bytes >= kLargeRequestBytes || method() == kRpc.scan;
   if (++timeouts_ < kQuickAttempts && !large) return;
   extend_attempts(2 * attempt_limit_);
 }

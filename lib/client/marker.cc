@@ -9,6 +9,7 @@
 #include "lib/client/transport/connections.h"
 #include "lib/model/fence.h"
 #include "lib/model/messages/mark_lapse.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/messages/unknown_method.h"
 #include "lib/wire/codec.h"
 
@@ -82,7 +83,7 @@ void Marker::send(model::MarkRequest request, const Done<model::Mark>& done) con
       static_cast<uint32_t>(std::min<int64_t>(base::to_ms(now - refused_since_.value_or(now)), UINT32_MAX));
   const auto server = any_server(client_);
   if (!server) return done(base::fail(server.error()));
-  client_.call(*server, request.fence != 0 ? "fence" : "mark", wire::encode(request), mark_time_limit(lapse_ms_),
+  client_.call(*server, request.fence != 0 ? kRpc.fence : kRpc.mark, wire::encode(request), mark_time_limit(lapse_ms_),
                [done](const base::Result<std::string_view>& bytes) {
                  done(bytes ? wire::decode<model::Mark>(*bytes) : base::fail(bytes.error()));
                });

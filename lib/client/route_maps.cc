@@ -5,6 +5,7 @@
 #include "lib/client/transport/connections.h"
 #include "lib/client/transport/hedge.h"
 #include "lib/io/loop.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
 
@@ -64,7 +65,7 @@ void RouteMaps::ask_servers(const std::shared_ptr<Search>& search) {
   request.full = true;
   Hedge hedge{.servers = servers.size(), .deadline = search->deadline};
   hedge.ask = [&connections, servers, params = wire::encode(request)](size_t i, base::Duration left, Hedge::Done done) {
-    connections.call(servers[i], {"route", params, {kLargeReplyTimeout, std::min(left, kRouteStall), true}},
+    connections.call(servers[i], {kRpc.route, params, {kLargeReplyTimeout, std::min(left, kRouteStall), true}},
                      std::move(done));
   };
   hedge.settles = [search](size_t, const Hedge::Reply& reply) { return search->settles(reply); };

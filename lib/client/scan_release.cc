@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/model/messages/client_messages.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {
@@ -27,7 +28,7 @@ void skip_to_scan_end(Client& client, const std::string& table, std::string_view
     request.level = model::Level::one;
   }
   request.cursor = model::encode_cursor(*position);
-  client.call(position->server, "scan", wire::encode(request), std::chrono::seconds(1),
+  client.call(position->server, kRpc.scan, wire::encode(request), std::chrono::seconds(1),
               [done = std::move(done)](const base::Result<std::string_view>&) { done(); });
 }
 

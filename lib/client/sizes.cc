@@ -6,6 +6,7 @@
 
 #include "lib/io/loop.h"
 #include "lib/model/messages/client_messages.h"
+#include "lib/model/messages/methods.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
 
@@ -45,7 +46,7 @@ route::Sizes read_sizes(io::Loop& loop, Servers& servers, const rpc::Identity& i
     if (!server.live || server.active.role != coord::Role::partd || !address) continue;
     ++pending;
     peers.emplace_back(loop, *address, options)
-        .call("status", wire::encode(model::StatusRequest{"", true}), kSizesTimeout,
+        .call(kRpc.status, wire::encode(model::StatusRequest{"", true}), kSizesTimeout,
               [&](const base::Result<std::string_view>& reply) {
                 --pending;
                 if (!reply) return;

@@ -7,6 +7,7 @@
 #include "lib/client/transport/hedge.h"
 #include "lib/io/loop.h"
 #include "lib/model/messages/mark_messages.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::backup {
@@ -117,7 +118,7 @@ void TableReader::read_replica(size_t index, const model::ScanRequest& request, 
   }
   client_.connections().call(
       cursor.server,
-      {"scan", wire::encode(request), {client::kLargeReplyTimeout, timeout, true}, client::Channel::bulk},
+      {kRpc.scan, wire::encode(request), {client::kLargeReplyTimeout, timeout, true}, client::Channel::bulk},
       [done](const base::Result<std::string_view>& reply) {
         done(reply.and_then([](auto bytes) { return wire::decode<model::ScanReply>(bytes); }));
       });
@@ -125,7 +126,7 @@ void TableReader::read_replica(size_t index, const model::ScanRequest& request, 
 
 void TableReader::keep_snapshot(const model::ScanCursor& cursor) {
   if (cursor.kept == 0) return;
-  client_.call(cursor.server, "scan.keep", wire::encode(model::ScanKeepRequest{map_->name, {cursor.kept}}),
+  client_.call(cursor.server, kRpc.scan_keep, wire::encode(model::ScanKeepRequest{map_->name, {cursor.kept}}),
                kKeepSnapshotEvery, [](const base::Result<std::string_view>&) {});
 }
 

@@ -5,6 +5,7 @@
 #include "lib/base/backoff.h"
 #include "lib/client/await.h"
 #include "lib/model/expiry.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {
@@ -25,7 +26,7 @@ Hashes ask_all(Client& client, const std::string& table, const std::vector<model
   request.deadline_ms = static_cast<uint32_t>(std::min<int64_t>(base::to_ms(timeout), model::kDeadlineMaxMs));
   const std::string params = wire::encode(request);
   for (const auto& server : servers)
-    client.call(server, "hash", params, timeout, [answers, server](base::Result<std::string_view> result) {
+    client.call(server, kRpc.hash, params, timeout, [answers, server](base::Result<std::string_view> result) {
       answers->insert_or_assign(server, result ? wire::decode<model::HashReply>(*result)
                                                : base::Result<model::HashReply>(base::fail(result.error())));
     });

@@ -13,6 +13,7 @@
 #include "lib/daemon/duration.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/io/loop.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partc {
@@ -36,14 +37,13 @@ base::Result<Survey> survey_servers(client::Client& client, base::Duration timeo
   for (const auto& server : client.servers().all()) {
     if (!server.live || server.active.role != coord::Role::partd) continue;
     asked++;
-    client.call(
-        server.id, "partition.load", {}, timeout, [survey, id = server.id](base::Result<std::string_view> answer) {
-          auto reply = answer.and_then([](std::string_view bytes) { return wire::decode<model::LoadReply>(bytes); });
-          if (reply)
-            survey->sample[id] = std::move(*reply);
-          else
-            survey->errors.push_back(std::move(reply).error().wrap("cannot read the load of " + id.name));
-        });
+    rpc::call(client, server.id, kRpc.partition_load, {}, timeout,
+              [survey, id = server.id](base::Result<model::LoadReply> reply) {
+                if (reply)
+                  survey->sample[id] = std::move(*reply);
+                else
+                  survey->errors.push_back(std::move(reply).error().wrap("cannot read the load of " + id.name));
+              });
   }
   client.loop().run_for(timeout + kSlack,
                         [&] { return survey->sample.size() + survey->errors.size() == asked || quit(); });

@@ -8,6 +8,7 @@
 #include "lib/client/transport/connections.h"
 #include "lib/io/loop.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::respgate {
@@ -29,7 +30,7 @@ struct KeyMonitor::Watched {
     request.table = table->name();
     request.id = id;
     table->client().connections().call(server,
-                                       {"watch",
+                                       {kRpc.watch,
                                         wire::encode(request),
                                         {.timeout = kKeyWatchTimeout, .abandon = rpc::Abandon::always},
                                         client::Channel::bulk},

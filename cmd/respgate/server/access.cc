@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::respgate {
@@ -28,7 +29,7 @@ void read_access(const Table& table, const client::Done<model::TableAccess>& don
   const auto& replicas = map->partitions.front().assignments;
   answers->pending = replicas.size();
   for (const auto& replica : replicas)
-    table.client().call(replica.server, "table.access", wire::encode(model::TableAccessRequest{table.name()}),
+    table.client().call(replica.server, kRpc.table_access, wire::encode(model::TableAccessRequest{table.name()}),
                         report_timeout(table), on_reply);
 }
 

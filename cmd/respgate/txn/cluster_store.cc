@@ -9,6 +9,7 @@
 #include "lib/client/marker.h"
 #include "lib/client/scan/read_ahead.h"
 #include "lib/io/loop.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/read_stamp.h"
 #include "lib/model/timeline.h"
 #include "lib/wire/codec.h"
@@ -183,7 +184,7 @@ base::Result<base::WallMs> ClusterStore::read_server_time(const std::string& key
     TRY_ASSIGN(const auto left, time_left());
     TRY_ASSIGN(const auto server, client::any_server(table_.client()));
     const auto mark = await<model::Mark>([&](const auto& done) {
-      table_.client().call(server, "mark", wire::encode(model::MarkRequest{}),
+      table_.client().call(server, kRpc.mark, wire::encode(model::MarkRequest{}),
                            std::min(left, table_.timeout() / kProbeDivisor),
                            [done](const base::Result<std::string_view>& bytes) {
                              done(bytes ? wire::decode<model::Mark>(*bytes) : base::fail(bytes.error()));

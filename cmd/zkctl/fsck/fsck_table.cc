@@ -6,6 +6,7 @@
 #include "lib/coord/path.h"
 #include "lib/meta/config_ops.h"
 #include "lib/model/map/validate.h"
+#include "lib/model/messages/methods.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
@@ -285,7 +286,7 @@ base::Status Fsck::check_chain(const TableEntry& table) {
       rpc::PeerOptions options;
       options.identity = tool_.identity();
       rpc::Peer peer(tool_.loop(), *address, options);
-      const auto bytes = rpc::call_sync(tool_.loop(), peer, "md.fetch", wire::encode(request), timeout_);
+      const auto bytes = rpc::call_sync(tool_.loop(), peer, kRpc.md_fetch, wire::encode(request), timeout_);
       const auto reply = bytes ? wire::decode<model::MdFetchReply>(*bytes)
                                : base::Result<model::MdFetchReply>(base::fail(bytes.error()));
       if (reply && !reply->nodes.empty() && !reply->nodes.front().empty()) return reply->nodes.front();

@@ -5,6 +5,7 @@
 #include "cmd/zkctl/poll.h"
 #include "lib/base/printable.h"
 #include "lib/model/messages/link_messages.h"
+#include "lib/model/messages/methods.h"
 
 namespace cantle::zkctl {
 namespace {
@@ -49,7 +50,7 @@ void find_blocked_links(Tool& tool, Overview& o, base::Duration timeout) {
     for (const auto& [address, target] : targets)
       if (target.host != host && (is_peer || !target.for_peers) && request.targets.size() < model::kLinkTargetsMax)
         request.targets[address] = target.kind;
-    if (!request.targets.empty()) poll.ask(o.nodes.at(id), "link.check", wire::encode(request), replies);
+    if (!request.targets.empty()) poll.ask(o.nodes.at(id), kRpc.link_check, request, replies);
   }
   poll.wait();
   for (const auto& [id, reply] : replies) {

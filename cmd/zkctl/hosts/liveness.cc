@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "cmd/zkctl/poll.h"
+#include "lib/model/messages/methods.h"
 
 namespace cantle::zkctl {
 namespace {
@@ -19,7 +20,7 @@ base::Result<std::vector<model::ServerId>> silent_servers(Tool& tool, const std:
   Poll poll(tool, kLivenessProbeTimeout);
   for (const auto& [id, node] : nodes)
     if (node.live() && (servers.empty() || std::ranges::count(servers, id) != 0))
-      poll.ask(node, "access.status", "", replies);
+      poll.ask(node, kRpc.access_status, "", replies);
   poll.wait();
   std::vector<model::ServerId> silent;
   for (const auto& [id, reply] : replies)  // a refusal is an answer too, as is an old server's "unknown method"

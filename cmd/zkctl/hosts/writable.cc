@@ -6,6 +6,7 @@
 
 #include "cmd/zkctl/fences.h"
 #include "lib/model/default_levels.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/restore_marker.h"
 #include "lib/model/timeline.h"
 
@@ -37,7 +38,7 @@ Partds ask_replica_servers(Tool& tool, const model::Metadata& map, const Nodes& 
   for (const auto& p : map.partitions)
     for (const auto& a : p.assignments)
       if (nodes.contains(a.server) && nodes.at(a.server).live() && !partds.contains(a.server))
-        poll.ask(nodes.at(a.server), "status", wire::encode(model::StatusRequest{map.name}), partds);
+        poll.ask(nodes.at(a.server), kRpc.status, wire::encode(model::StatusRequest{map.name}), partds);
   poll.wait();
   return partds;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cmd/zkctl/poll.h"
+#include "lib/model/messages/methods.h"
 
 namespace cantle::zkctl {
 namespace {
@@ -15,7 +16,7 @@ LogEnds read_log_ends(Tool& tool, const Overview& o, base::Duration timeout) {
   Partds replies;
   Poll poll(tool, timeout);
   for (const auto& [id, status] : o.partds)
-    if (status) poll.ask(o.nodes.at(id), "status", wire::encode(model::StatusRequest{"", false}), replies);
+    if (status) poll.ask(o.nodes.at(id), kRpc.status, wire::encode(model::StatusRequest{"", false}), replies);
   poll.wait();
   LogEnds ends;
   for (const auto& [id, status] : replies)

@@ -28,6 +28,7 @@
 #include "lib/daemon/duration.h"
 #include "lib/model/messages/md_restore.h"
 #include "lib/route/goals.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
 
@@ -223,9 +224,8 @@ class Recovery {
                                    const std::vector<ServerId>& spares, const std::string& copy,
                                    const std::vector<ServerId>& holders) {
     if (!copy.empty())
-      for (const auto& id : holders)
-        TRY(tool_.ask(id, "md.restore", wire::encode(model::MdRestore{table, copy}), kRecoveryRequest));
-    for (const auto& id : spares) TRY(tool_.ask(id, "md.join", wire::encode(model::MdJoin{table}), kRecoveryRequest));
+      for (const auto& id : holders) TRY(rpc::ask(tool_, id, kRpc.md_restore, {table, copy}, kRecoveryRequest));
+    for (const auto& id : spares) TRY(rpc::ask(tool_, id, kRpc.md_join, {table}, kRecoveryRequest));
     TRY(remove_map_servers(tool_, table, lost));
     return base::ok();
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
 
@@ -14,7 +15,7 @@ using model::ServerId;
 constexpr base::Duration kMapQueryTimeout = std::chrono::seconds(5);
 
 bool has_current_map(zkctl::Tool& tool, const ServerId& server, const model::TableConfig& config) {
-  const auto status = tool.ask(server, "status", wire::encode(model::StatusRequest{}), kMapQueryTimeout)
+  const auto status = tool.ask(server, kRpc.status, wire::encode(model::StatusRequest{}), kMapQueryTimeout)
                           .and_then([](const std::string& bytes) { return wire::decode<model::MdStatusReply>(bytes); });
   return status && std::ranges::any_of(status->tables, [&](const model::MdTableStatus& t) {
            return t.table_uuid == config.table_uuid && t.current && t.txnseq >= config.metadata_txnseq;
@@ -47,7 +48,7 @@ base::Result<std::string> map_from_partition_servers(zkctl::Tool& tool, const zk
   request.full = true;
   for (const auto& id : servers) {
     const auto reply =
-        tool.ask(id, "route", wire::encode(request), kMapQueryTimeout).and_then([](const std::string& bytes) {
+        tool.ask(id, kRpc.route, wire::encode(request), kMapQueryTimeout).and_then([](const std::string& bytes) {
           return wire::decode<model::RouteReply>(bytes);
         });
     if (!reply) continue;

@@ -12,6 +12,7 @@
 #include "lib/daemon/output_file.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/text_input.h"
+#include "lib/model/messages/methods.h"
 #include "lib/rpc/access/guard.h"
 #include "lib/wire/codec.h"
 
@@ -110,7 +111,7 @@ base::Result<int> roles_status(Tool& tool, const SecurityFlags& flags) {
   size_t good = 0;
   for (const auto& [id, node] : nodes) {
     if (!node.live()) continue;
-    const auto reply = tool.ask(id, "access.status", "", timeout);
+    const auto reply = tool.ask(id, kRpc.access_status, "", timeout);
     const auto status = reply ? wire::decode<rpc::AccessStatus>(*reply) : fail(reply.error());
     if (!status || status->policy.empty()) {
       out.row({id.name, none, none, none, status ? "roles are off" : status.error().text});

@@ -18,6 +18,7 @@
 #include "lib/daemon/exit.h"
 #include "lib/daemon/json.h"
 #include "lib/daemon/output.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/messages/unknown_method.h"
 
 namespace cantle::zkctl::space {
@@ -64,8 +65,8 @@ Reports gather_reports(Tool& tool, const Nodes& nodes, const std::string& only, 
       if (!is_partd(node) || (only.empty() ? node.info && node.info->dead : id.name != only)) continue;
       reports.emplace(id, base::fail(base::Code::unavailable, "not registered"));
       if (!node.live()) continue;
-      poll.ask(node, "status", wire::encode(model::StatusRequest{}), statuses);
-      poll.ask(node, "storage.usage", "", usages);
+      poll.ask(node, kRpc.status, wire::encode(model::StatusRequest{}), statuses);
+      poll.ask(node, kRpc.storage_usage, model::NoFields{}, usages);
     }
     poll.wait();
   }

@@ -10,6 +10,7 @@
 #include "lib/model/map/hash_slots.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/model/map/scale_options.h"
+#include "lib/model/messages/methods.h"
 #include "lib/route/sizing.h"
 
 namespace cantle::zkctl {
@@ -23,7 +24,7 @@ std::map<model::PartitionId, uint64_t> read_partition_bytes(Tool& tool, const Ov
   Partds replies;
   Poll poll(tool, timeout);
   for (const auto& [id, earlier] : o.partds)
-    if (earlier) poll.ask(o.nodes.at(id), "status", wire::encode(model::StatusRequest{table, true}), replies);
+    if (earlier) poll.ask(o.nodes.at(id), kRpc.status, wire::encode(model::StatusRequest{table, true}), replies);
   poll.wait();
   std::map<model::PartitionId, uint64_t> bytes;
   for (const auto& [id, reply] : replies)

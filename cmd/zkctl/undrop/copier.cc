@@ -7,6 +7,7 @@
 #include "lib/base/printable.h"
 #include "lib/client/await.h"
 #include "lib/client/copy/record_stream.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::zkctl::undrop {
@@ -44,10 +45,7 @@ base::Result<model::TrashReadReply> Copier::read(const Source& source, model::Tr
   request.partition = source.replica.partition;
   request.assignment = source.replica.assignment;
   auto page = client::await<model::TrashReadReply>(tool_.loop(), timeout_ + kCopySlack, [&](const auto& done) {
-    client_.call(source.server, "trash.read", wire::encode(request), timeout_,
-                 [done](const base::Result<std::string_view>& reply) {
-                   done(reply ? wire::decode<model::TrashReadReply>(*reply) : base::fail(reply.error()));
-                 });
+    rpc::call(client_, source.server, kRpc.trash_read, request, timeout_, done);
   });
   if (page) return page;
   if (page.error().code == base::Code::outcome_unknown) page.error().code = base::Code::unavailable;

@@ -7,6 +7,7 @@
 #include "cmd/zkctl/poll.h"
 #include "lib/base/printable.h"
 #include "lib/model/messages/storage_messages.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::zkctl::undrop {
@@ -56,7 +57,7 @@ base::Result<Usages> survey(Tool& tool, base::Duration timeout) {
   for (const auto& [id, node] : nodes) {
     if (!node.info || node.info->role != coord::Role::partd) continue;
     if (node.live())
-      poll.ask(node, "storage.usage", "", usages);
+      poll.ask(node, kRpc.storage_usage, model::NoFields{}, usages);
     else if (!node.info->dead)
       usages.emplace(id, fail(Code::unavailable, "down"));
   }
@@ -107,8 +108,7 @@ base::Result<model::TableUuid> the_only_one(const DroppedTables& dropped, const 
 base::Status add_replicas(Tool& tool, const model::ServerId& server, base::Duration timeout, Trashed& trashed) {
   model::TrashListRequest request{.table_uuid = trashed.uuid};
   for (bool more = true; more;) {
-    TRY_ASSIGN(const auto bytes, tool.ask(server, "trash.list", wire::encode(request), timeout));
-    TRY_ASSIGN(auto reply, wire::decode<model::TrashListReply>(bytes));
+    TRY_ASSIGN(auto reply, rpc::ask(tool, server, kRpc.trash_list, request, timeout));
     for (auto& replica : reply.replicas) trashed.replicas.push_back({server, std::move(replica)});
     request.skip += reply.replicas.size();
     more = reply.more && !reply.replicas.empty();

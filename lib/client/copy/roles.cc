@@ -5,6 +5,7 @@
 
 #include "lib/client/await.h"
 #include "lib/client/marker.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {
@@ -62,10 +63,10 @@ class RoleProber {
 
 base::Status require_roles(Client& client, const RolesNeeded& roles, base::Duration timeout) {
   RoleProber prober(client, timeout);
-  if (roles.is_operator) TRY(prober.require("trash.list", ""));
-  for (const auto& table : roles.reads) TRY(prober.require("get", table));
+  if (roles.is_operator) TRY(prober.require(kRpc.trash_list, ""));
+  for (const auto& table : roles.reads) TRY(prober.require(kRpc.get, table));
   // Operators write through fences, for which the server role is not enough.
-  for (const auto& table : roles.writes) TRY(prober.require(roles.is_operator ? "batch.fenced" : "batch", table));
+  for (const auto& table : roles.writes) TRY(prober.require(roles.is_operator ? kRpc.batch_fenced : kRpc.batch, table));
   return base::ok();
 }
 

@@ -7,6 +7,7 @@
 #include "lib/base/printable.h"
 #include "lib/io/loop.h"
 #include "lib/io/resolver.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/messages/unknown_method.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
@@ -104,7 +105,7 @@ void Endpoints::list(const model::ServersRequest& request, Done<model::ServersRe
     return base::ok();
   };
   pool_.ask(
-      {"servers", wire::encode(request), kMapTimeout, accept, [reply, done = std::move(done)](base::Status status) {
+      {kRpc.servers, wire::encode(request), kMapTimeout, accept, [reply, done = std::move(done)](base::Status status) {
          if (status) return done(std::move(*reply));
          if (model::is_unknown_method(status.error()))
            status.error().text =
@@ -160,7 +161,7 @@ void Endpoints::fetch(const std::string& table, MapPtr have, model::TxnSeq at_le
     *map = file.map;
     return base::ok();
   };
-  pool_.ask({"route", wire::encode(request), timeout, accept,
+  pool_.ask({kRpc.route, wire::encode(request), timeout, accept,
              [this, map, have = std::move(have), done = std::move(done)](const base::Status& status) {
                if (!status) return done(base::fail(status.error()));
                // The caller doubts its map. If this server has no newer one, it may be cut off from the others.

@@ -7,6 +7,7 @@
 #include "lib/client/transport/hedge.h"
 #include "lib/io/loop.h"
 #include "lib/model/messages/error_phrases.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/messages/unknown_method.h"
 #include "lib/rpc/advertised_socket.h"
 #include "lib/wire/codec.h"
@@ -67,7 +68,7 @@ void Readiness::probe() {
     const rpc::PeerOptions options{.identity = {.cluster = discovery_.cluster, .role = "client", .token_only = true},
                                    .backoff_max = kReadinessReconnect};
     auto& peer = peers_.try_emplace(rpc::address_key(order[i]), loop_, order[i], options).first->second;
-    peer.call("gateway.ready", wire::encode(base::Nothing{}), time_left, std::move(done));
+    peer.call(kRpc.gateway_ready, wire::encode(base::Nothing{}), time_left, std::move(done));
   };
   hedge.settles = [this, order = addresses_](size_t i, const client::Hedge::Reply& reply) {
     if (!shows_usable_server(reply)) {

@@ -6,6 +6,7 @@
 
 #include "lib/base/log.h"
 #include "lib/io/loop.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::gateway {
@@ -66,7 +67,7 @@ void StatusReporter::send() {
   pending_ = addresses.size();
   for (const auto& address : addresses)
     peers_.emplace_back(loop_, address, options)
-        .call("gateway.report", wire::encode(report_), model::kGatewayReportEvery, answered);
+        .call(kRpc.gateway_report, wire::encode(report_), model::kGatewayReportEvery, answered);
 }
 
 void StatusReporter::note_refusal(const base::Error& error) {

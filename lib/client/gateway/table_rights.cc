@@ -6,6 +6,7 @@
 #include "lib/client/transport/connections.h"
 #include "lib/client/transport/hedge.h"
 #include "lib/io/loop.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/messages/unknown_method.h"
 #include "lib/wire/codec.h"
 
@@ -103,13 +104,13 @@ void TableRights::ask(rpc::Peer& peer, base::Duration timeout, const rpc::Peer::
     request.table = table_;
     request.key = table_;  // any key keeps the reply small
     const auto time_left = std::max<base::Duration>(deadline - client_.loop().now(), std::chrono::milliseconds(1));
-    peer.call("route", wire::encode(request), time_left, [done](const client::Hedge::Reply& route) {
+    peer.call(kRpc.route, wire::encode(request), time_left, [done](const client::Hedge::Reply& route) {
       const auto assumed = wire::encode(model::TableAccess{.is_operator = true});
       done(route ? client::Hedge::Reply(assumed) : route);
     });
   };
-  peer.request("table.access", wire::encode(model::TableAccessRequest{table_}), {.timeout = timeout, .read_only = true},
-               on_reply);
+  peer.request(kRpc.table_access, wire::encode(model::TableAccessRequest{table_}),
+               {.timeout = timeout, .read_only = true}, on_reply);
 }
 
 bool TableRights::settles(size_t candidate, const base::Result<std::string_view>& reply) {

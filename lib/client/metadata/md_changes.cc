@@ -4,6 +4,7 @@
 #include "lib/client/metadata/md_client_core.h"
 #include "lib/coord/format_survey.h"
 #include "lib/coord/layout.h"
+#include "lib/model/messages/methods.h"
 
 namespace cantle::client {
 namespace {
@@ -81,7 +82,7 @@ struct Attempt : std::enable_shared_from_this<Attempt> {
     const auto to = list[at++];
     // The server must not outlive the client's patience by much: what it answers later nobody hears.
     request.deadline_ms = static_cast<uint32_t>(std::max<int64_t>(1, base::to_ms(left)));
-    c->call(to, "md.change", wire::encode(request), share,
+    c->call(to, kRpc.md_change, wire::encode(request), share,
             [self = shared_from_this(), to](base::Result<std::string_view> bytes) {
               const auto again = self->core.lock();
               if (!again) return;
@@ -119,7 +120,7 @@ struct Attempt : std::enable_shared_from_this<Attempt> {
     const auto who = *unsure.begin();
     const model::MdOutcome question{request.table, request.change, request.since, true};
     c->call_for<model::MdOutcomeReply>(
-        who, "md.outcome", wire::encode(question), kMdAttempt,
+        who, kRpc.md_outcome, wire::encode(question), kMdAttempt,
         [self = shared_from_this(), who, error](base::Result<model::MdOutcomeReply> reply) {
           const auto again = self->core.lock();
           if (!again) return;

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "lib/client/metadata/md_client_core.h"
+#include "lib/model/messages/methods.h"
 
 namespace cantle::client {
 namespace {
@@ -89,7 +90,7 @@ struct Get : std::enable_shared_from_this<Get> {
     request.stale_ok = stale_ok;
     request.min_txnseq = config ? std::max(at_least, config->metadata_txnseq) : at_least;
     if (const auto it = c->maps.find(table); it != c->maps.end()) request.have_txnid = it->second.map->txnid;
-    auto hedge = c->hedge(others, "md.get", wire::encode(request), deadline);
+    auto hedge = c->hedge(others, kRpc.md_get, wire::encode(request), deadline);
     hedge.settles = [this, others](size_t i, const Hedge::Reply& bytes) { return settles(others[i], bytes); };
     hedge.exhausted = [self = shared_from_this()] {
       self->denied > 0 && self->denied == self->list.size() ? self->fail(self->last) : self->wait();
@@ -165,7 +166,7 @@ struct Get : std::enable_shared_from_this<Get> {
     if (missing->size() > model::kMdFetchNodes) missing->resize(model::kMdFetchNodes);
     model::MdFetch request{table, reply.table_uuid, {}};
     for (const auto& h : *missing) request.hashes.emplace_back(wire::view(h));
-    c->query(from, "md.fetch", wire::encode(request), stall, [self = shared_from_this(), from](const auto& bytes) {
+    c->query(from, kRpc.md_fetch, wire::encode(request), stall, [self = shared_from_this(), from](const auto& bytes) {
       auto r = bytes ? wire::decode<model::MdFetchReply>(*bytes) : base::fail(bytes.error());
       const auto before = self->nodes.size();
       if (r)

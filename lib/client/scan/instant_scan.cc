@@ -10,6 +10,7 @@
 #include "lib/client/scan_release.h"
 #include "lib/io/loop.h"
 #include "lib/model/fence.h"
+#include "lib/model/messages/methods.h"
 #include "lib/model/messages/unknown_method.h"
 #include "lib/model/scan_filter.h"
 #include "lib/wire/codec.h"
@@ -111,8 +112,8 @@ void send_scan_keep(Client& client, const std::string& table, const ScanSnapshot
   for (const auto& snapshot : snapshots) by_server[snapshot.server].push_back(snapshot.number);
   const auto pending = std::make_shared<size_t>(by_server.size());
   for (const auto& [server, numbers] : by_server)
-    client.call(server, "scan.keep", wire::encode(model::ScanKeepRequest{table, numbers, release}), kKeepSnapshotsEvery,
-                [pending, done](const base::Result<std::string_view>&) {
+    client.call(server, kRpc.scan_keep, wire::encode(model::ScanKeepRequest{table, numbers, release}),
+                kKeepSnapshotsEvery, [pending, done](const base::Result<std::string_view>&) {
                   if (--*pending == 0 && done) done();
                 });
 }

@@ -7,6 +7,7 @@
 #include "lib/client/transport/hedge.h"
 #include "lib/io/loop.h"
 #include "lib/model/map/redis_guard.h"
+#include "lib/model/messages/methods.h"
 #include "lib/proto/watch/watcher.h"
 #include "lib/wire/codec.h"
 
@@ -69,7 +70,7 @@ class Watch::Driver : public std::enable_shared_from_this<Driver> {
 
   void call(const proto::watch::Send& send, Done<std::string_view> done) {
     client_.connections().call(send.to,
-                               {"watch",
+                               {kRpc.watch,
                                 wire::encode(send.request),
                                 {.timeout = kLargeReplyTimeout, .stall = proto::watch::kPollTimeout},
                                 Channel::bulk},

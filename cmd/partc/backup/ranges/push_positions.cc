@@ -4,6 +4,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/io/loop.h"
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::backup {
@@ -40,7 +41,7 @@ std::shared_ptr<ReplicaPositions> ask_replicas(client::Client& client, const mod
   for (const auto& own : requests)
     for (const auto& request : own.second) {
       positions->pending++;
-      client.call(own.first, "watch", wire::encode(request), kPositionTimeout,
+      client.call(own.first, kRpc.watch, wire::encode(request), kPositionTimeout,
                   [positions, server = own.first](const base::Result<std::string_view>& bytes) {
                     positions->pending--;
                     if (!bytes) return;
