@@ -140,10 +140,8 @@ queue-deps: deps
 PCH := $(B)/common.h
 # With it, g++ 12 reports false array-bounds errors inside std::string in these files.
 $(call objects_under,test/models/): private PCH :=
-$(MAINS): private PCH := $(B)/cli.h
-$(MAINS): | $(B)/cli.h.gch
 # A header precompiled with -g1 works for objects with and without line numbers.
-$(B)/common.h.gch $(B)/cli.h.gch: $(B)/%.gch: .build/% .build/common.h
+$(B)/common.h.gch: $(B)/%.gch: .build/%
 	@install -D -m 644 $< $(B)/$*
 	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(filter-out -g1,$(OPT)) -g1 -x c++-header -c $(B)/$* -o $@.$$$$ && mv $@.$$$$ $@
 $(B)/obj/%.o: %.cc | $(PCH:%=%.gch)

@@ -1,12 +1,11 @@
 // httpgate: a stateless HTTP gateway to a cluster.
-#include <CLI/CLI.hpp>
-
 #include "cmd/httpgate/config.h"
 #include "cmd/httpgate/monitor.h"
 #include "lib/client/gateway/setup.h"
 #include "lib/client/gateway/status_reporter.h"
 #include "lib/daemon/await_addresses.h"
-#include "lib/daemon/config.h"
+#include "lib/daemon/cli/app.h"
+#include "lib/daemon/cli/option_source.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/io/loop.h"
@@ -69,7 +68,7 @@ base::Result<int> serve(const Flags& flags) {
   return daemon::kExitDone;
 }
 
-void add_gateway_flags(CLI::App& app, Flags& f) {
+void add_gateway_flags(cli::App& app, Flags& f) {
   const auto list = [&](const char* name, std::vector<std::string>& values, const char* help) {
     app.add_option(name, values, help)->delimiter(',')->allow_extra_args(false);
   };
@@ -85,12 +84,12 @@ void add_gateway_flags(CLI::App& app, Flags& f) {
   setting("--timeout", f.timeout, "Default time limit of a cluster request, including retries");
   setting("--read-timeout", f.read_timeout, "Time limit for receiving a request");
   setting("--idle-timeout", f.idle_timeout, "Close a connection that is idle or reads nothing for this long");
-  setting("--max-connections", f.max_connections, "Maximum number of connections")->check(CLI::Range(1, 1000000));
+  setting("--max-connections", f.max_connections, "Maximum number of connections")->check(cli::Range(1, 1000000));
   setting("--max-body-kib", f.max_body_kib, "Maximum size of a request body")
-      ->check(CLI::Range(size_t{1}, http::Options().buffered_bytes_max >> 10));
+      ->check(cli::Range(size_t{1}, http::Options().buffered_bytes_max >> 10));
   setting("--max-output-mib", f.max_output_mib, "Maximum unsent output of all connections together")
-      ->check(CLI::Range(16, 1 << 20));
-  setting("--max-tokens", f.max_tokens, "Maximum number of different tokens in use")->check(CLI::Range(1, 10000));
+      ->check(cli::Range(16, 1 << 20));
+  setting("--max-tokens", f.max_tokens, "Maximum number of different tokens in use")->check(cli::Range(1, 10000));
   setting("--drain-seconds", f.drain_seconds, "Maximum time to wait for requests in progress on shutdown");
   setting("--drain-delay", f.drain_delay, "Time to keep serving on shutdown if a load balancer checks readiness");
   app.add_flag("--ignore-accept", f.ignore_accept, "Return records as JSON lines even for Accept: application/json");
@@ -100,7 +99,7 @@ void add_gateway_flags(CLI::App& app, Flags& f) {
 
 int main(int argc, char** argv) {
   daemon::continue_after_closed_output();
-  CLI::App app("Serve the tables of a cantle cluster over HTTP.");
+  cli::App app("Serve the tables of a cantle cluster over HTTP.");
   Flags flags;
   daemon::add_global_flags(app, flags.global);
   app.get_option("--token-file")->group("");  // tolerated in the configuration and environment that programs share

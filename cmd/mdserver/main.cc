@@ -1,10 +1,9 @@
 // mdserver: stores METADATA files, carries metadata changes, answers lookups. Flags here, the rest in daemon.h.
-#include <CLI/CLI.hpp>
-
 #include "cmd/mdserver/daemon.h"
 #include "lib/base/ownership.h"
-#include "lib/daemon/access/access_flags.h"
+#include "lib/daemon/access/access_control.h"
 #include "lib/daemon/await_addresses.h"
+#include "lib/daemon/cli/app.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/profile/flag.h"
 #include "lib/model/ids.h"
@@ -41,7 +40,7 @@ base::Result<int> serve(const daemon::GlobalFlags& flags, mdserver::Config& conf
 
 int main(int argc, char** argv) {
   daemon::continue_after_closed_output();
-  CLI::App app("Store, serve and update the partition maps of tables.");
+  cli::App app("Store, serve and update the partition maps of tables.");
   app.footer(
       "Example:\n  mdserver run --id m1 --data-dir /var/lib/cantle/m1 --coord zk://h1:2181,h2:2181,h3:2181/cantle");
   daemon::GlobalFlags flags;
@@ -53,10 +52,10 @@ int main(int argc, char** argv) {
   daemon::add_profile_flag(app);
   app.add_option("--rack", config.rack, "Rack name, shown by zkctl");
   app.add_option("--map-copies", config.map_copies, "Join any partition map that has fewer metadata servers than this")
-      ->check(CLI::Range(0, 7))
+      ->check(cli::Range(0, 7))
       ->capture_default_str();
   app.add_option("--session-ms", config.session_ms, "Coordination session timeout to request")
-      ->check(CLI::Range(500, 60000))
+      ->check(cli::Range(500, 60000))
       ->capture_default_str();
   metrics::add_flags(app, config.monitoring, "mdserver");
   metrics::add_slow_request_flag(app, config.monitoring);

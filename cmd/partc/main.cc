@@ -1,6 +1,4 @@
 // partc: the client. Flags here, a verb a function (verbs.h), what they stand on in tool.h.
-#include <CLI/CLI.hpp>
-
 #include "cmd/partc/backup/commands.h"
 #include "cmd/partc/backup/manifest.h"
 #include "cmd/partc/lock/run_locked.h"
@@ -12,7 +10,8 @@
 #include "cmd/partc/verbs.h"
 #include "cmd/partc/watch.h"
 #include "lib/client/refusals.h"
-#include "lib/daemon/config.h"
+#include "lib/daemon/cli/app.h"
+#include "lib/daemon/cli/option_source.h"
 #include "lib/daemon/help.h"
 #include "lib/daemon/interrupt.h"
 #include "lib/daemon/output_stream.h"
@@ -26,10 +25,10 @@ using namespace cantle::partc;
 // The verbs, each with its flags and what runs it.
 class Verbs {
  public:
-  Verbs(CLI::App& app, Tool& tool) : app_(app), tool_(tool) {}
+  Verbs(cli::App& app, Tool& tool) : app_(app), tool_(tool) {}
 
   template <class Flags>
-  CLI::App* add(const char* name, const char* says, Flags& flags, base::Result<int> (*verb)(Tool&, const Flags&)) {
+  cli::App* add(const char* name, const char* says, Flags& flags, base::Result<int> (*verb)(Tool&, const Flags&)) {
     auto* sub = app_.add_subcommand(name, says);
     runs_.emplace_back(sub, [this, &flags, verb] { return verb(tool_, flags); });
     return sub;
@@ -41,51 +40,51 @@ class Verbs {
   }
 
  private:
-  CLI::App& app_;
+  cli::App& app_;
   Tool& tool_;
-  std::vector<std::pair<CLI::App*, std::function<base::Result<int>()>>> runs_;
+  std::vector<std::pair<cli::App*, std::function<base::Result<int>()>>> runs_;
 };
 
-void add_table(CLI::App* sub, CommonFlags& f) { sub->add_option("table", f.table, "Table")->required(); }
-void add_timeout(CLI::App* sub, CommonFlags& f, const char* preset) {
+void add_table(cli::App* sub, CommonFlags& f) { sub->add_option("table", f.table, "Table")->required(); }
+void add_timeout(cli::App* sub, CommonFlags& f, const char* preset) {
   f.timeout = preset;
   sub->add_option("--timeout", f.timeout, "Time limit, including retries (250ms, 5s, 2m)")->capture_default_str();
 }
-void add_level(CLI::App* sub, CommonFlags& f) {
+void add_level(cli::App* sub, CommonFlags& f) {
   sub->add_option("--level", f.level, "Write consistency (default: the table's write_level, or majority)")
       ->type_name("TEXT:{one,majority,all}");
 }
-void add_read_level(CLI::App* sub, CommonFlags& f) {
+void add_read_level(cli::App* sub, CommonFlags& f) {
   sub->add_option("--level", f.level, "Read consistency (default: the table's read_level, or majority)")
       ->type_name("TEXT:{one,majority,all,linearizable,session,any}");
 }
-void add_hex(CLI::App* sub, CommonFlags& f) {
+void add_hex(cli::App* sub, CommonFlags& f) {
   auto* hex = sub->add_flag("--hex", f.hex, "Read keys as hexadecimal");
   sub->add_flag("--literal", f.literal, "Read keys exactly as written (by default %XX is one byte)")->excludes(hex);
 }
-void add_key_options(CLI::App* sub, CommonFlags& f) {
+void add_key_options(cli::App* sub, CommonFlags& f) {
   add_hex(sub, f);
   sub->add_option_function<std::string>(
       "--point", [&f](const std::string& text) { f.point = text; },
       "Coordinates of the key in a spatial table (13.4,52.52)");
 }
-CLI::Option* add_box(CLI::App* sub, std::optional<std::string>& box, const char* says) {
+cli::Option* add_box(cli::App* sub, std::optional<std::string>& box, const char* says) {
   return sub->add_option_function<std::string>(
       "--box", [&box](const std::string& text) { box = text; }, says);
 }
-CLI::Option* add_ttl(CLI::App* sub, CommonFlags& f, const std::string& what) {
+cli::Option* add_ttl(cli::App* sub, CommonFlags& f, const std::string& what) {
   return sub->add_option_function<std::string>(
       "--ttl", [&f](const std::string& text) { f.ttl = text; },
       "Expire " + what + " after this time (30s, 5m, 7d or never; default: the table's ttl)");
 }
-CLI::Option* add_keep_ttl(CLI::App* sub, bool& keep_ttl) {
+cli::Option* add_keep_ttl(cli::App* sub, bool& keep_ttl) {
   return sub->add_flag("--keep-ttl", keep_ttl,
                        "Keep the expiry time of an existing record; --ttl applies only to a new one (quorum tables)");
 }
-CLI::Option* add_show_ttl(CLI::App* sub, CommonFlags& f) {
+cli::Option* add_show_ttl(cli::App* sub, CommonFlags& f) {
   return sub->add_flag("--show-ttl", f.show_ttl, "Also print the expiry time and the time left, in milliseconds");
 }
-void add_input(CLI::App* sub, InputFlags& f) {
+void add_input(cli::App* sub, InputFlags& f) {
   sub->add_option("--format", f.format, "Input format")
       ->type_name("TEXT:{auto,jsonl,json,csv,tsv,deb822,map,etcd,consul,geojson}")
       ->capture_default_str();
@@ -278,7 +277,7 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
       R"(example: echo '{"incr": {"table": "accounts", "key": "ann", "by": -50}}' | partc txn)");
 }
 
-void add_range(CLI::App* sub, ScanFlags& f) {
+void add_range(cli::App* sub, ScanFlags& f) {
   add_table(sub, f);
   sub->add_option("--prefix", f.prefix, "Select only keys with this prefix");
   sub->add_option("--after", f.after, "Resume after this key, in the order of the scan");
@@ -328,13 +327,13 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
   add_input(load, f.load);
   load->add_option("--rate", f.load.rate, "Records per second (0: no limit)")
       ->capture_default_str()
-      ->check(CLI::NonNegativeNumber);
+      ->check(cli::NonNegativeNumber);
   load->add_option("--window", f.load.window, "Maximum number of records in flight")
       ->capture_default_str()
-      ->check(CLI::Range(1, 100000));
+      ->check(cli::Range(1, 100000));
   load->add_option("--batch", f.load.batch, "Maximum number of records per request")
       ->capture_default_str()
-      ->check(CLI::Range(1, 10000));
+      ->check(cli::Range(1, 10000));
   load->add_option("--gap-log", f.load.gap_log,
                    "Log gaps between acknowledgements to this file (end time and length, in microseconds)");
   load->add_option("--show-rejected", f.load.show_rejected, "Maximum number of rejected records to report")
@@ -400,7 +399,7 @@ void add_lock_verb(Verbs& verbs, LockFlags& f) {
   lock->add_option("--ttl", f.lock_ttl, "How long a dead holder keeps the lock (1s to 24h)")->capture_default_str();
   lock->add_option("--wait", f.wait, "How long to wait for another holder; 0: try once (default: no limit)");
   lock->add_option("-E,--busy-status", f.busy_status, "Exit silently with this status if --wait passes")
-      ->check(CLI::Range(0, 255))
+      ->check(cli::Range(0, 255))
       ->needs("--wait");
   lock->add_option("--owner", f.owner, "Holder's name, stored in the record (default: host name and process ID)");
   add_timeout(lock, f, "10s");
@@ -434,7 +433,7 @@ void add_cluster_verbs(Verbs& verbs, AllFlags& f) {
   top->add_option("--count", f.top.count, "Number of lists; 0: until interrupted; default: 0 on a terminal, else 1");
   top->add_option("--limit", f.top.limit, "Partitions per list; 0: all")->capture_default_str();
   top->add_option("--sort", f.top.sort, "Sort order")
-      ->check(CLI::IsMember({"requests", "reads", "writes", "bytes", "latency"}))
+      ->check(cli::IsMember({"requests", "reads", "writes", "bytes", "latency"}))
       ->capture_default_str();
   add_timeout(top, f.top, "3s");
   top->footer("On a terminal, press q to quit.\nexample: partc top packages --sort writes");
@@ -453,7 +452,7 @@ void add_cluster_verbs(Verbs& verbs, AllFlags& f) {
   status->footer("example: partc status --at unix:/run/cantle/partd-p1.sock");
 }
 
-void add_job(CLI::App* sub, JobFlags& f, const char* max_age) {
+void add_job(cli::App* sub, JobFlags& f, const char* max_age) {
   auto* job = sub->add_option("--job", f.name, "Report progress under this name, for zkctl status and the metrics");
   f.max_age = max_age;
   sub->add_option("--max-age", f.max_age, "Age of the newest recoverable state at which the job is overdue")
@@ -483,7 +482,7 @@ void add_archive_verb(Verbs& verbs, backup::ArchiveFlags& f) {
   sub->footer("example: partc archive /backup/cantle --keep 14d --job archive");
 }
 
-void add_first_primary(CLI::App* sub, mirror::MirrorFlags& f) {
+void add_first_primary(cli::App* sub, mirror::MirrorFlags& f) {
   auto* from = sub->add_option("--from", f.from, "Coordination URL of the first primary, at the first start or if it changes");
   sub->add_option("--from-cluster", f.from_cluster, "Its name (default: as --cluster)")->needs(from);
   sub->add_option("--from-token-file", f.from_token_file, "Its token (default: as --token-file)")->needs(from);
@@ -511,7 +510,7 @@ void add_mirror_verbs(Verbs& verbs, mirror::MirrorFlags& f) {
   run->add_option("table", f.tables, "Tables (default: all quorum tables, including later ones)");
   run->add_option("--interval", f.interval, "Time between instants")->capture_default_str();
   run->add_option("--replicas", f.replicas, "Replica count of new tables (default: as in the primary, if possible)")
-      ->check(CLI::Range(1, 9));
+      ->check(cli::Range(1, 9));
   run->add_flag("--once", f.once, "Catch up, apply one instant and exit");
   add_job(run, f.job, "1m");
   add("status", "Show the roles of the clusters, the lag and the promotable tables", directory);
@@ -530,11 +529,11 @@ void add_mirror_verbs(Verbs& verbs, mirror::MirrorFlags& f) {
 }
 
 // Global, so that cantle.conf can set it.
-void add_backup_range_option(CLI::App& app, AllFlags& f) {
+void add_backup_range_option(cli::App& app, AllFlags& f) {
   app.add_option_function<uint32_t>(
          "--backup-range-mib", [&f](uint32_t mib) { f.backup.range_mib = f.archive.range_mib = mib; },
          "Write backups in format 2, as key ranges of this size; 0: format 1 (default: by profile, or as the previous backup)")
-      ->check(CLI::Range(0U, backup::kRangeMibMax));
+      ->check(cli::Range(0U, backup::kRangeMibMax));
 }
 
 void add_backup_verbs(Verbs& verbs, AllFlags& f) {
@@ -561,7 +560,7 @@ void add_backup_verbs(Verbs& verbs, AllFlags& f) {
   restore->add_option("dir", f.restore.directory, "Backup or archive directory, or rclone:REMOTE:PATH")->required();
   restore->add_option("--as", f.restore.table, "Table name (default: as in the backup)");
   restore->add_option("--backup", f.restore.number, "Backup number (default: the newest)")
-      ->check(CLI::Range(1, INT32_MAX));
+      ->check(cli::Range(1, INT32_MAX));
   restore
       ->add_option_function<std::string>(
           "--at", [&f](const std::string& text) { f.restore.at = text; },
@@ -573,9 +572,9 @@ void add_backup_verbs(Verbs& verbs, AllFlags& f) {
       "--prefix", [&f](const std::string& text) { f.restore.prefix = text; }, "Restore only keys with this prefix");
   add_hex(restore, f.restore);
   restore->add_option("--replicas", f.restore.replicas, "Replica count (default: as in the backup)")
-      ->check(CLI::Range(1, 9));
+      ->check(cli::Range(1, 9));
   restore->add_option("--replication", f.restore.replication, "Replication mode (default: as in the backup)")
-      ->check(CLI::IsMember({"push", "quorum"}));
+      ->check(cli::IsMember({"push", "quorum"}));
   restore->add_flag("--verify", f.restore.verify, "Compare the restored table with the backup");
   restore->add_flag("--check", f.restore.check, "Only check that the backup or instant is intact; needs no cluster")
       ->excludes("--verify", "--as", "--replicas", "--replication");
@@ -601,10 +600,10 @@ void add_bench_verb(Verbs& verbs, AllFlags& f) {
       ->capture_default_str();
   bench->add_option("--read-share", b.read_share, "Fraction of reads in the mixed workload")
       ->capture_default_str()
-      ->check(CLI::Range(0.0, 1.0));
+      ->check(cli::Range(0.0, 1.0));
   bench->add_option("--rate", b.rate, "Total requests per second (0: no limit)")
       ->capture_default_str()
-      ->check(CLI::NonNegativeNumber);
+      ->check(cli::NonNegativeNumber);
   bench->add_option("--seed", b.seed, "Random seed; also written into the values")->capture_default_str();
   bench->add_option("--direct", b.direct, "Read this local data directory instead of asking a server (get only)");
   bench->add_option("--history", b.history, "Write each request and its outcome to this file, as JSON lines");
@@ -634,7 +633,7 @@ const char* interrupt_note(const std::string& verb, const AllFlags& f) {
 }
 
 // The other subcommands copy or check stored records.
-bool guards_redis_values(const CLI::App& app, const AllFlags& f, daemon::Format format) {
+bool guards_redis_values(const cli::App& app, const AllFlags& f, daemon::Format format) {
   if (f.stored) return false;
   if (app.got_subcommand("scan")) return format != daemon::Format::name;
   for (const char* name : {"get", "put", "delete", "batch", "cas", "touch", "append", "incr", "txn", "lock"})
@@ -643,7 +642,7 @@ bool guards_redis_values(const CLI::App& app, const AllFlags& f, daemon::Format 
 }
 
 // Other commands end when their terminal hangs up.
-bool runs_unattended(const CLI::App& app, const AllFlags& f) {
+bool runs_unattended(const cli::App& app, const AllFlags& f) {
   if (app.got_subcommand("archive")) return !f.archive.list && !f.archive.verify;
   return f.mirror.action == "run" || !f.backup.job.name.empty();
 }
@@ -652,7 +651,7 @@ bool runs_unattended(const CLI::App& app, const AllFlags& f) {
 
 int main(int argc, char** argv) {
   daemon::continue_after_closed_output();
-  CLI::App app("Read, write, load and verify records in a cantle cluster.");
+  cli::App app("Read, write, load and verify records in a cantle cluster.");
   daemon::GlobalFlags global;
   global.log_level = "warn";  // what a person typed is answered, not logged
   daemon::add_global_flags(app, global);

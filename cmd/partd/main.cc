@@ -3,7 +3,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
 #include <cerrno>
 #include <cstdlib>
@@ -15,8 +14,9 @@
 #include "lib/base/log.h"
 #include "lib/base/ownership.h"
 #include "lib/coord/layout.h"
-#include "lib/daemon/access/access_flags.h"
+#include "lib/daemon/access/access_control.h"
 #include "lib/daemon/await_addresses.h"
+#include "lib/daemon/cli/app.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/profile/flag.h"
 #include "lib/daemon/supervisor.h"
@@ -53,7 +53,7 @@ void set_memory_budget(partd::Config& config, const std::string& flag, bool has_
 
 // The budget must be known before the data directory is opened, and a server cannot serve without the coordination
 // service anyway. Other errors are left to the service, which explains them.
-void await_profile(CLI::App& app, const daemon::GlobalFlags& flags) {
+void await_profile(cli::App& app, const daemon::GlobalFlags& flags) {
   for (;; ::sleep(1)) {
     const auto number = daemon::follow_profile(app, flags);
     if (number) return;
@@ -110,46 +110,46 @@ base::Result<int> serve(const daemon::GlobalFlags& flags, partd::Config& config,
   return daemon::kExitDone;
 }
 
-void add_run_flags(CLI::App& app, partd::Config& config) {
+void add_run_flags(cli::App& app, partd::Config& config) {
   app.add_option("--rack", config.rack, "Rack name; replicas of a partition are placed in different racks");
   app.add_option("--weight", config.weight, "Share of the data relative to other servers")
-      ->check(CLI::Range(1, 100000))
+      ->check(cli::Range(1, 100000))
       ->capture_default_str();
   app.add_option("--overlay-mib", config.overlay_mib, "Memtable size: memory for records not yet in the index")
-      ->check(CLI::Range(1, 65536))
+      ->check(cli::Range(1, 65536))
       ->capture_default_str();
   app.add_option("--retention-hours", config.retention_hours, "How long to keep the journal for lagging replicas")
-      ->check(CLI::Range(0, 8760))
+      ->check(cli::Range(0, 8760))
       ->capture_default_str();
   app.add_option("--retention-mib", config.retention_mib,
                  "Journal size to keep for lagging replicas; 0: 10% of the disk, up to 64 GiB")
       ->capture_default_str();
   app.add_option("--index-dir", config.index_dir, "Index directory; default: DATA-DIR/index");
   app.add_option("--index-map-mib", config.index_map_mib, "Maximum size of the index; default: the size of its disk")
-      ->check(CLI::Range(16, 1 << 25));
+      ->check(cli::Range(16, 1 << 25));
   app.add_option("--cache-mib", config.cache_mib,
                  "Largest index to preload into the page cache; 0: half of the memory budget or the available memory")
-      ->check(CLI::Range(0, 1 << 24))
+      ->check(cli::Range(0, 1 << 24))
       ->capture_default_str();
   app.add_option("--runs-from-mib", config.runs_from_mib,
                  "Index size from which scattered writes go to sorted runs; 0: all writes do")
-      ->check(CLI::Range(0, 1 << 24))
+      ->check(cli::Range(0, 1 << 24))
       ->capture_default_str();
   app.add_option("--trash-hours", config.trash_hours, "How long to keep dropped replicas and truncated log blocks")
-      ->check(CLI::Range(0, 8760))
+      ->check(cli::Range(0, 8760))
       ->capture_default_str();
   app.add_option("--pusher", config.pusher, "Unix socket of this server's replpush, for wake-up notifications");
   app.add_option("--read-threads", config.read_threads, "Number of threads for disk reads")
-      ->check(CLI::Range(1, 64))
+      ->check(cli::Range(1, 64))
       ->capture_default_str();
   app.add_option("--scrub-rate-kib", config.scrub.rate_kib,
                  "KiB per second that the scrubber checks; 0: off; default: one pass a week, at least 1024")
       ->each([&config](const std::string&) { config.scrub.follows_size = false; });
   app.add_option("--scrub-interval-seconds", config.scrub.interval_s, "Pause between passes of the scrubber")
-      ->check(CLI::Range(1, 31536000))
+      ->check(cli::Range(1, 31536000))
       ->capture_default_str();
   app.add_option("--session-ms", config.session_ms, "Coordination session timeout to request")
-      ->check(CLI::Range(500, 60000))
+      ->check(cli::Range(500, 60000))
       ->capture_default_str();
 }
 
@@ -157,7 +157,7 @@ void add_run_flags(CLI::App& app, partd::Config& config) {
 
 int main(int argc, char** argv) {
   daemon::continue_after_closed_output();
-  CLI::App app("Store partition replicas and serve client requests.");
+  cli::App app("Store partition replicas and serve client requests.");
   app.footer("Example:\n  partd run --id p1 --data-dir /var/lib/cantle/p1 --coord zk://h1:2181,h2:2181,h3:2181/cantle");
   daemon::GlobalFlags flags;
   partd::Config config;
@@ -170,7 +170,7 @@ int main(int argc, char** argv) {
   add_run_flags(app, config);
   std::string memory_mib;
   app.add_option("--memory-mib", memory_mib, "Memory budget of the server, or auto for its cgroup's limit")
-      ->check(CLI::Range(proto::admission::kMemoryMibMin, kMemoryMibMax) | CLI::IsMember({"auto"}));
+      ->check(cli::Range(proto::admission::kMemoryMibMin, kMemoryMibMax) | cli::IsMember({"auto"}));
   metrics::Flags monitoring;
   metrics::add_flags(app, monitoring, "partd");
   metrics::add_slow_request_flag(app, monitoring);

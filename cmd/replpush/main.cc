@@ -1,11 +1,10 @@
 // replpush: moves data in bulk from one server to others, and proves what may be dropped.
-#include <CLI/CLI.hpp>
-
 #include "cmd/replpush/push_metrics.h"
 #include "cmd/replpush/verbs.h"
 #include "lib/base/ownership.h"
-#include "lib/daemon/access/access_flags.h"
+#include "lib/daemon/access/access_control.h"
 #include "lib/daemon/await_addresses.h"
+#include "lib/daemon/cli/app.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/sockets.h"
 #include "lib/daemon/supervisor.h"
@@ -91,7 +90,7 @@ std::string socket_of(const Flags& flags) {
   return "/run/cantle/replpush-" + flags.own.id + ".sock";
 }
 
-CLI::App* add_verb(CLI::App& app, Flags& f, const char* name, const char* says, const char* example) {
+cli::App* add_verb(cli::App& app, Flags& f, const char* name, const char* says, const char* example) {
   auto* sub = app.add_subcommand(name, says);
   sub->add_option("which", f.tool.which, "Table, server, partition or assignment ID (at least four digits), or all");
   sub->footer(std::string("example: ") + example);
@@ -102,7 +101,7 @@ CLI::App* add_verb(CLI::App& app, Flags& f, const char* name, const char* says, 
 
 int main(int argc, char** argv) {
   daemon::continue_after_closed_output();
-  CLI::App app(
+  cli::App app(
       "Replicate this server's push partitions in the background, and verify old replicas before dropping them.");
   Flags f;
   daemon::add_global_flags(app, f.global);

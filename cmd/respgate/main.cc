@@ -1,14 +1,13 @@
 // respgate: a stateless gateway that serves one table to Redis clients.
 #include <unistd.h>
 
-#include <CLI/CLI.hpp>
-
 #include "cmd/respgate/server/server.h"
 #include "cmd/respgate/transfer/transfer.h"
 #include "lib/client/gateway/setup.h"
 #include "lib/client/gateway/status_reporter.h"
 #include "lib/daemon/await_addresses.h"
-#include "lib/daemon/config.h"
+#include "lib/daemon/cli/app.h"
+#include "lib/daemon/cli/option_source.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/profile/flag.h"
@@ -127,7 +126,7 @@ void collect_gateway(const GatewayState& state, metrics::Scrape& scrape) {
   state.sweeper.collect(scrape);
 }
 
-base::Result<int> serve(CLI::App& app, const Flags& flags) {
+base::Result<int> serve(cli::App& app, const Flags& flags) {
   TRY_ASSIGN(auto options, server_options(flags));
   TRY_ASSIGN(const auto drain_delay, gateway::drain_delay(flags.drain_delay, flags.drain_seconds));
   TRY_ASSIGN(const auto addresses, gateway::listen_addresses(flags.listen));
@@ -184,7 +183,7 @@ base::Result<int> serve(CLI::App& app, const Flags& flags) {
   return daemon::kExitDone;
 }
 
-void add_gateway_flags(CLI::App& app, Flags& f) {
+void add_gateway_flags(cli::App& app, Flags& f) {
   const auto list = [&](const char* name, std::vector<std::string>& values, const char* help) {
     app.add_option(name, values, help)->delimiter(',')->allow_extra_args(false);
   };
@@ -209,18 +208,18 @@ void add_gateway_flags(CLI::App& app, Flags& f) {
           "Time over which the sweeps search the whole table once; 0: every sweep does");
   setting("--pipeline-order", f.pipeline_order,
           "Run pipelined single-key commands in the order of the whole connection, or only of each hash slot")
-      ->check(CLI::IsMember({"connection", "slot"}));
+      ->check(cli::IsMember({"connection", "slot"}));
   setting("--max-connections", f.options.connections_max, "Maximum number of connections")
-      ->check(CLI::Range(1, 1000000));
+      ->check(cli::Range(1, 1000000));
   setting("--max-buffer-mib", f.max_buffer_mib, "Maximum buffered requests and replies of all connections together")
-      ->check(CLI::Range(16, 1 << 20));
+      ->check(cli::Range(16, 1 << 20));
   setting("--max-tokens", f.options.tokens_max, "Maximum number of different tokens in use")
-      ->check(CLI::Range(1, 10000));
+      ->check(cli::Range(1, 10000));
   setting("--drain-seconds", f.drain_seconds, "Maximum time to wait for commands in progress on shutdown");
   setting("--drain-delay", f.drain_delay, "Time to keep serving on shutdown if a load balancer checks readiness");
 }
 
-void add_transfer_flags(CLI::App& sub, transfer::Flags& f) {
+void add_transfer_flags(cli::App& sub, transfer::Flags& f) {
   sub.add_option("--gateway", f.gateway, "URL of a running gateway: redis://HOST:PORT, rediss://HOST:PORT or unix:PATH")
       ->envname("CANTLE_RESP");
   sub.add_option("--timeout", f.timeout, "Maximum time to wait for a reply, or to retry a request")
@@ -228,14 +227,14 @@ void add_transfer_flags(CLI::App& sub, transfer::Flags& f) {
   sub.add_flag("--progress", f.progress, "Show progress even if stderr is not a terminal");
 }
 
-void add_import_command(CLI::App& app, transfer::Flags& f) {
+void add_import_command(cli::App& app, transfer::Flags& f) {
   auto& sub = *app.add_subcommand("import", "Copy the files of Redis or a running Redis server into a gateway's table");
   sub.add_option("source", f.path,
                  "Data directory, RDB file, AOF, AOF manifest, - for stdin, or the URL of a Redis server")
       ->required();
   add_transfer_flags(sub, f);
   auto* existing = sub.add_option("--existing", f.existing, "What to do with keys that already exist and differ")
-                       ->check(CLI::IsMember({"refuse", "keep", "replace"}))
+                       ->check(cli::IsMember({"refuse", "keep", "replace"}))
                        ->capture_default_str();
   sub.add_flag("--skip-unsupported", f.skip_unsupported, "List the records that cannot be stored, and import the rest");
   sub.add_flag("--ignore-aof", f.ignore_aof, "Import only the named file, even if other AOF files have later writes");
@@ -245,23 +244,23 @@ void add_import_command(CLI::App& app, transfer::Flags& f) {
   auto* password = sub.add_option("--source-password-file", f.source_password_file, "File with the source's password");
   sub.add_option("--source-user", f.source_user, "ACL user on the source")->needs(password);
   sub.add_option("--source-tls-ca", f.source_tls.ca, "PEM file of the source's CAs (default: the system's)")
-      ->check(CLI::ExistingFile);
+      ->check(cli::ExistingFile);
   auto* cert = sub.add_option("--source-tls-cert", f.source_tls.cert, "PEM client certificate for the source")
-                   ->check(CLI::ExistingFile);
+                   ->check(cli::ExistingFile);
   cert->needs(sub.add_option("--source-tls-key", f.source_tls.key, "PEM private key of that certificate")
-                  ->check(CLI::ExistingFile)
+                  ->check(cli::ExistingFile)
                   ->needs(cert));
   sub.footer(
       "--token-file gives the token for the gateway.\nexample: respgate import dump.rdb --gateway "
       "redis://127.0.0.1:6380");
 }
 
-void add_export_command(CLI::App& app, transfer::Flags& f) {
+void add_export_command(cli::App& app, transfer::Flags& f) {
   auto& sub = *app.add_subcommand("export", "Write a gateway's table as an RDB file that Redis can load");
   sub.add_option("file", f.path, "Output file, or - for stdout")->required();
   add_transfer_flags(sub, f);
   sub.add_option("--target", f.target, "Server that will load the file; needed only for rare stream entries")
-      ->check(CLI::IsMember({"redis-7", "valkey-9.1"}));
+      ->check(cli::IsMember({"redis-7", "valkey-9.1"}));
   sub.footer(
       "--token-file gives the token for the gateway.\nexample: respgate export dump.rdb --gateway "
       "redis://127.0.0.1:6380");
@@ -271,7 +270,7 @@ void add_export_command(CLI::App& app, transfer::Flags& f) {
 
 int main(int argc, char** argv) {
   daemon::continue_after_closed_output();
-  CLI::App app("Serve a table of a cantle cluster to Redis clients.");
+  cli::App app("Serve a table of a cantle cluster to Redis clients.");
   Flags flags;
   daemon::add_global_flags(app, flags.global);
   daemon::add_profile_flag(app);

@@ -1,8 +1,7 @@
 // routegen: plans replica placement and rebalances tables.
-#include <CLI/CLI.hpp>
-
 #include "cmd/routegen/commands.h"
-#include "lib/daemon/access/access_flags.h"
+#include "lib/daemon/access/access_control.h"
+#include "lib/daemon/cli/app.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/model/map/operation.h"
 #include "lib/route/topology.h"
@@ -15,23 +14,23 @@ using routegen::Flags;
 constexpr uint32_t kSimulatedBucketsMax = 1U << 24, kSimulatedEventsMax = 1000000;
 constexpr const char* kTableOrPlan = "Table name, or path of a plan file (- for standard input)";
 
-CLI::App* add_command(CLI::App& app, const std::string& name, const char* summary, const char* example) {
+cli::App* add_command(cli::App& app, const std::string& name, const char* summary, const char* example) {
   return app.add_subcommand(name, summary)->footer("example: routegen " + name + " " + example);
 }
 
-void add_planning(CLI::App* sub, Flags& f) {
+void add_planning(cli::App* sub, Flags& f) {
   sub->add_option("--replicas", f.replicas, "Also change the replica count")
-      ->check(CLI::Range(1U, model::kReplicasMax));
+      ->check(cli::Range(1U, model::kReplicasMax));
   sub->add_flag("--repair", f.repair, "Move only the replicas of dead and draining servers");
   sub->add_flag("--leaders", f.leaders, "Store preferred leaders even if the table is balanced");
 }
 
-void add_waiting(CLI::App* sub, Flags& f) {
+void add_waiting(cli::App* sub, Flags& f) {
   sub->add_option("--timeout", f.timeout, "Stop waiting after this time; the moves continue")->capture_default_str();
   sub->add_flag("--progress", f.progress, "Show progress even if standard error is not a terminal");
 }
 
-void add_table_commands(CLI::App& app, Flags& f) {
+void add_table_commands(cli::App& app, Flags& f) {
   auto* sub =
       add_command(app, "plan", "Print a plan that balances a table; exit 2 if it has changes", "pkgs >plan.json");
   sub->add_option("table", f.table, "Table name")->required();
@@ -71,12 +70,12 @@ void add_table_commands(CLI::App& app, Flags& f) {
 }
 
 // Like the settings of the other daemons, these belong to the program, so that the configuration file can set them.
-void add_watch(CLI::App& app, routegen::WatchFlags& f) {
+void add_watch(cli::App& app, routegen::WatchFlags& f) {
   add_command(app, "watch", "Run as a daemon that repairs and balances all tables", "--level repair");
   const auto setting = [&](const char* name, std::string& value, const std::string& help) {
     return app.add_option(name, value, "watch: " + help)->capture_default_str();
   };
-  setting("--level", f.level, "what to do automatically")->check(CLI::IsMember({"off", "repair", "steady", "lively"}));
+  setting("--level", f.level, "what to do automatically")->check(cli::IsMember({"off", "repair", "steady", "lively"}));
   setting("--dead-timeout", f.dead_timeout, "replace a server that has been down this long");
   setting("--hold-down", f.hold_down, "use a replaced server again once it has been up this long");
   setting("--settle", f.settle, "balance a table once it and the servers have been unchanged this long");
@@ -84,18 +83,18 @@ void add_watch(CLI::App& app, routegen::WatchFlags& f) {
   metrics::add_flags(app, f.monitoring, "routegen");
 }
 
-void add_simulate(CLI::App& app, routegen::SimulateFlags& f) {
+void add_simulate(cli::App& app, routegen::SimulateFlags& f) {
   auto* sub = add_command(app, "simulate", "Run the planner on random events, without a cluster",
                           "--buckets 65536 --servers 1000 --kind arrival");
   sub->add_flag("--each", f.each, "Print one line per event instead of the summary");
-  sub->option_defaults()->always_capture_default();
-  sub->add_option("--buckets", f.buckets, "Partitions")->check(CLI::Range(1U, kSimulatedBucketsMax));
-  sub->add_option("--servers", f.servers, "Servers at the start")->check(CLI::Range(1U, uint32_t{route::kServersMax}));
-  sub->add_option("--replicas", f.replicas, "Replicas per partition")->check(CLI::Range(1U, model::kReplicasMax));
+  sub->always_capture_default();
+  sub->add_option("--buckets", f.buckets, "Partitions")->check(cli::Range(1U, kSimulatedBucketsMax));
+  sub->add_option("--servers", f.servers, "Servers at the start")->check(cli::Range(1U, uint32_t{route::kServersMax}));
+  sub->add_option("--replicas", f.replicas, "Replicas per partition")->check(cli::Range(1U, model::kReplicasMax));
   sub->add_option("--racks", f.racks, "Racks (0: none)");
-  sub->add_option("--placement", f.placement, "Placement policy")->check(CLI::IsMember({"spread", "ring", "copysets"}));
-  sub->add_option("--events", f.events, "Number of events")->check(CLI::Range(1U, kSimulatedEventsMax));
-  sub->add_option("--kind", f.kind, "Kind of event")->check(CLI::IsMember({"mixed", "arrival", "departure", "weight"}));
+  sub->add_option("--placement", f.placement, "Placement policy")->check(cli::IsMember({"spread", "ring", "copysets"}));
+  sub->add_option("--events", f.events, "Number of events")->check(cli::Range(1U, kSimulatedEventsMax));
+  sub->add_option("--kind", f.kind, "Kind of event")->check(cli::IsMember({"mixed", "arrival", "departure", "weight"}));
   sub->add_option("--seed", f.seed, "Random seed");
 }
 
@@ -103,7 +102,7 @@ void add_simulate(CLI::App& app, routegen::SimulateFlags& f) {
 
 int main(int argc, char** argv) {
   daemon::continue_after_closed_output();
-  CLI::App app("Plan replica placement and rebalance tables while they stay online.");
+  cli::App app("Plan replica placement and rebalance tables while they stay online.");
   daemon::GlobalFlags global;
   global.log_level = "notice";
   daemon::add_global_flags(app, global);

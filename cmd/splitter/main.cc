@@ -1,10 +1,9 @@
 // splitter: chooses split points; starts, follows, resumes and aborts splits and merges.
-#include <CLI/CLI.hpp>
-
 #include "cmd/splitter/auto_daemon.h"
 #include "cmd/splitter/double_buckets.h"
 #include "cmd/splitter/verbs.h"
-#include "lib/daemon/access/access_flags.h"
+#include "lib/daemon/access/access_control.h"
+#include "lib/daemon/cli/app.h"
 #include "lib/daemon/output_stream.h"
 
 namespace {
@@ -12,7 +11,7 @@ namespace {
 using namespace cantle;
 using namespace cantle::splitter;
 
-void add_choice(CLI::App* sub, SplitFlags& f) {
+void add_choice(cli::App* sub, SplitFlags& f) {
   sub->add_option("table", f.table, "Table")->required();
   sub->add_option("partition", f.partition,
                   "Partition: ID, '#REGION', key:KEY or point:X,Y")
@@ -24,13 +23,13 @@ void add_choice(CLI::App* sub, SplitFlags& f) {
   sub->add_option("--data-dir", f.data_dir, "Sample this local data directory instead of asking a server");
   sub->add_option("--index-dir", f.index_dir, "Index directory, if outside --data-dir");
 }
-void add_following(CLI::App* sub, FollowFlags& f) {
+void add_following(cli::App* sub, FollowFlags& f) {
   sub->add_flag("--dry-run", f.dry_run, "Print the plan without changing anything");
   sub->add_flag("--no-wait,--detach", f.no_wait, "Start the operation and exit; the metadata servers finish it");
   sub->add_flag("--progress", f.progress, "Print progress even if stderr is not a terminal");
   sub->add_option("--timeout", f.timeout, "Time limit (5s, 2m); default: none");
 }
-CLI::App* add_attempt(CLI::App& app, AttemptFlags& f, const char* name, const char* says) {
+cli::App* add_attempt(cli::App& app, AttemptFlags& f, const char* name, const char* says) {
   auto* sub = app.add_subcommand(name, says);
   sub->add_option("attempt", f.attempt, "Operation ID (attempt), as printed by split, merge and status")->required();
   sub->add_option("--table", f.table, "Table to search; default: all tables");
@@ -44,7 +43,7 @@ CLI::App* add_attempt(CLI::App& app, AttemptFlags& f, const char* name, const ch
 
 int main(int argc, char** argv) {
   daemon::continue_after_closed_output();
-  CLI::App app("Split or merge partitions while the table stays online.");
+  cli::App app("Split or merge partitions while the table stays online.");
   daemon::GlobalFlags global;
   global.log_level = "warn";  // what a person typed is answered, not logged
   daemon::add_global_flags(app, global);
@@ -80,7 +79,7 @@ int main(int argc, char** argv) {
   auto* doubling = app.add_subcommand("double", "Double the number of buckets of a hash table");
   doubling->add_option("table", d.table, "Table")->required();
   doubling->add_option("--buckets", d.buckets, "Keep doubling up to this count, a power of two")
-      ->check(CLI::PositiveNumber);
+      ->check(cli::PositiveNumber);
   doubling->add_flag("--dry-run", d.dry_run, "Print the number of splits and change nothing");
   doubling->add_flag("--progress", d.progress, "Show progress even if stderr is not a terminal");
   doubling->add_option("--timeout", d.timeout, "Stop after this time")->capture_default_str();

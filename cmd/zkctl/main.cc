@@ -1,6 +1,4 @@
 // zkctl: everything about the coordination service. Flags here, a verb a function (verbs.h).
-#include <CLI/CLI.hpp>
-
 #include "cmd/zkctl/deploy/command.h"
 #include "cmd/zkctl/jobs.h"
 #include "cmd/zkctl/membership.h"
@@ -15,8 +13,9 @@
 #include "cmd/zkctl/storage.h"
 #include "cmd/zkctl/undrop/command.h"
 #include "cmd/zkctl/verbs.h"
-#include "lib/daemon/access/access_flags.h"
-#include "lib/daemon/config.h"
+#include "lib/daemon/access/access_control.h"
+#include "lib/daemon/cli/app.h"
+#include "lib/daemon/cli/option_source.h"
 #include "lib/daemon/help.h"
 #include "lib/daemon/interrupt.h"
 #include "lib/daemon/output_stream.h"
@@ -34,7 +33,7 @@ class Verbs {
   explicit Verbs(Tool& tool) : tool_(tool) {}
 
   template <class Flags>
-  CLI::App* add(CLI::App* under, const char* name, const char* says, Flags& flags,
+  cli::App* add(cli::App* under, const char* name, const char* says, Flags& flags,
                 base::Result<int> (*verb)(Tool&, const Flags&)) {
     auto* sub = under->add_subcommand(name, says);
     runs_.emplace_back(sub, [this, &flags, verb] { return verb(tool_, flags); });
@@ -48,7 +47,7 @@ class Verbs {
 
  private:
   Tool& tool_;
-  std::vector<std::pair<CLI::App*, std::function<base::Result<int>()>>> runs_;
+  std::vector<std::pair<cli::App*, std::function<base::Result<int>()>>> runs_;
 };
 
 struct AllFlags {
@@ -89,11 +88,11 @@ struct AllFlags {
   rebuild::RebuildFlags rebuild;
 };
 
-void add_timeout(CLI::App* sub, std::string& timeout) {
+void add_timeout(cli::App* sub, std::string& timeout) {
   sub->add_option("--timeout", timeout, "Time limit (250ms, 5s, 2m)")->capture_default_str();
 }
 
-void add_znode_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
+void add_znode_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   auto* init = verbs.add(&app, "init", "Create a cluster in the coordination service", f.init, zkctl::init);
   init->add_flag("--if-missing", f.init.if_missing, "Succeed if the cluster already exists");
   init->footer("example: zkctl init --profile 1 --coord file:///var/lib/cantle/coord");
@@ -122,7 +121,7 @@ void add_znode_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   set->footer("example: zkctl cat nodes/info/p1 | sed 's/^rack:.*/rack: r2/' | zkctl set nodes/info/p1 -");
 }
 
-void add_profile_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
+void add_profile_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   auto* profile = app.add_subcommand("profile", "The cluster's set of defaults: show, set");
   profile->require_subcommand(1);
   verbs.add(profile, "show", "Print the cluster's profile", f.none, zkctl::profile_show)
@@ -132,7 +131,7 @@ void add_profile_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   set->footer("example: zkctl profile set 1");
 }
 
-void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
+void add_table_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   auto* table = app.add_subcommand("table", "Tables: create, list, show, size, set, drop, undrop");
   table->require_subcommand(1);
   auto* create = verbs.add(table, "create", "Create a table", f.create, zkctl::table_create);
@@ -144,7 +143,7 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   create
       ->add_option("--buckets", f.create.buckets,
                    "Partitions of a hash table, a power of two (default: 16, or by cluster size with --scale-out)")
-      ->check(CLI::Range(size_t{1}, model::kPartitionsAtCreation));
+      ->check(cli::Range(size_t{1}, model::kPartitionsAtCreation));
   create->add_option("--hash", f.create.hash, "Hash function: murmur3 (default), xxhash, or slots for {tags}");
   create
       ->add_option("--replication", f.create.replication,
@@ -155,7 +154,7 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
       ->add_option("--replicas", f.create.replicas,
                    "Replicas per partition; the profile lowers the default in a small cluster")
       ->capture_default_str()
-      ->check(CLI::Range(1, 9));
+      ->check(cli::Range(1, 9));
   create->add_option("--servers", f.create.servers,
                      "Partition servers, such as p1,p2,p3; default: unused servers first, in distinct racks");
   create->add_option("--points", f.create.points,
@@ -200,7 +199,7 @@ void add_table_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   drop->footer("example: zkctl table drop orders --accept-loss");
 }
 
-void add_membership_verbs(CLI::App* node, Verbs& verbs, AllFlags& f) {
+void add_membership_verbs(cli::App* node, Verbs& verbs, AllFlags& f) {
   const auto add = [&](const char* name, const char* summary, auto& flags, auto verb) {
     auto* sub = verbs.add(node, name, summary, flags, verb);
     sub->add_option("id", flags.id, "Partition server")->required();
@@ -217,13 +216,13 @@ void add_membership_verbs(CLI::App* node, Verbs& verbs, AllFlags& f) {
   add("undrain", "Return a drained, reserve or dead server to normal use", f.node, zkctl::node_undrain);
   add("reserve", "Keep an empty server as the replacement for one that dies", f.node, zkctl::node_reserve);
   auto* set = add("set", "Override a server's weight or rack", f.node_set, zkctl::node_set);
-  set->add_option("property", f.node_set.property, "Property")->required()->check(CLI::IsMember({"weight", "rack"}));
+  set->add_option("property", f.node_set.property, "Property")->required()->check(cli::IsMember({"weight", "rack"}));
   set->add_option("value", f.node_set.value, "Value");
   set->add_flag("--default", f.node_set.fallback, "Use the server's own setting from its next start");
   set->footer("example: zkctl node set p2 weight 200");
 }
 
-void add_node_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
+void add_node_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   constexpr const char* kRebuildLoss = "Proceed even if another replica is being rebuilt and writes may be lost";
   auto* node = app.add_subcommand("node", "List, configure, compact, drain, replace and remove servers; show disk space");
   node->require_subcommand(1);
@@ -273,10 +272,10 @@ void add_node_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
       ->footer("example: zkctl arrivals");
 }
 
-void add_quorum_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
+void add_quorum_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   auto* quorum = app.add_subcommand("quorum", "Partitions of quorum tables: show, recover");
   quorum->require_subcommand(1);
-  const auto about = [](CLI::App* sub, std::string& table, std::string& partition, std::vector<std::string>& reports) {
+  const auto about = [](cli::App* sub, std::string& table, std::string& partition, std::vector<std::string>& reports) {
     sub->add_option("table", table, "Table")->required();
     sub->add_option("partition", partition, "Partition ID, #REGION, or a key in the partition")->required();
     sub->add_option("--report", reports, "File with partd report output for a stopped server; repeatable");
@@ -305,7 +304,7 @@ void add_quorum_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   apply->footer("example: zkctl quorum recover apply FILE --accept-loss");
 }
 
-void add_recover_verb(CLI::App& app, Verbs& verbs, recovery::RecoverFlags& f) {
+void add_recover_verb(cli::App& app, Verbs& verbs, recovery::RecoverFlags& f) {
   auto* sub = verbs.add(&app, "recover", "Recover all tables and partition maps after servers were permanently lost", f,
                         recovery::run_recover);
   sub->add_option("--lost", f.lost, "Servers that are lost, besides those marked dead; default: all that are down");
@@ -318,7 +317,7 @@ void add_recover_verb(CLI::App& app, Verbs& verbs, recovery::RecoverFlags& f) {
   sub->footer("example: zkctl recover; zkctl recover --lost p2,p3 --accept-loss");
 }
 
-void add_md_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
+void add_md_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   auto* md = app.add_subcommand("md", "Metadata servers: list, join, leave");
   md->require_subcommand(1);
   verbs.add(md, "list", "List the metadata servers and their tables", f.none, zkctl::md_list)
@@ -337,7 +336,7 @@ void add_md_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   leave->footer("example: zkctl md leave orders m1");
 }
 
-void add_rebuild_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
+void add_rebuild_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   auto* inventory = verbs.add(&app, "inventory", "Summarize a stopped server's data directory for zkctl rebuild",
                               f.inventory, rebuild::run_inventory);
   inventory->add_option("dir", f.inventory.data_dir, "Data directory of a partd or mdserver")->required();
@@ -357,19 +356,19 @@ void add_rebuild_verbs(CLI::App& app, Verbs& verbs, AllFlags& f) {
   sub->footer("example: zkctl rebuild --dry-run *.inventory");
 }
 
-void add_undrop_verb(CLI::App& app, Verbs& verbs, undrop::UndropFlags& f) {
+void add_undrop_verb(cli::App& app, Verbs& verbs, undrop::UndropFlags& f) {
   auto* sub = verbs.add(app.get_subcommand("table"), "undrop", "Restore a dropped table from the servers' trash", f,
                         undrop::table_undrop);
   sub->add_option("table", f.table, "Name or UUID, as in zkctl trash list")->required();
   sub->add_option("--as", f.as, "Name of the restored table; default: its old name");
-  sub->add_option("--replicas", f.replicas, "Replicas per partition; default: as before")->check(CLI::Range(1, 9));
+  sub->add_option("--replicas", f.replicas, "Replicas per partition; default: as before")->check(cli::Range(1, 9));
   sub->add_flag("--accept-loss", f.accept_loss, "Restore what is left, even if records may be missing or outdated");
   sub->add_flag("--force", f.force, "Proceed even if a server may lack the space for a second copy");
   sub->add_option("--timeout", f.timeout, "Time limit for each step and request")->capture_default_str();
   sub->footer("Keep clients away from the table until this succeeds.\nexample: zkctl table undrop orders");
 }
 
-void add_storage_verbs(CLI::App& app, Verbs& verbs, StorageFlags& f) {
+void add_storage_verbs(cli::App& app, Verbs& verbs, StorageFlags& f) {
   auto* size =
       verbs.add(app.get_subcommand("table"), "size", "Show the size of each table on each server", f, table_size);
   size->footer("example: zkctl table size orders");
@@ -394,7 +393,7 @@ void add_storage_verbs(CLI::App& app, Verbs& verbs, StorageFlags& f) {
   for (auto* sub : {size, list, purge, compact, raise}) add_timeout(sub, f.timeout);
 }
 
-void add_space_verb(CLI::App& app, Verbs& verbs, space::SpaceFlags& f) {
+void add_space_verb(cli::App& app, Verbs& verbs, space::SpaceFlags& f) {
   auto* sub = verbs.add(app.get_subcommand("node"), "space", "Show what uses disk space and why it is not freed", f,
                         space::node_space);
   sub->add_option("id", f.server, "Partition server; default: all");
@@ -402,7 +401,7 @@ void add_space_verb(CLI::App& app, Verbs& verbs, space::SpaceFlags& f) {
   sub->footer("example: zkctl node space p1");
 }
 
-void add_security_verbs(CLI::App& app, Verbs& verbs, SecurityFlags& f) {
+void add_security_verbs(cli::App& app, Verbs& verbs, SecurityFlags& f) {
   daemon::add_roles_flag(app, f.roles_file);
   auto* token = app.add_subcommand("token", "Access tokens: create")->require_subcommand(1);
   auto* create = verbs.add(token, "create", "Print a new token and add its hash to the roles file", f, token_create);
@@ -429,11 +428,11 @@ void add_security_verbs(CLI::App& app, Verbs& verbs, SecurityFlags& f) {
   verbs.add(acl, "check", "List the znodes that are not secured", f, acl_check)->footer("example: zkctl acl check");
   verbs.add(acl, "open", "Allow anyone to change the znodes again", f, acl_open)
       ->footer("example: zkctl acl open --coord-auth-file /etc/cantle/zk.auth");
-  for (auto* sub : acl->get_subcommands({}))
+  for (auto* sub : acl->all_subcommands())
     sub->add_flag("--ensemble", f.ensemble, "Include ZooKeeper's root and its own znodes");
 }
 
-CLI::App* add_cert_verbs(CLI::App& app, Verbs& verbs, setup::CertFlags& f) {
+cli::App* add_cert_verbs(cli::App& app, Verbs& verbs, setup::CertFlags& f) {
   auto* cert = app.add_subcommand("cert", "TLS certificates: ca, issue, renew, list")->require_subcommand(1);
   auto* ca = verbs.add(cert, "ca", "Create a certificate authority in ca.pem and ca.key", f, setup::cert_ca);
   ca->footer("example: zkctl cert ca --dir certs");
@@ -458,7 +457,7 @@ CLI::App* add_cert_verbs(CLI::App& app, Verbs& verbs, setup::CertFlags& f) {
   return cert;
 }
 
-CLI::App* add_setup_verb(CLI::App& app, Verbs& verbs, setup::SetupFlags& f) {
+cli::App* add_setup_verb(cli::App& app, Verbs& verbs, setup::SetupFlags& f) {
   auto* sub = verbs.add(&app, "setup", "Write each host's configuration, certificate and roles", f, setup::write_setup);
   sub->add_option("directory", f.directory, "Where to keep the files; name it again to add hosts or update them")
       ->required();
@@ -483,19 +482,19 @@ CLI::App* add_setup_verb(CLI::App& app, Verbs& verbs, setup::SetupFlags& f) {
   sub->add_option("--rotate", f.rotate, "Give this application a new token; its earlier ones stay valid");
   sub->add_option("--finish-rotation", f.finish_rotation, "Revoke all but this application's newest token");
   sub->add_option("--servers", f.servers, "Partition servers on each named host, or on all")
-      ->check(CLI::Range(size_t{1}, setup::kHostServersMax));
+      ->check(cli::Range(size_t{1}, setup::kHostServersMax));
   sub->add_option("--gateways", f.gateways, "Gateways of each kind on those hosts")
-      ->check(CLI::Range(size_t{1}, setup::kHostGatewaysMax));
+      ->check(cli::Range(size_t{1}, setup::kHostGatewaysMax));
   sub->add_option("--disks", f.disks, "Mount points of their data disks, comma-separated")->join(',');
   sub->add_option("--memory-mib", f.memory_mib, "Memory that each host's partition servers share; 0: as in cantle.conf")
-      ->check(CLI::Range(0, 1 << 24));
+      ->check(cli::Range(0, 1 << 24));
   sub->add_option("--replace-disk", f.replace_disk, "Mount point of the named host whose disk was lost");
   sub->add_flag("--undo", f.undo, "Undo the last change that has not been deployed");
   sub->footer("example: zkctl setup site db1 db2 db3 --profile 1 --resp --name kv.example --backup db1");
   return sub;
 }
 
-CLI::App* add_deploy_verb(CLI::App& app, Verbs& verbs, deploy::DeployFlags& f) {
+cli::App* add_deploy_verb(cli::App& app, Verbs& verbs, deploy::DeployFlags& f) {
   auto* sub = verbs.add(&app, "deploy", "Apply a setup directory to its hosts over ssh", f, deploy::run_deploy);
   sub->add_option("directory", f.directory, "Directory written by zkctl setup")->required();
   sub->add_option("--package", f.package, "Debian package of cantle to install or upgrade to");
@@ -516,7 +515,7 @@ CLI::App* add_deploy_verb(CLI::App& app, Verbs& verbs, deploy::DeployFlags& f) {
   return sub;
 }
 
-void add_checks(CLI::App& app, Verbs& verbs, AllFlags& f) {
+void add_checks(cli::App& app, Verbs& verbs, AllFlags& f) {
   auto* wait = verbs.add(&app, "wait", "Wait until conditions hold", f.wait, zkctl::wait);
   wait->add_option("condition", f.wait.conditions, "KIND:NAME:STATE, see below");
   wait->add_option_function<std::string>(
@@ -562,7 +561,7 @@ void add_checks(CLI::App& app, Verbs& verbs, AllFlags& f) {
 }
 
 // The caller's shell may be set up for another cluster, which must not affect a site directory.
-void ignore_other_cluster(const CLI::App& app, const std::vector<std::string>& arguments, const setup::SetupFlags& site,
+void ignore_other_cluster(const cli::App& app, const std::vector<std::string>& arguments, const setup::SetupFlags& site,
                           daemon::GlobalFlags& global) {
   const auto is_foreign = [&](const char* flag) {
     const auto source = daemon::source_of(*app.get_option(flag), arguments);
@@ -584,7 +583,7 @@ int main(int argc, char** argv) {
       (arguments[0] == "setup" || arguments[0] == "deploy") && ::access(config, F_OK) != 0)
     ::unsetenv("CANTLE_CONFIG");
   daemon::continue_after_closed_output();
-  CLI::App app("Set up, inspect and repair a cantle cluster through its coordination service.");
+  cli::App app("Set up, inspect and repair a cantle cluster through its coordination service.");
   daemon::GlobalFlags global;
   global.log_level = "warn";  // what a person typed is answered, not logged
   daemon::add_global_flags(app, global);

@@ -2,7 +2,7 @@
 // configuration file, the log level, the exit status.
 //
 //   int main(int argc, char** argv) {
-//     CLI::App app("Moves data between servers.");
+//     cli::App app("Moves data between servers.");
 //     daemon::GlobalFlags flags;
 //     daemon::DaemonFlags own;
 //     daemon::add_global_flags(app, flags);
@@ -19,7 +19,7 @@
 // program, in [partd] for partd alone; a key that nobody knows is an error (exit 78).
 // Flags given to the app (not to a subcommand) can stand before or after the subcommand.
 //
-// CLI11 is included by main.cc files only.
+// The app is a cli::App (cli/app.h), which compiles faster, or a CLI::App.
 #pragma once
 
 #include <cstdint>

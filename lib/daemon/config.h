@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "lib/daemon/cli/option_source.h"
 #include "lib/daemon/config_syntax.h"
 #include "lib/daemon/output.h"
 
@@ -38,18 +39,11 @@ class ConfigFile final : public CLI::ConfigTOML {
   mutable std::map<std::string, uint64_t> lines_;
 };
 
-// True if the option was set on the command line or in the environment.
-bool overrides_file(const CLI::Option& option, const std::vector<std::string>& arguments);
-
 // The verb `config`: every setting, its value, and whence it came.
 void print_config(const CLI::App& app, const ConfigFile& file, const std::vector<std::string>& arguments,
                   Format format);
 // The same after apply_profile().
 void print_config(const CLI::App& app, const ConfigFile& file, const std::vector<std::string>& arguments,
                   Format format, uint32_t profile_number);
-
-// Where an option's value comes from, in ascending order of precedence.
-enum class Source { file_or_default, environment, command_line };
-Source source_of(const CLI::Option& option, const std::vector<std::string>& arguments);
 
 }  // namespace cantle::daemon

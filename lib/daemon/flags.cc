@@ -5,6 +5,7 @@
 #include <cerrno>
 #include <fstream>
 
+#include "lib/daemon/access/access_control.h"
 #include "lib/daemon/app.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/text_input.h"
@@ -60,6 +61,19 @@ void add_daemon_flags(CLI::App& app, DaemonFlags& flags) {
   app.add_flag("--tcp-only", flags.tcp_only, "Do not advertise the Unix socket, so that local clients also use TCP");
   app.add_option("--drain-seconds", flags.drain_seconds, "Maximum time to wait for requests in progress on shutdown")
       ->capture_default_str();
+}
+
+void add_roles_flag(CLI::App& app, std::string& path) {
+  app.add_option("--roles-file", path, "File of principals and their roles; see cantle-security(7)");
+}
+
+void add_audit_flag(CLI::App& app, GlobalFlags& flags) {
+  app.add_option("--audit-log", flags.audit_log, "Append administrative actions to this file");
+}
+
+void add_admin_flags(CLI::App& app, GlobalFlags& flags) {
+  add_audit_flag(app, flags);
+  app.add_option("--coord-auth-file", flags.coord_auth_file, "File with the ZooKeeper credentials, as user:password");
 }
 
 base::Result<std::string> need_coord(const GlobalFlags& flags) {

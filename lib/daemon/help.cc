@@ -103,7 +103,22 @@ Completions table_completions(std::vector<std::string> arguments) {
   return tables;
 }
 
+// Parsing has not finished, so GlobalFlags::format is not set yet.
+Format requested_format(const CLI::App& app) {
+  if (*app["--json"] && app["--json"]->as<bool>()) return Format::json;
+  return parse_format(app["--output"]->as<std::string>()).value_or(Format::table);
+}
+
 }  // namespace
+
+void add_listing_flag(CLI::App& app, const std::string& name, const std::string& help,
+                      const std::function<void(Format)>& list) {
+  const auto list_and_exit = [&app, list] {
+    list(requested_format(app));
+    throw CLI::Success();
+  };
+  app.add_flag_callback(name, list_and_exit, help)->configurable(false);
+}
 
 void print_completions(const CLI::App& app, std::vector<std::string> words) {
   if (words.empty()) return;

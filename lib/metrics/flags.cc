@@ -1,7 +1,7 @@
 #include "lib/metrics/flags.h"
 
-#include <CLI/CLI.hpp>
-
+#include "lib/daemon/cli/app.h"
+#include "lib/daemon/help.h"
 #include "lib/daemon/output.h"
 #include "lib/metrics/catalog.h"
 
@@ -20,26 +20,18 @@ void print_catalog(const std::string& program, daemon::Format format) {
   }
 }
 
-// Parsing has not finished, so GlobalFlags::format is not set yet.
-daemon::Format requested_format(const CLI::App& app) {
-  if (*app["--json"] && app["--json"]->as<bool>()) return daemon::Format::json;
-  return daemon::parse_format(app["--output"]->as<std::string>()).value_or(daemon::Format::table);
-}
-
 }  // namespace
 
 void add_flags(CLI::App& app, Flags& flags, const std::string& program) {
-  app.add_option("--metrics-listen", flags.listen,
-                 "host:port where the daemon serves Prometheus metrics; see cantle-monitoring(7)");
-  const auto list = [&app, program] {
-    print_catalog(program, requested_format(app));
-    throw CLI::Success();
-  };
-  app.add_flag_callback("--list-metrics", list, "Describe the daemon's metrics and exit")->configurable(false);
+  cli::App(app).add_option("--metrics-listen", flags.listen,
+                           "host:port where the daemon serves Prometheus metrics; see cantle-monitoring(7)");
+  daemon::add_listing_flag(app, "--list-metrics", "Describe the daemon's metrics and exit",
+                           [program](daemon::Format format) { print_catalog(program, format); });
 }
 
 void add_slow_request_flag(CLI::App& app, Flags& flags) {
-  app.add_option("--slow-request-ms", flags.slow_request_ms, "Log requests that take at least this long; 0: off")
+  cli::App(app)
+      .add_option("--slow-request-ms", flags.slow_request_ms, "Log requests that take at least this long; 0: off")
       ->capture_default_str();
 }
 

@@ -1,10 +1,15 @@
-// Turns --roles-file, --audit-log and --coord-auth-file into the settings of servers and tools.
+// Declares --roles-file, --audit-log and --coord-auth-file, and turns them into the settings of servers and tools.
 #pragma once
 
 #include "lib/coord/coord.h"
 #include "lib/daemon/app.h"
 
 namespace cantle::daemon {
+
+void add_roles_flag(CLI::App& app, std::string& path);
+void add_audit_flag(CLI::App& app, GlobalFlags& flags);
+// For programs that change the coordination service.
+void add_admin_flags(CLI::App& app, GlobalFlags& flags);
 
 // Creates `own.guard`, or updates it after GlobalFlags::reload. After an error the previous roles stay in force.
 base::Status load_access(const GlobalFlags& flags, DaemonFlags& own);

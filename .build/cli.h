@@ -1,4 +1,0 @@
-// Precompiled for the programs' main.cc files.
-#include <CLI/CLI.hpp>
-
-#include ".build/common.h"
