@@ -65,15 +65,16 @@ $(B)/obj/test/drill/storage_calls.o: private CXXFLAGS += -fno-sanitize=all -fno-
 endif
 
 # --- what there is -----------------------------------------------------------------------------
-# One archive per module of lib, and per program without its main(). test/lint/layers.sh says which may use which.
+# Each module of lib, and each program without its main(), has one archive of hot code and one of cold code.
+# test/lint/layers.sh says which may use which.
 MODULES := $(filter-out lib/api,$(patsubst %/,%,$(wildcard lib/*/)))
 BINARIES := $(notdir $(patsubst %/,%,$(dir $(wildcard cmd/*/main.cc))))
-archive = $(patsubst %,$(B)/obj/%.a,$(1))
+archive = $(foreach d,$(1),$(B)/obj/$(d).a $(B)/obj/$(d).cold.a)
 ALL_ARCHIVES := $(call archive,$(MODULES))
 obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
 MAINS := $(BINARIES:%=$(B)/obj/cmd/%/main.o)
 
-# The sources of a module are compiled in groups (.build/unity.awk). The files in ALONE are not: another program
+# The sources of a module are compiled in groups (.build/groups). The files in ALONE are not: another program
 # links or replaces them, or they would make partc load libsystemd, or a private name collides with a name in a header,
 # or they include liburing, whose macros have common names.
 UNITY ?= 32
@@ -82,24 +83,26 @@ ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/da
 ALONE += $(wildcard test/sim/drill/*.cc)
 # So is the simulation of respgate, which depends on most of its headers.
 ALONE += $(wildcard test/sim/resp/*.cc)
+# Its private kMapTimeout collides with the one in client.h.
+ALONE += lib/client/op_driver.cc
 # The assembler embeds the script, so neither the compiler's dependencies nor its cache see it.
 ALONE += cmd/zkctl/deploy/host_script.cc
 $(call obj,cmd/zkctl/deploy/host_script.cc): cmd/zkctl/deploy/host_script.sh cmd/zkctl/setup/zoo.sh etc/prometheus/alerts.yml
 $(call obj,cmd/zkctl/deploy/host_script.cc): private CCACHE :=
 GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc $(d)/*/*/*/*.cc $(d)/*/*/*/*/*.cc))))
 UNITY_DIR := build/unity$(UNITY)
-$(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk Makefile
+$(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk .build/groups Makefile
 	@mkdir -p $(@D)
-	@awk -v out=$(@D) -v limit=$(UNITY) -v alone='$(ALONE)' -f .build/unity.awk $(GROUPED) >$@.$$$$ && mv $@.$$$$ $@
+	@awk -v out=$(@D) -v limit=$(UNITY) -v alone='$(ALONE)' -v layout=.build/groups -f .build/unity.awk $(GROUPED) >$@.$$$$ && mv $@.$$$$ $@
 include $(UNITY_DIR)/units.mk
 objects = $(call obj,$(UNITS_$(1)))
 # Code off the data path is optimised less, which compiles faster.
+COLD := $(sort $(MAINS) $(call obj,$(COLD_UNITS)))
 objects_under = $(foreach p,$(1),$(B)/obj/$(p)%o $(B)/obj/$(UNITY_DIR)/$(p)%o)
 ifeq ($(DEBUG),)
 $(call objects_under,cmd/mdserver/ lib/meta/ lib/coord/): private OPT := $(if $(SAN),-Og,-O1) $(LINE_INFO) -Wno-maybe-uninitialized
 $(call objects_under,test/sim/ test/drill/): private OPT := $(if $(SAN),-Og,-O1) -g1 -Wno-maybe-uninitialized
-$(MAINS) $(call objects_under,cmd/zkctl/ cmd/splitter/ cmd/routegen/): private OPT := -Og $(LINE_INFO) -Wno-maybe-uninitialized
-$(call objects_under,test/unit/ test/conformance/): private OPT := -Og $(LINE_INFO) -Wno-maybe-uninitialized
+$(COLD) $(call objects_under,test/unit/ test/conformance/): private OPT := -Og $(LINE_INFO) -Wno-maybe-uninitialized
 # ASan's checks compile faster as calls than inline.
 $(MAINS) $(call objects_under,cmd/zkctl/ test/unit/ test/conformance/): private CXXFLAGS += \
   $(if $(findstring address,$(SAN)),--param=asan-instrumentation-with-call-threshold=0)
@@ -149,20 +152,27 @@ $(B)/obj/%.o: %.cc | $(PCH:%=%.gch)
 	@echo "$${BUILD_DONE:+[$$({ flock 8; echo >&8; wc -l <$$BUILD_DONE; } 8>>$$BUILD_DONE)/$$BUILD_TOTAL]}  CXX   $(patsubst $(UNITY_DIR)/%,% ...,$<)"
 	@{ flock 9; $(COMPILER_ENV) $(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(OPT) $(PCH:%=-fpch-preprocess -include %) -MMD -MP -MT $@ -MF $@.dep -c $< -o $@.new && mv $@.dep $(@:.o=.d) && mv $@.new $@; } 9>$@.lock
 
+members = $(sort $(filter-out %/main.o,$(foreach d,$(1),$(call objects,$(d)))))
+# .build/groups can empty an archive, which no object's date would show.
 define archive_rules
-$(1): $(sort $(filter-out %/main.o,$(foreach d,$(2),$(call objects,$(d)))))
+$(1): $(2) .build/groups
 	@mkdir -p $$(@D)
-	@rm -f $$@.$$$$$$$$ && ar qcs $$@.$$$$$$$$ $$^ && mv $$@.$$$$$$$$ $$@
+	@rm -f $$@.$$$$$$$$ && ar qcs $$@.$$$$$$$$ $$(filter %.o,$$^) && mv $$@.$$$$$$$$ $$@
 endef
-$(foreach d,$(MODULES) $(BINARIES:%=cmd/%) test/support test/drill,$(eval $(call archive_rules,$(call archive,$(d)),$(d))))
+$(foreach d,$(MODULES) $(BINARIES:%=cmd/%) test/support test/drill, \
+  $(eval $(call archive_rules,$(B)/obj/$(d).a,$(filter-out $(COLD),$(call members,$(d))))) \
+  $(eval $(call archive_rules,$(B)/obj/$(d).cold.a,$(filter $(COLD),$(call members,$(d))))))
 # The released archives, $(B)/libMODULE.a, also hold the programs that some of the module's headers have moved to.
 moved_from = $(sort $(shell sed -nE 's,^$(1)/\S+ (cmd/[a-z]+)/.*,\1,p' .build/moved-headers))
 with_redis = $(1) $(if $(filter cmd/partc cmd/respgate cmd/zkctl,$(1)),lib/redis)
-$(foreach d,$(MODULES) lib/api $(BINARIES:%=cmd/%),$(eval $(call archive_rules,$(B)/lib$(notdir $(d)).a,$(call with_redis,$(d) $(call moved_from,$(d))))))
+$(foreach d,$(MODULES) lib/api $(BINARIES:%=cmd/%),$(eval $(call archive_rules,$(B)/lib$(notdir $(d)).a,$(call members,$(call with_redis,$(d) $(call moved_from,$(d)))))))
 programs: $(MODULES:lib/%=$(B)/lib%.a) $(B)/libapi.a
 
-# main.o comes last, so that the linker keeps the optimised copy of each inline function.
-link = @mkdir -p $(@D); echo "  LINK  $@"; $(CXX) $(LDFLAGS) $(filter-out $(MAINS),$(filter %.o,$^)) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(filter $(MAINS),$^) $(1) $(LDLIBS) -o $@.$$$$ && mv $@.$$$$ $@
+# The linker keeps the first copy of each inline function, so all hot code comes before the cold code. lld also finds
+# symbols in archives that it has passed.
+hot_first = $(filter-out $(COLD),$(filter %.o,$(1))) $(filter-out %.cold.a,$(filter %.a,$(1))) \
+  $(filter-out $(MAINS),$(filter $(COLD),$(1))) $(filter %.cold.a,$(1)) $(filter $(MAINS),$(1))
+link = @mkdir -p $(@D); echo "  LINK  $@"; $(CXX) $(LDFLAGS) $(call hot_first,$^) $(1) $(LDLIBS) -o $@.$$$$ && mv $@.$$$$ $@
 
 define binary_rules
 $(B)/bin/$(1): $(call objects,cmd/$(1)) $(ALL_ARCHIVES)
@@ -196,7 +206,7 @@ $(B)/test/unit_base: private LDLIBS += $(ALLOCATOR)
 
 # The simulator runs the real daemons, with test/sim/io in place of lib/io and lib/coord/open.cc.
 $(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc lib/io/certificate.cc lib/io/resolver.cc lib/io/tls.cc) \
-  $(filter-out %/open.o,$(call objects,lib/coord)) $(filter-out %/io.a %/coord.a,$(ALL_ARCHIVES)) \
+  $(filter-out %/open.o,$(call objects,lib/coord)) $(filter-out $(call archive,lib/io lib/coord),$(ALL_ARCHIVES)) \
   $(patsubst %,$(B)/obj/test/sim/%_main.o,partc zkctl splitter) \
   $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate respgate partc routegen splitter zkctl) test/support test/drill)
 	$(call link,-lgtest -Wl$(comma)--wrap=clock_gettime$(comma)--wrap=getrandom)
