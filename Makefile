@@ -114,7 +114,7 @@ SCRIPTS := $(notdir $(wildcard cmd/cantle-local))
 CORE_PROGRAMS := $(filter-out httpgate respgate,$(BINARIES)) $(SCRIPTS)
 UNIT_DIRS := $(sort $(patsubst %/,%,$(dir $(filter test/unit/%,$(GROUPED)))))
 
-.PHONY: all programs deps demo-deps lint-deps clang-deps peers-deps queue-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san fuzz tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-queues test-soak test-mutants test-long bench bench-aging bench-scale bench-peers lint fmt clean help
+.PHONY: all programs deps demo-deps lint-deps clang-deps peers-deps queue-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-queues test-soak test-mutants test-long bench bench-aging bench-scale bench-peers lint fmt clean help
 all: ## build every binary
 	+@$(BUILD) programs
 programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS)) build/include
@@ -181,7 +181,8 @@ endef
 $(foreach b,$(BINARIES),$(eval $(call binary_rules,$(b))))
 # Scripts start partc once per key, and tcmalloc clears about 5 MB of memory in every new process.
 $(B)/bin/partc: ALLOCATOR :=
-$(B)/bin/respgate $(B)/test/unit_respgate $(B)/test/sim $(B)/test/drill: private LDLIBS += -llua5.1-cjson -llua5.1-bitop -llua5.1 -lboost_context -llzf
+RESPGATE_LIBS := -llua5.1-cjson -llua5.1-bitop -llua5.1 -lboost_context -llzf
+$(B)/bin/respgate $(B)/test/unit_respgate $(B)/test/sim $(B)/test/drill: private LDLIBS += $(RESPGATE_LIBS)
 
 # The client library. Raise the number in its name when a change to lib/api/cantle breaks compiled programs.
 LIBRARY := libcantle.so.0
@@ -328,47 +329,6 @@ bench-peers: peers-deps queue-deps ## compare with etcd and Redis, which it inst
 	@export CANTLE_BIN=$(B)/bin; status=0; for script in silent_host jobs; do test/peers/$$script.sh || status=$$?; done; \
 	  test/bench/costs/counted.sh test/bench/resp.sh && test/bench/costs/counted.sh $(B)/test/peers && exit $$status
 
-# --- fuzzers: one a decoder (test/fuzz/fuzz_*.cc), with its corpus beside it. FUZZ_SECONDS=300 each. --
-FUZZERS := $(patsubst test/fuzz/%.cc,%,$(wildcard test/fuzz/fuzz_*.cc))
-FUZZ_SECONDS ?= 300
-FUZZ_SOURCES := $(wildcard lib/base/*.cc lib/model/*.cc lib/model/*/*.cc lib/wire/*.cc lib/store/*/*.cc lib/store/*/*/*.cc lib/io/*.cc lib/rpc/*.cc)
-FUZZ_SOURCES += $(wildcard lib/rpc/access/*.cc) lib/daemon/access/roles_file.cc
-FUZZ_SOURCES += cmd/splitter/split_plan.cc $(wildcard cmd/partc/formats/*.cc lib/client/json/*.cc) $(addprefix lib/daemon/,json.cc text_input.cc config_syntax.cc output_file.cc descriptor.cc)
-FUZZ_SOURCES += $(wildcard lib/coord/layout*.cc) lib/coord/ring.cc lib/coord/recovery_text.cc cmd/zkctl/recover/logic/quorum_recovery.cc lib/proto/quorum/quorum_log.cc
-FUZZ_SOURCES += lib/proto/watch/cursor.cc $(wildcard cmd/partd/engine/*.cc cmd/partd/engine/*/*.cc)
-FUZZ_SOURCES += $(addprefix cmd/partc/backup/,manifest.cc data_file.cc chain.cc segment.cc time_text.cc) cmd/partc/mirror/state.cc cmd/partc/mirror/logic/plan.cc
-FUZZ_SOURCES += $(addprefix cmd/partc/storage/,local_files.cc location.cc rclone_log.cc rclone_process.cc)
-FUZZ_SOURCES += $(wildcard lib/client/txn/logic/*.cc) lib/client/scan/logic/instant_cursor.cc
-FUZZ_SOURCES += lib/http/message.cc lib/http/parser.cc lib/daemon/duration.cc $(addprefix cmd/httpgate/,admission.cc command.cc json_lines.cc)
-FUZZ_SOURCES += $(wildcard cmd/respgate/protocol/*.cc) cmd/respgate/pubsub/message.cc
-FUZZ_SOURCES += $(wildcard lib/redis/*.cc cmd/respgate/tree/*.cc) $(addprefix cmd/respgate/data/,value.cc collection.cc members.cc sorted_set.cc long_string.cc stream.cc)
-FUZZ_SOURCES += $(addprefix cmd/respgate/script/,lua_image.cc lua_state.cc sandbox.cc pattern_search.cc cmsgpack.cc struct.cc library_index.cc)
-FUZZ_SOURCES += $(wildcard cmd/respgate/rdb/*.cc) $(addprefix cmd/respgate/,data/hyperloglog.cc transfer/reply_reader.cc)
-ifneq ($(findstring fuzz,$(MAKECMDGOALS)),)
-FUZZ_UNITS := $(shell awk -v out=build/fuzz/unity -v limit=$(UNITY) -v alone='$(ALONE)' -f .build/unity.awk $(sort $(FUZZ_SOURCES)) | cut -d' ' -f3)
-endif
-FUZZ_OBJ := build/fuzz/obj
-.PRECIOUS: $(FUZZ_OBJ)/%.o
-$(FUZZ_OBJ)/%.o: %.cc
-	@mkdir -p $(@D)
-	@echo "  FUZZ  $<"
-	@$(CCACHE) clang++ $(CPPFLAGS) -std=c++20 -O1 -g1 -pthread -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all \
-	  -fsanitize-ignorelist=test/fuzz/ignorelist -MMD -MP -c $< -o $@.$$$$.o -MF $(@:.o=.d) -MT $@ && mv $@.$$$$.o $@
-build/fuzz/bin/%: $(FUZZ_OBJ)/test/fuzz/%.o $(patsubst %.cc,$(FUZZ_OBJ)/%.o,$(FUZZ_UNITS))
-	@mkdir -p $(@D)
-	@clang++ -fuse-ld=lld -fsanitize=fuzzer,address,undefined -pthread $^ $(LDLIBS) -llua5.1-cjson -llua5.1-bitop -llua5.1 -llzf -o $@
-fuzz: clang-deps ## run every fuzzer for FUZZ_SECONDS
-	+@$(BUILD) $(addprefix build/fuzz/bin/,$(FUZZERS))
-	+@$(BUILD) -k $(FUZZERS:%=run-%)
-	@echo "fuzz: ok"
-# Each input has so many features that libFuzzer's default schedule would take two thirds of the time.
-run-fuzz_quorum_log: FUZZ_FLAGS := -entropic=0
-run-fuzz_%: build/fuzz/bin/fuzz_%
-	@mkdir -p build/fuzz/new/$(<F)
-	@$< $(FUZZ_FLAGS) -max_total_time=$(FUZZ_SECONDS) -print_final_stats=1 -artifact_prefix=build/fuzz/$*- build/fuzz/new/$(<F) test/fuzz/corpus/$* \
-	  2>build/fuzz/$(<F).log || { tail -40 build/fuzz/$(<F).log; exit 1; }
-	@echo "$(<F): $$(grep number_of_executed_units build/fuzz/$(<F).log)"
-
 # --- quality ---------------------------------------------------------------------------------------
 # Files that were in the first release, moved or not, are exempt.
 ifneq ($(filter lint lint-base tidy typecheck fmt,$(MAKECMDGOALS)),)
@@ -408,9 +368,9 @@ tidy:
 fmt: lint-deps ## format new files in place
 	@$(call on,clang-format -i,%.h %.cc)
 
-include .build/packaging.mk
+include .build/fuzz.mk .build/packaging.mk
 
 clean: ## remove what was built
 	rm -rf build
 
--include $(shell find $(B)/obj $(FUZZ_OBJ) -name '*.d' 2>/dev/null)
+-include $(shell find $(B)/obj -name '*.d' 2>/dev/null)
