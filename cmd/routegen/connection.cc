@@ -5,7 +5,7 @@
 namespace cantle::routegen {
 
 base::Status Connection::open(const daemon::GlobalFlags& flags) {
-  client::Cluster found(loop, flags, {.role = "routegen"});
+  client::Cluster found(loop, flags, {.role = "routegen", .invalid_name = base::Code::usage});
   TRY(found.identify());
   identity = found.identity();
   session = found.release_session();

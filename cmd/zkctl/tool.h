@@ -92,7 +92,7 @@ class Tool {
   const daemon::GlobalFlags& flags_;
   io::Loop loop_;  // built first, dies last
   base::SystemRandom random_;
-  client::Cluster cluster_{loop_, flags_, {.role = "zkctl"}};
+  client::Cluster cluster_{loop_, flags_, {.role = "zkctl", .invalid_name = base::Code::usage}};
   std::optional<io::Signal> interrupt_, terminate_;
   bool interrupted_ = false;
 };

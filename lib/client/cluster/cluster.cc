@@ -17,7 +17,7 @@ base::Status await_coordination(io::Loop& loop, const std::function<bool()>& ans
 base::Status Cluster::open(bool must_exist, base::Duration timeout) {
   if (session_) return base::ok();
   if (const auto valid = coord::validate_cluster_name(flags_.cluster); !valid)
-    return base::fail(base::Code::usage, valid.error().text);
+    return base::fail(options_.invalid_name, valid.error().text);
   layout_ = coord::Layout(flags_.cluster);
   coord::Options options;
   if (options_.read_only) {

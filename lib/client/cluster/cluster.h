@@ -36,6 +36,7 @@ class Cluster {
     std::string role{};                  // what the program calls itself towards servers
     bool read_only = false;              // changes no znodes, so it ignores --coord-auth-file and --audit-log
     std::optional<std::string> token{};  // default: the contents of --token-file
+    base::Code invalid_name = base::Code::not_found;  // the error for an invalid --cluster; released programs differ
   };
   Cluster(io::Loop& loop, const daemon::GlobalFlags& flags, Options options)
       : loop_(loop), flags_(flags), options_(std::move(options)) {}
@@ -43,7 +44,7 @@ class Cluster {
   Cluster& operator=(const Cluster&) = delete;
 
   // Connects to the coordination service. Without `must_exist`, it creates an embedded one if there is none.
-  // usage: --cluster or --coord is invalid.
+  // usage: --coord is invalid.
   base::Status open(bool must_exist = true, base::Duration timeout = kClusterConnectTimeout);
   // not_found: there is no such cluster.
   base::Result<coord::Format> format();
