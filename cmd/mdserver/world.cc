@@ -1,6 +1,7 @@
 #include "cmd/mdserver/world.h"
 
 #include "lib/client/servers.h"
+#include "lib/model/messages/methods.h"
 #include "lib/rpc/pooled_peer.h"
 #include "lib/wire/codec.h"
 
@@ -43,24 +44,24 @@ void World::call(const model::ServerId& to, std::string_view method, std::string
 
 void World::store(const model::ServerId& to, const model::MdStore& request, base::Duration timeout,
                   Done<model::MdStoreReply> done) {
-  call<model::MdStoreReply>(to, "md.store", wire::encode(request), timeout, std::move(done));
+  call<model::MdStoreReply>(to, kRpc.md_store, wire::encode(request), timeout, std::move(done));
 }
 
 void World::fetch(const model::ServerId& to, const model::MdFetch& request, base::Duration timeout,
                   Done<model::MdFetchReply> done) {
-  call<model::MdFetchReply>(to, "md.fetch", wire::encode(request), timeout, std::move(done));
+  call<model::MdFetchReply>(to, kRpc.md_fetch, wire::encode(request), timeout, std::move(done));
 }
 
 void World::storage_usage(const model::ServerId& partd, const Done<model::StorageUsage>& done) {
-  call<model::StorageUsage>(partd, "storage.usage", "", meta::kFetchTimeout, done);
+  call<model::StorageUsage>(partd, kRpc.storage_usage, "", meta::kFetchTimeout, done);
 }
 
 void World::abort(const model::ServerId& to, const model::MdAbort& request) {
-  if (auto* p = peer(to)) p->notify("md.abort", wire::encode(request));
+  if (auto* p = peer(to)) p->notify(kRpc.md_abort, wire::encode(request));
 }
 
 void World::tell_changed(const model::ServerId& partd, const model::MapChanged& message) {
-  if (auto* p = peer(partd)) p->notify("map.changed", wire::encode(message));
+  if (auto* p = peer(partd)) p->notify(kRpc.map_changed, wire::encode(message));
 }
 
 }  // namespace cantle::mdserver

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::splitter {
@@ -19,7 +20,8 @@ model::ServerId recorded_leader(Cluster& cluster, const std::string& table, cons
 
 // Empty if the server does not answer.
 std::set<model::ServerId> unreachable_from(Cluster& cluster, const model::ServerId& server, const std::string& table) {
-  const auto reply = cluster.call(server, "status", wire::encode(model::StatusRequest{table}), kLeaderStatusTimeout);
+  const auto reply =
+      cluster.call(server, kRpc.status.c_str(), wire::encode(model::StatusRequest{table}), kLeaderStatusTimeout);
   if (!reply) return {};
   const auto status = wire::decode<model::StatusReply>(*reply);
   if (!status) return {};

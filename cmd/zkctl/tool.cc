@@ -9,6 +9,7 @@
 #include "lib/client/hosts/server_hosts.h"
 #include "lib/daemon/descriptor.h"
 #include "lib/daemon/text_input.h"
+#include "lib/model/messages/methods.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
 
@@ -163,7 +164,7 @@ base::Result<model::StatusReply> Tool::status_of(const ServerId& server, const s
                                                  base::Duration timeout) {
   model::StatusRequest request;
   request.table = table;
-  TRY_ASSIGN(const auto bytes, ask(server, "status", wire::encode(request), timeout));
+  TRY_ASSIGN(const auto bytes, ask(server, kRpc.status, wire::encode(request), timeout));
   return wire::decode<model::StatusReply>(bytes);
 }
 

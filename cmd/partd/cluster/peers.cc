@@ -1,5 +1,6 @@
 #include "cmd/partd/cluster/peers.h"
 
+#include "lib/model/messages/methods.h"
 #include "lib/wire/client_request.h"
 
 namespace cantle::partd {
@@ -68,7 +69,7 @@ model::ServerNumber Peers::number_of(const model::ServerId& server) const {
 void Peers::forward(const model::ServerId& to, std::string_view method, std::string_view params, model::TxnSeq txnseq,
                     base::Duration timeout, rpc::Responder responder) {
   forwarded_++;
-  if (method == "get" || method == "scan") responder.set_refusable();
+  if (method == kRpc.get || method == kRpc.scan) responder.set_refusable();
   const auto relay = [responder](const base::Result<std::string_view>& answer) {
     answer ? responder.ok(*answer) : responder.fail(answer.error());
   };

@@ -15,6 +15,7 @@
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/links.h"
 #include "lib/model/messages/large_txn.h"
+#include "lib/model/messages/methods.h"
 #include "lib/rpc/server.h"
 #include "lib/wire/codec.h"
 
@@ -96,7 +97,7 @@ class LockReports : public LockLimit {
       : LockLimit(loop, entries, std::move(self), share), links_(links) {}
 
   void add_handlers(rpc::Server& server) {
-    server.handle_notify("txn.full", [this](const rpc::Call& call) {
+    server.handle_notify(kRpc.txn_full, [this](const rpc::Call& call) {
       if (const auto report = wire::decode<LockReport>(call.params); report && links_.up(report->from)) record(*report);
     });
   }
@@ -107,7 +108,7 @@ class LockReports : public LockLimit {
     const auto report = own();
     if (!std::exchange(was_above_, report.above != 0) && report.above == 0) return;
     const auto bytes = wire::encode(report);
-    for (const auto& peer : peers) links_.notify(peer, "txn.full", bytes);
+    for (const auto& peer : peers) links_.notify(peer, kRpc.txn_full, bytes);
   }
 
  private:

@@ -4,6 +4,7 @@
 
 #include "lib/base/retryable.h"
 #include "lib/client/metadata/md_client_core.h"
+#include "lib/model/messages/methods.h"
 #include "lib/rpc/hello.h"
 #include "lib/rpc/pooled_peer.h"
 
@@ -295,35 +296,36 @@ MdClient::MapPtr MdClient::map_in_hand(const std::string& table) const {
 
 void MdClient::find(model::MdFind request, base::Duration timeout, Done<model::MdFindReply> done) {
   const auto params = wire::encode(request);
-  core_->ask_for<model::MdFindReply>(request.table, "md.find", params, core_->now() + timeout, std::move(done));
+  core_->ask_for<model::MdFindReply>(request.table, kRpc.md_find, params, core_->now() + timeout, std::move(done));
 }
 
 void MdClient::discover(model::MdDiscover request, base::Duration timeout, Done<model::MdDiscoverReply> done) {
   const auto params = wire::encode(request);
-  core_->ask_for<model::MdDiscoverReply>(request.table, "md.discover", params, core_->now() + timeout, std::move(done));
+  core_->ask_for<model::MdDiscoverReply>(request.table, kRpc.md_discover, params, core_->now() + timeout,
+                                         std::move(done));
 }
 
 void MdClient::outcome(const std::string& table, model::ChangeId change, model::TxnSeq since, base::Duration timeout,
                        Done<model::MdOutcomeReply> done) {
-  core_->ask_for<model::MdOutcomeReply>(table, "md.outcome",
+  core_->ask_for<model::MdOutcomeReply>(table, kRpc.md_outcome,
                                         wire::encode(model::MdOutcome{table, change, since, false}),
                                         core_->now() + timeout, std::move(done));
 }
 
 void MdClient::join(const std::string& table, const model::ServerId& server, base::Duration timeout,
                     Done<model::MdMembersReply> done) {
-  core_->call_for<model::MdMembersReply>(server, "md.join", wire::encode(model::MdJoin{table}), timeout,
+  core_->call_for<model::MdMembersReply>(server, kRpc.md_join, wire::encode(model::MdJoin{table}), timeout,
                                          std::move(done));
 }
 
 void MdClient::leave(const std::string& table, const model::ServerId& server, base::Duration timeout,
                      Done<model::MdMembersReply> done) {
-  core_->ask_for<model::MdMembersReply>(table, "md.leave", wire::encode(model::MdLeave{table, server}),
+  core_->ask_for<model::MdMembersReply>(table, kRpc.md_leave, wire::encode(model::MdLeave{table, server}),
                                         core_->now() + timeout, std::move(done));
 }
 
 void MdClient::status(const model::ServerId& server, base::Duration timeout, Done<model::MdStatusReply> done) {
-  core_->call_for<model::MdStatusReply>(server, "status", {}, timeout, std::move(done));
+  core_->call_for<model::MdStatusReply>(server, kRpc.status, {}, timeout, std::move(done));
 }
 
 base::Status turn_until(io::Loop& loop, base::Duration limit, const std::function<bool()>& done) {
