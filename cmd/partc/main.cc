@@ -460,7 +460,7 @@ void add_job(cli::App* sub, JobFlags& f, const char* max_age) {
       ->capture_default_str();
 }
 
-void add_reread_within(CLI::App* sub, std::string& duration) {
+void add_reread_within(cli::App* sub, std::string& duration) {
   sub->add_option("--reread-within", duration, "In format 2, read each file of earlier backups again within this time; 0s: all")
       ->capture_default_str();
 }

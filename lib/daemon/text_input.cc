@@ -98,7 +98,7 @@ class Gunzip : public DecodeStage {
       return base::fail(Code::invalid,
                         std::string("the gzip data is corrupt: ") + (stream_.msg ? stream_.msg : zError(status)));
     pending_.erase(0, pending_.size() - stream_.avail_in);
-    out.erase(out.size() - stream_.avail_out);  // resize() causes a false overflow warning in g++ 12
+    out.erase(out.size() - stream_.avail_out);           // resize() causes a false overflow warning in g++ 12
     if (status == Z_STREAM_END) inflateReset(&stream_);  // another gzip member may follow
     return out;
   }
