@@ -82,12 +82,16 @@ many_watchers() {
   need_files
   cluster_up --servers 4 --mdservers 1
   for name in p1 p2 p3 p4; do confine $name 256; done
-  zkctl table create q --keyspace range --replicas 3 --servers p1,p2,p3
+  zkctl node set p1 rack first
+  for table in q bulk; do
+    zkctl table create $table --keyspace range --replicas 3 --servers p1,p2,p3 --option leader_racks=first
+    wait_for 60 leads_some $table p1
+  done
   mapfile -t all < <(addresses)
-  "$MIX" mix "${SEED:-1}" 2000 "$(await_leader)" p4 "${all[@]}"
+  "$MIX" mix "${SEED:-1}" 2000 p1 p4 "${all[@]}"
   for name in p1 p2 p3 p4; do running $name; done
-  partc put q k v --timeout 60s
-  partc verify q --timeout 2m
+  partc put bulk k v --timeout 60s
+  for table in q bulk; do partc verify $table --timeout 2m; done
 }
 
 @test "a transaction that a follower can never hold fails at once" {

@@ -2,8 +2,8 @@
 """Loads table q with many watchers, and fails unless every watcher that reads gets every change.
 
 usage: memory_mix.py watch WATCHERS ADDRESS...            while one value of 1 MB and one large batch are written
-       memory_mix.py mix SEED WATCHERS FROM TO ADDRESS... and beside slow readers, large values, large transactions and
-                                                          a move from server FROM to TO
+       memory_mix.py mix SEED WATCHERS FROM TO ADDRESS... and beside slow readers, large values and large transactions
+                                                          on table bulk, and a move from server FROM to TO
 
 Every request must succeed or get an error from ERRORS. Prints how often each outcome occurred.
 """
@@ -71,7 +71,7 @@ class Connection:
 
 
 class Watcher:
-    """Follows the keys that start with w, like the client library: it keeps its position and tries each server."""
+    """Follows the table like the client library: it keeps its position and tries each server."""
 
     def __init__(self, addresses):
         self.addresses = addresses
@@ -90,7 +90,7 @@ class Watcher:
             await asyncio.sleep(0.2)
 
     async def poll(self, connection, pause):
-        connection.send("watch", table="q", prefix=b"w", positions=[self.position], wait_ms=10000)
+        connection.send("watch", table="q", positions=[self.position], wait_ms=10000)
         error, reply = await connection.receive(pause if self.started.is_set() else 0)
         if error:
             note("watch", error["code"], error["text"])
@@ -99,12 +99,12 @@ class Watcher:
         self.position = result["position"]
         self.keys += len(result["changes"])
         for change in result["changes"]:
-            assert not change["key"].startswith(b"wlarge") or change["value"] == b"x" * LARGE
-            if change["key"] == b"wlast":
+            assert change["key"] != b"large" or change["value"] == b"x" * LARGE
+            if change["key"] == b"last":
                 self.complete.set()
         if result.get("error"):
             # A server without a replica, or with one that is being copied, lacks the log.
-            note("watch", "NOT_LEADER" if result["error"] == "FEED_LOST" else result["error"], result["text"])
+            note("watch", result["error"].decode().replace("FEED_LOST", "NOT_LEADER"), result["text"])
             return False
         note("watch")
         self.started.set()
@@ -131,10 +131,10 @@ async def until_done(kind, *command, stdin=b""):
 
 async def write_watched_keys():
     """Returns their number."""
-    await until_done("put", "partc", "put", "q", "wlarge", "-", stdin=b"x" * LARGE)
-    batch = "".join(f"w{n:05}\t{n:0500}\n" for n in range(800))
+    await until_done("put", "partc", "put", "q", "large", "-", stdin=b"x" * LARGE)
+    batch = "".join(f"k{n:05}\t{n:0500}\n" for n in range(800))
     await until_done("batch", "partc", "batch", "q", "-", "--format", "tsv", stdin=batch.encode())
-    await until_done("put", "partc", "put", "q", "wlast", "v")
+    await until_done("put", "partc", "put", "q", "last", "v")
     return 802
 
 
@@ -143,22 +143,22 @@ async def ignore_replies(rng, addresses):
         connection.setblocking(False)
         host, port = rng.choice(addresses).split(":")
         await asyncio.get_running_loop().sock_connect(connection, (host, int(port)))
-        connection.send(msgpack.packb([0, 1, "get", [{"table": "q", "key": "large"}]]) * rng.randint(1, 30))
+        connection.send(msgpack.packb([0, 1, "get", [{"table": "bulk", "key": "large"}]]) * rng.randint(1, 30))
         outcomes["unread gets"] += 1
         await asyncio.sleep(rng.uniform(1, 8))
 
 
 async def large_values(rng):
     count = str(rng.randint(8, 64))
-    await run("large puts", "partc", "bench", "put", "q", "--value-size", str(LARGE), "--records", "20",
+    await run("large puts", "partc", "bench", "put", "bulk", "--value-size", str(LARGE), "--records", "20",
               "--count", count, "--in-flight", count, "--connections", str(rng.randint(1, 8)))
-    await run("large get", "partc", "get", "q", "large")
+    await run("large get", "partc", "get", "bulk", "large")
 
 
 async def large_transaction(rng):
     size, keys = rng.choice([(10, 150000), (1000, 50000), (LARGE, 70)])
     value = base64.b64encode(rng.randbytes(size)).decode()[:size]
-    table = {"table": "q", "value": value}
+    table = {"table": "bulk", "value": value}
     prefix = f"t{rng.randrange(4)}"
     puts = (json.dumps({"put": table | {"key": f"{prefix}{n:07}"}}) for n in range(rng.randint(keys // 10, keys)))
     await run("transaction", "partc", "txn", "-", "--timeout", "20s", stdin="\n".join(puts).encode())
@@ -195,7 +195,7 @@ async def watch(tasks, count, *addresses):
 
 async def mix(tasks, seed, count, source, target, *addresses):
     rng = random.Random(seed)
-    await until_done("put", "partc", "put", "q", "large", "-", stdin=rng.randbytes(LARGE))
+    await until_done("put", "partc", "put", "bulk", "large", "-", stdin=rng.randbytes(LARGE))
     pauses = rng.choices([0, 0.05, 3600], [85, 5, 10], k=int(count))
     watchers = await start_watchers(tasks, addresses, pauses)
     stop = asyncio.Event()
@@ -204,8 +204,8 @@ async def mix(tasks, seed, count, source, target, *addresses):
     tasks += load
 
     async def move():
-        await asyncio.sleep(rng.uniform(2, 10))
-        await until_done("move", "zkctl", "node", "replace", source, target, "--table", "q")
+        await asyncio.sleep(rng.uniform(10, 20))
+        await until_done("move", "zkctl", "node", "replace", source, target)
 
     await asyncio.sleep(rng.uniform(0, 5))
     await asyncio.gather(deliver(watchers), move())
