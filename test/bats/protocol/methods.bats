@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # Every RPC method of lib/model/messages/methods.h, on servers in each state.
-load ../lib/cluster
+load ../../lib/cluster
 
 setup() {
   cd "$BATS_TEST_TMPDIR" || return
@@ -20,7 +20,9 @@ up() {
 # A request that every write method accepts.
 WRITE='{"table": "t", "key": "k", "value": "1", "ttl_ms": 60000, "deadline_ms": 2000, "expect": {"absent": true},
   "ops": [{"op": 1, "key": "k", "value": "1"}]}'
-call_each() { declared "$1" | "$TEST_LIB/call_each.py" "${SOCKET:-$CLUSTER_DIR/run/p1.sock}" "$2"; }
+call_each() {
+  declared "$1" | PYTHONPATH=$TEST_LIB "$BATS_TEST_DIRNAME/call_each.py" "${SOCKET:-$CLUSTER_DIR/run/p1.sock}" "$2"
+}
 answers_all() {
   run -0 call_each '.partd and (.notification | not) and .name != "drain"' '{}'
   assert_line --regexp '^status OK$'
