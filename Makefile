@@ -78,7 +78,7 @@ MAINS := $(BINARIES:%=$(B)/obj/cmd/%/main.o)
 # links or replaces them, or they would make partc load libsystemd, or a private name collides with a name in a header,
 # or they include liburing, whose macros have common names.
 UNITY ?= 32
-ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/daemon/await_addresses.cc lib/io/address.cc lib/io/certificate.cc lib/io/resolver.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/store/index/lmdb/read_ring.cc lib/wire/block.cc test/sim/metadata/metadata_aging_test.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/partc/write_queue_test.cc
+ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/daemon/await_addresses.cc lib/io/address.cc lib/io/certificate.cc lib/io/fiber.cc lib/io/resolver.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/store/index/lmdb/read_ring.cc lib/wire/block.cc test/sim/metadata/metadata_aging_test.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/partc/write_queue_test.cc
 # The drill changes with every new operator action, and is quicker to rebuild alone.
 ALONE += $(wildcard test/sim/drill/*.cc)
 # So is the simulation of respgate, which depends on most of its headers.
@@ -167,6 +167,11 @@ moved_from = $(sort $(shell sed -nE 's,^$(1)/\S+ (cmd/[a-z]+)/.*,\1,p' .build/mo
 with_redis = $(1) $(if $(filter cmd/partc cmd/respgate cmd/zkctl,$(1)),lib/redis)
 $(foreach d,$(MODULES) lib/api $(BINARIES:%=cmd/%),$(eval $(call archive_rules,$(B)/lib$(notdir $(d)).a,$(call members,$(call with_redis,$(d) $(call moved_from,$(d)))))))
 programs: $(MODULES:lib/%=$(B)/lib%.a) $(B)/libapi.a
+# The archives of lib/io include Boost.Context, so that the released link commands need no further library.
+BOOST_CONTEXT := $(B)/obj/boost_context.o
+$(BOOST_CONTEXT):
+	@mkdir -p $(@D) && $(CXX) -r -nostdlib $(patsubst %,-u %_fcontext,make jump ontop) -l:libboost_context.a -o $@.$$$$ && mv $@.$$$$ $@
+$(B)/obj/lib/io.a $(B)/libio.a: $(BOOST_CONTEXT)
 
 # The linker keeps the first copy of each inline function, so all hot code comes before the cold code. lld also finds
 # symbols in archives that it has passed.
@@ -181,7 +186,7 @@ endef
 $(foreach b,$(BINARIES),$(eval $(call binary_rules,$(b))))
 # Scripts start partc once per key, and tcmalloc clears about 5 MB of memory in every new process.
 $(B)/bin/partc: ALLOCATOR :=
-RESPGATE_LIBS := -llua5.1-cjson -llua5.1-bitop -llua5.1 -lboost_context -llzf
+RESPGATE_LIBS := -llua5.1-cjson -llua5.1-bitop -llua5.1 -llzf
 $(B)/bin/respgate $(B)/test/unit_respgate $(B)/test/sim $(B)/test/drill: private LDLIBS += $(RESPGATE_LIBS)
 
 # The client library. Raise the number in its name when a change to lib/api/cantle breaks compiled programs.
@@ -206,7 +211,7 @@ UNIT_TESTS := $(addprefix $(B)/test/unit_,$(notdir $(UNIT_DIRS)))
 $(B)/test/unit_base: private LDLIBS += $(ALLOCATOR)
 
 # The simulator runs the real daemons, with test/sim/io in place of lib/io and lib/coord/open.cc.
-$(B)/test/sim: $(call objects,test/sim) $(call obj,lib/io/address.cc lib/io/certificate.cc lib/io/resolver.cc lib/io/tls.cc) \
+$(B)/test/sim: $(call objects,test/sim) $(call obj,$(patsubst %,lib/io/%.cc,address certificate fiber resolver tls)) $(BOOST_CONTEXT) \
   $(filter-out %/open.o,$(call objects,lib/coord)) $(filter-out $(call archive,lib/io lib/coord),$(ALL_ARCHIVES)) \
   $(patsubst %,$(B)/obj/test/sim/%_main.o,partc zkctl splitter) \
   $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate respgate partc routegen splitter zkctl) test/support test/drill)

@@ -16,7 +16,7 @@ $(FUZZ_OBJ)/%.o: %.cc
 	  -fsanitize-ignorelist=test/fuzz/ignorelist -MMD -MP -c $< -o $@.$$$$.o -MF $(@:.o=.d) -MT $@ && mv $@.$$$$.o $@
 build/fuzz/bin/%: $(FUZZ_OBJ)/test/fuzz/%.o $(FUZZED:%=$(FUZZ_OBJ)/%.a)
 	@mkdir -p $(@D)
-	@clang++ -fuse-ld=lld -fsanitize=fuzzer,address,undefined -pthread $^ $(LDLIBS) $(RESPGATE_LIBS) -o $@
+	@clang++ -fuse-ld=lld -fsanitize=fuzzer,address,undefined -pthread $^ $(LDLIBS) $(RESPGATE_LIBS) -lboost_context -o $@
 fuzz: clang-deps ## run every fuzzer for FUZZ_SECONDS
 	+@$(BUILD) $(addprefix build/fuzz/bin/,$(FUZZERS))
 	+@$(BUILD) -k $(FUZZERS:%=run-%)

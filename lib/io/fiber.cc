@@ -1,4 +1,4 @@
-#include "cmd/respgate/txn/fibers.h"
+#include "lib/io/fiber.h"
 
 #include <sys/mman.h>
 
@@ -11,33 +11,31 @@
 #include <sanitizer/tsan_interface.h>
 #endif
 
-namespace cantle::respgate {
+namespace cantle::io {
 
 namespace {
 
-// Address space, of which a typical command touches a few pages. Lua's 200 nested C calls can take 2 MiB.
-constexpr size_t kFiberStackBytes = size_t{4} << 20;
 constexpr size_t kFiberGuardBytes = size_t{64} << 10;
-constexpr size_t kIdleFibersMax = 512;
 
-char* map_fiber_stack() {
-  void* low = mmap(nullptr, kFiberStackBytes, PROT_READ | PROT_WRITE,
-                   MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
+char* map_fiber_stack(size_t bytes) {
+  void* low =
+      mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
   if (low == MAP_FAILED) return nullptr;
-  madvise(low, kFiberStackBytes, MADV_NOHUGEPAGE);
+  madvise(low, bytes, MADV_NOHUGEPAGE);
   if (mprotect(low, kFiberGuardBytes, PROT_NONE) == 0) return static_cast<char*>(low);
-  munmap(low, kFiberStackBytes);
+  munmap(low, bytes);
   return nullptr;
 }
 
 // A Boost stack allocator for a stack that its worker owns.
 struct BorrowedStack {
   char* low;
+  size_t bytes;
 
   boost::context::stack_context allocate() const {
     boost::context::stack_context stack;
-    stack.size = kFiberStackBytes - kFiberGuardBytes;
-    stack.sp = low + kFiberStackBytes;
+    stack.size = bytes - kFiberGuardBytes;
+    stack.sp = low + bytes;
     return stack;
   }
   void deallocate(boost::context::stack_context&) const {}
@@ -47,22 +45,22 @@ struct BorrowedStack {
 struct SanitizerHooks {
 #if defined(__SANITIZE_ADDRESS__)
   template <class Jump>
-  void enter(char* low, const Jump& jump) {
+  void enter(char* low, size_t bytes, const Jump& jump) {
     void* saved = nullptr;
-    __sanitizer_start_switch_fiber(&saved, low, kFiberStackBytes);
+    __sanitizer_start_switch_fiber(&saved, low, bytes);
     jump();
     __sanitizer_finish_switch_fiber(saved, nullptr, nullptr);
   }
   void entered() { __sanitizer_finish_switch_fiber(fake_stack, &caller_low, &caller_size); }
   void leaving() { __sanitizer_start_switch_fiber(&fake_stack, caller_low, caller_size); }
-  void release(char* low) { __asan_unpoison_memory_region(low, kFiberStackBytes); }
+  void release(char* low, size_t bytes) { __asan_unpoison_memory_region(low, bytes); }
 
   void* fake_stack = nullptr;
   const void* caller_low = nullptr;
   size_t caller_size = 0;
 #elif defined(__SANITIZE_THREAD__)
   template <class Jump>
-  void enter(char*, const Jump& jump) {
+  void enter(char*, size_t, const Jump& jump) {
     void* caller = __tsan_get_current_fiber();
     __tsan_switch_to_fiber(own, 0);
     jump();
@@ -70,31 +68,34 @@ struct SanitizerHooks {
   }
   void entered() {}
   void leaving() {}
-  void release(char*) { __tsan_destroy_fiber(own); }
+  void release(char*, size_t) { __tsan_destroy_fiber(own); }
 
   void* own = __tsan_create_fiber(0);
 #else
   template <class Jump>
-  void enter(char*, const Jump& jump) {
+  void enter(char*, size_t, const Jump& jump) {
     jump();
   }
   void entered() {}
   void leaving() {}
-  void release(char*) {}
+  void release(char*, size_t) {}
 #endif
 };
 
 }  // namespace
 
 // A stack that runs one function after another.
-class Fibers::Worker final : public Fiber {
+class FiberPool::Worker final : public Fiber {
  public:
-  Worker(Fibers& pool, uint64_t id, char* stack) : pool_(pool), id_(id), stack_(stack) {}
+  Worker(FiberPool& pool, uint64_t id, char* stack)
+      : pool_(pool), id_(id), stack_(stack), bytes_(pool.options_.stack_bytes) {
+    stopping_ = pool.options_.stopping;
+  }
   ~Worker() override {
     cancelled_ = true;
     enter();
-    hooks_.release(stack_);
-    munmap(stack_, kFiberStackBytes);
+    hooks_.release(stack_, bytes_);
+    munmap(stack_, bytes_);
   }
 
   void run(std::function<void(Fiber&)> body, const std::function<void()>& done) {
@@ -119,8 +120,9 @@ class Fibers::Worker final : public Fiber {
 
   void enter() {
     running_ = true;
-    hooks_.enter(stack_, [this] {
-      if (!context_) context_ = {std::allocator_arg, BorrowedStack{stack_}, std::bind_front(&Worker::serve, this)};
+    hooks_.enter(stack_, bytes_, [this] {
+      if (!context_)
+        context_ = {std::allocator_arg, BorrowedStack{stack_, bytes_}, std::bind_front(&Worker::serve, this)};
       context_ = std::move(context_).resume();
     });
     running_ = false;
@@ -140,38 +142,37 @@ class Fibers::Worker final : public Fiber {
     hooks_.entered();
   }
 
-  Fibers& pool_;
+  FiberPool& pool_;
   const uint64_t id_;
   char* const stack_;
+  const size_t bytes_;
   SanitizerHooks hooks_;
   boost::context::fiber context_, caller_;
   std::function<void(Fiber&)> body_;
   std::function<void()> done_;
 };
 
-Fibers::Fibers(size_t limit) : limit_(limit) {}
-Fibers::~Fibers() = default;
+FiberPool::FiberPool(const Options& options) : options_(options) {}
+FiberPool::~FiberPool() = default;
 
-base::Status Fibers::start(std::function<void(Fiber&)> body, const std::function<void()>& done) {
+bool FiberPool::start(std::function<void(Fiber&)> body, const std::function<void()>& done) {
   if (idle_.empty()) {
-    char* stack = workers_.size() < limit_ ? map_fiber_stack() : nullptr;
-    if (stack == nullptr)
-      return base::fail(base::Code::overloaded, "the gateway cannot run more than " + std::to_string(workers_.size()) +
-                                                    " commands at once; retry later, or add a gateway");
+    char* stack = workers_.size() < options_.limit ? map_fiber_stack(options_.stack_bytes) : nullptr;
+    if (stack == nullptr) return false;
     const auto id = next_id_++;
     idle_.push_back(workers_.emplace(id, std::make_unique<Worker>(*this, id, stack)).first->second.get());
   }
   auto* worker = idle_.back();
   idle_.pop_back();
   worker->run(std::move(body), done);
-  return base::ok();
+  return true;
 }
 
-void Fibers::finished(Worker& worker) {
-  if (idle_.size() < kIdleFibersMax)
+void FiberPool::finished(Worker& worker) {
+  if (idle_.size() < options_.idle)
     idle_.push_back(&worker);
   else
     workers_.erase(worker.id());
 }
 
-}  // namespace cantle::respgate
+}  // namespace cantle::io
