@@ -78,11 +78,13 @@ MAINS := $(BINARIES:%=$(B)/obj/cmd/%/main.o)
 # links or replaces them, or they would make partc load libsystemd, or a private name collides with a name in a header,
 # or they include liburing, whose macros have common names.
 UNITY ?= 32
-ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/daemon/await_addresses.cc lib/io/address.cc lib/io/certificate.cc lib/io/fiber.cc lib/io/resolver.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/store/index/lmdb/read_ring.cc lib/wire/block.cc test/sim/metadata/metadata_aging_test.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/partc/write_queue_test.cc
+ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/daemon/await_addresses.cc lib/io/address.cc lib/io/certificate.cc lib/io/fiber.cc lib/io/resolver.cc lib/io/task.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/store/index/lmdb/read_ring.cc lib/wire/block.cc test/sim/metadata/metadata_aging_test.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/partc/write_queue_test.cc
 # The drill changes with every new operator action, and is quicker to rebuild alone.
 ALONE += $(wildcard test/sim/drill/*.cc)
 # So is the simulation of respgate, which depends on most of its headers.
 ALONE += $(wildcard test/sim/resp/*.cc)
+# In a group, it would bring the fibers into every program that uses lib/coord, and into libcantle.
+ALONE += lib/coord/task/task_session.cc
 # Its private kMapTimeout collides with the one in client.h.
 ALONE += lib/client/op_driver.cc
 # The assembler embeds the script, so neither the compiler's dependencies nor its cache see it.
@@ -211,7 +213,7 @@ UNIT_TESTS := $(addprefix $(B)/test/unit_,$(notdir $(UNIT_DIRS)))
 $(B)/test/unit_base: private LDLIBS += $(ALLOCATOR)
 
 # The simulator runs the real daemons, with test/sim/io in place of lib/io and lib/coord/open.cc.
-$(B)/test/sim: $(call objects,test/sim) $(call obj,$(patsubst %,lib/io/%.cc,address certificate fiber resolver tls)) $(BOOST_CONTEXT) \
+$(B)/test/sim: $(call objects,test/sim) $(call obj,$(patsubst %,lib/io/%.cc,address certificate fiber resolver task tls)) $(BOOST_CONTEXT) \
   $(filter-out %/open.o,$(call objects,lib/coord)) $(filter-out $(call archive,lib/io lib/coord),$(ALL_ARCHIVES)) \
   $(patsubst %,$(B)/obj/test/sim/%_main.o,partc zkctl splitter) \
   $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate respgate partc routegen splitter zkctl) test/support test/drill)

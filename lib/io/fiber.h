@@ -1,4 +1,5 @@
 // FiberPool: runs functions on their own stacks, so that they can wait for the event loop in the middle of a call.
+// Outside the data path, use io::Tasks (task.h), which has simpler rules for cancellation.
 //
 // Never wait inside a catch block or during stack unwinding: all fibers share the thread's exception state.
 //
