@@ -15,10 +15,10 @@
 #include <optional>
 #include <string>
 
-#include "lib/base/lifetime.h"
 #include "lib/base/result.h"
 #include "lib/coord/coord.h"
 #include "lib/coord/layout.h"
+#include "lib/io/task.h"
 #include "lib/io/timer.h"
 
 namespace cantle::partd {
@@ -47,25 +47,20 @@ class Enrollment {
   void begin();
 
  private:
-  void find_event();
-  void look_at(std::vector<std::string> names, size_t i);
-  void ask_for_name();
-  void arrive();
-  void write_info();
-  void again();
-  void finish(base::Result<Answer> answer);
+  base::Result<Answer> attempt(io::Task& task);
+  base::Result<Answer> find_event(io::Task& task);
+  base::Status ask_for_name(io::Task& task);
+  base::Result<model::ServerNumber> arrive(io::Task& task);
+  tl::unexpected<base::Error> give_up(base::Error error);
 
   io::Loop& loop_;
   coord::Session& session_;
   coord::Layout layout_;
   EnrollSpec spec_;
   Done done_;
-  std::optional<coord::NodeInfo> before_;  // nodes/info as it stands
-  int32_t before_version_ = 0;
-  Answer found_;
   io::Timer retry_;
   bool running_ = false, over_ = false;
-  base::Lifetime lifetime_;
+  io::Tasks tasks_;
 };
 
 }  // namespace cantle::partd

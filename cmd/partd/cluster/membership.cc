@@ -4,6 +4,7 @@
 
 #include "lib/base/log.h"
 #include "lib/base/version.h"
+#include "lib/coord/task/task_session.h"
 
 namespace cantle::partd {
 
@@ -35,7 +36,9 @@ void Membership::enroll(std::function<void(const Enrollment::Answer&)> done,
   spec.weight = config_.weight;
   spec.first_start = storage_.identity().number.value == 0;
   spec.before_write = std::move(before_write);
-  spec.may_take_name = [this](std::function<void(base::Status)> answer) { check_name(std::move(answer)); };
+  spec.may_take_name = [this](std::function<void(base::Status)> answer) {
+    tasks_.run(std::bind_front(&Membership::check_name, this), std::move(answer));
+  };
   enrollment_ = std::make_unique<Enrollment>(host_.loop(), session_, layout_, spec,
                                              [this, done = std::move(done)](base::Result<Enrollment::Answer> answer) {
                                                if (!answer) return run_.fail(answer.error());
@@ -46,34 +49,25 @@ void Membership::enroll(std::function<void(const Enrollment::Answer&)> done,
 
 // A new data directory under a known name: if METADATA gives that name anything to hold, it is lost here, and this
 // server must not even register (S6).
-void Membership::check_name(std::function<void(base::Status)> answer) {
-  session_.children(layout_.distributions(), nullptr,
-                    [this, answer = std::move(answer)](base::Result<coord::Children> children) {
-                      if (!children) return answer(base::fail(children.error()));
-                      std::vector<std::string> tables;
-                      for (const auto& name : children->names)
-                        if (const auto d = coord::parse_distribution(name)) tables.push_back(d->table);
-                      check_tables(std::move(tables), answer);
-                    });
-}
-
-void Membership::check_tables(std::vector<std::string> tables, std::function<void(base::Status)> answer) {
-  if (tables.empty()) return answer(base::ok());
-  const auto table = tables.back();
-  tables.pop_back();
-  md_.get(
-      table, {}, kMapTimeout, [this, table, tables, answer](base::Result<std::shared_ptr<const model::Metadata>> map) {
-        if (!map && map.error().code != Code::no_such_table) return answer(base::fail(map.error()));
-        if (map && !(*map)->dropped)
-          for (const auto& p : (*map)->partitions)
-            if (holds(p, self_))
-              return answer(base::fail(Code::identity, "the partition map of table " + table + " says that server " +
-                                                           self_.name + " holds partition " + to_string(p.id) +
-                                                           ", but this data directory is new. Restore the old "
-                                                           "directory or, if it is lost, run zkctl node replace " +
-                                                           self_.name + " NEW"));
-        check_tables(tables, answer);
-      });
+base::Status Membership::check_name(io::Task& task) {
+  TRY_ASSIGN(auto tables, coord::TaskSession(task, session_).children(layout_.distributions()));
+  std::ranges::reverse(tables.names);
+  for (const auto& name : tables.names) {
+    const auto d = coord::parse_distribution(name);
+    if (!d) continue;
+    const auto map = task.await<base::Result<client::MdClient::MapPtr>>(
+        [&](auto done) { md_.get(d->table, {}, kMapTimeout, done); });
+    if (!map && map.error().code != Code::no_such_table) return base::fail(map.error());
+    if (!map || (*map)->dropped) continue;
+    for (const auto& p : (*map)->partitions)
+      if (holds(p, self_))
+        return base::fail(Code::identity, "the partition map of table " + d->table + " says that server " + self_.name +
+                                              " holds partition " + to_string(p.id) +
+                                              ", but this data directory is new. Restore the old directory or, if it "
+                                              "is lost, run zkctl node replace " +
+                                              self_.name + " NEW");
+  }
+  return base::ok();
 }
 
 void Membership::register_active() {

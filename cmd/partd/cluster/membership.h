@@ -10,6 +10,7 @@
 #include "lib/client/metadata/md_client.h"
 #include "lib/coord/registration.h"
 #include "lib/daemon/sockets.h"
+#include "lib/io/task.h"
 
 namespace cantle::partd {
 
@@ -39,8 +40,7 @@ class Membership {
   std::optional<uint32_t> replpush_format() const { return replpush_format_; }
 
  private:
-  void check_name(std::function<void(base::Status)> answer);
-  void check_tables(std::vector<std::string> tables, std::function<void(base::Status)> answer);
+  base::Status check_name(io::Task& task);
 
   host::Host& host_;
   const Config& config_;
@@ -56,6 +56,7 @@ class Membership {
   std::unique_ptr<coord::Registration> registration_;
   std::optional<uint32_t> replpush_format_ = 0;  // as in coord::NodeVersion
 
+  io::Tasks tasks_;
   base::Lifetime lifetime_;
 };
 
