@@ -5,6 +5,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/log.h"
+#include "lib/coord/task/task_session.h"
 
 namespace cantle::partd {
 
@@ -67,84 +68,76 @@ void DirectoryGuard::check() {
   if (busy_ || run_.failed() || !session_.connected() || (!claimed_ && !on_claimed_) || (closing_ && !on_closed_))
     return;
   busy_ = true;
-  if (claimed_) return read();
-  clones_.run(own_, [this](const base::Status& alone) { alone ? read() : run_.fail(alone.error()); });
-}
-
-// An outdated read is harmless: the write that follows is conditional on the version.
-void DirectoryGuard::read() {
-  session_.sync(layout_.arrivals(), [](const auto&) {});
-  session_.get(path(), nullptr, lifetime_.guard([this](const base::Result<coord::Node>& node) {
-    if (run_.failed()) return;
-    if (!node && node.error().code != Code::not_found) return end_round(false);
-    const auto marker = node ? coord::parse_marker(node->value) : coord::DirMarker{};
-    if (!marker)
-      return run_.fail({Code::identity, path() + ": " + marker.error().text + "; correct it with zkctl set"});
-    marker_ = *marker;
-    version_ = node ? std::optional(node->stat.version) : std::nullopt;
-    compare();
-  }));
-}
-
-void DirectoryGuard::compare() {
-  if (local_.behind(marker_.generation)) {
-    if (!claimed_) return rebuild();
-    return run_.fail({Code::conflict,
-                      "the data directory is stale: this machine was rolled back, or a copy of the directory has taken "
-                      "over; restart the server to rebuild it"});
-  }
-  if (local_ != marker_.generation) return advance(local_);  // not published yet, or the marker was lost
-  if (!claimed_ || covered_ != journal_end()) return advance(successor());
-  end_round(true);
-}
-
-void DirectoryGuard::rebuild() {
-  if (!rebuilder_)
-    base::log(Level::error, "stale-directory", {{"generation", local_.count}, {"expected", marker_.generation.count}});
-  // Other servers ignore an incarnation that they have seen superseded.
-  storage_.raise_incarnation(marker_.incarnation, [this] {
-    rebuilder_ = std::make_unique<Rebuilder>(host_.loop(), storage_, session_, layout_, peers_);
-    rebuilder_->run(marker_.stale == local_ ? marker_.accepted : std::set<model::ServerId>{},
-                    [this](const Rebuilder::Outcome& outcome) {
-                      outcome.waiting.empty() ? advance(successor()) : report(outcome);
-                    });
+  tasks_.run<Round>(std::bind_front(&DirectoryGuard::compare, this), [this](const base::Result<Round>& round) {
+    if (round != Round::stopped) end_round(round == Round::current);
   });
 }
 
-void DirectoryGuard::report(const Rebuilder::Outcome& outcome) {
+DirectoryGuard::Round DirectoryGuard::compare(io::Task& task) {
+  if (!claimed_) {
+    const auto alone = task.await<base::Status>([&](auto done) { clones_.run(own_, done); });
+    if (!alone) return stop(task, alone.error());
+  }
+  // An outdated read is harmless: the write that follows is conditional on the version.
+  session_.sync(layout_.arrivals(), [](const auto&) {});
+  const auto node = coord::TaskSession(task, session_).get(path());
+  if (run_.failed()) return Round::stopped;
+  if (!node && node.error().code != Code::not_found) return Round::retry;
+  const auto marker = node ? coord::parse_marker(node->value) : coord::DirMarker{};
+  if (!marker) return stop(task, {Code::identity, path() + ": " + marker.error().text + "; correct it with zkctl set"});
+  marker_ = *marker;
+  version_ = node ? std::optional(node->stat.version) : std::nullopt;
+
+  if (local_.behind(marker_.generation)) {
+    if (!claimed_) return rebuild(task);
+    return stop(task,
+                {Code::conflict,
+                 "the data directory is stale: this machine was rolled back, or a copy of the directory has taken "
+                 "over; restart the server to rebuild it"});
+  }
+  if (local_ != marker_.generation) return advance(task, local_);  // not published yet, or the marker was lost
+  if (!claimed_ || covered_ != journal_end()) return advance(task, successor());
+  return Round::current;
+}
+
+DirectoryGuard::Round DirectoryGuard::rebuild(io::Task& task) {
+  if (!rebuilder_)
+    base::log(Level::error, "stale-directory", {{"generation", local_.count}, {"expected", marker_.generation.count}});
+  // Other servers ignore an incarnation that they have seen superseded.
+  task.wait([&](const auto& done) { storage_.raise_incarnation(marker_.incarnation, done); });
+  const auto outcome = task.await<Rebuilder::Outcome>([&](auto done) {
+    rebuilder_ = std::make_unique<Rebuilder>(host_.loop(), storage_, session_, layout_, peers_);
+    rebuilder_->run(marker_.stale == local_ ? marker_.accepted : std::set<model::ServerId>{}, done);
+  });
+  if (outcome.waiting.empty()) return advance(task, successor());
+
   if (std::exchange(waiting_, outcome.waiting) != outcome.waiting)
     base::log(Level::error, "rebuild-waiting", {{"reason", waiting_}, {"see", "zkctl status"}});
   auto next = marker_;
   if (std::exchange(next.stale, local_) != local_) next.accepted.clear();  // the operator accepted another copy
   next.waiting = outcome.waiting;
   next.missing = outcome.missing;
-  if (next == marker_) return end_round(false);
-  publish(next, [this](bool) { end_round(false); });
+  if (next != marker_) publish(task, next);
+  return Round::retry;
 }
 
-void DirectoryGuard::advance(coord::Generation next) {
-  const auto saved = std::make_shared<base::Status>();
+DirectoryGuard::Round DirectoryGuard::advance(io::Task& task, coord::Generation next) {
   const auto covers = next == local_ ? std::nullopt : std::optional(journal_end());
-  const auto then = lifetime_.guard([this, next, saved, covers] {
-    if (!std::exchange(save_failed_, !*saved) && !*saved)
-      base::log(Level::warn, "generation-not-saved", {{"error", to_string(saved->error())}});
-    if (!*saved) {
-      if (claimed_ || local_.behind(marker_.generation)) return end_round(false);
-      // A full disk must not prevent a start.
-      return publish(marker_for(marker_.generation), [this](bool ok) { end_round(ok); });
-    }
-    local_ = next;
-    publish(marker_for(next), [this, covers](bool ok) {
-      if (ok) covered_ = covers;
-      end_round(ok);
-    });
-  });
-  storage_.executor().run(
-      store::Lane::background,
-      [disk = &host_.disk(), next, saved] {
-        *saved = disk->write_whole(kGenerationPath, generation_text(next) + generation_text(next));
-      },
-      then);
+  const auto saved = std::make_shared<base::Status>();  // the write may outlive the task
+  const auto save = [disk = &host_.disk(), next, saved] {
+    *saved = disk->write_whole(kGenerationPath, generation_text(next) + generation_text(next));
+  };
+  task.wait([&](const auto& done) { storage_.executor().run(store::Lane::background, save, done); });
+  if (!std::exchange(save_failed_, !*saved) && !*saved)
+    base::log(Level::warn, "generation-not-saved", {{"error", to_string(saved->error())}});
+  if (!*saved) {
+    if (claimed_ || local_.behind(marker_.generation)) return Round::retry;
+    return publish(task, marker_for(marker_.generation));  // a full disk must not prevent a start
+  }
+  local_ = next;
+  const auto round = publish(task, marker_for(next));
+  if (round == Round::current) covered_ = covers;
+  return round;
 }
 
 coord::DirMarker DirectoryGuard::marker_for(coord::Generation generation) const {
@@ -158,12 +151,23 @@ coord::DirMarker DirectoryGuard::marker_for(coord::Generation generation) const 
   return next;
 }
 
-void DirectoryGuard::publish(const coord::DirMarker& marker, std::function<void(bool)> done) {
+DirectoryGuard::Round DirectoryGuard::publish(io::Task& task, const coord::DirMarker& marker) {
   // not_found: the arrival event is gone, so there is nothing to compare with. zkctl fsck reports that.
-  const auto written = lifetime_.guard(
-      [done = std::move(done)](const auto& result) { done(result || result.error().code == Code::not_found); });
-  if (version_) return session_.set(path(), coord::marker_text(marker), *version_, written);
-  session_.create(path(), coord::marker_text(marker), coord::CreateMode::persistent, written);
+  const auto outcome = [](const auto& written) {
+    return written || written.error().code == Code::not_found ? Round::current : Round::retry;
+  };
+  coord::TaskSession session(task, session_);
+  if (version_) return outcome(session.set(path(), coord::marker_text(marker), *version_));
+  return outcome(session.create(path(), coord::marker_text(marker)));
+}
+
+// The failure handler may shut the server down, so it runs on the loop's stack.
+DirectoryGuard::Round DirectoryGuard::stop(io::Task& task, const base::Error& error) {
+  task.wait([&](const auto& done) {
+    run_.fail(error);
+    done();
+  });
+  return Round::stopped;
 }
 
 void DirectoryGuard::end_round(bool current) {

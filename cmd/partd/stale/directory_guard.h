@@ -14,9 +14,9 @@
 #include <optional>
 
 #include "cmd/partd/stale/rebuilder.h"
-#include "lib/base/lifetime.h"
 #include "lib/client/clone_check.h"
 #include "lib/coord/dir_marker.h"
+#include "lib/io/task.h"
 
 namespace cantle::partd {
 
@@ -43,14 +43,15 @@ class DirectoryGuard {
   const std::string& waiting() const { return waiting_; }
 
  private:
+  enum class Round : uint8_t { current, retry, stopped };  // stopped: the server has failed
+
   void tick();
-  void read();
-  void compare();
-  void rebuild();
-  void report(const Rebuilder::Outcome& outcome);
-  void advance(coord::Generation next);
+  Round compare(io::Task& task);
+  Round rebuild(io::Task& task);
+  Round advance(io::Task& task, coord::Generation next);
+  Round publish(io::Task& task, const coord::DirMarker& marker);
+  Round stop(io::Task& task, const base::Error& error);
   coord::DirMarker marker_for(coord::Generation generation) const;
-  void publish(const coord::DirMarker& marker, std::function<void(bool)> done);
   void end_round(bool current);
   coord::Generation successor() { return {marker_.generation.count + 1, host_.random().u64()}; }
   uint64_t journal_end() const { return storage_.engine().status().head.sequence; }
@@ -77,7 +78,7 @@ class DirectoryGuard {
   bool claimed_ = false, busy_ = false, closing_ = false, save_failed_ = false;
   unsigned idle_ticks_ = 0;
   io::Timer timer_{host_.loop(), [this] { tick(); }};
-  base::Lifetime lifetime_;
+  io::Tasks tasks_;
 };
 
 }  // namespace cantle::partd
