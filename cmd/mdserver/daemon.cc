@@ -8,6 +8,7 @@
 #include "cmd/mdserver/table_metrics.h"
 #include "lib/base/log.h"
 #include "lib/base/version.h"
+#include "lib/coord/task/task_session.h"
 #include "lib/daemon/profile/profile.h"
 #include "lib/model/series.h"
 #include "lib/store/disk/lane_monitor.h"
@@ -121,31 +122,36 @@ base::Status Daemon::run(std::function<base::Status()> reload) {
   } else if (!known && known.error().code != Code::not_found) {
     return base::fail(known.error());
   }
-  read_format();
+  tasks_.run<coord::Format>(std::bind_front(&Daemon::read_format, this),
+                            [this](const auto& format) { format ? format_read(*format) : fail(format.error()); });
   timer_.start(kChoresEvery, kChoresEvery);
   return life_->run();
 }
 
-// Retried until it is there.
-void Daemon::read_format() {
-  session_->get(layout_.format(), nullptr, lifetime_.guard([this](base::Result<coord::Node> node) {
+// Retries until it has read the format, and the store may be opened.
+base::Result<coord::Format> Daemon::read_format(io::Task& task) {
+  for (;;) {
+    const auto node = coord::TaskSession(task, *session_).get(layout_.format());
     if (!node && node.error().code == Code::not_found)
-      return fail(base::Error(
-          Code::identity, "no cluster " + config_.cluster + " at " + config_.coord +
-                              "; create it with zkctl init, or use zkctl rebuild if its coordination data was lost"));
+      return base::fail(Code::identity,
+                        "no cluster " + config_.cluster + " at " + config_.coord +
+                            "; create it with zkctl init, or use zkctl rebuild if its coordination data was lost");
     if (!node) {
-      timers_.after(kFormatRetry, lifetime_.guard([this] { read_format(); }));
-      return;
+      task.sleep(timers_, kFormatRetry);
+      continue;
     }
-    auto format = coord::parse_format(node->value);
-    if (!format) return fail(std::move(format).error());
-    format_read(*format);
-  }));
+    TRY_ASSIGN(auto format, coord::parse_format(node->value));
+    TRY(coord::check_can_join(format));
+    if (may_open_store_) return format;
+    const auto allowed = task.await<base::Status>(
+        [&](auto done) { check_new_store(*session_, layout_, {config_.own.id}, config_.own.data_dir, done); });
+    if (!allowed && allowed.error().code == Code::identity) return base::fail(allowed.error());
+    may_open_store_ = allowed.has_value();
+    task.sleep(timers_, allowed ? base::Duration() : kFormatRetry);
+  }
 }
 
 void Daemon::format_read(const coord::Format& format) {
-  if (auto supported = coord::check_can_join(format); !supported) return fail(std::move(supported).error());
-  if (!may_open_store_) return check_before_creating_store();
   if (!dir_) {
     if (auto begun = begin(format.cluster); !begun) return fail(std::move(begun).error());
   }
@@ -162,15 +168,6 @@ void Daemon::format_read(const coord::Format& format) {
   });
   profile_.emplace(*session_, layout_, timers_, disk_, [this](uint32_t number) { follow_profile(number); });
   clone_check_->run(active(), [this](const base::Status& alone) { alone ? register_self() : fail(alone.error()); });
-}
-
-void Daemon::check_before_creating_store() {
-  check_new_store(*session_, layout_, {config_.own.id}, config_.own.data_dir,
-                  lifetime_.guard([this](const base::Status& allowed) {
-                    if (!allowed && allowed.error().code == Code::identity) return fail(allowed.error());
-                    may_open_store_ = allowed.has_value();
-                    timers_.after(allowed ? base::Duration() : kFormatRetry, lifetime_.guard([this] { read_format(); }));
-                  }));
 }
 
 void Daemon::follow_profile(uint32_t number) {

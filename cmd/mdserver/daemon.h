@@ -20,6 +20,7 @@
 #include "lib/coord/registration.h"
 #include "lib/daemon/sockets.h"
 #include "lib/daemon/supervisor.h"
+#include "lib/io/task.h"
 #include "lib/io/timer.h"
 #include "lib/metrics/endpoint.h"
 #include "lib/metrics/rpc_monitor.h"
@@ -41,9 +42,8 @@ class Daemon {
   base::Status open_disk();
   base::Status open_identity(const model::ClusterUuid& cluster);
   base::Status begin(const model::ClusterUuid& cluster);
-  void read_format();
+  base::Result<coord::Format> read_format(io::Task& task);
   void format_read(const coord::Format& format);
-  void check_before_creating_store();
   void follow_profile(uint32_t number);
   coord::Active active() const;
   void register_self();
@@ -86,6 +86,7 @@ class Daemon {
   std::unique_ptr<daemon::Supervisor> life_;
   Reserve reserve_;
   io::Timer timer_;
+  io::Tasks tasks_;
   base::Lifetime lifetime_;
 };
 

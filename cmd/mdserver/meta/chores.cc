@@ -4,6 +4,7 @@
 
 #include "lib/base/log.h"
 #include "lib/coord/queue_reset.h"
+#include "lib/coord/task/task_session.h"
 #include "lib/meta/config_ops.h"
 
 namespace cantle::meta {
@@ -60,9 +61,11 @@ void Chores::tick(TableAgent& agent, TableAgent* group_primary) {
   }
   if (now() >= table.next_sweep) {
     table.next_sweep = now() + kSweepEndedEvery;
-    if (!map->ended.empty()) sweep_ended(agent, table, *map);
+    if (!map->ended.empty())
+      run_alone(table, table.sweeping, [this, &agent](io::Task& task) { return sweep_ended(task, agent); });
   }
-  if (agent.config() != nullptr && agent.config()->regions_behind) reconcile(agent, table, map);
+  if (agent.config() != nullptr && agent.config()->regions_behind)
+    run_alone(table, table.reconciling, [this, &agent, map](io::Task& task) { return reconcile(task, agent, *map); });
   if (map->next_region.value > map->partitions.size() + kEndedRegionsMax &&
       std::exchange(table.regions_checked, map->txnid) != map->txnid)
     table.next_regions = std::min(table.next_regions, now() + kRegionsKeptMin);
@@ -74,6 +77,10 @@ void Chores::tick(TableAgent& agent, TableAgent* group_primary) {
     table.next_rings = now() + kRingsKept;
     sweep_rings(agent, table);
   }
+}
+
+void Chores::run_alone(Table& table, bool& busy, io::Tasks::Body<base::Nothing> chore) {
+  if (!std::exchange(busy, true)) table.tasks.run(std::move(chore), [&busy](const base::Status&) { busy = false; });
 }
 
 // --- driving ----------------------------------------------------------------------------------------------
@@ -139,101 +146,72 @@ void Chores::look_for_task(TableAgent& agent, Table& table, const model::Attempt
 
 // --- ended partitions ---------------------------------------------------------------------------------------
 
-void Chores::sweep_ended(TableAgent& agent, Table& table, const model::Metadata&) {
-  if (table.sweeping) return;
-  table.sweeping = true;
-  read_observed(
-      host_, agent.distribution(),
-      lifetime_.guard([this, name = agent.name()](base::Result<std::map<model::ServerId, model::TxnSeq>> observed) {
-        auto* t = find(name);
-        if (t == nullptr) return;
-        t->sweeping = false;
-        auto& its = *t->agent;
-        const auto* file = its.current();
-        if (!observed || file == nullptr) return;
-        std::vector<model::Operation> ops;
-        for (const auto& e : file->map->ended) {
-          const bool all =
-              std::all_of(e.parent_assignments.begin(), e.parent_assignments.end(), [&](const model::Assignment& a) {
-                const auto it = observed->find(a.server);
-                return it != observed->end() && it->second >= e.at;
-              });
-          if (all && !model::being_filled(*file->map, e.interval) && ops.size() < model::kOperationsMax)
-            ops.push_back(model::ops::SweepEnded{e.id, e.attempt});
-        }
-        if (ops.empty()) return;
-        model::MdChange request;
-        request.table = name;
-        request.change = model::ChangeId::draw(host_.random());
-        request.ops = wire::encode_operations(ops);
-        t->sweeping = true;
-        its.change(request, lifetime_.guard([this, name](base::Result<model::MdChangeReply>) {
-          if (auto* again = find(name)) again->sweeping = false;
-        }));
-      }));
+base::Status Chores::sweep_ended(io::Task& task, TableAgent& agent) {
+  TRY_ASSIGN(const auto observed, await_observed(task, host_, agent.distribution()));
+  const auto* file = agent.current();
+  if (file == nullptr) return base::ok();
+  std::vector<model::Operation> ops;
+  for (const auto& e : file->map->ended) {
+    const bool all = std::ranges::all_of(e.parent_assignments, [&](const model::Assignment& a) {
+      const auto it = observed.find(a.server);
+      return it != observed.end() && it->second >= e.at;
+    });
+    if (all && !model::being_filled(*file->map, e.interval) && ops.size() < model::kOperationsMax)
+      ops.push_back(model::ops::SweepEnded{e.id, e.attempt});
+  }
+  if (ops.empty()) return base::ok();
+  model::MdChange request;
+  request.table = agent.name();
+  request.change = model::ChangeId::draw(host_.random());
+  request.ops = wire::encode_operations(ops);
+  TRY(task.await<base::Result<model::MdChangeReply>>([&](auto done) { agent.change(request, done); }));
+  return base::ok();
 }
 
 // --- region nodes -------------------------------------------------------------------------------------------
 
-void Chores::reconcile(TableAgent& agent, Table& table, std::shared_ptr<const model::Metadata> map) {
-  if (table.reconciling) return;
-  table.reconciling = true;
-  const auto finish = [this, name = agent.name()] {
-    if (auto* t = find(name)) t->reconciling = false;
-  };
-  host_.session().children(
-      host_.layout().regions(agent.distribution()), nullptr,
-      lifetime_.guard([this, name = agent.name(), map, version = agent.config_version(),
-                       finish](base::Result<coord::Children> names) {
-        if (!names || find(name) == nullptr) return finish();
-        const auto writing = std::make_shared<Writing>();
-        writing->map = map;
-        writing->config_version = version;
-        for (auto& [region, node] : region_nodes(*map)) writing->nodes.emplace_back(region, node);
-        writing->there = {names->names.begin(), names->names.end()};
-        // Missing nodes come first, so that frequent changes of the map cannot keep them from being created.
-        const auto missing = [&](const auto& node) { return !writing->there.contains(to_string(node.first)); };
-        std::ranges::stable_partition(writing->nodes, missing);
-        writing->writer = find(name)->agent->writer_token();
-        write_regions(name, writing, 0, kRegionsAtOnce, lifetime_.guard([this, name, map, finish](bool done) {
-          if (find(name) == nullptr) return;
-          auto& its = *find(name)->agent;
-          const auto* file = its.current();
-          // Only if it is still this map that they follow.
-          if (!done || file == nullptr || file->map->txnid != map->txnid) return finish();
-          its.edit_config([](model::TableConfig& c) { c.regions_behind = false; },
-                          [finish](base::Status) { finish(); });
-        }));
-      }));
-}
+base::Status Chores::reconcile(io::Task& task, TableAgent& agent, const model::Metadata& map) {
+  coord::TaskSession session(task, host_.session());
+  const auto& layout = host_.layout();
+  const auto& d = agent.distribution();
+  const int32_t config_version = agent.config_version();  // of the TableConfig that names `map`
+  TRY_ASSIGN(const auto listed, session.children(layout.regions(d)));
+  std::set<std::string> there(listed.names.begin(), listed.names.end());
+  std::vector<std::pair<model::Region, coord::RegionNode>> nodes;
+  for (auto& [region, node] : region_nodes(map)) nodes.emplace_back(region, node);
+  // Missing nodes come first, so that frequent changes of the map cannot keep them from being created.
+  std::ranges::stable_partition(nodes, [&](const auto& node) { return !there.contains(to_string(node.first)); });
+  const std::string writer = agent.writer_token();
 
-// In several multis; one that fails is halved, so that one conflict costs one region.
-void Chores::write_regions(const std::string& name, std::shared_ptr<Writing> writing, size_t at, size_t batch,
-                           std::function<void(bool)> done) {
-  if (at >= writing->nodes.size()) return done(true);
-  std::vector<coord::Op> ops;
-  const auto& d = find(name)->agent->distribution();
-  const size_t end = std::min(writing->nodes.size(), at + batch);
-  bool overwrites = false;
-  for (size_t i = at; i < end; i++) {
-    const auto& [region, node] = writing->nodes[i];
-    const bool there = writing->there.contains(to_string(region));
-    // A newer transaction may have written the node.
-    if (there && !std::exchange(overwrites, true))
-      ops.emplace_back(coord::OpCheck{host_.layout().config(d), writing->config_version});
-    append_region(ops, host_.layout(), d, *writing->map, region, node, there, writing->writer);
+  // In several multis; one that fails is halved, so that one conflict costs one region.
+  for (size_t at = 0, batch = kRegionsAtOnce; at < nodes.size();) {
+    const size_t end = std::min(nodes.size(), at + batch);
+    std::vector<coord::Op> ops;
+    bool overwrites = false;
+    for (size_t i = at; i < end; i++) {
+      const auto& [region, node] = nodes[i];
+      const bool exists = there.contains(to_string(region));
+      // A newer transaction may have written the node.
+      if (exists && !std::exchange(overwrites, true))
+        ops.emplace_back(coord::OpCheck{layout.config(d), config_version});
+      append_region(ops, layout, d, map, region, node, exists, writer);
+    }
+    const auto written = session.multi(std::move(ops));
+    if (written)
+      at = end;
+    else if (written.error().code != base::Code::exists && written.error().code != base::Code::not_found)
+      return base::fail(written.error());
+    else if (batch > 1)
+      batch /= 2;
+    else if (const auto region = to_string(nodes[at].first); !there.erase(region))
+      there.insert(region);
   }
-  host_.session().multi(std::move(ops), lifetime_.guard([this, name, writing, at, batch, end, done = std::move(done)](
-                                                            base::Result<std::vector<coord::OpResult>> result) {
-    if (find(name) == nullptr) return;
-    if (result) return write_regions(name, writing, end, batch, done);
-    const bool ours = result.error().code == base::Code::exists || result.error().code == base::Code::not_found;
-    if (!ours) return done(false);
-    if (batch > 1) return write_regions(name, writing, at, batch / 2, done);
-    const auto region = to_string(writing->nodes[at].first);
-    if (!writing->there.erase(region)) writing->there.insert(region);
-    write_regions(name, writing, at, batch, done);
-  }));
+
+  // Only if it is still this map that they follow.
+  const auto* file = agent.current();
+  if (file == nullptr || file->map->txnid != map.txnid) return base::ok();
+  return task.await<base::Status>(
+      [&](auto done) { agent.edit_config([](model::TableConfig& c) { c.regions_behind = false; }, done); });
 }
 
 void Chores::sweep_regions(TableAgent& agent, Table& table, std::shared_ptr<const model::Metadata> map) {
@@ -334,43 +312,34 @@ void Chores::remove_dropped(TableAgent& agent, Table& table, std::shared_ptr<con
   if (table.removing || now() < table.next_removal) return;
   table.next_removal = now() + kRemoveDroppedEvery;
   table.removing = true;
-  // Both reads must be fresh: a server counts as down only if it had no session after the drop, and another metadata
-  // server may already have released the name for a new table.
-  host_.refresh_nodes(lifetime_.guard([this, name = agent.name(), map](bool nodes_read) {
-    if (find(name) == nullptr) return;
-    find(name)->agent->read_config(lifetime_.guard([this, name, map, nodes_read](const proto::ConfigAnswer& answer) {
-      auto* t = find(name);
-      if (t == nullptr) return;
-      t->removing = nodes_read && answer && *answer && (*answer)->config.table_uuid == map->table;
-      if (t->removing) remove_if_released(*t->agent, map);
-    }));
-  }));
+  table.tasks.run<bool>([this, &agent, map](io::Task& task) { return released(task, agent, *map); },
+                        [this, &agent, &table, map](const base::Result<bool>& may_remove) {
+                          table.removing = may_remove.value_or(false);
+                          if (!table.removing) return;
+                          base::log(base::Level::notice, "table-removed",
+                                    {{"table", agent.name()}, {"uuid", to_string(map->table)}});
+                          remove_table(agent);
+                        });
 }
 
-void Chores::remove_if_released(TableAgent& agent, const std::shared_ptr<const model::Metadata>& map) {
-  read_observed(host_, agent.distribution(),
-                lifetime_.guard([this, name = agent.name(),
-                                 map](base::Result<std::map<model::ServerId, model::TxnSeq>> observed) {
-                  auto* t = find(name);
-                  if (t == nullptr) return;
-                  t->removing = false;
-                  if (!observed) return;
-                  const auto& infos = host_.nodes().infos;
-                  std::set<model::ServerId> assigned;
-                  for (const auto& p : map->partitions)
-                    for (const auto& a : p.assignments) assigned.insert(a.server);
-                  for (const auto& server : assigned) {
-                    const auto info = infos.find(server);
-                    if (info != infos.end() && info->second.dead) continue;
-                    if (!host_.nodes().partds.contains(server)) continue;
-                    const auto it = observed->find(server);
-                    if (it == observed->end() || it->second < map->txnseq)
-                      return;  // it has not put its copies aside yet
-                  }
-                  t->removing = true;
-                  base::log(base::Level::notice, "table-removed", {{"table", name}, {"uuid", to_string(map->table)}});
-                  remove_table(*t->agent);
-                }));
+// Whether every assigned server has observed the drop, or is down or dead. False if a read fails.
+bool Chores::released(io::Task& task, TableAgent& agent, const model::Metadata& map) {
+  // Both reads must be fresh: a server counts as down only if it had no session after the drop, and another metadata
+  // server may already have released the name for a new table.
+  const bool nodes_read = task.await<bool>([&](auto done) { host_.refresh_nodes(done); });
+  const auto answer = task.await<proto::ConfigAnswer>([&](auto done) { agent.read_config(done); });
+  if (!nodes_read || !answer || !*answer || (*answer)->config.table_uuid != map.table) return false;
+  const auto observed = await_observed(task, host_, agent.distribution());
+  if (!observed) return false;
+  const auto& nodes = host_.nodes();
+  for (const auto& p : map.partitions)
+    for (const auto& a : p.assignments) {
+      const auto info = nodes.infos.find(a.server);
+      if ((info != nodes.infos.end() && info->second.dead) || !nodes.partds.contains(a.server)) continue;
+      const auto it = observed->find(a.server);
+      if (it == observed->end() || it->second < map.txnseq) return false;  // it has not put its copies aside yet
+    }
+  return true;
 }
 
 // TableConfig goes when all else is gone: as long as it stands nobody makes a table of this name, so that nothing of

@@ -24,6 +24,7 @@
 #include "cmd/mdserver/meta/op_runner.h"
 #include "cmd/mdserver/meta/table_agent.h"
 #include "lib/base/lifetime.h"
+#include "lib/io/task.h"
 
 namespace cantle::meta {
 
@@ -76,28 +77,21 @@ class Chores {
     bool sweeping = false, reconciling = false, removing = false, listing = false, hearing = false;
     std::map<model::Region, base::Instant> unused_since;  // regions that METADATA does not know
     std::string heard;                                    // the last ring there was at the look before
-  };
-  // Region nodes that are being written, and which of them are there.
-  struct Writing {
-    std::shared_ptr<const model::Metadata> map;
-    int32_t config_version = 0;  // of the TableConfig that names `map`
-    std::vector<std::pair<model::Region, coord::RegionNode>> nodes;
-    std::set<std::string> there;
-    std::string writer;
+    io::Tasks tasks;                                      // cancelled by forget()
   };
 
   void drive(TableAgent& agent, Table& table, const model::Metadata& map);
   void maybe_ours(Watched& op);
   void give_back(TableAgent& agent, Table& table);
   void look_for_task(TableAgent& agent, Table& table, const model::AttemptId& attempt);
-  void sweep_ended(TableAgent& agent, Table& table, const model::Metadata& map);
-  void reconcile(TableAgent& agent, Table& table, std::shared_ptr<const model::Metadata> map);
-  void write_regions(const std::string& name, std::shared_ptr<Writing> writing, size_t at, size_t batch,
-                     std::function<void(bool)> done);
+  // Runs `chore` unless `busy`, which is set until the chore ends. A later tick repeats one that fails.
+  static void run_alone(Table& table, bool& busy, io::Tasks::Body<base::Nothing> chore);
+  base::Status sweep_ended(io::Task& task, TableAgent& agent);
+  base::Status reconcile(io::Task& task, TableAgent& agent, const model::Metadata& map);
   void sweep_regions(TableAgent& agent, Table& table, std::shared_ptr<const model::Metadata> map);
   void sweep_rings(TableAgent& agent, Table& table);
   void remove_dropped(TableAgent& agent, Table& table, std::shared_ptr<const model::Metadata> map);
-  void remove_if_released(TableAgent& agent, const std::shared_ptr<const model::Metadata>& map);
+  bool released(io::Task& task, TableAgent& agent, const model::Metadata& map);
   void remove_table(TableAgent& agent);
   void remove_last(const std::string& distribution, std::function<void()> done);
   // Removes what is under `path`, then `path`; children first.

@@ -43,6 +43,12 @@ void read_observed(Host& host, const std::string& d,
                    });
 }
 
+base::Result<std::map<model::ServerId, model::TxnSeq>> await_observed(io::Task& task, Host& host,
+                                                                      const std::string& distribution) {
+  return task.await<base::Result<std::map<model::ServerId, model::TxnSeq>>>(
+      [&](auto done) { read_observed(host, distribution, done); });
+}
+
 OpRunner::OpRunner(Host& host, TableAgent& agent, model::AttemptId attempt, proto::OpKind kind)
     : host_(host), agent_(agent), attempt_(attempt), kind_(kind), driver_(proto::make_driver(kind, attempt)) {}
 
@@ -95,45 +101,30 @@ void OpRunner::feed(Input input) {
   stepping_ = false;
 }
 
-// Everything after a sync: who lives, TableConfig, what the servers observed.
 void OpRunner::perform(const Look& e) {
-  const auto failed = [this, number = e.number](base::Error error) {
-    feed(Looked{now(), number, base::fail(std::move(error))});
+  tasks_.run<proto::World>(std::bind_front(&OpRunner::look, this), [this, number = e.number](auto world) {
+    feed(Looked{now(), number, std::move(world)});
+  });
+}
+
+// Everything after a sync: who lives, TableConfig, what the servers observed.
+base::Result<proto::World> OpRunner::look(io::Task& task) {
+  if (!task.await<bool>([&](auto done) { host_.refresh_nodes(done); }))
+    return base::fail(base::Code::unavailable, "nodes/active could not be read");
+  TRY_ASSIGN(const auto config, task.await<proto::ConfigAnswer>([&](auto done) { agent_.read_config(done); }));
+  if (!config) return base::fail(base::Code::no_such_table, "the table no longer exists");
+  TRY_ASSIGN(auto observed, await_observed(task, host_, agent_.distribution()));
+  const auto* file = agent_.current();
+  if (file == nullptr) return base::fail(base::Code::unavailable, "the current METADATA file has not been fetched yet");
+  proto::World world{file->map, std::move(observed), host_.nodes().partds};
+
+  const auto wanted = proto::governed_by(*world.map, attempt_);  // empty for a push table
+  const auto read = [&](auto done) {
+    coord::read_governments(host_.session(), host_.layout(), agent_.distribution(), wanted, done);
   };
-  host_.refresh_nodes(lifetime_.guard([this, number = e.number, failed](bool read) {
-    if (!read) return failed(base::Error(base::Code::unavailable, "nodes/active could not be read"));
-    agent_.read_config(lifetime_.guard([this, number, failed](const proto::ConfigAnswer& answer) {
-      if (!answer) return failed(answer.error());
-      if (!*answer) return failed(base::Error(base::Code::no_such_table, "the table no longer exists"));
-      look_further(number);
-    }));
-  }));
-}
-
-void OpRunner::look_further(uint64_t number) {
-  read_observed(
-      host_, agent_.distribution(),
-      lifetime_.guard([this, number](base::Result<std::map<model::ServerId, model::TxnSeq>> observed) {
-        const auto* file = agent_.current();
-        if (!observed) return feed(Looked{now(), number, base::fail(std::move(observed).error())});
-        if (file == nullptr)
-          return feed(
-              Looked{now(), number,
-                     base::fail(base::Code::unavailable, "the current METADATA file has not been fetched yet")});
-        look_at_governments(number, proto::World{file->map, std::move(*observed), host_.nodes().partds});
-      }));
-}
-
-// Where the attempt is about partitions of a quorum table.
-void OpRunner::look_at_governments(uint64_t number, proto::World world) {
-  auto wanted = proto::governed_by(*world.map, attempt_);
-  coord::read_governments(
-      host_.session(), host_.layout(), agent_.distribution(), wanted,
-      lifetime_.guard([this, number, world = std::move(world)](base::Result<coord::GovernmentsRead> read) mutable {
-        if (!read) return feed(Looked{now(), number, base::fail(std::move(read).error())});
-        for (auto& [id, r] : *read) world.governments[id] = {std::move(r.government), r.version};
-        feed(Looked{now(), number, std::move(world)});
-      }));
+  TRY_ASSIGN(auto governments, task.await<base::Result<coord::GovernmentsRead>>(read));
+  for (auto& [id, r] : governments) world.governments[id] = {std::move(r.government), r.version};
+  return world;
 }
 
 void OpRunner::perform(const Submit& e) {

@@ -17,6 +17,7 @@
 
 #include "cmd/mdserver/meta/table_agent.h"
 #include "lib/base/lifetime.h"
+#include "lib/io/task.h"
 #include "lib/proto/reshape/drivers.h"
 
 namespace cantle::meta {
@@ -24,6 +25,8 @@ namespace cantle::meta {
 // Reads observed/* of a table.
 void read_observed(Host& host, const std::string& distribution,
                    std::function<void(base::Result<std::map<model::ServerId, model::TxnSeq>>)> done);
+base::Result<std::map<model::ServerId, model::TxnSeq>> await_observed(io::Task& task, Host& host,
+                                                                      const std::string& distribution);
 
 class OpRunner {
  public:
@@ -47,8 +50,7 @@ class OpRunner {
   void perform(const proto::driver::Submit& e);
   void perform(const proto::driver::Waiting& e);
   void perform(const proto::driver::Ended& e);
-  void look_further(uint64_t number);
-  void look_at_governments(uint64_t number, proto::World world);
+  base::Result<proto::World> look(io::Task& task);
   void let_go();
   base::Instant now() { return host_.timers().now(); }
 
@@ -62,6 +64,7 @@ class OpRunner {
   std::deque<proto::driver::Input> inputs_;
   bool stepping_ = false;
   std::string waiting_;
+  io::Tasks tasks_;
   base::Lifetime lifetime_;
 };
 
