@@ -7,6 +7,7 @@
 
 #include "lib/base/testing.h"
 #include "lib/coord/governments.h"
+#include "lib/coord/task/task_session.h"
 #include "lib/coord/watch_set.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
@@ -21,35 +22,6 @@ namespace driver = proto::driver;
 namespace {
 constexpr base::Duration kTick = std::chrono::milliseconds(50);
 constexpr base::Duration kMapTimeout = std::chrono::seconds(8);
-
-// Reads a directory's children and each child's value; what vanishes meanwhile is left out.
-void read_all(coord::Session& session, const std::string& directory,
-              std::function<void(base::Result<std::map<std::string, std::string>>)> done) {
-  struct Round {
-    std::map<std::string, std::string> found;
-    size_t left = 0;
-    base::Status status = base::ok();
-  };
-  session.children(
-      directory, nullptr, [&session, directory, done = std::move(done)](base::Result<coord::Children> names) {
-        if (!names && names.error().code == Code::not_found) return done(std::map<std::string, std::string>{});
-        if (!names) return done(base::fail(names.error()));
-        auto round = std::make_shared<Round>();
-        round->left = names->names.size();
-        if (round->left == 0) return done(round->found);
-        for (const auto& name : names->names)
-          session.get(directory + "/" + name, nullptr, [round, name, done](base::Result<coord::Node> node) {
-            if (node)
-              round->found[name] = node->value;
-            else if (node.error().code != Code::not_found)
-              round->status = base::fail(node.error());
-            if (--round->left != 0) return;
-            if (!round->status) return done(base::fail(round->status.error()));
-            done(round->found);
-          });
-      });
-}
-
 }  // namespace
 
 std::string this_process() {
@@ -102,11 +74,8 @@ struct OpDriver::Core : std::enable_shared_from_this<OpDriver::Core> {
     if (events.on_waiting) events.on_waiting(e);
   }
   void perform(const driver::Ended& e);
-  void looked(uint64_t number, base::Result<proto::World> world);
-  void read_observed(uint64_t number, proto::World world, const std::string& distribution);
-  void read_map(uint64_t number, proto::World world);
-  void read_governments(uint64_t number, proto::World world);
-  void take(std::function<void(base::Status)> done);
+  base::Result<proto::World> look(io::Task& fiber);
+  base::Status take(io::Task& fiber);
   void send(const driver::Submit& e);
   void let_go();
 
@@ -122,72 +91,49 @@ struct OpDriver::Core : std::enable_shared_from_this<OpDriver::Core> {
   bool stepping = false, gone = false;
   coord::WatchSet watches{[this] { loop.defer(guarded<>([](Core& me) { me.feed(driver::Hint{me.loop.now()}); })); }};
   uint64_t task_session = 0;  // whose ephemeral stands
+  io::Tasks tasks;
 };
 
-// A sync; then who lives, what was observed, and last the map, so that it is the newest of the three; and behind it the
-// governments that the attempt waits for.
 void OpDriver::Core::perform(const driver::Look& e) {
-  const uint64_t number = e.number;
-  session().sync(
-      md.layout().distributions(), guarded<base::Status>([number](Core& self, base::Status synced) {
-        if (!synced) return self.looked(number, base::fail(synced.error()));
-        read_all(self.session(), self.md.layout().active(),
-                 self.guarded<base::Result<std::map<std::string, std::string>>>([number](Core& me, auto nodes) {
-                   if (!nodes) return me.looked(number, base::fail(nodes.error()));
-                   proto::World world;
-                   for (const auto& [name, text] : *nodes)
-                     if (const auto active = coord::parse_active(text); active && active->role == coord::Role::partd)
-                       world.live.insert(model::ServerId{name});
-                   me.session().children(
-                       me.md.layout().distributions(), nullptr,
-                       me.guarded<base::Result<coord::Children>>([number, world](Core& x, auto names) {
-                         if (!names) return x.looked(number, base::fail(names.error()));
-                         auto d = coord::find_distribution(names->names, x.table);
-                         if (!d) return x.looked(number, base::fail(d.error()));
-                         x.read_observed(number, world, *d);
-                       }));
-                 }));
-      }));
-}
-
-void OpDriver::Core::read_observed(uint64_t number, proto::World world, const std::string& distribution) {
-  // Hints only (S33): the slow timer looks again anyway.
-  watches.get(session(), md.layout().config(distribution), [](auto&&) {});
-  watches.children(session(), md.layout().observed(distribution), [](auto&&) {});
-  for (const auto& server : world.live)
-    watches.get(session(), md.layout().observed(distribution, server), [](auto&&) {});
-  read_all(session(), md.layout().observed(distribution),
-           guarded<base::Result<std::map<std::string, std::string>>>([number, world](Core& self, auto nodes) mutable {
-             if (!nodes) return self.looked(number, base::fail(nodes.error()));
-             for (const auto& [name, text] : *nodes)
-               if (const auto observed = coord::parse_observed(text))
-                 world.observed[model::ServerId{name}] = observed->txnseq;
-             self.read_map(number, std::move(world));
-           }));
-}
-
-void OpDriver::Core::read_map(uint64_t number, proto::World world) {
-  md.get(table, {}, kMapTimeout, guarded<base::Result<MdClient::MapPtr>>([number, world](Core& self, auto map) mutable {
-           if (!map) return self.looked(number, base::fail(map.error()));
-           world.map = *map;
-           self.read_governments(number, std::move(world));
-         }));
-}
-
-// Where the attempt is about partitions of a quorum table.
-void OpDriver::Core::read_governments(uint64_t number, proto::World world) {
-  const auto wanted = proto::governed_by(*world.map, attempt);
-  coord::read_governments(session(), md.layout(), coord::table_directory(table), wanted,
-                          guarded<base::Result<coord::GovernmentsRead>>([number, world](Core& self, auto read) mutable {
-                            if (!read) return self.looked(number, base::fail(read.error()));
-                            for (auto& [id, r] : *read) world.governments[id] = {std::move(r.government), r.version};
-                            self.looked(number, std::move(world));
+  tasks.run<proto::World>(std::bind_front(&Core::look, this),
+                          guarded<base::Result<proto::World>>([number = e.number](Core& self, auto world) {
+                            if (world && self.events.on_world) self.events.on_world(*world);
+                            if (!self.gone) self.feed(driver::Looked{self.loop.now(), number, std::move(world)});
                           }));
 }
 
-void OpDriver::Core::looked(uint64_t number, base::Result<proto::World> world) {
-  if (world && events.on_world) events.on_world(*world);
-  if (!gone) feed(driver::Looked{loop.now(), number, std::move(world)});
+// A sync; then who lives, what was observed, and last the map, so that it is the newest of the three; and behind it the
+// governments that the attempt waits for.
+base::Result<proto::World> OpDriver::Core::look(io::Task& fiber) {
+  coord::TaskSession reader(fiber, session());
+  const auto& layout = md.layout();
+  proto::World world;
+  TRY(reader.sync(layout.distributions()));
+  TRY_ASSIGN(const auto actives, reader.child_values(layout.active()));
+  for (const auto& [name, text] : actives)
+    if (const auto active = coord::parse_active(text); active && active->role == coord::Role::partd)
+      world.live.insert(model::ServerId{name});
+
+  TRY_ASSIGN(const auto tables, reader.children(layout.distributions()));
+  TRY_ASSIGN(const auto distribution, coord::find_distribution(tables.names, table));
+  // Hints only (S33): the slow timer looks again anyway.
+  watches.get(session(), layout.config(distribution), [](auto&&) {});
+  watches.children(session(), layout.observed(distribution), [](auto&&) {});
+  for (const auto& server : world.live) watches.get(session(), layout.observed(distribution, server), [](auto&&) {});
+  TRY_ASSIGN(const auto reports, reader.child_values(layout.observed(distribution)));
+  for (const auto& [name, text] : reports)
+    if (const auto observed = coord::parse_observed(text)) world.observed[model::ServerId{name}] = observed->txnseq;
+
+  TRY_ASSIGN(world.map,
+             fiber.await<base::Result<MdClient::MapPtr>>([&](auto done) { md.get(table, {}, kMapTimeout, done); }));
+
+  const auto wanted = proto::governed_by(*world.map, attempt);  // empty for a push table
+  const auto read = [&](auto done) {
+    coord::read_governments(session(), layout, coord::table_directory(table), wanted, done);
+  };
+  TRY_ASSIGN(auto governments, fiber.await<base::Result<coord::GovernmentsRead>>(read));
+  for (auto& [id, r] : governments) world.governments[id] = {std::move(r.government), r.version};
+  return world;
 }
 
 void OpDriver::Core::perform(const driver::Submit& e) {
@@ -198,35 +144,31 @@ void OpDriver::Core::perform(const driver::Submit& e) {
     }));
   if (options.without_task) return send(e);
   if (task_session != 0 && task_session == session().session_id()) return send(e);
-  take(guarded<base::Status>([e](Core& self, base::Status taken) {
+  tasks.run(std::bind_front(&Core::take, this), guarded<base::Status>([e](Core& self, base::Status taken) {
     if (taken) return self.send(e);
     self.feed(driver::Changed{self.loop.now(), e.number, taken});
   }));
 }
 
-void OpDriver::Core::take(std::function<void(base::Status)> done) {
-  const coord::Task content{options.who, table, options.what};
+base::Status OpDriver::Core::take(io::Task& fiber) {
+  coord::TaskSession writer(fiber, session());
   const uint64_t under = session().session_id();
-  session().create(
-      task(), coord::task_text(content), coord::CreateMode::ephemeral,
-      guarded<base::Result<std::string>>([under, done = std::move(done)](Core& self, auto made) {
-        if (made) {
-          self.task_session = under;
-          return done(base::ok());
-        }
-        if (made.error().code != Code::exists) return done(base::fail(made.error()));
-        // Somebody drives it; or this is ours, and the answer to an earlier try was lost.
-        self.session().get(self.task(), nullptr, self.guarded<base::Result<coord::Node>>([done](Core& me, auto node) {
-          if (!node) return done(base::fail(Code::unavailable, node.error().text));
-          if (node->stat.ephemeral_owner == me.session().session_id()) {
-            me.task_session = me.session().session_id();
-            return done(base::ok());
-          }
-          const auto other = coord::parse_task(node->value);
-          done(
-              base::fail(Code::unavailable, (other ? other->driver : "another process") + " is running the operation"));
-        }));
-      }));
+  const auto text = coord::task_text({options.who, table, options.what});
+  const auto made = writer.create(task(), text, coord::CreateMode::ephemeral);
+  if (made) {
+    task_session = under;
+    return base::ok();
+  }
+  if (made.error().code != Code::exists) return base::fail(made.error());
+  // Somebody drives it; or this is ours, and the answer to an earlier try was lost.
+  const auto node = writer.get(task());
+  if (!node) return base::fail(Code::unavailable, node.error().text);
+  if (node->stat.ephemeral_owner == session().session_id()) {
+    task_session = session().session_id();
+    return base::ok();
+  }
+  const auto other = coord::parse_task(node->value);
+  return base::fail(Code::unavailable, (other ? other->driver : "another process") + " is running the operation");
 }
 
 void OpDriver::Core::send(const driver::Submit& e) {
@@ -260,6 +202,7 @@ OpDriver::OpDriver(io::Loop& loop, MdClient& md, std::string table, model::Attem
 
 OpDriver::~OpDriver() {
   core_->gone = true;
+  core_->tasks.cancel();
   core_->timer.stop();
   core_->let_go();  // detached: a metadata server sees that nobody drives it
 }
@@ -268,7 +211,8 @@ void OpDriver::start() {
   core_->timer.start(kTick, kTick);
   const auto begin = [](OpDriver::Core& self) { self.feed(driver::Begin{self.loop.now()}); };
   if (!core_->options.drive || core_->options.without_task) return core_->loop.defer(core_->guarded<>(begin));
-  core_->take(core_->guarded<base::Status>([begin](Core& self, base::Status) { begin(self); }));
+  core_->tasks.run(std::bind_front(&Core::take, core_.get()),
+                   core_->guarded<base::Status>([begin](Core& self, base::Status) { begin(self); }));
 }
 
 void OpDriver::abort(const std::string& reason) { core_->feed(driver::AbortAsked{core_->loop.now(), reason}); }
