@@ -3,13 +3,10 @@
 #include <algorithm>
 #include <sstream>
 
-#include "cmd/zkctl/setup/host_layout.h"
-
 namespace cantle::deploy {
 namespace {
 
-using zkctl::setup::kDefaultDisk;
-
+constexpr const char* kDefaultDataPath = "/var/lib/cantle";
 constexpr const char *kSettingsPath = "/etc/cantle", *kDeployStatePath = "/var/lib/cantle-deploy",
                      *kSoftwarePath = "/usr";
 constexpr size_t kFilesMib = 8;
@@ -40,7 +37,7 @@ std::map<std::string, bool> data_directories(const HostState& host) {
   std::map<std::string, bool> found;
   for (const auto& path : host.other_directories) found[path] = false;
   for (const auto& id : host.partds) found[host.disks.at(id) + "/" + id] = host.facts.has("missing", id);
-  if (host.metadata) found[kDefaultDisk + ("/" + host.mdserver())] = host.facts.has("missing", host.mdserver());
+  if (host.metadata) found[kDefaultDataPath + ("/" + host.mdserver())] = host.facts.has("missing", host.mdserver());
   if (host.has_zookeeper()) found[zookeeper_directory(host)] = !host.facts.has("installed", "zookeeper-data");
   return found;
 }
@@ -49,7 +46,8 @@ std::map<std::string, bool> data_directories(const HostState& host) {
 std::map<std::string, std::string> mounts_by_server(const HostState& host) {
   std::map<std::string, std::string> mounts;
   for (const auto& id : host.partds)
-    if (const auto& disk = host.disks.at(id); disk != kDefaultDisk) mounts[id] = volume_of(host, disk + "/" + id).mount;
+    if (const auto& disk = host.disks.at(id); disk != kDefaultDataPath)
+      mounts[id] = volume_of(host, disk + "/" + id).mount;
   return mounts;
 }
 
