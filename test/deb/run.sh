@@ -68,7 +68,7 @@ FailureAction=poweroff
 ExecStart=/test/$1.sh
 StandardOutput=file:/test/log
 END
-  timeout 3600 systemd-nspawn "${options[@]}" --boot systemd.unit=guest.service >"$packages/boot.log" || true
+  timeout 3600 systemd-nspawn "${options[@]}" --boot systemd.unit=guest.service >"$packages/console.log" || true
   cp "$root/test/log" "$packages/$1.log"
   if [ ! -e "$root/test/passed" ]; then
     tail -n 100 "$packages/$1.log"
