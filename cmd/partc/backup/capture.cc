@@ -17,7 +17,8 @@ namespace cantle::backup {
 constexpr base::Duration kCutWait = std::chrono::seconds(2);
 constexpr base::Duration kTurnEvery = std::chrono::milliseconds(10);
 constexpr int kMarksPerCut = 3;
-// A server refuses more than 768 waiting watches on one connection, so further tables are polled.
+// With more tables, the feeds poll. A server refuses more than 768 waiting watches on one connection, and each costs it
+// some time at every tick.
 constexpr size_t kWaitingFeedsMax = 256;
 
 static bool ends_feed(const base::Error& error) {
@@ -101,7 +102,7 @@ base::Status Capture::with_table(const std::string& name, const ReadTable& use) 
 
 Capture::Table& Capture::add(const client::MapPtr& map, const std::string& cursor) {
   auto feed = std::make_unique<Feed>(client_, map, cursor, directory_, [this] { limit_memory(); });
-  if (feed->ordered() && tables_.size() >= kWaitingFeedsMax) feed->poll_slowly();
+  if (feed->ordered() && listed_.size() > kWaitingFeedsMax) feed->poll_slowly();
   return tables_.insert_or_assign(map->name, Table{std::move(feed)}).first->second;
 }
 

@@ -48,8 +48,8 @@ void Holder::open(const model::MarkStepRequest& request, Done done, const std::s
   std::vector<model::MarkRange> ranges;
   std::vector<model::PartitionId> partitions;
   for (const auto& table : request.mark.tables) {
-    const auto map = tables_.by_uuid(table.uuid);
-    if (!map || timeline_of(*map) < table.timeline) continue;
+    const auto map = tables_.installed(table.name);  // by_uuid() searches all tables
+    if (!map || map->table != table.uuid || timeline_of(*map) < table.timeline) continue;
     for (const auto& partition : map->partitions) {
       const auto keys = partition.interval.intersect(table.keys);
       if (keys.empty() || !leader_state(partition.id, keys)) continue;
