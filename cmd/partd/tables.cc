@@ -25,10 +25,17 @@ std::shared_ptr<const model::Metadata> Tables::installed(std::string_view table)
 }
 
 std::shared_ptr<const model::Metadata> Tables::by_uuid(const model::TableUuid& uuid) const {
+  const auto find = [&]() -> std::shared_ptr<const model::Metadata> {
+    const auto known = names_.find(uuid);
+    auto map = known == names_.end() ? nullptr : installed(known->second);
+    return map && map->table == uuid ? map : nullptr;
+  };
+  if (auto map = find()) return map;
+  names_.clear();
   for (const auto& names : {push_.machine().tables(), quorum_.tables().tables()})
     for (const auto& name : names)
-      if (auto map = installed(name); map && map->table == uuid) return map;
-  return nullptr;
+      if (const auto map = installed(name)) names_.emplace(map->table, name);
+  return find();
 }
 
 void Tables::read_map(const std::string& table,

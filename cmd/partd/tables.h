@@ -35,6 +35,7 @@ class Tables {
   MapTracker& maps_;
   PushHost& push_;
   Quorum& quorum_;
+  mutable std::map<model::TableUuid, std::string> names_;  // a cache for by_uuid(), which checks each hit
 };
 
 }  // namespace cantle::partd

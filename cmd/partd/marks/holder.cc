@@ -48,7 +48,7 @@ void Holder::open(const model::MarkStepRequest& request, Done done, const std::s
   std::vector<model::MarkRange> ranges;
   std::vector<model::PartitionId> partitions;
   for (const auto& table : request.mark.tables) {
-    const auto map = tables_.installed(table.name);  // by_uuid() searches all tables
+    const auto map = tables_.installed(table.name);
     if (!map || map->table != table.uuid || timeline_of(*map) < table.timeline) continue;
     for (const auto& partition : map->partitions) {
       const auto keys = partition.interval.intersect(table.keys);
