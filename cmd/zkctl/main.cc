@@ -1,4 +1,5 @@
 // zkctl: everything about the coordination service. Flags here, a verb a function (verbs.h).
+#include "cmd/zkctl/cli/verb_list.h"
 #include "cmd/zkctl/deploy/command.h"
 #include "cmd/zkctl/jobs.h"
 #include "cmd/zkctl/membership.h"
@@ -26,29 +27,6 @@ namespace {
 
 using namespace cantle;
 using namespace cantle::zkctl;
-
-// The verbs, each with its flags and what runs it.
-class Verbs {
- public:
-  explicit Verbs(Tool& tool) : tool_(tool) {}
-
-  template <class Flags>
-  cli::App* add(cli::App* under, const char* name, const char* says, Flags& flags,
-                base::Result<int> (*verb)(Tool&, const Flags&)) {
-    auto* sub = under->add_subcommand(name, says);
-    runs_.emplace_back(sub, [this, &flags, verb] { return verb(tool_, flags); });
-    return sub;
-  }
-  base::Result<int> run() {
-    for (auto& [sub, run] : runs_)
-      if (sub->parsed()) return run();
-    return base::fail(base::Code::usage, "a subcommand is required; see zkctl --help");
-  }
-
- private:
-  Tool& tool_;
-  std::vector<std::pair<cli::App*, std::function<base::Result<int>()>>> runs_;
-};
 
 struct AllFlags {
   NoFlags none;
@@ -87,10 +65,6 @@ struct AllFlags {
   rebuild::InventoryFlags inventory;
   rebuild::RebuildFlags rebuild;
 };
-
-void add_timeout(cli::App* sub, std::string& timeout) {
-  sub->add_option("--timeout", timeout, "Time limit (250ms, 5s, 2m)")->capture_default_str();
-}
 
 void add_znode_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   auto* init = verbs.add(&app, "init", "Create a cluster in the coordination service", f.init, zkctl::init);
@@ -304,19 +278,6 @@ void add_quorum_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   apply->footer("example: zkctl quorum recover apply FILE --accept-loss");
 }
 
-void add_recover_verb(cli::App& app, Verbs& verbs, recovery::RecoverFlags& f) {
-  auto* sub = verbs.add(&app, "recover", "Recover all tables and partition maps after servers were permanently lost", f,
-                        recovery::run_recover);
-  sub->add_option("--lost", f.lost, "Servers that are lost, besides those marked dead; default: all that are down");
-  auto* accept = sub->add_flag("--accept-loss", f.accept_loss, "Recover, and confirm the loss shown by the dry run");
-  sub->add_flag("--dry-run", f.dry_run, "Report what may be lost and change nothing (the default)")->excludes(accept);
-  sub->add_flag("--no-wait,--detach", f.no_wait, "Return once the tables take writes; the replicas are copied later")
-      ->needs(accept);
-  sub->add_flag("--progress", f.progress, "Show progress even if stderr is not a terminal");
-  add_timeout(sub, f.timeout);
-  sub->footer("example: zkctl recover; zkctl recover --lost p2,p3 --accept-loss");
-}
-
 void add_md_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   auto* md = app.add_subcommand("md", "Metadata servers: list, join, leave");
   md->require_subcommand(1);
@@ -354,51 +315,6 @@ void add_rebuild_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   sub->add_flag("--new-timeline", f.rebuild.new_timeline, "Start new timelines because the sources are old copies");
   sub->add_flag("--replace", f.rebuild.replace, "Overwrite this cluster's outdated or damaged coordination data");
   sub->footer("example: zkctl rebuild --dry-run *.inventory");
-}
-
-void add_undrop_verb(cli::App& app, Verbs& verbs, undrop::UndropFlags& f) {
-  auto* sub = verbs.add(app.get_subcommand("table"), "undrop", "Restore a dropped table from the servers' trash", f,
-                        undrop::table_undrop);
-  sub->add_option("table", f.table, "Name or UUID, as in zkctl trash list")->required();
-  sub->add_option("--as", f.as, "Name of the restored table; default: its old name");
-  sub->add_option("--replicas", f.replicas, "Replicas per partition; default: as before")->check(cli::Range(1, 9));
-  sub->add_flag("--accept-loss", f.accept_loss, "Restore what is left, even if records may be missing or outdated");
-  sub->add_flag("--force", f.force, "Proceed even if a server may lack the space for a second copy");
-  sub->add_option("--timeout", f.timeout, "Time limit for each step and request")->capture_default_str();
-  sub->footer("Keep clients away from the table until this succeeds.\nexample: zkctl table undrop orders");
-}
-
-void add_storage_verbs(cli::App& app, Verbs& verbs, StorageFlags& f) {
-  auto* size =
-      verbs.add(app.get_subcommand("table"), "size", "Show the size of each table on each server", f, table_size);
-  size->footer("example: zkctl table size orders");
-  auto* trash = app.add_subcommand("trash", "Dropped replicas and discarded files: list, purge");
-  trash->require_subcommand(1);
-  auto* list = verbs.add(trash, "list", "List the trash of the partition servers", f, trash_list);
-  list->footer("example: zkctl trash list --server p1");
-  auto* purge = verbs.add(trash, "purge", "Delete the trash now", f, trash_purge);
-  purge->add_flag("--accept-loss", f.accept_loss, "Confirm that the trash will be deleted permanently");
-  purge->footer("example: zkctl trash purge --accept-loss");
-  for (auto* sub : {size, list, purge}) {
-    sub->add_option("table", f.table, "Only this table (name or UUID)");
-    sub->add_option("--server", f.server, "Only this partition server");
-  }
-  auto* compact =
-      verbs.add(app.get_subcommand("node"), "compact", "Return free index space to the file system", f, node_compact);
-  compact->add_option("id", f.server, "Partition server; default: all, one at a time");
-  compact->footer("example: zkctl node compact p1");
-  auto* raise =
-      verbs.add(&app, "upgrade", "Raise the cluster format and add index checksums; cannot be undone", f, upgrade);
-  raise->footer("example: zkctl upgrade --timeout 1h");
-  for (auto* sub : {size, list, purge, compact, raise}) add_timeout(sub, f.timeout);
-}
-
-void add_space_verb(cli::App& app, Verbs& verbs, space::SpaceFlags& f) {
-  auto* sub = verbs.add(app.get_subcommand("node"), "space", "Show what uses disk space and why it is not freed", f,
-                        space::node_space);
-  sub->add_option("id", f.server, "Partition server; default: all");
-  add_timeout(sub, f.timeout);
-  sub->footer("example: zkctl node space p1");
 }
 
 void add_security_verbs(cli::App& app, Verbs& verbs, SecurityFlags& f) {

@@ -240,4 +240,29 @@ base::Result<int> upgrade(Tool& tool, const StorageFlags& flags) {
              : fail(std::move(migrated).error().wrap("the cluster format is raised, but not every index is migrated"));
 }
 
+void add_storage_verbs(cli::App& app, Verbs& verbs, StorageFlags& f) {
+  auto* size =
+      verbs.add(app.get_subcommand("table"), "size", "Show the size of each table on each server", f, table_size);
+  size->footer("example: zkctl table size orders");
+  auto* trash = app.add_subcommand("trash", "Dropped replicas and discarded files: list, purge");
+  trash->require_subcommand(1);
+  auto* list = verbs.add(trash, "list", "List the trash of the partition servers", f, trash_list);
+  list->footer("example: zkctl trash list --server p1");
+  auto* purge = verbs.add(trash, "purge", "Delete the trash now", f, trash_purge);
+  purge->add_flag("--accept-loss", f.accept_loss, "Confirm that the trash will be deleted permanently");
+  purge->footer("example: zkctl trash purge --accept-loss");
+  for (auto* sub : {size, list, purge}) {
+    sub->add_option("table", f.table, "Only this table (name or UUID)");
+    sub->add_option("--server", f.server, "Only this partition server");
+  }
+  auto* compact =
+      verbs.add(app.get_subcommand("node"), "compact", "Return free index space to the file system", f, node_compact);
+  compact->add_option("id", f.server, "Partition server; default: all, one at a time");
+  compact->footer("example: zkctl node compact p1");
+  auto* raise =
+      verbs.add(&app, "upgrade", "Raise the cluster format and add index checksums; cannot be undone", f, upgrade);
+  raise->footer("example: zkctl upgrade --timeout 1h");
+  for (auto* sub : {size, list, purge, compact, raise}) add_timeout(sub, f.timeout);
+}
+
 }  // namespace cantle::zkctl

@@ -383,4 +383,17 @@ base::Result<int> run_recover(zkctl::Tool& tool, const RecoverFlags& flags) {
   return Recovery(tool, cluster, flags).run();
 }
 
+void add_recover_verb(cli::App& app, zkctl::Verbs& verbs, RecoverFlags& f) {
+  auto* sub = verbs.add(&app, "recover", "Recover all tables and partition maps after servers were permanently lost", f,
+                        run_recover);
+  sub->add_option("--lost", f.lost, "Servers that are lost, besides those marked dead; default: all that are down");
+  auto* accept = sub->add_flag("--accept-loss", f.accept_loss, "Recover, and confirm the loss shown by the dry run");
+  sub->add_flag("--dry-run", f.dry_run, "Report what may be lost and change nothing (the default)")->excludes(accept);
+  sub->add_flag("--no-wait,--detach", f.no_wait, "Return once the tables take writes; the replicas are copied later")
+      ->needs(accept);
+  sub->add_flag("--progress", f.progress, "Show progress even if stderr is not a terminal");
+  zkctl::add_timeout(sub, f.timeout);
+  sub->footer("example: zkctl recover; zkctl recover --lost p2,p3 --accept-loss");
+}
+
 }  // namespace cantle::recovery

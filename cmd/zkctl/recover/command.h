@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "cmd/zkctl/cli/verb_list.h"
 #include "cmd/zkctl/tool.h"
 
 namespace cantle::recovery {
@@ -13,5 +14,7 @@ struct RecoverFlags {
 };
 
 base::Result<int> run_recover(zkctl::Tool& tool, const RecoverFlags& flags);
+
+void add_recover_verb(cli::App& app, zkctl::Verbs& verbs, RecoverFlags& f);
 
 }  // namespace cantle::recovery

@@ -163,4 +163,12 @@ base::Result<int> node_space(Tool& tool, const SpaceFlags& flags) {
   return daemon::kExitDone;
 }
 
+void add_space_verb(cli::App& app, Verbs& verbs, SpaceFlags& f) {
+  auto* sub = verbs.add(app.get_subcommand("node"), "space", "Show what uses disk space and why it is not freed", f,
+                        node_space);
+  sub->add_option("id", f.server, "Partition server; default: all");
+  add_timeout(sub, f.timeout);
+  sub->footer("example: zkctl node space p1");
+}
+
 }  // namespace cantle::zkctl::space

@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "cmd/zkctl/cli/verb_list.h"
 #include "cmd/zkctl/tool.h"
 
 namespace cantle::zkctl::space {
@@ -13,5 +14,7 @@ struct SpaceFlags {
 };
 
 base::Result<int> node_space(Tool& tool, const SpaceFlags& flags);
+
+void add_space_verb(cli::App& app, Verbs& verbs, SpaceFlags& f);
 
 }  // namespace cantle::zkctl::space

@@ -224,4 +224,16 @@ base::Result<int> table_undrop(Tool& tool, const UndropFlags& flags) {
   return daemon::kExitDone;
 }
 
+void add_undrop_verb(cli::App& app, Verbs& verbs, UndropFlags& f) {
+  auto* sub = verbs.add(app.get_subcommand("table"), "undrop", "Restore a dropped table from the servers' trash", f,
+                        table_undrop);
+  sub->add_option("table", f.table, "Name or UUID, as in zkctl trash list")->required();
+  sub->add_option("--as", f.as, "Name of the restored table; default: its old name");
+  sub->add_option("--replicas", f.replicas, "Replicas per partition; default: as before")->check(cli::Range(1, 9));
+  sub->add_flag("--accept-loss", f.accept_loss, "Restore what is left, even if records may be missing or outdated");
+  sub->add_flag("--force", f.force, "Proceed even if a server may lack the space for a second copy");
+  sub->add_option("--timeout", f.timeout, "Time limit for each step and request")->capture_default_str();
+  sub->footer("Keep clients away from the table until this succeeds.\nexample: zkctl table undrop orders");
+}
+
 }  // namespace cantle::zkctl::undrop

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 
+#include "cmd/zkctl/cli/verb_list.h"
 #include "cmd/zkctl/tool.h"
 
 namespace cantle::zkctl::undrop {
@@ -18,5 +19,7 @@ base::Result<int> table_undrop(Tool& tool, const UndropFlags& flags);
 
 // Opens a table that a restore or undrop left incomplete.
 base::Status accept_incomplete(Tool& tool, const std::string& table, base::Duration timeout);
+
+void add_undrop_verb(cli::App& app, Verbs& verbs, UndropFlags& f);
 
 }  // namespace cantle::zkctl::undrop
