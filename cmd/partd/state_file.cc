@@ -65,6 +65,9 @@ base::Status parse_line(StateFile& file, const std::string& line) {
   } else if (key == "uncompressed:") {
     TRY_ASSIGN(const auto table, model::parse_id<model::TableUuid>(a));
     file.uncompressed.insert(table);
+  } else if (key == "recovered:") {
+    TRY_ASSIGN(const auto incarnation, parse_count(a));
+    TRY_ASSIGN(file.recovered[{incarnation}], parse_count(b));
   } else if (key == "child:") {
     TRY_ASSIGN(const auto child, model::parse_id<model::PartitionId>(a));
     TRY_ASSIGN(const auto parent, model::parse_id<model::PartitionId>(b));
@@ -103,6 +106,8 @@ base::Status StateFile::save(store::Disk& disk) const {
   for (const auto& c : children)
     text += "child: " + to_string(c.child) + " " + to_string(c.parent) + " " + to_string(c.attempt) + "\n";
   for (const auto& table : uncompressed) text += "uncompressed: " + to_string(table) + "\n";
+  for (const auto& [incarnation, end] : recovered)
+    text += "recovered: " + to_string(incarnation) + " " + std::to_string(end) + "\n";
   if (restored) text += "restored: yes\n";
   if (rolled_back_ms != 0) text += "rolled-back: " + std::to_string(rolled_back_ms) + "\n";
   CRASH_POINT("state.before_write");

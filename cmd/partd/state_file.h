@@ -7,6 +7,7 @@
 //   restored: yes                                 the directory was stale, and its push replicas are not yet repaired
 //   rolled-back: <wall ms>                        when the directory was last found stale
 //   uncompressed: <table uuid>                    the table has compression=none; recovery runs before maps are read
+//   recovered: <incarnation> <sequence>           where the journal ended when that process started after a crash
 //
 // Written whole, aside, synced and renamed. Threads: one.
 #pragma once
@@ -31,6 +32,7 @@ struct StateFile {
   bool restored = false;
   uint64_t rolled_back_ms = 0;
   std::set<model::TableUuid> uncompressed{};
+  std::map<model::Incarnation, uint64_t> recovered{};
 
   // Made anew, durably, where there is none. identity: it cannot be read.
   static base::Result<StateFile> load(store::Disk& disk, base::Random& random);

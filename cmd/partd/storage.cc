@@ -14,6 +14,8 @@ namespace cantle::partd {
 using base::Code;
 using base::Level;
 
+constexpr size_t kRecoveriesKept = 16;
+
 store::EngineConfig Storage::engine_config() const {
   if (config_.engine) return *config_.engine;
   store::EngineConfig engine;
@@ -46,8 +48,20 @@ base::Status Storage::open_dir(const model::ClusterUuid& cluster) {
   TRY(host_.claim_index(dir_->identity()));
   TRY_ASSIGN(state_, StateFile::load(host_.disk(), host_.random()));
   saved_children_ = state_.children;
-  if (dir_->identity().number.value != 0) TRY(open_store());
+  if (dir_->identity().number.value == 0) return base::ok();
+  TRY(open_store());
+  if (engine_->report().clean) return base::ok();
+  // This process may end before it has published where the previous one stopped.
+  state_.recovered[identity().incarnation] = recovered_end_;
+  if (state_.recovered.size() > kRecoveriesKept) state_.recovered.erase(state_.recovered.begin());
+  (void)save_state();  // a full disk must not prevent a start
   return base::ok();
+}
+
+std::optional<uint64_t> Storage::recovered_end(model::Incarnation process) const {
+  if (process == identity().incarnation) return recovered_end_;
+  const auto found = state_.recovered.find(process);
+  return found == state_.recovered.end() ? std::nullopt : std::optional(found->second);
 }
 
 base::Status Storage::open_store() {
@@ -114,6 +128,8 @@ void Storage::apply_compression_option(const model::Metadata& map) {
 }
 
 void Storage::raise_incarnation(model::Incarnation used, std::function<void()> done) {
+  // A stale directory's journal does not show how far the server got.
+  if (!std::exchange(state_.recovered, {}).empty()) remembered(save_state());
   if (identity().incarnation > used) return done();
   const auto reopen = [this, used, done = std::move(done)] {
     engine_.reset();

@@ -43,6 +43,8 @@ class Storage {
   TimedExecutor& executor() const { return *executor_; }
   // The sequence at which the journal ended when the engine was opened.
   uint64_t recovered_end() const { return recovered_end_; }
+  // The same for this or an earlier process, if it is known.
+  std::optional<uint64_t> recovered_end(model::Incarnation process) const;
   bool read_only() const { return store_read_only_; }
 
   const StateFile& state() const { return state_; }

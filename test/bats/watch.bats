@@ -323,6 +323,21 @@ lost_cursors_fail() {
 }
 
 # bats test_tags=full
+@test "a push cursor survives a crash that is followed by a failed start" {
+  single
+  create t push
+  for n in 1 2 3; do # a kill just after the server has published its position proves nothing
+    partc put t "k$n" v
+    catch_up t --initial | last_cursor >cursor
+    server kill p1
+    run ! partd run --id p1 --data-dir "$CLUSTER_DIR/p1" --socket "$PWD/cursor/p1.sock"
+    assert_output --partial store-open
+    server start p1
+    catch_up t --from @cursor --timeout 60s
+  done
+}
+
+# bats test_tags=full
 @test "a server that is not a replica confirms a push cursor after all replicas have crashed" {
   cluster_up --servers 4 --mdservers 1
   zkctl table create t --replication push

@@ -144,9 +144,9 @@ coord::DirMarker DirectoryGuard::marker_for(coord::Generation generation) const 
   coord::DirMarker next{generation, storage_.identity().incarnation};
   next.version_ms = std::max(marker_.version_ms, newest_version_ms_());
   next.runs = marker_.runs;
-  // Recovery found the exact end of the previous run, unless the directory is stale or a failed start wrote to it.
-  if (!next.runs.empty() && !claimed_ && !rebuilder_ && marker_.incarnation.next() == next.incarnation)
-    next.runs.back().sequence = storage_.recovered_end();
+  // The first start after a run found its exact end, unless the directory is stale.
+  if (!next.runs.empty() && !claimed_ && !rebuilder_)
+    next.runs.back().sequence = storage_.recovered_end(marker_.incarnation.next()).value_or(next.runs.back().sequence);
   next.record({run_.id(), journal_end()});
   return next;
 }
