@@ -143,7 +143,9 @@ Outcome restore_part(const Call& call) {
   }
   if (size == 0) view.put(call.key(), std::move(fresh));
   const auto& key = last ? args[4] : call.key();
-  if (last) TRY(run_handler({*find_command("rename"), {"rename", call.key(), key}, view}));
+  // Not through run_handler(), which would publish the events of RENAME.
+  const auto& rename = *find_command("rename");
+  if (last) TRY(std::get<DataHandler>(rename.handler)({rename, {"rename", call.key(), key}, view}));
   auto& entry = *view.entry(key);
   const auto count = item_count(entry.value);
   entry.expiry = expiry;

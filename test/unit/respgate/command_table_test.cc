@@ -72,7 +72,8 @@ constexpr std::pair<const char*, const char*> kWriteExamples[] = {
     {"renamenx str new", "rename_from str, rename_to new"},
     {"restore new 0 DUMP", "restore new"},
     {"restore-asking new 0 DUMP", "restore new"},
-    {"restorepart staged 0 DUMP", ""},
+    {"restorepart staged 0 PART", ""},
+    {"restorepart staged 0 PART new 0", "restore new"},
     {"rpop list", "rpop list, del list"},
     {"rpoplpush list new", "lpush new, rpop list, del list"},
     {"rpush list b", "rpush list"},
@@ -134,6 +135,7 @@ class RespCommandTable : public RespHarness {
   std::string events_of(const Command& command, Args args) {
     create_keys();
     std::ranges::replace(args, std::string("DUMP"), run({"dump", "list"}).text);
+    std::ranges::replace(args, std::string("PART"), run({"dumppart", "list"}).items.at(2).text);
     const auto classes = enabled_event_classes("EA");
     std::string record, events;
     const auto stopped = with_view([&](View& view) {
