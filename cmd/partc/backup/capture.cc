@@ -296,16 +296,22 @@ void Capture::limit_memory() {
     total += table.feed->memory();
     if (largest == nullptr || table.feed->memory() > largest->memory()) largest = table.feed.get();
   }
-  if (largest != nullptr && total > kChangeMemory) largest->spill();
   if (staging_max_ != UINT64_MAX) limit_files();
+  if (largest != nullptr && total > kChangeMemory) largest->spill();
+  if (staging_max_ != UINT64_MAX && largest != nullptr && !largest->status()) limit_files();
 }
 
+// Changes in memory count too, because they can be spilled at any time.
 void Capture::limit_files() {
-  uint64_t staged = 0;
-  for (const auto& [name, table] : tables_) staged += table.feed->file_bytes();
+  const auto size = [](const Feed& feed) { return feed.memory() + feed.file_bytes(); };
+  uint64_t staged = 0, largest = 0;
+  for (const auto& [name, table] : tables_) {
+    staged += size(*table.feed);
+    largest = std::max<uint64_t>(largest, size(*table.feed));
+  }
   for (const auto& [name, table] : tables_) {
     auto& feed = *table.feed;
-    const bool full = feed.status() ? staged > staging_max_ && feed.file_bytes() != 0
+    const bool full = feed.status() ? staged > staging_max_ && size(feed) == largest
                                     : feed.status().error().code == base::Code::no_space;
     if (!full) continue;
     feed.drop();

@@ -33,7 +33,7 @@ class Capture {
                              const ReadTable& read);
 
   // Limits the temporary files to a third of the space that is free now. Merging them can need as much again.
-  // At the limit, the changes of the tables that have such files are dropped. A cut then has none for these tables, and
+  // At the limit, the changes of the table that has the most are dropped. A cut then has none for that table, and
   // the caller must read them from the servers' journals, up to mark().
   void limit_staging();
   uint64_t staging_max() const { return staging_max_; }
