@@ -21,9 +21,12 @@ is_embedded() { grep -qsE '^\s*coord\s*=\s*"?file://' /etc/cantle/cantle.conf; }
 mark() { mkdir -p $state/pending && touch "${@/#/$state/pending/}" && sync $state/pending; }
 unmark() { rm -f "${@/#/$state/pending/}"; }
 
+# The host's own name may lead to another address than ZooKeeper's.
 zookeeper_serves() {
+  local target
+  target=$(xargs 2>/dev/null </etc/cantle/zoo.address) || target=${address:?}
   # shellcheck disable=SC2016  # the inner shell expands this
-  [[ $(timeout 5 bash -c 'exec 3<>"/dev/tcp/$0/2181" && printf srvr >&3 && cat <&3' "${address:?}" 2>/dev/null) == *Mode:* ]]
+  [[ $(timeout 5 bash -c 'exec 3<>"/dev/tcp/$0/2181" && printf srvr >&3 && cat <&3' "$target" 2>/dev/null) == *Mode:* ]]
 }
 
 path_of() {
@@ -74,7 +77,12 @@ probe_zookeeper() {
   # An election is no failure.
   for _ in 1 2 3 4 5; do
     systemctl -q is-active cantle-zookeeper 2>/dev/null || break
-    if zookeeper_serves; then echo serving zookeeper && break; fi
+    if zookeeper_serves; then
+      echo serving zookeeper
+      # A member that has lost only zoo.sh's loopback proxy still votes, so it must restart in turn.
+      [[ $(getent ahosts "$address") != 127.* ]] || (: <>"/dev/tcp/$address/2181") 2>/dev/null || echo pending zookeeper
+      break
+    fi
     sleep 1
   done
 }

@@ -63,7 +63,6 @@ forward_loopback() {
   local ip
   ip=$(loopback_address)
   [[ -n $ip && $ip != "$1" ]] || return 0
-  [[ $1 != *:* ]] || set -- "[$1]"
   systemd-socket-activate -l "$ip:2181" /lib/systemd/systemd-socket-proxyd -c 1000 "$1:2181" &
 }
 

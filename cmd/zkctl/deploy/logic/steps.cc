@@ -46,7 +46,8 @@ class Planner {
   }
 
   bool is_serving(const HostState& host) const {
-    return host.stopped(is_server).empty() &&
+    const bool unregistered = host.runs("mdserver@" + host.mdserver()) && !cluster_.live.contains(host.mdserver());
+    return host.stopped(is_server).empty() && !unregistered &&
            std::ranges::all_of(host.partds, [this](const std::string& id) { return cluster_.live.contains(id); });
   }
 
