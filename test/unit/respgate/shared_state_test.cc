@@ -6,6 +6,7 @@
 #include "cmd/respgate/shared/logic/directory.h"
 #include "cmd/respgate/shared/logic/lease_history.h"
 #include "cmd/respgate/shared/logic/script_index.h"
+#include "cmd/respgate/shared/logic/sentinel_view.h"
 #include "lib/base/random.h"
 #include "lib/model/map/hash_slots.h"
 
@@ -39,6 +40,50 @@ TEST(RespDirectory, a_gateway_that_becomes_a_candidate_does_not_displace_the_pri
   EXPECT_EQ(sentinel_gateways(directory.gateways), (Gateways{numbered_gateway(2), numbered_gateway(1)}));
   for (uint64_t id = 4; id <= kGatewaysMax; ++id) EXPECT_TRUE(directory.add(numbered_gateway(id)));
   EXPECT_FALSE(directory.add(numbered_gateway(1000)));
+}
+
+Member numbered_member(uint64_t number) { return {"host" + std::to_string(number), 6379, 7379, 26379, 8379}; }
+
+TEST(RespRoster, keeps_a_gateway_that_is_down_until_its_address_is_reused) {
+  Roster roster;
+  roster.update(numbered_member(1), {numbered_gateway(1), numbered_gateway(2), {3, "only-subscribers", 6379}});
+  roster.update(numbered_member(2), {numbered_gateway(2)});
+  EXPECT_EQ(roster.members, (std::vector{numbered_member(1), numbered_member(2)}));
+  const Member successor{"host1", 6379, 0, 26380};
+  roster.update(successor, {numbered_gateway(2), {4, "host1", 6379, 0, true}});
+  EXPECT_EQ(roster.members, (std::vector{numbered_member(2), successor}));
+}
+
+TEST(RespRoster, is_bounded_and_drops_only_gateways_that_are_down) {
+  Roster roster;
+  for (uint64_t id = 2; id < 2 * kGatewaysMax; ++id)
+    roster.update(numbered_member(1), {numbered_gateway(1), numbered_gateway(id)});
+  EXPECT_EQ(roster.members.size(), kGatewaysMax);
+  EXPECT_EQ(roster.members.front(), numbered_member(1));
+  EXPECT_FALSE(roster.add_name("two words"));
+  for (size_t i = 0; i < Roster::kNamesMax; ++i) EXPECT_TRUE(roster.add_name(std::to_string(i)));
+  EXPECT_FALSE(roster.add_name("more"));
+  EXPECT_TRUE(roster.add_name("0"));
+}
+
+TEST(RespSentinelView, events_follow_a_failover_and_a_return) {
+  Roster roster{.members = {numbered_member(1), numbered_member(2), numbered_member(3)}};
+  const auto events = [&](const Gateways& before, const Gateways& after) {
+    std::string text;
+    for (const auto& event :
+         sentinel_events({before, roster, numbered_member(3)}, {after, roster, numbered_member(3)}, "m"))
+      text += event.channel + ' ' + event.payload + '\n';
+    return text;
+  };
+  const auto a = numbered_gateway(1), b = numbered_gateway(2), c = numbered_gateway(3);
+  const auto replica = std::string("slave host1:8379 host1 8379 @ m host2 6379\n");
+  const auto sentinel = "sentinel " + SentinelView::Instance{"host1", 26379}.id() + " host1 26379 @ m host2 6379\n";
+  EXPECT_EQ(events({a, b, c}, {a, b, c}), "");
+  EXPECT_EQ(events({a, b, c}, {b, c}),
+            "+sdown master m host1 6379\n+odown master m host1 6379\n+switch-master m host1 6379 host2 6379\n+slave " +
+                replica + "+sdown " + replica + "+slave slave host3:8379 host3 8379 @ m host2 6379\n+sdown " +
+                sentinel);
+  EXPECT_EQ(events({b, c}, {b, c, a}), "-sdown " + replica + "-sdown " + sentinel);
 }
 
 TEST(RespSlotMap, only_the_slots_of_a_new_gateway_move) {
