@@ -31,7 +31,7 @@ struct Flags {
   size_t max_buffer_mib = Options().buffered_bytes_max >> 20;
   uint32_t drain_seconds = 30;
   std::string drain_delay = "3s";
-  std::string announce, cluster_listen;
+  std::string announce, cluster_listen, sentinel_listen, replica_listen;
 };
 
 base::Result<base::Duration> duration_flag(const char* name, const std::string& text) {
@@ -48,7 +48,7 @@ base::Result<Options> server_options(const Flags& flags) {
   TRY_ASSIGN(options.sweep_interval, duration_flag("--sweep-interval", flags.sweep_interval));
   options.order_by_slot = flags.pipeline_order == "slot";
   for (const auto& name : options.sentinel_names)
-    if (name.empty() || !std::ranges::all_of(name, [](char c) { return c > ' ' && c <= '~'; }))
+    if (!is_service_name(name))
       return base::fail(base::Code::usage, "--sentinel-names: '" + base::escape(name) + "' must be one word of ASCII");
   if (!flags.announce.empty() && !io::is_numeric_host(flags.announce) && !io::parse_address(flags.announce + ":1"))
     return base::fail(base::Code::usage, "--announce must be a host name or an IP address, without a port");
@@ -71,24 +71,33 @@ std::string announced_host(const Flags& flags, const io::Address& listener) {
 base::Status listen(const Flags& flags, const std::vector<io::Address>& addresses, const std::shared_ptr<io::Tls>& tls,
                     Server& server) {
   auto& state = server.state();
-  io::Address first, cluster;
+  io::Address first;
   for (const auto& address : addresses) {
     TRY_ASSIGN(const auto bound, server.connections().listen(address, tls));
     if (first.port == 0) first = bound;
     gateway::log_listener(bound, tls.get(), "redis", "resp");
   }
-  if (!flags.cluster_listen.empty()) {
-    const auto address = io::parse_address(flags.cluster_listen);
+  // Opens the port of --NAME-listen, if that is set.
+  const auto extra = [&](const std::string& name, const std::string& text,
+                         void (Connection::*prepare)()) -> base::Result<io::Address> {
+    if (text.empty()) return io::Address();
+    const auto address = io::parse_address(text);
     if (!address || address->kind != io::Address::Kind::tcp)
-      return base::fail(base::Code::usage,
-                        "--cluster-listen must be host:port, not " + base::escape(flags.cluster_listen));
-    TRY_ASSIGN(cluster, server.connections().listen(*address, tls, &Connection::use_cluster_protocol));
-    gateway::log_listener(cluster, tls.get(), "redis-cluster", "resp");
-  }
+      return base::fail(base::Code::usage, "--" + name + "-listen must be host:port, not " + base::escape(text));
+    if (first.port == 0 && name != "cluster")
+      return base::fail(base::Code::usage, "--" + name + "-listen needs a TCP address in --listen for the primary");
+    TRY_ASSIGN(auto bound, server.connections().listen(*address, tls, prepare));
+    gateway::log_listener(bound, tls.get(), ("redis-" + name).c_str(), "resp");
+    return bound;
+  };
+  TRY_ASSIGN(const auto cluster, extra("cluster", flags.cluster_listen, &Connection::use_cluster_protocol));
+  TRY_ASSIGN(const auto sentinel, extra("sentinel", flags.sentinel_listen, &Connection::use_sentinel_protocol));
+  TRY_ASSIGN(const auto replica, extra("replica", flags.replica_listen, &Connection::use_replica_role));
   state.tcp_port = first.port;
   state.tls = tls != nullptr;
-  state.membership.advertise(announced_host(flags, cluster.port != 0 ? cluster : first), first.port, cluster.port,
-                             !flags.announce.empty());
+  state.membership.advertise({announced_host(flags, cluster.port != 0 ? cluster : first), first.port, cluster.port,
+                              sentinel.port, replica.port},
+                             !flags.announce.empty() || sentinel.port != 0 || replica.port != 0);
   return base::ok();
 }
 
@@ -133,7 +142,7 @@ base::Result<int> serve(cli::App& app, const Flags& flags) {
   TRY_ASSIGN(const auto settings, gateway::listener_tls(flags.global, flags.certificate));
   TRY_ASSIGN(const auto tls, io::Tls::load(settings));
   daemon::await_addresses(flags.listen, flags.monitoring.listen);
-  daemon::await_addresses({flags.cluster_listen}, "");
+  daemon::await_addresses({flags.cluster_listen, flags.sentinel_listen, flags.replica_listen}, "");
   io::Loop loop;
   TRY_ASSIGN(const auto cluster, gateway::find_cluster(loop, flags.global, flags.endpoints));
   if (cluster.session) TRY(daemon::follow_profile(app, *cluster.session, flags.global.cluster));
@@ -194,6 +203,10 @@ void add_gateway_flags(cli::App& app, Flags& f) {
   list("--listen", f.listen,
        "Comma-separated addresses to listen on: host:port or unix:path (default: 127.0.0.1:6379)");
   setting("--cluster-listen", f.cluster_listen, "Address for Redis Cluster clients: host:port (default: none)");
+  setting("--sentinel-listen", f.sentinel_listen,
+          "Address for Sentinel queries: host:port (default: those of --listen)");
+  setting("--replica-listen", f.replica_listen,
+          "Address for Sentinel clients that read from replicas: host:port (default: none)");
   setting("--announce", f.announce, "Host name or IP address that Sentinel and Cluster clients are sent to");
   list("--sentinel-names", f.options.sentinel_names,
        "Comma-separated service names of Sentinel clients (default: mymaster)");

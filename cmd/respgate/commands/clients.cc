@@ -34,7 +34,8 @@ std::string client_address(const Caller& peer) {
 std::vector<uint64_t> find_clients(const Caller& caller, const ClientFilter& filter) {
   std::vector<uint64_t> found;
   for (const auto& [id, other] : caller.gateway.clients)
-    if (caller.manages(other->token_id) && (filter.ids.empty() || filter.ids.contains(id)) &&
+    if (caller.manages(other->token_id) && other->sentinel == caller.sentinel &&
+        (filter.ids.empty() || filter.ids.contains(id)) &&
         (!filter.address || filter.address == client_address(*other)) &&
         (!filter.type || filter.type == (other->subscribed() ? "pubsub" : "normal")) &&
         !(filter.skip_self && other == &caller))
@@ -49,7 +50,7 @@ base::Result<std::string> client_type_arg(const std::string& arg) {
 }
 
 std::string describe_client(const Caller& peer) {
-  const auto& names = peer.gateway.broker.subscriptions.of(peer.id).names;
+  const auto& names = peer.subscriptions().of(peer.id).names;
   const auto now = peer.gateway.loop.now();
   std::string flags;
   if (peer.subscribed()) flags += 'P';
@@ -253,14 +254,14 @@ Outcome set_label(std::string& label, const std::string& text) {
 }
 
 std::string census_entry(const Caller& caller) {
-  if (caller.name.empty() || !caller.table || !caller.gateway.clients.contains(caller.id)) return {};
+  if (caller.name.empty() || !caller.table || caller.sentinel || !caller.gateway.clients.contains(caller.id)) return {};
   return wire::encode(ListedClient{caller.id, caller.table->principal(), client_address(caller), caller.name,
                                    caller.subscribed(), caller.connected_ms});
 }
 
 // Without an answer, the list has only this gateway's clients.
 void read_remote_clients(const CallerPtr& caller, const std::function<void()>& done) {
-  if (caller->cluster) return done();
+  if (caller->cluster || caller->sentinel) return done();
   auto& state = caller->gateway;
   const auto read = [caller, self = state.membership.self().id](View& view) {
     caller->remote_clients.clear();

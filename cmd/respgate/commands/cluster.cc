@@ -21,6 +21,25 @@ base::Result<const SlotMap*> slots_for(Caller& caller) {
   return membership.slots().get();
 }
 
+// The gateways that are down. Like a failed primary of Redis, each stays listed without slots.
+std::vector<SlotMap::Node> absent_nodes(const Caller& caller) {
+  const auto& membership = caller.gateway.membership;
+  std::vector<SlotMap::Node> nodes;
+  for (const auto& member : membership.roster().members) {
+    auto name = member.node_name();
+    if (member.cluster_port == 0 || std::ranges::count(membership.slots()->nodes(), name, &SlotMap::Node::name) != 0)
+      continue;
+    nodes.push_back({std::move(name), member.host, member.cluster_port, {}, member.is(membership.self())});
+  }
+  return nodes;
+}
+
+// Calls describe(node, failed) for every node. A gateway that is shutting down still answers.
+void for_each_node(const Caller& caller, const SlotMap& slots, const auto& describe) {
+  for (const auto& node : slots.nodes()) describe(node, false);
+  for (const auto& node : absent_nodes(caller)) describe(node, !node.self);
+}
+
 Outcome cluster_slots(Caller& caller, const Args&) {
   TRY_ASSIGN(const auto* slots, slots_for(caller));
   auto out = Reply::array();
@@ -35,44 +54,59 @@ Outcome cluster_shards(Caller& caller, const Args&) {
   TRY_ASSIGN(const auto* slots, slots_for(caller));
   const auto text = Reply::bulk;
   auto out = Reply::array();
-  for (const auto& node : slots->nodes()) {
+  for_each_node(caller, *slots, [&](const SlotMap::Node& node, bool failed) {
     auto ranges = Reply::array();
     for (const auto& run : slots->runs())
       if (run.node == &node) ranges.add_pair(Reply::integer(run.first), Reply::integer(run.last), false);
-    auto fields = Reply::map({text("id"), text(node.name), text("port"), Reply::integer(node.port), text("ip"),
-                              text(node.host), text("endpoint"), text(node.host), text("role"), text("master"),
-                              text("replication-offset"), Reply::integer(0), text("health"), text("online")});
+    auto fields =
+        Reply::map({text("id"), text(node.name), text("port"), Reply::integer(node.port), text("ip"), text(node.host),
+                    text("endpoint"), text(node.host), text("role"), text("master"), text("replication-offset"),
+                    Reply::integer(0), text("health"), text(failed ? "fail" : "online")});
     if (caller.gateway.tls) fields.add_pair(text("tls-port"), Reply::integer(node.port), false);
     out.add(Reply::map({text("slots"), ranges, text("nodes"), Reply::array({fields})}));
-  }
+  });
   return out;
 }
 
 Outcome cluster_nodes(Caller& caller, const Args&) {
   TRY_ASSIGN(const auto* slots, slots_for(caller));
   Reply out{.kind = Reply::Kind::verbatim, .text = "txt:"};
-  for (const auto& node : slots->nodes()) {
+  for_each_node(caller, *slots, [&](const SlotMap::Node& node, bool failed) {
     out.text += node.name + ' ' + node.host + ':' + std::to_string(node.port) + "@0 " + (node.self ? "myself," : "") +
-                "master - 0 0 0 connected";
+                (failed ? "master,fail - 0 0 0 disconnected" : "master - 0 0 0 connected");
     for (const auto& run : slots->runs())
       if (run.node == &node) out.text += ' ' + std::to_string(run.first) + '-' + std::to_string(run.last);
     out.text += '\n';
-  }
+  });
   return out;
 }
 
 Outcome cluster_info(Caller& caller, const Args&) {
   const auto& membership = caller.gateway.membership;
-  const auto nodes = std::to_string(membership.slots()->nodes().size());
+  const size_t nodes = membership.slots()->nodes().size();
   return Reply{.kind = Reply::Kind::verbatim,
                .text = std::string("txt:cluster_state:") + (membership.cut_off() ? "fail" : "ok") +
                        "\r\ncluster_slots_assigned:16384\r\ncluster_slots_ok:16384\r\ncluster_slots_pfail:0\r\n"
                        "cluster_slots_fail:0\r\ncluster_known_nodes:" +
-                       nodes + "\r\ncluster_size:" + nodes + "\r\n"};
+                       std::to_string(nodes + absent_nodes(caller).size()) +
+                       "\r\ncluster_size:" + std::to_string(nodes) + "\r\n"};
 }
 
 Outcome cluster_myid(Caller& caller, const Args&) {
   return Reply::bulk(SlotMap::node_name(caller.gateway.membership.self()));
+}
+
+// Tools send it to every node, so it succeeds for a node that is already forgotten.
+Outcome cluster_forget(Caller& caller, const Args& args) {
+  const auto& name = args[2];
+  if (name.size() != SlotMap::node_name({}).size()) return refuse("Unknown node " + name.substr(0, 128));
+  if (std::ranges::count(caller.gateway.membership.slots()->nodes(), name, &SlotMap::Node::name) != 0)
+    return refuse("node " + name + " is running; stop that gateway first");
+  TRY(edit_roster(caller, [name](Roster& roster, const Gateways& live) {
+    std::erase_if(roster.members,
+                  [&](const Member& member) { return member.node_name() == name && !member.is_live(live); });
+  }));
+  return Reply::ok();
 }
 
 Outcome cluster_keyslot(Caller&, const Args& args) { return Reply::integer(model::hash_slot(args[2])); }
@@ -81,9 +115,9 @@ Outcome cluster_replicas(Caller&, const Args&) { return Reply::array(); }
 Outcome cluster_command(Caller& caller, const Args& args) {
   if (!caller.cluster) return cluster_disabled();
   static constexpr SubcommandRow<LocalHandler> kRows[] = {
-      {"INFO", 2, cluster_info},   {"KEYSLOT key", 3, cluster_keyslot},    {"MYID", 2, cluster_myid},
-      {"NODES", 2, cluster_nodes}, {"REPLICAS node", 3, cluster_replicas}, {"SHARDS", 2, cluster_shards},
-      {"SLOTS", 2, cluster_slots}, {"SLAVES node", 3, cluster_replicas},
+      {"FORGET node", 3, cluster_forget}, {"INFO", 2, cluster_info},   {"KEYSLOT key", 3, cluster_keyslot},
+      {"MYID", 2, cluster_myid},          {"NODES", 2, cluster_nodes}, {"REPLICAS node", 3, cluster_replicas},
+      {"SHARDS", 2, cluster_shards},      {"SLOTS", 2, cluster_slots}, {"SLAVES node", 3, cluster_replicas},
   };
   return dispatch_subcommand(kRows, args, caller, args);
 }
@@ -91,11 +125,7 @@ Outcome cluster_command(Caller& caller, const Args& args) {
 // Every gateway serves every key, so there is nothing to switch.
 Outcome cluster_mode(Caller& caller, const Args&) { return caller.cluster ? Outcome(Reply::ok()) : cluster_disabled(); }
 
-Prerequisite before_cluster(const Caller& caller, const Args&) {
-  if (!caller.cluster) return nullptr;
-  return
-      [](const CallerPtr& self, const std::function<void()>& done) { self->gateway.membership.discover(false, done); };
-}
+Prerequisite before_cluster(const Caller& caller, const Args&) { return caller.cluster ? read_gateways : nullptr; }
 
 }  // namespace
 

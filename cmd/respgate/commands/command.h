@@ -65,6 +65,7 @@ struct Command {
     deletes = 1U << 17,          // only deletes whole keys, which still works on a full disk
     hidden_keys = 1U << 18,      // may use keys that it does not declare
     when_subscribed = 1U << 19,  // allowed on a RESP2 connection that has subscriptions
+    per_node = 1U << 20,         // Cluster clients send it to every node; `keyspace` implies this
   };
   struct Keys {
     int first = 0, last = 0, step = 0;                   // a negative `last` counts from the end

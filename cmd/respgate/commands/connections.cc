@@ -85,10 +85,12 @@ base::Result<Greeting> hello_options(const Args& args) {
 
 Reply hello_reply(const Caller& caller) {
   const auto text = Reply::bulk;
-  return Reply::map({text("server"), text("redis"), text("version"), text(kRedisVersion), text("proto"),
-                     Reply::integer(caller.resp3 ? 3 : 2), text("id"), Reply::integer(caller.id), text("mode"),
-                     text(caller.cluster ? "cluster" : "standalone"), text("role"),
-                     text(caller.gateway.standby ? "replica" : "master"), text("modules"), Reply::array()});
+  auto reply = Reply::map({text("server"), text("redis"), text("version"), text(kRedisVersion), text("proto"),
+                           Reply::integer(caller.resp3 ? 3 : 2), text("id"), Reply::integer(caller.id), text("mode"),
+                           text(caller.mode())});
+  if (!caller.sentinel) reply.add_pair(text("role"), text(caller.reports_replica() ? "replica" : "master"), false);
+  reply.add_pair(text("modules"), Reply::array(), false);
+  return reply;
 }
 
 void hello(const std::shared_ptr<Caller>& caller, const Args& args, const Respond& done) {

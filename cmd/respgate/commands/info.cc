@@ -9,6 +9,7 @@
 #include <cstdio>
 #include <fstream>
 
+#include "cmd/respgate/commands/discovery.h"
 #include "cmd/respgate/commands/dispatch.h"
 #include "cmd/respgate/server/caller.h"
 #include "cmd/respgate/server/prerequisites.h"
@@ -54,7 +55,7 @@ base::WallMs to_server_time(const GatewayState& state, base::WallMs local_ms) {
 
 void server_section(const GatewayState& state, InfoText& info) {
   info.text("redis_version", kRedisVersion);
-  info.text("redis_mode", info.caller.cluster ? "cluster" : "standalone");
+  info.text("redis_mode", info.caller.mode());
   info.text("server_name", "respgate");
   info.text("cantle_version", CANTLE_VERSION);
   if (utsname host{}; ::uname(&host) == 0)
@@ -122,8 +123,13 @@ void stats_section(const GatewayState& state, InfoText& info) {
 }
 
 void replication_section(const GatewayState& state, InfoText& info) {
-  info.text("role", state.standby ? "slave" : "master");
-  if (state.standby) info.number("slave_read_only", 1);
+  info.text("role", info.caller.reports_replica() ? "slave" : "master");
+  if (const auto primary = info.caller.replica ? state.membership.sentinel_view().primary : std::nullopt) {
+    info.text("master_host", primary->host);
+    info.number("master_port", primary->port);
+    info.text("master_link_status", state.membership.cut_off() ? "down" : "up");
+  }
+  if (info.caller.reports_replica()) info.number("slave_read_only", int{state.standby});
   info.number("connected_slaves", 0);
 }
 
@@ -164,16 +170,28 @@ void keyspace_section(const GatewayState& state, InfoText& info) {
                                              ",avg_ttl=" + std::to_string(counts.mean_ttl_ms));
 }
 
+void sentinel_section(const GatewayState& state, InfoText& info) {
+  const auto view = state.membership.sentinel_view();
+  const auto& names = state.options.sentinel_names;
+  info.number("sentinel_masters", view.primary ? names.size() : 0);
+  for (size_t i = 0; view.primary && i < names.size(); ++i)
+    info.text("master" + std::to_string(i),
+              "name=" + names[i] + ",status=" + (state.membership.cut_off() ? "sdown" : "ok") +
+                  ",address=" + view.primary->address(':') + ",slaves=" + std::to_string(view.replicas.size()) +
+                  ",sentinels=" + std::to_string(view.sentinels.size() + 1));
+}
+
 Outcome info_command(Caller& caller, const Args& args) {
-  static constexpr std::pair<const char*, void (*)(const GatewayState&, InfoText&)> kSections[] = {
-      {"Server", server_section},     {"Clients", clients_section},
-      {"Memory", memory_section},     {"Persistence", persistence_section},
-      {"Stats", stats_section},       {"Replication", replication_section},
-      {"CPU", cpu_section},           {"Commandstats", commands_section},
-      {"Errorstats", errors_section}, {"Cluster", cluster_section},
-      {"Keyspace", keyspace_section}};
+  using Section = std::pair<const char*, void (*)(const GatewayState&, InfoText&)>;
+  static constexpr Section kSentinelSections[] = {{"Server", server_section}, {"Sentinel", sentinel_section}};
+  static constexpr Section kSections[] = {{"Server", server_section},     {"Clients", clients_section},
+                                          {"Memory", memory_section},     {"Persistence", persistence_section},
+                                          {"Stats", stats_section},       {"Replication", replication_section},
+                                          {"CPU", cpu_section},           {"Commandstats", commands_section},
+                                          {"Errorstats", errors_section}, {"Cluster", cluster_section},
+                                          {"Keyspace", keyspace_section}};
   InfoText info{caller};
-  for (const auto& [name, fill] : kSections) {
+  for (const auto& [name, fill] : caller.sentinel ? std::span<const Section>(kSentinelSections) : kSections) {
     if (!wants_info_section(args, lower(name))) continue;
     info.out.append(info.out.empty() ? "# " : "\r\n# ").append(name).append("\r\n");
     fill(caller.gateway, info);
@@ -259,7 +277,8 @@ void refresh_clock(const CallerPtr& caller, const std::function<void()>& done) {
   caller->gateway.executor.submit(*caller->table, {unit.get()}, [unit, done] { done(); });
 }
 
-Prerequisite before_info(const Caller&, const Args& args) {
+Prerequisite before_info(const Caller& caller, const Args& args) {
+  if (caller.sentinel) return read_gateways;
   if (wants_info_section(args, "keyspace")) return in_parallel<refresh_access, refresh_key_counts, refresh_clock>;
   if (wants_info_section(args, "replication")) return in_parallel<refresh_access, refresh_clock>;
   return wants_info_section(args, "server") ? refresh_clock : await_earlier_requests;

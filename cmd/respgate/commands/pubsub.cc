@@ -40,7 +40,7 @@ Outcome publish_message(const Call& call) {
 
 // Each is sent at once, so that no limit on a reply's size applies.
 void confirm_subscription(Caller& caller, ChannelKind kind, const Args& args, const std::string* name) {
-  const auto& names = caller.gateway.broker.subscriptions.of(caller.id).names;
+  const auto& names = caller.subscriptions().of(caller.id).names;
   const auto count = kind == Subscriptions::shard
                          ? names[kind].size()
                          : names[Subscriptions::channel].size() + names[Subscriptions::pattern].size();
@@ -50,7 +50,7 @@ void confirm_subscription(Caller& caller, ChannelKind kind, const Args& args, co
 }
 
 Outcome add_subscriptions(Caller& caller, ChannelKind kind, const Args& args) {
-  auto& subscriptions = caller.gateway.broker.subscriptions;
+  auto& subscriptions = caller.subscriptions();
   if (!caller.gateway.clients.contains(caller.id)) return Reply{.kind = Reply::Kind::sequence};  // it has closed
   const auto names = std::span(args).subspan(1);
   const auto same_principal = [&](uint64_t id) {
@@ -86,7 +86,8 @@ void expect_events(const CallerPtr& caller, ChannelKind kind, const Args& args,
 
 template <ChannelKind kKind>
 void subscribe(const CallerPtr& caller, const Args& args, const Respond& done) {
-  if (!caller->table) return done(add_subscriptions(*caller, kKind, args));  // Sentinel events come from the gateway
+  // Sentinel events come from the gateway.
+  if (!caller->table || caller->sentinel) return done(add_subscriptions(*caller, kKind, args));
   refresh_format(caller, [=] {
     if (const auto upgraded = caller->table->require_upgrade("publish/subscribe"); !upgraded)
       return done(base::fail(upgraded.error()));
@@ -103,7 +104,7 @@ void subscribe(const CallerPtr& caller, const Args& args, const Respond& done) {
 
 template <ChannelKind kKind>
 void unsubscribe(const CallerPtr& caller, const Args& args, const Respond& done) {
-  auto& subscriptions = caller->gateway.broker.subscriptions;
+  auto& subscriptions = caller->subscriptions();
   const auto& own = subscriptions.of(caller->id).names[kKind];
   const auto names = args.size() > 1 ? Args(args.begin() + 1, args.end()) : Args(own.begin(), own.end());
   if (names.empty()) confirm_subscription(*caller, kKind, args, nullptr);

@@ -8,29 +8,65 @@ namespace cantle::respgate {
 
 namespace {
 
-std::string sentinel_id(const Gateway& gateway) {
+using Instance = SentinelView::Instance;
+
+// It differs for each process.
+std::string run_id_of(const Gateway& gateway) {
   const auto digest = base::sha256(gateway.lease_record());
   return base::to_hex(std::string(digest.begin(), digest.begin() + 20));
 }
 
-Reply describe_gateway(const std::string& name, const Gateway& gateway, const std::string& flags, Args more = {}) {
-  more.insert(more.begin(), {"name", name, "ip", gateway.host, "port", std::to_string(gateway.port), "runid",
-                             sentinel_id(gateway), "flags", flags});
+Reply describe_instance(const std::string& name, const Instance& instance, const std::string& run_id,
+                        const std::string& role, Args more = {}) {
+  more.insert(more.begin(), {"name", name, "ip", instance.host, "port", std::to_string(instance.port), "runid", run_id,
+                             "flags", instance.down ? "s_down," + role + ",disconnected" : role});
   return Reply::bulks(more, Reply::Kind::map);
 }
 
-base::Result<Gateways> sentinels_of(const Caller& caller) {
-  auto gateways = sentinel_gateways(caller.gateway.membership.live());
-  if (gateways.empty()) return refuse("no gateway has a TCP address to announce; see --listen in respgate(8)");
-  return gateways;
+// A gateway without a Sentinel port answers on its data port.
+std::vector<Reply> other_sentinels(const Caller& caller, const SentinelView& view) {
+  const auto& membership = caller.gateway.membership;
+  std::vector<Reply> found;
+  found.reserve(view.sentinels.size());
+  for (const auto& other : view.sentinels)
+    found.push_back(describe_instance(other.id(), other, other.id(), "sentinel"));
+  for (const auto& other : sentinel_gateways(membership.live())) {
+    const auto has_own_port = [&](const Member& member) { return member.is(other) && member.sentinel_port != 0; };
+    const bool is_self = other.host == membership.self().host && other.port == membership.self().port;
+    if (!is_self && std::ranges::none_of(membership.roster().members, has_own_port))
+      found.push_back(describe_instance(run_id_of(other), {other.host, other.port}, run_id_of(other), "sentinel"));
+  }
+  return found;
+}
+
+// Those that are answered and get events, the configured ones first.
+std::vector<std::string> service_names(const GatewayState& gateway) {
+  auto names = gateway.options.sentinel_names;
+  for (const auto& name : gateway.membership.roster().names)
+    if (std::ranges::count(names, name) == 0) names.push_back(name);
+  return names;
+}
+
+bool answers_name(const Caller& caller, const std::string& name) {
+  return std::ranges::count(service_names(caller.gateway), name) != 0;
+}
+
+base::Result<SentinelView> view_for(const Caller& caller, const std::string& name) {
+  auto view = caller.gateway.membership.sentinel_view();
+  if (!view.primary) return refuse("no gateway has a TCP address to announce; see --listen in respgate(8)");
+  if (!answers_name(caller, name)) return refuse("No such master with that name");
+  return view;
 }
 
 // A client that is told that the primary is down asks the next gateway.
 Outcome describe_primary(const Caller& caller, const std::string& name) {
-  TRY_ASSIGN(const auto gateways, sentinels_of(caller));
-  return describe_gateway(name, gateways[0], caller.gateway.membership.cut_off() ? "master,s_down" : "master",
-                          {"role-reported", "master", "num-slaves", "0", "num-other-sentinels",
-                           std::to_string(gateways.size() - 1), "quorum", "1"});
+  TRY_ASSIGN(const auto view, view_for(caller, name));
+  const auto& membership = caller.gateway.membership;
+  const auto primary = sentinel_gateways(membership.live())[0];
+  return describe_instance(
+      name, {primary.host, primary.port}, run_id_of(primary), membership.cut_off() ? "master,s_down" : "master",
+      {"role-reported", "master", "num-slaves", std::to_string(view.replicas.size()), "num-other-sentinels",
+       std::to_string(other_sentinels(caller, view).size()), "quorum", "1"});
 }
 
 Outcome sentinel_primary(Caller& caller, const Args& args) { return describe_primary(caller, args[2]); }
@@ -50,29 +86,52 @@ void answer_late(const std::shared_ptr<Caller>& caller, const Respond& done) {
   caller->gateway.membership.table().client().after(kPrimaryDelay, [done] { done(Reply::ok()); });
 }
 
-Outcome sentinel_address(Caller& caller, const Args&) {
-  TRY_ASSIGN(const auto gateways, sentinels_of(caller));
+Outcome sentinel_address(Caller& caller, const Args& args) {
+  if (!answers_name(caller, args[2])) return Reply::null_array();
+  TRY(view_for(caller, args[2]));
   if (caller.gateway.membership.cut_off()) return Reply::null_array();
-  if (gateways.size() > 1 && gateways[0] == caller.gateway.membership.self())
+  const auto gateways = sentinel_gateways(caller.gateway.membership.live());
+  if (!caller.sentinel && gateways.size() > 1 && gateways[0] == caller.gateway.membership.self())
     caller.followups.emplace_back(answer_late);
   return Reply::bulks(Args{gateways[0].host, std::to_string(gateways[0].port)});
 }
 
-Outcome sentinel_others(Caller& caller, const Args&) {
-  TRY_ASSIGN(const auto gateways, sentinels_of(caller));
-  const auto& self = caller.gateway.membership.self();
+Outcome sentinel_others(Caller& caller, const Args& args) {
+  TRY_ASSIGN(const auto view, view_for(caller, args[2]));
   auto out = Reply::array();
-  for (const auto& other : gateways)
-    if (other.host != self.host || other.port != self.port)
-      out.add(describe_gateway(sentinel_id(other), other, "sentinel"));
+  for (auto& other : other_sentinels(caller, view)) out.add(std::move(other));
   return out;
 }
 
-// Clients that prefer replicas then read from the primary.
-Outcome sentinel_replicas(Caller&, const Args&) { return Reply::array(); }
+Outcome sentinel_replicas(Caller& caller, const Args& args) {
+  const auto view = caller.gateway.membership.sentinel_view();
+  auto out = Reply::array();
+  if (!view.primary) return out;
+  TRY(view_for(caller, args[2]));
+  for (const auto& replica : view.replicas)
+    out.add(describe_instance(replica.address(':'), replica, replica.id(), "slave",
+                              {"role-reported", "slave", "master-link-down-time", "0", "master-link-status",
+                               replica.down ? "err" : "ok", "master-host", view.primary->host, "master-port",
+                               std::to_string(view.primary->port), "slave-priority", "100", "slave-repl-offset", "0"}));
+  return out;
+}
 
 Outcome sentinel_myid(Caller& caller, const Args&) {
-  return Reply::bulk(sentinel_id(caller.gateway.membership.self()));
+  const auto& self = caller.gateway.membership.self();
+  return Reply::bulk(caller.sentinel ? Instance{self.host, caller.port()}.id() : run_id_of(self));
+}
+
+// The names share one set of gateways, so any match forgets those that are down.
+Outcome sentinel_reset(Caller& caller, const Args& args) {
+  TRY(check_pattern(args[2]));
+  const auto matches = [pattern = args[2]](const std::string& name) { return glob_matches(pattern, name); };
+  const auto count = std::ranges::count_if(service_names(caller.gateway), matches);
+  if (count == 0) return Reply::integer(0);
+  TRY(edit_roster(caller, [matches](Roster& roster, const Gateways& live) {
+    std::erase_if(roster.names, matches);
+    std::erase_if(roster.members, [&](const Member& member) { return !member.is_live(live); });
+  }));
+  return Reply::integer(count);
 }
 
 Outcome sentinel_command(Caller& caller, const Args& args) {
@@ -85,15 +144,29 @@ Outcome sentinel_command(Caller& caller, const Args& args) {
       {"PRIMARIES", 2, sentinel_primaries},
       {"PRIMARY name", 3, sentinel_primary},
       {"REPLICAS name", 3, sentinel_replicas},
+      {"RESET pattern", 3, sentinel_reset},
       {"SENTINELS name", 3, sentinel_others},
       {"SLAVES name", 3, sentinel_replicas},
   };
   return dispatch_subcommand(kRows, args, caller, args);
 }
 
-Prerequisite before_sentinel(const Caller&, const Args&) {
-  return
-      [](const CallerPtr& self, const std::function<void()>& done) { self->gateway.membership.discover(true, done); };
+// A new service name is shared before it is answered, so that every gateway publishes its events.
+void discover_primary(const CallerPtr& caller, const std::function<void()>& done) {
+  const auto& args = *caller->request;
+  if (args.size() == 3 && !is_word(args[1], "reset") && !answers_name(*caller, args[2]))
+    caller->gateway.membership.add_name(args[2]);
+  caller->gateway.membership.discover(true, done);
+}
+
+Prerequisite before_sentinel(const Caller&, const Args&) { return discover_primary; }
+
+void publish_sentinel_event(GatewayState& gateway, const Message& message) {
+  if (gateway.membership.addresses().sentinel_port == 0) return gateway.deliver(message);
+  for (const auto& match : gateway.sentinel_subscriptions.matches(message))
+    for (const auto id : match.clients)
+      if (const auto client = gateway.clients.find(id); client != gateway.clients.end())
+        client->second->link.push(message_push(message, match));
 }
 
 }  // namespace
@@ -105,27 +178,13 @@ bool is_sentinel_event(std::string_view name) {
   return signs <= 4 && (signs > 0 || name == "switch-master") && events.contains(name.substr(signs));
 }
 
-bool is_discovery_request(const Command* command, const Args& args) {
-  const auto name = command != nullptr ? command->name : "";
-  if (name == "subscribe" || name == "psubscribe")
-    return std::all_of(args.begin() + 1, args.end(),
-                       [](const auto& arg) { return arg == "*" || is_sentinel_event(arg); });
-  if (name == "client" && args.size() > 1)  // parts of the clients' handshakes
-    return is_word(args[1], "setinfo") || is_word(args[1], "setname") || is_word(args[1], "maint_notifications");
-  return name == "sentinel" || (name == "ping" && args.size() == 1) || name == "unsubscribe" || name == "punsubscribe";
-}
-
-void gateways_changed(GatewayState& gateway, const Gateways& previous, const SlotMap& previous_slots) {
-  const auto before = sentinel_gateways(previous), after = sentinel_gateways(gateway.membership.live());
-  const auto address = [](const Gateways& list) { return list[0].host + ' ' + std::to_string(list[0].port); };
-  if (!before.empty() && !after.empty() && address(before) != address(after)) {
-    base::log(base::Level::notice, "primary_gateway", {{"host", after[0].host}, {"port", after[0].port}});
-    // node-redis asks again only after the first two.
-    for (const auto& name : gateway.options.sentinel_names) {
-      for (const auto* event : {"+sdown", "+odown"}) gateway.deliver({event, "master " + name + ' ' + address(before)});
-      gateway.deliver({"+switch-master", name + ' ' + address(before) + ' ' + address(after)});
-    }
-  }
+void gateways_changed(GatewayState& gateway, const SentinelView& before, const SlotMap& previous_slots) {
+  const auto after = gateway.membership.sentinel_view();
+  if (before.primary && after.primary && !before.primary->has_address_of(*after.primary))
+    base::log(base::Level::notice, "primary_gateway", {{"host", after.primary->host}, {"port", after.primary->port}});
+  for (const auto& name : service_names(gateway))
+    for (const auto& event : sentinel_events(before, after, name))
+      publish_sentinel_event(gateway, {event.channel, event.payload});
   if (previous_slots.owns_same_slots(*gateway.membership.slots())) return;
   for (const auto id : std::set(gateway.expiry_events.subscribers())) {
     const auto found = gateway.clients.find(id);

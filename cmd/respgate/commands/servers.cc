@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "cmd/respgate/changes/keyspace_events.h"
+#include "cmd/respgate/commands/discovery.h"
 #include "cmd/respgate/commands/dispatch.h"
 #include "cmd/respgate/server/prerequisites.h"
 #include "cmd/respgate/shared/records.h"
@@ -12,30 +13,33 @@ namespace cantle::respgate {
 
 namespace {
 
-Outcome config_get(Caller& caller, const Args& args) {
-  for (const auto& pattern : args) TRY(check_pattern(pattern));
+std::map<std::string, std::string> config_of(const Caller& caller) {
   const auto& state = caller.gateway;
   const auto slow_us = base::to_ms(state.slow_log.threshold) * 1000;
-  const std::pair<std::string, std::string> settings[] = {
-      {"appendfsync", "always"},
-      {"appendonly", "yes"},
-      {"cluster-enabled", caller.cluster ? "yes" : "no"},
-      {"databases", std::to_string(caller.table->upgraded() ? kDatabases : 1)},
-      {"maxclients", std::to_string(state.options.connections_max)},
-      {"maxmemory", "0"},
-      {"maxmemory-clients", std::to_string(state.options.buffered_bytes_max)},
-      {"maxmemory-policy", "noeviction"},
-      {"notify-keyspace-events", state.settings.current().keyspace_events},
-      {"port", std::to_string(caller.port())},
-      {"proto-max-bulk-len", std::to_string(kRequestBytesMax)},
-      {"replica-read-only", "yes"},
-      {"save", ""},
-      {"slave-read-only", "yes"},
-      {"slowlog-log-slower-than", std::to_string(slow_us > 0 ? slow_us : -1)},
-      {"slowlog-max-len", std::to_string(SlowLog::kEntriesMax)},
-      {"timeout", std::to_string(base::to_ms(state.options.idle_timeout) / 1000)}};
+  const auto* read_only = caller.replica && !state.standby ? "no" : "yes";
+  return {{"appendfsync", "always"},
+          {"appendonly", "yes"},
+          {"cluster-enabled", caller.cluster ? "yes" : "no"},
+          {"databases", std::to_string(caller.table->upgraded() ? kDatabases : 1)},
+          {"maxclients", std::to_string(state.options.connections_max)},
+          {"maxmemory", "0"},
+          {"maxmemory-clients", std::to_string(state.options.buffered_bytes_max)},
+          {"maxmemory-policy", "noeviction"},
+          {"notify-keyspace-events", state.settings.current().keyspace_events},
+          {"port", std::to_string(caller.port())},
+          {"proto-max-bulk-len", std::to_string(kRequestBytesMax)},
+          {"replica-read-only", read_only},
+          {"save", ""},
+          {"slave-read-only", read_only},
+          {"slowlog-log-slower-than", std::to_string(slow_us > 0 ? slow_us : -1)},
+          {"slowlog-max-len", std::to_string(SlowLog::kEntriesMax)},
+          {"timeout", std::to_string(base::to_ms(state.options.idle_timeout) / 1000)}};
+}
+
+Outcome config_get(Caller& caller, const Args& args) {
+  for (const auto& pattern : args) TRY(check_pattern(pattern));
   auto out = Reply::map();
-  for (const auto& setting : settings)
+  for (const auto& setting : config_of(caller))
     if (std::any_of(args.begin() + 2, args.end(), [&](const auto& p) { return glob_matches(lower(p), setting.first); }))
       out.add_pair(Reply::bulk(setting.first), Reply::bulk(setting.second), false);
   return out;
@@ -59,12 +63,20 @@ void store_event_classes(const CallerPtr& caller, const std::string& classes, co
 
 Outcome config_set(Caller& caller, const Args& args) {
   if (args.size() % 2 != 0) return syntax_error();
-  for (size_t i = 2; i < args.size(); i += 2)
-    if (!is_word(args[i], "notify-keyspace-events"))
-      return refuse("Unknown option or number of arguments for CONFIG SET - '" + args[i].substr(0, 128) + "'");
-  TRY_ASSIGN(const auto classes, canonical_event_classes(args.back()));
-  caller.followups.emplace_back(
-      [classes](const CallerPtr& self, const Respond& done) { store_event_classes(self, classes, done); });
+  const auto config = config_of(caller);
+  std::optional<std::string> classes;
+  for (size_t i = 2; i < args.size(); i += 2) {
+    const auto current = config.find(lower(args[i]));
+    if (is_word(args[i], "notify-keyspace-events")) {
+      TRY_ASSIGN(classes, canonical_event_classes(args[i + 1]));
+    } else if (current == config.end() || !is_word(args[i + 1], current->second)) {
+      return refuse("Unknown option or number of arguments for CONFIG SET - '" + args[i].substr(0, 128) + "'" +
+                    (current == config.end() ? "" : "; it cannot be changed from '" + current->second + "'"));
+    }
+  }
+  if (classes)
+    caller.followups.emplace_back(
+        [value = *classes](const CallerPtr& self, const Respond& done) { store_event_classes(self, value, done); });
   return Reply::ok();
 }
 
@@ -77,13 +89,18 @@ Outcome config_resetstat(Caller& caller, const Args&) {
 Outcome config_command(Caller& caller, const Args& args) {
   static constexpr SubcommandRow<LocalHandler> kRows[] = {{"GET pattern [pattern ...]", -3, config_get},
                                                           {"RESETSTAT", 2, config_resetstat},
-                                                          {"SET notify-keyspace-events classes", -4, config_set}};
+                                                          {"SET name value [name value ...]", -4, config_set}};
   return dispatch_subcommand(kRows, args, caller, args);
 }
 
 // A standby's gateway knows neither the primary's address nor the state of the mirror.
 Outcome role_command(Caller& caller, const Args&) {
-  if (!caller.gateway.standby) return Reply::array({Reply::bulk("master"), Reply::integer(0), Reply::array()});
+  if (caller.sentinel)
+    return Reply::array({Reply::bulk("sentinel"), Reply::bulks(caller.gateway.options.sentinel_names)});
+  if (const auto primary = caller.replica ? caller.gateway.membership.sentinel_view().primary : std::nullopt)
+    return Reply::array({Reply::bulk("slave"), Reply::bulk(primary->host), Reply::integer(primary->port),
+                         Reply::bulk("connected"), Reply::integer(0)});
+  if (!caller.reports_replica()) return Reply::array({Reply::bulk("master"), Reply::integer(0), Reply::array()});
   return Reply::array(
       {Reply::bulk("slave"), Reply::bulk(""), Reply::integer(0), Reply::bulk("unknown"), Reply::integer(-1)});
 }
@@ -139,7 +156,9 @@ Prerequisite before_config(const Caller& caller, const Args& args) {
   return reader && is_word(args[1], "get") ? reload_settings : nullptr;
 }
 
-Prerequisite before_role(const Caller&, const Args&) { return refresh_access; }
+Prerequisite before_role(const Caller& caller, const Args&) {
+  return caller.sentinel || caller.replica ? read_gateways : refresh_access;
+}
 Prerequisite before_wait(const Caller&, const Args&) { return await_earlier_requests; }
 
 }  // namespace

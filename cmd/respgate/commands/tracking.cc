@@ -23,7 +23,9 @@ base::Status add_prefix(std::set<std::string>& prefixes, const std::string& pref
 base::Result<uint64_t> redirect_arg(const Caller& caller, const std::string& arg) {
   TRY_ASSIGN(const auto id, integer_arg(arg));
   const auto target = caller.gateway.clients.find(static_cast<uint64_t>(id));
-  if (target != caller.gateway.clients.end() && target->second->token_id == caller.token_id) return target->first;
+  if (target != caller.gateway.clients.end() && target->second->token_id == caller.token_id &&
+      !target->second->sentinel)
+    return target->first;
   return refuse("The client ID you want redirect to does not exist");
 }
 
@@ -74,6 +76,7 @@ void start_broadcast(const CallerPtr& caller, const Respond& done) {
 }  // namespace
 
 Outcome client_tracking(Caller& caller, const Args& args) {
+  if (caller.sentinel) return refuse("the Sentinel port has no keys to track; use the data port");
   TRY_ASSIGN(auto options, tracking_options(caller, args));
   if (is_word(args[2], "off")) {
     caller.stop_tracking();

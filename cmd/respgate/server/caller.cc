@@ -28,7 +28,8 @@ base::Status check_request(const Caller& caller, const Command* command, const A
     std::string quoted;
     for (size_t i = 1; i < args.size() && quoted.size() < kQuotedMax; ++i)
       quoted += "'" + args[i].substr(0, kQuotedMax - quoted.size()) + "' ";
-    return refuse("unknown command '" + args[0].substr(0, kQuotedMax) + "', with args beginning with: " + quoted);
+    return refuse("unknown command '" + args[0].substr(0, kQuotedMax) + "', with args beginning with: " + quoted +
+                  wrong_port_advice(caller, args[0]));
   }
   if (!command->accepts(args.size())) return arity_error(command->name);
   if (only_receives(caller) && !command->has(Command::when_subscribed))
@@ -150,6 +151,11 @@ void Caller::announce() {
   link.await_announcement();
 }
 
+uint16_t Caller::port() const {
+  const auto& own = gateway.membership.addresses();
+  return cluster ? own.cluster_port : sentinel ? own.sentinel_port : replica ? own.replica_port : gateway.tcp_port;
+}
+
 void Caller::stop_tracking() {
   tracking.reset();
   gateway.tracker.leave(id);
@@ -167,7 +173,7 @@ Unit admit(Caller& caller, const Command* command, Args args, const base::Status
   // In Redis Cluster, counts and scans are per node.
   unit.by_slot = caller.cluster;
   unit.gateway = caller.cluster ? 0 : caller.gateway.membership.self().id;
-  if (caller.cluster && command != nullptr && command->has(Command::keyspace))
+  if (caller.cluster && command != nullptr && (command->has(Command::keyspace) || command->has(Command::per_node)))
     unit.slots = caller.gateway.membership.slots();
   if (const auto valid = allowed ? check_request(caller, command, args) : allowed; !valid || command == nullptr)
     reject_request(caller, {command, std::move(args)}, valid.error(), unit);

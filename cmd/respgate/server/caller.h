@@ -42,7 +42,7 @@ struct Caller {
   const Args* request = nullptr;  // the next one, for prerequisites
   std::vector<Followup> followups{};
   std::optional<Tracking> tracking{};
-  bool cluster = false;  // it uses the cluster port
+  bool cluster = false, sentinel = false, replica = false;  // it uses that port
   base::Instant knew_slots_at{};
   bool discovery_only = false;  // it has no token and needs one, but discovery is open
   base::WallMs connected_ms = 0;
@@ -52,12 +52,17 @@ struct Caller {
   // Call it after a change of its name or subscriptions. Later replies wait until other gateways can see the change.
   void announce();
   void stop_tracking();
-  uint16_t port() const { return cluster ? gateway.membership.self().cluster_port : gateway.tcp_port; }
+  uint16_t port() const;
+  const char* mode() const { return cluster ? "cluster" : sentinel ? "sentinel" : "standalone"; }
+  bool reports_replica() const { return replica || gateway.standby; }
   void unwatch() {
     watched.clear();
     watch_failed = false;
   }
-  bool subscribed() const { return gateway.broker.subscriptions.has(id); }
+  Subscriptions& subscriptions() const {
+    return sentinel ? gateway.sentinel_subscriptions : gateway.broker.subscriptions;
+  }
+  bool subscribed() const { return subscriptions().has(id); }
   // Whether it may see and end the connections of that token.
   bool manages(const TokenId& other) const { return is_operator || other == token_id; }
 };

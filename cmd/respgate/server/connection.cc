@@ -158,7 +158,7 @@ void Connection::close() {
   conn_.reset();
   count_buffered();
   gateway_.clients.erase(caller_.id);
-  gateway_.broker.subscriptions.remove_all(caller_.id);
+  caller_.subscriptions().remove_all(caller_.id);
   gateway_.expiry_events.remove(caller_.id);
   gateway_.tracker.leave(caller_.id);
   caller_.announce();

@@ -37,7 +37,9 @@ GatewayState::GatewayState(io::Loop& event_loop, const gateway::Discovery& disco
   executor.order_by_slot = options.order_by_slot;
   executor.on_written = [this](const std::string& key) { blocker.written(key); };
   last_client_id = membership.self().first_client_id();
-  membership.on_change = [this](const Gateways& live, const SlotMap& slots) { gateways_changed(*this, live, slots); };
+  membership.on_change = [this](const SentinelView& view, const SlotMap& slots) {
+    gateways_changed(*this, view, slots);
+  };
   broker.subscriptions.on_count = [this](Subscriptions::Kind kind, const std::string& name, size_t count) {
     if (!is_sentinel_event(name)) membership.count(kind, name, count);
   };

@@ -64,6 +64,7 @@ struct GatewayState {
   // These use the sessions, so they are destroyed first.
   Blocker blocker{loop};
   Broker broker;
+  Subscriptions sentinel_subscriptions;  // of the Sentinel port
   KeyCounter key_counter;
   Sweeper sweeper;
   gateway::Readiness readiness;

@@ -77,7 +77,8 @@ void Pipeline::fill_batch() {
   if (!prerequisite_met_ && !rights_refreshed_) batch_start_ = caller_.gateway.loop.now();
   bool after_blocking = false;
   while (batch_.size() < kUnitsPerTransaction && batch_bytes_ < kBatchBytes && read_request()) {
-    if (command_ == nullptr || !is_word(request_.front(), command_->name)) command_ = find_command(request_.front());
+    if (command_ == nullptr || !is_word(request_.front(), command_->name))
+      command_ = find_command_on_port(caller_, request_.front());
     const auto* command = command_;
     if (after_blocking && !is_plain_data_command(command)) return;
     if (!rights_refreshed_ && !rights_known(caller_, command, request_)) return await_rights();
@@ -106,7 +107,7 @@ void Pipeline::fill_batch() {
 }
 
 bool Pipeline::may_discover(const Command* command) const {
-  return caller_.gateway.options.open_discovery && is_discovery_request(command, request_) &&
+  return caller_.gateway.options.open_discovery && is_discovery_request(caller_, command, request_) &&
          (caller_.discovery_only || command->name == "sentinel");
 }
 
@@ -331,7 +332,7 @@ void Pipeline::close() {
 
 size_t Pipeline::held_bytes() const {
   return parser_.buffered() + batch_bytes_ + (caller_.multi ? caller_.multi->bytes : 0) +
-         caller_.gateway.broker.subscriptions.of(caller_.id).bytes;
+         caller_.subscriptions().of(caller_.id).bytes;
 }
 
 }  // namespace cantle::respgate

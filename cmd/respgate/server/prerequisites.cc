@@ -26,6 +26,7 @@ bool needs_reader(const Command& command, const Args& args) {
 // MULTI is never refused, or the commands after it could run outside a transaction. The servers check WATCH.
 std::optional<Need> need_of(const Caller& caller, const Command* command, const Args& args) {
   if (!caller.table || command == nullptr || command->has(Command::no_auth)) return std::nullopt;
+  if (caller.sentinel) return Need::any_role;
   if (!command->has(Command::unqueued)) return needs_reader(*command, args) ? Need::reader : Need::any_role;
   if (command->name != "exec" || !caller.multi) return std::nullopt;
   const auto reads = [](const Step& step) { return needs_reader(*step.command, step.args); };

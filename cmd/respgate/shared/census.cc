@@ -39,6 +39,12 @@ Directory directory_of(Workspace& workspace, std::string_view record) {
   return directory.site == site ? directory : Directory{std::move(site)};
 }
 
+Roster roster_of(Workspace& workspace, std::string_view record) {
+  auto roster = decode_shared<Roster>(record);
+  auto site = workspace.store.site();
+  return roster.site == site ? roster : Roster{std::move(site)};
+}
+
 std::vector<std::string> lease_records(const Gateways& gateways) {
   std::vector<std::string> names;
   for (const auto& gateway : gateways) names.push_back(gateway.lease_record());

@@ -10,7 +10,7 @@
 
 #include "cmd/respgate/data/view.h"
 #include "cmd/respgate/pubsub/subscriptions.h"
-#include "cmd/respgate/shared/logic/directory.h"
+#include "cmd/respgate/shared/logic/roster.h"
 
 namespace cantle::respgate {
 
@@ -63,6 +63,7 @@ class RemoteCensus {
 
 // The directory in the record, or an empty one if that is from another table or timeline.
 Directory directory_of(Workspace& workspace, std::string_view record);
+Roster roster_of(Workspace& workspace, std::string_view record);  // likewise
 
 std::vector<std::string> lease_records(const Gateways& gateways);
 // Removes the gateways that are gone, given the values of their leases. Returns the IDs of the undecided ones.

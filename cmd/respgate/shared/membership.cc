@@ -22,6 +22,8 @@ struct Membership::Round {
   LocalCensus::Records records;
   bool polls = false, writes = false, stays = false;
   Gateways live{};
+  Roster roster{};
+  std::set<std::string> names{};   // to add to it
   std::set<uint64_t> undecided{};  // they keep their census, but get no clients
   bool joined = false, listed = false, complete = true;
 };
@@ -42,22 +44,34 @@ const Table& Membership::table() {
   return *table_;
 }
 
-void Membership::advertise(std::string host, uint16_t port, uint16_t cluster_port, bool sentinel) {
-  self_ = {self_.id, std::move(host), port, cluster_port, sentinel && port != 0};
-  set_live({});
+void Membership::advertise(Member addresses, bool sentinel) {
+  addresses_ = std::move(addresses);
+  self_ = {self_.id, addresses_.host, addresses_.port, addresses_.cluster_port, sentinel && addresses_.port != 0};
+  set_live({}, {});
   if (needed()) tick();
 }
 
 void Membership::discover(bool sentinel, const Done& done) {
   if (sentinel && self_.port != 0 && !std::exchange(self_.sentinel, true)) {
     discovered_ = false;
-    set_live(live_);
+    set_live(live_, roster_);
   }
   if (discovered_ || leaving_ || loop_.now() < retry_at_) return done();
   waiting_.push_back(done);
   polled_at_ = {};
   used_at_ = loop_.now();
   start_round();
+}
+
+void Membership::reload(const Done& done) {
+  discovered_ = false;
+  discover(false, done);
+}
+
+void Membership::add_name(const std::string& name) {
+  if (!roster_.add_name(name)) return;
+  unstored_names_.insert(name);
+  discovered_ = false;
 }
 
 void Membership::leave(const Done& done) {
@@ -95,7 +109,7 @@ void Membership::tick() {
     timer_.stop();
     discovered_ = false;
     error_.clear();
-    if (!leaving_) set_live({});
+    if (!leaving_) set_live({}, {});
     return;
   }
   if (listed_ && needed() && loop_.now() - renewed_at_ >= kLeaseRenewal) renew_lease([] {});
@@ -129,6 +143,7 @@ void Membership::start_round() {
   const auto round = std::make_shared<Round>(Round{std::exchange(waiting_, {}), std::exchange(census_.changed, {})});
   round->polls = polled_at_ == base::Instant() || !listed_ || undecided_;
   round->stays = needed();
+  round->names = unstored_names_;
   polled_at_ = loop_.now();
   const auto run = [this, round] {
     round->writes = !round->stays || loop_.now() < leased_until_;
@@ -146,6 +161,7 @@ void Membership::start_round() {
 }
 
 Outcome Membership::run_round(View& view, Round& round) const {
+  view.workspace.prefetch({{internal_key(kDirectoryRecord)}, {internal_key(kRosterRecord)}});
   const auto stored = view.internal(kDirectoryRecord);
   const auto before = directory_of(view.workspace, stored);
   auto directory = before;
@@ -160,6 +176,10 @@ Outcome Membership::run_round(View& view, Round& round) const {
   round.joined = round.listed && !before.has(self_.id);
   round.live = directory.gateways;
   std::erase_if(round.live, [&](const Gateway& gateway) { return round.undecided.contains(gateway.id); });
+  const auto known = round.roster = roster_of(view.workspace, view.internal(kRosterRecord));
+  round.roster.update(addresses_, directory.gateways);
+  for (const auto& name : round.names) round.roster.add_name(name);
+  if (round.listed && round.roster != known) view.put_internal(kRosterRecord, wire::encode(round.roster));
   if (!round.writes) return Reply::ok();
   if (directory.gateways != before.gateways)
     view.put_internal(kDirectoryRecord, directory.gateways.empty() ? "" : wire::encode(directory));
@@ -188,7 +208,10 @@ void Membership::end_round(Round& round, const Outcome& outcome) {
   if (!round.complete && listed_)
     base::log(base::Level::warn, "census_full", {{"hint", "other gateways do not count some subscribers or clients"}});
   report(error);
-  if (outcome || !outage_) set_live(outcome ? std::move(round.live) : Gateways());
+  if (outcome && round.listed)
+    for (const auto& name : round.names) unstored_names_.erase(name);
+  if (outcome) set_live(std::move(round.live), std::move(round.roster));
+  if (!outcome && !outage_) set_live({}, {});
   for (const auto& done : round.waiting) done();
   if (!waiting_.empty() || (error_.empty() && listed_ && !census_.changed.empty())) start_round();
 }
@@ -201,12 +224,16 @@ void Membership::report(const std::string& error) {
   error_ = error;
 }
 
-void Membership::set_live(Gateways gateways) {
+void Membership::set_live(Gateways gateways, Roster roster) {
   Directory directory{.gateways = std::move(gateways)};
   if (!leaving_ || directory.gateways.empty()) directory.add(self_);
-  if (directory.gateways == live_) return;
+  roster.update(addresses_, directory.gateways);
+  for (const auto& name : unstored_names_) roster.add_name(name);
+  if (directory.gateways == live_ && roster == roster_) return;
+  const auto previous = sentinel_view();
   const auto slots = std::exchange(slots_, std::make_shared<SlotMap>(directory.gateways, self_, *slots_, loop_.now()));
-  const auto previous = std::exchange(live_, std::move(directory.gateways));
+  live_ = std::move(directory.gateways);
+  roster_ = std::move(roster);
   if (on_change) on_change(previous, *slots);
 }
 

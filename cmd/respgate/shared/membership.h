@@ -7,6 +7,7 @@
 
 #include "cmd/respgate/server/executor.h"
 #include "cmd/respgate/shared/census.h"
+#include "cmd/respgate/shared/logic/sentinel_view.h"
 #include "lib/io/timer.h"
 
 namespace cantle::respgate {
@@ -19,9 +20,13 @@ class Membership {
              std::string token);
 
   // Sets the addresses that clients are given. It takes part in discovery if it has a cluster port or `sentinel`.
-  void advertise(std::string host, uint16_t port, uint16_t cluster_port, bool sentinel);
+  void advertise(Member addresses, bool sentinel);
   // Makes it a candidate for primary if `sentinel`. Calls `done`, possibly at once, when it has tried to read the list.
   void discover(bool sentinel, const Done& done);
+  // Calls `done` when it has tried to read the list again.
+  void reload(const Done& done);
+  // Adds a service name to the roster, if it fits. The next discover() waits until that is stored.
+  void add_name(const std::string& name);
   // Calls `done` when the other gateways have had time to notice.
   void leave(const Done& done);
 
@@ -31,13 +36,16 @@ class Membership {
   uint64_t next_round() const { return rounds_ + 1; }  // the one that it would wait for
 
   const Gateway& self() const { return self_; }
+  const Member& addresses() const { return addresses_; }
   const Gateways& live() const { return live_; }
+  const Roster& roster() const { return roster_; }
+  SentinelView sentinel_view() const { return {live_, roster_, addresses_}; }
   const std::shared_ptr<const SlotMap>& slots() const { return slots_; }
   bool cut_off() const;  // the servers have not answered for a while, so clients should ask another gateway
   bool leaving() const { return leaving_; }
   const Table& table();  // with the gateway's own credentials
 
-  std::function<void(const Gateways& live, const SlotMap& slots)> on_change;  // gets the previous ones
+  std::function<void(const SentinelView&, const SlotMap&)> on_change;  // gets the previous ones
 
  private:
   struct Round;
@@ -49,7 +57,7 @@ class Membership {
   Outcome run_round(View& view, Round& round) const;
   void end_round(Round& round, const Outcome& outcome);
   void report(const std::string& error);
-  void set_live(Gateways gateways);
+  void set_live(Gateways gateways, Roster roster);
 
   io::Loop& loop_;
   const gateway::Discovery discovery_;
@@ -59,7 +67,10 @@ class Membership {
   std::optional<Table> table_;
 
   Gateway self_;
+  Member addresses_;
   Gateways live_;
+  Roster roster_;
+  std::set<std::string> unstored_names_;
   std::shared_ptr<const SlotMap> slots_ = std::make_shared<SlotMap>();
   LocalCensus census_;
   std::vector<Done> waiting_;  // for the next round
