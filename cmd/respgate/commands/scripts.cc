@@ -5,6 +5,7 @@
 #include "cmd/respgate/rdb/payload.h"
 #include "cmd/respgate/script/interpreter.h"
 #include "cmd/respgate/script/libraries.h"
+#include "cmd/respgate/script/node_calls.h"
 #include "cmd/respgate/server/caller.h"
 #include "cmd/respgate/server/prerequisites.h"
 
@@ -104,6 +105,31 @@ Outcome function_restore(const Call& call) {
   return Reply::ok();
 }
 
+bool has_libraries(View& view, std::span<const std::string> codes) {
+  const auto libraries = Libraries::read(view);
+  return libraries && std::ranges::all_of(codes, [&](const std::string& code) {
+           const auto found = libraries->index().find(library_name(code).value_or(""));
+           return found != libraries->index().end() && found->second.digest == script_digest(code);
+         });
+}
+
+bool is_loaded(const Call& call) { return has_libraries(call.view, std::span(call.args).last(1)); }
+
+bool is_restored(const Call& call) {
+  const auto codes = restore_functions(call.args[2]);
+  return codes && has_libraries(call.view, *codes);
+}
+
+bool is_deleted(const Call& call) {
+  const auto libraries = Libraries::read(call.view);
+  return libraries && !libraries->index().contains(call.args[2]);
+}
+
+template <DataHandler kChange, bool (*kInEffect)(const Call&)>
+Outcome on_each_node(const Call& call) {
+  return run_once_per_cluster(call, kChange, kInEffect);
+}
+
 Outcome describe_library(View& view, const std::string& name, const Script& library) {
   TRY_ASSIGN(const auto functions, functions_of(view, library));
   auto list = Reply::array();
@@ -158,13 +184,13 @@ Outcome function_stats(const Call& call) {
 
 Outcome function_command(const Call& call) {
   static constexpr SubcommandRow<DataHandler> kRows[] = {
-      {"DELETE <library>", 3, function_delete},
+      {"DELETE <library>", 3, on_each_node<function_delete, is_deleted>},
       {"DUMP", 2, function_dump},
       {"FLUSH [ASYNC|SYNC]", -2, function_flush},
       {"KILL", 2, [](const Call&) { return not_busy(); }},
       {"LIST [LIBRARYNAME <pattern>] [WITHCODE]", -2, function_list},
-      {"LOAD [REPLACE] <code>", -3, function_load},
-      {"RESTORE <payload> [APPEND|FLUSH|REPLACE]", -3, function_restore},
+      {"LOAD [REPLACE] <code>", -3, on_each_node<function_load, is_loaded>},
+      {"RESTORE <payload> [APPEND|FLUSH|REPLACE]", -3, on_each_node<function_restore, is_restored>},
       {"STATS", 2, function_stats},
   };
   return dispatch_subcommand(kRows, call.args, call);
@@ -192,7 +218,7 @@ Commands function_commands() {
   return {
       {"fcall", -3, Command::script, kScriptKeys, fcall},
       {"fcall_ro", -3, Command::script | kRead, kScriptKeys, fcall},
-      {"function", -2, Command::script, kNoKeys, function_command, WriteKind::adds},
+      {"function", -2, Command::script | Command::per_node, kNoKeys, function_command, WriteKind::adds},
   };
 }
 
