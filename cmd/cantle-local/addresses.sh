@@ -69,6 +69,8 @@ assign_port() { # NAME: a line in DIR/ports, once
     httpgate) echo "$1 $((base + 50))" ;;
     respgate) echo "$1 $((base + 51))" ;;
     respcluster) echo "$1 $((base + 52))" ;;
+    respsentinel) echo "$1 $((base + 53))" ;;
+    respreplica) echo "$1 $((base + 54))" ;;
     zk*) echo "$1 $((base + 40 + number)) $((base + 43 + number)) $((base + 46 + number))" ;;  # clients, peers, election
   esac >>"$DIR/ports"
 }
@@ -90,7 +92,7 @@ gateway_url() {
   printf '%s://%s' "$scheme" "$(host_port "$(gateway_host)" httpgate)"
 }
 
-resp_url() { # [respcluster]
+resp_url() { # [respcluster | respsentinel]
   local scheme=rediss
   if [ "$TLS_MODE" = off ] && [[ ${RESPGATE_ARGS[*]} != *--resp-cert* ]]; then scheme=redis; fi
   printf '%s://%s' "$scheme" "$(host_port "$(gateway_host)" "${1:-respgate}")"

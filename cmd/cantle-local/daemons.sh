@@ -5,6 +5,7 @@ start_one() { # NAME [WRAP [EXTRA…]]
   local name=$1 wrap=${2:-} number=${1##*[a-z]}
   shift $(($# > 1 ? 2 : 1))
   if alive "$name"; then return 0; fi
+  local kind
   local -a command own=()
   if [ -f "$RUN/$name.args" ]; then mapfile -t own <"$RUN/$name.args"; fi
   if [[ $name == *[0-9] ]]; then link_sockets && own+=(--socket "$SOCKETS/$name.sock"); fi
@@ -17,7 +18,9 @@ start_one() { # NAME [WRAP [EXTRA…]]
     httpgate) command+=("$(program httpgate)" run --listen "$(host_port "$LISTEN" httpgate)" "${HTTPGATE_ARGS[@]}") ;;
     respgate)
       if $SCALE_OUT; then command+=(env CANTLE_FULL_SWEEP_INTERVAL=7d); fi
-      if [ -n "$(port_of respcluster)" ]; then own+=(--cluster-listen "$(host_port "$LISTEN" respcluster)"); fi
+      for kind in cluster sentinel replica; do
+        if [ -n "$(port_of "resp$kind")" ]; then own+=("--$kind-listen" "$(host_port "$LISTEN" "resp$kind")"); fi
+      done
       command+=("$(program respgate)" run --listen "$(host_port "$LISTEN" respgate)" "${RESPGATE_ARGS[@]}")
       ;;
     m*) command+=("$(program mdserver)" run --id "$name" --data-dir "$DIR/$name" --listen "127.0.0.1:$(port_of "$name")"
@@ -102,13 +105,15 @@ wait_ready() { # NAME…
   done
 }
 
-# Creates the Redis gateway's table and, under a profile, gives the gateway a Cluster port.
+# Creates the Redis gateway's table and, under a profile, gives the gateway its other ports.
 prepare_resp() {
-  local replicas=3 format=3 cluster_format
+  local replicas=3 format=3 cluster_format kind
   local -a options=(--redis)
   if [[ $(cluster_zkctl profile show 2>/dev/null) =~ profile[^[:alnum:]]+[1-9] ]]; then
     # As on a site. A running gateway cannot open another port.
-    if gone respgate && [[ ${RESPGATE_ARGS[*]} != *--cluster-listen* ]]; then assign_port respcluster; fi
+    for kind in cluster sentinel replica; do
+      if gone respgate && [[ ${RESPGATE_ARGS[*]} != *--$kind-listen* ]]; then assign_port "resp$kind"; fi
+    done
   else
     cluster_format=$(cluster_zkctl cat format | sed -n 's/^format: //p')
     if [ "${cluster_format:-1}" -lt 7 ]; then format=2; fi

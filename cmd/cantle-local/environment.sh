@@ -7,10 +7,11 @@ foreign_variables() {
   local name
   for name in "${!CANTLE_@}"; do
     case ${name#CANTLE_} in
-      CONFIG | COORD | CLUSTER | ENDPOINTS | PROFILE | SCALE_OUT | TABLE | HTTP | RESP | RESP_CLUSTER) ;;
+      CONFIG | COORD | CLUSTER | ENDPOINTS | PROFILE | SCALE_OUT | TABLE | HTTP | RESP | RESP_CLUSTER | RESP_SENTINEL) ;;
       TOKEN_FILE | ROLES_FILE | COORD_AUTH_FILE | AUDIT_LOG) ;;
       TLS_MODE | TLS_CA | TLS_CERT | TLS_KEY | HTTPS_CERT | HTTPS_KEY | RESP_CERT | RESP_KEY) ;;
-      ID | DATA_DIR | INDEX_DIR | SOCKET | PARTD | PUSHER | LISTEN | CLUSTER_LISTEN | ADVERTISE | ANNOUNCE) ;;
+      ID | DATA_DIR | INDEX_DIR | SOCKET | PARTD | PUSHER | ADVERTISE | ANNOUNCE) ;;
+      LISTEN | CLUSTER_LISTEN | SENTINEL_LISTEN | REPLICA_LISTEN) ;;
       # A fixed port cannot be meant for a whole cluster, but can be for the one daemon of `start`.
       METRICS_LISTEN) if [[ ${!name} == *:0 || $VERB == start ]]; then continue; fi ;;
       *) continue ;;
@@ -55,6 +56,7 @@ verb_env() {
   if $HTTP; then printf 'export CANTLE_HTTP=%q\n' "$(gateway_url)"; fi
   if $RESP; then printf 'export CANTLE_RESP=%q\n' "$(resp_url)"; fi
   if [ -n "$(port_of respcluster)" ]; then printf 'export CANTLE_RESP_CLUSTER=%q\n' "$(resp_url respcluster)"; fi
+  if [ -n "$(port_of respsentinel)" ]; then printf 'export CANTLE_RESP_SENTINEL=%q\n' "$(resp_url respsentinel)"; fi
   if $SCALE_OUT; then echo 'export CANTLE_SCALE_OUT=true'; fi
   credentials admin
   # shellcheck disable=SC2016  # for the caller's shell to expand

@@ -30,6 +30,7 @@ usage: cantle-local [--dir DIR] SUBCOMMAND
                         --auto also runs routegen watch and splitter auto;
                         --http also runs httpgate, whose URL env exports as CANTLE_HTTP;
                         --resp creates the table resp and runs respgate, exported as CANTLE_RESP;
+                        with the profile, its Sentinel port is exported as CANTLE_RESP_SENTINEL;
                         --resp-cluster also opens a port for Redis Cluster clients, exported as CANTLE_RESP_CLUSTER;
                         --scale-out lets new tables grow with the cluster, which --profile 1 includes;
                         --tls creates a CA and certificates and requires TLS on TCP;

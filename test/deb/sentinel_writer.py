@@ -18,7 +18,7 @@ FILES = pathlib.Path(sys.argv[1])
 def client(token, _ca):
     options = dict(password=token.strip(), socket_timeout=5, socket_connect_timeout=1, ssl=True,
                    ssl_ca_certs=FILES / "ca.pem", ssl_check_hostname=True)
-    hosts = [(f"db{n}", port) for port in (6380, 6379) for n in (1, 2, 3)]
+    hosts = [(f"db{n}", port) for port in (26380, 26379) for n in (1, 2, 3)]
     return redis.sentinel.Sentinel(hosts, sentinel_kwargs=options, **options).master_for("mymaster")
 
 

@@ -55,9 +55,12 @@ std::string listen_section(const char* program, const Host& host, uint16_t port)
   return std::string("\n[") + program + "]\n" + setting("listen", listen_address(host, port));
 }
 
-std::string discovery_settings(const Host& host) {
-  constexpr uint16_t kPortRespCluster = 7379;
-  return setting("announce", host.address) + setting("cluster-listen", listen_address(host, kPortRespCluster));
+std::string discovery_settings(const Host& host, size_t profile) {
+  constexpr uint16_t kPortRespCluster = 7379, kPortRespReplica = 8379, kPortSentinel = 26379;
+  auto text = setting("announce", host.address) + setting("cluster-listen", listen_address(host, kPortRespCluster));
+  if (!daemon::profile(static_cast<uint32_t>(profile)).sentinel_port) return text;
+  return text + setting("sentinel-listen", listen_address(host, kPortSentinel)) +
+         setting("replica-listen", listen_address(host, kPortRespReplica));
 }
 
 std::string server_section(const char* program, const Host& host, uint16_t port) {
@@ -288,7 +291,7 @@ std::string Plan::host_config(size_t index, std::string existing) const {
   if (http && lacks("httpgate")) text += listen_section("httpgate", host, kPortHttp);
   if (resp && lacks("respgate"))
     text += listen_section("respgate", host, kPortResp) + unless_profile(kScaleOutGateway) +
-            (scale_out || profile != daemon::kNoProfile ? discovery_settings(host) : "");
+            (scale_out || profile != daemon::kNoProfile ? discovery_settings(host, profile) : "");
   if (explicit_settings && host.address == backup && line_of(text, {"partc"}, "backup-range-mib") == 0)
     text += "\n[partc]\nbackup-range-mib = 128\n";
   if (metrics) add_metrics(text, host, unit_names(host));

@@ -17,7 +17,8 @@ const Profile& profile(uint32_t number) {
                            {"partd", "memory-mib", "auto"},
                            {"respgate", "full-sweep-interval", "7d"},
                            {"partc", "backup-range-mib", "128"}},
-              .site_metrics = true}};
+              .site_metrics = true,
+              .sentinel_port = true}};
   return profiles.at(number);
 }
 

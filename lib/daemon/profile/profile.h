@@ -25,7 +25,8 @@ struct Profile {
   bool fits_replicas = false;     // a cluster with fewer than three servers gets fewer replicas
   std::string_view redis_format;  // with --redis
   std::vector<Setting> settings;
-  bool site_metrics = false;  // zkctl setup acts as with --metrics
+  bool site_metrics = false;   // zkctl setup acts as with --metrics
+  bool sentinel_port = false;  // a new gateway of zkctl setup or cantle-local gets a Sentinel port and a replica port
 
   // Empty if the option keeps its own default.
   std::string_view setting(std::string_view program, std::string_view option) const;

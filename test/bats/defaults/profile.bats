@@ -121,13 +121,13 @@ END
   assert_equal "$(budget_after_restart)" $((1 << 30))
 }
 
-# Prints "PROGRAM SETTING VALUE" for the output of config, without addresses, paths, sizes and security. Of the address
-# for Redis Cluster clients it keeps whether there is one.
+# Prints "PROGRAM SETTING VALUE" for the output of config, without addresses, paths, sizes and security. Of the other
+# ports of respgate it keeps whether they are open.
 behaviour() {
   jq -r --arg program "$1" '
     select(.setting | test("^(coord|id|rack|listen|metrics-listen|advertise|announce|socket|partd|pusher|data-dir)$") | not)
     | select(.setting | test("^(tls-.*|token-file|roles-file|audit-log|coord-auth-file)$") | not)
-    | "\($program) \(.setting) \(if .setting == "cluster-listen" then .value != "" else .value end)"'
+    | "\($program) \(.setting) \(if .setting | endswith("-listen") then .value != "" else .value end)"'
 }
 
 # config_of NAME: runs config with the arguments and environment of that daemon.

@@ -16,16 +16,22 @@ teardown() {
 }
 
 small_cluster() { cluster_up --servers 1 --mdservers 1 --respgate-arg --timeout=120s "$@"; }
-# The tests of resp/gateways.py start three gateways, which must be the only Cluster nodes.
-NOT_A_NODE=(--respgate-arg --cluster-listen --respgate-arg '')
+# The tests of resp/gateways.py start three gateways, which must be the only ones that clients find.
+NOT_A_NODE=()
+for kind in cluster sentinel replica; do NOT_A_NODE+=(--respgate-arg "--$kind-listen" --respgate-arg ''); done
 tls_cli() { cli --cacert "$CANTLE_TLS_CA" --no-auth-warning "$@"; }
 as() { printf '%s\n' "auth $(<"$1")" "${@:2}" | tls_cli --raw | grep .; }
 primary_port() { cli sentinel get-master-addr-by-name mymaster | tail -n 1; }
-names_itself() { [ "$(URL=$1 primary_port)" = "${1##*:}" ]; }
+names_itself() { [ "$(URL=${2:-$1} primary_port)" = "${1##*:}" ]; } # DATA_URL [SENTINEL_URL]
 
 @test "Sentinel and Cluster clients find the gateways" {
   small_cluster "${NOT_A_NODE[@]}"
   resp_python resp/gateways.py Discovery
+}
+
+@test "Sentinel has its own port, and a gateway stays listed while it is down" {
+  small_cluster "${NOT_A_NODE[@]}"
+  resp_python resp/gateways.py Ports
 }
 
 @test "keyspace events and invalidations reach the clients of other gateways" {
@@ -53,19 +59,31 @@ names_itself() { [ "$(URL=$1 primary_port)" = "${1##*:}" ]; }
   assert_output --partial cluster_state:ok
   run -0 as "$CANTLE_TOKEN_FILE" 'script load "return 7"'
   local digest=${lines[1]}
-  run -1 tls_cli -e sentinel masters
+  URL=$CANTLE_RESP_SENTINEL run -1 tls_cli -e sentinel masters
   assert_output --regexp '^NOAUTH.*--open-discovery'
 
   resp_up --open-discovery --tls-cert "$CLUSTER_DIR/tls/respgate.pem" --tls-key "$CLUSTER_DIR/tls/respgate.key"
   URL=${RESP_URL/redis/rediss}
   run -0 tls_cli <<<$'sentinel get-master-addr-by-name any\nping\nget a\npsubscribe __key*\ncluster slots'
-  assert_equal "$(grep . <<<"$output" | cut -d' ' -f1 | xargs)" "127.0.0.1 ${URL##*:} PONG NOAUTH NOAUTH NOAUTH"
+  assert_equal "$(grep . <<<"$output" | cut -d' ' -f1 | xargs)" "127.0.0.1 ${CANTLE_RESP##*:} PONG NOAUTH NOAUTH NOAUTH"
   assert_equal "$(tls_cli -3 client setinfo lib-name x 2>&1)" OK
   run -0 as ops.token "script exists $digest" "evalsha $digest 0" 'client tracking on bcast' 'psubscribe __key*' \
     'pubsub channels' 'config set notify-keyspace-events KEA'
   assert_equal "$(cut -d' ' -f1 <<<"$output" | xargs)" 'OK NOPERM NOPERM NOPERM NOPERM NOPERM NOPERM'
   run -0 as "$CANTLE_TOKEN_FILE" "evalsha $digest 0"
   assert_line 7
+
+  resp_down
+  local port
+  port=$(free_port)
+  resp_up --open-discovery --sentinel-listen "127.0.0.1:$port" \
+    --tls-cert "$CLUSTER_DIR/tls/respgate.pem" --tls-key "$CLUSTER_DIR/tls/respgate.key"
+  URL=rediss://127.0.0.1:$port
+  tls_cli info | grep redis_mode:sentinel
+  run -0 tls_cli <<<$'role\nclient list\nsentinel reset *'
+  assert_equal "$(grep . <<<"$output" | cut -d' ' -f1 | xargs)" 'sentinel mymaster NOAUTH NOAUTH'
+  run -0 as ops.token 'sentinel reset *'
+  assert_line --regexp '^NOPERM'
 }
 
 # bats test_tags=full
@@ -82,7 +100,7 @@ names_itself() { [ "$(URL=$1 primary_port)" = "${1##*:}" ]; }
   zkctl table set resp max_bytes 1000
   is_full() { cli set a 1 | grep OOM; }
   wait_for 60 is_full
-  names_itself "$CANTLE_RESP"
+  names_itself "$CANTLE_RESP" "$CANTLE_RESP_SENTINEL"
   resp_up
   assert_equal "$(URL=$RESP_URL primary_port)" "${CANTLE_RESP##*:}"
   assert_equal "$(cli evalsha "$(cli script load 'return 7')" 0)" 7
@@ -114,15 +132,16 @@ names_itself() { [ "$(URL=$1 primary_port)" = "${1##*:}" ]; }
 # bats test_tags=full
 @test "a standby has the scripts, but neither counts nor names the gateways of the other site" {
   small_cluster --resp-cluster
-  local east=$CANTLE_COORD east_url=$CANTLE_RESP digest
+  local east=$CANTLE_COORD east_url=$CANTLE_RESP east_sentinel=$CANTLE_RESP_SENTINEL digest
   background subscriber.log redis-cli -u "$east_url" subscribe news
-  names_itself "$east_url"
+  names_itself "$east_url" "$east_sentinel"
   digest=$(cli script load 'return 7')
   cli -e set k v
   CLUSTER_DIR=$PWD/west cluster_up --servers 1 --mdservers 1
   background mirror.log partc mirror run dir --from "$east" resp
   wait_for 60 partc get resp k
   resp_up --timeout 120s --announce 127.0.0.1
+  # shellcheck disable=SC2034  # cli reads it
   URL=$RESP_URL
   wait_for 60 partc get --stored resp %FF%FERESPngateways
   names_itself "$RESP_URL"
@@ -131,7 +150,7 @@ names_itself() { [ "$(URL=$1 primary_port)" = "${1##*:}" ]; }
   partc mirror switchover dir
   wait_for 60 grep ' gateway_listed' "$RESP_LOG"
   names_itself "$RESP_URL"
-  names_itself "$east_url"
+  names_itself "$east_url" "$east_sentinel"
   assert_equal "$(cli publish news m)" 0
 }
 

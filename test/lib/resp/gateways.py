@@ -76,12 +76,29 @@ class Gateway:
         return {row[2][1] for row in self.ask("cluster", "slots", cluster=True)}
 
 
+class SentinelGateway(Gateway):
+    """It has the ports that the profile gives it."""
+
+    def __init__(self, *flags):
+        self.sentinel_port, self.replica_port = free_port(), free_port()
+        super().__init__("--sentinel-listen", f"127.0.0.1:{self.sentinel_port}",
+                         "--replica-listen", f"127.0.0.1:{self.replica_port}", *flags)
+
+    def sentinel(self):
+        return redis.Redis("127.0.0.1", self.sentinel_port, decode_responses=True, **SECURITY)
+
+    def primary(self):
+        return int((self.sentinel().execute_command("sentinel", "get-master-addr-by-name", "any") or [0, 0])[1])
+
+
 class ThreeGateways(unittest.TestCase):
+    kind = Gateway
+
     def setUp(self):
         self.gateways = []
         self.addCleanup(self.stop_all)
         for _ in range(3):
-            self.gateways.append(Gateway())
+            self.gateways.append(self.kind())
             self.settle()
         self.a, self.b, self.c = (gateway.client() for gateway in self.gateways)
         self.a.flushall()
@@ -178,6 +195,105 @@ class Discovery(ThreeGateways):
         self.assertIsNone(old.get(key))
 
 
+class Ports(ThreeGateways):
+    kind = SentinelGateway
+
+    def setUp(self):
+        super().setUp()
+        self.gateways[0].sentinel().execute_command("sentinel", "reset", "*")  # forgets the gateways of other tests
+        until(lambda: all(len(self.listed(gateway)) == 3 for gateway in self.gateways))
+
+    def listed(self, gateway):
+        lines = gateway.ask("cluster", "nodes", cluster=True).splitlines()
+        return {line.split()[0]: line.split()[2:] for line in lines}
+
+    def test_each_port_has_one_role(self):
+        primary = self.primary()
+        sentinel, data = primary.sentinel(), primary.client()
+        self.assertEqual(sentinel.info()["redis_mode"], "sentinel")
+        self.assertEqual(sentinel.info()["master0"], dict(name="mymaster", status="ok", slaves=2, sentinels=3,
+                                                          address=f"127.0.0.1:{primary.port}"))
+        self.assertEqual(sentinel.execute_command("role"), ["sentinel", ["mymaster"]])
+        self.assertEqual(data.info()["redis_mode"], "standalone")
+        self.assertRaisesRegex(redis.ResponseError, f"unknown command.*port {primary.port}", sentinel.get, "k")
+        self.assertRaisesRegex(redis.ResponseError, f"unknown command.*port {primary.sentinel_port}",
+                               data.sentinel_masters)
+        self.assertRaisesRegex(redis.ResponseError, "no keys", sentinel.client_tracking_on, bcast=True)
+
+        heard_by_watcher = self.listen(sentinel, "*")
+        self.assertEqual(data.publish("chat", "private"), 0)
+        heard_by_application = self.listen(data, "*")
+        next(gateway for gateway in self.gateways if gateway is not primary).stop()
+        self.assertEqual(heard_by_watcher(1)[0][0], "+sdown")
+        data.publish("chat", "public")
+        self.assertEqual(heard_by_application(1), [("chat", "public")])
+
+    def test_the_other_gateways_are_replicas(self):
+        primary = self.primary()
+        others = [gateway for gateway in self.gateways if gateway is not primary]
+        finder = Sentinel([("127.0.0.1", primary.sentinel_port)], sentinel_kwargs=SECURITY, **SECURITY)
+        self.assertCountEqual(finder.discover_slaves("mymaster"), [("127.0.0.1", g.replica_port) for g in others])
+        finder.master_for("mymaster").set("k", "v")
+        reader = finder.slave_for("mymaster")
+        self.assertEqual(reader.get("k"), b"v")
+        self.assertEqual(reader.execute_command("role")[:3], [b"slave", b"127.0.0.1", primary.port])
+        self.assertEqual(reader.info("replication")["role"], "slave")
+        self.assertEqual(others[0].client().info("replication")["role"], "master")
+        others[0].stop()
+        until(lambda: finder.discover_slaves("mymaster") == [("127.0.0.1", others[1].replica_port)])
+        self.assertEqual(len(primary.sentinel().sentinel_slaves("mymaster")), 2)
+
+    def test_a_name_that_only_the_lost_gateway_answered_gets_its_events(self):
+        primary = self.primary()
+        watcher = next(gateway for gateway in self.gateways if gateway is not primary)
+        self.assertEqual(primary.sentinel().sentinel_get_master_addr_by_name("orders")[1], primary.port)
+        self.assertIsNone(primary.sentinel().sentinel_get_master_addr_by_name("two words"))
+        take = self.listen(watcher.sentinel(), "+switch-master")
+        primary.stop(signal.SIGKILL)
+        self.assertEqual([data.split()[0] for _, data in take(3)], ["mymaster", "any", "orders"])
+
+    def test_a_node_stays_listed_until_it_is_forgotten(self):
+        first, second, third = self.gateways
+        node = third.ask("cluster", "myid", cluster=True)
+        self.assertRaisesRegex(redis.ResponseError, "is running", first.ask, "cluster", "forget", node, cluster=True)
+        for how in signal.SIGTERM, signal.SIGKILL:
+            third.stop(how)
+            until(lambda: self.listed(first)[node] == "master,fail - 0 0 0 disconnected".split())
+            second.stop()
+            second.start()
+            self.assertIn(node, self.listed(second))
+            self.assertIn("cluster_known_nodes:3", second.ask("cluster", "info", cluster=True))
+            third.start()
+            self.settle()
+            self.assertEqual(self.listed(first)[node][0], "master")
+        third.stop()
+        until(lambda: "fail" in self.listed(first)[node][0])
+        first.ask("cluster", "forget", node, cluster=True)
+        self.assertNotIn(node, self.listed(first))
+        until(lambda: node not in self.listed(second))
+
+    def test_each_node_accepts_a_change_of_functions_once(self):
+        def on_each(*command):
+            replies = [gateway.ask("function", *command, cluster=True) for gateway in self.gateways]
+            for gateway in self.gateways:
+                self.assertRaises(redis.ResponseError, gateway.ask, "function", *command, cluster=True)
+            return replies
+
+        code = "#!lua name=shop\nredis.register_function('answer', function() return 42 end)"
+        for _ in range(2):
+            self.assertEqual(on_each("load", code), ["shop"] * 3)
+            self.assertEqual(self.a.fcall("answer", 0), 42)
+            payload = redis.Redis("127.0.0.1", self.gateways[0].port, **SECURITY).function_dump()
+            self.assertEqual(on_each("delete", "shop"), ["OK"] * 3)
+        self.assertEqual(on_each("restore", payload), ["OK"] * 3)
+        self.gateways[0].ask("function", "delete", "shop", cluster=True)
+        self.gateways[0].ask("function", "load", code, cluster=True)
+        self.a.function_load(code + " -- another version", replace=True)
+        self.assertRaisesRegex(redis.ResponseError, "already exists", self.gateways[1].ask, "function", "load", code,
+                               cluster=True)
+        self.a.function_flush()
+
+
 class Counts(ThreeGateways):
     def test_a_crashed_gateway_is_no_longer_counted(self):
         self.b.client_setname("worker")
@@ -202,6 +318,7 @@ class Counts(ThreeGateways):
 
 class Failover(ThreeGateways):
     """Only the clients' timeouts are set. As applications do, the writer goes on after an error."""
+    kind = SentinelGateway
 
     def write_through_faults(self, client, victim):
         acknowledged, done = [], threading.Event()
@@ -244,7 +361,7 @@ class Failover(ThreeGateways):
 
     def test_sentinel(self):
         options = dict(SECURITY, socket_timeout=1)
-        sentinel = Sentinel([("127.0.0.1", gateway.port) for gateway in self.gateways], sentinel_kwargs=options)
+        sentinel = Sentinel([("127.0.0.1", each.sentinel_port) for each in self.gateways], sentinel_kwargs=options)
         self.write_through_faults(sentinel.master_for("mymaster", **options), self.primary)
 
     def test_cluster(self):
@@ -269,6 +386,23 @@ class Changes(ThreeGateways):
         self.b.set("short", 2)
         self.assertCountEqual([channel[15:] for channel, _ in take(4)], ["set", "expire", "expired", "set"])
         self.assertIn("keyspace_events_off", self.gateways[2].log.read_text())
+
+    def test_a_key_that_is_written_again_still_reports_its_expiry(self):
+        take = self.listen(self.c, "__keyevent@0__:expired")
+        self.enable_events("Ex")
+        keys = [f"online:{n}" for n in range(40)]  # enough for the gateway to start predicting them
+        for key in keys:
+            self.b.set(key, 1, px=1)
+            self.b.set("hits", 1, px=1)
+            time.sleep(0.01)
+            self.b.set(key, 1)
+            self.assertEqual(self.b.incr("hits"), 1)
+        self.assertCountEqual([key for _, key in take(2 * len(keys))], keys + ["hits"] * len(keys))
+
+    def test_config_set_accepts_a_value_that_is_in_effect(self):
+        self.assertTrue(self.a.config_set("maxmemory-policy", "NoEviction"))
+        self.assertRaisesRegex(redis.ResponseError, "cannot be changed from 'noeviction'",
+                               self.a.config_set, "maxmemory-policy", "allkeys-lru")
 
     def test_cluster_subscribers_get_each_event_once(self):
         self.enable_events("E$")
