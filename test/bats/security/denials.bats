@@ -39,7 +39,7 @@ teardown() { cluster_diagnose; }
 }
 
 @test "every Redis command refuses denied and revoked callers" {
-  resp_python rights/denials.py redis "$CANTLE_RESP" \
+  resp_python rights/denials.py redis "$CANTLE_RESP" "$CANTLE_RESP_SENTINEL" \
     "http://$(grep -oP 'metrics address=\K\S+' "$CLUSTER_DIR/run/respgate.log")"
 }
 

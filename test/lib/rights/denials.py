@@ -170,12 +170,14 @@ def warm_redis(connection):
     return requests
 
 
-def try_redis(url, metrics):
+def try_redis(url, sentinel_url, metrics):
     requests = list(redis_requests(log_in(url, "owner")))
     assert len(requests) > 250 and ["pubsub", "channels", KEY] in requests
     subscriber = log_in(url, "owner")
     subscriber.call("subscribe", KEY)
     opened, queued = ({who: log_in(url, who) for who in CALLERS} for _ in range(2))
+    sentinels = {who: log_in(sentinel_url, who) for who in CALLERS} | {"anonymous": Connection(sentinel_url)}
+    requests += [["sentinel", "masters"], ["sentinel", "reset", "*"]]
     for who in CALLERS:
         queued[who].pipeline([["multi"]] + warm_redis(opened[who]))
     change_roles()
@@ -194,7 +196,7 @@ def try_redis(url, metrics):
         # A refused SELECT would change the error of WATCH.
         for request in sorted(requests, key=lambda words: words[0] == "select"):
             if who != "operator" or not {request[0], "|".join(map(str, request[:2]))} & OPERATOR_COMMANDS:
-                yield from check(who, opened[who], request, error)
+                yield from check(who, (sentinels if request[0] == "sentinel" else opened)[who], request, error)
     for who, error in ("revoked", b"WRONGPASS"), ("moved", b"NOPERM"):
         for request in ["auth"], ["hello", 2, "auth", "default"]:
             yield from check(who, Connection(url), request + [token_of(who)], error)
