@@ -315,6 +315,7 @@ void Capture::limit_files() {
                                     : feed.status().error().code == base::Code::no_space;
     if (!full) continue;
     feed.drop();
+    staging_status_ = staging_status(name);
     tool_->report(base::Code::too_large, "warning: the writes to table " + name + " during the backup do not fit in " +
                                              directory_ + "; from now on, only the servers' journals keep them");
   }

@@ -37,7 +37,8 @@ class Capture {
   // the caller must read them from the servers' journals, up to mark().
   void limit_staging();
   uint64_t staging_max() const { return staging_max_; }
-  // too_large: the table's changes were dropped.
+  // too_large: the changes of any table, or of the named one, were dropped.
+  const base::Status& staging_status() const { return staging_status_; }
   base::Status staging_status(const std::string& name) const;
   const model::Mark& mark() const { return mark_; }  // of the last cut
 
@@ -103,6 +104,7 @@ class Capture {
   base::Instant taken_{};           // of the pending cut
   base::Instant turn_at_{};
   uint64_t staging_max_ = UINT64_MAX;
+  base::Status staging_status_ = base::ok();
   model::Mark mark_;
 };
 

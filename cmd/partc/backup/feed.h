@@ -22,6 +22,8 @@ class Feed {
   size_t memory() const { return changes_.memory() + later_.memory(); }
   uint64_t file_bytes() const { return changes_.file_bytes() + later_.file_bytes(); }
   void spill();
+  // Stops collecting, and sets status().
+  void fail(base::Error error) { status_ = base::fail(std::move(error)); }
   // Discards the changes and collects no more. The batch is then empty, and complete as soon as it has an end.
   void drop();
   bool dropped() const { return dropped_; }

@@ -42,12 +42,13 @@ struct Caller {
   const Args* request = nullptr;  // the next one, for prerequisites
   std::vector<Followup> followups{};
   std::optional<Tracking> tracking{};
-  bool cluster = false, sentinel = false, replica = false;  // it uses that port
+  bool cluster = false;  // it uses the cluster port
   base::Instant knew_slots_at{};
   bool discovery_only = false;  // it has no token and needs one, but discovery is open
   base::WallMs connected_ms = 0;
   std::string announced{};                    // its entry in the census
   std::vector<std::string> remote_clients{};  // census entries, for the current CLIENT command
+  bool sentinel = false, replica = false;     // it uses that port
 
   // Call it after a change of its name or subscriptions. Later replies wait until other gateways can see the change.
   void announce();
