@@ -87,7 +87,7 @@ base::Status listen(const Flags& flags, const std::vector<io::Address>& addresse
     if (first.port == 0 && name != "cluster")
       return base::fail(base::Code::usage, "--" + name + "-listen needs a TCP address in --listen for the primary");
     TRY_ASSIGN(auto bound, server.connections().listen(*address, tls, prepare));
-    gateway::log_listener(bound, tls.get(), ("redis-" + name).c_str(), "resp");
+    gateway::log_listener(bound, tls.get(), "redis-" + name, "resp");
     return bound;
   };
   TRY_ASSIGN(const auto cluster, extra("cluster", flags.cluster_listen, &Connection::use_cluster_protocol));
