@@ -31,7 +31,7 @@ on db1 'grep -z MEMORY_MIB=256 "/proc/$(pgrep -nx partd)/environ"'
 eventually 'zkctl status -x && zkctl status | grep "tolerates the loss of any one rack"'
 cp -r site/apps/shop client
 touch writes
-./sentinel_writer.py client >writes &
+./sentinel_writer.py client 26380 26379 >writes &
 writer=$!
 writes_work
 echo "ok: each host runs two servers and two gateways"
@@ -100,7 +100,7 @@ partc verify resp --deep
 zkctl fsck
 eventually 'zkctl status -x'
 has_acknowledged_writes resp
-./sentinel_writer.py client >>writes &
+./sentinel_writer.py client 26380 26379 >>writes &
 writes_work
 echo "ok: the cluster is rebuilt from one host"
 touch passed

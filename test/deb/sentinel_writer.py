@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Writes numbered keys through Sentinel until SIGTERM, and prints "ok" or "failed" with each.
 
-The argument is a directory with ca.pem and token, which it reads again when they change.
+The arguments are a directory with ca.pem and token, which it reads again when they change, and the Sentinel ports.
 """
 import functools
 import itertools
@@ -18,7 +18,7 @@ FILES = pathlib.Path(sys.argv[1])
 def client(token, _ca):
     options = dict(password=token.strip(), socket_timeout=5, socket_connect_timeout=1, ssl=True,
                    ssl_ca_certs=FILES / "ca.pem", ssl_check_hostname=True)
-    hosts = [(f"db{n}", port) for port in (26380, 26379) for n in (1, 2, 3)]
+    hosts = [(f"db{n}", int(port)) for port in sys.argv[2:] for n in (1, 2, 3)]
     return redis.sentinel.Sentinel(hosts, sentinel_kwargs=options, **options).master_for("mymaster")
 
 
