@@ -20,7 +20,7 @@
 namespace cantle::model {
 
 constexpr size_t kChangeIdsMax = 256;  // change ids kept in a file
-constexpr uint32_t kFormatMin = 1, kFormatMax = 8;
+constexpr uint32_t kFormatMin = 1, kFormatMax = 9;
 constexpr uint32_t kFormatSafeRemoval = 7;  // a push table's survivors exchange records before a dead slot is removed
 
 struct Metadata {

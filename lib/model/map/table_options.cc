@@ -76,7 +76,7 @@ constexpr std::string_view kReadLevels[] = {"one", "majority"};
 constexpr std::string_view kHashFunctions[] = {"murmur3", "xxhash", kSlotsHash};
 constexpr std::string_view kPlacements[] = {"spread", "ring", kCopysetsValue};
 constexpr std::string_view kRedisFormats[] = {kRedisPlainValue, kRedisUpgradingValue, kRedisPagedValue,
-                                              kRedisSmallWritesValue};
+                                              kRedisSmallWritesValue, kRedisFieldTtlsValue};
 constexpr std::string_view kCompressions[] = {kCompressionZstd, kCompressionNone};
 
 constexpr OptionValues choice_of(std::span<const std::string_view> choices) {
@@ -151,7 +151,8 @@ constexpr TableOption kTableOptions[] = {
     {kRedisFormatOption, kRedisPlainValue, choice_of(kRedisFormats), on_change(kRedisClusterFormat), kPerTable,
      "storage format of respgate",
      {.newer_value = kRedisSmallWritesValue, .newer_format = on_servers(kRedisSmallWritesClusterFormat),
-      .shown_with = kRedisFormatOption}},
+      .shown_with = kRedisFormatOption, .newest_value = kRedisFieldTtlsValue,
+      .newest_format = {kRedisFieldTtlsClusterFormat, FormatScope::map}}},
     {kRestoringOption, "", text_with(validate_restore_marker), on_change(kRestoringFormat), kNotRestored,
      "set by partc restore while the table is incomplete", {.shown_with = kRestoringOption}},
 };
@@ -210,8 +211,9 @@ uint32_t required_format(std::string_view name, std::string_view value, FormatSc
   const auto* row = find_option(name);
   if (row == nullptr) return kFormatMin;
   const auto number = [&](const OptionFormat& format) { return format.scope >= scope ? format.number : kFormatMin; };
-  return std::max(number(row->format),
-                  value == row->extras.newer_value ? number(row->extras.newer_format) : kFormatMin);
+  const auto& extras = row->extras;
+  return std::max({number(row->format), value == extras.newer_value ? number(extras.newer_format) : kFormatMin,
+                   value == extras.newest_value ? number(extras.newest_format) : kFormatMin});
 }
 
 bool is_inherited(std::string_view name, OptionInheritance::Heir heir) {
