@@ -49,6 +49,7 @@ class Peer;
 namespace cantle::client {
 
 class Connections;  // lib/client/transport/connections.h
+class DirectReads;  // lib/client/txn/direct_reads.h
 
 template <class T>
 using Done = std::function<void(base::Result<T>)>;
@@ -71,6 +72,7 @@ struct ClientOptions {
   rpc::Identity identity;
   RetryOptions retry;
   base::Duration attempt = std::chrono::seconds(2);  // time limit of the first attempt; grows after timeouts
+  bool always_coordinate = false;                    // txn() uses neither direct reads nor batches
 };
 
 // A write's identity (lib/model/series.h), chosen by the caller so that another process can retry the write. Quorum
@@ -126,6 +128,9 @@ struct ReadOptions {
 struct ClientCounts {
   uint64_t requests = 0, attempts = 0, retries = 0, maps = 0;
   std::map<std::string, uint64_t> errors;  // of attempts, by code
+  // Transactions of gets: those that the leaders answered, and those that then needed a coordinator.
+  uint64_t direct_reads = 0, direct_read_fallbacks = 0;
+  uint64_t txn_batches = 0;  // attempts of transactions that were sent as a batch
 };
 
 class Client {
@@ -166,6 +171,7 @@ class Client {
   // conflicts until the deadline. A transaction without writes never fails with outcome_unknown.
   // A large transaction (lib/model/messages/large_txn.h) is sent in pieces, and its default timeout is at least
   // kLargeTxnTimeout. Before cluster format 7, it fails with the error of model::check_txn().
+  // Gets go straight to the leaders, and plain writes to one partition go as a batch, where that is equivalent.
   void txn(std::vector<model::TxnOp> ops, const TxnOptions& options, Done<model::TxnReply> done);
   // One page; go on with its cursor until that is empty.
   void scan(model::ScanRequest request, base::Duration timeout, Done<model::ScanReply> done);
@@ -196,6 +202,7 @@ class Client {
   io::Loop& loop() { return loop_; }
 
  private:
+  friend class DirectReads;
   friend class Flow;
   friend class NumberedFlow;
   friend class TxnFlow;
@@ -234,6 +241,7 @@ class Client {
   std::unordered_map<model::PartitionId, uint64_t> seen_;            // likewise: the highest LSN that it was told
   std::unique_ptr<Connections> connections_;
   base::Lifetime lifetime_;
+  std::shared_ptr<DirectReads> direct_reads_;  // created on first use
 };
 
 }  // namespace cantle::client

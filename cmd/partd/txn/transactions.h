@@ -7,6 +7,7 @@
 //   Resolver       finishes committed transactions
 //   LockChecker    finds locks whose transaction has ended
 //   Coordinators   clients' requests
+//   LeaderReads    clients' reads without a coordinator
 #pragma once
 
 #include "cmd/partd/txn/coordinators.h"
@@ -14,6 +15,10 @@
 #include "lib/rpc/typed.h"
 
 namespace cantle::partd {
+
+namespace txn {
+class LeaderReads;
+}
 
 class Transactions {
  public:
@@ -43,6 +48,7 @@ class Transactions {
   txn::Resolver resolver_{loop_, engine_, quorum_, participant_, calls_};
   txn::LockChecker checker_{loop_, engine_, quorum_, calls_};
   txn::Coordinators coordinators_;
+  std::shared_ptr<txn::LeaderReads> reads_;
   base::Instant tick_at_{};
 };
 

@@ -60,6 +60,8 @@ struct Methods {
   Method<struct TxnRequest, struct TxnReply> txn{"txn", kOnPartd, kWriter | kServer, Audit::no, Admit::txn};
   Method<struct TxnRequest, struct TxnReply> txn_add{
       "txn.add", kOnPartd, kWriter | kServer, Audit::no, Admit::txn_piece};
+  Method<struct TxnGetRequest, struct TxnGetReply> txn_get{
+      "txn.get", kOnPartd, kReader | kServer, Audit::no, Admit::get};
   Method<struct TxnPartRequest, struct TxnPartReply> txn_prepare{
       "txn.prepare", kOnPartd, kServer, Audit::no, Admit::always};
   Method<struct TxnPartRequest, struct TxnPartReply> txn_resolve{
