@@ -114,6 +114,8 @@ void Watch::resync() {
   driver_->step_soon();
 }
 
+bool Watch::has_passed(std::string_view key, model::Lsn lsn) const { return driver_->machine().has_passed(key, lsn); }
+
 bool Watch::is_encoded(const model::WatchEvent& event) const {
   return driver_->guards_values() && model::is_redis_encoded_string(event.value);
 }

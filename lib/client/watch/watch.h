@@ -48,6 +48,8 @@ class Watch {
   std::string cursor() const;
   // Asks the servers at once how far their logs go. Another `synced` event follows when the watch has caught up.
   void resync();
+  // Quorum tables: whether next() has returned all changes of the key up to this LSN, such as that of a read's stamp.
+  bool has_passed(std::string_view key, model::Lsn lsn) const;
   // Whether the value is an encoded Redis string, which could be mistaken for the string. False with stored reads.
   bool is_encoded(const model::WatchEvent& event) const;
 

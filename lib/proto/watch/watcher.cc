@@ -126,6 +126,14 @@ void Watcher::resync() {
   }
 }
 
+bool Watcher::has_passed(std::string_view key, model::Lsn lsn) const {
+  if (!map_) return false;
+  const auto after = ranges_.upper_bound(model::key_mapping(*map_).routing_key(key));
+  if (after == ranges_.begin()) return false;
+  const auto& position = std::prev(after)->second.position;
+  return !position.scan && position.lsn >= lsn;
+}
+
 void Watcher::on_map(const base::Result<MapPtr>& map, std::vector<model::ServerId> servers, base::Instant now) {
   fetching_ = false;
   fetch_at_ = now + kMapInterval;

@@ -55,6 +55,8 @@ class Watcher {
   std::string cursor() const;
   // Ends the waiting polls, and returns another `synced` event when every range has caught up again.
   void resync();
+  // Quorum tables: whether next() has returned all changes of the key up to this LSN.
+  bool has_passed(std::string_view key, model::Lsn lsn) const;
 
  private:
   // The failures of a range since it last advanced. A round asks each candidate server once.
