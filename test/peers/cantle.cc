@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "lib/base/random.h"
+#include "lib/client/lanes.h"
 #include "lib/model/messages/client_messages.h"
 #include "lib/model/messages/txn_messages.h"
 #include "lib/wire/codec.h"
@@ -14,10 +15,7 @@ namespace {
 class Cantle : public Protocol {
  public:
   Cantle(std::string table, Read read, size_t value_size)
-      : table_(std::move(table)), value_(value_size, 'v'), read_(read) {
-    static base::SystemRandom random;
-    client_ = random.u64() | 1;
-  }
+      : table_(std::move(table)), value_(value_size, 'v'), read_(read) {}
 
   void request(Op op, uint64_t key, uint32_t tag, std::string* out) override {
     params_.clear();
@@ -29,15 +27,15 @@ class Cantle : public Protocol {
     w.bin_head(kKeySize);
     append_key(params_, key);
     if (op == Op::put) {
-      next_series(tag);
+      const auto number = draw_number(tag);
       w.str("value");
       w.bin(value_);
       w.str("client");
-      w.uint(client_);
+      w.uint(number.client);
       w.str("series");
-      w.uint(series_);
+      w.uint(number.series);
       w.str("series_low");
-      w.uint(lowest());
+      w.uint(lanes_.low(number));
     } else {
       w.str("level");
       w.uint(static_cast<uint64_t>(read_ == Read::session ? model::Level::session : model::Level::linearizable));
@@ -74,12 +72,12 @@ class Cantle : public Protocol {
         auto error = wire::decode_error(frame.error);
         if (error.code != base::Code::overloaded) return base::fail(std::move(error));
         // It did not happen, and is asked with a new number: held meanwhile, the old one would be too far back.
-        if (frame.msgid < under_way_.size()) under_way_[frame.msgid] = 0;
+        end_number(frame.msgid);
         refused.push_back({frame.msgid, std::max<uint32_t>(error.retry_after_ms, 1) / 1e3});
         continue;
       }
       TRY(check_result(frame.result));
-      if (frame.msgid < under_way_.size()) under_way_[frame.msgid] = 0;
+      end_number(frame.msgid);
       done->push_back(frame.msgid);
     }
     in_.erase(0, in_.size() - rest.size());
@@ -88,21 +86,28 @@ class Cantle : public Protocol {
 
  protected:
   virtual base::Status check_result(std::string_view) const { return base::ok(); }
-  void next_series(uint32_t tag) {
+  client::Lanes::Number draw_number(uint32_t tag) {
     under_way_.resize(std::max<size_t>(under_way_.size(), tag + 1));
-    under_way_[tag] = ++series_;
+    return under_way_[tag].emplace(lanes_.draw());
   }
-  uint64_t lowest() const {
-    uint64_t low = series_;
-    for (const uint64_t n : under_way_)
-      if (n != 0) low = std::min(low, n);
-    return low;
+  void add_number(uint32_t tag, model::TxnRequest& txn) {
+    const auto number = draw_number(tag);
+    txn.client = number.client;
+    txn.series = number.series;
+    txn.series_low = lanes_.low(number);
+  }
+  void end_number(uint32_t tag) {
+    if (tag >= under_way_.size() || !under_way_[tag]) return;
+    lanes_.ended(*under_way_[tag]);
+    under_way_[tag].reset();
   }
 
   std::string table_, value_, params_, in_;
   Read read_;
-  uint64_t client_ = 0, series_ = 0;
-  std::vector<uint64_t> under_way_;  // by tag; 0: none
+  base::SystemRandom random_;
+  // Replies arrive in any order, so one client ID is not enough: a slow write would fall out of its window.
+  client::Lanes lanes_{random_};
+  std::vector<std::optional<client::Lanes::Number>> under_way_;  // by tag
 };
 
 class CantleTxn : public Cantle {
@@ -119,11 +124,8 @@ class CantleTxn : public Cantle {
       append_key(txn.ops[i].key, txn_key(op, key, i));
     }
     if (op == Op::put) {
-      next_series(tag);
       txn.ops[0].by = -1;
-      txn.client = client_;
-      txn.series = series_;
-      txn.series_low = lowest();
+      add_number(tag, txn);
     }
     wire::append_request(*out, tag, "txn", wire::encode(txn));
   }
@@ -151,10 +153,7 @@ class CantleStock final : public CantleTxn {
     else
       txn.ops = {{.op = Kind::compare, .table = table_, .key = stock_key(key), .min = 1},
                  {.op = Kind::incr, .table = table_, .key = stock_key(key), .by = -1}};
-    next_series(tag);
-    txn.client = client_;
-    txn.series = series_;
-    txn.series_low = lowest();
+    add_number(tag, txn);
     wire::append_request(*out, tag, "txn", wire::encode(txn));
   }
 };

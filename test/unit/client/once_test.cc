@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <set>
 
+#include "lib/wire/series_check.h"
 #include "test/unit/client/fake_cluster.h"
 
 namespace cantle::client {
@@ -167,6 +168,31 @@ TEST_F(OnceTest, any_number_of_writes_may_be_under_way_and_each_client_id_keeps_
   const auto first = cluster.numbers.front().client;
   EXPECT_TRUE(put("a", "1"));
   EXPECT_EQ(cluster.numbers.back().client, first);
+}
+
+TEST_F(OnceTest, a_slow_write_stays_in_its_window_while_later_writes_complete) {
+  options.retry.deadline = 60s;
+  bool slow = true;
+  cluster.lost = [&](const std::string&) {
+    return slow && cluster.numbers.back().key == "slow" ? std::optional(Error(Code::outcome_unknown, "x"))
+                                                        : std::nullopt;
+  };
+  std::optional<base::Result<model::WriteReply>> reply;
+  client().incr("t", "slow", 1, {}, [&](base::Result<model::WriteReply> r) { reply.emplace(std::move(r)); });
+  ASSERT_TRUE(loop.run_for(20s, [&] { return !cluster.numbers.empty(); }));
+  for (uint64_t i = 0; i < 3 * model::kSeriesWindow; ++i) EXPECT_TRUE(put("fast", "1"));
+  ASSERT_FALSE(reply);
+  slow = false;
+  ASSERT_TRUE(loop.run_for(20s, [&] { return reply.has_value(); }));
+  EXPECT_TRUE(*reply);
+  EXPECT_EQ(cluster.records["slow"], "1");
+
+  const auto first = cluster.numbers.front();
+  for (const auto& n : cluster.numbers) {
+    EXPECT_TRUE(wire::check_series(*n.client, *n.series, *n.series_low));
+    // A higher series_low would let the server forget the slow write's result.
+    EXPECT_TRUE(n.client != first.client || n.series_low == first.series);
+  }
 }
 
 TEST_F(OnceTest, the_parts_of_a_divided_batch_have_numbers_of_their_own) {
