@@ -15,7 +15,7 @@ namespace {
 class Cantle : public Protocol {
  public:
   Cantle(std::string table, Read read, size_t value_size)
-      : table_(std::move(table)), value_(value_size, 'v'), read_(read) {}
+      : table_(std::move(table)), values_(value_size), read_(read) {}
 
   void request(Op op, uint64_t key, uint32_t tag, std::string* out) override {
     params_.clear();
@@ -29,7 +29,7 @@ class Cantle : public Protocol {
     if (op == Op::put) {
       const auto number = draw_number(tag);
       w.str("value");
-      w.bin(value_);
+      w.bin(values_.next());
       w.str("client");
       w.uint(number.client);
       w.str("series");
@@ -102,7 +102,8 @@ class Cantle : public Protocol {
     under_way_[tag].reset();
   }
 
-  std::string table_, value_, params_, in_;
+  std::string table_, params_, in_;
+  Values values_;
   Read read_;
   base::SystemRandom random_;
   // Replies arrive in any order, so one client ID is not enough: a slow write would fall out of its window.

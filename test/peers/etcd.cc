@@ -148,7 +148,7 @@ class Etcd final : public Protocol {
     append_key(key_, step.key);
     message_.clear();
     append_bytes_field(message_, 1, key_);
-    if (step.op == Op::put) append_bytes_field(message_, 2, value_);
+    if (step.op == Op::put) append_bytes_field(message_, 2, values_.next());
     // An end key rather than a limit: etcd visits every key in the range to count them.
     if (step.op == Op::scan) {
       key_.clear();
@@ -174,7 +174,7 @@ class Etcd final : public Protocol {
  private:
   Grpc grpc_;
   std::vector<std::unique_ptr<Call>> calls_;  // by tag
-  const std::string value_ = std::string(kValueSize, 'v');
+  Values values_{kValueSize};
   std::string key_, message_;
   bool get_ = false;
 };
@@ -194,7 +194,7 @@ class EtcdTxn final : public Protocol {
       append_bytes_field(request, 1, name);
       if (!get_) {
         append_bytes_field(message, 1, always_true(name));
-        append_bytes_field(request, 2, "1");
+        append_bytes_field(request, 2, counters_.next());
       }
       append_bytes_field(wrapped, get_ ? 1 : 2, request);
       append_bytes_field(message, 2, wrapped);
@@ -228,6 +228,7 @@ class EtcdTxn final : public Protocol {
     return compare;
   }
 
+  Values counters_{4};
   Call call_;
   Grpc grpc_;
   bool get_ = false;

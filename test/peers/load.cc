@@ -13,13 +13,27 @@
 #include <cstring>
 #include <map>
 
+#include "lib/base/bytes.h"
 #include "lib/base/random.h"
+#include "lib/model/record.h"
 
 namespace cantle::peers {
 namespace {
 
 constexpr size_t kRead = 256 << 10;
 constexpr double kSilence = 10;  // seconds without any answer: it hangs
+constexpr size_t kValueOffsets = 1'000'003;  // prime, so that every offset is used before one repeats
+
+// Values are slices of these bytes. Generating each one would take CPU time from the servers.
+std::string_view random_bytes() {
+  static const std::string bytes = [] {
+    base::SeededRandom random(1);
+    std::string all;
+    while (all.size() < kValueOffsets + model::kValueMax) base::put_u64_be(all, random.u64());
+    return all;
+  }();
+  return bytes;
+}
 
 struct Connection {
   int fd = -1;
@@ -214,6 +228,13 @@ void append_key(std::string& out, uint64_t key) {
   for (size_t i = kKeySize; i-- > 1; key /= 10) digits[i] = static_cast<char>('0' + key % 10);
   digits[0] = 'k';
   out.append(digits, sizeof digits);
+}
+
+Values::Values(size_t size) : size_(size), offset_(base::SystemRandom().below(kValueOffsets)) {}
+
+std::string_view Values::next() {
+  offset_ = (offset_ + size_) % kValueOffsets;
+  return random_bytes().substr(offset_, size_);
 }
 
 Outcome load(const Plan& plan) { return Load(plan).run(); }

@@ -30,6 +30,17 @@ constexpr size_t kKeySize = 16, kValueSize = 100;
 // "k" and fifteen digits.
 void append_key(std::string& out, uint64_t key);
 
+// Random values that change with every write, so that no store can skip a write or compress it away.
+class Values {
+ public:
+  explicit Values(size_t size);
+  size_t size() const { return size_; }
+  std::string_view next();
+
+ private:
+  size_t size_, offset_;
+};
+
 // One connection's. A request has a tag, its place among those under way; it is used again once it is done.
 class Protocol {
  public:

@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 
+#include "lib/model/record.h"
 #include "test/peers/catch_up.h"
 #include "test/peers/protocols.h"
 #include "test/peers/servers.h"
@@ -264,7 +265,7 @@ int main(int argc, char** argv) {
     else if (arg == "--missed")
       options.catch_up.missed_mib = std::strtoull(argv[++i], nullptr, 10);
     else if (arg == "--missed-value")
-      options.catch_up.value = std::max<size_t>(1, std::strtoull(argv[++i], nullptr, 10));
+      options.catch_up.value = std::clamp<size_t>(std::strtoull(argv[++i], nullptr, 10), 1, cantle::model::kValueMax);
     else if (arg == "--missed-rate")
       options.catch_up.each_second = std::atof(argv[++i]);
     else if (arg == "--ycsb-records")

@@ -12,7 +12,7 @@ constexpr std::string_view kWait = "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$4\r\n5000\r\
 
 class Redis final : public Protocol {
  public:
-  Redis(Wait wait, size_t value_size) : wait_(wait), value_(value_size, 'v') {
+  Redis(Wait wait, size_t value_size) : wait_(wait), values_(value_size) {
     size_line_ = "$" + std::to_string(value_size);
   }
 
@@ -29,7 +29,7 @@ class Redis final : public Protocol {
     out->append("\r\n");
     out->append(size_line_);
     out->append("\r\n");
-    out->append(value_);
+    out->append(values_.next());
     out->append("\r\n");
     expected_.push_back({Kind::set, tag});
     if (wait_ == Wait::each)
@@ -51,7 +51,7 @@ class Redis final : public Protocol {
       size_t next = end + 2;
       if (kind == Kind::value) {
         if (line != size_line_) return unexpected(line);
-        next += value_.size() + 2;
+        next += values_.size() + 2;
         if (next > in_.size()) break;
         done->push_back(tag);
       } else if (kind == Kind::set) {
@@ -88,7 +88,8 @@ class Redis final : public Protocol {
 
   Wait wait_;
   bool burst_ = false;
-  std::string value_, size_line_, in_;
+  Values values_;
+  std::string size_line_, in_;
   std::deque<Expected> expected_;
   std::vector<uint32_t> written_;  // and not known to be on a replica
 };
