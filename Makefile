@@ -334,7 +334,8 @@ bench-scale: deps ## compare one table on 3, 6 and 12 servers with equal CPU quo
 bench-peers: peers-deps queue-deps ## compare with etcd and Redis, which it installs, and with Valkey and Kvrocks if they are on PATH
 	+@$(BUILD) programs $(B)/test/peers
 	@export CANTLE_BIN=$(B)/bin; status=0; for script in silent_host jobs; do test/peers/$$script.sh || status=$$?; done; \
-	  test/bench/costs/counted.sh test/bench/resp.sh && test/bench/costs/counted.sh $(B)/test/peers && exit $$status
+	  for program in test/bench/resp.sh $(B)/test/peers; do test/bench/costs/counted.sh $$program || status=$$?; done; \
+	  exit $$status
 
 # --- quality ---------------------------------------------------------------------------------------
 # Files that were in the first release, moved or not, are exempt.

@@ -12,7 +12,7 @@
 #   miss the memtable flush. Use DURATION=10s for 16 and 256 buckets.
 # * `json` and `random` put and get such 2,048-byte values in a quorum table, with the last build's partc. Its 50,000
 #   keys exceed the record cache. They also print the size of one compacted index, relative to its records.
-# * The Redis commands are those of `resp.sh`, on one bucket and on 16.
+# * The Redis commands are those of `resp.sh`, on one bucket and on 16. They run for 2 s each, and ROWS selects them.
 # * Two tests run only if named, both on 16 buckets. `jobs` runs the 2,000 BullMQ jobs of ../peers/jobs.sh, with 1 and 8
 #   workers, and needs `make queue-deps`. `64x1` runs puts without pipelining.
 # * Cold gets run at 16x4 on 5 million records, on one restarted server with `--cache-mib=16`. A second client reads
@@ -57,7 +57,7 @@ compare_values() {
 
 compare_resp() {
   up_resp "${1#*:}"
-  measure_redis "$CANTLE_RESP" "${REQUESTS:-30000}" "$1 "
+  measure_redis "$CANTLE_RESP" "${DURATION:-2s}" "$1 "
   down
 }
 

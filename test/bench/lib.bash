@@ -56,3 +56,14 @@ report() {
     exit !met
   }' "$@" || missed=2
 }
+# compare_rates TEST SYSTEM BASELINE [TARGET]: reports the ratio of the medians, and the range of the rounds' ratios.
+# Each line of $work/results is a JSON object with `test`, `system` and `values`, of which the first is the rate.
+compare_rates() {
+  local fields
+  fields=$(jq -rs --arg test "$1" --arg system "$2" --arg base "$3" '
+    def rates($name): map(select(.test == $test and .system == $name) | .values[0]);
+    [rates($system), rates($base)] |
+    [(.[] | sort | .[length / 2 | floor]), (transpose | map(.[0] / .[1]) | min, max)] | @tsv' "$work/results")
+  read -ra fields <<<"$fields"
+  report "$(printf '%-30s (%.2f-%.2f)' "$1 / $3" "${fields[@]:2}")" "${fields[@]:0:2}" ${4:+min "$4"}
+}

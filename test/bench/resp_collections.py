@@ -60,6 +60,9 @@ def compare_rates(name):
     for _ in range(3):
         for url, results in rates.items():
             results.append(rate(url, name, results[-1] * SECONDS))
+    if name == "LPOP":
+        for url in rates:
+            assert bulk.checked(Connection(url).call("LLEN", f"list{LARGE}")) > 0, f"LPOP emptied the list on {url}"
     report(f"{name} per second / Kvrocks", *(statistics.median(results[1:]) for results in rates.values()), "min", 0.5)
 
 

@@ -1,12 +1,13 @@
 #!/bin/bash
 # Runs no-op BullMQ jobs through one and two gateways, and on Valkey or Redis. `make queue-deps` installs BullMQ.
 #
-#   [ROUNDS=3] [WORKERS='1 8 32'] test/peers/jobs.sh [JOBS]     default: 2000
+#   [ROUNDS=3] [WORKERS='1 8 32'] [GATEWAYS='1 2'] test/peers/jobs.sh [JOBS]     default: 2000
 #
 # One Node.js process has as many producers as workers, each with one job in flight. With two gateways they alternate,
 # and a single worker uses another gateway than its producer. The table has 16 buckets and three replicas. The peer is
 # one server that syncs every write. CPU time is the sum over servers and gateways. Journal bytes are those of one
-# replica, or of the append-only file. Figures are medians of alternating rounds.
+# replica, or of the append-only file. Figures are medians of alternating rounds. Exit status 2: a target was missed.
+# With far fewer jobs, the warm-up of Node.js dominates and moves every ratio towards 1.
 set -euo pipefail
 # shellcheck source=test/bench/lib.bash
 source "$(dirname "$0")/../bench/lib.bash"
@@ -15,6 +16,8 @@ source "$here/../lib/ports.sh"
 export NODE_PATH=${NODE_PATH:-$here/../../build/node/node_modules}
 job_count=${1:-2000}
 read -ra worker_counts <<<"${WORKERS:-1 8 32}"
+gateways=${GATEWAYS:-1 2}
+[[ $gateways =~ ^1( 2)?$ ]] || { echo "GATEWAYS is '$gateways'; use 1 or '1 2'" >&2 && exit 64; }
 peer=$(command -v "${REDIS_SERVER:-valkey-server}" || command -v redis-server)
 
 # costs SYSTEM: its CPU microseconds and journal bytes so far, one per line.
@@ -32,11 +35,9 @@ costs() {
 measure() {
   { costs "$1" && node "$here/jobs.js" "$job_count" "${@:2}" && costs "$1"; } |
     jq -sc --arg system "$1" --argjson workers "$2" --argjson jobs "$job_count" \
-      '{$system, $workers, values: [.[2], (.[3] - .[0]) / $jobs, (.[4] - .[1]) / $jobs]}' >>"$work/results"
+      '{$system, $workers, test: "\($workers) workers", values: [.[2], (.[3] - .[0]) / $jobs, (.[4] - .[1]) / $jobs]}' \
+      >>"$work/results"
 }
-
-# median_rate SYSTEM WORKERS
-median_rate() { awk -F '\t' -v name="$1" -v workers="$2" '$1 == workers && $5 == name { print $2 }' "$work/medians"; }
 
 port=$(free_port 2)
 peer_url=redis://127.0.0.1:$port second=127.0.0.1:$((port + 1))
@@ -58,16 +59,17 @@ for _ in $(seq "${ROUNDS:-3}"); do
   for workers in "${worker_counts[@]}"; do
     measure "${peer##*/}" "$workers" "$peer_url"
     measure 'one gateway' "$workers" "$CANTLE_RESP"
-    measure 'two gateways' "$workers" "$CANTLE_RESP" "redis://$second"
+    [ "$gateways" = 1 ] || measure 'two gateways' "$workers" "$CANTLE_RESP" "redis://$second"
   done
 done
 
 jq -rs '["WORKERS", "JOBS/S", "CPU US/JOB", "JOURNAL BYTES/JOB", "SYSTEM"],
   (group_by([.workers, .system])[] |
     [.[0].workers, (map(.values) | transpose[] | sort | .[length / 2 | floor] | round), .[0].system]) |
-  @tsv' "$work/results" | tee "$work/medians" | expand -t 9,17,29,48
+  @tsv' "$work/results" | expand -t 9,17,29,48
+printf '\nOne gateway against the peer, and two against one: the range of the rounds, and the ratio of the medians\n'
 for workers in "${worker_counts[@]}"; do
-  report "jobs/s, $workers workers: two gateways / one" \
-    "$(median_rate 'two gateways' "$workers")" "$(median_rate 'one gateway' "$workers")" min 0.8
+  compare_rates "$workers workers" 'one gateway' "${peer##*/}" 0.6
+  [ "$gateways" = 1 ] || compare_rates "$workers workers" 'two gateways' 'one gateway' 0.8
 done
 exit "$missed"
