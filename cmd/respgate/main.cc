@@ -31,7 +31,8 @@ struct Flags {
   size_t max_buffer_mib = Options().buffered_bytes_max >> 20;
   uint32_t drain_seconds = 30;
   std::string drain_delay = "3s";
-  std::string announce, cluster_listen, sentinel_listen, replica_listen;
+  std::string announce, cluster_listen, cluster_replica_listen, sentinel_listen, replica_listen;
+  std::vector<std::string> local_servers;
 };
 
 base::Result<base::Duration> duration_flag(const char* name, const std::string& text) {
@@ -52,6 +53,8 @@ base::Result<Options> server_options(const Flags& flags) {
       return base::fail(base::Code::usage, "--sentinel-names: '" + base::escape(name) + "' must be one word of ASCII");
   if (!flags.announce.empty() && !io::is_numeric_host(flags.announce) && !io::parse_address(flags.announce + ":1"))
     return base::fail(base::Code::usage, "--announce must be a host name or an IP address, without a port");
+  if (flags.cluster_listen.empty() && (!flags.cluster_replica_listen.empty() || !flags.local_servers.empty()))
+    return base::fail(base::Code::usage, "--cluster-replica-listen and --local-server need --cluster-listen");
   // The file may be meant for other programs, and callers do not need it.
   if (auto token = daemon::read_token(flags.global))
     options.own_token = std::move(*token);
@@ -84,19 +87,21 @@ base::Status listen(const Flags& flags, const std::vector<io::Address>& addresse
     const auto address = io::parse_address(text);
     if (!address || address->kind != io::Address::Kind::tcp)
       return base::fail(base::Code::usage, "--" + name + "-listen must be host:port, not " + base::escape(text));
-    if (first.port == 0 && name != "cluster")
+    if (first.port == 0 && !name.starts_with("cluster"))
       return base::fail(base::Code::usage, "--" + name + "-listen needs a TCP address in --listen for the primary");
     TRY_ASSIGN(auto bound, server.connections().listen(*address, tls, prepare));
     gateway::log_listener(bound, tls.get(), "redis-" + name, "resp");
     return bound;
   };
   TRY_ASSIGN(const auto cluster, extra("cluster", flags.cluster_listen, &Connection::use_cluster_protocol));
+  TRY_ASSIGN(const auto cluster_replica,
+             extra("cluster-replica", flags.cluster_replica_listen, &Connection::use_cluster_replica_role));
   TRY_ASSIGN(const auto sentinel, extra("sentinel", flags.sentinel_listen, &Connection::use_sentinel_protocol));
   TRY_ASSIGN(const auto replica, extra("replica", flags.replica_listen, &Connection::use_replica_role));
   state.tcp_port = first.port;
   state.tls = tls != nullptr;
   state.membership.advertise({announced_host(flags, cluster.port != 0 ? cluster : first), first.port, cluster.port,
-                              sentinel.port, replica.port},
+                              sentinel.port, replica.port, cluster_replica.port, 0, flags.local_servers},
                              !flags.announce.empty() || sentinel.port != 0 || replica.port != 0);
   return base::ok();
 }
@@ -142,7 +147,8 @@ base::Result<int> serve(cli::App& app, const Flags& flags) {
   TRY_ASSIGN(const auto settings, gateway::listener_tls(flags.global, flags.certificate));
   TRY_ASSIGN(const auto tls, io::Tls::load(settings));
   daemon::await_addresses(flags.listen, flags.monitoring.listen);
-  daemon::await_addresses({flags.cluster_listen, flags.sentinel_listen, flags.replica_listen}, "");
+  daemon::await_addresses(
+      {flags.cluster_listen, flags.cluster_replica_listen, flags.sentinel_listen, flags.replica_listen}, "");
   io::Loop loop;
   TRY_ASSIGN(const auto cluster, gateway::find_cluster(loop, flags.global, flags.endpoints));
   if (cluster.session) TRY(daemon::follow_profile(app, *cluster.session, flags.global.cluster));
@@ -173,7 +179,7 @@ base::Result<int> serve(cli::App& app, const Flags& flags) {
     const auto drain = [&, done = std::move(done), pending = std::make_shared<int>(2)] {
       if (--*pending == 0) connections.drain(done);
     };
-    server.state().membership.leave(drain);
+    server.state().membership.leave(drain_delay, drain);
     server.state().readiness.shut_down(drain_delay, drain);
   };
   about.reload = [&]() -> base::Status {
@@ -203,6 +209,10 @@ void add_gateway_flags(cli::App& app, Flags& f) {
   list("--listen", f.listen,
        "Comma-separated addresses to listen on: host:port or unix:path (default: 127.0.0.1:6379)");
   setting("--cluster-listen", f.cluster_listen, "Address for Redis Cluster clients: host:port (default: none)");
+  setting("--cluster-replica-listen", f.cluster_replica_listen,
+          "Address at which Cluster clients find another gateway's slots while it is down: host:port (default: none)");
+  list("--local-server", f.local_servers,
+       "Comma-separated partition servers whose slots this gateway should get (default: those on its host)");
   setting("--sentinel-listen", f.sentinel_listen,
           "Address for Sentinel queries: host:port (default: those of --listen)");
   setting("--replica-listen", f.replica_listen,
@@ -229,7 +239,8 @@ void add_gateway_flags(cli::App& app, Flags& f) {
   setting("--max-tokens", f.options.tokens_max, "Maximum number of different tokens in use")
       ->check(cli::Range(1, 10000));
   setting("--drain-seconds", f.drain_seconds, "Maximum time to wait for commands in progress on shutdown");
-  setting("--drain-delay", f.drain_delay, "Time to keep serving on shutdown if a load balancer checks readiness");
+  setting("--drain-delay", f.drain_delay,
+          "Time to keep serving on shutdown while a load balancer, Sentinel or Cluster clients move");
 }
 
 void add_transfer_flags(cli::App& sub, transfer::Flags& f) {

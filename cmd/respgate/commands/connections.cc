@@ -39,7 +39,7 @@ Outcome reset(Caller& caller, const Args&) {
   caller.stop_tracking();
   caller.announce();
   caller.db = caller.replies_to_skip = 0;
-  caller.resp3 = caller.muted = false;
+  caller.resp3 = caller.muted = caller.reads_replicas = false;
   return Reply::status("RESET");
 }
 

@@ -39,6 +39,10 @@ void read_gateways(const std::shared_ptr<Caller>& caller, const std::function<vo
   caller->gateway.membership.discover(false, done);
 }
 
+void reread_gateways(const std::shared_ptr<Caller>& caller, const std::function<void()>& done) {
+  caller->gateway.membership.reload(done);
+}
+
 base::Status edit_roster(Caller& caller, std::function<void(Roster&, const Gateways&)> edit) {
   if (!caller.table) return base::fail(base::Code::denied, "NOAUTH Authentication required.");
   const auto change = [edit = std::move(edit)](View& view) {

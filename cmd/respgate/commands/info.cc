@@ -122,14 +122,16 @@ void stats_section(const GatewayState& state, InfoText& info) {
   info.number("total_error_replies", errors);
 }
 
+// Clients keep this role for up to a minute, and would refuse to write to a Cluster replica that has been promoted.
 void replication_section(const GatewayState& state, InfoText& info) {
-  info.text("role", info.caller.reports_replica() ? "slave" : "master");
-  if (const auto primary = info.caller.replica ? state.membership.sentinel_view().primary : std::nullopt) {
+  const bool is_replica = info.caller.replica || state.standby;
+  info.text("role", is_replica ? "slave" : "master");
+  if (const auto primary = info.caller.replica ? info.caller.followed_primary() : std::nullopt) {
     info.text("master_host", primary->host);
     info.number("master_port", primary->port);
     info.text("master_link_status", state.membership.cut_off() ? "down" : "up");
   }
-  if (info.caller.reports_replica()) info.number("slave_read_only", int{state.standby});
+  if (is_replica) info.number("slave_read_only", int{state.standby});
   info.number("connected_slaves", 0);
 }
 

@@ -151,12 +151,15 @@ Outcome sentinel_command(Caller& caller, const Args& args) {
   return dispatch_subcommand(kRows, args, caller, args);
 }
 
-// A new service name is shared before it is answered, so that every gateway publishes its events.
+// A new service name is shared before it is answered, so that every gateway publishes its events. A client that gets
+// +switch-master may ask any sentinel for the address, so that answer must be current.
 void discover_primary(const CallerPtr& caller, const std::function<void()>& done) {
   const auto& args = *caller->request;
   if (args.size() == 3 && !is_word(args[1], "reset") && !answers_name(*caller, args[2]))
     caller->gateway.membership.add_name(args[2]);
-  caller->gateway.membership.discover(true, done);
+  auto& membership = caller->gateway.membership;
+  const bool asks_address = caller->sentinel && lower(args[1]).starts_with("get-");
+  asks_address && !membership.has_error() ? membership.reload(done) : membership.discover(true, done);
 }
 
 Prerequisite before_sentinel(const Caller&, const Args&) { return discover_primary; }
@@ -178,17 +181,20 @@ bool is_sentinel_event(std::string_view name) {
   return signs <= 4 && (signs > 0 || name == "switch-master") && events.contains(name.substr(signs));
 }
 
-void gateways_changed(GatewayState& gateway, const SentinelView& before, const SlotMap& previous_slots) {
+void gateways_changed(GatewayState& gateway, const SentinelView& before, const Membership::SlotMaps& previous_slots) {
   const auto after = gateway.membership.sentinel_view();
   if (before.primary && after.primary && !before.primary->has_address_of(*after.primary))
     base::log(base::Level::notice, "primary_gateway", {{"host", after.primary->host}, {"port", after.primary->port}});
   for (const auto& name : service_names(gateway))
     for (const auto& event : sentinel_events(before, after, name))
       publish_sentinel_event(gateway, {event.channel, event.payload});
-  if (previous_slots.owns_same_slots(*gateway.membership.slots())) return;
+  const auto& slots = gateway.membership.slots();
+  const bool moved = !previous_slots[0]->owns_same_slots(*slots[0]);
+  const bool replica_moved = !previous_slots[1]->owns_same_slots(*slots[1]);
   for (const auto id : std::set(gateway.expiry_events.subscribers())) {
     const auto found = gateway.clients.find(id);
     if (found == gateway.clients.end() || !found->second->cluster || gateway.executor.event_classes.empty()) continue;
+    if (!(found->second->cluster_replica ? replica_moved : moved)) continue;
     ++gateway.broker.counts.dropped_subscribers;
     found->second->link.close();
   }

@@ -97,7 +97,7 @@ Outcome config_command(Caller& caller, const Args& args) {
 Outcome role_command(Caller& caller, const Args&) {
   if (caller.sentinel)
     return Reply::array({Reply::bulk("sentinel"), Reply::bulks(caller.gateway.options.sentinel_names)});
-  if (const auto primary = caller.replica ? caller.gateway.membership.sentinel_view().primary : std::nullopt)
+  if (const auto primary = caller.followed_primary())
     return Reply::array({Reply::bulk("slave"), Reply::bulk(primary->host), Reply::integer(primary->port),
                          Reply::bulk("connected"), Reply::integer(0)});
   if (!caller.reports_replica()) return Reply::array({Reply::bulk("master"), Reply::integer(0), Reply::array()});
@@ -157,7 +157,7 @@ Prerequisite before_config(const Caller& caller, const Args& args) {
 }
 
 Prerequisite before_role(const Caller& caller, const Args&) {
-  return caller.sentinel || caller.replica ? read_gateways : refresh_access;
+  return caller.sentinel || caller.replica || caller.cluster_replica ? read_gateways : refresh_access;
 }
 Prerequisite before_wait(const Caller&, const Args&) { return await_earlier_requests; }
 

@@ -4,7 +4,7 @@
 
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/script/script.h"
-#include "cmd/respgate/shared/logic/directory.h"
+#include "cmd/respgate/shared/logic/slot_map.h"
 #include "cmd/respgate/shared/records.h"
 #include "cmd/respgate/txn/workspace.h"
 
@@ -38,8 +38,8 @@ Outcome run_once_per_cluster(const Call& call, DataHandler change, bool (*in_eff
   auto outcome = change(call);
   const auto* slots = call.view.slots;
   if (slots == nullptr || call.view.workspace.format != model::RedisFormat::paged) return outcome;
-  const auto self = std::ranges::find_if(slots->nodes(), &SlotMap::Node::self);
-  if (self == slots->nodes().end()) return outcome;
+  const auto* self = slots->self();
+  if (self == nullptr) return outcome;
 
   auto record = decode_shared<NodeCalls>(call.view.internal(kNodeCallsRecord));
   auto& calls = record.calls;
@@ -50,7 +50,7 @@ Outcome run_once_per_cluster(const Call& call, DataHandler change, bool (*in_eff
     if (calls.size() >= kNodeCallsKept) calls.erase(calls.begin());
     calls.push_back({request, outcome->kind == Reply::Kind::bulk ? outcome->text : "", {self->name}});
   } else if (earlier != calls.end() && std::ranges::count(earlier->nodes, self->name) == 0 &&
-             earlier->nodes.size() < kGatewaysMax && in_effect(call)) {
+             earlier->nodes.size() < 2 * kGatewaysMax && in_effect(call)) {
     earlier->nodes.push_back(self->name);
     outcome = earlier->library.empty() ? Reply::ok() : Reply::bulk(earlier->library);
   } else {

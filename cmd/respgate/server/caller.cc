@@ -7,6 +7,7 @@
 #include "cmd/respgate/commands/discovery.h"
 #include "cmd/respgate/shared/scripts.h"
 #include "cmd/respgate/txn/errors.h"
+#include "lib/io/loop.h"
 
 namespace cantle::respgate {
 
@@ -122,6 +123,7 @@ void reject_request(Caller& caller, Step step, const base::Error& error, Unit& u
   abort_unit(unit, error);
   unit.refused = error.code == base::Code::too_large && caller.multi && !caller.multi->failed;
   step.ready = unit.reply;
+  if (error.text.starts_with("MOVED ")) caller.redirected_at = caller.gateway.loop.now();
   track_select(caller.db, step);
   const bool temporary = is_try_again(error);
   if (auto& multi = caller.multi) {
@@ -153,7 +155,15 @@ void Caller::announce() {
 
 uint16_t Caller::port() const {
   const auto& own = gateway.membership.addresses();
+  if (cluster_replica) return own.cluster_replica_port;
   return cluster ? own.cluster_port : sentinel ? own.sentinel_port : replica ? own.replica_port : gateway.tcp_port;
+}
+
+std::optional<SentinelView::Instance> Caller::followed_primary() const {
+  if (replica) return gateway.membership.sentinel_view().primary;
+  const auto* self = cluster ? slots()->self() : nullptr;
+  if (self == nullptr || slots()->primary_of(*self).self) return std::nullopt;
+  return SentinelView::Instance{slots()->primary_of(*self).host, slots()->primary_of(*self).port};
 }
 
 void Caller::stop_tracking() {
@@ -174,7 +184,7 @@ Unit admit(Caller& caller, const Command* command, Args args, const base::Status
   unit.by_slot = caller.cluster;
   unit.gateway = caller.cluster ? 0 : caller.gateway.membership.self().id;
   if (caller.cluster && command != nullptr && (command->has(Command::keyspace) || command->has(Command::per_node)))
-    unit.slots = caller.gateway.membership.slots();
+    unit.slots = caller.slots();
   if (const auto valid = allowed ? check_request(caller, command, args) : allowed; !valid || command == nullptr)
     reject_request(caller, {command, std::move(args)}, valid.error(), unit);
   else if (const auto filled = fill_unit(caller, {command, std::move(args)}, unit); !filled)

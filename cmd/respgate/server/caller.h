@@ -49,13 +49,19 @@ struct Caller {
   std::string announced{};                    // its entry in the census
   std::vector<std::string> remote_clients{};  // census entries, for the current CLIENT command
   bool sentinel = false, replica = false;     // it uses that port
+  bool cluster_replica = false;               // likewise; `cluster` is then set too
+  bool reads_replicas = false;                // by READONLY
+  base::Instant redirected_at{};
 
   // Call it after a change of its name or subscriptions. Later replies wait until other gateways can see the change.
   void announce();
   void stop_tracking();
   uint16_t port() const;
   const char* mode() const { return cluster ? "cluster" : sentinel ? "sentinel" : "standalone"; }
-  bool reports_replica() const { return replica || gateway.standby; }
+  const std::shared_ptr<const SlotMap>& slots() const { return gateway.membership.slots().at(cluster_replica ? 1 : 0); }
+  // The address of the primary, if its port acts as a replica.
+  std::optional<SentinelView::Instance> followed_primary() const;
+  bool reports_replica() const { return replica || gateway.standby || followed_primary(); }
   void unwatch() {
     watched.clear();
     watch_failed = false;

@@ -20,6 +20,7 @@ class Connection final : public io::ConnHandler, public ClientLink, public std::
              std::function<void()> closed, bool refused);
 
   void use_cluster_protocol() { caller_.cluster = true; }
+  void use_cluster_replica_role() { caller_.cluster = caller_.cluster_replica = true; }
   void use_sentinel_protocol() { caller_.sentinel = true; }
   void use_replica_role() { caller_.replica = true; }
 

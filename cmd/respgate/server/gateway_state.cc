@@ -37,7 +37,7 @@ GatewayState::GatewayState(io::Loop& event_loop, const gateway::Discovery& disco
   executor.order_by_slot = options.order_by_slot;
   executor.on_written = [this](const std::string& key) { blocker.written(key); };
   last_client_id = membership.self().first_client_id();
-  membership.on_change = [this](const SentinelView& view, const SlotMap& slots) {
+  membership.on_change = [this](const SentinelView& view, const Membership::SlotMaps& slots) {
     gateways_changed(*this, view, slots);
   };
   broker.subscriptions.on_count = [this](Subscriptions::Kind kind, const std::string& name, size_t count) {
@@ -47,7 +47,7 @@ GatewayState::GatewayState(io::Loop& event_loop, const gateway::Discovery& disco
   broker.accepts = [this](uint64_t id, const Message& message) {
     const auto key = key_of_event(message);
     const auto client = key ? clients.find(id) : clients.end();
-    return client == clients.end() || !client->second->cluster || membership.slots()->owns(*key);
+    return client == clients.end() || !client->second->cluster || client->second->slots()->owns(*key);
   };
   settings.on_read = [this](const Settings& previous) {
     executor.event_classes = enabled_event_classes(settings.current().keyspace_events);

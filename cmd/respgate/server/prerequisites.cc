@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cmd/respgate/commands/arguments.h"
+#include "cmd/respgate/commands/discovery.h"
 #include "cmd/respgate/shared/scripts.h"
 #include "lib/client/gateway/table_rights.h"
 #include "lib/io/loop.h"
@@ -41,8 +42,15 @@ bool needs_settings(const Caller& caller, const Command* command) {
          caller.table->rights()->allows(Need::reader);
 }
 
+bool begins_node_scan(const Caller& caller, const Command& command, const Args& args) {
+  return caller.cluster && !caller.multi && command.has(Command::keyspace) &&
+         (command.name != "scan" || args[1] == "0");
+}
+
 Prerequisite data_prerequisite(const Caller& caller, const Command& command, const Args& args) {
   const bool tracks = awaits_tracking(caller, command);
+  if (begins_node_scan(caller, command, args))
+    return tracks ? in_parallel<start_tracking, reread_gateways> : reread_gateways;
   const bool named = command.has(Command::script) || command.name == "script";
   if (!named || uncached_scripts(caller, command, args).empty()) return tracks ? start_tracking : nullptr;
   return tracks ? in_parallel<start_tracking, fetch_scripts> : fetch_scripts;

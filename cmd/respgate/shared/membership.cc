@@ -20,6 +20,7 @@ constexpr std::chrono::seconds kCutOffAfter{5}, kIdleMemberTime{60}, kRefusedPau
 struct Membership::Round {
   std::vector<Done> waiting;
   LocalCensus::Records records;
+  base::Instant started{};
   bool polls = false, writes = false, stays = false;
   Gateways live{};
   Roster roster{};
@@ -46,6 +47,8 @@ const Table& Membership::table() {
 
 void Membership::advertise(Member addresses, bool sentinel) {
   addresses_ = std::move(addresses);
+  addresses_.id = self_.id;
+  if (addresses_.cluster_port != 0) locality_.emplace(addresses_.host, addresses_.servers);
   self_ = {self_.id, addresses_.host, addresses_.port, addresses_.cluster_port, sentinel && addresses_.port != 0};
   set_live({}, {});
   if (needed()) tick();
@@ -74,13 +77,14 @@ void Membership::add_name(const std::string& name) {
   discovered_ = false;
 }
 
-void Membership::leave(const Done& done) {
+void Membership::leave(base::Duration grace, const Done& done) {
   leaving_ = true;
   if (!listed_) return done();
-  waiting_.emplace_back([this, done] {
+  if (addresses_.sentinel_port == 0 && addresses_.cluster_replica_port == 0) grace = {};
+  waiting_.emplace_back([this, grace, done] {
     const bool found_by_clients = self_.sentinel || self_.cluster_port != 0;
     if (!found_by_clients || listed_ || live_ == Gateways{self_}) return done();
-    table().client().after(kDirectoryPoll * 3 / 2, done);
+    table().client().after(std::max<base::Duration>(kDirectoryPoll * 3 / 2, grace), done);
   });
   start_round();
 }
@@ -96,6 +100,9 @@ bool Membership::await_announcement(Done done) {
   waiting_.push_back(std::move(done));
   return true;
 }
+
+// A gateway that has left stops reading the list, and no other redirects to it.
+base::Instant Membership::confirmed_at() const { return leaving_ && !listed_ ? loop_.now() : confirmed_at_; }
 
 bool Membership::cut_off() const { return !error_.empty() && outage_ && loop_.now() - answered_at_ > kCutOffAfter; }
 
@@ -144,7 +151,7 @@ void Membership::start_round() {
   round->polls = polled_at_ == base::Instant() || !listed_ || undecided_;
   round->stays = needed();
   round->names = unstored_names_;
-  polled_at_ = loop_.now();
+  round->started = polled_at_ = loop_.now();
   const auto run = [this, round] {
     round->writes = !round->stays || loop_.now() < leased_until_;
     transact_shared(
@@ -155,6 +162,10 @@ void Membership::start_round() {
     if (!verified) return end_round(*round, base::fail(resp_error(verified.error(), false)));
     if (const auto upgraded = table().require_upgrade("sharing state with other gateways"); !upgraded)
       return end_round(*round, base::fail(upgraded.error()));
+    if (locality_) {
+      locality_->update(table());
+      addresses_.servers = locality_->servers();
+    }
     round->stays&& loop_.now() + kRoundTimeout > leased_until_ ? renew_lease(run) : run();
   };
   table().verify(begin);
@@ -179,6 +190,7 @@ Outcome Membership::run_round(View& view, Round& round) const {
   const auto known = round.roster = roster_of(view.workspace, view.internal(kRosterRecord));
   round.roster.update(addresses_, directory.gateways);
   for (const auto& name : round.names) round.roster.add_name(name);
+  if (locality_) round.roster.placement.follow(locality_->placement());
   if (round.listed && round.roster != known) view.put_internal(kRosterRecord, wire::encode(round.roster));
   if (!round.writes) return Reply::ok();
   if (directory.gateways != before.gateways)
@@ -210,6 +222,7 @@ void Membership::end_round(Round& round, const Outcome& outcome) {
   report(error);
   if (outcome && round.listed)
     for (const auto& name : round.names) unstored_names_.erase(name);
+  if (outcome) confirmed_at_ = round.started;
   if (outcome) set_live(std::move(round.live), std::move(round.roster));
   if (!outcome && !outage_) set_live({}, {});
   for (const auto& done : round.waiting) done();
@@ -231,10 +244,15 @@ void Membership::set_live(Gateways gateways, Roster roster) {
   for (const auto& name : unstored_names_) roster.add_name(name);
   if (directory.gateways == live_ && roster == roster_) return;
   const auto previous = sentinel_view();
-  const auto slots = std::exchange(slots_, std::make_shared<SlotMap>(directory.gateways, self_, *slots_, loop_.now()));
+  const SlotMap map(directory.gateways, roster, *slots_[0], loop_.now());
+  const auto from = [&](uint16_t port) {
+    return std::make_shared<const SlotMap>(map.seen_from(node_name(addresses_.host, port)));
+  };
+  const auto slots =
+      std::exchange(slots_, SlotMaps{from(addresses_.cluster_port), from(addresses_.cluster_replica_port)});
   live_ = std::move(directory.gateways);
   roster_ = std::move(roster);
-  if (on_change) on_change(previous, *slots);
+  if (on_change) on_change(previous, slots);
 }
 
 }  // namespace cantle::respgate

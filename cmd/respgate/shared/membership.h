@@ -7,7 +7,9 @@
 
 #include "cmd/respgate/server/executor.h"
 #include "cmd/respgate/shared/census.h"
+#include "cmd/respgate/shared/locality.h"
 #include "cmd/respgate/shared/logic/sentinel_view.h"
+#include "cmd/respgate/shared/logic/slot_map.h"
 #include "lib/io/timer.h"
 
 namespace cantle::respgate {
@@ -15,11 +17,13 @@ namespace cantle::respgate {
 class Membership {
  public:
   using Done = std::function<void()>;
+  using SlotMaps = std::array<std::shared_ptr<const SlotMap>, 2>;  // of the cluster port and the cluster replica port
 
   Membership(io::Loop& loop, const gateway::Discovery& discovery, Executor& executor, std::string table,
              std::string token);
 
   // Sets the addresses that clients are given. It takes part in discovery if it has a cluster port or `sentinel`.
+  // Without `addresses.servers`, it finds its local servers itself.
   void advertise(Member addresses, bool sentinel);
   // Makes it a candidate for primary if `sentinel`. Calls `done`, possibly at once, when it has tried to read the list.
   void discover(bool sentinel, const Done& done);
@@ -27,8 +31,9 @@ class Membership {
   void reload(const Done& done);
   // Adds a service name to the roster, if it fits. The next discover() waits until that is stored.
   void add_name(const std::string& name);
-  // Calls `done` when the other gateways have had time to notice.
-  void leave(const Done& done);
+  // Calls `done` when the other gateways have had time to notice. With a Sentinel port or a cluster replica port, it
+  // also gives their clients `grace` to move.
+  void leave(base::Duration grace, const Done& done);
 
   void count(uint8_t kind, const std::string& name, size_t number);
   // Calls `done` when the changes so far have been written or have failed, in order. False: there is no need to wait.
@@ -40,12 +45,14 @@ class Membership {
   const Gateways& live() const { return live_; }
   const Roster& roster() const { return roster_; }
   SentinelView sentinel_view() const { return {live_, roster_, addresses_}; }
-  const std::shared_ptr<const SlotMap>& slots() const { return slots_; }
+  const SlotMaps& slots() const { return slots_; }
+  base::Instant confirmed_at() const;  // the slots were current at this time or later
+  bool has_error() const { return !error_.empty(); }
   bool cut_off() const;  // the servers have not answered for a while, so clients should ask another gateway
   bool leaving() const { return leaving_; }
   const Table& table();  // with the gateway's own credentials
 
-  std::function<void(const SentinelView&, const SlotMap&)> on_change;  // gets the previous ones
+  std::function<void(const SentinelView&, const SlotMaps&)> on_change;  // gets the previous ones
 
  private:
   struct Round;
@@ -71,10 +78,11 @@ class Membership {
   Gateways live_;
   Roster roster_;
   std::set<std::string> unstored_names_;
-  std::shared_ptr<const SlotMap> slots_ = std::make_shared<SlotMap>();
+  std::optional<Locality> locality_;  // with a cluster port
+  SlotMaps slots_{std::make_shared<SlotMap>(), std::make_shared<SlotMap>()};
   LocalCensus census_;
   std::vector<Done> waiting_;  // for the next round
-  base::Instant used_at_{}, answered_at_{}, renewed_at_{}, leased_until_{}, polled_at_{}, retry_at_{};
+  base::Instant used_at_{}, answered_at_{}, renewed_at_{}, leased_until_{}, polled_at_{}, confirmed_at_{}, retry_at_{};
   uint64_t rounds_ = 0;
   base::Status lease_ = base::ok();  // of the last renewal
   std::string error_;

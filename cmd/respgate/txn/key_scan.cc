@@ -1,5 +1,5 @@
 #include "cmd/respgate/txn/key_scan.h"
-#include "cmd/respgate/shared/logic/directory.h"
+#include "cmd/respgate/shared/logic/slot_map.h"
 
 #include <algorithm>
 

@@ -8,7 +8,7 @@ namespace {
 
 bool share_an_address(const Member& a, const Member& b) {
   const auto ports = [](const Member& m) {
-    return std::array{m.port, m.cluster_port, m.sentinel_port, m.replica_port};
+    return std::array{m.port, m.cluster_port, m.sentinel_port, m.replica_port, m.cluster_replica_port};
   };
   return a.host == b.host && std::ranges::any_of(ports(a), [&](uint16_t port) {
            return port != 0 && std::ranges::count(ports(b), port) != 0;
@@ -37,7 +37,10 @@ void Roster::update(const Member& self, const Gateways& live) {
   for (const auto& gateway : live)
     if (gateway.sentinel || gateway.cluster_port != 0) enter({gateway.host, gateway.port, gateway.cluster_port});
   const Gateway own{.host = self.host, .port = self.port, .cluster_port = self.cluster_port};
-  if (self.is_live(live) && std::ranges::any_of(members, [&](const Member& member) { return member.is(own); }))
+  // Of several live processes that announce one address, the newest keeps the entry.
+  const auto newest = std::find_if(live.rbegin(), live.rend(), [&](const Gateway& other) { return self.is(other); });
+  if (newest != live.rend() && newest->id == self.id &&
+      std::ranges::any_of(members, [&](const Member& member) { return member.is(own); }))
     *enter(self) = self;
   for (auto next = members.begin(); members.size() > kGatewaysMax && next != members.end();)
     next = next->is_live(live) ? next + 1 : members.erase(next);

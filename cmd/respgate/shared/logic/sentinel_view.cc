@@ -4,7 +4,7 @@
 
 namespace cantle::respgate {
 
-std::string SentinelView::Instance::id() const { return SlotMap::node_name({.host = host, .cluster_port = port}); }
+std::string SentinelView::Instance::id() const { return node_name(host, port); }
 
 SentinelView::SentinelView(const Gateways& live, const Roster& roster, const Member& self) {
   const auto candidates = sentinel_gateways(live);
@@ -14,7 +14,8 @@ SentinelView::SentinelView(const Gateways& live, const Roster& roster, const Mem
     const bool down = !member.is_live(live);
     if (member.replica_port != 0 && !member.is(candidates[0]))
       replicas.push_back({member.host, member.replica_port, down});
-    if (member.sentinel_port != 0 && member != self) sentinels.push_back({member.host, member.sentinel_port, down});
+    const bool is_self = member.host == self.host && member.sentinel_port == self.sentinel_port;
+    if (member.sentinel_port != 0 && !is_self) sentinels.push_back({member.host, member.sentinel_port, down});
   }
 }
 

@@ -1,0 +1,69 @@
+// SlotMap: the gateways as the nodes of a Redis Cluster, seen from one of them.
+//
+// Each gateway has a shard, whose primary is its cluster port. Its cluster replica port is a node of another gateway's
+// shard, and is that shard's primary while the other gateway is down. A restart therefore moves no slot between shards,
+// and an address keeps its shard. Clients rely on that when they send SCAN or FLUSHALL to the primaries of an old map.
+//
+// A shard without a live node has no slots. While a gateway of 0.8.0 is live, all gateways must agree with its map, so
+// they ignore the placement, and a replica is in its own gateway's shard.
+#pragma once
+
+#include "cmd/respgate/shared/logic/roster.h"
+#include "lib/base/time.h"
+
+namespace cantle::respgate {
+
+class SlotMap {
+ public:
+  struct Node {
+    std::string name{}, host{};  // the name is 40 hexadecimal digits
+    uint16_t port = 0;
+    uint16_t shard = 0;  // the index of the gateway's cluster port in nodes()
+    bool live = false, self = false;
+    base::Instant since{};  // when it became live, in the maps of this gateway
+  };
+  struct Run {
+    uint16_t first = 0, last = 0;
+    const Node* node = nullptr;
+  };
+  // What a connection has been told.
+  struct Client {
+    base::Instant knew_slots_at{}, redirected_at{};
+    bool strict = false;  // redirect it even if the slot has not moved since knew_slots_at
+  };
+
+  SlotMap() = default;
+  // The roster lists the live gateways.
+  SlotMap(const Gateways& live, const Roster& roster, const SlotMap& previous, base::Instant now);
+  SlotMap seen_from(const std::string& node_name) const;
+
+  bool empty() const { return shards_.empty(); }  // no node is live
+  const std::vector<Node>& nodes() const { return nodes_; }
+  const Node* self() const { return self_ < nodes_.size() ? &nodes_[self_] : nullptr; }
+  // The shard's live primary, or else its gateway's cluster port.
+  const Node& primary_of(const Node& node) const { return nodes_[primaries_[node.shard]]; }
+  const Node& owner(uint16_t slot) const { return nodes_[primaries_[shards_[slot]]]; }  // not if empty()
+  std::vector<Run> runs() const;
+
+  // Whether it belongs to the shard of this node, which may be a replica.
+  bool owns_slot(size_t slot) const { return empty() || (self() != nullptr && shards_[slot] == self()->shard); }
+  bool owns(std::string_view key) const;
+  bool owns_same_slots(const SlotMap& other) const;
+
+  // The node that MOVED should name; null to serve the command. The map was last read at `confirmed_at`.
+  // Gateways learn of a change at different times, so they redirect only when no other can have the older map. The
+  // exception is a node that has just arrived, which cannot send the client back.
+  const Node* redirect(uint16_t slot, const Client& client, base::Instant confirmed_at, base::Instant now) const;
+
+ private:
+  void add_nodes(const Gateways& live, const std::vector<const Member*>& members, bool paired);
+  void note_changes(const SlotMap& previous, base::Instant now);
+
+  std::vector<Node> nodes_;
+  std::vector<uint16_t> primaries_;   // by shard
+  std::vector<uint16_t> shards_;      // by slot
+  std::vector<base::Instant> since_;  // by slot: when it got its owner
+  size_t self_ = SIZE_MAX;
+};
+
+}  // namespace cantle::respgate
