@@ -27,7 +27,7 @@ export CANTLE_CONFIG=$PWD/site/admin.conf
 on db1 test -s /srv/a/p1/id -a -s /srv/b/p1-2/id
 # shellcheck disable=SC2016  # the host expands this
 on db1 'grep -z MEMORY_MIB=256 "/proc/$(pgrep -nx partd)/environ"'
-[ "$(on db1 ss -Hltn | grep -cE ':(6379|6380|7379|7380|8379|8380|26379|26380|7410|7411) ')" = 10 ]
+[ "$(on db1 ss -Hltn | grep -cE ':(6379|6380|7379|7380|8379|8380|9379|9380|26379|26380|7410|7411) ')" = 12 ]
 eventually 'zkctl status -x && zkctl status | grep "tolerates the loss of any one rack"'
 cp -r site/apps/shop client
 touch writes

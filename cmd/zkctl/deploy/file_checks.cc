@@ -24,8 +24,8 @@ using Names = std::set<std::string>;
 constexpr const char* kHostConfigDir = "/etc/cantle/";
 
 base::Status check_setting(const std::string& name, const std::string& value, Names& paths) {
-  static const Names kAddresses{"listen",         "advertise",      "cluster-listen", "sentinel-listen",
-                                "replica-listen", "metrics-listen", "endpoints"};
+  static const Names kAddresses{"listen",          "advertise",      "cluster-listen", "cluster-replica-listen",
+                                "sentinel-listen", "replica-listen", "metrics-listen", "endpoints"};
   static const Names kFiles{"tls-ca",    "tls-cert", "tls-key",    "https-cert", "https-key",
                             "resp-cert", "resp-key", "token-file", "roles-file", "coord-auth-file"};
   if (value.empty()) return base::ok();

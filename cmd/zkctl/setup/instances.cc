@@ -86,8 +86,8 @@ std::vector<std::string> config_values(const std::string& config, const std::str
 std::map<std::string, std::vector<std::string>> unit_addresses(const Host& host, const std::string& config,
                                                                const std::string& unit) {
   std::map<std::string, std::vector<std::string>> addresses;
-  for (const std::string name :
-       {"listen", "advertise", "cluster-listen", "sentinel-listen", "replica-listen", "metrics-listen"}) {
+  for (const std::string name : {"listen", "advertise", "cluster-listen", "cluster-replica-listen", "sentinel-listen",
+                                 "replica-listen", "metrics-listen"}) {
     const size_t offset = unit_port_offset(host, unit) * (name == "metrics-listen" ? kMetricsPortStep : 1);
     for (const auto& text : split_list(absl::StrJoin(config_values(config, program_of(unit), name), ",")))
       addresses[name].push_back(shifted_address(text, offset));

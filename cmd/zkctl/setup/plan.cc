@@ -56,11 +56,13 @@ std::string listen_section(const char* program, const Host& host, uint16_t port)
 }
 
 std::string discovery_settings(const Host& host, size_t profile) {
-  constexpr uint16_t kPortRespCluster = 7379, kPortRespReplica = 8379, kPortSentinel = 26379;
+  constexpr uint16_t kPortRespCluster = 7379, kPortRespReplica = 8379, kPortClusterReplica = 9379,
+                     kPortSentinel = 26379;
   auto text = setting("announce", host.address) + setting("cluster-listen", listen_address(host, kPortRespCluster));
   if (!daemon::profile(static_cast<uint32_t>(profile)).sentinel_port) return text;
   return text + setting("sentinel-listen", listen_address(host, kPortSentinel)) +
-         setting("replica-listen", listen_address(host, kPortRespReplica));
+         setting("replica-listen", listen_address(host, kPortRespReplica)) +
+         setting("cluster-replica-listen", listen_address(host, kPortClusterReplica));
 }
 
 std::string server_section(const char* program, const Host& host, uint16_t port) {

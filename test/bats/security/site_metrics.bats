@@ -62,7 +62,7 @@ query() { curl -sfG --noproxy '*' "http://$WEB/api/v1/query" --data-urlencode "q
   local files=$PWD/site/hosts/127.0.0.1 port target
   zkctl setup site 127.0.0.1 --profile 1 --http --resp --coord "file://$PWD/coord" --user "$UID"
   sed -i "s|/etc/cantle|$files|" "$files/cantle.conf"
-  for port in 6379 7379 8379 26379 7400 7410 7480 75{0..6}0; do sed -i "s/:$port\"/:$(free_port)\"/" "$files/cantle.conf"; done
+  for port in 6379 7379 8379 9379 26379 7400 7410 7480 75{0..6}0; do sed -i "s/:$port\"/:$(free_port)\"/" "$files/cantle.conf"; done
   zkctl setup site
   zkctl -c site/admin.conf init
   mkdir data
