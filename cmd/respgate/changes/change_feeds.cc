@@ -1,7 +1,7 @@
 #include "cmd/respgate/changes/change_feeds.h"
 
+#include "cmd/respgate/changes/watch_barrier.h"
 #include "lib/base/log.h"
-#include "lib/client/watch/watch.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
 
@@ -15,7 +15,8 @@ struct ChangeFeeds::Feed {
   explicit Feed(Table served) : table(std::move(served)) {}
 
   const Table table;
-  std::unique_ptr<client::Watch> watch;
+  std::shared_ptr<client::Watch> watch;
+  std::vector<std::shared_ptr<WatchBarrier>> barriers;
   std::unique_ptr<io::Timer> deadline;  // null once the watch has caught up
   Clients clients;
   std::vector<client::Done<base::Nothing>> joining;
@@ -28,7 +29,7 @@ void ChangeFeeds::join(uint64_t id, const Table& table, const client::Done<base:
     feed = std::make_shared<Feed>(table);
     const std::weak_ptr<Feed> weak = feed;
     const model::WatchOptions options{.timeout = table.timeout()};
-    feed->watch = std::make_unique<client::Watch>(table.client(), table.name(), options, [this, weak] {
+    feed->watch = std::make_shared<client::Watch>(table.client(), table.name(), options, [this, weak] {
       if (const auto alive = weak.lock(); alive && !alive->yielded) pump(alive);
     });
     feed->deadline = std::make_unique<io::Timer>(table.client().loop(), [this, weak] {
@@ -56,7 +57,24 @@ bool ChangeFeeds::covers(uint64_t id) const {
   return found != joined_.end() && !found->second->deadline;
 }
 
+void ChangeFeeds::catch_up(const Table& table, const std::set<std::string>& keys, client::Done<base::Nothing> done) {
+  const auto feed = feeds_.find(&table.client());
+  const auto barrier =
+      std::make_shared<WatchBarrier>(table, feed != feeds_.end() ? feed->second->watch : nullptr, std::move(done));
+  barrier->start(keys);
+  if (feed == feeds_.end()) return;
+  std::erase_if(feed->second->barriers, [](const auto& each) { return each->finished(); });
+  feed->second->barriers.push_back(barrier);
+}
+
 void ChangeFeeds::pump(const FeedPtr& feed) {
+  read_changes(feed);
+  if (on_batch_) on_batch_();
+  for (const auto& barrier : std::vector(feed->barriers)) barrier->check();
+  std::erase_if(feed->barriers, [](const auto& each) { return each->finished(); });
+}
+
+void ChangeFeeds::read_changes(const FeedPtr& feed) {
   feed->yielded = false;
   for (size_t i = 0; i < kChangesPerTurn; ++i) {
     if (feed->clients.empty() && feed->joining.empty()) return;

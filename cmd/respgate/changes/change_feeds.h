@@ -17,11 +17,15 @@ class ChangeFeeds {
   using OnChange = std::function<void(const model::WatchEvent&, const Clients&)>;  // may call leave()
   using OnLoss = std::function<void(uint64_t client)>;
 
-  ChangeFeeds(OnChange on_change, OnLoss on_loss) : on_change_(std::move(on_change)), on_loss_(std::move(on_loss)) {}
+  // `on_batch` is called after the changes that arrived together.
+  ChangeFeeds(OnChange on_change, OnLoss on_loss, std::function<void()> on_batch = {})
+      : on_change_(std::move(on_change)), on_loss_(std::move(on_loss)), on_batch_(std::move(on_batch)) {}
 
   // Calls `done`, possibly from inside the call, when the token's watch has caught up. The error is a reply.
   void join(uint64_t id, const Table& table, const client::Done<base::Nothing>& done);
   void leave(uint64_t id);
+  // Calls `done` when the token's watch has reported every change of the stored keys so far; see WatchBarrier.
+  void catch_up(const Table& table, const std::set<std::string>& keys, client::Done<base::Nothing> done);
   bool covers(uint64_t id) const;  // it has joined successfully
   bool empty() const { return joined_.empty(); }
 
@@ -30,10 +34,12 @@ class ChangeFeeds {
   using FeedPtr = std::shared_ptr<Feed>;
 
   void pump(const FeedPtr& feed);
+  void read_changes(const FeedPtr& feed);
   void fail(const FeedPtr& feed, const base::Error& error);
 
   OnChange on_change_;
   OnLoss on_loss_;
+  std::function<void()> on_batch_;
   std::map<const client::Client*, FeedPtr> feeds_;
   std::map<uint64_t, FeedPtr> joined_;
 };

@@ -1,7 +1,7 @@
 #include "cmd/respgate/changes/expiry_events.h"
 
-#include "cmd/respgate/changes/keyspace_events.h"
 #include "cmd/respgate/server/caller.h"
+#include "lib/base/log.h"
 
 namespace cantle::respgate {
 
@@ -12,24 +12,40 @@ void ExpiryEvents::add(const Caller& caller, const client::Done<base::Nothing>& 
   subscribers_.insert(caller.id);
   if (!timer_.active()) timer_.start(kSettingsRefresh, kSettingsRefresh);
   if (!enabled()) return done(base::ok());
-  joined_.insert(caller.id);
+  const TokenKey token = joined_[caller.id] = &caller.table->client();
+  auto& audience = audiences_[token];
+  audience.clients.insert(caller.id);
+  if (!audience.stream)
+    audience.stream =
+        std::make_shared<EventStream>(*caller.table, gateway_.broker, feeds_, gateway_.executor.event_classes,
+                                      std::bind_front(&ExpiryEvents::on_failure, this, token));
   feeds_.join(caller.id, *caller.table, [this, id = caller.id, done](const base::Status& status) {
-    if (!status) joined_.erase(id);
+    if (!status) leave(id);
     done(status);
   });
 }
 
 void ExpiryEvents::remove(uint64_t id) {
   subscribers_.erase(id);
-  joined_.erase(id);
+  leave(id);
+}
+
+void ExpiryEvents::leave(uint64_t id) {
+  const auto entry = joined_.extract(id);
+  if (!entry) return;
   feeds_.leave(id);
+  auto& audience = audiences_.at(entry.mapped());
+  audience.clients.erase(id);
+  if (!audience.clients.empty()) return;
+  audience.stream->flush();
+  audiences_.erase(entry.mapped());
 }
 
 void ExpiryEvents::review() {
   if (subscribers_.empty()) return timer_.stop();
   gateway_.settings.refresh(*gateway_.clients.at(*subscribers_.begin())->table, [] {});
   if (!enabled()) {
-    for (const auto id : std::exchange(joined_, {})) feeds_.leave(id);
+    while (!joined_.empty()) leave(joined_.begin()->first);
     return;
   }
   for (const auto id : subscribers_)
@@ -39,12 +55,20 @@ void ExpiryEvents::review() {
       });
 }
 
+bool ExpiryEvents::intercept(const Table& table, std::vector<Message>& messages) {
+  const auto audience = audiences_.find(&table.client());
+  if (audience != audiences_.end()) audience->second.stream->add_record(std::move(messages));
+  return audience != audiences_.end();
+}
+
 void ExpiryEvents::on_change(const model::WatchEvent& event, const ChangeFeeds::Clients& covered) {
-  const auto record = event.expired ? split_record(event.key, "") : std::nullopt;
-  if (!record) return;
-  const KeyEvent expired{'x', "expired", database_of(event.key).value_or(0), std::string(record->name)};
-  for (const auto& message : event_messages(gateway_.executor.event_classes, expired))
-    gateway_.deliver(message, [&](uint64_t id) { return covered.contains(id); });
+  if (!covered.empty()) audiences_.at(joined_.at(*covered.begin())).stream->add_change(event);
+}
+
+void ExpiryEvents::on_failure(TokenKey token, const base::Error& error) {
+  const auto clients = audiences_.at(token).clients;
+  base::log(base::Level::warn, "change_listeners_closed", {{"count", clients.size()}, {"error", error.text}});
+  for (const auto id : clients) close(id);
 }
 
 void ExpiryEvents::close(uint64_t id) {

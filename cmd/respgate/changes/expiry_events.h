@@ -1,10 +1,10 @@
 // ExpiryEvents: gives this gateway's subscribers the keyspace notification `expired`.
 //
 // No command causes it, so it comes from a watch of the whole table. That runs only while the class x is enabled and a
-// client has a subscription that could match.
+// client has a subscription that could match. Meanwhile, all messages for that client's token pass an EventStream.
 #pragma once
 
-#include "cmd/respgate/changes/change_feeds.h"
+#include "cmd/respgate/changes/event_stream.h"
 #include "lib/io/timer.h"
 
 namespace cantle::respgate {
@@ -20,17 +20,28 @@ class ExpiryEvents {
   void add(const Caller& caller, const client::Done<base::Nothing>& done);
   void remove(uint64_t id);
   const std::set<uint64_t>& subscribers() const { return subscribers_; }
-  void review();  // follows the setting
+  void review();                                                       // follows the setting
+  bool intercept(const Table& table, std::vector<Message>& messages);  // see Broker
 
  private:
+  using TokenKey = const client::Client*;
+  struct Audience {
+    std::shared_ptr<EventStream> stream{};
+    std::set<uint64_t> clients{};
+  };
+
   bool enabled() const;
+  void leave(uint64_t id);
   void on_change(const model::WatchEvent& event, const ChangeFeeds::Clients& covered);
+  void on_failure(TokenKey token, const base::Error& error);
   void close(uint64_t id);
 
   GatewayState& gateway_;
-  std::set<uint64_t> subscribers_, joined_;
+  std::set<uint64_t> subscribers_;
+  std::map<uint64_t, TokenKey> joined_;
   io::Timer timer_;
   ChangeFeeds feeds_{std::bind_front(&ExpiryEvents::on_change, this), std::bind_front(&ExpiryEvents::close, this)};
+  std::map<TokenKey, Audience> audiences_;
 };
 
 }  // namespace cantle::respgate

@@ -66,6 +66,15 @@ std::optional<std::string_view> key_of_event(const Message& message) {
   return end == std::string_view::npos ? std::nullopt : std::optional(channel.substr(end + 3));
 }
 
+std::optional<std::string> stored_key_of_event(const Message& message) {
+  static_assert(kKeyspacePrefix.size() == kKeyeventPrefix.size());
+  const auto key = key_of_event(message);
+  if (!key) return std::nullopt;
+  const auto rest = std::string_view(message.channel).substr(kKeyspacePrefix.size());
+  const auto db = database_arg(rest.substr(0, rest.find('_')));
+  return db ? std::optional(stored_key(*db, *key)) : std::nullopt;
+}
+
 bool may_receive_events(std::string_view name, bool is_pattern) {
   const size_t special = is_pattern ? name.find_first_of("*?[\\") : std::string_view::npos;
   const auto literal = name.substr(0, special);

@@ -16,6 +16,7 @@ std::string enabled_event_classes(std::string_view setting);
 std::vector<Message> event_messages(std::string_view enabled, const KeyEvent& event);
 // The key that a message is about, if it is a keyspace notification.
 std::optional<std::string_view> key_of_event(const Message& message);
+std::optional<std::string> stored_key_of_event(const Message& message);
 // Whether a subscription to this channel or pattern could get one.
 bool may_receive_events(std::string_view name, bool is_pattern);
 

@@ -5,6 +5,9 @@
 //     change after the read, or is disconnected.
 //   * An invalidation that could have overtaken a reply is sent again after it.
 //   * A client is told of its own writes before any later reply.
+//
+// A watch does not show who wrote a key. So with BCAST or NOLOOP, a write is answered only when the watch has passed
+// it. If the watch has reported one change of a key by then, that is the client's own.
 #pragma once
 
 #include "cmd/respgate/changes/change_feeds.h"
@@ -19,11 +22,9 @@ struct Tracking {
   uint64_t redirect = 0;
   std::set<std::string> prefixes{};  // none is a prefix of another
   bool caching = false;              // CLIENT CACHING applies to the next command
-  // NOLOOP: invalidations wait while a write of the client is in progress, because they may be for that write.
-  std::optional<std::set<std::string>> deferred{};
 
   bool tracks_reads() const { return !broadcast && (optin ? caching : !(optout && caching)); }
-  bool broadcasts(const std::string& key) const;
+  const std::string* prefix_of(const std::string& key) const;  // null unless BCAST covers the key
 };
 
 class Tracker {
@@ -34,8 +35,10 @@ class Tracker {
   void leave(uint64_t id);
   bool covers(uint64_t id) const { return feeds_.covers(id); }
 
-  // Call these for a client with tracking: before a unit runs, after its reply, and when no unit is running.
-  void starting(Caller& caller, Unit& unit) const;
+  // Call these for a client with tracking: before a unit runs, when the units have run, after each reply, and when no
+  // unit is running. `done` may be called from inside the call.
+  void starting(Caller& caller, Unit& unit);
+  void ran(const Caller& caller, const std::vector<Unit*>& units, const std::function<void()>& done);
   void answered(Caller& caller, const Unit& unit);
   void idle(Caller& caller);
 
@@ -44,16 +47,33 @@ class Tracker {
  private:
   static constexpr size_t kBytesMax = size_t{128} << 20;
 
+  // The invalidations that wait while a client with BCAST or NOLOOP is writing.
+  struct Writer {
+    struct Key {
+      std::string name{};
+      size_t changes = 0;
+    };
+    std::map<std::string, Key> held{};  // by stored key. Without NOLOOP, only the keys that it has declared
+    bool counted = true;                // `held` includes its own writes
+  };
+
   void on_change(const model::WatchEvent& event, const ChangeFeeds::Clients& covered);
   void on_loss(uint64_t id);
-  // `key` is null for all keys. `current` is the client whose replies are being sent, and which must not be closed.
-  void invalidate(uint64_t id, const std::string* key, uint64_t current = 0);
+  void own_write(Caller& caller, const KeyAccess& key);
+  // `current` is the client whose replies are being sent, and which must not be closed.
+  void invalidate(uint64_t id, const std::string& stored, const std::string& name, uint64_t current = 0);
+  void send_broadcasts(uint64_t id, uint64_t current);
+  void send_all_broadcasts();
+  void send(uint64_t id, const Reply& keys, uint64_t current);  // a null reply stands for all keys
   Caller* find(uint64_t id) const;
 
   const std::map<uint64_t, Caller*>& clients_;
   TrackedKeys keys_{kBytesMax};
   std::set<uint64_t> broadcast_;
-  ChangeFeeds feeds_{std::bind_front(&Tracker::on_change, this), std::bind_front(&Tracker::on_loss, this)};
+  std::map<uint64_t, Writer> writers_;
+  std::map<uint64_t, std::set<std::string>> unsent_;  // BCAST: names, until the end of a batch of changes
+  ChangeFeeds feeds_{std::bind_front(&Tracker::on_change, this), std::bind_front(&Tracker::on_loss, this),
+                     std::bind_front(&Tracker::send_all_broadcasts, this)};
 };
 
 }  // namespace cantle::respgate

@@ -14,14 +14,6 @@ namespace {
 // Runs the handler, and reports its keys to keyspace notifications and client tracking.
 Outcome run_observed(const Call& call, const Command::Positions& positions) {
   auto& view = call.view;
-  // Reading an expired key makes the servers delete it, which overwriting it would not. That causes its event.
-  const bool overwrites = call.command.has(Command::blind) || call.command.has(Command::stores);
-  if (overwrites && !call.command.has(Command::pubsub) && view.event_classes.find('x') != std::string_view::npos) {
-    std::vector<KeyRead> keys;
-    for (const auto at : positions) keys.push_back({view.workspace.locate(view.db, call.args[at]), false});
-    view.workspace.prefetch(std::move(keys));
-    for (const auto at : positions) view.exists(call.args[at]);
-  }
   auto& log = view.workspace.write_log;
   log.emplace();
   auto outcome = std::get<DataHandler>(call.command.handler)(call);
@@ -30,7 +22,13 @@ Outcome run_observed(const Call& call, const Command::Positions& positions) {
   if (view.accesses == nullptr) return outcome;
   const auto note = [&](uint8_t db, const std::string& name, bool wrote) {
     view.charge(sizeof(KeyAccess) + 2 * name.size());
-    view.accesses->push_back({locate_key(view.workspace.format, db, name), name, wrote});
+    auto& access = view.accesses->emplace_back(KeyAccess{locate_key(view.workspace.format, db, name), name, wrote});
+    const auto slot = view.workspace.slots.find(access.stored);
+    if (slot != view.workspace.slots.end() && slot->second.written) return;
+    if (const auto* state = view.workspace.reads.use(access.stored, false)) {
+      access.absent = !state->found;
+      access.lsn = state->found && !state->version.none() ? model::quorum_lsn(state->version).value : 0;
+    }
   };
   for (const auto& key : written) note(key.db, key.name, true);
   if (call.command.has(Command::read))

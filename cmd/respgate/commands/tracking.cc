@@ -60,8 +60,6 @@ base::Status check_tracking(const Tracking& wanted, const std::optional<Tracking
   if (wanted.optin && wanted.optout) return refuse("You can't specify both OPTIN mode and OPTOUT mode");
   if (current && ((wanted.optin && current->optout) || (wanted.optout && current->optin)))
     return refuse("You can't switch OPTIN/OPTOUT mode" + switching);
-  if (wanted.broadcast && wanted.noloop)
-    return refuse("NOLOOP is not supported with BCAST, because a watch does not show who wrote a key; remove NOLOOP");
   return base::ok();
 }
 

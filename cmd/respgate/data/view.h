@@ -24,7 +24,7 @@
 namespace cantle::respgate {
 
 class Workspace;  // cmd/respgate/txn/workspace.h
-class SlotMap;    // cmd/respgate/shared/logic/directory.h
+class SlotMap;    // cmd/respgate/shared/logic/slot_map.h
 
 using Snapshot = std::map<std::string, model::TxnValue>;  // by stored key
 
@@ -55,6 +55,9 @@ struct KeyEvent {
 struct KeyAccess {
   std::string stored{}, name{};
   bool written = false;
+  // The stored state that a read saw. Neither is set if that is unknown.
+  bool absent = false;
+  uint64_t lsn = 0;
 };
 
 class View {

@@ -58,6 +58,18 @@ void Broker::leave(uint64_t id) {
   joined_.erase(found);
 }
 
+void Broker::enqueue(const Table& table, std::vector<Message> messages) {
+  const auto feed = feeds_.find(&table.client());
+  if (feed == feeds_.end()) return;
+  std::ranges::move(messages, std::back_inserter(feed->second->messages));
+  pump_later(feed->second);
+}
+
+bool Broker::has_read(const Table& table, model::Lsn lsn) const {
+  const auto feed = feeds_.find(&table.client());
+  return feed == feeds_.end() || feed->second->watch->has_passed(message_key(0), lsn);
+}
+
 Broker::FeedPtr Broker::open(const Table& table) {
   auto& feed = feeds_[&table.client()];
   if (feed) return feed;
@@ -85,7 +97,11 @@ void Broker::pump(const FeedPtr& feed) {
     if (!more) return fail(feed, more.error());
     if (!*more) return;
   }
-  feed->yielded = true;
+  pump_later(feed);
+}
+
+void Broker::pump_later(const FeedPtr& feed) {
+  if (std::exchange(feed->yielded, true)) return;
   feed->table.client().loop().next_turn([this, weak = std::weak_ptr(feed)] {
     if (const auto alive = weak.lock()) pump(alive);
   });
@@ -108,7 +124,7 @@ base::Result<bool> Broker::advance(Feed& feed) {
     if (feed.deadline) feed.early_bytes += event->value.size() + messages.size() * sizeof(Message);
     if (feed.early_bytes > kEarlyMessageBytesMax)
       return base::fail(base::Code::overloaded, "32 MiB of messages arrived before all partitions had answered");
-    std::ranges::move(messages, std::back_inserter(feed.messages));
+    if (!intercept || !intercept(feed.table, messages)) std::ranges::move(messages, std::back_inserter(feed.messages));
   }
   return true;
 }

@@ -25,10 +25,16 @@ class Broker {
   void join(uint64_t id, ClientLink& link, const Table& table, const client::Done<base::Nothing>& done);
   void leave(uint64_t id);
   bool has_joined(uint64_t id) const { return joined_.contains(id); }
+  // Delivers messages to the token's subscribers, after the earlier ones, and not from inside the call.
+  void enqueue(const Table& table, std::vector<Message> messages);
+  // Whether the token's watch has passed this LSN of the ordered message record.
+  bool has_read(const Table& table, model::Lsn lsn) const;
 
   Subscriptions subscriptions;
   Counts counts;
   std::function<bool(uint64_t id, const Message&)> accepts;  // if set, it selects among the subscribers
+  // If set, it gets each record's messages. True: it has taken them, and will enqueue() them.
+  std::function<bool(const Table&, std::vector<Message>&)> intercept;
 
  private:
   struct Feed;
@@ -36,6 +42,7 @@ class Broker {
 
   FeedPtr open(const Table& table);
   void pump(const FeedPtr& feed);
+  void pump_later(const FeedPtr& feed);
   base::Result<bool> advance(Feed& feed);
   void deliver(const Feed& feed, const Message& message);
   void fail(const FeedPtr& feed, const base::Error& error);

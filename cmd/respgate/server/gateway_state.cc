@@ -49,6 +49,7 @@ GatewayState::GatewayState(io::Loop& event_loop, const gateway::Discovery& disco
     const auto client = key ? clients.find(id) : clients.end();
     return client == clients.end() || !client->second->cluster || client->second->slots()->owns(*key);
   };
+  broker.intercept = std::bind_front(&ExpiryEvents::intercept, &expiry_events);
   settings.on_read = [this](const Settings& previous) {
     executor.event_classes = enabled_event_classes(settings.current().keyspace_events);
     apply_script_flushes(scripts, previous, settings.current());

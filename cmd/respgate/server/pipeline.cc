@@ -193,7 +193,9 @@ void Pipeline::submit(size_t count) {
   }
   if (units.empty() || !caller_.table) return batch_ran();
   busy_ = true;
-  caller_.gateway.executor.submit(*caller_.table, std::move(units), [self = shared_from_this()] { self->batch_ran(); });
+  std::function<void()> done = [self = shared_from_this()] { self->batch_ran(); };
+  if (caller_.tracking) done = [this, units, done] { caller_.gateway.tracker.ran(caller_, units, done); };
+  caller_.gateway.executor.submit(*caller_.table, std::move(units), std::move(done));
 }
 
 void Pipeline::batch_ran() {

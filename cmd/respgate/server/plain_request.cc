@@ -31,6 +31,7 @@ std::optional<PlainRequest> plain_request(const Table& table, const Unit& unit) 
   if (unit.exec || unit.abandoned || unit.steps[0].ready) return std::nullopt;
   const auto& step = unit.steps[0];
   PlainRequest request;
+  if (unit.lists_keys && step.command->name == "get") return std::nullopt;  // tracking needs the version
   if (step.command->name != "get" &&
       (!unit.event_classes.empty() || !parse_plain_set(step.command->name, step.args, request) ||
        request.value->size() > model::kValueMax || is_tagged(*request.value)))

@@ -33,8 +33,6 @@ bool names_many_keys(const Unit* unit) {
   return arguments > model::kTxnKeysMax && declared_keys(*unit, true).size() > model::kTxnKeysMax;
 }
 
-bool reports_expiry(const Unit* unit) { return unit->event_classes.find('x') != std::string::npos; }
-
 bool only_deletes_keys(const Unit& unit) {
   return std::ranges::all_of(unit.steps, [](const Step& step) {
     return step.ready || step.command->has(Command::read) || step.command->has(Command::deletes);
@@ -64,7 +62,7 @@ class Transaction {
     reads_.reserver.expect_writes(traits.contended);
     // WATCH compares versions.
     if (std::ranges::all_of(units_, [](const Unit* unit) { return unit->watched.empty(); }))
-      reads_.use_predictor(store.predictor(), std::ranges::none_of(units_, reports_expiry));
+      reads_.use_predictor(store.predictor());
   }
 
   std::vector<std::string> run() {

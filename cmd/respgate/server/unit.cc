@@ -54,14 +54,6 @@ std::vector<std::string> declared_keys(const Unit& unit, bool upgraded) {
 
 void prefetch_units(std::span<Unit* const> units, Workspace& workspace) {
   if (units.size() == 1 && !units[0]->exec) return;  // run_handler() does it
-  std::vector<KeyRead> overwritten;                  // see run_observed()
-  for (const auto* unit : units)
-    if (unit->event_classes.find('x') != std::string::npos)
-      for (const auto& step : unit->steps)
-        if (!step.ready && is_blind_write(*step.command, step.args))
-          for (const auto at : step.command->key_positions(step.args))
-            overwritten.push_back({locate_key(workspace.format, step.db, step.args[at]), false});
-  if (!overwritten.empty()) workspace.prefetch(std::move(overwritten));
   Prefetch prefetch(workspace);
   for (const auto* unit : units) {
     for (const auto& watch : unit->watched) prefetch.add_watched(watch.first);
@@ -79,6 +71,7 @@ void run_unit(Unit& unit, Workspace& workspace) {
   view.gateway = unit.gateway;
   view.slots = unit.slots.get();
   if (workspace.format == model::RedisFormat::paged) view.event_classes = unit.event_classes;
+  if (view.event_classes.find('x') != std::string_view::npos) workspace.reports_expiry = true;
   unit.accesses.clear();
   if (unit.lists_keys) view.accesses = &unit.accesses;
   workspace.write_log.reset();

@@ -55,6 +55,7 @@ struct Unit {
   std::vector<KeyAccess> accesses{};
 
   std::optional<base::Error> error{};  // set by abort_unit()
+  bool unshared = false;               // its commit must have no writes of other clients
 };
 
 bool may_write(const Unit& unit);

@@ -50,7 +50,7 @@ void ReadSet::predict(std::span<const KeyRead> keys) {
   for (const auto& wanted : keys) {
     if (bytes_ > kPredictedBytesMax) return;
     auto state = keys_.contains(wanted.key) ? std::nullopt : predictor_->predict(wanted.key, now);
-    if (!state || (!state->found && !predicts_absence_)) continue;
+    if (!state) continue;
     bytes_ += kReadEntryBytes + wanted.key.size();
     set_state(keys_[wanted.key] = {.whole = true, .predicted = true}, std::move(*state));
   }

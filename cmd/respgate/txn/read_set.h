@@ -51,11 +51,7 @@ class ReadSet {
   bool table_full() const { return table_full_.has_value(); }
 
   // Lets the first run take predictions instead of reading, and trains the predictor with every read.
-  // Without `absent_keys`, a key that is predicted to be absent is read, which makes the servers report its expiry.
-  void use_predictor(ValuePredictor* predictor, bool absent_keys = true) {
-    predictor_ = predictor;
-    predicts_absence_ = absent_keys;
-  }
+  void use_predictor(ValuePredictor* predictor) { predictor_ = predictor; }
   bool used_prediction() const { return run_.used_prediction; }
 
   void allow_trials() { trials_left_ = kTrialsMax; }
@@ -126,7 +122,7 @@ class ReadSet {
   size_t request_keys_ = model::kTxnKeysMax;
   Run run_;
   ValuePredictor* predictor_ = nullptr;
-  bool predicts_absence_ = true, first_run_ = true;
+  bool first_run_ = true;
   size_t trials_left_ = 0, reads_before_trial_ = kReadsBeforeTrial;
   std::set<std::pair<std::string, model::Version>> suspects_;
   std::optional<base::Error> table_full_;

@@ -109,6 +109,7 @@ class Workspace final : public PageSource {
   uint8_t ordered_slot = 0;                                    // the message record that is being filled
   std::map<uint64_t, std::shared_ptr<RemoteCensus>> censuses;  // by View::gateway
   std::unique_ptr<ScanWindow> scan_window;                     // see scans()
+  bool reports_expiry = false;  // an expired key must be deleted, and not just overwritten, to cause its event
 
  private:
   void throw_if_stopped() const;

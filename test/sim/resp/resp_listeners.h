@@ -1,10 +1,12 @@
 // RespListeners: writers, subscribers of keyspace events and clients with tracking, on any gateway.
 //
-// Each key is written once, so a later write cannot hide a missed event or invalidation.
+// Each numbered key is written once, so a later write cannot hide a missed event or invalidation.
 //   * A subscriber hears of every acknowledged write that began after its confirmation, in order, until it is
 //     disconnected. If it stays connected, it also hears of the expiry.
 //   * A tracking client reads keys around the time of their writes. Unless it is disconnected, it ends up with no
 //     written key cached as absent.
+//   * Other keys are written with a TTL, and later again. A subscriber hears of an expiry in between once, before the
+//     second write, and after the first unless the second has begun.
 #pragma once
 
 #include <deque>
@@ -23,6 +25,7 @@ class RespListeners {
   void start() {
     for (size_t writer = 0; writer < kWriters; ++writer) plan_write();
     plan_listener();
+    plan_rewrite();
   }
 
   // What a connected listener still lacks; empty if nothing.
@@ -36,20 +39,34 @@ class RespListeners {
         if (!listener.heard_set.contains(key)) return name + " has no event";
         if (expires(key) && !listener.heard_expired.contains(key)) return name + " has no expiry event";
       }
+    for (const auto& listener : listeners_)
+      for (size_t key = 0; key < rewrites_.size() && listener.connected(); ++key)
+        if (rewrites_[key].expired && listener.follows(rewrites_[key].first) && listener.heard_of(key) != "ies" &&
+            listener.heard_of(key) != "eis")
+          return "rewritten key " + std::to_string(key) + " has the events '" + listener.heard_of(key) + "'";
     return "";
   }
 
+  size_t rewritten_after_expiry() const {
+    return static_cast<size_t>(std::ranges::count_if(rewrites_, &Rewrite::expired));
+  }
   size_t events() const { return events_; }
   size_t invalidations() const { return invalidations_; }
 
  private:
   static constexpr size_t kWriters = 3, kListenersMax = 24;
-  static constexpr size_t kKeysMax = 400;  // the final comparison of replicas is limited to 1,000 rows
+  static constexpr size_t kKeysMax = 400,
+                          kRewritesMax = 150;  // the final comparison of replicas is limited to 1,000 rows
   using Words = std::vector<std::string>;
 
   // Times are steps of `clock_`; 0 means never.
   struct Write {
     uint64_t sent = 0, acknowledged = 0;
+  };
+  struct Rewrite {
+    Write first{};
+    bool again = false;    // the second write has been sent
+    bool expired = false;  // it was acknowledged, and the key had certainly expired
   };
   struct Listener {
     RespGateway* gateway = nullptr;
@@ -58,7 +75,9 @@ class RespListeners {
     bool tracks = false;
     std::deque<std::optional<size_t>> asked{};  // the key of each unanswered command
     std::set<size_t> heard_set{}, heard_expired{}, cached_absent{};
+    std::map<size_t, std::string> rewrite_events{};  // the initials of incrby, expired and set
 
+    std::string heard_of(size_t key) const { return rewrite_events.contains(key) ? rewrite_events.at(key) : ""; }
     bool connected() const { return gateway->process.alive() && !socket.expired(); }
     bool follows(const Write& write) const { return subscribed != 0 && write.sent > subscribed; }
   };
@@ -85,6 +104,43 @@ class RespListeners {
         plan_write();
       });
     });
+  }
+
+  void plan_rewrite() {
+    later(60ms, [this] {
+      const size_t key = rewrites_.size();
+      if (key == kRewritesMax) return;
+      rewrites_.push_back({{++clock_}});
+      const auto name = 'r' + std::to_string(key), ttl = std::to_string(1 + random_.below(20));
+      any_gateway().send({{"MULTI"}, {"INCR", name}, {"PEXPIRE", name, ttl}, {"EXEC"}}, patience_,
+                         [this, key](const RedisReplies& replies) {
+                           if (replies && replies->find("*2\r\n:1\r\n:1") != std::string::npos) write_again(key);
+                         });
+      plan_rewrite();
+    });
+  }
+
+  // Only SET NX shows whether the key has expired. A plain SET waits longer than any difference of the clocks.
+  void write_again(size_t key) {
+    const bool blind = random_.chance(0.3);
+    world_.scheduler.after(blind ? Duration(1100ms) : world_.scheduler.between(1ms, 60ms), [this, key, blind] {
+      if (!world_.striking()) return;
+      Words set{"SET", 'r' + std::to_string(key), "v"};
+      if (!blind) set.emplace_back("NX");
+      rewrites_[key].again = true;
+      any_gateway().send({set}, patience_, [this, key](const RedisReplies& replies) {
+        rewrites_[key].expired = replies && replies->starts_with("+OK");
+      });
+    });
+  }
+
+  void hear_rewrite(Listener& listener, char event, size_t key) {
+    auto& heard = listener.rewrite_events[key];
+    const bool overtakes =
+        event == 'e' && heard.empty() && listener.follows(rewrites_[key].first) && !rewrites_[key].again;
+    if (heard.find(event) != std::string::npos || heard.find('s') != std::string::npos || overtakes)
+      world_.violation("rewritten key " + std::to_string(key) + " has the events '" + heard + event + "'");
+    heard += event;
   }
 
   void plan_listener() {
@@ -152,6 +208,8 @@ class RespListeners {
       if (key && words[0] == "*" && words[1] == "_") listener.cached_absent.insert(*key);
     } else if (words[0] == "*" && words[1] == "psubscribe") {
       listener.subscribed = ++clock_;
+    } else if (words[0] == "*" && words[4].starts_with('r')) {
+      hear_rewrite(listener, words[3][words[3].find(':') + 1], std::stoul(words[4].substr(1)));
     } else if (words[0] == "*") {
       hear(listener, words[3].ends_with("expired"), std::stoul(words[4]));
     }
@@ -173,6 +231,7 @@ class RespListeners {
   std::deque<RespGateway>& gateways_;
   const Duration patience_;
   std::vector<Write> writes_;
+  std::vector<Rewrite> rewrites_;
   std::deque<Listener> listeners_;
   uint64_t clock_ = 0;
   size_t events_ = 0, invalidations_ = 0;

@@ -344,16 +344,18 @@ const Simulation resp_listeners_simulation("resp_listeners", run_resp_listeners)
 TEST(SimResp, no_event_or_invalidation_is_missed) { run_seeds("resp_listeners", 100, run_resp_listeners); }
 
 TEST(SimResp, listeners_hear_of_changes_under_the_faults) {
-  size_t events = 0, invalidations = 0;
+  size_t events = 0, invalidations = 0, rewritten = 0;
   for (uint64_t seed = 1; seed <= 6; ++seed) {
     RespWorld world(seed);
     ASSERT_EQ(world.run_listeners().violation, "") << "seed " << seed;
     events += world.listeners().events();
     invalidations += world.listeners().invalidations();
+    rewritten += world.listeners().rewritten_after_expiry();
   }
   std::printf("resp_listeners: %zu events, %zu invalidations\n", events, invalidations);
   EXPECT_GT(events, 100U);
   EXPECT_GT(invalidations, 20U);
+  EXPECT_GT(rewritten, 20U);
 }
 
 TEST(SimResp, pipelines_make_progress_under_the_faults) {

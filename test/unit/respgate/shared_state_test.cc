@@ -2,13 +2,13 @@
 #include <gtest/gtest.h>
 
 #include "cmd/respgate/changes/keyspace_events.h"
+#include "cmd/respgate/changes/logic/event_order.h"
 #include "cmd/respgate/changes/logic/tracked_keys.h"
 #include "cmd/respgate/shared/logic/directory.h"
 #include "cmd/respgate/shared/logic/lease_history.h"
 #include "cmd/respgate/shared/logic/script_index.h"
 #include "cmd/respgate/shared/logic/sentinel_view.h"
 #include "lib/base/random.h"
-#include "lib/model/map/hash_slots.h"
 
 namespace cantle::respgate {
 namespace {
@@ -42,14 +42,16 @@ TEST(RespDirectory, a_gateway_that_becomes_a_candidate_does_not_displace_the_pri
   EXPECT_FALSE(directory.add(numbered_gateway(1000)));
 }
 
-Member numbered_member(uint64_t number) { return {"host" + std::to_string(number), 6379, 7379, 26379, 8379}; }
+Member numbered_member(uint64_t number) {
+  return {"host" + std::to_string(number), 6379, 7379, 26379, 8379, 0, number};
+}
 
 TEST(RespRoster, keeps_a_gateway_that_is_down_until_its_address_is_reused) {
   Roster roster;
   roster.update(numbered_member(1), {numbered_gateway(1), numbered_gateway(2), {3, "only-subscribers", 6379}});
   roster.update(numbered_member(2), {numbered_gateway(2)});
   EXPECT_EQ(roster.members, (std::vector{numbered_member(1), numbered_member(2)}));
-  const Member successor{"host1", 6379, 0, 26380};
+  const Member successor{"host1", 6379, 0, 26380, 0, 0, 4};
   roster.update(successor, {numbered_gateway(2), {4, "host1", 6379, 0, true}});
   EXPECT_EQ(roster.members, (std::vector{numbered_member(2), successor}));
 }
@@ -84,40 +86,6 @@ TEST(RespSentinelView, events_follow_a_failover_and_a_return) {
                 replica + "+sdown " + replica + "+slave slave host3:8379 host3 8379 @ m host2 6379\n+sdown " +
                 sentinel);
   EXPECT_EQ(events({b, c}, {b, c, a}), "-sdown " + replica + "-sdown " + sentinel);
-}
-
-TEST(RespSlotMap, only_the_slots_of_a_new_gateway_move) {
-  Gateways live{numbered_gateway(1)};
-  for (uint64_t id = 2; id <= 8; ++id) {
-    const SlotMap before(live, live[0], {}, {});
-    live.insert(live.begin(), numbered_gateway(id));
-    const SlotMap after(live, live[0], before, {});
-    size_t moved = 0;
-    for (uint16_t slot = 0; slot < model::kHashSlots; ++slot) {
-      moved += after.owner(slot).self;
-      EXPECT_TRUE(after.owner(slot).self || after.owner(slot).name == before.owner(slot).name);
-    }
-    EXPECT_NEAR(static_cast<double>(moved * id) / model::kHashSlots, 1, 0.4) << id;
-  }
-}
-
-TEST(RespSlotMap, redirections_end_whatever_each_gateway_knows) {
-  base::SeededRandom random(1);
-  constexpr size_t kCount = 5;
-  for (int round = 0; round < 20; ++round) {
-    std::map<std::string, SlotMap> maps;
-    for (size_t self = 0; self < kCount; ++self) {
-      Gateways known;
-      for (size_t other = 0; other < kCount; ++other)
-        if (other == self || random.chance(0.6)) known.push_back(numbered_gateway(other));
-      maps[numbered_gateway(self).host] = SlotMap(known, numbered_gateway(self), {}, {});
-    }
-    for (uint16_t slot = 0; slot < model::kHashSlots; slot += SlotMap::kRangeSlots) {
-      const auto* node = &maps.begin()->second.owner(slot);
-      for (size_t hops = 0; hops < kCount; ++hops) node = &maps[node->host].owner(slot);
-      EXPECT_TRUE(node->self);
-    }
-  }
 }
 
 TEST(RespScriptIndex, drops_scripts_of_eval_first_and_from_the_largest_principal) {
@@ -165,6 +133,114 @@ TEST(RespTrackedKeys, every_cached_key_is_reported_when_it_changes_or_is_evicted
     ASSERT_LE(keys.size(), 12U);
   }
   EXPECT_FALSE(cached.empty());
+}
+
+TEST(RespTrackedKeys, a_reader_is_told_only_of_changes_that_it_has_not_seen) {
+  TrackedKeys keys(2000);
+  const auto told = [&](const KeyState& change) {
+    const auto clients = keys.changed("k", change).clients;
+    return std::vector(clients.begin(), clients.end());
+  };
+  using Clients = std::vector<uint64_t>;
+  keys.remember(1, "k", "k", 0, {.lsn = 5});
+  keys.remember(2, "k", "k", 0, {.lsn = 7});
+  keys.remember(2, "k", "k", 0, {.lsn = 9});  // it may still hold the first reply
+  keys.remember(3, "k", "k", 0, {.absent = true});
+  keys.remember(4, "k", "k", 0, {});
+  EXPECT_EQ(told({5, true}), Clients{4});
+  EXPECT_EQ(told({7, false}), (Clients{1, 3}));
+  const auto read_at = keys.position();
+  EXPECT_EQ(told({9, false}), Clients{2});
+  EXPECT_EQ(keys.size(), 0U);
+  told({7, false});  // from the slower watch of another token
+  EXPECT_TRUE(keys.missed_change("k", read_at, {.lsn = 7}));
+  EXPECT_FALSE(keys.missed_change("k", read_at, {.lsn = 9}));
+}
+
+// Each key has a log of writes and expiries. The logs and the records arrive at random speeds.
+class EventOrderRun {
+ public:
+  EventOrderRun(uint64_t seed, double silent_writes) : random_(seed) {
+    for (int step = 0; step < 300; ++step) {
+      const auto key = std::to_string(random_.below(3));
+      auto& log = logs_[key];
+      const bool expires = !log.empty() && !log.back().expires && random_.chance(0.4);
+      log.push_back({step, expires});
+      if (!expires && !random_.chance(silent_writes)) records_.emplace_back(key, step);
+      steps_[step] = {key, expires};
+    }
+  }
+
+  // The steps in the order of their delivery.
+  std::vector<int> run() {
+    std::vector<int> delivered;
+    while (!records_.empty() || !order_.empty() || now_ < 300) {
+      now_ += static_cast<int>(random_.below(12));
+      arrive_randomly();
+      const auto round = order_.begin_round();
+      for (const auto& key : round.keys) add_changes(key, now_);
+      if (round.has_expiries) add_records(now_);
+      arrive_randomly();
+      std::ranges::copy(order_.end_round(), std::back_inserter(delivered));
+    }
+    return delivered;
+  }
+  const std::pair<std::string, bool>& step(int number) const { return steps_.at(number); }
+
+ private:
+  struct Change {
+    int step = 0;
+    bool expires = false;
+  };
+
+  void arrive_randomly() {
+    const auto lagging = [this] { return now_ - static_cast<int>(random_.below(20)); };
+    for (const auto& entry : logs_) add_changes(entry.first, lagging());
+    add_records(lagging());
+  }
+  void add_changes(const std::string& key, int until) {
+    for (auto& log = logs_[key]; !log.empty() && log.front().step <= until; log.pop_front())
+      log.front().expires ? order_.add_expiry(key, log.front().step) : order_.add_write(key);
+  }
+  void add_records(int until) {
+    for (; !records_.empty() && records_.front().second <= until; records_.pop_front())
+      order_.add_record({records_.front().second, {records_.front().first}, {records_.front().first}});
+  }
+
+  base::SeededRandom random_;
+  EventOrder<int> order_;
+  std::map<std::string, std::deque<Change>> logs_;
+  std::deque<std::pair<std::string, int>> records_;
+  std::map<int, std::pair<std::string, bool>> steps_;  // the key, and whether it expires
+  int now_ = 0;
+};
+
+TEST(RespEventOrder, an_expiry_precedes_the_later_events_of_its_key) {
+  for (uint64_t seed = 1; seed <= 100; ++seed) {
+    EventOrderRun run(seed, seed % 2 == 0 ? 0 : 0.3);
+    std::map<std::string, int> newest;
+    int last_write = -1;
+    for (const int number : run.run()) {
+      const auto& [key, expires] = run.step(number);
+      ASSERT_GT(number, expires ? newest[key] : last_write) << "seed " << seed;
+      if (!expires) last_write = number;
+      newest[key] = std::max(newest[key], number);
+    }
+  }
+}
+
+TEST(RespEventOrder, an_expiry_follows_the_events_of_earlier_writes) {
+  EventOrder<int> order;
+  order.add_write("k");
+  order.add_expiry("k", 2);
+  EXPECT_TRUE(order.begin_round().has_expiries);
+  order.add_record({1, {"k"}, {"k"}});
+  EXPECT_TRUE(order.end_round().empty());
+  order.add_record({3, {"k"}, {"k"}});
+  order.begin_round();
+  order.add_write("k");
+  EXPECT_EQ(order.end_round(), (std::vector{1, 2, 3}));
+  EXPECT_TRUE(order.empty());
 }
 
 TEST(RespKeyspaceEvents, the_setting_needs_a_class_and_a_channel) {

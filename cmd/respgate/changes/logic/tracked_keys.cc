@@ -7,30 +7,56 @@
 namespace cantle::respgate {
 
 namespace {
-
 constexpr size_t kChangeHashes = size_t{1} << 16, kTrackedKeyBytes = 160;
+}
 
-size_t change_hash(const std::string& stored) { return base::crc32c(stored) % kChangeHashes; }
+bool TrackedKeys::missed_change(const std::string& stored, uint64_t read_at, const KeyState& read) const {
+  if (recent_.empty()) return false;
+  const auto hash = base::hash128(stored).low;
+  const auto& recent = recent_[hash % kChangeHashes];
+  if (recent.other_position > read_at) return true;
+  return recent.position > read_at && recent.hash == hash && !read.includes(recent.state);
+}
 
-}  // namespace
-
-bool TrackedKeys::remember(uint64_t client, const std::string& stored, const std::string& name, uint64_t read_at) {
-  if (!changed_at_.empty() && changed_at_[change_hash(stored)] > read_at) return false;
-  const auto [entry, is_new] = keys_.try_emplace(stored, Readers{name});
+bool TrackedKeys::remember(uint64_t client, const std::string& stored, const std::string& name, uint64_t read_at,
+                           const KeyState& read) {
+  if (missed_change(stored, read_at, read)) return false;
+  const auto [entry, is_new] = keys_.try_emplace(stored, Entry{name});
   if (is_new) bytes_ += kTrackedKeyBytes + stored.size() + name.size();
-  auto& clients = entry->second.clients;
-  if (const auto at = std::lower_bound(clients.begin(), clients.end(), client); at == clients.end() || *at != client) {
-    clients.insert(at, client);
-    bytes_ += sizeof(client);
+  auto& readers = entry->second.readers;
+  auto* at = std::ranges::lower_bound(readers, client, {}, &Reader::client);
+  if (at == readers.end() || at->client != client) {
+    readers.insert(at, {client, read});
+    bytes_ += sizeof(Reader);
+  } else if (!read.known()) {
+    at->read = {};  // otherwise the first read counts, because the client may still hold its reply
   }
   return true;
 }
 
-TrackedKeys::Readers TrackedKeys::changed(const std::string& stored) {
-  changed_at_.resize(kChangeHashes);
-  changed_at_[change_hash(stored)] = ++changes_;
+bool TrackedKeys::has(uint64_t client, const std::string& stored) const {
   const auto entry = keys_.find(stored);
-  return entry == keys_.end() ? Readers() : take(entry);
+  return entry != keys_.end() && std::ranges::binary_search(entry->second.readers, client, {}, &Reader::client);
+}
+
+// Each token has its own watch, so an older change can follow a newer one.
+void TrackedKeys::note_change(const std::string& stored, const KeyState& change) {
+  recent_.resize(kChangeHashes);
+  const auto hash = base::hash128(stored).low;
+  auto& recent = recent_[hash % kChangeHashes];
+  ++changes_;
+  if (change.lsn == 0)
+    recent.other_position = changes_;
+  else if (recent.hash != hash)
+    recent = {hash, changes_, change, std::max(recent.other_position, recent.position)};
+  else if (change.lsn > recent.state.lsn)
+    recent = {hash, changes_, change, recent.other_position};
+}
+
+TrackedKeys::Readers TrackedKeys::changed(const std::string& stored, const KeyState& change) {
+  note_change(stored, change);
+  const auto entry = keys_.find(stored);
+  return entry == keys_.end() ? Readers() : take(entry, change);
 }
 
 std::optional<TrackedKeys::Readers> TrackedKeys::evict() {
@@ -38,18 +64,30 @@ std::optional<TrackedKeys::Readers> TrackedKeys::evict() {
   auto next = keys_.upper_bound(evicted_);
   if (next == keys_.end()) next = keys_.begin();
   evicted_ = next->first;
-  return take(next);
+  return take(next, {});
 }
 
-TrackedKeys::Readers TrackedKeys::take(Keys::iterator entry) {
-  auto readers = std::move(entry->second);
-  bytes_ -= kTrackedKeyBytes + entry->first.size() + readers.name.size() + readers.clients.size() * sizeof(uint64_t);
+TrackedKeys::Readers TrackedKeys::take(Keys::iterator entry, const KeyState& change) {
+  auto& [name, readers] = entry->second;
+  Readers told{name};
+  auto* kept = readers.begin();
+  for (const auto& reader : readers)
+    if (reader.read.includes(change))
+      *kept++ = reader;
+    else
+      told.clients.push_back(reader.client);
+  readers.erase(kept, readers.end());
+  bytes_ -= told.clients.size() * sizeof(Reader);
+  if (!readers.empty()) return told;
+  bytes_ -= kTrackedKeyBytes + entry->first.size() + name.size();
   keys_.erase(entry);
-  return readers;
+  return told;
 }
 
+// The table may be replaced before the next watch begins, and its LSNs then start again.
 void TrackedKeys::clear() {
   keys_.clear();
+  recent_.clear();
   bytes_ = 0;
 }
 

@@ -102,7 +102,8 @@ def check_tracking(run, clients):
     reader = clients[0]
     # At any time, the sweep of an earlier large value may delete its key again, which BCAST reports.
     broadcast = ["bcast", "prefix", "cached:"] if run.large else ["bcast"]
-    options = pick([[], ["optin"], ["optout"], ["noloop"], broadcast, ["bcast", "prefix", "cached:1"]])
+    options = pick([[], ["optin"], ["optout"], ["noloop"], broadcast, [*broadcast, "noloop"],
+                    ["bcast", "prefix", "cached:1"]])
     for command in (["tracking", "on", "optin", "optout"], ["tracking", "on", "prefix", "a"], ["caching", "yes"],
                     ["tracking", "on", *options], ["trackinginfo"], ["getredir"]):
         reader.same("client", *command)
