@@ -39,6 +39,39 @@ names_itself() { [ "$(URL=${2:-$1} primary_port)" = "${1##*:}" ]; } # DATA_URL [
   resp_python resp/gateways.py Changes
 }
 
+@test "tracking tells a client once of its own writes, or with NOLOOP not at all" {
+  small_cluster "${NOT_A_NODE[@]}"
+  resp_python resp/gateways.py Tracking
+}
+
+@test "a Cluster replica stands in for a gateway that restarts" {
+  small_cluster "${NOT_A_NODE[@]}"
+  resp_python resp/gateways.py Shards
+}
+
+@test "Jedis, Lettuce, Redisson and StackExchange.Redis get the replies that they rely on" {
+  small_cluster "${NOT_A_NODE[@]}"
+  resp_python resp/handshakes.py
+}
+
+# bats test_tags=full
+@test "clients are sent away before a gateway stops" {
+  small_cluster "${NOT_A_NODE[@]}"
+  resp_python resp/gateways.py Moving
+}
+
+# bats test_tags=full
+@test "an observer sees the same as with Redis Sentinel" {
+  small_cluster "${NOT_A_NODE[@]}"
+  resp_python resp/topologies.py Sentinels
+}
+
+# bats test_tags=full
+@test "an observer sees the same as with Redis Cluster" {
+  small_cluster "${NOT_A_NODE[@]}"
+  resp_python resp/topologies.py Clusters
+}
+
 # bats test_tags=full
 @test "counts follow a crashed or paused gateway, and large commands keep their events and scans" {
   small_cluster "${NOT_A_NODE[@]}"

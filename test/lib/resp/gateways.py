@@ -15,6 +15,8 @@ import redis
 from redis.cluster import ClusterNode, RedisCluster
 from redis.sentinel import Sentinel
 
+from resp import Connection, encode
+
 SECURITY = {}
 if "CANTLE_TLS_CA" in os.environ:
     SECURITY = dict(ssl=True, ssl_ca_certs=os.environ["CANTLE_TLS_CA"],
@@ -40,8 +42,8 @@ def free_port():
 
 
 class Gateway:
-    def __init__(self, *flags):
-        self.port, self.cluster_port, self.flags = free_port(), free_port(), flags
+    def __init__(self, *flags, cluster_port=None):
+        self.port, self.cluster_port, self.flags = free_port(), cluster_port or free_port(), flags
         self.log = pathlib.Path(f"gateway.{self.port}.log")
         self.start()
 
@@ -78,11 +80,13 @@ class Gateway:
 
 class SentinelGateway(Gateway):
     """It has the ports that the profile gives it."""
+    drain_delay = "0"
 
-    def __init__(self, *flags):
-        self.sentinel_port, self.replica_port = free_port(), free_port()
-        super().__init__("--sentinel-listen", f"127.0.0.1:{self.sentinel_port}",
-                         "--replica-listen", f"127.0.0.1:{self.replica_port}", *flags)
+    def __init__(self, *flags, **options):
+        self.sentinel_port, self.replica_port, self.cluster_replica_port = free_port(), free_port(), free_port()
+        super().__init__("--drain-delay", self.drain_delay, "--sentinel-listen", f"127.0.0.1:{self.sentinel_port}",
+                         "--cluster-replica-listen", f"127.0.0.1:{self.cluster_replica_port}",
+                         "--replica-listen", f"127.0.0.1:{self.replica_port}", *flags, **options)
 
     def sentinel(self):
         return redis.Redis("127.0.0.1", self.sentinel_port, decode_responses=True, **SECURITY)
@@ -100,8 +104,12 @@ class ThreeGateways(unittest.TestCase):
         for _ in range(3):
             self.gateways.append(self.kind())
             self.settle()
+        self.forget_others()
         self.a, self.b, self.c = (gateway.client() for gateway in self.gateways)
         self.a.flushall()
+
+    def forget_others(self):
+        """Removes the gateways of earlier tests."""
 
     def stop_all(self):
         for gateway in self.gateways:
@@ -112,7 +120,7 @@ class ThreeGateways(unittest.TestCase):
 
     def settle(self):
         ports = {gateway.cluster_port for gateway in self.gateways}
-        until(lambda: all(gateway.nodes() == ports for gateway in self.gateways))
+        until(lambda: all(gateway.nodes() >= ports for gateway in self.gateways))
 
     def primary(self):
         ports = until(lambda: len(found := {gateway.primary() for gateway in self.gateways}) == 1 and found)
@@ -195,18 +203,19 @@ class Discovery(ThreeGateways):
         self.assertIsNone(old.get(key))
 
 
-class Ports(ThreeGateways):
+class SiteGateways(ThreeGateways):
     kind = SentinelGateway
 
-    def setUp(self):
-        super().setUp()
-        self.gateways[0].sentinel().execute_command("sentinel", "reset", "*")  # forgets the gateways of other tests
-        until(lambda: all(len(self.listed(gateway)) == 3 for gateway in self.gateways))
+    def forget_others(self):
+        until(lambda: self.gateways[0].sentinel().execute_command("sentinel", "reset", "*")
+              and all(len(self.listed(gateway)) == 6 for gateway in self.gateways))
 
     def listed(self, gateway):
         lines = gateway.ask("cluster", "nodes", cluster=True).splitlines()
         return {line.split()[0]: line.split()[2:] for line in lines}
 
+
+class Ports(SiteGateways):
     def test_each_port_has_one_role(self):
         primary = self.primary()
         sentinel, data = primary.sentinel(), primary.client()
@@ -262,7 +271,7 @@ class Ports(ThreeGateways):
             second.stop()
             second.start()
             self.assertIn(node, self.listed(second))
-            self.assertIn("cluster_known_nodes:3", second.ask("cluster", "info", cluster=True))
+            self.assertIn("cluster_known_nodes:6", second.ask("cluster", "info", cluster=True))
             third.start()
             self.settle()
             self.assertEqual(self.listed(first)[node][0], "master")
@@ -316,9 +325,71 @@ class Counts(ThreeGateways):
         self.assertEqual(take(1), [("news", "m")])
 
 
-class Failover(ThreeGateways):
+class Shards(SiteGateways):
+    def test_a_client_that_started_during_a_restart_covers_every_key_once(self):
+        self.enable_events("E$")
+        self.gateways[2].stop()
+        until(lambda: all(self.gateways[2].cluster_port not in gateway.nodes() for gateway in self.gateways[:2]))
+        old = RedisCluster("127.0.0.1", self.gateways[0].cluster_port, decode_responses=True)
+        primaries = [node.redis_connection for node in old.get_primaries()]
+        listeners = [self.listen(primary, "__keyevent@*", "end") for primary in primaries]
+        self.gateways[2].start()
+        self.settle()
+        keys = {f"key{n}" for n in range(200)}
+        self.a.mset(dict.fromkeys(keys, 1))
+        self.a.publish("end", "")
+        heard = [key for primary, take in zip(primaries, listeners) for _, key in take(primary.dbsize() + 1)]
+        self.assertCountEqual(heard, [*keys, "", "", ""])
+        self.assertCountEqual(old.scan_iter(), keys)
+        old.flushall()
+        self.assertEqual(self.a.dbsize(), 0)
+
+    def test_a_replica_redirects_all_but_the_reads_that_it_is_asked_to_serve(self):
+        replica = redis.Redis("127.0.0.1", self.gateways[0].cluster_replica_port, single_connection_client=True)
+        role, _, port = replica.execute_command("role")[:3]
+        self.assertEqual((role, replica.info("replication")["role"]), (b"slave", "master"))
+        cluster = self.cluster_client()
+        key = next(k for k in map(str, range(1000)) if cluster.get_node_from_key(k).port == port)
+
+        def is_moved(*command):
+            try:
+                replica.execute_command(*command)
+            except redis.ResponseError as error:
+                return str(error).endswith(f"127.0.0.1:{port}")
+
+        until(lambda: is_moved("get", key))
+        cluster.set(key, "v")
+        replica.execute_command("readonly")
+        self.assertEqual(replica.get(key), b"v")
+        until(lambda: is_moved("set", key, "w"))
+
+
+class SlowlyStopping(SentinelGateway):
+    drain_delay = "20s"
+
+
+class Moving(SiteGateways):
+    kind = SlowlyStopping
+
+    def stop_all(self):
+        for gateway in self.gateways:
+            gateway.stop(signal.SIGKILL)
+
+    def test_clients_are_sent_away_before_a_gateway_stops(self):
+        primary = self.primary()
+        cluster = self.cluster_client()
+        key = next(k for k in map(str, range(1000)) if cluster.get_node_from_key(k).port == primary.cluster_port)
+        take = self.listen(primary.sentinel(), "+switch-master")
+        primary.process.terminate()
+        announced = int(take(1)[0][1].split()[-1])
+        self.assertEqual([gateway.primary() for gateway in self.gateways], [announced] * 3)
+        connection = Connection(f"redis://127.0.0.1:{primary.cluster_port}")
+        moved = until(lambda: connection.call("get", key)[1])
+        self.assertIn(int(moved.split(b":")[1]), [gateway.cluster_replica_port for gateway in self.gateways])
+
+
+class Failover(SiteGateways):
     """Only the clients' timeouts are set. As applications do, the writer goes on after an error."""
-    kind = SentinelGateway
 
     def write_through_faults(self, client, victim):
         acknowledged, done = [], threading.Event()
@@ -380,11 +451,12 @@ class Changes(ThreeGateways):
         take = self.listen(self.c, "__keyevent@0__:*")
         self.enable_events("EA")
         self.b.set("short", 1, px=100)
-        self.assertCountEqual(take(3), [(f"__keyevent@0__:{name}", "short") for name in ("set", "expire", "expired")])
+        self.assertEqual(take(3), [(f"__keyevent@0__:{name}", "short") for name in ("set", "expire", "expired")])
         self.b.set("short", 1, px=1)
         time.sleep(0.02)
         self.b.set("short", 2)
-        self.assertCountEqual([channel[15:] for channel, _ in take(4)], ["set", "expire", "expired", "set"])
+        heard = [channel[15:] for channel, _ in take(4)]
+        self.assertEqual((sorted(heard[:3]), heard[3]), (["expire", "expired", "set"], "set"))
         self.assertIn("keyspace_events_off", self.gateways[2].log.read_text())
 
     def test_a_key_that_is_written_again_still_reports_its_expiry(self):
@@ -398,6 +470,19 @@ class Changes(ThreeGateways):
             self.b.set(key, 1)
             self.assertEqual(self.b.incr("hits"), 1)
         self.assertCountEqual([key for _, key in take(2 * len(keys))], keys + ["hits"] * len(keys))
+
+    def test_each_expiry_precedes_the_next_write(self):
+        take = self.listen(self.c, "__keyevent@0__:expired", "__keyevent@0__:mset", "__keyevent@0__:set")
+        self.enable_events("E$x")
+        for n in range(30):
+            keys = [f"{n}:a", f"{n}:b", f"{n}:c"]
+            self.b.eval("for _, key in ipairs(KEYS) do redis.call('incr', key); redis.call('pexpire', key, 1) end",
+                        3, *keys)
+            time.sleep(0.003)
+            self.b.mset(dict.fromkeys(keys, 1))
+            heard = take(6)
+            for key in keys:
+                self.assertEqual([channel[15:] for channel, name in heard if name == key], ["expired", "set"])
 
     def test_config_set_accepts_a_value_that_is_in_effect(self):
         self.assertTrue(self.a.config_set("maxmemory-policy", "NoEviction"))
@@ -421,6 +506,65 @@ class Changes(ThreeGateways):
         self.assertEqual(target.read_response()[2], ["native"])
         while self.a.get("short"):
             self.assertEqual(target.read_response()[2], ["short"])
+
+
+class Tracking(ThreeGateways):
+    """A write of the key `end` by another client shows that no further invalidation is on its way."""
+
+    def start(self, *options):
+        self.reader = Connection(f"redis://127.0.0.1:{self.gateways[0].port}")
+        self.reader.call("hello", 3)
+        self.assertEqual(self.reader.call("client", "tracking", "on", *options), ("+", b"OK"))
+
+    def pushes_of(self, *command):
+        """Returns the lists of keys that are invalidated after the command's reply and before that of the next."""
+        self.assertNotIn(self.reader.call(*command)[0], ">-")
+        self.reader.socket.sendall(encode(["get", "{t}end"]))
+        pushes = []
+        while (reply := self.reader.read())[0] == ">":
+            pushes.append([key.decode() for _, key in reply[1][1][1]])
+        return pushes
+
+    def assert_quiet(self):
+        self.b.set("{t}end", 1)
+        self.assertEqual(self.reader.read()[1][1], ("*", [("$", b"{t}end")]))
+
+    def test_a_client_is_told_once_of_its_own_write(self):
+        self.start()
+        for n in range(30):
+            self.pushes_of("get", "{t}k")
+            self.assertEqual(self.pushes_of(*(["set", "{t}k", n] if n % 2 == 0 else ["del", "{t}k"])), [["{t}k"]])
+            self.assertEqual(self.pushes_of("get", "{t}k"), [])
+            self.assert_quiet()
+
+    def test_the_keys_of_a_prefix_share_a_message(self):
+        self.start("bcast", "prefix", "a", "prefix", "b", "prefix", "{t}")
+        for n in range(10):
+            self.assertEqual(self.pushes_of("mset", "a1", n, "b1", n, "a2", n, "c", n), [["a1", "a2"], ["b1"]])
+            self.assertEqual(self.pushes_of("set", "{t}own", n), [["{t}own"]])
+            self.assert_quiet()
+            self.b.mset({"{t}1": n, "{t}2": n})
+            self.assertEqual(self.reader.read()[1][1], ("*", [("$", b"{t}1"), ("$", b"{t}2")]))
+
+    def test_noloop_hides_only_the_clients_own_writes(self):
+        for options in ["noloop"], ["bcast", "noloop"]:
+            self.start(*options)
+            for n in range(10):
+                self.pushes_of("get", "{t}k")
+                self.assertEqual(self.pushes_of("set", "{t}k", n), [])
+                self.assert_quiet()
+
+    def test_noloop_reports_a_write_that_races_with_its_own(self):
+        self.start("bcast", "noloop")
+        other = Connection(f"redis://127.0.0.1:{self.gateways[0].port}")
+        for n in range(40):
+            other.socket.sendall(encode(["incr", "{t}k"]))
+            self.reader.socket.sendall(encode(["incr", "{t}k"]))
+            self.assertCountEqual([self.reader.read()[0] for _ in range(2)], ":>")
+            other.read()
+            self.b.set("{t}end", n)
+            while self.reader.read()[1][1] != ("*", [("$", b"{t}end")]):
+                pass
 
 
 class Large(ThreeGateways):
