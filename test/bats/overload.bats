@@ -103,7 +103,7 @@ hold() {
   for key in a b c d; do head -c 1000000 /dev/urandom | partc put q $key -; done
   partc hash q # flushes the memtable
   gets=$(jq -nc '{ops: ["a", "b", "c", "d"] | map({op: 6, table: "q", key: .})}')
-  for request in 'get {"table":"q","key":"a"}' 'scan {"table":"q"}' "txn $gets"; do
+  for request in 'get {"table":"q","key":"a"}' 'scan {"table":"q"}' "txn $gets" 'txn.get {"table":"q","keys":["a"]}'; do
     server stop p1 # so that the index is not in memory
     server start p1
     partc get q absent || (($? == 3))

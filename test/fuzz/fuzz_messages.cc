@@ -18,6 +18,7 @@
 #include "lib/rpc/hello.h"
 #include "lib/store/index/position_store.h"
 #include "lib/wire/codec.h"
+#include "lib/wire/txn_get.h"
 
 namespace {
 
@@ -66,6 +67,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
       // connections, files
       rpc::Hello, rpc::HelloReply, store::Position,
       // transactions
-      TxnRequest, TxnReply, TxnPartRequest, TxnPartReply, TxnDrainRequest, TxnDrainReply, TxnBatchReply>(data[0], {reinterpret_cast<const char*>(data) + 1, size - 1});
+      TxnRequest, TxnReply, TxnPartRequest, TxnPartReply, TxnDrainRequest, TxnDrainReply, TxnBatchReply,
+      TxnGetRequest, TxnGetReply>(data[0], {reinterpret_cast<const char*>(data) + 1, size - 1});
   return 0;
 }

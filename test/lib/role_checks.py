@@ -16,7 +16,7 @@ PRINCIPALS = ["anonymous", "reader", "writer", "other", "operator", "server"]
 # Deliberately independent of lib/model/messages/methods.h.
 ALLOWED = {
     "anonymous reader writer other operator server": "gateway.ready",
-    "reader writer server": "get scan watch",
+    "reader writer server": "get scan watch txn.get",
     "writer server": "put delete batch cas append incr update touch put.ttl batch.ttl cas.ttl append.ttl incr.ttl",
     "server writer": "txn txn.add",
     "reader writer operator server": "route hash md.get md.fetch md.find table.access",

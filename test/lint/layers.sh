@@ -47,7 +47,7 @@ done
 
 # The folders of lib/proto and lib/store, and the sibling folders that each may include.
 declare -A siblings=(
-  [proto/metadata]='' [proto/quorum]='' [proto/push]='' [proto/reshape]='' [proto/watch]=''
+  [proto/metadata]='' [proto/quorum]='' [proto/push]='' [proto/reshape]='' [proto/txn]='' [proto/watch]=''
   [store/disk]='' [store/index]='disk' [store/journal]='disk index'
 )
 for path in lib/proto/* lib/store/*; do

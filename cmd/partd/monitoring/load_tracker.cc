@@ -13,7 +13,7 @@ std::string_view LoadTracker::record(const rpc::Answered& request, base::Duratio
     found = entries_.emplace(request.partition, Entry{std::move(*described), totals}).first;
   }
   auto& [load, table] = found->second;
-  const bool read = request.method == kRpc.get || request.method == kRpc.scan;
+  const bool read = request.method == kRpc.get || request.method == kRpc.scan || request.method == kRpc.txn_get;
   (read ? load.reads : load.writes)++;
   (read ? table->reads : table->writes)++;
   load.bytes += request.bytes_in + request.bytes_out;

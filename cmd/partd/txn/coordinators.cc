@@ -12,6 +12,7 @@
 #include "lib/model/expiry.h"
 #include "lib/model/far_expiry.h"
 #include "lib/model/messages/methods.h"
+#include "lib/model/messages/txn_get.h"
 #include "lib/model/space/point.h"
 #include "lib/model/txn_failure.h"
 #include "lib/wire/codec.h"
@@ -114,6 +115,17 @@ bool may_last_long(const base::Error& error) {
   return (error.code == Code::unavailable && error.detail != kPausedForMark) || error.code == Code::no_quorum ||
          (error.code == Code::not_leader && error.detail.empty());
 }
+
+// Tells the client that it may use txn.get and batches.
+struct ReplyWithFormat {
+  const model::TxnReply& reply;
+  std::optional<uint32_t> format;
+  template <class Visitor>
+  void each_field(Visitor&& visitor) const {
+    reply.each_field(visitor);
+    visitor(model::kTxnFormatField, format);
+  }
+};
 
 }  // namespace
 
@@ -580,7 +592,9 @@ void Coordinators::retry(const RequestPtr& request, const base::Error& reason) {
 void Coordinators::answer(const Request& request, const base::Result<model::TxnReply>& reply) {
   if (!reply) return request.responder.fail(reply.error());
   if (!reply->repeat) (reply->committed ? committed_ : failed_checks_)++;
-  request.responder.ok(wire::encode(*reply));
+  ReplyWithFormat answered{*reply, std::nullopt};
+  if (parts_.identity.format >= model::kDirectTxnFormat) answered.format = parts_.identity.format;
+  request.responder.ok(wire::encode(answered));
 }
 
 }  // namespace cantle::partd::txn

@@ -8,11 +8,11 @@
 #include <utility>
 
 #include "cmd/partd/txn/logic/coordinator.h"
-#include "cmd/partd/txn/logic/seen_positions.h"
 #include "cmd/partd/txn/resolver.h"
 #include "cmd/partd/txn/uploads.h"
 #include "lib/base/lifetime.h"
 #include "lib/coord/timers.h"
+#include "lib/proto/txn/seen_positions.h"
 
 namespace cantle::partd::txn {
 

@@ -8,6 +8,7 @@
 #include "lib/base/check.h"
 #include "lib/base/retryable.h"
 #include "lib/model/txn_failure.h"
+#include "lib/proto/txn/seen_positions.h"
 
 namespace cantle::proto::txn {
 
@@ -35,10 +36,8 @@ base::Result<model::TxnReply> repeated_refusal(const base::Error& refusal) {
   return model::TxnReply{.repeat = true};
 }
 
-bool is_unchanged_since(const model::TxnPosition& seen, const model::TxnPartReply& read) {
-  if (!read.position || read.position->partition != seen.partition || read.position->epoch != seen.epoch) return false;
-  const auto newest = model::quorum_version(seen.epoch, seen.lsn);
-  return std::ranges::all_of(read.stamps, [&](const model::Version& stamp) { return stamp <= newest; });
+bool part_is_unchanged(const model::TxnPosition& seen, const model::TxnPartReply& read) {
+  return read.position && is_unchanged_since(seen, *read.position, read.stamps);
 }
 
 }  // namespace
@@ -187,7 +186,7 @@ Next Coordinator::replied(size_t part, base::Result<model::TxnPartReply> reply) 
 }
 
 bool Coordinator::needs_second_round() const {
-  return key_parts_ > 1 && !std::ranges::equal(seen_, std::span(replies_).first(key_parts_), is_unchanged_since);
+  return key_parts_ > 1 && !std::ranges::equal(seen_, std::span(replies_).first(key_parts_), part_is_unchanged);
 }
 
 Next Coordinator::round_ended() {

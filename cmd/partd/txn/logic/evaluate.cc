@@ -5,6 +5,7 @@
 #include <set>
 #include <tuple>
 
+#include "cmd/partd/txn/logic/key_read.h"
 #include "lib/base/check.h"
 #include "lib/base/compare.h"
 #include "lib/model/expiry.h"
@@ -381,8 +382,7 @@ class PartReader {
     }
     if (held && held->expires_ms != 0 && (position_.expires_ms == 0 || held->expires_ms < position_.expires_ms))
       position_.expires_ms = held->expires_ms;
-    // A tombstone can be collected, so it cannot show that a key was created and deleted again.
-    stamps_[i] = held ? held->version : model::quorum_version(position_.epoch, judge_.last_delete(op.key));
+    stamps_[i] = read_stamp(judge_, position_.epoch, op.key, held);
     return found;
   }
 

@@ -1,10 +1,11 @@
-// SeenPositions: the last position of each partition that a read has returned to this server.
+// SeenPositions: the last position of each partition that a read has returned to this coordinator or client.
 //
 // If no key of a read has changed since positions that were seen before the read began, all its values were current
 // at the moment when it began. It then needs no second round.
 #pragma once
 
 #include <map>
+#include <span>
 
 #include "lib/model/messages/txn_peer_messages.h"
 
@@ -12,6 +13,10 @@ namespace cantle::proto::txn {
 
 // Older participants return a position even if they hid an expired record, which no stamp would show.
 constexpr uint32_t kOneRoundReadFormat = 7;
+
+// Whether keys that were read at `position` with these stamps have not changed since `seen`.
+bool is_unchanged_since(const model::TxnPosition& seen, const model::TxnPosition& position,
+                        std::span<const model::Version> stamps);
 
 class SeenPositions {
  public:
