@@ -1,4 +1,8 @@
 // Client::txn: sends a transaction to the leader of its first key, which coordinates it.
+//
+// Once a reply has shown that the cluster format allows it, reads go through DirectReads, and plain writes to one
+// partition are sent as a batch. If the batch is refused or its outcome is unknown, the next attempt is a transaction
+// with the same sequence number, which the partition or its successors recognize.
 
 #include <algorithm>
 #include <chrono>
@@ -11,19 +15,47 @@
 #include "lib/base/bytes.h"
 #include "lib/client/numbered_flow.h"
 #include "lib/client/refusals.h"
+#include "lib/client/txn/direct_reads.h"
 #include "lib/client/txn/logic/contention.h"
 #include "lib/client/txn/logic/piece_plan.h"
+#include "lib/client/txn/logic/txn_batch.h"
 #include "lib/coord/format_survey.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/map/table_config.h"
 #include "lib/model/messages/error_phrases.h"
 #include "lib/model/messages/methods.h"
-#include "lib/model/messages/txn_messages.h"
+#include "lib/model/messages/txn_get.h"
 #include "lib/model/messages/unknown_method.h"
 #include "lib/model/series.h"
 #include "lib/wire/codec.h"
+#include "lib/wire/request_peek.h"
 
 namespace cantle::client {
+
+namespace {
+
+// The parameters of `batch`, without copies of the keys and values.
+struct TxnBatchRequest {
+  struct Op {
+    static constexpr bool kOmitDefaults = true;
+    model::Op op = model::Op::put;
+    std::string_view key{}, value{};
+    std::optional<uint64_t> expires_ms{};
+    CANTLE_FIELDS(op, key, value, expires_ms)
+  };
+  uint32_t transaction = 1;  // model::kTxnBatchField; first, so that the server finds it quickly
+  std::string_view table{};
+  std::optional<model::TableUuid> table_uuid{};
+  model::TxnSeq txnseq{};
+  bool hop = false;
+  uint32_t deadline_ms = 0;
+  std::optional<uint64_t> client{}, series{}, series_low{}, age_ms{}, ttl_ms{};
+  std::vector<Op> ops{};
+  CANTLE_FIELDS(transaction, table, table_uuid, txnseq, hop, deadline_ms, client, series, series_low, age_ms, ttl_ms,
+                ops)
+};
+
+}  // namespace
 
 class TxnFlow : public NumberedFlow {
  public:
@@ -51,6 +83,7 @@ class TxnFlow : public NumberedFlow {
       request_.fail_fast = true;
       attempts_.fail_fast(writes_);
     }
+    may_batch_ = writes_ && !options.reservation && !options.partial && !options.drain;
     writes_ ? attempts_.repeatable() : attempts_.read_only();
     // An attempt that times out wastes its work, and the next one waits for its locks.
     extend_attempts(kTimePerOperation * static_cast<int64_t>(request_.ops.size()));
@@ -83,6 +116,9 @@ class TxnFlow : public NumberedFlow {
     }
     const auto* partition = map.find(model::txn_routing_key(map, model::txn_home(request_.ops)));
     if (!partition) give_up({base::Code::corrupt, "the map has no partition for the key"});
+    batch_.reset();
+    if (partition && may_batch_ && client_.direct_reads_ && !attempts_.maybe_happened())
+      batch_ = as_batch(request_.ops, map, *partition);
     return partition;
   }
 
@@ -119,23 +155,48 @@ class TxnFlow : public NumberedFlow {
       return model::is_write(op.op) && !model::check_redis_write(op.key, op.value, op.op != model::TxnOpKind::del);
     });
   }
-  std::string_view method() const override { return kRpc.txn; }
+  bool is_transaction() const override { return true; }
+  std::string_view method() const override { return batch_ ? kRpc.batch.name() : kRpc.txn.name(); }
   std::string encode(model::TxnSeq txnseq, uint32_t deadline_ms) override {
     sent_once_ = true;
+    if (batch_) return encode_batch(*batch_, txnseq, deadline_ms);
     request_.txnseq = txnseq;
     request_.deadline_ms = deadline_ms;
     if (request_.reservation) update_age(request_.reservation, client_.loop().wall_ms());
     if (writes_) add_number(request_);
     return wire::encode(request_);
   }
+  std::string encode_batch(const TxnBatch& batch, model::TxnSeq txnseq, uint32_t deadline_ms) {
+    TxnBatchRequest request{.table = table_,
+                            .table_uuid = request_.ops.front().table_uuid,
+                            .txnseq = txnseq,
+                            .deadline_ms = deadline_ms,
+                            .ttl_ms = batch.ttl_ms};
+    request.ops.reserve(request_.ops.size());
+    for (const auto& op : request_.ops)
+      request.ops.push_back(
+          {op.op == model::TxnOpKind::put ? model::Op::put : model::Op::del, op.key, op.value, batch.expires_ms(op)});
+    add_number(request);
+    ++client_.counts_.txn_batches;
+    return wire::encode(request);
+  }
   void refresh_maps() override {
     for (const auto& [table, dimensions] : dimensions_) client_.refresh_in_background(table);
   }
 
   base::Status succeeded(std::string_view result) override {
-    auto reply = wire::decode<model::TxnReply>(result);
+    auto reply = batch_ ? decode_batch_reply(result) : wire::decode<model::TxnReply>(result);
     if (!reply) return base::fail(base::Code::outcome_unknown, "unreadable reply: " + reply.error().text);
+    if (!client_.direct_reads_ && !client_.options_.always_coordinate &&
+        wire::peek_uint(result, model::kTxnFormatField) >= model::kDirectTxnFormat)
+      client_.direct_reads_ = std::make_shared<DirectReads>(client_);
     return replied(std::move(*reply));
+  }
+
+  base::Result<model::TxnReply> decode_batch_reply(std::string_view result) {
+    TRY_ASSIGN(const auto written, wire::decode<model::WriteReply>(result));
+    saw_lsn(written.lsn.value);
+    return model::TxnReply{.committed = true, .repeat = written.repeat};
   }
 
   virtual base::Status replied(model::TxnReply&& reply) {
@@ -144,7 +205,8 @@ class TxnFlow : public NumberedFlow {
       return base::fail(base::Code::outcome_unknown, "the reply does not match the transaction's operations");
     if (reply.committed) complete_results(reply);
     for (const auto& value : reply.values) client_.saw(value.version);
-    open_session_gaps();
+    // The position of a batch covers its writes. A repeat may be that of a transaction across partitions.
+    if (!batch_ || reply.repeat) open_session_gaps();
     end_number();
     if (returned_ops_) *returned_ops_ = std::move(request_.ops);
     done_(std::move(reply));
@@ -170,6 +232,10 @@ class TxnFlow : public NumberedFlow {
   }
 
   void failed(const base::Error& error) override {
+    // A coordinator waits for locks, and its errors name the operation.
+    if (std::exchange(batch_, std::nullopt) &&
+        (error.code == base::Code::conflict || error.code == base::Code::invalid) && std::exchange(may_batch_, false))
+      return start_over();
     end_number();
     auto reported = error;
     if (model::is_unknown_method(error)) {
@@ -211,7 +277,8 @@ class TxnFlow : public NumberedFlow {
 
   model::TxnRequest request_;
   std::map<std::string, std::optional<size_t>> dimensions_;  // for every table of the transaction
-  bool writes_ = false, sent_once_ = false;
+  bool writes_ = false, sent_once_ = false, may_batch_ = false;
+  std::optional<TxnBatch> batch_;  // if the current attempt is one
   size_t gets_ = 0, increments_ = 0;
   std::shared_ptr<std::vector<model::TxnOp>> returned_ops_;
   Done<model::TxnReply> done_;
@@ -226,6 +293,7 @@ class LargeTxnFlow final : public TxnFlow {
       : TxnFlow(client, std::move(ops), options, std::move(done)),
         piece_ops_(options.piece_ops != 0 ? options.piece_ops : PiecePlan::kPieceOps) {
     constexpr size_t kBytesPerMs = 1000;
+    may_batch_ = false;
     size_t bytes = 0;
     for (const auto& op : request_.ops) bytes += op.value.size();
     extend_attempts(std::chrono::milliseconds(bytes / kBytesPerMs));
@@ -283,6 +351,11 @@ class LargeTxnFlow final : public TxnFlow {
 
 }  // namespace
 
+void coordinate_txn(Client& client, std::vector<model::TxnOp> ops, const TxnOptions& options,
+                    Done<model::TxnReply> done) {
+  std::make_shared<TxnFlow>(client, std::move(ops), options, std::move(done))->begin();
+}
+
 void Client::txn(std::vector<model::TxnOp> ops, const TxnOptions& options, Done<model::TxnReply> done) {
   auto valid = model::check_txn(ops);
   const bool exceeds =
@@ -290,7 +363,9 @@ void Client::txn(std::vector<model::TxnOp> ops, const TxnOptions& options, Done<
   const bool large = exceeds && std::ranges::any_of(ops, model::is_write, &model::TxnOp::op);
   if (large) valid = model::check_large_txn(ops);
   if (!valid) return loop_.defer([done = std::move(done), error = valid.error()] { done(base::fail(error)); });
-  if (!large) return std::make_shared<TxnFlow>(*this, std::move(ops), options, std::move(done))->begin();
+  if (direct_reads_ && direct_reads_->accepts(ops, options))
+    return direct_reads_->read(std::move(ops), options, std::move(done));
+  if (!large) return coordinate_txn(*this, std::move(ops), options, std::move(done));
   auto longer = options;
   if (options.timeout.count() == 0 || options.timeout_is_default)
     longer.timeout = std::max({options.timeout, default_timeout(), model::kLargeTxnTimeout});

@@ -21,8 +21,6 @@ constexpr size_t kBulkRequestBytes = size_t{16} << 10;
 constexpr base::Duration kSlowReply = std::chrono::milliseconds(50);  // worth a look at the servers' verdicts
 constexpr base::Duration kDistanceWaitMax = std::chrono::seconds(1);
 
-namespace {
-
 model::ServerId likely_leader(const model::Partition& partition) {
   if (!partition.preferred_leader.name.empty()) return partition.preferred_leader;
   const auto slot = model::first_leader_slot(partition.id, model::slot_count(partition));
@@ -32,7 +30,9 @@ model::ServerId likely_leader(const model::Partition& partition) {
 }
 
 // Others may be waiting for a transaction, and scans limit themselves.
-bool has_send_window(std::string_view method) { return !method.starts_with("txn") && method != kRpc.scan; }
+bool Flow::has_send_window() const { return !is_transaction() && method() != kRpc.scan; }
+
+namespace {
 
 void move_to_front(std::span<model::ServerId> servers, const model::ServerId& server) {
   if (const auto at = std::ranges::find(servers, server); at != servers.end()) std::rotate(servers.begin(), at, at + 1);
@@ -92,7 +92,7 @@ void Flow::attempt(const MapPtr& map) {
   partition_ = partition->id;
   of_quorum_ = map->replication == model::Replication::quorum;
   replicated_ = partition->assignments.size() > 1;
-  lane_ = partition_.hash() + (!has_send_window(method()) ? 0 : purpose_ == Purpose::read ? 1 : 2);
+  lane_ = partition_.hash() + (!has_send_window() ? 0 : purpose_ == Purpose::read ? 1 : 2);
   client_.connections().throttle().try_start(lane_) ? route(*partition) : wait_for_turn(*partition);
 }
 
@@ -173,7 +173,7 @@ void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others)
   const auto limit = std::min(left, attempt_limit_);
   auto params = encode(map->txnseq, static_cast<uint32_t>(std::max<int64_t>(1, base::to_ms(limit))));
   // A transaction may name other tables.
-  if (client_.connections().guards_redis_values() && (model::is_redis_table(*map) || method().starts_with("txn")) &&
+  if (client_.connections().guards_redis_values() && (model::is_redis_table(*map) || is_transaction()) &&
       (!client_.connections().allows_stored_reads() || needs_redis_guard()))
     wire::decline_stored(params);
   const auto bytes = params.size();
@@ -192,7 +192,7 @@ void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others)
       [self = shared_from_this(), server, others, bytes, sent, limit](base::Result<std::string_view> result) {
         const bool refused =
             !result && result.error().code == Code::overloaded && !model::is_rate_limited(result.error());
-        self->client_.connections().throttle().answered(self->lane_, refused && has_send_window(self->method()));
+        self->client_.connections().throttle().answered(self->lane_, refused && self->has_send_window());
         const auto took = self->client_.loop_.now() - sent;
         if (took >= kSlowReply) self->client_.connections().review_servers();
         if (!result) {
@@ -202,7 +202,7 @@ void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others)
           if (result.error().code == Code::outcome_unknown && !self->has_effect()) result.error().code = Code::unavailable;
           if (took >= limit)
             self->attempt_timed_out(bytes);
-          else if (self->method().starts_with("txn") && took >= limit * 3 / 4)  // a coordinator gives up before the limit
+          else if (self->is_transaction() && took >= limit * 3 / 4)  // a coordinator gives up before the limit
             self->extend_attempts(2 * limit);
           return self->attempt_failed(server, result.error(), others);
         }

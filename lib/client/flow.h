@@ -1,7 +1,7 @@
 // Flow: one request on its way: map, partition, server, answer, and again. Internal to lib/client.
 //
 // Invariants
-//   * Exactly one of succeeded() and failed() is called, once, unless succeeded() goes on with find_map().
+//   * Exactly one of succeeded() and failed() is called, once, unless it goes on with find_map() or start_over().
 // Ownership: kept alive by the callback it waits for; ends with the client.
 #pragma once
 
@@ -17,6 +17,9 @@
 #include "lib/model/default_levels.h"
 
 namespace cantle::client {
+
+// The server that leads the partition unless there has been a failover; may be empty.
+model::ServerId likely_leader(const model::Partition& partition);
 
 class Flow : public std::enable_shared_from_this<Flow> {
  public:
@@ -36,6 +39,8 @@ class Flow : public std::enable_shared_from_this<Flow> {
   virtual bool large_reply() const { return false; }
   // False if the last request that was encoded changes nothing, whatever becomes of it.
   virtual bool has_effect() const { return true; }
+  // It may name several tables and wait for locks, whichever method an attempt uses.
+  virtual bool is_transaction() const { return false; }
   // False if the request cannot damage a Redis value, even when the server does not check it.
   virtual bool needs_redis_guard() const { return purpose_ != Purpose::read; }
   // Requests that share one of these stay in order.
@@ -70,6 +75,11 @@ class Flow : public std::enable_shared_from_this<Flow> {
     return level == model::Level::session && gap_ != 0 ? model::Level::linearizable : level;
   }
   void find_map();
+  // For failed(): goes on with another kind of request, which the same server may accept.
+  void start_over() {
+    tried_.clear();
+    find_map();
+  }
   void attempt(const MapPtr& map);
   // For locate(): starts the attempt again once the client has a map of `table`.
   void wait_for_map(const std::string& table);
@@ -80,6 +90,7 @@ class Flow : public std::enable_shared_from_this<Flow> {
   Attempts attempts_;
 
  private:
+  bool has_send_window() const;
   void map_failed(base::Error error);
   void wait_for_turn(const model::Partition& partition);
   void route(const model::Partition& partition);
