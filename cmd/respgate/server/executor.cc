@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cmd/respgate/server/plain_mget.h"
 #include "cmd/respgate/server/plain_request.h"
 #include "cmd/respgate/server/transaction.h"
 #include "cmd/respgate/txn/prefetch.h"
@@ -80,6 +81,7 @@ void Executor::submit_in_order(UnitJob job, const model::PartitionId& partition)
   if (job.units.size() == 1)
     if (auto request = unqueued_request(job.table, *job.units[0]))
       return send_plain(std::move(job), std::move(*request));
+  if (send_plain_mget(job, [this](UnitJob again) { start(std::move(again)); })) return;
   if (read_one_key(job.units)) return batch_read(std::move(job));
   queue_or_start(std::move(job));
 }
