@@ -1,7 +1,7 @@
 // RespPipelines: generates pipelines of SETs or GETs, which the gateways merge, and checks their order.
 //
 //   * In each round, a writer sets its keys to the round's number, from first to last. Readers get them from last to
-//     first, so the numbers must not decrease.
+//     first, in a pipeline or with MGET, so the numbers must not decrease.
 //   * Some rounds also set a key that all writers share. Its history must be linearizable.
 //   * A failed round may be applied partly or late, so its writer continues with new keys.
 #pragma once
@@ -78,7 +78,9 @@ class RespPipelines {
   std::vector<std::string> split(const RedisReplies& replies, size_t count) {
     if (!replies) return {};
     std::vector<std::string> lines = absl::StrSplit(*replies, "\r\n");
-    std::erase_if(lines, [](const std::string& line) { return line.starts_with('$') && line != "$-1"; });
+    std::erase_if(lines, [](const std::string& line) {
+      return line.starts_with('*') || (line.starts_with('$') && line != "$-1");
+    });
     lines.resize(count);
     for (const auto& line : lines)
       if (line.starts_with('-') && !line.starts_with("-TRYAGAIN") && !line.starts_with("-OUTCOMEUNKNOWN") &&
@@ -124,15 +126,23 @@ class RespPipelines {
     });
   }
 
+  static std::vector<std::string> as_mget(const RedisPipeline& gets) {
+    std::vector<std::string> mget{"MGET"};
+    for (const auto& get : gets) mget.push_back(get[1]);
+    return mget;
+  }
+
   void read(RespGateway& gateway) {
     const size_t set = key_set_[random_.below(kWriters)];
     RedisPipeline commands;
     for (size_t key = kKeys; key-- > 0;) commands.push_back({"GET", key_name(set, key)});
     if (random_.chance(0.3)) commands.push_back({"GET", "shared"});
+    const size_t count = commands.size();
+    if (random_.chance(0.4)) commands = {as_mget(commands)};
     gateway.send(commands, patience_,
                  [=, this, least = acknowledged_[set], begin = now()](const RedisReplies& replies) {
                    plan_read();
-                   const auto lines = split(replies, commands.size());
+                   const auto lines = split(replies, count);
                    if (!all_succeeded(lines)) return;
                    Rounds rounds{};
                    for (size_t i = 0; i < kKeys; ++i)

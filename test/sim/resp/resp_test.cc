@@ -371,6 +371,59 @@ TEST(SimResp, pipelines_make_progress_under_the_faults) {
   EXPECT_GT(writes, 50U);
 }
 
+TEST(SimResp, reads_of_several_keys_take_one_request_per_server_and_round) {
+  QuorumChaos calm;
+  calm.clients = 0;
+  calm.points = {"k1", "k2", "k3"};
+  calm.last_table_hashed = true;
+  QuorumWorld world(1, calm);
+  world.ledger.accept_any_records();
+  RespGateway gateway(world, "g1");
+  world.set_up();
+  for (size_t next = 0; const auto& partition : world.map(0)->partitions) {
+    const auto& host = *world.hosts[next++ % world.hosts.size()];
+    if (auto* old = world.leader(partition.id); old != &host)
+      old->node->resign(partition.id, model::find_assignment(partition, host.id)->id);
+    ASSERT_TRUE(world.wait([&] { return world.leader(partition.id) == &host; }, 10s));
+  }
+  gateway.start({.table = QuorumWorld::table_name(0)});
+  std::map<std::string, size_t> requests;  // by method and server
+  world.network.taps().sent = [&](const std::string& from, const std::string& to, const std::any& request) {
+    const auto* call = std::any_cast<Rpc>(&request);
+    if (call != nullptr && from.starts_with("g1") && call->params.find("key:") != std::string::npos)
+      ++requests[call->method + " " + to];
+  };
+  const auto run = [&](const RedisPipeline& commands) {
+    requests.clear();
+    std::string text;
+    gateway.send(commands, 1s, [&text](const RedisReplies& replies) { text = replies.value_or("lost"); });
+    world.scheduler.run_for(2s);
+    return text;
+  };
+  std::vector<std::string> mset{"MSET"}, mget{"MGET"}, exists{"EXISTS"};
+  std::vector<std::string> eval{"EVAL", "return redis.call('MGET', unpack(KEYS))", "20"};
+  for (int i = 0; i < 20; ++i) {
+    const auto key = "key:" + std::to_string(i);
+    mset.insert(mset.end(), {key, "v"});
+    for (auto* command : {&mget, &exists, &eval}) command->push_back(key);
+  }
+  for (const auto& commands : {mset, mget, mget, mget}) run({commands});  // finds the leaders
+  std::set<const QuorumHost*> leaders;
+  for (const auto& partition : world.map(0)->partitions) leaders.insert(world.leader(partition.id));
+  ASSERT_GT(leaders.size(), 1U);
+  for (const auto& commands :
+       std::vector<RedisPipeline>{{mget}, {exists}, {eval}, {{"MULTI"}, mget, exists, {"EXEC"}}}) {
+    run({mset});
+    for (const size_t rounds : {2, 1}) {
+      EXPECT_NE(run(commands).find("20\r\n"), std::string::npos);
+      EXPECT_EQ(requests.size(), leaders.size()) << commands[0][0];
+      for (const auto& [request, count] : requests)
+        EXPECT_TRUE(request.starts_with("txn.get ") && count == rounds)
+            << commands[0][0] << " " << request << " " << count;
+    }
+  }
+}
+
 TEST(SimResp, concurrent_pipelines_share_transactions) {
   size_t transactions = 0, answered = 0;
   QuorumChaos calm;
@@ -384,7 +437,7 @@ TEST(SimResp, concurrent_pipelines_share_transactions) {
   gateway.start({.table = QuorumWorld::table_name(0)});
   world.network.hold([&](const std::any& request, bool is_answer) {
     const auto* call = std::any_cast<Rpc>(&request);
-    transactions += call != nullptr && !is_answer && call->method == "txn";
+    transactions += call != nullptr && !is_answer && (call->method == "txn" || call->method == "txn.get");
     return false;
   });
   constexpr size_t kConnections = 32;
