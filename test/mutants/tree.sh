@@ -37,6 +37,7 @@ case ${1:-} in
     rm -f test/mutants/*.patch
     for file in $files; do
       folder=$(dirname "${file#*/}" | sed 's|/logic.*||')
+      [[ $file != lib/* ]] || folder=${folder%%/*}
       grep -vxF "$include" "$copy/$file" | diff -U1 --label "a/$file" --label "b/$file" "$file" - \
         >>"test/mutants/${folder//\//_}.patch" || [ $? = 1 ]
     done
