@@ -57,6 +57,13 @@ bool ChangeFeeds::covers(uint64_t id) const {
   return found != joined_.end() && !found->second->deadline;
 }
 
+std::vector<uint64_t> ChangeFeeds::clients() const {
+  std::vector<uint64_t> ids;
+  ids.reserve(joined_.size());
+  for (const auto& entry : joined_) ids.push_back(entry.first);
+  return ids;
+}
+
 void ChangeFeeds::catch_up(const Table& table, const std::set<std::string>& keys, client::Done<base::Nothing> done) {
   const auto feed = feeds_.find(&table.client());
   const auto barrier =

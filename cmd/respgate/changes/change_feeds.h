@@ -27,6 +27,7 @@ class ChangeFeeds {
   // Calls `done` when the token's watch has reported every change of the stored keys so far; see WatchBarrier.
   void catch_up(const Table& table, const std::set<std::string>& keys, client::Done<base::Nothing> done);
   bool covers(uint64_t id) const;  // it has joined successfully
+  std::vector<uint64_t> clients() const;
   bool empty() const { return joined_.empty(); }
 
  private:

@@ -44,9 +44,9 @@ void Tracker::leave(uint64_t id) {
 }
 
 void Tracker::starting(Caller& caller, Unit& unit) {
-  unit.lists_keys = true;
-  unit.read_at = keys_.position();
   const auto& tracking = caller.tracking;
+  unit.lists_keys = tracking || (!feeds_.empty() && may_write(unit));
+  unit.read_at = keys_.position();
   if (!tracking || !(tracking->broadcast || tracking->noloop) || !may_write(unit) || !covers(caller.id)) return;
   auto& held = writers_[caller.id].held;
   unit.unshared = tracking->noloop && tracking->broadcast;
@@ -78,23 +78,23 @@ void Tracker::ran(const Caller& caller, const std::vector<Unit*>& units, const s
 }
 
 void Tracker::answered(Caller& caller, const Unit& unit) {
-  if (!caller.tracking || unit.steps.empty() || !covers(caller.id)) return;
+  if (!unit.lists_keys || feeds_.empty()) return;
   // A write with an unknown outcome may have happened. If it happens later, the watch reports it.
   for (const auto& key : accesses_of(unit)) {
-    if (key.written && !unit.aborted) own_write(caller, key);
-    if (key.written) continue;
+    if (key.written && !unit.aborted) wrote(caller, key);
+    if (key.written || !caller.tracking || !covers(caller.id)) continue;
     const KeyState read{key.lsn, key.absent};
     if (unit.tracked
             ? !keys_.remember(caller.id, key.stored, key.name, unit.read_at, read)
             : caller.tracking->prefix_of(key.name) != nullptr && keys_.missed_change(key.stored, unit.read_at, read))
       invalidate(caller.id, key.stored, key.name, caller.id);
   }
-  if (flushes_keys(unit)) send(caller.id, Reply::null(), caller.id);
+  if (flushes_keys(unit)) invalidate_all(caller.id);
   while (const auto evicted = keys_.evict())
     for (const auto id : evicted->clients) send(id, Reply::array({Reply::bulk(evicted->name)}), caller.id);
 }
 
-void Tracker::own_write(Caller& caller, const KeyAccess& key) {
+void Tracker::wrote(Caller& caller, const KeyAccess& key) {
   const auto writer = writers_.find(caller.id);
   const bool counted = writer != writers_.end() && writer->second.counted;
   const bool ignores = caller.tracking && caller.tracking->noloop && counted;
@@ -106,6 +106,11 @@ void Tracker::own_write(Caller& caller, const KeyAccess& key) {
   } else if (caller.tracking && caller.tracking->prefix_of(key.name) != nullptr) {
     invalidate(caller.id, key.stored, key.name, caller.id);
   }
+}
+
+void Tracker::invalidate_all(uint64_t current) {
+  keys_.forget_keys();
+  for (const auto id : feeds_.clients()) send(id, Reply::null(), current);
 }
 
 void Tracker::idle(Caller& caller) {

@@ -35,11 +35,12 @@ class Tracker {
   void leave(uint64_t id);
   bool covers(uint64_t id) const { return feeds_.covers(id); }
 
-  // Call these for a client with tracking: before a unit runs, when the units have run, after each reply, and when no
-  // unit is running. `done` may be called from inside the call.
+  // Call these before a unit runs and after its reply. Readers then hear of this gateway's writes without delay.
   void starting(Caller& caller, Unit& unit);
-  void ran(const Caller& caller, const std::vector<Unit*>& units, const std::function<void()>& done);
   void answered(Caller& caller, const Unit& unit);
+  // Call these for a client with tracking: when its units have run, and when none is running. `done` may be called from
+  // inside the call.
+  void ran(const Caller& caller, const std::vector<Unit*>& units, const std::function<void()>& done);
   void idle(Caller& caller);
 
   size_t keys() const { return keys_.size(); }
@@ -59,7 +60,8 @@ class Tracker {
 
   void on_change(const model::WatchEvent& event, const ChangeFeeds::Clients& covered);
   void on_loss(uint64_t id);
-  void own_write(Caller& caller, const KeyAccess& key);
+  void wrote(Caller& caller, const KeyAccess& key);
+  void invalidate_all(uint64_t current);
   // `current` is the client whose replies are being sent, and which must not be closed.
   void invalidate(uint64_t id, const std::string& stored, const std::string& name, uint64_t current = 0);
   void send_broadcasts(uint64_t id, uint64_t current);

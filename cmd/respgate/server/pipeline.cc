@@ -188,7 +188,7 @@ void Pipeline::submit(size_t count) {
     request.unit.expects_large_reply = large_replies_;
     request.unit.turn = request.unit.had_turn ? WaitQueue::Turn() : caller_.gateway.blocker.turn(caller_.ticket);
     if (request.unit.finished) continue;
-    if (caller_.tracking) caller_.gateway.tracker.starting(caller_, request.unit);
+    caller_.gateway.tracker.starting(caller_, request.unit);
     units.push_back(&request.unit);
   }
   if (units.empty() || !caller_.table) return batch_ran();
@@ -215,7 +215,7 @@ void Pipeline::send_replies() {
     conclude_select(caller_, unit);
     caller_.gateway.record(caller_, unit, caller_.active - batch_start_);
     if (!next->silent) caller_.link.send(unit.reply, unit.resp3);
-    if (caller_.tracking) caller_.gateway.tracker.answered(caller_, unit);
+    caller_.gateway.tracker.answered(caller_, unit);
     keys_read += unit.hits + unit.misses;
     if (unit.hits > 0) bytes_read += unit.reply.text.size();
   }

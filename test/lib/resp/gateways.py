@@ -537,6 +537,16 @@ class Tracking(ThreeGateways):
             self.assertEqual(self.pushes_of("get", "{t}k"), [])
             self.assert_quiet()
 
+    def test_a_write_through_the_same_gateway_is_told_before_the_next_reply(self):
+        self.start()
+        for n in range(30):
+            self.pushes_of("get", "k")
+            self.a.incr("k")
+            self.assertEqual((self.reader.call("ping")[1][1], self.reader.read()[1]), (("*", [("$", b"k")]), b"PONG"))
+        self.a.flushall()
+        while self.reader.read()[1][1][0] != "_":
+            pass
+
     def test_the_keys_of_a_prefix_share_a_message(self):
         self.start("bcast", "prefix", "a", "prefix", "b", "prefix", "{t}")
         for n in range(10):

@@ -84,11 +84,15 @@ TrackedKeys::Readers TrackedKeys::take(Keys::iterator entry, const KeyState& cha
   return told;
 }
 
+void TrackedKeys::forget_keys() {
+  keys_.clear();
+  bytes_ = 0;
+}
+
 // The table may be replaced before the next watch begins, and its LSNs then start again.
 void TrackedKeys::clear() {
-  keys_.clear();
+  forget_keys();
   recent_.clear();
-  bytes_ = 0;
 }
 
 }  // namespace cantle::respgate

@@ -44,7 +44,8 @@ class TrackedKeys {
   // These return the clients that must be told, and forget them.
   Readers changed(const std::string& stored, const KeyState& change = {});
   std::optional<Readers> evict();  // none while it is within its limit
-  void clear();
+  void forget_keys();
+  void clear();  // also forgets the recent changes
   size_t size() const { return keys_.size(); }
 
  private:
