@@ -189,7 +189,7 @@ void Tracker::send(uint64_t id, const Reply& keys, uint64_t current) {
     to.id == current ? to.link.send(push, to.resp3) : to.link.push(push);
   };
   auto* target = redirect != 0 ? find(redirect) : caller;
-  if (target == nullptr || target->token_id != caller->token_id) {
+  if (target == nullptr || target->token_id != caller->token_id || (target != caller && target->quit)) {
     if (caller->resp3) push_to(*caller, {Reply::bulk("tracking-redir-broken"), Reply::integer(redirect)});
   } else if (target->resp3) {
     push_to(*target, {Reply::bulk("invalidate"), keys});

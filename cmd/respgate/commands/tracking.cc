@@ -9,12 +9,15 @@ namespace {
 
 constexpr size_t kTrackedPrefixesMax = 1000, kTrackedPrefixBytesMax = 1024;
 
-base::Status add_prefix(std::set<std::string>& prefixes, const std::string& prefix) {
+// `provided`: the others are from the same command.
+base::Status add_prefix(std::set<std::string>& prefixes, const std::string& prefix, bool provided) {
   if (prefix.size() > kTrackedPrefixBytesMax || prefixes.size() >= kTrackedPrefixesMax)
     return refuse("a client is limited to 1000 prefixes of 1024 bytes");
   for (const auto& other : prefixes)
     if (other != prefix && (other.starts_with(prefix) || prefix.starts_with(other)))
-      return refuse("Prefix '" + prefix + "' overlaps with an existing prefix '" + other +
+      return refuse("Prefix '" +
+                    (provided ? other + "' overlaps with another provided prefix '" + prefix
+                              : prefix + "' overlaps with an existing prefix '" + other) +
                     "'. Prefixes for a single client must not overlap.");
   prefixes.insert(prefix);
   return base::ok();
@@ -37,7 +40,7 @@ base::Result<Tracking> tracking_options(const Caller& caller, const Args& args) 
       if (options.redirect != 0) return refuse("A client can only redirect to a single other client");
       TRY_ASSIGN(options.redirect, redirect_arg(caller, args[++i]));
     } else if (word == "prefix" && i + 1 < args.size()) {
-      TRY(add_prefix(options.prefixes, args[++i]));
+      TRY(add_prefix(options.prefixes, args[++i], true));
     } else if (word == "bcast" || word == "noloop") {
       (word == "bcast" ? options.broadcast : options.noloop) = true;
     } else if (word == "optin" || word == "optout") {
@@ -83,7 +86,7 @@ Outcome client_tracking(Caller& caller, const Args& args) {
   if (!is_word(args[2], "on")) return syntax_error();
   TRY(check_tracking(options, caller.tracking));
   auto prefixes = caller.tracking ? caller.tracking->prefixes : std::set<std::string>();
-  for (const auto& prefix : options.prefixes) TRY(add_prefix(prefixes, prefix));
+  for (const auto& prefix : options.prefixes) TRY(add_prefix(prefixes, prefix, false));
   options.prefixes = options.broadcast && options.prefixes.empty() ? std::set<std::string>{""} : std::move(prefixes);
   if (options.broadcast) caller.followups.emplace_back(start_broadcast);
   caller.tracking = std::move(options);
@@ -111,6 +114,7 @@ Outcome client_getredir(Caller& caller, const Args&) {
 
 Outcome client_trackinginfo(Caller& caller, const Args& args) {
   const auto t = caller.tracking.value_or(Tracking());
+  const auto target = caller.gateway.clients.find(t.redirect);
   Args flags{caller.tracking ? "on" : "off"};
   for (const auto& [flag, applies] :
        {std::pair{"bcast", t.broadcast},
@@ -119,7 +123,7 @@ Outcome client_trackinginfo(Caller& caller, const Args& args) {
         {"optout", t.optout},
         {"caching-no", t.optout && t.caching},
         {"noloop", t.noloop},
-        {"broken_redirect", t.redirect != 0 && !caller.gateway.clients.contains(t.redirect)}})
+        {"broken_redirect", t.redirect != 0 && (target == caller.gateway.clients.end() || target->second->quit)}})
     if (applies) flags.emplace_back(flag);
   return Reply::map({Reply::bulk("flags"), Reply::bulks(flags, Reply::Kind::set), Reply::bulk("redirect"),
                      reply_of(client_getredir(caller, args)), Reply::bulk("prefixes"), Reply::bulks(t.prefixes)});

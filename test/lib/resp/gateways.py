@@ -547,6 +547,14 @@ class Tracking(ThreeGateways):
         while self.reader.read()[1][1][0] != "_":
             pass
 
+    def test_a_redirection_is_broken_as_soon_as_its_target_quits(self):
+        target = Connection(f"redis://127.0.0.1:{self.gateways[0].port}")
+        self.start("redirect", target.call("client", "id")[1])
+        self.pushes_of("get", "k")
+        target.call("quit")
+        self.a.incr("k")
+        self.assertEqual(self.reader.call("ping")[1][0], ("$", b"tracking-redir-broken"))
+
     def test_the_keys_of_a_prefix_share_a_message(self):
         self.start("bcast", "prefix", "a", "prefix", "b", "prefix", "{t}")
         for n in range(10):

@@ -105,6 +105,7 @@ def check_tracking(run, clients):
     options = pick([[], ["optin"], ["optout"], ["noloop"], broadcast, [*broadcast, "noloop"],
                     ["bcast", "prefix", "cached:1"]])
     for command in (["tracking", "on", "optin", "optout"], ["tracking", "on", "prefix", "a"], ["caching", "yes"],
+                    ["tracking", "on", "bcast", "prefix", "ab", "prefix", "a"],
                     ["tracking", "on", *options], ["trackinginfo"], ["getredir"]):
         reader.same("client", *command)
 
