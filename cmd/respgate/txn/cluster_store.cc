@@ -61,6 +61,7 @@ model::RedisFormat ClusterStore::format() const {
   return map_ ? model::redis_format(map_->options) : model::RedisFormat::plain;
 }
 bool ClusterStore::small_writes() const { return map_ && model::has_redis_small_writes(map_->options); }
+bool ClusterStore::field_ttls() const { return map_ && model::has_redis_field_ttls(map_->options); }
 const model::KeyMapping& ClusterStore::mapping() const {
   return map_ ? model::key_mapping(*map_) : model::identity_mapping();
 }

@@ -31,7 +31,8 @@ class Store {
 
   virtual const std::string& table() const = 0;
   virtual model::RedisFormat format() const = 0;       // as of the last reply
-  virtual bool small_writes() const { return false; }  // whether the table has redis_format 3
+  virtual bool small_writes() const { return false; }  // whether the table has redis_format 3 or 4
+  virtual bool field_ttls() const { return false; }    // whether it has redis_format 4
   virtual const model::KeyMapping& mapping() const = 0;
   virtual model::PartitionId partition_of(const std::string& /*key*/) const { return {}; }
   virtual PageCache& page_cache() = 0;
