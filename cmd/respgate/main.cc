@@ -283,8 +283,8 @@ void add_export_command(cli::App& app, transfer::Flags& f) {
   auto& sub = *app.add_subcommand("export", "Write a gateway's table as an RDB file that Redis can load");
   sub.add_option("file", f.path, "Output file, or - for stdout")->required();
   add_transfer_flags(sub, f);
-  sub.add_option("--target", f.target, "Server that will load the file; needed only for rare stream entries")
-      ->check(cli::IsMember({"redis-7", "valkey-9.1"}));
+  sub.add_option("--target", f.target, "Server that will load the file; needed for field TTLs and rare stream entries")
+      ->check(cli::IsMember({"redis-7", "redis-7.4", "valkey-9.0", "valkey-9.1"}));
   sub.footer(
       "--token-file gives the token for the gateway.\nexample: respgate export dump.rdb --gateway "
       "redis://127.0.0.1:6380");

@@ -1,6 +1,7 @@
 #include "lib/redis/head.h"
 
 #include "lib/base/bytes.h"
+#include "lib/redis/field_ttls.h"
 #include "lib/redis/keys.h"
 #include "lib/redis/page_records.h"
 
@@ -41,7 +42,7 @@ TreeTop top_of_record(std::string_view record) {
 }
 
 TreeTop top_of_stored(std::string_view key, std::string_view value) {
-  return top_of_record(split_record(key, value).value_or(NamedRecord{}).value);
+  return top_of_record(is_schedule_key(key) ? value : split_record(key, value).value_or(NamedRecord{}).value);
 }
 
 TreeId tree_of_stored(std::string_view key, std::string_view value) {

@@ -12,7 +12,7 @@ namespace cantle::respgate {
 
 constexpr std::string_view kValueTag = "\xff\xfeRESP";
 constexpr size_t kValueHeader = kValueTag.size() + 1;
-constexpr std::string_view kHeadLetters = "--HLEZXS";  // by index in Value
+constexpr std::string_view kHeadLetters = "--HLEZXSQ";  // by index in Value
 
 struct DecodedHead {
   TreeId tree = 0;

@@ -28,6 +28,10 @@ void check_round_trip(const std::string& part) {
   rdb::Encoder encoder;
   rdb::Digest before, after;
   bool has_groups = false;
+  CHECK(rdb::read_part(part, [&](const rdb::Item& item) {
+    if (std::holds_alternative<rdb::ExpiringField>(item)) encoder.expect_field_ttls();
+    return base::ok();
+  }));
   const auto encoded = rdb::read_part(part, [&](const rdb::Item& item) {
     has_groups = has_groups || std::holds_alternative<Stream::Group>(item);
     before.add(item);

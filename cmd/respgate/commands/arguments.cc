@@ -141,6 +141,19 @@ Slice end_slice(bool front, int64_t count, size_t size) {
   return front ? range : range.mirrored(size);
 }
 
+base::Result<ExpireConditions> expire_conditions(std::span<const std::string> options) {
+  ExpireConditions c;
+  for (const auto& arg : options) {
+    const auto word = lower(arg);
+    bool* flag = word == "nx" ? &c.nx : word == "xx" ? &c.xx : word == "gt" ? &c.gt : word == "lt" ? &c.lt : nullptr;
+    if (flag == nullptr) return refuse("Unsupported option " + arg.substr(0, 128));
+    *flag = true;
+  }
+  if (c.nx && (c.xx || c.gt || c.lt)) return refuse("NX and XX, GT or LT options at the same time are not compatible");
+  if (c.gt && c.lt) return refuse("GT and LT options at the same time are not compatible");
+  return c;
+}
+
 base::Result<MultiPop> multi_pop_args(const Call& call, std::string_view front, std::string_view back) {
   const auto& args = call.args;
   const size_t first = call.command.keys.count_at + 1;

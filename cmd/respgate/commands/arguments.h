@@ -50,6 +50,16 @@ Slice limit_slice(Slice range, int64_t offset, int64_t count);
 Slice end_slice(bool front, int64_t count, size_t size);
 inline Direction direction_of(bool backward) { return backward ? Direction::backward : Direction::forward; }
 
+// The options of EXPIRE and HEXPIRE.
+struct ExpireConditions {
+  bool nx = false, xx = false, gt = false, lt = false;
+
+  bool allow(int64_t old_ms, int64_t new_ms) const {
+    return old_ms == 0 ? !xx && !gt : !nx && (!gt || new_ms > old_ms) && (!lt || new_ms < old_ms);
+  }
+};
+base::Result<ExpireConditions> expire_conditions(std::span<const std::string> options);
+
 struct MultiPop {
   std::span<const std::string> keys{};
   bool from_front = false;

@@ -22,6 +22,7 @@ struct ClientFilter {
   std::set<uint64_t> ids{};  // empty: any
   std::optional<std::string> address{}, type{};
   bool skip_self = false;
+  int64_t age_seconds = 0;  // at least
 };
 
 // Clients split the lines of CLIENT LIST at blanks and equals signs, which the peer of a Unix socket contains.
@@ -38,6 +39,7 @@ std::vector<uint64_t> find_clients(const Caller& caller, const ClientFilter& fil
         (filter.ids.empty() || filter.ids.contains(id)) &&
         (!filter.address || filter.address == client_address(*other)) &&
         (!filter.type || filter.type == (other->subscribed() ? "pubsub" : "normal")) &&
+        base::to_ms(caller.gateway.loop.now() - other->connected) / 1000 >= filter.age_seconds &&
         !(filter.skip_self && other == &caller))
       found.push_back(id);
   return found;
@@ -153,6 +155,9 @@ base::Result<ClientFilter> kill_filter(const Args& args) {
       TRY_ASSIGN(filter.type, client_type_arg(value));
     } else if (is_word(args[i], "addr")) {
       filter.address = value;
+    } else if (is_word(args[i], "maxage")) {
+      TRY(integer_arg(value, INT64_MIN, "maxage is not an integer or out of range"));
+      TRY_ASSIGN(filter.age_seconds, integer_arg(value, 1, "maxage should be greater than 0"));
     } else if (is_word(args[i], "user")) {
       if (value != "default") return refuse("No such user '" + value.substr(0, 128) + "'");
     } else if (is_word(args[i], "skipme") && (is_word(value, "yes") || is_word(value, "no"))) {
@@ -206,6 +211,12 @@ Outcome client_setinfo(Caller& caller, const Args& args) {
   return refuse("Unrecognized option '" + args[2].substr(0, 128) + "'");
 }
 
+// Reads are never recorded, so every connection already behaves as with ON.
+Outcome client_no_touch(Caller&, const Args& args) {
+  if (!is_word(args[2], "on") && !is_word(args[2], "off")) return syntax_error();
+  return Reply::ok();
+}
+
 Outcome client_id(Caller& caller, const Args&) { return Reply::integer(caller.id); }
 Outcome client_setname(Caller& caller, const Args& args) {
   TRY(set_label(caller.name, args[2]));
@@ -223,8 +234,10 @@ Outcome client_command(Caller& caller, const Args& args) {
       {"GETREDIR", 2, client_getredir},
       {"ID", 2, client_id},
       {"INFO", 2, client_info},
-      {"KILL address | [ID id] [ADDR address] [TYPE type] [USER default] [SKIPME YES|NO]", -3, client_kill},
+      {"KILL address | [ID id] [ADDR address] [TYPE type] [USER default] [MAXAGE seconds] [SKIPME YES|NO]", -3,
+       client_kill},
       {"LIST [TYPE type | ID id ...]", -2, client_list},
+      {"NO-TOUCH ON|OFF", 3, client_no_touch},
       {"REPLY ON|OFF|SKIP", 3, client_reply},
       {"SETINFO LIB-NAME|LIB-VER value", 4, client_setinfo},
       {"SETNAME name", 3, client_setname},

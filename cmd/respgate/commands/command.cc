@@ -61,14 +61,14 @@ Command::Positions Command::key_positions(const Args& args) const {
 std::span<const Command> all_commands() {
   static const auto table = [] {
     Commands all;
-    for (const auto family : {string_commands,   key_commands,         hash_commands,         list_commands,
-                              set_commands,      sorted_set_commands,  sorted_range_commands, combining_commands,
-                              sampling_commands, script_commands,      connection_commands,   transaction_commands,
-                              server_commands,   keyspace_commands,    bit_commands,          lcs_commands,
-                              sort_commands,     stream_commands,      stream_group_commands, stream_info_commands,
-                              geo_commands,      hyperloglog_commands, dump_commands,         function_commands,
-                              pubsub_commands,   client_commands,      info_commands,         introspection_commands,
-                              sentinel_commands, cluster_commands})
+    for (const auto family : {string_commands,        key_commands,      hash_commands,        field_ttl_commands,
+                              list_commands,          set_commands,      sorted_set_commands,  sorted_range_commands,
+                              combining_commands,     sampling_commands, script_commands,      connection_commands,
+                              transaction_commands,   server_commands,   keyspace_commands,    bit_commands,
+                              lcs_commands,           sort_commands,     stream_commands,      stream_group_commands,
+                              stream_info_commands,   geo_commands,      hyperloglog_commands, dump_commands,
+                              function_commands,      pubsub_commands,   client_commands,      info_commands,
+                              introspection_commands, sentinel_commands, cluster_commands})
       for (const auto& command : family()) all.push_back(command);
     return all;
   }();
@@ -93,6 +93,7 @@ Outcome run_handler(const Call& call) {
     prefetch.add(command, call.args, call.view.db);
     prefetch.run();
   }
+  call.view.writing = command.has(Command::write);
   const auto write_uses = call.view.workspace.write_uses;
   const bool observed =
       !command.has(Command::script) && (!call.view.event_classes.empty() || call.view.accesses != nullptr);

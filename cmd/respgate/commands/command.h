@@ -55,7 +55,7 @@ struct Command {
     stores = 128,      // likewise, but only its first key
     metadata = 256,    // needs only the type and expiry time of its keys
     keyspace = 512,    // scans the table
-    no_script = 1024,  // not allowed in scripts
+    no_script = 1024,  // not allowed in scripts, unless it is `blocking` and the table has redis_format 4
     pubsub = 2048,
     internal = 4096,             // the gateway's own work on shared records
     keeps_ttl = 1U << 13,        // neither reads nor sets its key's TTL, so its commit need not check it
@@ -110,6 +110,7 @@ using Commands = std::vector<Command>;
 Commands string_commands();
 Commands key_commands();
 Commands hash_commands();
+Commands field_ttl_commands();
 Commands list_commands();
 Commands set_commands();
 Commands sorted_set_commands();

@@ -1,6 +1,7 @@
 // Handshakes and the state of a connection.
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/commands/clients.h"
+#include "cmd/respgate/commands/info.h"
 #include "cmd/respgate/server/prerequisites.h"
 #include "lib/io/loop.h"
 
@@ -85,9 +86,9 @@ base::Result<Greeting> hello_options(const Args& args) {
 
 Reply hello_reply(const Caller& caller) {
   const auto text = Reply::bulk;
-  auto reply = Reply::map({text("server"), text("redis"), text("version"), text(kRedisVersion), text("proto"),
-                           Reply::integer(caller.resp3 ? 3 : 2), text("id"), Reply::integer(caller.id), text("mode"),
-                           text(caller.mode())});
+  auto reply = Reply::map({text("server"), text("redis"), text("version"), text(reported_version(caller)),
+                           text("proto"), Reply::integer(caller.resp3 ? 3 : 2), text("id"), Reply::integer(caller.id),
+                           text("mode"), text(caller.mode())});
   if (!caller.sentinel) reply.add_pair(text("role"), text(caller.reports_replica() ? "replica" : "master"), false);
   reply.add_pair(text("modules"), Reply::array(), false);
   return reply;

@@ -2,6 +2,7 @@
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/data/value_items.h"
 #include "cmd/respgate/rdb/payload.h"
+#include "cmd/respgate/txn/errors.h"
 #include "cmd/respgate/txn/workspace.h"
 
 namespace cantle::respgate {
@@ -58,6 +59,15 @@ base::Result<Expiry> restore_arguments(View& view, const std::string& key, const
   return Expiry{ms, relative};
 }
 
+// Expired fields are hidden from now on.
+base::Status start_field_ttls(View& view, const std::string& key, Value& value) {
+  auto* hash = std::get_if<Hash>(&value);
+  if (hash == nullptr || !hash->has_ttls()) return base::ok();
+  TRY_ASSIGN(const auto now_ms, view.require_field_ttls(key));
+  hash->set_time(now_ms);
+  return base::ok();
+}
+
 Outcome restore_key(const Call& call) {
   TRY_ASSIGN(const auto expiry,
              restore_arguments(call.view, call.key(), call.args[2], std::span(call.args).subspan(4)));
@@ -72,6 +82,7 @@ Outcome restore_key(const Call& call) {
   call.view.release(charged);  // put() charges the finished value
   TRY(status);
   if (std::holds_alternative<Stream>(value)) TRY(call.view.require_upgrade("a stream"));
+  TRY(start_field_ttls(call.view, call.key(), value));
   call.view.put(call.key(), std::move(value), expiry);
   return Reply::ok();
 }
@@ -84,6 +95,7 @@ Outcome dump_part(const Call& call) {
   if (!first && !call.args[2].empty()) {
     rdb::Input in(call.args[2]);
     cursor = {in.length(), {in.length(), in.length()}};
+    if (!in.at_end()) cursor.field = in.bytes(in.length());
     if (!in.ok() || !in.at_end()) return refuse("invalid cursor");
   }
   const auto* entry = call.view.entry(call.key());
@@ -98,13 +110,16 @@ Outcome dump_part(const Call& call) {
   });
   if (!complete)
     for (const auto number : {cursor.rank, cursor.pending_id.ms, cursor.pending_id.seq}) rdb::put_length(next, number);
+  if (!complete && cursor.field) rdb::put_text(next, *cursor.field);
   auto reply =
       Reply::array({Reply::bulk(next), Reply::integer(call.view.workspace.server_time(call.key(), entry->expiry))});
   reply.add(Reply::bulk(std::move(part)));
+  if (const auto* hash = std::get_if<Hash>(&entry->value); hash != nullptr && hash->has_ttls())
+    reply.add(Reply::bulk(std::to_string(hash->header().revision)));
   return reply;
 }
 
-base::Status append_part(View& view, Value& value, std::string_view part) {
+base::Status append_part(View& view, const std::string& key, Value& value, std::string_view part) {
   std::vector<rdb::Item> items;
   TRY(rdb::read_part(part, [&](const rdb::Item& item) -> base::Status {
     if (items.size() == rdb::kPartItemsMax) return base::fail(base::Code::too_large, "more than 20000 items");
@@ -113,6 +128,9 @@ base::Status append_part(View& view, Value& value, std::string_view part) {
     items.push_back(item);
     return base::ok();
   }));
+  const auto expires = [](const rdb::Item& item) { return std::holds_alternative<rdb::ExpiringField>(item); };
+  if (std::ranges::any_of(items, expires) && !view.require_field_ttls(key))
+    return base::fail(base::Code::invalid, field_ttls_advice(view.workspace.store.table()));
   for (size_t i = 0; i < items.size(); ++i) {
     prefetch_items(value, batch_at(items, i));
     TRY(append_item(view, value, items[i]));
@@ -137,7 +155,7 @@ Outcome restore_part(const Call& call) {
   if (size != 0 && (staged == nullptr || std::cmp_not_equal(item_count(staged->value), size)))
     return refuse("the staging key has expired or was changed by another client");
   Value fresh;
-  if (const auto added = append_part(view, size == 0 ? fresh : staged->value, args[3]); !added) {
+  if (const auto added = append_part(view, call.key(), size == 0 ? fresh : staged->value, args[3]); !added) {
     view.exceed("invalid part: " + added.error().text);  // discards the items that were added
     return refuse(added.error().text);
   }
@@ -150,6 +168,12 @@ Outcome restore_part(const Call& call) {
   const auto count = item_count(entry.value);
   entry.expiry = expiry;
   view.changed(key);
+  if (last) {
+    TRY(start_field_ttls(view, key, entry.value));
+  } else if (std::holds_alternative<Hash>(entry.value)) {
+    auto& state = view.workspace.ttl_hashes[view.workspace.locate(view.db, key)];
+    state.edited = state.staged = true;
+  }
   if (view.workspace.has_passed(key, expiry)) view.erase(key);
   return Reply::integer(count);
 }

@@ -90,8 +90,10 @@ const char* redis_encoding(const Value& value) {
   const auto short_member = [&](std::string_view member, double) { return is_short(member); };
   if (const auto* text = std::get_if<std::string>(&value))
     return is_integer(*text) ? "int" : text->size() <= 44 ? "embstr" : "raw";
-  if (const auto* hash = std::get_if<Hash>(&value))
-    return hash->size() <= 512 && hash->for_each(short_field) ? "listpack" : "hashtable";
+  if (const auto* hash = std::get_if<Hash>(&value)) {
+    if (hash->size() > 512 || !hash->for_each(short_field)) return "hashtable";
+    return hash->has_ttls() ? "listpackex" : "listpack";
+  }
   if (const auto* set = std::get_if<Set>(&value))
     return set->size() <= 512 && set->for_each(is_integer) ? "intset" : "hashtable";
   if (const auto* sorted = std::get_if<SortedSet>(&value))
@@ -117,31 +119,10 @@ Outcome describe_object(const Call& call) {
   return dispatch_subcommand(kRows, call.args, call);
 }
 
-struct ExpireConditions {
-  bool nx = false, xx = false, gt = false, lt = false;
-
-  bool allow(int64_t old_ms, int64_t new_ms) const {
-    return old_ms == 0 ? !xx && !gt : !nx && (!gt || new_ms > old_ms) && (!lt || new_ms < old_ms);
-  }
-};
-
-base::Result<ExpireConditions> expire_conditions(const Args& args) {
-  ExpireConditions c;
-  for (const auto& arg : std::span(args).subspan(3)) {
-    const auto word = lower(arg);
-    bool* flag = word == "nx" ? &c.nx : word == "xx" ? &c.xx : word == "gt" ? &c.gt : word == "lt" ? &c.lt : nullptr;
-    if (flag == nullptr) return refuse("Unsupported option " + arg.substr(0, 128));
-    *flag = true;
-  }
-  if (c.nx && (c.xx || c.gt || c.lt)) return refuse("NX and XX, GT or LT options at the same time are not compatible");
-  if (c.gt && c.lt) return refuse("GT and LT options at the same time are not compatible");
-  return c;
-}
-
 Outcome expire(const Call& call) {
   const auto name = call.command.name;
   const bool relative = !name.ends_with("at");
-  TRY_ASSIGN(const auto conditions, expire_conditions(call.args));
+  TRY_ASSIGN(const auto conditions, expire_conditions(std::span(call.args).subspan(3)));
   TRY_ASSIGN(auto ms, integer_arg(call.args[2]));
   if (__builtin_mul_overflow(ms, name.starts_with('p') ? 1 : 1000, &ms) ||
       __builtin_add_overflow(ms, relative ? call.view.now_ms : 0, &ms))

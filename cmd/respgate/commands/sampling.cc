@@ -46,7 +46,8 @@ Reply sample(const Call& call, const T& collection, int64_t count, bool with_det
   if (out.oversized()) return out;
   Budget budget(call.view);
   base::SeededRandom random(call.view.random.u64());
-  const auto ranks = random_ranks(budget, random, collection.size(), wanted, count > 0);
+  auto ranks = random_ranks(budget, random, collection.size(), wanted, count > 0);
+  if constexpr (std::is_same_v<T, Hash>) collection.skip_hidden(ranks);
   const auto add = [&](std::string_view name, auto... detail) {
     return with_details ? out.add_pair(bulk_of(name), detail_of(detail...), call.resp3) : out.add(bulk_of(name));
   };

@@ -106,15 +106,28 @@ Outcome role_command(Caller& caller, const Args&) {
 }
 
 // Acknowledged writes are already on a majority, so this counts the followers of the smallest one.
-Outcome wait_for_replicas(Caller& caller, const Args& args) {
-  TRY(integer_arg(args[1]));
-  TRY(timeout_ms_arg(args[2]));
+Reply durable_followers(const Caller& caller) {
   const auto map = caller.table->client().map_in_hand(caller.table->name());
   int64_t replicas = map->replicas;
   for (const auto& partition : map->partitions)
     replicas = std::min<int64_t>(
         replicas, std::ranges::count_if(partition.assignments, model::answers_reads, &model::Assignment::state));
   return Reply::integer(replicas / 2);
+}
+
+Outcome wait_for_replicas(Caller& caller, const Args& args) {
+  TRY(integer_arg(args[1]));
+  TRY(timeout_ms_arg(args[2]));
+  return durable_followers(caller);
+}
+
+// The leader and those followers have also synced their logs.
+Outcome wait_for_logs(Caller& caller, const Args& args) {
+  TRY_ASSIGN(const auto local, integer_arg(args[1]));
+  if (local < 0 || local > 1) return refuse("value is out of range, value must between 0 and 1");
+  TRY(count_arg(args[2]));
+  TRY(timeout_ms_arg(args[3]));
+  return Reply::array({Reply::integer(1), durable_followers(caller)});
 }
 
 Outcome stored_size_of_key(const Call& call) {
@@ -171,6 +184,7 @@ Commands server_commands() {
       {.name = "role", .arity = 1, .handler = role_command, .prerequisite = before_role},
       {"time", 1, 0, kNoKeys, current_time},
       {.name = "wait", .arity = 3, .handler = wait_for_replicas, .prerequisite = before_wait},
+      {.name = "waitaof", .arity = 4, .handler = wait_for_logs, .prerequisite = before_wait},
   };
 }
 

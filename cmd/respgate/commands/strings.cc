@@ -18,9 +18,9 @@ base::Result<Expiry> expiry_arg(const Call& call, std::string_view unit, const s
 
 // The options of SET and GETEX.
 struct SetOptions {
-  std::string condition{};  // nx or xx
+  std::string condition{};  // nx, xx or ifeq
   std::string ttl{};        // a unit, keepttl or persist
-  const std::string* time = nullptr;
+  const std::string *time = nullptr, *expected = nullptr;
   bool get = false;
 };
 
@@ -36,6 +36,9 @@ base::Result<SetOptions> set_options(const Args& args, bool is_set) {
     if (timed) options.time = &args[++i];
     if (is_set && word == "get")
       options.get = true;
+    else if (is_set && word == "ifeq" && i + 1 < args.size() && options.expected == nullptr &&
+             choose(options.condition))
+      options.expected = &args[++i];
     else if (!(is_set && (word == "nx" || word == "xx") && choose(options.condition)) &&
              !((timed || word == (is_set ? "keepttl" : "persist")) && choose(options.ttl)))
       return syntax_error();
@@ -56,6 +59,16 @@ Outcome get(const Call& call) {
   return value.reply();
 }
 
+base::Result<bool> has_value(const Call& call, const std::string& expected) {
+  TRY_ASSIGN(const auto value, StringValue::find(call.view, call.key()));
+  return value.present() && value.size() == expected.size() && value.read(0, expected.size()) == expected;
+}
+
+base::Result<bool> may_set(const Call& call, const SetOptions& options) {
+  if (options.expected != nullptr) return has_value(call, *options.expected);
+  return options.condition.empty() || (options.condition == "xx") == call.view.exists(call.key());
+}
+
 Outcome set(const Call& call) {
   TRY_ASSIGN(const auto options, set_options(call.args, true));
   Expiry expiry;
@@ -63,8 +76,8 @@ Outcome set(const Call& call) {
     TRY_ASSIGN(expiry, expiry_arg(call, options.ttl, *options.time));
   }
   TRY_ASSIGN(auto reply, options.get ? get(call) : Reply::ok());
-  if (!options.condition.empty() && (options.condition == "nx") == call.view.exists(call.key()))
-    return options.get ? std::move(reply) : Reply::null();
+  TRY_ASSIGN(const bool allowed, may_set(call, options));
+  if (!allowed) return options.get ? std::move(reply) : Reply::null();
   if (options.ttl == "keepttl")
     update_string(call, call.args[2]);
   else
@@ -88,6 +101,12 @@ Outcome getdel(const Call& call) {
   auto old = get(call);
   if (old && old->kind == Reply::Kind::bulk) call.view.erase(call.key());
   return old;
+}
+
+Outcome delifeq(const Call& call) {
+  TRY_ASSIGN(const bool equal, has_value(call, call.args[2]));
+  if (equal) call.view.erase(call.key());
+  return Reply::integer(equal);
 }
 
 Outcome getex(const Call& call) {
@@ -185,18 +204,20 @@ Outcome incrbyfloat(const Call& call) {
 }
 
 bool has_set_option(const Args& args, std::initializer_list<std::string_view> options) {
-  for (size_t i = 3; i < args.size(); ++i)
+  for (size_t i = 3; i < args.size(); ++i) {
     for (const auto option : options)
       if (is_word(args[i], option)) return true;
+    if (is_word(args[i], "ifeq")) ++i;  // its value may look like an option
+  }
   return false;
 }
 
-bool is_plain_set(const Args& args) { return !has_set_option(args, {"nx", "xx", "get", "keepttl"}); }
+bool is_plain_set(const Args& args) { return !has_set_option(args, {"nx", "xx", "ifeq", "get", "keepttl"}); }
 bool set_has_ttl(const Args& args) { return has_set_option(args, {"ex", "px", "exat", "pxat"}); }
 
 WriteKind set_kind(const Call& call) {
   if (!set_has_ttl(call.args)) return WriteKind::adds;
-  return has_set_option(call.args, {"nx"}) ? WriteKind::locks : WriteKind::adds_with_ttl;
+  return has_set_option(call.args, {"nx", "ifeq"}) ? WriteKind::locks : WriteKind::adds_with_ttl;
 }
 
 void setex_events(EventList& list) {
@@ -222,6 +243,7 @@ Commands string_commands() {
       {"append", 3, kWrite | Command::keeps_ttl, kOneKey, append, WriteKind::adds, change_event('$', "append")},
       {"decr", 2, kWrite | Command::keeps_ttl, kOneKey, incrby, WriteKind::adds, change_event('$', "incrby")},
       {"decrby", 3, kWrite | Command::keeps_ttl, kOneKey, incrby, WriteKind::adds, change_event('$', "incrby")},
+      {"delifeq", 3, kWrite | Command::deletes, kOneKey, delifeq, WriteKind::consumes, event_per_key('g', "del")},
       {"get", 2, kRead, kOneKey, get},
       {"getdel", 2, kWrite, kOneKey, getdel, WriteKind::consumes, event_per_key('g', "del")},
       {"getex", -2, kWrite, kOneKey, getex, WriteKind::neutral, custom_events(getex_events)},

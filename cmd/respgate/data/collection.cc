@@ -55,7 +55,7 @@ TreeTop Collection::top_of_head(std::string_view body) {
   return top_of_record(std::string(kValueTag).append(1, kHeadLetters.back()).append(body));
 }
 
-std::string Collection::save_head(const PageTarget& target) {
+std::string Collection::save_head(const PageTarget& target, size_t roots) {
   for (auto& tree : trees_) tree.split_root();
   if (std::all_of(trees_.begin(), trees_.end(), [](const Tree& tree) { return tree.root().is_leaf(); })) {
     detach();
@@ -67,7 +67,7 @@ std::string Collection::save_head(const PageTarget& target) {
   std::string body;
   base::put_u64_be(body, tree_id_);
   put_sized(body, metadata_);
-  for (const auto& tree : trees_) {
+  for (const auto& tree : std::span(trees_).first(std::min(roots, trees_.size()))) {
     body += static_cast<char>(tree.root().level());
     put_sized(body, tree.root().bytes());
   }

@@ -1,4 +1,4 @@
-// Collection: the storage of a value that can span pages. It consists of a fixed number of trees, which share one tree
+// Collection: the storage of a value that can span pages. It consists of a few trees, which share one tree
 // ID, and a short metadata string. The metadata and the roots form the head.
 //
 // Collections are move-only. A default-constructed one is empty and stays in memory until it is saved. Any call on a
@@ -33,8 +33,8 @@ class Collection {
   void copy_from(const Collection& other);
   bool has_stored_pages() const;
   void add_unsaved(PageTotals& totals) const;
-  // Writes the changed pages and returns the head's body.
-  std::string save_head(const PageTarget& target);
+  // Writes the changed pages and returns the head's body. Trees after the first `roots` must be empty, and are omitted.
+  std::string save_head(const PageTarget& target, size_t roots = SIZE_MAX);
   // Gives up the tree ID and the stored pages. Requires !has_stored_pages().
   void detach();
   std::vector<std::string> take_freed();

@@ -99,11 +99,6 @@ uint64_t Members::scan_members(uint64_t cursor, uint64_t count, PairVisitor fn) 
   return next;
 }
 
-Tree::Element Hash::at(uint64_t rank) const {
-  auto element = trees_[0].at(rank);
-  return {std::string(member_of(element.key)), std::move(element.value)};
-}
-
 bool Set::visit(uint64_t begin, uint64_t end, Direction direction, Visitor<std::string_view> fn) const {
   return visit_members(begin, end, direction, [&](std::string_view member, std::string_view) { return fn(member); });
 }

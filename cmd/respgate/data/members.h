@@ -1,4 +1,4 @@
-// Hash, Set and their common base with SortedSet: unique members, ordered by a 32-bit hash that is also the scan
+// Set, and its common base with Hash and SortedSet: unique members, ordered by a 32-bit hash that is also the scan
 // cursor. For a uniform random pick, use at() with a random rank.
 #pragma once
 
@@ -46,22 +46,6 @@ class Members : public Collection {
   // Visits about `count` members, or all of a small collection. Returns the next cursor; 0 starts and ends a scan.
   // Members with equal hashes are visited together, even after the visitor has returned false.
   uint64_t scan_members(uint64_t cursor, uint64_t count, PairVisitor fn) const;
-};
-
-class Hash : public Members {
- public:
-  Hash() : Members(1) {}
-
-  std::optional<std::string> get(std::string_view field) const { return trees_[0].get(member_key(field)); }
-  // True if the field is new.
-  bool set(std::string_view field, std::string_view value) { return trees_[0].put(member_key(field), value); }
-  bool erase(std::string_view field) { return trees_[0].erase(member_key(field)); }
-  Tree::Element at(uint64_t rank) const;  // the field and its value
-  bool visit(uint64_t begin, uint64_t end, Direction direction, PairVisitor fn) const {
-    return visit_members(begin, end, direction, fn);
-  }
-  bool for_each(PairVisitor fn) const { return visit(0, size(), Direction::forward, fn); }
-  uint64_t scan(uint64_t cursor, uint64_t count, PairVisitor fn) const { return scan_members(cursor, count, fn); }
 };
 
 class Set : public Members {

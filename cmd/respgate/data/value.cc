@@ -11,7 +11,7 @@ namespace cantle::respgate {
 namespace {
 
 // By index in Value.
-constexpr std::string_view kFlatLetters = "-shlez-s";
+constexpr std::string_view kFlatLetters = "-shlez-s-";
 
 // The flat format of these has two strings per element.
 template <class T>
@@ -73,6 +73,22 @@ std::optional<size_t> flat_collection_size(const Value& value, bool small_writes
   return bytes;
 }
 
+bool has_flat_form(const Value& value) {
+  if (const auto* hash = std::get_if<Hash>(&value)) return !hash->has_ttls();
+  return !std::holds_alternative<Stream>(value) && !std::holds_alternative<Schedule>(value);
+}
+
+std::string save_head(Value& value, const PageTarget& target) {
+  return std::visit(
+      [&]<class T>([[maybe_unused]] T& held) -> std::string {
+        if constexpr (std::is_base_of_v<Collection, T>)
+          return held.save_head(target);
+        else
+          return {};
+      },
+      value);
+}
+
 // The size of the record, if a present value is to be stored flat.
 std::optional<size_t> flat_size(const Value& value, SaveLimits limits) {
   size_t bytes = kValueHeader;
@@ -84,7 +100,7 @@ std::optional<size_t> flat_size(const Value& value, SaveLimits limits) {
   } else {
     const auto* collection = value_as<const Collection>(value);
     CHECK(collection != nullptr);
-    if (std::holds_alternative<Stream>(value) || collection->has_stored_pages()) return std::nullopt;
+    if (!has_flat_form(value) || collection->has_stored_pages()) return std::nullopt;
     return flat_collection_size(value, limits.small_writes);
   }
   if (bytes > limits.record_max) return std::nullopt;
@@ -120,6 +136,7 @@ Value decode_tagged(char letter, std::string_view body, PageSource& source) {
     case 'Z': return decode_head<SortedSet>(body, source);
     case 'X': return decode_head<Stream>(body, source);
     case 'S': return decode_head<LongString>(body, source);
+    case 'Q': return decode_head<Schedule>(body, source);
     default: return {};
   }
 }
@@ -128,12 +145,14 @@ Value decode_tagged(char letter, std::string_view body, PageSource& source) {
 
 bool is_present(const Value& value) {
   if (const auto* list = std::get_if<List>(&value)) return !list->empty();
+  if (const auto* hash = std::get_if<Hash>(&value)) return !hash->empty();
   if (const auto* members = value_as<const Members>(value)) return !members->empty();
   return !std::holds_alternative<std::monostate>(value);
 }
 
 std::string_view type_name(const Value& value) {
-  constexpr std::array<std::string_view, 8> kNames{"none", "string", "hash", "list", "set", "zset", "stream", "string"};
+  constexpr std::array<std::string_view, 9> kNames{"none", "string", "hash",   "list", "set",
+                                                   "zset", "stream", "string", "none"};
   return kNames.at(is_present(value) ? value.index() : 0);
 }
 
@@ -205,7 +224,7 @@ SavedValue save_value(Value& value, const PageTarget& target, SaveLimits limits)
   if (present && !needs_head) saved.record = encode_value(value);
   if (auto* collection = value_as<Collection>(value)) {
     if (needs_head)
-      saved.record = std::string(kValueTag) + kHeadLetters[value.index()] + collection->save_head(target);
+      saved.record = std::string(kValueTag) + kHeadLetters[value.index()] + save_head(value, target);
     else
       collection->detach();
     saved.freed = collection->take_freed();

@@ -9,9 +9,11 @@
 #include <variant>
 #include <vector>
 
+#include "cmd/respgate/data/hash.h"
 #include "cmd/respgate/data/list.h"
 #include "cmd/respgate/data/long_string.h"
 #include "cmd/respgate/data/members.h"
+#include "cmd/respgate/data/schedule.h"
 #include "cmd/respgate/data/sorted_set.h"
 #include "cmd/respgate/data/stream.h"
 #include "cmd/respgate/tree/page_writer.h"
@@ -20,7 +22,8 @@
 namespace cantle::respgate {
 
 // Move-only. A std::string may have any length; save_value() converts it to a LongString if it must.
-using Value = std::variant<std::monostate, std::string, Hash, List, Set, SortedSet, Stream, LongString>;
+// Only the gateway's own keys hold a Schedule.
+using Value = std::variant<std::monostate, std::string, Hash, List, Set, SortedSet, Stream, LongString, Schedule>;
 
 // An empty hash, list, set or sorted set is the same as no value.
 bool is_present(const Value& value);
@@ -34,7 +37,7 @@ Value copy_value(const Value& value);
 // A record that is not a well-formed collection, head or escaped string is a string. Reads no pages.
 Value decode_value(std::string_view record, PageSource& source);
 
-// The flat encoding, whatever its size. The value must be present and not a stream.
+// The flat encoding, whatever its size. The value must be present, and not a stream or a hash with field TTLs.
 std::string encode_value(const Value& value);
 
 // The sizes up to which values are stored flat with small writes. Readers accept any size in either form.

@@ -10,6 +10,7 @@ namespace {
 struct ItemCounter {
   uint64_t operator()(const std::monostate&) const { return 0; }
   uint64_t operator()(const auto& value) const { return value.size(); }
+  uint64_t operator()(const Hash& hash) const { return hash.stored_size(); }
   uint64_t operator()(const Stream& stream) const {
     uint64_t count = stream.size() + 1;
     for (const auto& group : stream.groups())
@@ -26,6 +27,7 @@ class ItemWalk {
   bool open() const { return open_; }
 
   void operator()(const std::monostate&) {}
+  void operator()(const Schedule&) {}
   void operator()(const std::string& text) {
     chunks(text.size(), [&](uint64_t at) { return text.substr(at, rdb::kStringChunkBytes); });
   }
@@ -39,6 +41,7 @@ class ItemWalk {
     elements(set, [&](std::string_view member) { return offer(rdb::SetMember{std::string(member)}); });
   }
   void operator()(const Hash& hash) {
+    if (hash.has_ttls() || cursor_.field) return expiring_fields(hash);
     elements(hash, [&](std::string_view field, std::string_view value) {
       return offer(rdb::HashField{std::string(field), std::string(value)});
     });
@@ -71,6 +74,14 @@ class ItemWalk {
   void elements(const auto& collection, const auto& each) {
     if (const auto first = enter(collection.size()))
       collection.visit(*first, collection.size(), Direction::forward, each);
+  }
+
+  void expiring_fields(const Hash& hash) {
+    const auto first = cursor_.field ? hash.rank_from(*cursor_.field) : cursor_.rank;
+    hash.visit(first, hash.stored_size(), Direction::forward, [&](std::string_view field, std::string_view value) {
+      cursor_.field = field;
+      return offer(rdb::ExpiringField{std::string(field), std::string(value), hash.expiry_of(field)});
+    });
   }
 
   void group_items(const Stream& stream, const Stream::Group& group) {
@@ -135,6 +146,14 @@ struct ItemAppender {
   bool operator()(const rdb::HashField& item) const {
     auto* hash = as<Hash>();
     return hash != nullptr && hash->set(item.member, item.value);
+  }
+  bool operator()(const rdb::ExpiringField& item) const {
+    auto* hash = as<Hash>();
+    // Only a hash that is being built can take a time that has passed.
+    if (hash == nullptr || item.at_ms < 0 || !hash->can_expire_at(item.at_ms) || !hash->set(item.member, item.value))
+      return false;
+    hash->set_expiry(item.member, item.at_ms);
+    return true;
   }
   bool operator()(const rdb::ScoredMember& item) const {
     auto* set = as<SortedSet>();

@@ -13,6 +13,8 @@ namespace cantle::respgate {
 struct ItemCursor {
   uint64_t rank = 0;      // items, or bytes of a string
   StreamId pending_id{};  // if the item at `rank` is a pending entry
+  // In a hash with field TTLs, the next field. It replaces `rank`, which changes when expired fields are removed.
+  std::optional<std::string> field{};
 };
 
 uint64_t item_count(const Value& value);  // in the units of ItemCursor::rank

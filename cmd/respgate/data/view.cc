@@ -1,20 +1,31 @@
 #include "cmd/respgate/data/view.h"
 
+#include "cmd/respgate/changes/keyspace_events.h"
 #include "cmd/respgate/txn/errors.h"
 #include "cmd/respgate/txn/workspace.h"
 
 namespace cantle::respgate {
 
+namespace {
+constexpr uint64_t kFieldsExpiredByCommand = 32;  // the others stay hidden until the background removes them
+}
+
 View::View(Workspace& keys) : workspace(keys), now_ms(keys.now_ms), random(keys.store.random()) {}
 
-Entry* View::entry(const std::string& key) {
+Entry& View::load(const std::string& key) {
   auto& found = workspace.load(workspace.locate(db, key)).entry;
+  if (writing && !workspace.ttl_hashes.empty()) expire_fields(key, kFieldsExpiredByCommand);
+  return found;
+}
+
+Entry* View::entry(const std::string& key) {
+  auto& found = load(key);
   return is_present(found.value) ? &found : nullptr;
 }
 
 // An emptied collection is kept, because it lists the pages to delete.
 Entry& View::fill_absent(const std::string& key, Value empty) {
-  auto& found = workspace.load(workspace.locate(db, key)).entry;
+  auto& found = load(key);
   if (found.value.index() != empty.index()) found.value = std::move(empty);
   found.expiry = {};
   return found;
@@ -30,10 +41,50 @@ void View::put(const std::string& key, Value value, Expiry expiry) {
 
 std::optional<Expiry> View::expiry_of(const std::string& key) {
   const auto stored = workspace.locate(db, key);
-  if (const auto* slot = workspace.loaded(stored))
-    return is_present(slot->entry.value) ? std::optional(slot->entry.expiry) : std::nullopt;
-  const auto& state = workspace.read(stored, false);
-  return state.found ? std::optional(Expiry{static_cast<int64_t>(state.expires_ms.value_or(0))}) : std::nullopt;
+  const auto* slot = workspace.loaded(stored);
+  if (slot == nullptr) {
+    const auto& state = workspace.read(stored, false);
+    if (!state.found) return std::nullopt;
+    if (!workspace.has_ended(stored, state.value)) return Expiry{static_cast<int64_t>(state.expires_ms.value_or(0))};
+  } else if (is_present(slot->entry.value)) {
+    return slot->entry.expiry;
+  }
+  if (writing && (slot == nullptr || !workspace.ttl_hashes.empty())) load(key);  // for the events of an ended hash
+  return std::nullopt;
+}
+
+uint64_t View::expire_fields(const std::string& key, uint64_t limit) {
+  const auto stored = workspace.locate(db, key);
+  const auto known = workspace.ttl_hashes.find(stored);
+  if (known == workspace.ttl_hashes.end() || !known->second.due) return 0;
+  // This is not one of the command's writes, from which its own events follow.
+  auto log = std::exchange(workspace.write_log, std::nullopt);
+  auto& found = workspace.modify(db, key).entry;
+  workspace.write_log = std::move(log);
+  known->second.edited = false;
+  const auto announce = [&](char kind, const char* name) {
+    for (const auto& message : event_messages(event_classes, {kind, name, db, key})) publish_event(message);
+  };
+  announce('h', "hexpired");
+  if (auto* hash = std::get_if<Hash>(&found.value); hash != nullptr && !hash->empty()) {
+    const auto count = std::min(limit, hash->expired_count());
+    hash->erase_expired(count);
+    return count;
+  }
+  // The commit of a predicted value may keep the key's TTL, which a new key must not get.
+  if (workspace.reads.used_prediction()) workspace.stop({});
+  found = {};
+  announce('g', "del");
+  return 1;
+}
+
+base::Result<int64_t> View::require_field_ttls(const std::string& key) {
+  auto& store = workspace.store;
+  // After an upgrade, any request makes the client fetch the new map.
+  if (!store.field_ttls()) workspace.require(store.transact({get_op(store.table(), {internal_key(""), false})}, {}));
+  workspace.check_format();
+  if (store.field_ttls()) return workspace.field_time(workspace.locate(db, key));
+  return base::fail(base::Code::invalid, "ERR " + field_ttls_advice(store.table()));
 }
 
 std::string_view View::type_of(const std::string& key) {

@@ -87,6 +87,12 @@ class View {
   std::optional<Expiry> expiry_of(const std::string& key);  // none if absent
   std::string_view type_of(const std::string& key);         // as TYPE reports it
 
+  // Removes up to `limit` expired fields of a hash, or the key if no others remain, and publishes the events. It acts
+  // once per run. Returns a measure of the work, up to `limit`.
+  uint64_t expire_fields(const std::string& key, uint64_t limit);
+  // The time by which fields expire. Fails with the upgrade command unless the table can store their TTLs.
+  base::Result<int64_t> require_field_ttls(const std::string& key);
+
   // Reads keys in one request. The keys that a command declares have been read already.
   void prefetch(std::span<const std::string> keys);
 
@@ -119,7 +125,8 @@ class View {
   const int64_t now_ms;
   base::Random& random;
   uint8_t db = 0;
-  bool standalone = false;                       // the command is not in MULTI or a script
+  bool standalone = false;  // the command is not in MULTI or a script
+  bool writing = false;     // the command may write, so it removes the expired fields that it finds
   const Subscriptions* subscriptions = nullptr;  // may be null
   uint64_t script_instructions = 0;              // of all scripts so far
   uint32_t hits = 0, misses = 0;                 // keys that read commands found or did not find
@@ -141,6 +148,7 @@ class View {
     return base::fail(base::Code::invalid, "WRONGTYPE Operation against a key holding the wrong kind of value");
   }
   void append_message(uint8_t slot, const std::string& encoded);
+  Entry& load(const std::string& key);
   Entry& fill_absent(const std::string& key, Value empty);
 };
 

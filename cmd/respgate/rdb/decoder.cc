@@ -46,7 +46,7 @@ std::string module_type_name(uint64_t id) {
 void Decoder::value(Tag tag, const ItemSink& sink) {
   sink_ = &sink;
   if (version_ >= kValkeyVersion && tag > Tag::valkey_hash_ttls) return unknown("value", tag);
-  if (tag == Tag::redis_hash_ttls || tag == Tag::redis_hash_listpack_ttls) in_.bytes(8);  // the earliest expiry
+  ttl_base_ = tag == Tag::redis_hash_ttls || tag == Tag::redis_hash_listpack_ttls ? in_.little(8) : 1;
   switch (tag) {
     case Tag::string: pieces([&](std::string_view piece) { emit(Chunk{std::string(piece)}); }); break;
     case Tag::list:
@@ -55,11 +55,9 @@ void Decoder::value(Tag tag, const ItemSink& sink) {
     case Tag::set:
     case Tag::zset:
     case Tag::zset_text_scores:
-    case Tag::hash:
-    case Tag::redis_hash_ttls: repeat([&] { element(tag); }); break;
-    case Tag::redis_rc_hash_ttls:
-      repeat([&] { element(version_ >= kValkeyVersion ? Tag::valkey_hash_ttls : Tag::redis_hash_ttls); });
-      break;
+    case Tag::hash: repeat([&] { element(tag); }); break;
+    case Tag::redis_hash_ttls:
+    case Tag::redis_rc_hash_ttls: repeat([&] { version_ >= kValkeyVersion ? valkey_field() : redis_field(); }); break;
     case Tag::hash_zipmap: zipmap(); break;
     case Tag::list_ziplist: packed(Packing::ziplist, Tag::list); break;
     case Tag::zset_ziplist: packed(Packing::ziplist, Tag::zset); break;
@@ -107,10 +105,7 @@ void Decoder::element(Tag tag) {
       const std::string digits(size == 255 ? "-inf" : size == 254 ? "inf" : size == 253 ? "nan" : in_.bytes(size));
       return emit(ScoredMember{std::move(member), parse_score(digits)});
     }
-    default:
-      if (tag == Tag::redis_hash_ttls) field_ttl(in_.length() != 0);
-      emit(HashField{text(), text()});
-      if (tag == Tag::valkey_hash_ttls) field_ttl(in_.signed_little(8) != -1);
+    default: emit(HashField{text(), text()});
   }
 }
 
@@ -122,9 +117,12 @@ void Decoder::packed(Packing packing, Tag type) {
       case Tag::list: emit(ListElement{elements.text()}); break;
       case Tag::set: emit(SetMember{elements.text()}); break;
       case Tag::zset: emit(ScoredMember{elements.text(), parse_score(elements.text())}); break;
-      default: emit(HashField{elements.text(), elements.text()});
+      default: {
+        HashField field{elements.text(), elements.text()};
+        const int64_t at_ms = type == Tag::redis_hash_ttls ? elements.integer() : 0;
+        emit_field(std::move(field), at_ms != 0 ? std::optional(at_ms) : std::nullopt);
+      }
     }
-    if (type == Tag::redis_hash_ttls) field_ttl(elements.integer() != 0);
   }
 }
 
@@ -204,8 +202,23 @@ void Decoder::skip_module_fields() {
   }
 }
 
-void Decoder::field_ttl(bool present) {
-  if (present) unsupported_ = "hash fields with TTLs are not supported; remove the TTLs with HPERSIST";
+void Decoder::emit_field(HashField field, std::optional<int64_t> at_ms) {
+  if (!at_ms) return emit(std::move(field));
+  in_.require(*at_ms >= 0, "invalid expiry time of a hash field");
+  emit(ExpiringField{std::move(field.member), std::move(field.value), std::max<int64_t>(*at_ms, 1)});
+}
+
+void Decoder::redis_field() {
+  const uint64_t ttl = in_.length();
+  int64_t at_ms = 0;
+  if (ttl != 0 && __builtin_add_overflow(ttl_base_, ttl - 1, &at_ms)) at_ms = -1;
+  emit_field({text(), text()}, ttl != 0 ? std::optional(at_ms) : std::nullopt);
+}
+
+void Decoder::valkey_field() {
+  HashField field{text(), text()};
+  const int64_t at_ms = in_.signed_little(8);
+  emit_field(std::move(field), at_ms != -1 ? std::optional(at_ms) : std::nullopt);
 }
 
 double Decoder::checked_score(double score) {

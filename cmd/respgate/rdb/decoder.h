@@ -47,7 +47,9 @@ class Decoder {
   void zipmap();
   void skip_array();
   void skip_module_fields();
-  void field_ttl(bool present);
+  void emit_field(HashField field, std::optional<int64_t> at_ms);
+  void redis_field();
+  void valkey_field();
   double checked_score(double score);
   double parse_score(const std::string& digits);
 
@@ -61,6 +63,7 @@ class Decoder {
   Input& in_;
   unsigned version_;
   uint64_t expanded_left_;
+  uint64_t ttl_base_ = 1;  // the Unix time of a field whose stored TTL is 1
   const ItemSink* sink_ = nullptr;
   bool emitted_ = false;
   std::string unsupported_;

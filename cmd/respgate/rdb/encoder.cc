@@ -24,14 +24,18 @@ void put_length_id(std::string& out, StreamId id) {
 }  // namespace
 
 base::Status Encoder::add(const Item& item) {
-  if (type_ && *type_ != type_of(item)) return base::fail(base::Code::conflict, "the value has changed its type");
-  type_ = type_of(item);
+  auto tag = type_of(item);
+  if (tag == Tag::redis_hash_ttls || (tag == Tag::hash && type_ == ttl_hash_)) tag = ttl_hash_;
+  if (type_ && *type_ != tag) return base::fail(base::Code::conflict, "the value has changed its type");
+  type_ = tag;
   std::visit([&](const auto& x) { put(x); }, item);
   return base::ok();
 }
 
 std::string Encoder::head() const {
   std::string out;
+  // Redis counts the times from this lower bound, starting at 1. With a bound of 1 they are Unix times.
+  if (type_ == Tag::redis_hash_ttls) put_little(out, 1, 8);
   put_length(out, count_);
   return out;
 }
@@ -46,9 +50,11 @@ void Encoder::put_element(std::string_view text) {
   ++count_;
 }
 
-void Encoder::put(const HashField& field) {
-  put_element(field.member);
-  put_text(body, field.value);
+void Encoder::put_field(std::string_view member, std::string_view value, int64_t at_ms) {
+  if (type_ == Tag::redis_hash_ttls) put_length(body, at_ms);
+  put_element(member);
+  put_text(body, value);
+  if (type_ == Tag::valkey_hash_ttls) put_little(body, at_ms == 0 ? -1 : at_ms, 8);
 }
 
 void Encoder::put(const ScoredMember& element) {

@@ -12,6 +12,7 @@
 namespace cantle::respgate::rdb {
 
 constexpr unsigned kWrittenVersion = 10;   // Redis 7.0
+constexpr unsigned kFieldTtlVersion = 12;  // Redis 7.4
 constexpr unsigned kRedisVersionMax = 14;  // Redis 8.8
 constexpr unsigned kValkeyVersion = 80;    // Valkey 9
 

@@ -22,6 +22,7 @@ void each_field(T& x, Codec& codec) {
   if constexpr (kIs<T, ListElement>) all(x.value);
   if constexpr (kIs<T, SetMember>) all(x.member);
   if constexpr (kIs<T, HashField>) all(x.member, x.value);
+  if constexpr (kIs<T, ExpiringField>) all(x.member, x.value, x.at_ms);
   if constexpr (kIs<T, ScoredMember>) all(x.member, x.score);
   if constexpr (kIs<T, StreamEntry>) all(x.id.ms, x.id.seq, x.fields);
   if constexpr (kIs<T, Stream::Counters>)
@@ -83,6 +84,7 @@ Item blank_item(size_t index) {
 }  // namespace
 
 Tag type_of(const Item& item) {
+  if (std::holds_alternative<ExpiringField>(item)) return Tag::redis_hash_ttls;
   constexpr std::array kTags{Tag::string, Tag::list, Tag::set, Tag::hash, Tag::zset, Tag::stream_v2};
   return kTags[std::min(item.index(), kTags.size() - 1)];
 }
@@ -90,6 +92,7 @@ Tag type_of(const Item& item) {
 const std::string* member_of(const Item& item) {
   if (const auto* x = std::get_if<SetMember>(&item)) return &x->member;
   if (const auto* x = std::get_if<HashField>(&item)) return &x->member;
+  if (const auto* x = std::get_if<ExpiringField>(&item)) return &x->member;
   if (const auto* x = std::get_if<ScoredMember>(&item)) return &x->member;
   return nullptr;
 }
@@ -132,6 +135,8 @@ void Digest::add(const Item& item) {
     position_ += chunk->bytes.size();
     return;
   }
+  if (const auto* field = std::get_if<ExpiringField>(&item); field != nullptr && field->at_ms == 0)
+    return add(HashField{field->member, field->value});
   std::string encoded;
   put_item(encoded, item);
   if (std::holds_alternative<ListElement>(item)) put_length(encoded, position_++);

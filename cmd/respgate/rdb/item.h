@@ -33,6 +33,11 @@ struct SetMember {
 struct HashField {
   std::string member{}, value{};
 };
+// A field of a hash with field TTLs. An Encoder needs the first field of such a hash in this form.
+struct ExpiringField {
+  std::string member{}, value{};
+  int64_t at_ms = 0;  // Unix time; 0: never
+};
 struct ScoredMember {
   std::string member{};
   double score = 0;
@@ -52,7 +57,7 @@ struct GroupPending {
 
 // The indexes are part of the encoding of parts.
 using Item = std::variant<Chunk, ListElement, SetMember, HashField, ScoredMember, StreamEntry, Stream::Counters,
-                          Stream::Group, GroupConsumer, GroupPending>;
+                          Stream::Group, GroupConsumer, GroupPending, ExpiringField>;
 using ItemSink = std::function<base::Status(const Item&)>;
 
 Tag type_of(const Item& item);                   // the encoding in which its value is written

@@ -12,8 +12,8 @@ constexpr size_t kPayloadFooterBytes = 10;
 constexpr size_t kPayloadExpandedMax = size_t{64} << 20;
 constexpr size_t kPayloadLibrariesMax = 100000;
 
-std::string with_payload_footer(std::string payload) {
-  rdb::put_little(payload, rdb::kWrittenVersion, 2);
+std::string with_payload_footer(std::string payload, unsigned version = rdb::kWrittenVersion) {
+  rdb::put_little(payload, version, 2);
   rdb::put_little(payload, rdb::crc64(payload), 8);
   return payload;
 }
@@ -35,7 +35,8 @@ auto payload_error(const std::string& text) { return base::fail(base::Code::inva
 std::string dump_payload(rdb::Encoder& encoder) {
   encoder.finish();
   encoder.body.insert(0, static_cast<char>(encoder.type()) + encoder.head());
-  return with_payload_footer(std::move(encoder.body));
+  const bool field_ttls = encoder.type() == rdb::Tag::redis_hash_ttls;
+  return with_payload_footer(std::move(encoder.body), field_ttls ? rdb::kFieldTtlVersion : rdb::kWrittenVersion);
 }
 
 base::Status read_payload(std::string_view payload, const rdb::ItemSink& sink) {

@@ -12,9 +12,8 @@ namespace {
 
 Outcome replay_array(const Call&) { return refuse("arrays are not supported"); }
 Outcome replay_module(const Call&) { return refuse("module data is not supported"); }
-Outcome replay_field_ttl(const Call&) {
-  return refuse("hash fields with TTLs are not supported; remove the TTLs with HPERSIST");
-}
+// It would count from the time of the replay, which is 0.
+Outcome replay_relative_ttl(const Call&) { return refuse("a relative TTL of a hash field is not supported in a log"); }
 
 Outcome replay_delete(const Call& call) { return run_gateway_command(call.view, {"del", call.key()}); }
 
@@ -48,20 +47,24 @@ Outcome replay_msetex(const Call& call) {
   return Reply::ok();
 }
 
-// HSETEX and HGETDEL: key, then options and FIELDS count field... in any order.
+// HSETEX, HGETEX and HGETDEL: key, then options and FIELDS count field... in any order. The conditions have held.
 Outcome replay_fields(const Call& call) {
   const size_t width = call.command.name == "hsetex" ? 2 : 1;
-  Args args{width == 2 ? "hset" : "hdel", call.key()};
+  Args args{std::string(call.command.name), call.key()}, fields;
   for (auto rest = std::span(call.args).subspan(2); !rest.empty(); rest = rest.subspan(1)) {
     const auto word = lower(rest[0]);
-    if (word.starts_with("ex") || word.starts_with("px")) return replay_field_ttl(call);
-    if (word == "keepttl" || word.ends_with("nx") || word.ends_with("xx")) continue;
-    if (word != "fields" || rest.size() < 2) return syntax_error();
+    if (word == "ex" || word == "px") return replay_relative_ttl(call);
+    if (word != "fields") {
+      if (!word.ends_with("nx") && !word.ends_with("xx")) args.push_back(word);
+      continue;
+    }
+    if (rest.size() < 2) return syntax_error();
     TRY_ASSIGN(const size_t count, count_arg(rest[1]));
     if (count > (rest.size() - 2) / width) return syntax_error();
-    args.insert(args.end(), rest.begin() + 2, rest.begin() + 2 + count * width);
+    fields.assign(rest.begin(), rest.begin() + 2 + count * width);
     rest = rest.subspan(1 + count * width);
   }
+  args.insert(args.end(), fields.begin(), fields.end());
   return run_gateway_command(call.view, args);
 }
 
@@ -94,18 +97,18 @@ Commands newer_commands() {
       {"delex", -2, kWrite | Command::overwrites, kOneKey, replay_delete},
       {"delifeq", 3, kWrite | Command::overwrites, kOneKey, replay_delete},
       {"hgetdel", -5, kWrite, kOneKey, replay_fields},
+      {"hgetex", -5, kWrite, kOneKey, replay_fields},
       {"hsetex", -6, kWrite, kOneKey, replay_fields},
       {"msetex", -4, kWrite | Command::overwrites, {.find = msetex_keys}, replay_msetex},
       {"set", -3, kWrite | Command::overwrites, kOneKey, replay_set},
   };
   for (const auto& command : logged_stream_commands()) all.push_back(command);
-  for (const char* name : {"hexpire", "hexpireat", "hpexpire", "hpexpireat"})
-    all.push_back({name, -2, kWrite, kOneKey, replay_field_ttl});
+  for (const char* name : {"hexpire", "hpexpire"}) all.push_back({name, -2, kWrite, kOneKey, replay_relative_ttl});
   for (const char* name : {"ardel", "ardelrange", "arinsert", "armset", "arring", "arseek", "arset"})
     all.push_back({name, -2, kWrite, kOneKey, replay_array});
   for (const char* name : {"vadd", "vrem", "vsetattr"}) all.push_back({name, -2, kWrite, kOneKey, replay_module});
   // These change nothing that is imported.
-  for (const char* name : {"hpersist", "pfdebug", "ping", "publish", "replconf", "spublish", "xcfgset", "xidmprecord"})
+  for (const char* name : {"pfdebug", "ping", "publish", "replconf", "spublish", "xcfgset", "xidmprecord"})
     all.push_back({name, -1, kRead});
   return all;
 }

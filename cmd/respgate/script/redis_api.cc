@@ -3,9 +3,11 @@
 #include <utility>
 
 #include "cmd/respgate/commands/arguments.h"
+#include "cmd/respgate/protocol/version.h"
 #include "cmd/respgate/script/convert.h"
 #include "cmd/respgate/script/lua_state.h"
 #include "cmd/respgate/script/script_cache.h"
+#include "cmd/respgate/txn/workspace.h"
 #include "lib/base/log.h"
 
 namespace cantle::respgate {
@@ -110,9 +112,10 @@ void RedisApi::define(const char* name) {
 
 void RedisApi::push_table(Use use) {
   lua_createtable(lua_, 0, 32);
-  push_text(lua_, kRedisVersion);
+  const auto version = redis_version(view_.workspace.store.field_ttls());
+  push_text(lua_, version.text);
   lua_setfield(lua_, -2, "REDIS_VERSION");
-  set_constants(lua_, {{"REDIS_VERSION_NUM", kRedisVersionNumber}});
+  set_constants(lua_, {{"REDIS_VERSION_NUM", version.number}});
   set_constants(lua_, {{"LOG_DEBUG", 0}, {"LOG_VERBOSE", 1}, {"LOG_NOTICE", 2}, {"LOG_WARNING", 3}});
   define<&RedisApi::log, Returns::nothing>("log");
   if (use == Use::library) return define<&RedisApi::register_function, Returns::nothing>("register_function");
@@ -165,8 +168,10 @@ Outcome RedisApi::command() {
   if (!found->accepts(args.size())) return refuse("Wrong number of args calling Redis command from script");
   if (is_select) return select(args);
   if (select_refused_ && found->uses_data()) return no_database_error();
+  // As in Redis 7.2, a blocking command then acts as if it had timed out.
+  const bool may_block = found->has(Command::blocking) && view_.workspace.store.field_ttls();
   if (!std::holds_alternative<DataHandler>(found->handler) || found->has(Command::script) ||
-      found->has(Command::no_script))
+      (found->has(Command::no_script) && !may_block))
     return refuse("This Redis command is not allowed from script");
   if (found->has(Command::write)) {
     if (read_only) return refuse("Write commands are not allowed from read-only scripts.");

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <cstdlib>
 #include <cstring>
+#include <ctime>
 #include <initializer_list>
 
 #include "cmd/respgate/script/pattern_search.h"
@@ -284,12 +285,29 @@ void open_library(lua_State* lua, lua_CFunction open, int results = 0) {
   lua_call(lua, 0, results);
 }
 
+// The processor time of the gateway's thread. Other clients run during a script, so a difference includes their work.
+int os_clock(lua_State* lua) {
+  timespec used{};
+  ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+  lua_pushnumber(lua, static_cast<double>(used.tv_sec) + (static_cast<double>(used.tv_nsec) / 1e9));
+  return 1;
+}
+
+int open_os(lua_State* lua) {
+  lua_pushcfunction(lua, os_clock);
+  wrap_in_table(lua, "clock");
+  return 1;
+}
+
 struct OptionalLibrary {
   const char* name;
   lua_CFunction open;
 };
-constexpr OptionalLibrary kOptionalLibraries[] = {
-    {"bit", luaopen_bit}, {"cjson", luaopen_cjson}, {"cmsgpack", open_cmsgpack}, {"struct", open_struct}};
+constexpr OptionalLibrary kOptionalLibraries[] = {{"bit", luaopen_bit},
+                                                  {"cjson", luaopen_cjson},
+                                                  {"cmsgpack", open_cmsgpack},
+                                                  {"os", open_os},
+                                                  {"struct", open_struct}};
 
 // The argument is an index in kOptionalLibraries.
 int open_guarded(lua_State* lua) {

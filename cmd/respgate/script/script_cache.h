@@ -16,9 +16,6 @@
 
 namespace cantle::respgate {
 
-constexpr const char* kRedisVersion = "7.0.15";  // whose replies the gateway reproduces
-constexpr int kRedisVersionNumber = 0x07000f;
-
 class ScriptLru {
  public:
   explicit ScriptLru(size_t bytes_max) : bytes_max_(bytes_max) {}

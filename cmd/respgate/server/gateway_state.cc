@@ -29,6 +29,7 @@ GatewayState::GatewayState(io::Loop& event_loop, const gateway::Discovery& disco
                .interval = options.sweep_interval,
                .full_interval = options.full_sweep_interval}),
       readiness(loop, discovery),
+      field_expirer({loop, discovery, executor, sessions, settings}, options.table, options.own_token, options.timeout),
       membership(loop, discovery, executor, options.table, options.own_token) {
   while (run_id.size() < kRunIdBytes) base::put_u64_be(run_id, loop.random().u64());
   run_id = base::to_hex(run_id.substr(0, kRunIdBytes));
@@ -69,6 +70,7 @@ void GatewayState::deliver(const Message& message, const std::function<bool(uint
 void GatewayState::record(const Caller& caller, const Unit& unit, base::Duration took) {
   if (options.observe) options.observe(unit.name, error_label(unit.reply), took);
   statistics.record(unit, took, loop.now());
+  if (caller.table) field_expirer.notice(*caller.table);
   if (unit.refused) refusals.add(unit, caller.peer, loop.now());
   if (slow_log.threshold.count() > 0 && took >= slow_log.threshold)
     slow_log.add({0, loop.wall_ms(), took, caller.token_id, caller.peer, caller.name}, unit);
@@ -78,7 +80,10 @@ void GatewayState::record(const Caller& caller, const Unit& unit, base::Duration
   if (full) short_of_space_until = loop.now() + kSpaceShortage;
   if (unit.wrote || full) {
     // A write that changes nothing may succeed for a reader, whose token could not sweep.
-    if (caller.table && caller.table->rights()->may_write()) sweeper.offer(caller.token);
+    if (caller.table && caller.table->rights()->may_write()) {
+      sweeper.offer(caller.token);
+      field_expirer.offer(caller.token);
+    }
     const bool short_of_space = loop.now() < short_of_space_until;
     if (short_of_space) sweeper.note({});
     if (unit.left_garbage || short_of_space) sweeper.hurry();

@@ -11,6 +11,7 @@
 #include "cmd/respgate/shared/settings.h"
 #include "cmd/respgate/stats/key_counter.h"
 #include "cmd/respgate/stats/statistics.h"
+#include "cmd/respgate/sweep/field_expirer.h"
 #include "cmd/respgate/sweep/sweeper.h"
 #include "lib/client/gateway/readiness.h"
 #include "lib/io/log_gate.h"
@@ -69,6 +70,7 @@ struct GatewayState {
   Sweeper sweeper;
   gateway::Readiness readiness;
   SharedSettings settings;
+  FieldExpirer field_expirer;
   Membership membership;
   Tracker tracker{clients};
   ExpiryEvents expiry_events{loop, *this};

@@ -41,7 +41,7 @@ void TreeSweep::read_head() {
 }
 
 void TreeSweep::examine(const model::TxnValue& head) {
-  const auto top = top_of_record(split_record(owner_.value, head.value).value_or(NamedRecord{}).value);
+  const auto top = top_of_stored(owner_.value, head.value);
   if (top.tree != tree_) {
     release_head();
     return key_busy_ && !fenced_ ? fence() : delete_owner(head);

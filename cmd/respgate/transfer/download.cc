@@ -46,8 +46,12 @@ base::Result<std::unique_ptr<Spool>> download(const Flags& flags, Reporter& repo
   TRY_ASSIGN(const auto password, source_password(flags.source_password_file));
   TRY_ASSIGN(const auto server, RedisClient::connect({flags.path, flags.source_user, password, flags.source_tls,
                                                       "--source-password-file", flags.timeout}));
-  // A server may refuse any of these. The last two spare it a file on disk and a backlog of later writes.
-  const std::vector<Args> optional{{"info", "cluster"}, {"replconf", "capa", "eof"}, {"replconf", "rdb-only", "1"}};
+  // A server may refuse any of these. The middle two spare it a file on disk and a backlog of later writes. Without a
+  // version, Valkey 9 assumes a reader that cannot take field TTLs, and closes the connection if it has any.
+  const std::vector<Args> optional{{"info", "cluster"},
+                                   {"replconf", "capa", "eof"},
+                                   {"replconf", "rdb-only", "1"},
+                                   {"replconf", "version", "9.1.0"}};
   TRY_ASSIGN(const auto replies, server->pipeline(optional));
   if (replies[0].text.find("cluster_enabled:1") != std::string::npos)
     base::log(base::Level::warn, "import",

@@ -8,6 +8,7 @@
 #include "cmd/respgate/transfer/reporter.h"
 #include "cmd/respgate/transfer/spool.h"
 #include "lib/base/bytes.h"
+#include "lib/base/printable.h"
 #include "lib/daemon/descriptor.h"
 #include "lib/daemon/output_file.h"
 #include "lib/model/messages/error_phrases.h"
@@ -18,6 +19,7 @@ namespace cantle::respgate::transfer {
 namespace {
 
 constexpr size_t kExportBufferBytes = size_t{1} << 20;
+constexpr int64_t kRedisFieldExpiryMaxMs = (int64_t{1} << 48) - 1;
 
 class Exporter {
  public:
@@ -25,6 +27,12 @@ class Exporter {
       : gateway_(gateway), fd_(fd), reporter_(reporter), target_(target) {}
 
   base::Status run() {
+    // Any other file keeps the version that all servers read.
+    TRY_ASSIGN(field_ttls_,
+               target_.empty() || target_ == "redis-7" ? base::Result<bool>(false) : stores_field_ttls(gateway_));
+    out_ = field_ttls_ && is_valkey()
+               ? "VALKEY0" + std::to_string(rdb::kValkeyVersion)
+               : "REDIS00" + std::to_string(field_ttls_ ? rdb::kFieldTtlVersion : rdb::kWrittenVersion);
     TRY_ASSIGN(const auto codes, read_libraries(gateway_));
     libraries = codes.size();
     for (const auto& code : codes) {
@@ -75,8 +83,21 @@ class Exporter {
                           " is damaged and was not exported; restore it from a backup, or delete it");
   }
 
+  bool is_valkey() const { return target_.starts_with("valkey"); }
+
+  base::Status check_field_ttl(const rdb::ExpiringField& field) const {
+    if (!field_ttls_)
+      return base::fail(base::Code::usage,
+                        "Redis and Valkey encode the TTLs of hash fields differently; use --target redis-7.4, "
+                        "valkey-9.0 or valkey-9.1");
+    if (is_valkey() || field.at_ms <= kRedisFieldExpiryMaxMs) return base::ok();
+    return base::fail(base::Code::invalid, "field " + base::excerpt(field.member) +
+                                               " expires later than Redis allows; remove its TTL with HPERSIST");
+  }
+
   void begin_value() {
-    value_ = rdb::Encoder(target_ == "valkey-9.1" ? rdb::Dialect::valkey_9_1 : rdb::Dialect::redis_7);
+    value_ = rdb::Encoder(target_ == "valkey-9.1" ? rdb::Dialect::valkey_9_1 : rdb::Dialect::redis_7,
+                          is_valkey() ? rdb::Tag::valkey_hash_ttls : rdb::Tag::redis_hash_ttls);
     overflow_.clear();
   }
 
@@ -86,6 +107,7 @@ class Exporter {
       return base::fail(base::Code::usage,
                         "entry " + entry->id.text() +
                             " has no encoding that all servers can read; use --target redis-7 or --target valkey-9.1");
+    if (const auto* field = std::get_if<rdb::ExpiringField>(&item)) TRY(check_field_ttl(*field));
     TRY(value_.add(item));
     if (value_.body.size() < kExportBufferBytes) return base::ok();
     show();
@@ -135,7 +157,8 @@ class Exporter {
   int fd_;
   Reporter& reporter_;
   const std::string& target_;
-  std::string out_ = "REDIS00" + std::to_string(rdb::kWrittenVersion);
+  bool field_ttls_ = false;  // the file can hold them
+  std::string out_;
   uint64_t checksum_ = 0;
   unsigned written_db_ = kDatabases;
   rdb::Encoder value_;

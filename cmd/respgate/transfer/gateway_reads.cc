@@ -13,6 +13,8 @@ constexpr int kValueReadAttempts = 3;
 
 // For replies to DUMPPART, which are null or hold the next cursor, the expiry time and the items.
 bool has_next_part(const Reply& part) { return !part.items.empty() && !part.items[0].text.empty(); }
+// Only a hash with field TTLs has one. Unlike WATCH, it ignores the removal of expired fields, which nobody can stop.
+std::string revision_of(const Reply& part) { return part.items.size() > 3 ? part.items[3].text : ""; }
 
 // The gateway's errors for these keys have no prefix of their own.
 bool reports_damage(const base::Error& error) {
@@ -23,7 +25,7 @@ bool reports_damage(const base::Error& error) {
 base::Result<std::optional<int64_t>> deliver(RedisClient& gateway, const Reply& part, const ValueReceiver& receiver) {
   TRY(gateway.check(part));
   if (part.kind == Reply::Kind::null) return std::nullopt;
-  if (part.items.size() != 3) return unexpected_reply(gateway, "DUMPPART");
+  if (part.items.size() < 3) return unexpected_reply(gateway, "DUMPPART");
   TRY(rdb::read_part(part.items[2].text, receiver.add));
   return part.items[1].number;
 }
@@ -33,10 +35,12 @@ base::Result<std::optional<int64_t>> read_large(RedisClient& gateway, const std:
   for (int attempt = 0; attempt < kValueReadAttempts; ++attempt) {
     TRY(gateway.call({"watch", key}));
     TRY_ASSIGN(auto part, gateway.call({"dumppart", key, ""}));
-    const bool atomic = !has_next_part(part);
+    const auto revision = revision_of(part);
+    bool atomic = !has_next_part(part) || !revision.empty();
     auto expiry = deliver(gateway, part, receiver);
     while (expiry && has_next_part(part)) {
       TRY_ASSIGN(part, gateway.call({"dumppart", key, part.items[0].text}));
+      atomic = atomic && revision_of(part) == revision;
       expiry = deliver(gateway, part, receiver);
     }
     TRY(gateway.call({"multi"}));
@@ -77,6 +81,12 @@ base::Result<std::vector<std::string>> read_libraries(RedisClient& gateway) {
     codes.push_back(fields.back().text);
   }
   return codes;
+}
+
+base::Result<bool> stores_field_ttls(RedisClient& gateway) {
+  TRY(gateway.call({"dumppart", "respgate-import:format"}));  // makes the gateway notice a recent upgrade
+  TRY_ASSIGN(const auto info, gateway.call({"info", "server"}));
+  return info.text.find("redis_version:7.0.") == std::string::npos;
 }
 
 base::Status read_values(RedisClient& gateway, std::span<const std::string> keys, const ValueReceiver& receiver) {

@@ -18,6 +18,7 @@ constexpr size_t kBatchKeys = 256;
 
 base::Result<std::unique_ptr<RedisClient>> connect_gateway(const daemon::GlobalFlags& global, const Flags& flags);
 base::Result<std::vector<std::string>> read_libraries(RedisClient& gateway);  // the code of each
+base::Result<bool> stores_field_ttls(RedisClient& gateway);
 tl::unexpected<base::Error> unexpected_reply(const RedisClient& gateway, const std::string& command);
 
 struct ValueReceiver {

@@ -21,11 +21,13 @@ constexpr uint64_t kRecordsPerProgress = 1024;
 constexpr int64_t kClockMarginMs = 1000;  // between the gateway and the servers, which expire the keys
 
 // Reads the current value, and returns why it cannot be stored, or "".
-base::Result<std::string> find_obstacle(rdb::RecordReader& file) {
+base::Result<std::string> find_obstacle(rdb::RecordReader& file, bool may_expire_fields) {
   uint64_t largest = 0, string_bytes = 0;
+  bool field_ttls = false;
   TRY(file.read_value([&](const rdb::Item& item) {
     largest = std::max<uint64_t>(largest, rdb::bytes_of(item));
     if (const auto* chunk = std::get_if<rdb::Chunk>(&item)) string_bytes += chunk->bytes.size();
+    field_ttls = field_ttls || std::holds_alternative<rdb::ExpiringField>(item);
     return base::ok();
   }));
   const auto& record = file.record();
@@ -34,6 +36,9 @@ base::Result<std::string> find_obstacle(rdb::RecordReader& file) {
   if (record.db >= kDatabases) return "only databases 0 to 15 exist; MOVE the key on the source";
   if (record.text.size() > kKeyNameMax) return "its name exceeds 64 KiB";
   if (string_bytes > rdb::kStringBytesMax) return "the string exceeds 512 MiB";
+  if (field_ttls && !may_expire_fields)
+    return "hash fields with TTLs need a table with redis_format 4; see cantle-upgrade(7), or remove the TTLs with "
+           "HPERSIST";
   return largest > kItemBytesMax ? "an element exceeds 15 MiB" : "";
 }
 
@@ -62,7 +67,10 @@ class Importer {
 
  private:
   base::Status run_steps() {
-    if (!flags_.dry_run) TRY(connect_gateway(global_, flags_));  // fails before the slow steps
+    if (!flags_.dry_run) {
+      TRY_ASSIGN(const auto gateway, connect_gateway(global_, flags_));  // fails before the slow steps
+      TRY_ASSIGN(may_expire_fields_, stores_field_ttls(*gateway));
+    }
     TRY_ASSIGN(snapshot_, open_source(flags_, reporter_));
     TRY(check_snapshot());
     if (flags_.dry_run) return base::ok();
@@ -88,9 +96,14 @@ class Importer {
     return base::ok();
   }
 
+  int64_t server_time() const { return server_ms_ + base::to_ms(base::SystemClock().now() - connected_at_); }
+
   bool has_expired(const rdb::Record& key, int64_t margin_ms = 0) const {
-    return key.expiry_ms &&
-           *key.expiry_ms <= server_ms_ + base::to_ms(base::SystemClock().now() - connected_at_) + margin_ms;
+    return key.expiry_ms && *key.expiry_ms <= server_time() + margin_ms;
+  }
+
+  KeyComparer comparer_for(KeyComparer::Done done) const {
+    return {*gateway_, std::move(done), [this] { return server_time() + kClockMarginMs; }};
   }
 
   // Visits the records that no earlier pass has excluded.
@@ -106,7 +119,7 @@ class Importer {
 
   base::Status check_snapshot() {
     const auto check = [&](rdb::RecordReader& file) -> base::Status {
-      TRY_ASSIGN(const auto obstacle, find_obstacle(file));
+      TRY_ASSIGN(const auto obstacle, find_obstacle(file, may_expire_fields_));
       if (!obstacle.empty()) skip(file.record(), obstacle);
       if (file.record().kind == RecordKind::key) ++keys_;
       if (file.record().kind == RecordKind::library) ++libraries_;
@@ -130,8 +143,9 @@ class Importer {
   }
 
   base::Status find_conflicts() {
-    KeyComparer comparer(*gateway_, [&](const rdb::Record& key, Match match) {
-      if (match != Match::equal && match != Match::absent && !has_expired(key)) report_difference(key, match);
+    auto comparer = comparer_for([&](const rdb::Record& key, Match match) {
+      if ((match == Match::other_value || match == Match::other_expiry) && !has_expired(key))
+        report_difference(key, match);
     });
     TRY(pass("checking existing keys", [&](rdb::RecordReader& file) {
       return file.record().kind == RecordKind::key ? comparer.compare(file) : base::ok();
@@ -201,13 +215,13 @@ class Importer {
     const auto done = [&](const rdb::Record& record, Match match) {
       if (match == Match::equal) {
         ++verified_;
-      } else if (has_expired(record, match == Match::absent ? kClockMarginMs : 0)) {
+      } else if (match == Match::expired || has_expired(record, match == Match::absent ? kClockMarginMs : 0)) {
         ++expired_;
       } else {
         report_difference(record, match);
       }
     };
-    KeyComparer comparer(*gateway_, done);
+    auto comparer = comparer_for(done);
     TRY_ASSIGN(const auto loaded, read_libraries(*gateway_));
     TRY(pass("comparing", [&](rdb::RecordReader& file) {
       const auto& record = file.record();
@@ -244,7 +258,7 @@ class Importer {
   int64_t server_ms_ = 0;       // the servers' time at connected_at_; this host's clock does not decide what expires
   std::vector<bool> excluded_;  // by record index
   std::string step_;
-  bool writing_ = false;
+  bool writing_ = false, may_expire_fields_ = true;
   uint64_t keys_ = 0, libraries_ = 0, imported_ = 0, existing_ = 0, expired_ = 0, skipped_ = 0, verified_ = 0,
            different_ = 0;
 };

@@ -6,7 +6,10 @@ namespace cantle::respgate::transfer {
 
 namespace {
 
-rdb::ItemSink into_digest(rdb::Digest& digest) {
+// No comparison takes this long, and it bounds the memory of a digest.
+constexpr int64_t kExpiryHorizonMs = int64_t{7} * 24 * 3600 * 1000;
+
+rdb::ItemSink into_digest(ExpiringDigest& digest) {
   return [&digest](const rdb::Item& item) {
     digest.add(item);
     return base::ok();
@@ -15,23 +18,40 @@ rdb::ItemSink into_digest(rdb::Digest& digest) {
 
 }  // namespace
 
+void ExpiringDigest::add(const rdb::Item& item) {
+  const auto* field = std::get_if<rdb::ExpiringField>(&item);
+  if (field == nullptr || field->at_ms == 0 || field->at_ms > now_ms_ + kExpiryHorizonMs) {
+    has_lasting_ = true;
+    lasting_.add(item);
+  } else if (field->at_ms > now_ms_) {
+    by_second_[field->at_ms / 1000].add(item);
+  }
+}
+
+void ExpiringDigest::forget_until(int64_t at_ms) {
+  by_second_.erase(by_second_.begin(), by_second_.upper_bound(at_ms / 1000));
+}
+
 base::Status KeyComparer::compare(rdb::RecordReader& file) {
   if (!batch_.empty() && (batch_.size() == kBatchKeys || batch_[0].key.db != file.record().db)) TRY(flush());
-  batch_.push_back({file.record()});
+  batch_.push_back({file.record(), ExpiringDigest(started_ms_)});
   return file.read_value(into_digest(batch_.back().digest));
 }
 
 base::Status KeyComparer::flush() {
   if (batch_.empty()) return base::ok();
-  const auto batch = std::exchange(batch_, {});
+  auto batch = std::exchange(batch_, {});
   if (auto selected = gateway_.select(batch[0].key.db); !selected)
     return base::fail(std::move(selected).error().wrap(batch[0].key.describe()));
   std::vector<std::string> names;
   names.reserve(batch.size());
   for (const auto& expected : batch) names.push_back(expected.key.text);
-  rdb::Digest found;
-  const auto match = [&](const Expected& expected, std::optional<int64_t> expiry_ms) {
-    if (!expiry_ms) return Match::absent;
+  ExpiringDigest found(started_ms_);
+  const auto match = [&](Expected& expected, std::optional<int64_t> expiry_ms) {
+    const auto now_ms = clock_();
+    expected.digest.forget_until(now_ms);
+    found.forget_until(now_ms);
+    if (!expiry_ms) return expected.digest.empty() ? Match::expired : Match::absent;
     if (found != expected.digest) return Match::other_value;
     return *expiry_ms == expected.key.expiry_ms.value_or(0) ? Match::equal : Match::other_expiry;
   };
@@ -40,7 +60,7 @@ base::Status KeyComparer::flush() {
     return base::ok();
   };
   const auto damaged = [&](size_t i) { done_(batch[i].key, Match::other_value); };
-  return read_values(gateway_, names, {[&] { found = rdb::Digest(); }, into_digest(found), end, damaged});
+  return read_values(gateway_, names, {[&] { found = ExpiringDigest(started_ms_); }, into_digest(found), end, damaged});
 }
 
 }  // namespace cantle::respgate::transfer

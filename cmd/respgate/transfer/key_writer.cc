@@ -38,6 +38,7 @@ base::Status KeyWriter::write(rdb::RecordReader& file) {
   if (!upload_.staging_key.empty() || upload_.items.size() > kSmallValueBytes) return about(key, finish_large(key));
 
   rdb::Encoder encoder;
+  if (upload_.field_ttls) encoder.expect_field_ttls();
   TRY(rdb::read_part(upload_.items, [&](const rdb::Item& item) { return encoder.add(item); }));
   commands_.push_back({"restore", key.text, std::to_string(key.expiry_ms.value_or(0)), dump_payload(encoder)});
   add_options(commands_.back());
@@ -71,6 +72,7 @@ base::Status KeyWriter::add(const rdb::Record& key, const rdb::Item& item) {
   if (upload_.exists) return base::ok();
   const auto offset = static_cast<uint32_t>(upload_.items.size());
   rdb::put_item(upload_.items, item);
+  upload_.field_ttls = upload_.field_ttls || std::holds_alternative<rdb::ExpiringField>(item);
   const auto* member = rdb::member_of(item);
   upload_.index.push_back({member != nullptr ? member_hash(*member) : offset, offset,
                            static_cast<uint32_t>(upload_.items.size() - offset)});

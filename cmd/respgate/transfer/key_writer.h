@@ -34,7 +34,7 @@ class KeyWriter {
     std::vector<Buffered> index{};
     std::string staging_key{};  // empty while the value is small
     int64_t staged = 0;         // the gateway's count
-    bool exists = false;
+    bool exists = false, field_ttls = false;
   };
 
   base::Status add(const rdb::Record& key, const rdb::Item& item);

@@ -5,6 +5,7 @@
 #include "cmd/respgate/tree/page_cache.h"
 #include "cmd/respgate/txn/displaced_trees.h"
 #include "cmd/respgate/txn/errors.h"
+#include "cmd/respgate/txn/field_schedule.h"
 #include "lib/client/txn/logic/read_stamp.h"
 #include "lib/model/expiry.h"
 #include "lib/model/far_expiry.h"
@@ -295,6 +296,7 @@ class CommitBuilder {
 
 std::vector<model::TxnOp> commit_ops(Workspace& workspace) {
   if (workspace.write_uses == 0 && workspace.reads.is_snapshot()) return workspace.watch_checks;
+  schedule_field_expiry(workspace);
   return CommitBuilder(workspace).build();
 }
 

@@ -56,7 +56,7 @@ std::vector<model::TxnOp> deletes_of_tree(Workspace& run, const DisplacedTree& d
   const auto& key = *displaced.head_key;
   // A head that was copied with another tool refers to the pages of the original.
   if (owner.value != key) return {};
-  auto top = top_of_record(value_in_record(key, head));
+  auto top = top_of_stored(key, head.value);
   if (top.tree != displaced.tree || !add_descendants(run, top.tree, top.children, reads_left)) return {};
   std::vector<std::string> keys{owner_key(top.tree)};
   for (const auto& ref : top.children) {

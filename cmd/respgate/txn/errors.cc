@@ -41,4 +41,9 @@ std::string upgrade_advice(std::string_view feature, std::string_view table) {
          model::redis_upgrade_command(table);
 }
 
+std::string field_ttls_advice(std::string_view table) {
+  return "TTLs of hash fields need a newer table format; upgrade all servers, gateways and tools, then run: " +
+         model::redis_field_ttls_command(table);
+}
+
 }  // namespace cantle::respgate

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "cmd/respgate/txn/field_schedule.h"
 #include "lib/base/bytes.h"
 #include "lib/model/map/hash_slots.h"
 #include "lib/redis/page_records.h"
@@ -59,6 +60,7 @@ std::vector<ScannedKey> KeyScan::next_page() {
   }
   // Small requests would make little progress among the pages of large collections.
   if (2 * keys.size() < page.records.size() && request_.limit < kSparsePageRecords) request_.limit *= 4;
+  if (!options_.with_ended && run_.store.field_ttls()) remove_ended(keys);
   if (run_.write_uses > 0) add_written(begin, keys);
   if (options_.slots != nullptr)
     std::erase_if(keys, [this](const auto& key) { return !options_.slots->owns(key.name); });
@@ -83,6 +85,14 @@ bool KeyScan::describe(ScannedKey& key, std::string record) {
   key.name = name;
   if (options_.with_types) key.type = is_tagged(value) ? type_name(decode_value(value, run_)) : "string";
   return true;
+}
+
+void KeyScan::remove_ended(std::vector<ScannedKey>& keys) {
+  std::vector<std::string> stored;
+  stored.reserve(keys.size());
+  for (const auto& key : keys) stored.push_back(key.stored);
+  const auto ended = ended_hashes(run_, stored);
+  std::erase_if(keys, [&](const ScannedKey& key) { return ended.contains(key.stored); });
 }
 
 void KeyScan::add_written(const std::string& begin, std::vector<ScannedKey>& keys) {

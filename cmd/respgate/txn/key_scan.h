@@ -24,6 +24,7 @@ class KeyScan {
     uint32_t from_hash = 0, page_records = 1000;
     bool with_types = false;
     const SlotMap* slots = nullptr;  // if not null, only the keys of this gateway's slots
+    bool with_ended = false;         // also the hashes whose fields have all expired
   };
 
   // These throw RunStopped.
@@ -35,6 +36,7 @@ class KeyScan {
  private:
   std::optional<ScannedKey> select(const std::string& stored) const;
   bool describe(ScannedKey& key, std::string record);
+  void remove_ended(std::vector<ScannedKey>& keys);
   void add_written(const std::string& begin, std::vector<ScannedKey>& keys);
 
   Workspace& run_;

@@ -8,6 +8,7 @@
 #include "cmd/respgate/txn/logic/value_predictor.h"
 #include "cmd/respgate/txn/validation.h"
 #include "lib/client/txn/logic/read_stamp.h"
+#include "lib/redis/field_ttls.h"
 #include "lib/redis/keys.h"
 
 namespace cantle::respgate {
@@ -26,9 +27,9 @@ constexpr size_t kUsefulTrialKeys = 16, kUselessTrialBackoff = 16;
 }  // namespace
 
 model::TxnOp get_op(const std::string& table, const KeyRead& read) {
-  constexpr size_t kTypeBytes = 16;
+  constexpr size_t kNameHeaderMax = sizeof(uint32_t) + kKeyNameMax;
   model::TxnOp op{.table = table, .key = read.key};
-  if (!read.whole) op.head = static_cast<uint32_t>(kTypeBytes + (is_digest_key(read.key) ? kKeyNameMax : 0));
+  if (!read.whole) op.head = static_cast<uint32_t>(kValueSummaryBytes + (is_digest_key(read.key) ? kNameHeaderMax : 0));
   return op;
 }
 

@@ -69,6 +69,7 @@ const model::TxnValue& Workspace::read(const std::string& key, bool whole) {
 NamedRecord Workspace::split(const std::string& key, std::string_view record) {
   if (format == RedisFormat::plain) return {key, record};
   const auto parts = split_record(key, record);
+  if (!parts && is_schedule_key(key)) return {key, record};
   if (!parts) refuse("record " + base::escape(key) + " is damaged; restore it, or delete it with partc");
   return *parts;
 }
@@ -93,7 +94,14 @@ Workspace::Slot& Workspace::load(const std::string& key) {
   // A head that was copied with another tool would share mutable pages.
   if (slot.tree != 0 && !heads_.emplace(slot.tree, key).second)
     refuse("key " + base::escape(key) + " shares its pages with another key; copy large values only with COPY");
+  if (auto* hash = std::get_if<Hash>(&slot.entry.value); hash != nullptr && hash->has_ttls())
+    hide_expired_fields(key, *hash);
   return slot;
+}
+
+void Workspace::hide_expired_fields(const std::string& key, Hash& hash) {
+  if (hash.header().ticket != 0) hash.set_time(field_time(key));
+  ttl_hashes[key] = {.stored = hash.header(), .due = hash.expired_count() > 0};
 }
 
 Workspace::Slot& Workspace::modify(uint8_t db, const std::string& name) {
@@ -104,6 +112,8 @@ Workspace::Slot& Workspace::modify(uint8_t db, const std::string& name) {
            (name.size() > kKeyNameMax ? "the limit is " + std::to_string(kKeyNameMax)
                                       : upgrade_advice("an empty, long or reserved key", store.table())));
   auto& [stored, slot] = *slots.try_emplace(std::move(key)).first;
+  if (const auto known = ttl_hashes.find(stored); known != ttl_hashes.end())
+    known->second = {.stored = known->second.stored, .edited = true};
   if (write_log) write_log->push_back({db, name, &slot.entry});
   if (!std::exchange(slot.written, true)) {
     slot.name = name;
@@ -141,6 +151,16 @@ bool Workspace::has_passed(const std::string& key, const Expiry& expiry) {
 int64_t Workspace::clock_offset_ms(const std::string& key) {
   if (!clock_offset_ms_) clock_offset_ms_ = require(store.clock_offset_ms(key, false));
   return *clock_offset_ms_;
+}
+
+int64_t Workspace::field_time(const std::string& key) {
+  if (!field_time_ms_) field_time_ms_ = server_time(key, {now_ms, true});
+  return *field_time_ms_;
+}
+
+bool Workspace::has_ended(const std::string& key, std::string_view record) {
+  const auto header = format == RedisFormat::paged ? field_ttls_of(key, record) : std::nullopt;
+  return header && header->end_ms != 0 && header->has_ended(field_time(key));
 }
 
 // After an upgrade, any request makes the client fetch the new map.

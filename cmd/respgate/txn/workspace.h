@@ -40,6 +40,13 @@ class Workspace final : public PageSource {
     uint64_t expires_ms = 0;  // likewise, if it was loaded
   };
 
+  struct TtlHash {
+    FieldTtlHeader stored{};
+    bool due = false;     // it has expired fields, and the run has not written it
+    bool edited = false;  // by more than the removal of such fields
+    bool staged = false;  // an import is building it, so nothing in it expires yet
+  };
+
   // `may_divide_reads`: read in several requests if one would be too large. May suspend.
   Workspace(Store& table, ReadSet& read_set, bool may_divide_reads);
 
@@ -60,6 +67,9 @@ class Workspace final : public PageSource {
   bool has_passed(const std::string& key, const Expiry& expiry);
   // The servers' clock minus now_ms, for replies. It is constant in a run, and an estimate if they do not answer.
   int64_t clock_offset_ms(const std::string& key = "clock");
+  int64_t field_time(const std::string& key);  // the servers' time, by which hash fields expire; constant in a run
+  // Whether the record, of which the first bytes suffice, is a hash whose fields have all expired.
+  bool has_ended(const std::string& key, std::string_view record);
 
   bool is_upgraded();  // asks a server before it answers false
   void check_format();
@@ -100,6 +110,10 @@ class Workspace final : public PageSource {
   bool deleted_directly = false;               // outside the commit, by a flush
   bool left_garbage = false;                   // the commit does not delete all the pages that it frees
 
+  std::map<std::string, TtlHash> ttl_hashes;  // the slots that had field TTLs when they were loaded
+  std::optional<std::string> schedule_state;  // these two are cached by ended_hashes()
+  std::optional<bool> schedule_due;
+
   // The keys and groups on which commands have blocked in this run.
   std::set<std::pair<std::string, std::string>> awaited;
 
@@ -114,6 +128,7 @@ class Workspace final : public PageSource {
  private:
   void throw_if_stopped() const;
   void check_size();
+  void hide_expired_fields(const std::string& key, Hash& hash);
   void fetch(std::span<const KeyRead> keys);
 
   const bool may_divide_reads_;
@@ -121,7 +136,7 @@ class Workspace final : public PageSource {
   size_t charged_ = 0, copied_ = 0;
   bool large_ = false;
   std::optional<base::Duration> started_;  // the transaction's running time before this run
-  std::optional<int64_t> clock_offset_ms_;
+  std::optional<int64_t> clock_offset_ms_, field_time_ms_;
   std::optional<Stop> stop_;
 };
 

@@ -50,6 +50,10 @@ class RespWorld {
 
   Verdict run() {
     const char* paged = random_.chance(0.5) ? model::kRedisPagedValue : model::kRedisSmallWritesValue;
+    if (!upgrades_ && random_.chance(0.3)) {
+      paged = model::kRedisFieldTtlsValue;
+      workload_.use_field_ttls();
+    }
     set_format(upgrades_ ? model::kRedisUpgradingValue : paged);
     world_.set_up();
     start_gateways();
@@ -264,9 +268,10 @@ class RespWorld {
   std::string check_pages() {
     const auto records = read_table();
     if (!records) return "cannot read the table: " + records.error().text;
+    if (records->contains("timed")) return "expired fields are not removed";
     std::set<std::string> used;
     for (const auto& [key, value] : *records) {
-      if (!respgate::database_of(key)) continue;
+      if (!respgate::database_of(key) && !respgate::is_schedule_key(key)) continue;
       auto tree = test::follow_redis_tree(*records, key);
       if (!tree.intact) return "key " + base::escape(key) + " lacks a page or its owner";
       used.merge(tree.keys);

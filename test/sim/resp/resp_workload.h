@@ -5,6 +5,7 @@
 //   * Another log has a key for each element. A script reads so many of them that it makes a trial run.
 //   * Blocking moves pass a ring of jobs between two queues. No job may be lost, repeated or overtaken.
 //   * Scratch keys are filled, trimmed, renamed, overwritten, deleted and expired, which leaves garbage.
+//   * With field TTLs, the fields of the hash log have distant ones, and those of a scratch hash expire soon.
 #pragma once
 
 #include <absl/strings/str_split.h>
@@ -35,6 +36,7 @@ class RespWorkload {
     if (!with_keys) std::erase(logs_, "keys");
   }
 
+  void use_field_ttls() { field_ttls_ = true; }
   Request fill(size_t log) { return transaction({}, {logs_[log]}, kElements); }
   size_t logs() const { return logs_.size(); }
   static Request fill_queue() { return {{push_jobs("queue0")}}; }
@@ -124,11 +126,14 @@ class RespWorkload {
     if (log == "stream") return {"XRANGE", log, "-", "+"};
     return script(log, log == "hash" ? "return redis.call('HVALS', k)" : "return redis.call('ZRANGE', k, 0, -1)");
   }
-  static Command append(const std::string& log, uint64_t number) {
+  Command append(const std::string& log, uint64_t number) const {
     const auto element = test::numbered_element(number, log == "zset" || log == "keys" ? 20 : kElementBytes);
     if (log == "list") return {"RPUSH", log, element};
     if (log == "stream") return {"XADD", log, "*", "field", element};
     if (log == "keys") return script(log, "redis.call('SET', 'key' .. redis.call('INCR', k), ARGV[1])", element);
+    if (log == "hash" && field_ttls_)
+      return script(log, "redis.call('HSETEX', k, 'EX', 9000, 'FIELDS', 1, 10000 + redis.call('HLEN', k), ARGV[1])",
+                    element);
     if (log == "hash") return script(log, "redis.call('HSET', k, 10000 + redis.call('HLEN', k), ARGV[1])", element);
     // Equal scores and a long common prefix make long separators, and so a deep tree.
     return script(log, "redis.call('ZADD', k, 0, ('.'):rep(480) .. 10000 + redis.call('ZCARD', k) .. ARGV[1])",
@@ -161,7 +166,15 @@ class RespWorkload {
     return request;
   }
 
+  Request add_timed_fields() {
+    Command add{"HSETEX", "timed", "PX", std::to_string(1 + random_.below(600)), "FIELDS", "6"};
+    for (int i = 0; i < 6; ++i)
+      add.insert(add.end(), {std::to_string(random_.below(30)), std::string(kElementBytes, '.')});
+    return {{add}};
+  }
+
   Request change_scratch() {
+    if (field_ttls_ && random_.chance(0.5)) return add_timed_fields();
     const auto key = "scratch" + std::to_string(random_.below(2));
     const std::vector<RedisPipeline> changes{{{"DEL", key}},
                                              {{"SET", key, "text"}},
@@ -223,6 +236,7 @@ class RespWorkload {
   std::array<Moves, 2> moves_{};      // by source queue
   size_t first_job_ = 0, taken_ = 0;  // at the last read: the front of the ring, and the length of queue1
   Counts counts_;
+  bool field_ttls_ = false;
 };
 
 }  // namespace cantle::sim

@@ -49,6 +49,8 @@ std::string replay_of(const std::vector<std::string>& files) {
     std::string value;
     auto status = reader.read_value([&](const rdb::Item& item) {
       if (const auto* chunk = std::get_if<rdb::Chunk>(&item)) value += chunk->bytes;
+      if (const auto* field = std::get_if<rdb::ExpiringField>(&item); field != nullptr && field->at_ms != 0)
+        value += field->member + field->value + "@" + std::to_string(field->at_ms);
       return base::ok();
     });
     if (key.expiry_ms) value += "@" + std::to_string(*key.expiry_ms);
@@ -61,6 +63,13 @@ std::string replay_of(const std::vector<std::string>& files) {
 }
 
 std::string after_preamble(const std::string& commands) { return replay_of({aof_preamble() + aof_of(commands)}); }
+
+TEST(Aof, field_ttls_are_replayed_without_expiring) {
+  EXPECT_EQ(replay_of({aof_of("HSETEX h FIELDS 2 a 1 b 2 FNX PXAT 5; HINCRBY h a 1; HPERSIST h FIELDS 1 b")}),
+            "0:h=a2@5");
+  EXPECT_EQ(replay_of({aof_of("HSET h a 1; HPEXPIREAT h 7 NX FIELDS 1 a; HSETEX h KEEPTTL FIELDS 1 a 3")}), "0:h=a3@7");
+  EXPECT_EQ(replay_of({aof_of("HSET h a 1; HEXPIRE h 7 FIELDS 1 a")}), "0:h=?");
+}
 
 TEST(Aof, no_key_expires_during_the_replay) {
   EXPECT_EQ(after_preamble("INCR a; PERSIST a; PEXPIREAT b 7; INCR b; SET c 1 PXAT 9; INCR c"),

@@ -28,6 +28,7 @@ constexpr std::pair<const char*, const char*> kWriteExamples[] = {
     {"decr str", "incrby str"},
     {"decrby str 2", "incrby str"},
     {"del str absent list", "del str, del list"},
+    {"delifeq str 1", "del str"},
     {"expire str 9", "expire str"},
     {"expireat str 1", "del str"},
     {"flushall", ""},
@@ -41,10 +42,19 @@ constexpr std::pair<const char*, const char*> kWriteExamples[] = {
     {"getex str persist", "persist str"},
     {"getset str x", "set str"},
     {"hdel hash a", "hdel hash, del hash"},
+    {"hexpire hash 9 fields 1 a", "hexpire hash"},
+    {"hexpireat hash 1 fields 1 a", "hexpired hash, del hash"},
+    {"hgetdel hash fields 1 a", "hdel hash, del hash"},
+    {"hgetex hash ex 9 fields 1 a", "hexpire hash"},
+    {"hgetex timed persist fields 1 a", "hpersist timed"},
     {"hincrby hash a 1", "hincrby hash"},
     {"hincrbyfloat hash a 1", "hincrbyfloat hash"},
     {"hmset hash b 1", "hset hash"},
+    {"hpersist timed fields 1 a", "hpersist timed"},
+    {"hpexpire hash 9 fields 1 absent", ""},
+    {"hpexpireat hash 9000000000000 fields 1 a", "hexpire hash"},
     {"hset hash b 1", "hset hash"},
+    {"hsetex hash ex 9 fields 1 b 1", "hset hash, hexpire hash"},
     {"hsetnx hash b 1", "hset hash"},
     {"incr str", "incrby str"},
     {"incrby str 2", "incrby str"},
@@ -126,9 +136,10 @@ class RespCommandTable : public RespHarness {
 
   void create_keys() {
     store_.records.clear();
-    for (const char* request :
-         {"set str 1 ex 99", "rpush list a", "hset hash a 1", "sadd set a", "zadd zset 1 a", "geoadd geo 1 1 a",
-          "xadd stream 1-1 a 1", "xgroup create stream group 0", "xreadgroup group group reader streams stream >"})
+    store_.has_format_4 = true;
+    for (const char* request : {"set str 1 ex 99", "rpush list a", "hset hash a 1", "hsetex timed ex 9 fields 1 a 1",
+                                "sadd set a", "zadd zset 1 a", "geoadd geo 1 1 a", "xadd stream 1-1 a 1",
+                                "xgroup create stream group 0", "xreadgroup group group reader streams stream >"})
       ASSERT_NE(run(words(request)).kind, Reply::Kind::error) << request;
   }
 

@@ -104,12 +104,22 @@ TEST_F(Rdb, module_data_is_reported_and_reading_continues) {
             "ERR Bad data format: module type ReJSON-RL is not supported");
 }
 
-TEST_F(Rdb, a_redis_7_4_hash_is_unsupported_only_if_a_field_has_a_ttl) {
-  const std::string earliest(8, '\1');
-  EXPECT_EQ(
-      survey(file_of("\x18\1p" + earliest + "\1\0\1f\1v\x18\1q"s + earliest + "\2\1\1f\1v\0\1g\1v\x19\1r"s + earliest +
-                     listpack_of({"f", "v", "9"}) + "\x19\1s" + earliest + listpack_of({"f", "v", "0"}))),
-      "p()q(hash fields with TTLs)r(hash fields with TTLs)s()");
+TEST_F(Rdb, field_ttls_are_read_in_every_encoding) {
+  store_.has_format_4 = true;
+  const int64_t at_ms = store_.time_ms + 5000;
+  std::string earliest, absolute, little;
+  put_little(earliest, at_ms - 1, 8);
+  put_length(absolute, at_ms);
+  put_little(little, at_ms, 8);
+  const auto packed = listpack_of({"f", "v", std::to_string(at_ms), "g", "w", "0"});
+  for (const auto& payload :
+       {payload_of("\x18" + earliest + "\2\2\1f\1v\0\1g\1w"s), payload_of("\x19" + earliest + packed),
+        payload_of("\x16\2" + absolute + "\1f\1v\0\1g\1w"s), payload_of("\x17" + packed),
+        with_checksum("\x16\2\1f\1v" + little + "\1g\1w" + std::string(8, '\xff') + "\x50\0"s)}) {
+    EXPECT_EQ(show({"restore", "h", "0", payload, "replace"}), "OK");
+    EXPECT_EQ(show({"hpexpiretime", "h", "fields", "2", "f", "g"}), "[" + std::to_string(at_ms) + ", -1]");
+  }
+  EXPECT_TRUE(survey(file_of("\x18\1h" + std::string(8, '\xff') + "\1\5\1f\1v")).ends_with("time of a hash field"));
 }
 
 TEST_F(Rdb, listpack_sizes_follow_the_dialect) {

@@ -57,9 +57,10 @@ TEST_F(RespScripts, AScriptCannotEscapeItsSandboxOrItsLimits) {
       {"assert(loadstring(string.dump(function() end)))", "bytecode is not allowed"},
       {"return unpack({}, -2^31, 2^31 - 1)", "too many results"},
       {"local function f() return 1 + f() end return f()", "stack overflow"},
+      {"return os.execute('true')", "nil value"},
       {"\033Lua", "bytecode is not allowed"}};
   for (const std::string name :
-       {"os", "io", "debug", "package", "require", "dofile", "loadfile", "load", "newproxy", "print", "coroutine"})
+       {"io", "debug", "package", "require", "dofile", "loadfile", "load", "newproxy", "print", "coroutine"})
     cases.emplace_back("return " + name, "nonexistent global variable");
   for (const auto& [source, error] : cases) EXPECT_NE(eval(source).find(error), std::string::npos) << source;
 }

@@ -90,7 +90,10 @@ Outcome xread(const Call& call) {
       return refuse(
           "The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.");
     const auto last = stream != nullptr ? stream->counters().last_id : StreamId{};
-    if (arg == "$") arg = last.text();
+    // "+" asks for the last entry, and otherwise waits like "$".
+    if (arg == "+" && stream != nullptr && stream->size() > 0)
+      arg = stream->id_at(stream->size() - 1).previous().value_or(StreamId{}).text();
+    if (arg == "$" || arg == "+") arg = last.text();
     TRY_ASSIGN(const auto after, stream_id_arg(arg));
     const auto first = after.next();
     if (stream == nullptr || !first || *first > last) continue;

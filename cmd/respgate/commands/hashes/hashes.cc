@@ -60,7 +60,7 @@ Outcome hincrby(const Call& call) {
   const auto value = hash->get(call.args[2]).value_or("0");
   TRY_ASSIGN(const auto old, integer_arg(value, INT64_MIN, "hash value is not an integer"));
   TRY_ASSIGN(const auto sum, checked_sum(old, by));
-  hash->set(call.args[2], std::to_string(sum));
+  hash->update(call.args[2], std::to_string(sum));
   call.view.changed(call.key());
   return Reply::integer(sum);
 }
@@ -74,7 +74,7 @@ Outcome hincrbyfloat(const Call& call) {
   const auto old = parse_long_double(value);
   if (!old) return refuse("hash value is not a float");
   TRY_ASSIGN(const auto sum, checked_float_sum(*old, *by));
-  hash->set(call.args[2], sum);
+  hash->update(call.args[2], sum);
   call.view.changed(call.key());
   return Reply::bulk(sum);
 }

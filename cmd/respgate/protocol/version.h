@@ -1,0 +1,15 @@
+// The version of Redis that the gateway reports. Clients choose their commands by it, so it follows the table's format.
+#pragma once
+
+namespace cantle::respgate {
+
+struct RedisVersion {
+  const char* text;
+  int number;
+};
+
+constexpr RedisVersion redis_version(bool has_field_ttls) {
+  return has_field_ttls ? RedisVersion{"7.4.0", 0x070400} : RedisVersion{"7.0.15", 0x07000f};
+}
+
+}  // namespace cantle::respgate

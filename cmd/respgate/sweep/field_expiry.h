@@ -1,0 +1,25 @@
+// The transactions that remove expired hash fields. Each does a bounded amount of work, publishes its events, and
+// throws RunStopped. Any number of gateways may run them at once, because their commits check what they have read.
+#pragma once
+
+#include <cstdint>
+
+#include "cmd/respgate/data/view.h"
+
+namespace cantle::respgate {
+
+// What to try on a shard. Each step follows a failure of the one before, so one damaged key cannot stop the others.
+enum class ExpiryStep : uint8_t {
+  batch,     // visit the hashes that are due
+  single,    // visit only the first
+  postpone,  // move the first to a later time
+  rebuild,   // the shard itself is damaged: empty it, and ask for all hashes to be scheduled again
+};
+
+// Returns the Unix time of the shard's next entry, or 0.
+int64_t expire_due_fields(View& view, size_t shard, ExpiryStep step);
+// Schedules the hashes in the next part of the table, if the record kScheduleStateKey asks for it. True if more
+// remains.
+bool reschedule_hashes(View& view);
+
+}  // namespace cantle::respgate
