@@ -120,7 +120,9 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
   TRY_ASSIGN(auto* c, tool.client({.deadline = options.timeout}));
   TRY_ASSIGN(const auto map, tool.map(flags.table, options.timeout));
   std::optional<LoadGuard> guard;
-  if (client::has_redis_pages(*map)) TRY(guard.emplace(client::RedisTable{*c, flags.table, options.timeout}).start());
+  if (client::has_redis_pages(*map))
+    TRY(guard.emplace(client::RedisTable{*c, flags.table, options.timeout}, model::has_redis_field_ttls(map->options))
+            .start());
   TRY(check_file(input, guard));
   tool.loop().refresh_now();  // the check may have taken long
   TRY_ASSIGN(auto gap_log, GapLog::open(flags.gap_log, tool.loop()));

@@ -6,13 +6,14 @@
 #include "cmd/partc/archive/archive.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/map/redis_format.h"
+#include "lib/redis/field_ttls.h"
 #include "lib/redis/head.h"
 
 namespace cantle::backup {
 
 // Any page may belong to a selected Redis key, until the heads are known.
 static bool selects_key(const TableState& state, std::string_view key) {
-  return key.starts_with(state.prefix) ||
+  return key.starts_with(state.prefix) || key == respgate::kScheduleStateKey ||
          (model::is_redis_tree_key(key) &&
           model::redis_format(state.manifest.table.options) == model::RedisFormat::paged);
 }
@@ -33,6 +34,12 @@ base::Status TableState::for_each(const RecordSink& sink) const {
   trees.erase(0);
   return read([&](const Record& record) {
     const auto key = mapping.user_key(record.key);
+    // The selected hashes lose their entries in the schedule of field TTLs, so gateways must search for them.
+    if (key == respgate::kScheduleStateKey && model::has_redis_field_ttls(manifest.table.options)) {
+      auto unchecked = record;
+      unchecked.value = respgate::kScheduleUnchecked;
+      return sink(unchecked);
+    }
     return key.starts_with(prefix) || trees.contains(respgate::tree_of_stored(key, "")) ? sink(record) : base::ok();
   });
 }

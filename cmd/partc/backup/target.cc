@@ -140,6 +140,10 @@ base::Status check_existing_table(partc::Tool& tool, const std::string& name, co
                                               std::string(to_string(manifest.table.keyspace)) +
                                               "; drop it, or pass --as NAME");
   TRY(require_empty(*client, name, timeout));
+  if (model::has_redis_field_ttls(manifest.table.options) && !model::has_redis_field_ttls(map->options))
+    return base::fail(base::Code::exists, "table " + name +
+                                              " exists, but lacks the backup's redis_format; drop it, or run " +
+                                              model::redis_field_ttls_command(name));
   if (model::redis_format(manifest.table.options) == model::RedisFormat::paged &&
       model::redis_format(map->options) != model::RedisFormat::paged)
     return base::fail(base::Code::exists, "table " + name +
@@ -179,7 +183,8 @@ base::Status prepare_target(partc::Tool& tool, const std::string& name, const Ma
   client::Rebalancer cluster(tool.coordination(), tool.metadata());
   auto created = cluster.commit(name, plan.operations);
   auto& options = std::get<model::ops::CreateTable>(plan.operations.front()).options;
-  if (!created && created.error().detail == coord::kFormatRefused && model::has_redis_small_writes(options)) {
+  if (!created && created.error().detail == coord::kFormatRefused && model::has_redis_small_writes(options) &&
+      !model::has_redis_field_ttls(options)) {
     tool.report(created.error().code, "warning: table " + name + " gets redis_format 2: " + created.error().text);
     options[model::kRedisFormatOption] = model::kRedisPagedValue;
     created = cluster.commit(name, std::move(plan.operations));

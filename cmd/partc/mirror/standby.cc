@@ -326,7 +326,12 @@ base::Status Standby::write(const std::string& table, const Changes& changes) {
 }
 
 base::Status Standby::apply(const backup::SegmentTable& entry, const Changes& changes) {
-  auto applied = write(entry.name, changes);
+  // The standby's older gateways must be locked out before a hash with field TTLs arrives.
+  auto applied =
+      model::has_redis_field_ttls(entry.options) && !model::has_redis_field_ttls(targets_.at(entry.name).map->options)
+          ? copy_options(entry)
+          : base::ok();
+  if (applied) applied = write(entry.name, changes);
   if (applied) applied = copy_options(entry);
   // A table that was opened or dropped meanwhile explains the refusal, and must not end the mirror of the others.
   if (!applied && !client::is_transient(applied.error())) TRY(verify(last_));
@@ -335,9 +340,9 @@ base::Status Standby::apply(const backup::SegmentTable& entry, const Changes& ch
 
 static std::vector<model::Operation> option_changes(const model::Metadata& map,
                                                     std::map<std::string, std::string> wanted) {
-  // Formats 2 and 3 cannot be unset, and also read the data of format 1.
-  if (model::redis_format(map.options) == model::RedisFormat::paged &&
-      model::redis_format(wanted) != model::RedisFormat::paged)
+  // Formats 2 and 3 cannot be unset, and format 4 cannot be changed. Each also reads the data of the earlier ones.
+  if (model::has_redis_field_ttls(map.options) || (model::redis_format(map.options) == model::RedisFormat::paged &&
+                                                   model::redis_format(wanted) != model::RedisFormat::paged))
     wanted[model::kRedisFormatOption] = model::option(map, model::kRedisFormatOption);
   std::vector<model::Operation> operations;
   for (const auto& [name, value] : wanted)
@@ -357,8 +362,9 @@ base::Status Standby::copy_options(const backup::SegmentTable& entry) {
   if (operations.empty()) return base::ok();
   client::Rebalancer cluster(site_.tool().coordination(), site_.tool().metadata());
   auto changed = cluster.commit(entry.name, std::move(operations));
-  // Format 2 reads the same data, and serves until the standby's servers are upgraded.
-  if (!changed && changed.error().detail == coord::kFormatRefused && model::has_redis_small_writes(wanted)) {
+  // Format 2 reads the same data as 3, and serves until the standby's servers are upgraded.
+  if (!changed && changed.error().detail == coord::kFormatRefused && model::has_redis_small_writes(wanted) &&
+      !model::has_redis_field_ttls(wanted)) {
     wanted[model::kRedisFormatOption] = model::kRedisPagedValue;
     operations = option_changes(*map, wanted);
     if (operations.empty()) return base::ok();

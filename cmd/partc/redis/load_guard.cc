@@ -6,6 +6,7 @@
 #include "cmd/partc/tool.h"
 #include "lib/base/bytes.h"
 #include "lib/daemon/memory_check.h"
+#include "lib/redis/field_ttls.h"
 #include "lib/redis/head.h"
 #include "lib/redis/keys.h"
 
@@ -62,8 +63,9 @@ base::Status LoadGuard::find_users(const std::vector<respgate::TreeId>& trees) {
       return base::ok();
     }));
     TRY(read_in_batches(table_, heads, [&](size_t i, const auto& head) {
-      if (head && respgate::tree_of_stored(heads[i], head->value) == unknown[i])
-        users_[unknown[i]] = respgate::describe_stored(heads[i], head->value);
+      if (!head || respgate::tree_of_stored(heads[i], head->value) != unknown[i]) return base::ok();
+      users_[unknown[i]] = respgate::describe_stored(heads[i], head->value);
+      if (respgate::is_schedule_key(heads[i])) schedule_trees_.insert(unknown[i]);
       return base::ok();
     }));
     std::erase_if(unknown, [&](respgate::TreeId tree) { return !users_[tree].empty(); });
@@ -71,14 +73,32 @@ base::Status LoadGuard::find_users(const std::vector<respgate::TreeId>& trees) {
   return base::ok();
 }
 
+base::Status LoadGuard::check_field_ttls(std::vector<client::Entry>& entries) {
+  std::erase_if(entries, [](const client::Entry& entry) {
+    return respgate::is_schedule_key(entry.key) || entry.key == respgate::kScheduleStateKey;
+  });
+  for (const auto& entry : entries) {
+    if (!respgate::field_ttls_of(entry.key, entry.value)) continue;
+    if (!field_ttls_)
+      return base::fail(base::Code::conflict, "line " + std::to_string(entry.line) + " has Redis key " +
+                                                  respgate::describe_stored(entry.key, entry.value) +
+                                                  ", whose fields have TTLs; first run " +
+                                                  model::redis_field_ttls_command(table_.name));
+    has_field_ttls_ = true;
+  }
+  return base::ok();
+}
+
 base::Status LoadGuard::check(std::vector<client::Entry>& entries) {
+  TRY(check_field_ttls(entries));
   std::vector<respgate::TreeId> trees;
   for (const auto& entry : entries) trees.push_back(respgate::tree_of_stored(entry.key, entry.value));
   TRY(find_users(trees));
   std::vector<size_t> used;
   std::vector<std::string> keys;
   for (size_t i = 0; i < entries.size(); ++i) {
-    if (trees[i] == 0 || users_[trees[i]].empty()) continue;
+    if (schedule_trees_.contains(trees[i])) entries[i].key.clear();
+    if (entries[i].key.empty() || trees[i] == 0 || users_[trees[i]].empty()) continue;
     used.push_back(i);
     keys.push_back(entries[i].key);
   }
@@ -135,6 +155,12 @@ base::Result<bool> LoadGuard::may_write(const client::Entry& head) {
 base::Status LoadGuard::finish(std::optional<uint64_t> ttl_ms, client::LoadFigures& figures,
                                const std::function<void(const client::Rejected&)>& reject) {
   figures.acknowledged += skipped_;
+  TRY(write_heads(ttl_ms, figures, reject));
+  return has_field_ttls_ ? table_.set(respgate::kScheduleStateKey, respgate::kScheduleUnchecked) : base::ok();
+}
+
+base::Status LoadGuard::write_heads(std::optional<uint64_t> ttl_ms, client::LoadFigures& figures,
+                                    const std::function<void(const client::Rejected&)>& reject) {
   if (heads_.empty()) return base::ok();
   TRY_ASSIGN(const auto list, table_.get(respgate::kDamageListKey));
   if (list) listed_ = respgate::decode_damage_list(list->value);

@@ -4,11 +4,13 @@
 //   * No stored record of a tree that a key uses is written. An equal one is skipped; any other stops the load.
 //   * Heads are written last, so an interrupted load leaves only garbage.
 //   * A head with missing pages never replaces a key. It is written only if the input may be part of a divided dump.
+//   * The table keeps its own schedule of field TTLs. After a load of hashes with such TTLs, gateways search for them.
 //
 // Calls that return a status run the loop.
 #pragma once
 
 #include <map>
+#include <set>
 
 #include "cmd/partc/bulk/load.h"
 #include "lib/client/copy/redis_table.h"
@@ -17,7 +19,7 @@ namespace cantle::partc {
 
 class LoadGuard {
  public:
-  explicit LoadGuard(client::RedisTable table) : table_(std::move(table)) {}
+  LoadGuard(client::RedisTable table, bool field_ttls) : table_(std::move(table)), field_ttls_(field_ttls) {}
 
   // Call it before anything is written.
   base::Status start();
@@ -33,14 +35,19 @@ class LoadGuard {
 
  private:
   base::Status find_users(const std::vector<respgate::TreeId>& trees);
+  base::Status check_field_ttls(std::vector<client::Entry>& entries);
+  base::Status write_heads(std::optional<uint64_t> ttl_ms, client::LoadFigures& figures,
+                           const std::function<void(const client::Rejected&)>& reject);
   base::Result<bool> may_write(const client::Entry& head);
 
   const client::RedisTable table_;
+  const bool field_ttls_;  // the table can store them
+  std::set<respgate::TreeId> schedule_trees_;
   std::map<respgate::TreeId, std::string> users_;  // the name of each tree's key; empty if it has none
   std::map<std::string, client::Entry> heads_;
   respgate::DamageList listed_;  // a restored key has its old tree ID, so it must leave the list
   uint64_t skipped_ = 0, incomplete_ = 0;
-  bool may_be_divided_ = false, cancelled_ = false;
+  bool may_be_divided_ = false, cancelled_ = false, has_field_ttls_ = false;
 };
 
 // For commands that write single records: fails if the table has pages and the record belongs to a tree.
