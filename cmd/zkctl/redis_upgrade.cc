@@ -9,6 +9,7 @@
 #include "lib/coord/format_survey.h"
 #include "lib/model/map/operation.h"
 #include "lib/model/map/redis_format.h"
+#include "lib/model/map/table_options.h"
 
 namespace cantle::zkctl {
 namespace {
@@ -65,11 +66,11 @@ base::Status require_no_reserved_key(client::Client& client, const std::string& 
 }
 
 // A later refusal would leave the table marked as upgrading.
-base::Status require_small_writes(Tool& tool, base::Duration timeout) {
+base::Status require_cluster_format(Tool& tool, uint32_t format, base::Duration timeout) {
   TRY_ASSIGN(auto* session, tool.coord());
   const auto read = [&](const auto& done) { coord::read_format_survey(session->session(), tool.at(), done); };
   TRY_ASSIGN(const auto survey, client::await<coord::FormatSurvey>(tool.loop(), timeout, read));
-  return coord::check_format(survey, model::kRedisSmallWritesClusterFormat);
+  return coord::check_format(survey, format);
 }
 
 }  // namespace
@@ -78,7 +79,9 @@ base::Status prepare_redis_upgrade(Tool& tool, const std::string& table, const s
                                    base::Duration timeout) {
   TRY_ASSIGN(const auto before, tool.map(table, timeout));
   if (model::redis_format(before->options) == model::RedisFormat::paged) return base::ok();
-  if (value == model::kRedisSmallWritesValue) TRY(require_small_writes(tool, timeout));
+  if (value != model::kRedisPagedValue)
+    TRY(require_cluster_format(
+        tool, model::required_format(model::kRedisFormatOption, value, model::FormatScope::change), timeout));
   TRY_ASSIGN(auto* md, tool.md());
   TRY_ASSIGN(auto* servers, tool.servers());
   client::MdMaps maps(*md);

@@ -1,4 +1,4 @@
-// The first step of `zkctl table set NAME redis_format 2|3`. See cantle-upgrade(7).
+// The first step of `zkctl table set NAME redis_format 2|3|4`. See cantle-upgrade(7).
 #pragma once
 
 #include <string>

@@ -681,6 +681,7 @@ base::Result<int> table_set(Tool& tool, const TableSetFlags& flags) {
     const auto& row = *model::find_option(flags.option);
     warn_of_old_clients(row.format);
     if (op.value == row.extras.newer_value) warn_of_old_clients(row.extras.newer_format);
+    if (op.value == row.extras.newest_value) warn_of_old_clients(row.extras.newest_format);
   }
   daemon::print_object(tool.format(), {{"table", flags.name},
                                        {"option", flags.option},

@@ -17,15 +17,25 @@ int print_profile(const Tool& tool, uint32_t number) {
   return daemon::kExitDone;
 }
 
-base::Status add_redis_defaults(TableCreateFlags& flags) {
+// Creating a table does not raise the cluster's format for this, because gateways of 0.8.0 may still be in use.
+base::Result<std::string> default_redis_format(Tool& tool, uint32_t profile) {
+  const std::string wanted(daemon::profile(profile).redis_format);
+  if (wanted != model::kRedisFieldTtlsValue) return wanted;
+  TRY_ASSIGN(auto* session, tool.coord());
+  TRY_ASSIGN(const auto stored, session->get(tool.at().format()));
+  TRY_ASSIGN(const auto cluster, coord::parse_format(stored.value));
+  return cluster.format >= model::kRedisFieldTtlsClusterFormat ? wanted : model::kRedisSmallWritesValue;
+}
+
+base::Status add_redis_defaults(Tool& tool, TableCreateFlags& flags) {
   if ((flags.has_keyspace && flags.keyspace != "hash") || (flags.has_replication && flags.replication != "quorum"))
     return base::fail(base::Code::usage, "--redis creates a quorum hash table; omit --keyspace and --replication");
   flags.keyspace = "hash";
   flags.replication = "quorum";
   flags.has_keyspace = flags.has_replication = true;
+  TRY_ASSIGN(const auto format, default_redis_format(tool, flags.profile));
   // A later --option overrides this one.
-  flags.options.insert(flags.options.begin(), std::string(model::kRedisFormatOption) + "=" +
-                                                  std::string(daemon::profile(flags.profile).redis_format));
+  flags.options.insert(flags.options.begin(), std::string(model::kRedisFormatOption) + "=" + format);
   return base::ok();
 }
 
@@ -60,7 +70,7 @@ base::Result<int> profile_set(Tool& tool, const ProfileFlags& flags) {
 
 base::Result<TableCreateFlags> with_table_defaults(Tool& tool, TableCreateFlags flags) {
   const auto& profile = daemon::profile(flags.profile);
-  if (flags.redis) TRY(add_redis_defaults(flags));
+  if (flags.redis) TRY(add_redis_defaults(tool, flags));
   if (!flags.has_replication && flags.profile != daemon::kNoProfile) flags.replication = profile.replication;
   if (!flags.has_replicas && profile.fits_replicas) {
     TRY_ASSIGN(flags.replicas, fitting_replicas(tool, flags));

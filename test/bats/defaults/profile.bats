@@ -22,7 +22,7 @@ range_mib() { sed -n 's/^range_mib: //p' "$1"/*.manifest; }
   assert_equal "$(table plain '[.replication, .replicas, .options.placement]')" '["quorum",1,"copysets"]'
   assert_equal "$(partc incr plain n)" 1
   zkctl table create cache --redis
-  assert_equal "$(table cache '[.keyspace, .options.redis_format, .options.hash]')" '["hash","3","slots"]'
+  assert_equal "$(table cache '[.keyspace, .options.redis_format, .options.hash]')" '["hash","4","slots"]'
   zkctl table create own --redis --option redis_format=2 --hash xxhash --scale-out=false
   assert_equal "$(table own '.options | [.redis_format, .hash, .placement]')" '["2","xxhash",null]'
   zkctl table create pushed --replication push

@@ -73,6 +73,16 @@ TEST_F(RedisFormatOption, format_3_needs_cluster_format_7_and_can_return_only_to
   EXPECT_EQ(server_format(map_), 6U);
 }
 
+TEST_F(RedisFormatOption, format_4_is_permanent_and_locks_out_readers_of_cluster_format_8) {
+  create_.options[kRedisFormatOption] = "3";
+  ASSERT_TRUE(create());
+  EXPECT_EQ(format_needed(ops::SetOption{kRedisFormatOption, "4"}), 9U);
+  ASSERT_TRUE(set("4"));
+  EXPECT_EQ(map_.format, 9U);
+  EXPECT_TRUE(has_redis_small_writes(map_.options));
+  for (const char* older : {"1", "upgrading", "2", "3"}) EXPECT_FALSE(set(older));
+}
+
 TEST_F(RedisFormatOption, needs_a_quorum_table) {
   create_.replication = Replication::push;
   ASSERT_TRUE(create());
