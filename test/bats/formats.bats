@@ -26,14 +26,14 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
     server kill p1
     # Without its index the server reads the whole journal, however much was applied before the kill.
     if [ "$what" = frame ] || [ "$what" = block ]; then rm -r "$CLUSTER_DIR/p1/index"; fi
-    set_format "$what" p1 9
+    set_format "$what" p1 10
     before=$(cksum "$CLUSTER_DIR"/p1/journal/{root,*.seg})
     run -78 start_by_hand partd p1
-    assert_output --partial "has format 9, but this build supports"
+    assert_output --partial "has format 10, but this build supports"
     run -78 partd verify --data-dir "$CLUSTER_DIR/p1"
     assert_equal "$(cksum "$CLUSTER_DIR"/p1/journal/{root,*.seg})" "$before"
     case $what in
-      id) set_format id p1 8 ;;
+      id) set_format id p1 9 ;;
       index) set_format index p1 2 ;;
       *) set_format "$what" p1 1 ;;
     esac
@@ -43,9 +43,9 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   assert_equal "$(partc scan t -o name | xargs)" "block first frame id index root"
   partition=$(partc route t --json | jq -r .partition)
   server stop p1
-  printf 'CSNP\0\0\0\11' >"$BATS_TEST_TMPDIR/snapshot"
+  printf 'CSNP\0\0\0\12' >"$BATS_TEST_TMPDIR/snapshot"
   run -78 partd restore --data-dir "$CLUSTER_DIR/p1" --partition "$partition" <"$BATS_TEST_TMPDIR/snapshot"
-  assert_output --partial "the snapshot has format 9"
+  assert_output --partial "the snapshot has format 10"
 }
 
 # bats test_tags=full
@@ -53,18 +53,18 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   cluster_up --servers 1 --mdservers 1
   zkctl table create t --replicas 1 --profile none # a map of format 1
   server stop m1
-  set_format metadata m1 9
+  set_format metadata m1 10
   run -78 start_by_hand mdserver m1
-  assert_output --partial "table t: METADATA has format 9"
+  assert_output --partial "table t: METADATA has format 10"
   set_format metadata m1 1
   server start m1
   run -0 zkctl table show t
   server stop r1 p1 m1
-  edit_format 's/^format: 8/format: 9/'
+  edit_format 's/^format: 9/format: 10/'
   run -78 start_by_hand mdserver m1
-  assert_output --partial "the cluster has format 9"
+  assert_output --partial "the cluster has format 10"
   run -78 start_by_hand partd p1
-  assert_output --partial "the cluster has format 9"
+  assert_output --partial "the cluster has format 10"
 }
 
 @test "a server that was never seen upgraded blocks new features until it is marked dead" {
@@ -74,10 +74,10 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   set_format id p1 1
   server start p1 r1
   zkctl table create t --replicas 1 --servers p1
-  wait_for 20 format_has "p2=8 p3=8"
+  wait_for 20 format_has "p2=9 p3=9"
   server stop r2 p2 r3 p3
   wait_for 20 unregistered p3
-  edit_format 's/ p3=8//'
+  edit_format 's/ p3=9//'
   run -4 zkctl table set t split_bytes 1000000
   assert_output --partial "needs cluster format 2, which is not supported by p3 (down);"
   for flag in --keyspace=space:2 --group=g; do
@@ -101,5 +101,5 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   assert_equal "$(head -n 1 "$CLUSTER_DIR/p1/id")" "cantle-id 2"
   server start p2 r2
   zkctl upgrade
-  wait_for 20 grep -qx "cantle-id 8" "$CLUSTER_DIR/p1/id"
+  wait_for 20 grep -qx "cantle-id 9" "$CLUSTER_DIR/p1/id"
 }

@@ -248,10 +248,10 @@ TEST(MetadataCodec, a_map_that_breaks_a_rule_is_refused) {
 
 TEST(MetadataCodec, a_later_format_is_said_so) {
   auto bytes = *encode_file(big(1)).tree->root_bytes;
-  bytes[bytes.find("cantle metadata") + 15] = 9;
+  bytes[bytes.find("cantle metadata") + 15] = 99;
   const auto root = nodes::decode_root(bytes);
   ASSERT_FALSE(root);
-  EXPECT_NE(root.error().text.find("format 9"), std::string::npos);
+  EXPECT_NE(root.error().text.find("format 99"), std::string::npos);
 }
 
 TEST(MetadataCodec, a_cut_is_refused_and_a_flipped_bit_has_another_hash) {
