@@ -154,3 +154,17 @@ as() { printf '%s\n' "auth $(<"$1")" "${@:2}" | tls_cli | grep .; }
   run -1 grep -xFf denied <(grep -oP '^\d+ +\K\w+' trace | sort -u)
   run -1 grep -E 'PROT_WRITE\|PROT_EXEC|mprotect.*PROT_EXEC' trace # MemoryDenyWriteExecute
 }
+
+# bats test_tags=full
+@test "a gateway without the writer role removes expired fields with a writer's token" {
+  cluster_up --servers 1 --mdservers 1 --resp --tls
+  zkctl token create reader --reader resp >reader.token
+  zkctl token create writer --writer resp >writer.token
+  server stop respgate
+  server reload
+  server start respgate -- --token-file="$PWD/reader.token"
+  run -0 as writer.token 'hset h kept 1' 'hsetex short px 500 fields 1 a 1'
+  assert_output $'OK\n1\n1'
+  is_removed() { [ -z "$(partc scan resp --prefix short -o name)" ] && partc scan resp --prefix h -o name | grep -qx h; }
+  wait_for 60 is_removed
+}

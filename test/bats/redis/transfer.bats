@@ -102,11 +102,13 @@ rewrite() { old bgrewriteaof && wait_for 60 rewritten; }
     flush
     imports '.verified > 50' "$SNAPSHOTS/$name-replayed.rdb" --skip-unsupported
     mv summary expected
+    assert_equal "$(cli hpersist session fields 1 token)" 1 # the redis-server of the tests may be 7.0
     respgate export "$name.rdb"
     redis_up "$name"
     flush
-    imports '.skipped > 0' "$SNAPSHOTS/$name.aof.gz" --skip-unsupported
+    imports '.verified > 50' "$SNAPSHOTS/$name.aof.gz" --skip-unsupported
     cmp summary expected
+    assert_equal "$(cli hpexpiretime session fields 1 token)" 4102444800000
     dataset compare "unix://$PWD/$name.sock" "$CANTLE_RESP" seen-time
   done
 }
@@ -241,10 +243,15 @@ aof_command() {
 }
 
 @test "unsupported keys are listed, and skipped only on request" {
-  run -1 respgate import "$SNAPSHOTS/valkey9-field-ttl.rdb"
-  assert_output --regexp "key 'session' of database 0 at offset [0-9]+: hash fields with TTLs"
-  assert_equal "$(cli -n 1 dbsize)" 0
-  imports '.skipped == 1 and .verified == 1' "$SNAPSHOTS/valkey9-field-ttl.rdb" --skip-unsupported
+  zkctl table create older --redis --replicas 1 --option redis_format=3
+  resp_up --table older
+  run -1 respgate import "$SNAPSHOTS/valkey9-field-ttl.rdb" --gateway "$RESP_URL"
+  assert_output --regexp "key 'session' of database 0 at offset [0-9]+: hash fields with TTLs need .* redis_format 4"
+  assert_equal "$(URL=$RESP_URL cli -n 1 dbsize)" 0
+  imports '.skipped == 1 and .verified == 1' "$SNAPSHOTS/valkey9-field-ttl.rdb" --skip-unsupported --gateway "$RESP_URL"
+  imports '.verified == 2' "$SNAPSHOTS/valkey9-field-ttl.rdb"
+  assert_equal "$(cli hpexpiretime session fields 2 token user | xargs)" '4102444800000 -1'
+  flush
 
   redis_up old --databases 17 --rdbchecksum no
   printf '%s\n' 'debug set-active-expire 0' 'set gone 1 px 1' 'set far 1 exat 300000000000' 'set kept 1' 'select 16' \

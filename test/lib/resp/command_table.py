@@ -6,11 +6,14 @@ import pathlib
 import re
 import sys
 
+import generators.field_ttls
 import redis8
 from resp import Connection
 
 LATER_ARITY = {"zrank": -3, "zrevrank": -3}  # they take WITHSCORE, as in Redis 7.2
 EXTENSIONS = {"dumppart", "expiryclock", "ready", "restorepart", "sentinel"}
+# Redis 7.0 lacks these. test/bats/redis/field_ttls.bats compares them with Valkey.
+LATER = set(generators.field_ttls.ELSEWHERE)
 
 
 def command_rows(rows):
@@ -44,7 +47,7 @@ def problems(gateway_url, redis_url, manual):
     lines = re.findall(r"^\.(?:It )?Ic (.*?)(?: Cm .*)?$", (manual / "cantle-redis.7").read_text(), re.MULTILINE)
     for name in set(names_in(" ".join(lines))) ^ set(ours):
         yield f"{name} is in only one of COMMAND and cantle-redis(7)"
-    for name in ours.keys() - theirs.keys() - EXTENSIONS:
+    for name in ours.keys() - theirs.keys() - EXTENSIONS - LATER:
         yield f"{name} is not a Redis command"
     implemented = {name: name in ours for name in theirs}
     for name in ours.keys() & theirs.keys():

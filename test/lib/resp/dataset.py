@@ -93,7 +93,8 @@ def large(_, count, pad):
 
 
 def random_commands(_, count, seed):
-    modules = [module for name, module in differential.MODULES.items() if name != "connections"]
+    modules = [module for name, module in differential.MODULES.items()
+               if name != "connections" and not getattr(module, "VALKEY", False)]
     run = differential.Run([], modules, "large" if seed % 2 else "small", seed)
     for i in range(count):
         if i % differential.FILL_EVERY == 0:
@@ -158,7 +159,7 @@ def main(action, url, *rest):
     if action == "compare":
         ignored = [name.encode() for name in ("radix-tree-keys", "radix-tree-nodes", *rest[1:])]
         is_redis8 = redis8.is_at(url)
-        ignored += redis8.NEW_XINFO_FIELDS if is_redis8 else []
+        ignored += redis8.NEW_XINFO_FIELDS
         for (name, left), (_, right) in zip(contents(url, ignored), contents(rest[0], ignored), strict=True):
             if is_redis8 and left[:1] == right[:1] == (b"stream",):
                 redis8.align_streams(right[1], left[1], b"replayed" in ignored)

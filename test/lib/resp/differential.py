@@ -22,6 +22,7 @@ Every module in generators/ is loaded. It defines any of these names:
   NORMALISE    {command: function(command, reply)}; see replies.py
   READ         {type: [command, arguments after the key]}, which reads a whole value
   UPGRADED     True if mode plain must skip the module, or the set of commands that it must skip
+  VALKEY       True if the module needs Valkey 9 as the reference, and so runs only if --only names it
   ELSEWHERE    {command: the test file that covers it}, for commands whose replies cannot be compared
 """
 import argparse
@@ -29,6 +30,7 @@ import collections
 import importlib
 import pathlib
 import random
+import re
 import sys
 
 import redis8
@@ -111,6 +113,11 @@ def accepted_by_redis8(commands, replies):
     return ([item for at, item in enumerate(items) if at not in refused] for items in (commands, replies))
 
 
+def as_in_valkey(reply):
+    """Valkey's errors from scripts name neither the script nor Redis."""
+    return ("-", re.sub(rb"(?<=script: )\w{40}, |(?<=calling )Redis ", b"", reply[1])) if reply[0] == "-" else reply
+
+
 def assert_same(commands, our_replies, their_replies, is_redis8):
     queued = []
     for command, ours, theirs in zip(commands, our_replies, their_replies):
@@ -122,6 +129,8 @@ def assert_same(commands, our_replies, their_replies, is_redis8):
             inner = unwrapped(command)
             if is_redis8:
                 ours, theirs = redis8.comparable(inner, ours, theirs)
+            if inner[0] == "xinfo":
+                ours = redis8.without_fields(ours, redis8.NEW_XINFO_FIELDS)
             if inner[0] in NORMALISE:
                 ours, theirs = (NORMALISE[inner[0]](inner, reply) for reply in (ours, theirs))
             assert ours == theirs, "{!s:.800}\n  respgate: {!s:.600}\n  redis:    {!s:.600}".format(
@@ -137,6 +146,8 @@ class Run:
         random.seed(seed)  # chooses the gateways
         self.urls, self.servers = urls, [Connection(url) for url in urls]
         self.is_redis8 = bool(urls) and redis8.is_at(urls[1])
+        self.is_valkey = any(getattr(module, "VALKEY", False) for module in modules)
+        self.is_ahead = bool(urls) and [redis8.version_at(url) for url in urls] == ["7.4", "7.0"]
         self.large, self.plain, self.protocol = mode == "large", mode == "plain", 3 - seed % 2
         self.modules = [m for m in modules if not (self.plain and getattr(m, "UPGRADED", None) is True)]
         self.random = random.Random(f"{mode} {seed}")
@@ -199,6 +210,8 @@ class Run:
             return [["eval", self.random.choice(WRAPPERS), 0, *self.data_command()]]
         body = [self.data_command() for _ in range(self.random.randrange(6))]
         extra = self.random.choice([[], [], [], [], [["multi"]], [["watch", "s1"]], [["client", "getname"]]])
+        if self.is_valkey:  # it aborts a block that has MULTI or WATCH
+            extra = []
         return [["multi"], *body, *extra, [self.random.choice(["exec"] * 5 + ["discard"])]]
 
     def compare(self, commands):
@@ -206,11 +219,13 @@ class Run:
         self.used.update(command[0] for command in commands)
         if self.is_redis8:
             commands = [each for command in commands for each in redis8.with_same_effect(command, unwrapped(command))]
+        if self.is_ahead:
+            commands = [command for command in commands if not redis8.depends_on_version(command, unwrapped(command))]
         theirs = self.servers[1].pipeline(commands)
         if self.is_redis8:
             commands, theirs = accepted_by_redis8(commands, theirs)
         ours = self.servers[0].pipeline(commands)
-        assert_same(commands, ours, theirs, self.is_redis8)
+        assert_same(commands, [as_in_valkey(r) for r in ours] if self.is_valkey else ours, theirs, self.is_redis8)
         if self.listeners:
             self.compare_events(commands)
         return ours
@@ -287,10 +302,12 @@ def main():
     parser.add_argument("--seeds", type=int, default=2)
     parser.add_argument("--commands", type=int, default=1000, help="per seed and mode")
     args = parser.parse_args()
+    modules = [module for name, module in MODULES.items()
+               if (name in args.only if args.only else not getattr(module, "VALKEY", False))]
     used, failed = collections.defaultdict(set), False
     for mode in args.modes:
         for seed in range(args.seed, args.seed + args.seeds):
-            run = Run(args.urls, [MODULES[name] for name in args.only or MODULES], mode, seed)
+            run = Run(args.urls, modules, mode, seed)
             try:
                 run.play(args.commands)
             except AssertionError as error:

@@ -7,10 +7,8 @@ from itertools import pairwise
 
 from resp import Connection
 
-NEW_COMMANDS = set("""
-    hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat hpexpiretime hpttl hsetex httl waitaof
-    VADD VCARD VDIM VEMB VGETATTR VINFO VISMEMBER VLINKS VRANDMEMBER VREM VSETATTR VSIM client|no-touch""".split())
-# Redis 8 runs these in a script, without blocking.
+NEW_COMMANDS = set("VADD VCARD VDIM VEMB VGETATTR VINFO VISMEMBER VLINKS VRANDMEMBER VREM VSETATTR VSIM".split())
+# Redis 8 runs these in a script, without blocking. So does respgate when it reports version 7.4.
 BLOCKING = {"blmove", "blmpop", "blpop", "brpop", "brpoplpush", "bzmpop", "bzpopmax", "bzpopmin"}
 # The errors of Redis 8 for commands that Redis 7.0 may accept.
 STRICTER = {
@@ -26,15 +24,23 @@ NEW_XINFO_FIELDS = {b"active-time", b"inactive"}
 ESTIMATED_XINFO_FIELDS = {b"entries-read", b"lag"}
 
 
+def version_at(url):
+    return re.search(rb"redis_version:(\d+\.\d+)", Connection(url).call("info", "server")[1])[1].decode()
+
+
 def is_at(url):
-    return b"redis_version:8." in Connection(url).call("info", "server")[1]
+    return version_at(url).startswith("8.")
+
+
+def depends_on_version(command, inner):
+    """If `command` is a script that only calls a command, `inner` is that one."""
+    return (inner is not command and inner[0] in BLOCKING
+            or command[0] in ("eval", "eval_ro") and "REDIS_VERSION" in str(command[1:2]))
 
 
 def with_same_effect(command, inner):
-    """The commands to send in place of `command`. If it is a script that only calls a command, `inner` is that one."""
-    if inner is not command and inner[0] in BLOCKING:
-        return []
-    if command[0] in ("eval", "eval_ro") and "REDIS_VERSION" in str(command[1:2]):
+    """The commands to send in place of `command`."""
+    if depends_on_version(command, inner):
         return []
     # For a negative offset, Redis 8 can return members of a large sorted set instead of none.
     if re.match("z(rev)?range", str(inner[0])) and any(a == "limit" and str(b)[0] == "-" for a, b in pairwise(inner)):

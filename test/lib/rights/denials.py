@@ -25,7 +25,7 @@ CALLERS = ["owner", "revoked", "moved", "operator"]
 PUBLIC_ROUTES = {"/v1/health", "/v1/ready", "/v1/openapi.json"}
 PUBLIC_COMMANDS = {"ready", "quit", "reset", "multi", "discard"}
 OPERATOR_COMMANDS = set("""asking auth client cluster command config echo hello info lastsave latency ping readonly
-    readwrite role script|flush select sentinel slowlog time unwatch wait""".split())
+    readwrite role script|flush select sentinel slowlog time unwatch wait waitaof""".split())
 KEY = "1"  # also valid as a count, a score or a timeout
 
 
