@@ -15,9 +15,10 @@ constexpr std::chrono::milliseconds kBarrierPoll{10};
 // A read of one partition needs no validation, so busy keys cannot make it fail or take locks.
 void WatchBarrier::start(const std::set<std::string>& keys) {
   const auto map = table_.client().map_in_hand(table_.name());
-  std::map<const model::Partition*, std::vector<std::string>> by_partition;
+  std::map<model::PartitionId, std::vector<std::string>> by_partition;
   for (const auto& key : keys) {
-    auto& part = by_partition[map ? model::find_by_key(*map, key) : nullptr];
+    const auto* partition = map ? model::find_by_key(*map, key) : nullptr;
+    auto& part = by_partition[partition != nullptr ? partition->id : model::PartitionId()];
     part.push_back(key);
     if (part.size() == kBarrierReadKeys) read(std::exchange(part, {}));
   }
