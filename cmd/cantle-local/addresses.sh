@@ -71,6 +71,7 @@ assign_port() { # NAME: a line in DIR/ports, once
     respcluster) echo "$1 $((base + 52))" ;;
     respsentinel) echo "$1 $((base + 53))" ;;
     respreplica) echo "$1 $((base + 54))" ;;
+    respcluster-replica) echo "$1 $((base + 55))" ;;
     zk*) echo "$1 $((base + 40 + number)) $((base + 43 + number)) $((base + 46 + number))" ;;  # clients, peers, election
   esac >>"$DIR/ports"
 }

@@ -18,7 +18,7 @@ start_one() { # NAME [WRAP [EXTRA…]]
     httpgate) command+=("$(program httpgate)" run --listen "$(host_port "$LISTEN" httpgate)" "${HTTPGATE_ARGS[@]}") ;;
     respgate)
       if $SCALE_OUT; then command+=(env CANTLE_FULL_SWEEP_INTERVAL=7d); fi
-      for kind in cluster sentinel replica; do
+      for kind in cluster cluster-replica sentinel replica; do
         if [ -n "$(port_of "resp$kind")" ]; then own+=("--$kind-listen" "$(host_port "$LISTEN" "resp$kind")"); fi
       done
       command+=("$(program respgate)" run --listen "$(host_port "$LISTEN" respgate)" "${RESPGATE_ARGS[@]}")
@@ -111,7 +111,8 @@ prepare_resp() {
   local -a options=(--redis)
   if [[ $(cluster_zkctl profile show 2>/dev/null) =~ profile[^[:alnum:]]+[1-9] ]]; then
     # As on a site. A running gateway cannot open another port.
-    for kind in cluster sentinel replica; do
+    for kind in cluster cluster-replica sentinel replica; do
+      if [[ $kind = cluster-replica && ${RESPGATE_ARGS[*]} = *--cluster-listen* ]]; then continue; fi
       if gone respgate && [[ ${RESPGATE_ARGS[*]} != *--$kind-listen* ]]; then assign_port "resp$kind"; fi
     done
   else

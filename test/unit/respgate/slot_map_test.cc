@@ -14,6 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 using SlotNode = SlotMap::Node;
+constexpr uint16_t kAllSlots = model::kHashSlots;
 
 struct GatewaySite {
   Gateways live{};
@@ -64,7 +65,7 @@ TEST(RespSlotMap, only_the_slots_of_a_new_gateway_move) {
     std::ranges::rotate(site.roster.members, site.roster.members.end() - 1);
     const auto after = site.map();
     size_t moved = 0;
-    for (uint16_t slot = 0; slot < model::kHashSlots; ++slot) {
+    for (uint16_t slot = 0; slot < kAllSlots; ++slot) {
       const bool is_new = after.owner(slot).host == site.live.back().host;
       moved += is_new;
       ASSERT_TRUE(is_new || after.owner(slot).name == before.owner(slot).name);
@@ -79,7 +80,7 @@ TEST(RespSlotMap, the_gateways_of_a_host_divide_its_servers) {
     const auto map = site.map();
     std::map<std::string, std::set<std::string>> servers;
     std::map<std::string, double> slots;
-    for (uint16_t slot = 0; slot < model::kHashSlots; ++slot) {
+    for (uint16_t slot = 0; slot < kAllSlots; ++slot) {
       ASSERT_TRUE(site.server_of(slot).starts_with(map.owner(slot).host));
       servers[map.owner(slot).name].insert(site.server_of(slot));
       ++slots[map.owner(slot).name];
@@ -98,7 +99,7 @@ TEST(RespSlotMap, a_gateway_without_servers_gets_the_slots_of_hosts_without_gate
   site.add("app", 0, {});
   site.place(6, {"a1", "b1", "c1"});
   const auto map = site.map();
-  for (uint16_t slot = 0; slot < model::kHashSlots; ++slot)
+  for (uint16_t slot = 0; slot < kAllSlots; ++slot)
     ASSERT_EQ(map.owner(slot).host, site.server_of(slot) == "a1" ? "a" : "app");
 }
 
@@ -126,7 +127,7 @@ TEST(RespSlotMap, a_live_gateway_of_the_last_release_turns_placement_and_replica
   for (auto& member : plain.roster.members) member.cluster_replica_port = 0;
   site.roster.members[1].id = 0;
   const auto map = site.map(), expected = plain.map();
-  for (uint16_t slot = 0; slot < model::kHashSlots; ++slot) ASSERT_EQ(map.owner(slot).name, expected.owner(slot).name);
+  for (uint16_t slot = 0; slot < kAllSlots; ++slot) ASSERT_EQ(map.owner(slot).name, expected.owner(slot).name);
 }
 
 // Each gateway reads the shared state at its own times, sometimes late, while slots move and hosts fail.

@@ -11,6 +11,7 @@ namespace cantle::respgate {
 
 namespace {
 
+constexpr uint16_t kMapSlots = model::kHashSlots;
 // A map older than this causes no redirection, and neither does a change that is younger.
 constexpr std::chrono::milliseconds kMapAgeMax{1500};
 
@@ -91,7 +92,7 @@ void SlotMap::note_changes(const SlotMap& previous, base::Instant now) {
     node.since = before.back() != nullptr ? known->since : now;
   }
   since_.assign(shards_.size(), now);
-  for (uint16_t slot = 0; slot < shards_.size() && !previous.empty(); ++slot)
+  for (uint16_t slot = 0; slot < kMapSlots && !empty() && !previous.empty(); ++slot)
     if (before[primaries_[shards_[slot]]] == &previous.owner(slot)) since_[slot] = previous.since_[slot];
 }
 
@@ -104,7 +105,7 @@ SlotMap SlotMap::seen_from(const std::string& node_name) const {
 
 std::vector<SlotMap::Run> SlotMap::runs() const {
   std::vector<Run> all;
-  for (uint16_t slot = 0; slot < shards_.size(); ++slot) {
+  for (uint16_t slot = 0; slot < kMapSlots && !empty(); ++slot) {
     if (all.empty() || all.back().node != &owner(slot)) all.push_back({slot, slot, &owner(slot)});
     all.back().last = slot;
   }
