@@ -324,6 +324,7 @@ int main(int argc, char** argv) {
     }
     if (source("--token-file") == daemon::Source::command_line) TRY(daemon::read_token(flags.global));
     if (source("--endpoints") < source("--coord")) flags.endpoints.clear();
+    std::erase(flags.local_servers, "");
     return serve(app, flags);
   });
 }
