@@ -107,7 +107,7 @@ wait_ready() { # NAME…
 
 # Creates the Redis gateway's table and, under a profile, gives the gateway its other ports.
 prepare_resp() {
-  local replicas=3 format=4 cluster_format kind
+  local replicas=3 format=3 cluster_format kind
   local -a options=(--redis)
   if [[ $(cluster_zkctl profile show 2>/dev/null) =~ profile[^[:alnum:]]+[1-9] ]]; then
     # As on a site. A running gateway cannot open another port.
@@ -117,7 +117,6 @@ prepare_resp() {
     done
   else
     cluster_format=$(cluster_zkctl cat format | sed -n 's/^format: //p')
-    if [ "${cluster_format:-1}" -lt 9 ]; then format=3; fi
     if [ "${cluster_format:-1}" -lt 7 ]; then format=2; fi
     if [ "$(names p | wc -l)" -lt 3 ]; then replicas=1; fi
     options=(--keyspace hash --replication quorum --option "redis_format=$format" --replicas "$replicas")

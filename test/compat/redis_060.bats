@@ -70,10 +70,8 @@ format_of() { zkctl table show "$1" | awk '/^redis_format/ { print $2 }'; }
 }
 
 @test "a restore or mirror of redis_format 3 uses format 2 until the servers are upgraded" {
-  cantle-local --dir primary up --servers 1 --mdservers 1
+  cantle-local --dir primary up --servers 1 --mdservers 1 --resp
   primary() (eval "$(cantle-local --dir primary env)" && "$@")
-  primary zkctl table create resp --redis --replicas 1 --option redis_format=3
-  cantle-local --dir primary up --resp
   mirror() { partc mirror run state resp --once --from "$(primary printenv CANTLE_COORD)"; }
   assert_equal "$(primary format_of resp)" 3
   writes | primary cli

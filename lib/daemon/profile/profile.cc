@@ -8,7 +8,7 @@ namespace cantle::daemon {
 
 const Profile& profile(uint32_t number) {
   static const std::array<Profile, kNewestProfile + 1> profiles{
-      Profile{.replication = "push", .fits_replicas = false, .redis_format = "4", .settings = {}},
+      Profile{.replication = "push", .fits_replicas = false, .redis_format = "3", .settings = {}},
       Profile{.replication = "quorum",
               .fits_replicas = true,
               .redis_format = "4",
