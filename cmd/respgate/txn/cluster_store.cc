@@ -42,6 +42,18 @@ bool may_poll_damage(const Table& table) {
   return table.rights() == nullptr || table.rights()->allows(gateway::TableRights::Need::reader);
 }
 
+model::ScanRequest clock_scan(const model::KeyMapping& mapping, const std::string& key) {
+  model::ScanCursor cursor;
+  cursor.bound = mapping.boundary(key);
+  model::ScanRequest request;
+  request.cursor = model::encode_cursor(cursor);
+  request.begin = request.end = "-";  // the stamp of an empty range does not delay tombstone collection
+  request.limit = request.bytes = 1;
+  request.keys_only = true;
+  request.with_stamp = true;
+  return request;
+}
+
 }  // namespace
 
 ClusterStore::ClusterStore(const Table& served, Fiber& fiber, TxnResources& resources, base::Instant deadline)
@@ -166,22 +178,20 @@ base::Status ClusterStore::write(std::vector<model::BatchOp> ops) {
   return await<model::WriteReply>(send).map([](const auto&) { return base::Nothing(); });
 }
 
-// The stamp of a scan carries the time by which the leader expires records. Below cluster format 6 there is none, but a
-// mark of no tables has the cluster's time.
+// The stamp of a scan carries the time by which the leader expires records. Until a starting server has confirmed its
+// clock, that is far too early. So a time that contradicts the gateway's clock needs a second source: a mark of no
+// tables. Below cluster format 6 there is no stamp, and the mark alone counts.
 base::Result<base::WallMs> ClusterStore::read_server_time(const std::string& key) {
-  model::ScanCursor cursor;
-  cursor.bound = mapping().boundary(key);
-  model::ScanRequest request;
-  request.cursor = model::encode_cursor(cursor);
-  request.begin = request.end = "-";  // the stamp of an empty range does not delay tombstone collection
-  request.limit = request.bytes = 1;
-  request.keys_only = true;
-  request.with_stamp = true;
-  const auto page = scan(std::move(request));
-  if (!page && page.error().code != Code::invalid) return base::fail(page.error());
-  const auto stamp = model::decode_stamp(page ? page->stamp.value_or("") : "");
-  if (stamp && stamp->expired_by != 0) return stamp->expired_by;
   while (true) {
+    const auto began = now();
+    const auto agree = [&](base::WallMs a, base::WallMs b) {
+      return std::chrono::milliseconds(std::max(a, b) - std::min(a, b)) <= kClockTolerance + (now() - began);
+    };
+    const auto page = scan(clock_scan(mapping(), key));
+    if (!page && page.error().code != Code::invalid) return base::fail(page.error());
+    const auto stamp = model::decode_stamp(page ? page->stamp.value_or("") : "");
+    const auto stamped = stamp ? stamp->expired_by : 0;
+    if (stamped != 0 && agree(stamped, wall_ms())) return stamped;
     TRY_ASSIGN(const auto left, time_left());
     TRY_ASSIGN(const auto server, client::any_server(table_.client()));
     const auto mark = await<model::Mark>([&](const auto& done) {
@@ -191,8 +201,9 @@ base::Result<base::WallMs> ClusterStore::read_server_time(const std::string& key
                              done(bytes ? wire::decode<model::Mark>(*bytes) : base::fail(bytes.error()));
                            });
     });
-    if (mark) return mark->time_ms;
-    if (!is_try_again(mark.error())) return base::fail(mark.error());
+    if (!mark && !is_try_again(mark.error())) return base::fail(mark.error());
+    if (mark && (stamped == 0 || agree(mark->time_ms, stamped) || agree(mark->time_ms, wall_ms())))
+      return mark->time_ms;
     TRY(sleep_for(kHeavyPoll));
   }
 }

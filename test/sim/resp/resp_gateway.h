@@ -98,6 +98,11 @@ class RespGateway {
     });
   }
 
+  // What it last took for the servers' time; 0 if nothing.
+  base::WallMs sampled_time() const {
+    return process.alive() ? node_->server->state().executor.resources.clock.server_ms : 0;
+  }
+
   client::Client& direct_client() { return node_->direct->client(); }
 
   Process process;

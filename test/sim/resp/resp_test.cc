@@ -162,6 +162,10 @@ class RespWorld {
   void plan_strike() {
     world_.scheduler.after(up_to(600ms), [this] {
       if (!world_.striking()) return;
+      // The simulated clocks start in 2023, but a server that has just started may only know that 1970 has begun.
+      for (const auto& gateway : gateways_)
+        if (const auto time = gateway.sampled_time(); time != 0 && time < 1'000'000'000'000)
+          world_.violation("a gateway took an unconfirmed clock for the servers' time");
       start_gateways();
       auto& victim = any_gateway().process;
       auto& server = *world_.hosts[random_.below(world_.hosts.size())];
