@@ -44,7 +44,7 @@ undocumented() {
   help_terms "$1" >help.terms || return
   grep -q '^--' help.terms && grep -q '^[a-z]' help.terms || echo "(cannot parse --help)"
   page_terms <"$2" >page.terms || return
-  sed -n '/^\.Ss Global flags/,/^\.Ss Further reading/p' "$ROOT/man/cantle.7" | page_terms >>page.terms
+  sed -n '/^\.Ss Global flags/,/^\.Sh EXIT STATUS/p' "$ROOT/man/cantle.7" | page_terms >>page.terms
   echo --list-crash-points >>page.terms # test builds only
   comm -23 <(sort -u help.terms) <(sort -u page.terms)
 }

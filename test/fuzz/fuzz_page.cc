@@ -62,6 +62,10 @@ struct Exercise {
       stream.erase_group(group.name);
     }
   }
+  void operator()(Schedule& schedule) const {
+    schedule.take_due(schedule.first_ms(), text.size() % 8);
+    schedule.add({1, 1, 0, text.substr(0, 100)});
+  }
   void operator()(LongString& string) const {
     string.read(1, 100000);
     string.write(string.size() / 2, text);

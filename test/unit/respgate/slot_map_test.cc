@@ -62,7 +62,7 @@ TEST(RespSlotMap, only_the_slots_of_a_new_gateway_move) {
   for (size_t count = 2; count <= 8; ++count) {
     const auto before = site.map();
     site.add("host" + std::to_string(count), 0, {}, false);
-    std::ranges::rotate(site.roster.members, site.roster.members.end() - 1);
+    std::swap(site.roster.members.front(), site.roster.members.back());
     const auto after = site.map();
     size_t moved = 0;
     for (uint16_t slot = 0; slot < kAllSlots; ++slot) {
