@@ -34,7 +34,8 @@ class KeyComparer {
  public:
   using Done = std::function<void(const rdb::Record&, Match)>;
   // `clock` returns a time that the servers' clock has not passed.
-  KeyComparer(RedisClient& gateway, Done done, std::function<int64_t()> clock)
+  KeyComparer(
+      RedisClient& gateway, Done done, std::function<int64_t()> clock = [] { return int64_t{0}; })
       : gateway_(gateway), done_(std::move(done)), clock_(std::move(clock)) {}
 
   base::Status compare(rdb::RecordReader& file);  // its current key
