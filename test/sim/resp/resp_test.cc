@@ -162,10 +162,6 @@ class RespWorld {
   void plan_strike() {
     world_.scheduler.after(up_to(600ms), [this] {
       if (!world_.striking()) return;
-      // The simulated clocks start in 2023, but a server that has just started may only know that 1970 has begun.
-      for (const auto& gateway : gateways_)
-        if (const auto time = gateway.sampled_time(); time != 0 && time < 1'000'000'000'000)
-          world_.violation("a gateway took an unconfirmed clock for the servers' time");
       start_gateways();
       auto& victim = any_gateway().process;
       auto& server = *world_.hosts[random_.below(world_.hosts.size())];
@@ -177,6 +173,13 @@ class RespWorld {
     });
   }
 
+  // The simulated clocks start in 2023, but a server that has just started may only know that 1970 has begun.
+  void check_sampled_times() {
+    for (const auto& gateway : gateways_)
+      if (const auto time = gateway.sampled_time(); time != 0 && time < 1'000'000'000'000)
+        world_.violation("a gateway took an unconfirmed clock for the servers' time");
+  }
+
   void plan_request() {
     world_.scheduler.after(up_to(60ms), [this] {
       if (!world_.striking()) return;
@@ -184,6 +187,7 @@ class RespWorld {
       const auto patience = random_.chance(0.05) ? up_to(10ms) : kPatience;
       any_gateway().send(request.commands, patience, [this, request](const RedisReplies& replies) {
         workload_.answered(request, replies);
+        check_sampled_times();
         plan_request();
       });
     });
