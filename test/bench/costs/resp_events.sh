@@ -1,9 +1,9 @@
 #!/bin/bash
 # The CPU time of a SET with a TTL under the keyspace events that Spring Session enables, against no events.
-# See "Keyspace events" in README.md. Exit status 2: the target was missed.
+# See "Keyspace events" in ../README.md. Exit status 2: the target was missed.
 set -euo pipefail
 # shellcheck source=test/bench/lib.bash
-source "$(dirname "$0")/lib.bash"
+source "$(dirname "$0")/../lib.bash"
 sets=${SETS:-30000}
 
 cpu_ticks() {
