@@ -1,6 +1,7 @@
 #include "cmd/respgate/changes/watch_barrier.h"
 
 #include "lib/io/loop.h"
+#include "lib/model/key_mapping.h"
 #include "lib/model/read_stamp.h"
 
 namespace cantle::respgate {
