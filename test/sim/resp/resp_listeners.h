@@ -9,6 +9,7 @@
 //     second write, and after the first unless the second has begun.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <set>
@@ -120,10 +121,18 @@ class RespListeners {
     });
   }
 
-  // Only SET NX shows whether the key has expired. A plain SET waits longer than any difference of the clocks.
+  // The hosts' clocks drift apart, by up to 2 s.
+  Duration clock_spread() const {
+    const auto [slow, fast] =
+        std::ranges::minmax_element(world_.hosts, {}, [](const auto& host) { return host->clock->drift; });
+    const double rate = (*fast)->clock->drift - (*slow)->clock->drift;
+    return std::chrono::duration_cast<Duration>(world_.scheduler.now().since_boot * rate);
+  }
+
+  // Only SET NX shows whether the key has expired. A plain SET waits until it has by every host's clock.
   void write_again(size_t key) {
     const bool blind = random_.chance(0.3);
-    world_.scheduler.after(blind ? Duration(1100ms) : world_.scheduler.between(1ms, 60ms), [this, key, blind] {
+    world_.scheduler.after(blind ? clock_spread() + 50ms : world_.scheduler.between(1ms, 60ms), [this, key, blind] {
       if (!world_.striking()) return;
       Words set{"SET", 'r' + std::to_string(key), "v"};
       if (!blind) set.emplace_back("NX");
