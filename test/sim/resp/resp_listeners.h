@@ -66,6 +66,7 @@ class RespListeners {
   };
   struct Rewrite {
     Write first{};
+    std::vector<int64_t> clock_steps{};
     bool again = false;    // the second write has been sent
     bool expired = false;  // it was acknowledged, and the key had certainly expired
   };
@@ -111,7 +112,7 @@ class RespListeners {
     later(60ms, [this] {
       const size_t key = rewrites_.size();
       if (key == kRewritesMax) return;
-      rewrites_.push_back({{++clock_}});
+      rewrites_.push_back({{++clock_}, clock_steps()});
       const auto name = 'r' + std::to_string(key), ttl = std::to_string(1 + random_.below(20));
       any_gateway().send({{"MULTI"}, {"INCR", name}, {"PEXPIRE", name, ttl}, {"EXEC"}}, patience_,
                          [this, key](const RedisReplies& replies) {
@@ -121,15 +122,20 @@ class RespListeners {
     });
   }
 
-  // The hosts' clocks drift apart, by up to 2 s.
+  // How far the hosts' clocks are apart, through drift and steps.
   Duration clock_spread() const {
-    const auto [slow, fast] =
-        std::ranges::minmax_element(world_.hosts, {}, [](const auto& host) { return host->clock->drift; });
-    const double rate = (*fast)->clock->drift - (*slow)->clock->drift;
-    return std::chrono::duration_cast<Duration>(world_.scheduler.now().since_boot * rate);
+    std::vector<base::WallMs> times;
+    for (const auto& host : world_.hosts) times.push_back(host->process.wall_ms());
+    return std::chrono::milliseconds(std::ranges::max(times) - std::ranges::min(times));
+  }
+  std::vector<int64_t> clock_steps() const {
+    std::vector<int64_t> steps;
+    for (const auto& host : world_.hosts) steps.push_back(host->clock->wall_offset_ms);
+    return steps;
   }
 
-  // Only SET NX shows whether the key has expired. A plain SET waits until it has by every host's clock.
+  // Only SET NX shows whether the key has expired. A plain SET waits until it has by every host's clock, which is
+  // certain unless a clock is stepped meanwhile.
   void write_again(size_t key) {
     const bool blind = random_.chance(0.3);
     world_.scheduler.after(blind ? clock_spread() + 50ms : world_.scheduler.between(1ms, 60ms), [this, key, blind] {
@@ -137,8 +143,9 @@ class RespListeners {
       Words set{"SET", 'r' + std::to_string(key), "v"};
       if (!blind) set.emplace_back("NX");
       rewrites_[key].again = true;
-      any_gateway().send({set}, patience_, [this, key](const RedisReplies& replies) {
-        rewrites_[key].expired = replies && replies->starts_with("+OK");
+      any_gateway().send({set}, patience_, [this, key, blind](const RedisReplies& replies) {
+        const bool certain = !blind || rewrites_[key].clock_steps == clock_steps();
+        rewrites_[key].expired = certain && replies && replies->starts_with("+OK");
       });
     });
   }
