@@ -273,6 +273,22 @@ Result<std::vector<Table>> Client::tables(std::optional<Duration> timeout) {
   return impl_->thread->wait<std::vector<Table>>([&](auto done) { tables_async(timeout, done); });
 }
 
+void Client::create_table_async(std::string name, const TableOptions& options, Callback<std::monostate> done) {
+  impl_->thread->request(std::move(done), &api::Session::create_table, std::move(name), options);
+}
+
+Status Client::create_table(std::string name, const TableOptions& options) {
+  return impl_->thread->wait<std::monostate>([&](auto done) { create_table_async(std::move(name), options, done); });
+}
+
+void Client::drop_table_async(std::string name, std::optional<Duration> timeout, Callback<std::monostate> done) {
+  impl_->thread->request(std::move(done), &api::Session::drop_table, std::move(name), timeout);
+}
+
+Status Client::drop_table(std::string name, std::optional<Duration> timeout) {
+  return impl_->thread->wait<std::monostate>([&](auto done) { drop_table_async(std::move(name), timeout, done); });
+}
+
 void Client::touch_async(std::string table, Key key, const UpdateOptions& options, Callback<Written> done) {
   impl_->thread->request(std::move(done), &api::Session::touch, std::move(table), std::move(key), options);
 }

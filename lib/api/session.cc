@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/api/convert.h"
+#include "lib/api/table_admin.h"
 #include "lib/client/bulk.h"
 #include "lib/client/scan/instant_scan.h"
 #include "lib/client/scanned_table.h"
@@ -15,6 +16,7 @@ namespace cantle::api {
 namespace {
 
 constexpr base::Duration kRetryPause = std::chrono::milliseconds(100);
+constexpr Duration kTableChangeTimeout = std::chrono::seconds(30);
 
 base::Result<std::string> wire_key(const model::Metadata& map, const Key& key) {
   return model::join_point_key(model::dimensions(map.keyspace), key.point, key.name);
@@ -28,6 +30,7 @@ auto converting(Callback<T> done, Convert convert) {
   };
 }
 
+std::monostate no_value(base::Nothing) { return {}; }
 Version version_of(const model::WriteReply& reply) { return to_string(reply.version); }
 int64_t number_of(const model::WriteReply& reply) { return reply.result.value_or(0); }
 
@@ -55,8 +58,7 @@ Session::Session(io::Loop& loop, std::vector<io::Address> addresses, const Clien
 }
 
 void Session::connect(Callback<std::monostate> done) {
-  endpoints_.connect(to_internal(timeout_),
-                     converting(std::move(done), [](base::Nothing) { return std::monostate(); }));
+  endpoints_.connect(to_internal(timeout_), converting(std::move(done), no_value));
 }
 
 void Session::with_map(const std::string& table, std::optional<Duration> timeout, Failed failed, Send send) {
@@ -171,6 +173,18 @@ void Session::tables(std::optional<Duration> timeout, const Callback<std::vector
     return result;
   };
   client::list_tables(client_, to_internal(timeout.value_or(timeout_)), converting(done, convert));
+}
+
+void Session::create_table(const std::string& name, const TableOptions& options, const Callback<std::monostate>& done) {
+  api::create_table(
+      client_, {name, options.keyspace, options.replication, options.replicas, options.buckets, options.options},
+      to_internal(options.timeout.value_or(std::max(timeout_, kTableChangeTimeout))), converting(done, no_value));
+}
+
+void Session::drop_table(const std::string& name, std::optional<Duration> timeout,
+                         const Callback<std::monostate>& done) {
+  api::drop_table(client_, name, to_internal(timeout.value_or(std::max(timeout_, kTableChangeTimeout))),
+                  converting(done, no_value));
 }
 
 void Session::write_batch(const std::string& table, std::vector<Write> writes, const WriteOptions& options,

@@ -33,6 +33,8 @@ class Session {
   void batch_versions(const std::string& table, std::vector<Write> writes, const WriteOptions& options,
                       const Callback<std::vector<Version>>& done);
   void tables(std::optional<Duration> timeout, const Callback<std::vector<Table>>& done);
+  void create_table(const std::string& name, const TableOptions& options, const Callback<std::monostate>& done);
+  void drop_table(const std::string& name, std::optional<Duration> timeout, const Callback<std::monostate>& done);
   void touch(const std::string& table, Key key, const UpdateOptions& options, const Callback<Written>& done);
   void put_keep_ttl(const std::string& table, Key key, std::string value, std::optional<Expect> expect,
                     const UpdateOptions& options, const Callback<Written>& done);

@@ -43,6 +43,13 @@ void Client::with_map(const std::string& table, model::TxnSeq at_least, Done<Map
   if (!t.fetching) fetch_map(table, at_least);
 }
 
+void Client::forget_map(const std::string& table) {
+  const auto it = tables_.find(table);
+  if (it == tables_.end()) return;
+  replace_map(it->second, nullptr);
+  if (!it->second.fetching) tables_.erase(it);
+}
+
 void Client::refresh_in_background(const std::string& table, base::Duration max_age) {
   auto& t = tables_[table];
   if (!t.fetching && loop_.now() >= t.fetched + max_age) fetch_map(table, {});

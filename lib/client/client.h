@@ -179,6 +179,7 @@ class Client {
   // The map in hand if it is at or past `at_least`, else a new one.
   void with_map(const std::string& table, model::TxnSeq at_least, Done<MapPtr> done);
   MapPtr map_in_hand(const std::string& table) const;  // may be null
+  void forget_map(const std::string& table);  // the next request fetches it
   // Fetches the map again, unless it was fetched within `max_age`.
   void refresh_in_background(const std::string& table, base::Duration max_age = kMapRefreshMin);
   // One call to one server, no retries.

@@ -127,6 +127,11 @@ class Client {
                                               const WriteOptions& options = {});
   // The tables that the client may read or write, sorted by name.
   Result<std::vector<Table>> tables(std::optional<Duration> timeout = {});
+  // Also succeeds if the table exists, and then needs no operator role. condition_failed: it exists with another
+  // keyspace or replication than `options` names.
+  Status create_table(std::string name, const TableOptions& options = {});
+  // Deletes the table and all its records. Needs the operator role. `timeout` is as in TableOptions.
+  Status drop_table(std::string name, std::optional<Duration> timeout = {});
 
   // These four need a quorum table.
   // Gives a record the TTL `options.ttl` and a new version, without sending its value.
@@ -156,6 +161,8 @@ class Client {
   void batch_versions_async(std::string table, std::vector<Write> writes, const WriteOptions& options,
                             Callback<std::vector<Version>> done);
   void tables_async(std::optional<Duration> timeout, Callback<std::vector<Table>> done);
+  void create_table_async(std::string name, const TableOptions& options, Callback<std::monostate> done);
+  void drop_table_async(std::string name, std::optional<Duration> timeout, Callback<std::monostate> done);
   void touch_async(std::string table, Key key, const UpdateOptions& options, Callback<Written> done);
   void put_keep_ttl_async(std::string table, Key key, std::string value, std::optional<Expect> expect,
                           const UpdateOptions& options, Callback<Written> done);

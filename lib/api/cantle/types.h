@@ -109,6 +109,15 @@ struct Table {
   Duration ttl{0};  // the default for writes; zero: none
 };
 
+struct TableOptions {
+  std::string keyspace{};              // range, hash or space:N; empty: range
+  std::string replication{};           // quorum or push; empty: quorum
+  uint32_t replicas = 0;               // 0: the default
+  uint32_t buckets = 0;                // hash tables; 0: the default
+  std::vector<std::string> options{};  // NAME=VALUE, as in zkctl table create --option
+  std::optional<Duration> timeout{};   // unset: the longer of 30 s and the client's timeout
+};
+
 // Inclusive bounds, which may be infinite.
 struct Box {
   Point low, high;

@@ -71,7 +71,7 @@ struct Methods {
       "txn.status", kOnPartd, kServer, Audit::no, Admit::always};
   Method<OwnEncoding> txn_full{"txn.full", kOnPartd, kServer, Audit::no, Admit::always, {.notification = true}};
   Method<struct TxnDrainRequest, struct TxnDrainReply> txn_drain{
-      "txn.drain", kOnPartd, kOperator, Audit::no, Admit::always};
+      "txn.drain", kOnPartd, kOperator | kServer, Audit::no, Admit::always};
 
   // Marks, fences and jobs. The handlers check the tables of callers that are not operators.
   Method<struct MarkRequest, struct Mark> mark{"mark", kOnPartd, kAnyReader | kOperator, Audit::no, Admit::always};
@@ -96,6 +96,12 @@ struct Methods {
       "gateway.report", kOnPartd, kAnyReader | kOperator | kServer, Audit::no, Admit::always};
   // A gateway has no token of its own.
   Method<NoFields> gateway_ready{"gateway.ready", kOnPartd, kAnyone, Audit::no, Admit::always};
+
+  // Creating and dropping tables.
+  Method<struct TableFindRequest, struct TableFindReply> table_find{
+      "table.find", kOnPartd, kReader | kOperator | kServer, Audit::no, Admit::always};
+  Method<struct TableCreateRequest> table_create{"table.create", kOnPartd, kOperator, Audit::yes, Admit::always};
+  Method<struct TableDropRequest> table_drop{"table.drop", kOnPartd, kOperator, Audit::yes, Admit::always};
 
   // Status and administration.
   Method<struct StatusRequest, OwnEncoding> status{

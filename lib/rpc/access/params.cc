@@ -7,6 +7,7 @@
 #include "lib/model/messages/methods.h"
 #include "lib/model/messages/repair_messages.h"
 #include "lib/model/messages/storage_messages.h"
+#include "lib/model/messages/table_admin.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
 
@@ -24,6 +25,16 @@ Arguments arguments_of(const model::MdLeave& r) { return "table=" + r.table + " 
 Arguments arguments_of(const model::PurgeRequest& r) { return r.table.none() ? "all" : "table=" + to_string(r.table); }
 Arguments arguments_of(const model::DropRequest& r) {
   return "partition=" + to_string(r.partition) + " table=" + r.table;
+}
+
+Arguments arguments_of(const model::TableDropRequest& r) { return "table=" + r.table + " uuid=" + to_string(r.uuid); }
+
+Arguments arguments_of(const model::TableCreateRequest& r) {
+  auto text = "table=" + r.table + " keyspace=" + r.keyspace + " replication=" + r.replication +
+              " replicas=" + std::to_string(r.replicas) + " buckets=" + std::to_string(r.buckets);
+  for (const auto& option : r.options)
+    if (text.size() <= kArgumentsMax) text += " option=" + option;
+  return text;
 }
 
 Arguments arguments_of(const model::MarkRequest& r) {
@@ -78,7 +89,8 @@ std::optional<std::string_view> table_field(std::string_view params) {
 std::optional<std::string> describe_change(std::string_view method, std::string_view params) {
   // Any other audited method is logged without its arguments.
   return describe(method, params, kRpc.md_change, kRpc.md_join, kRpc.md_leave, kRpc.drain, kRpc.drop, kRpc.fence,
-                  kRpc.repair_check, kRpc.storage_purge, kRpc.hold, kRpc.release, kRpc.requeue);
+                  kRpc.repair_check, kRpc.storage_purge, kRpc.hold, kRpc.release, kRpc.requeue, kRpc.table_create,
+                  kRpc.table_drop);
 }
 
 }  // namespace cantle::rpc

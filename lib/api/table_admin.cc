@@ -1,0 +1,233 @@
+#include "lib/api/table_admin.h"
+
+#include <algorithm>
+
+#include "lib/base/retryable.h"
+#include "lib/client/transport/connections.h"
+#include "lib/client/transport/hedge.h"
+#include "lib/io/loop.h"
+#include "lib/model/map/table_config.h"
+#include "lib/model/messages/unknown_method.h"
+#include "lib/rpc/typed.h"
+
+namespace cantle::api {
+namespace {
+
+using base::Code;
+
+constexpr base::Duration kFindTimeout = std::chrono::seconds(3);
+constexpr base::Duration kFirstPause = std::chrono::milliseconds(50), kLongestPause = std::chrono::seconds(2);
+// For the servers to learn of the result. One that is silent or cut off must not fail the call.
+constexpr base::Duration kSettleTime = std::chrono::seconds(1), kSettlePause = std::chrono::milliseconds(10);
+
+// The lookups, retries and completion that creating and dropping share.
+class TableChange : public std::enable_shared_from_this<TableChange> {
+ public:
+  TableChange(client::Client& client, std::string table, base::Duration timeout, client::Done<base::Nothing> done)
+      : client_(client), table_(std::move(table)), deadline_(client.loop().now() + timeout), done_(std::move(done)) {}
+  virtual ~TableChange() = default;
+
+  void start() {
+    client_.servers().refresh([self = shared_from_this()] { self->find(false); });
+  }
+
+ protected:
+  // `server` has looked the table up.
+  virtual void found(const model::ServerId& server, const model::TableFindReply& table) = 0;
+  // The server has made the change.
+  virtual void changed() = 0;
+  // Whether a server's cached map of the table will do if no server can reach the coordination service.
+  virtual bool accepts_cached() const = 0;
+
+  template <class Method>
+  void send(const model::ServerId& server, const Method& method, typename Method::Request request) {
+    const auto left = time_left();
+    request.deadline_ms = static_cast<uint32_t>(std::min<int64_t>(left / std::chrono::milliseconds(1), UINT32_MAX));
+    const rpc::CallOptions how{.timeout = left + client::kAnswerGrace, .abandon = rpc::Abandon::always};
+    client_.connections().call(server, {method, rpc::encode_message(request), how},
+                               [self = shared_from_this()](const client::Hedge::Reply& reply) {
+                                 reply ? self->changed() : self->refused(reply.error());
+                               });
+  }
+
+  // Ends the call once the servers have the table `uuid`, or if not `exists`, once they no longer have it.
+  void settle(const model::TableUuid& uuid, bool exists, base::Status result) {
+    const auto servers = live_servers();
+    const auto left = std::make_shared<size_t>(servers.size() + 1);
+    const auto one_done = [self = shared_from_this(), left, uuid, exists, result = std::move(result)] {
+      if (--*left != 0) return;
+      const auto map = self->client_.map_in_hand(self->table_);
+      if (map && !(exists && map->table == uuid)) self->client_.forget_map(self->table_);
+      self->done_(result);
+    };
+    const auto until = client_.loop().now() + std::min(kSettleTime, time_left());
+    for (const auto& server : servers) await_server(server, uuid, exists, until, one_done);
+    one_done();
+  }
+
+  void retry(base::Error error) {
+    if (time_left() <= pause_) return fail(std::move(error));
+    client_.after(pause_, std::bind_front(&TableChange::start, shared_from_this()));
+    pause_ = std::min(2 * pause_, kLongestPause);
+    ++first_server_;
+  }
+
+  void fail(base::Error error) {
+    if (may_have_changed_ && error.code != Code::outcome_unknown)
+      error = {Code::outcome_unknown, "table " + table_ + " may have been changed; the last error was: " + error.text};
+    done_(base::fail(std::move(error)));
+  }
+
+  bool may_have_changed() const { return may_have_changed_; }
+  void assume_changed() { may_have_changed_ = true; }
+
+ private:
+  base::Duration time_left() const {
+    return std::max<base::Duration>(deadline_ - client_.loop().now(), std::chrono::milliseconds(1));
+  }
+
+  std::vector<model::ServerId> live_servers() const {
+    auto servers = client_.connections().partition_servers();
+    std::erase_if(servers, [&](const model::ServerId& id) { return !client_.servers().find(id)->live; });
+    return servers;
+  }
+
+  void find(bool cached) {
+    auto servers = client_.connections().partition_servers();
+    if (!servers.empty())
+      std::ranges::rotate(servers, servers.begin() + static_cast<ptrdiff_t>(first_server_ % servers.size()));
+    too_old_ = 0;
+    client::Hedge hedge{.servers = servers.size(), .deadline = deadline_};
+    hedge.ask = [this, servers, cached](size_t i, base::Duration left, client::Hedge::Done done) {
+      client_.call(servers[i], kRpc.table_find, rpc::encode_message(model::TableFindRequest{table_, cached}),
+                   std::min(left, kFindTimeout), std::move(done));
+    };
+    hedge.settles = [this, servers, cached](size_t i, const client::Hedge::Reply& reply) {
+      return receive(servers[i], cached, rpc::decode_message<model::TableFindReply>(reply));
+    };
+    hedge.exhausted = std::bind_front(&TableChange::not_answered, shared_from_this(), cached);
+    client::run_hedged(client_.connections().timers(), std::move(hedge));
+  }
+
+  bool receive(const model::ServerId& server, bool cached, const base::Result<model::TableFindReply>& reply) {
+    if (reply && cached && reply->uuid.none()) return false;
+    if (reply) {
+      found(server, *reply);
+    } else if (reply.error().code == Code::denied) {
+      fail(reply.error());
+    } else {
+      if (model::is_unknown_method(reply.error()))
+        ++too_old_;
+      else
+        lookup_error_ = server.name + ": " + reply.error().text;
+      return false;
+    }
+    return true;
+  }
+
+  void not_answered(bool cached) {
+    if (too_old_ != 0 && too_old_ >= live_servers().size())
+      return fail({Code::invalid,
+                   "the servers are too old to create or drop tables for a client; upgrade them, or use zkctl table "
+                   "create and zkctl table drop"});
+    if (!cached && accepts_cached() && client_.loop().now() < deadline_) return find(true);
+    retry({Code::unavailable, "cannot look up table " + table_ + ": " + lookup_error_});
+  }
+
+  // conflict and no_such_table mean that another client was first, so the next lookup decides.
+  void refused(const base::Error& error) {
+    may_have_changed_ |= error.code == Code::outcome_unknown;
+    if (error.code == Code::conflict || error.code == Code::no_such_table)
+      return retry({Code::unavailable, error.text});
+    base::is_retryable(error.code) ? retry(error) : fail(error);
+  }
+
+  void await_server(const model::ServerId& server, const model::TableUuid& uuid, bool exists, base::Instant until,
+                    const std::function<void()>& done) {
+    const auto left = until - client_.loop().now();
+    if (left <= base::Duration::zero()) return done();
+    rpc::call(client_, server, kRpc.table_find, {table_, true}, left,
+              [=, this](const base::Result<model::TableFindReply>& reply) {
+                if (!reply || (reply->uuid == uuid) == exists) return done();
+                client_.after(kSettlePause, [=, this] { await_server(server, uuid, exists, until, done); });
+              });
+  }
+
+  client::Client& client_;
+  const std::string table_;
+  const base::Instant deadline_;
+  client::Done<base::Nothing> done_;
+  base::Duration pause_ = kFirstPause;
+  size_t first_server_ = 0, too_old_ = 0;
+  std::string lookup_error_ = "no partition server is reachable";
+  bool may_have_changed_ = false;
+};
+
+class TableCreation final : public TableChange {
+ public:
+  TableCreation(client::Client& client, model::TableCreateRequest request, base::Duration timeout,
+                client::Done<base::Nothing> done)
+      : TableChange(client, request.table, timeout, std::move(done)), request_(std::move(request)) {}
+
+ private:
+  void found(const model::ServerId& server, const model::TableFindReply& table) override {
+    if (!table.uuid.none()) return settle(table.uuid, true, compare(table));
+    auto request = request_;
+    if (request.replication.empty()) request.replication = "quorum";
+    send(server, kRpc.table_create, std::move(request));
+  }
+  void changed() override {
+    assume_changed();
+    start();
+  }
+  bool accepts_cached() const override { return true; }
+
+  base::Status compare(const model::TableFindReply& table) const {
+    const auto keyspace = model::parse_keyspace(request_.keyspace);
+    if ((!keyspace || to_string(*keyspace) == table.keyspace) &&
+        (request_.replication.empty() || request_.replication == table.replication))
+      return base::ok();
+    return base::fail(Code::condition_failed, "table " + request_.table + " already exists as a " + table.replication +
+                                                  " table with keyspace " + table.keyspace +
+                                                  ", which cannot be changed; use another name, or drop the table");
+  }
+
+  const model::TableCreateRequest request_;
+};
+
+class TableRemoval final : public TableChange {
+ public:
+  TableRemoval(client::Client& client, const std::string& table, base::Duration timeout,
+               client::Done<base::Nothing> done)
+      : TableChange(client, table, timeout, std::move(done)), request_{table} {}
+
+ private:
+  // Only the table of the first lookup is ever dropped.
+  void found(const model::ServerId& server, const model::TableFindReply& table) override {
+    if (request_.uuid.none()) request_.uuid = table.uuid;
+    if (!table.uuid.none() && table.uuid == request_.uuid) return send(server, kRpc.table_drop, request_);
+    if (may_have_changed()) return changed();
+    settle(table.uuid, true, base::fail(Code::no_such_table, "no table '" + request_.table + "'"));
+  }
+  void changed() override { settle(request_.uuid, false, base::ok()); }
+  bool accepts_cached() const override { return false; }
+
+  model::TableDropRequest request_;
+};
+
+}  // namespace
+
+void create_table(client::Client& client, model::TableCreateRequest request, base::Duration timeout,
+                  client::Done<base::Nothing> done) {
+  if (auto valid = model::check_request(request); !valid) return done(std::move(valid));
+  std::make_shared<TableCreation>(client, std::move(request), timeout, std::move(done))->start();
+}
+
+void drop_table(client::Client& client, const std::string& table, base::Duration timeout,
+                client::Done<base::Nothing> done) {
+  if (const auto valid = model::validate_table_name(table); !valid)
+    return done(base::fail(Code::invalid, valid.error().text));
+  std::make_shared<TableRemoval>(client, table, timeout, std::move(done))->start();
+}
+
+}  // namespace cantle::api
