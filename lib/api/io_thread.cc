@@ -26,16 +26,16 @@ io::TlsSettings tls_settings(const ClientOptions& options) {
   return {.ca = options.tls.ca, .cert = options.tls.cert, .key = options.tls.key};
 }
 
-Error forked() {
-  return {ErrorCode::cancelled, "the client belongs to the parent process; call Client::connect again after fork"};
-}
-
 Error out_of_resources(const std::system_error& error) {
   return {ErrorCode::overloaded,
           std::string(error.what()) + "; check the process's limits on open files, threads and memory"};
 }
 
 }  // namespace
+
+Error forked_error() {
+  return {ErrorCode::cancelled, "the client belongs to the parent process; connect again after fork"};
+}
 
 Result<std::shared_ptr<IoThread>> IoThread::start(std::vector<io::Address> addresses, const ClientOptions& options) {
   const bool secure = !options.tls.ca.empty();
@@ -67,6 +67,7 @@ Result<std::shared_ptr<IoThread>> IoThread::launch(std::vector<io::Address> addr
     self->thread_ = std::thread([&, self, ready = std::move(ready), end = std::move(end)]() mutable {
       self->run(std::move(addresses), options, std::move(ready));
       if (!self->tls_settings_.ca.empty()) OPENSSL_thread_stop();
+      self->report_end();
       end.set_value();
     });
   } catch (const std::system_error& error) {
@@ -98,27 +99,54 @@ void IoThread::run(std::vector<io::Address> addresses, const ClientOptions& opti
 
 bool IoThread::is_current() const { return current_thread == this; }
 
+// Only the first caller gets the thread.
+std::thread IoThread::begin_close() {
+  const std::lock_guard lock(mutex_);
+  if (std::exchange(closed_, true)) return {};
+  tls_.reset();
+  ++pending_;
+  loop_->post([this] {
+    session_->cancel_waits();
+    release();
+  });
+  return std::move(thread_);
+}
+
 void IoThread::close() {
   if (inherited()) return;
-  std::thread thread;
-  {
-    const std::lock_guard lock(mutex_);
-    if (!std::exchange(closed_, true)) {
-      thread = std::move(thread_);
-      tls_.reset();
-      ++pending_;
-      loop_->post([this] {
-        session_->cancel_waits();
-        release();
-      });
-    }
-  }
-  if (thread.joinable()) is_current() ? thread.detach() : thread.join();
+  if (auto thread = begin_close(); thread.joinable()) is_current() ? thread.detach() : thread.join();
   if (!is_current()) ended_.wait();
 }
 
+void IoThread::close_async(std::function<void()> ended) {
+  if (!inherited()) {
+    if (auto thread = begin_close(); thread.joinable()) thread.detach();
+    const std::lock_guard lock(mutex_);
+    if (ended && !finished_) return on_end_.push_back(std::move(ended));
+  }
+  if (ended) ended();
+}
+
+void IoThread::report_end() {
+  std::unique_lock lock(mutex_);
+  finished_ = true;
+  lock.unlock();
+  for (const auto& ended : std::exchange(on_end_, {})) ended();
+}
+
+std::future<void> IoThread::suspend(const std::shared_future<void>& resume) {
+  const auto blocked = std::make_shared<std::promise<void>>();
+  auto result = blocked->get_future();
+  if (!is_current())
+    post([blocked, resume](Session&) {
+      blocked->set_value();
+      resume.wait();
+    });
+  return result;
+}
+
 Status IoThread::reload_tls() {
-  if (inherited()) return forked();
+  if (inherited()) return forked_error();
   if (tls_settings_.ca.empty()) return Error{ErrorCode::invalid, "this client does not use TLS"};
   std::unique_lock lock(mutex_);
   const auto tls = tls_;
@@ -135,7 +163,7 @@ void IoThread::post(Task task) {
 }
 
 std::optional<Error> IoThread::admit(Task task) {
-  if (inherited()) return forked();
+  if (inherited()) return forked_error();
   const std::lock_guard lock(mutex_);
   if (closed_) return Error{ErrorCode::cancelled, "the client is closed"};
   if (pending_ >= max_pending_)

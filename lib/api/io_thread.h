@@ -19,6 +19,9 @@
 
 namespace cantle::api {
 
+// What a request gets in a forked child.
+Error forked_error();
+
 class IoThread {
  public:
   using Task = std::function<void(Session&)>;
@@ -29,6 +32,11 @@ class IoThread {
                                          std::shared_ptr<io::Tls> tls);
   // Waits for the thread, unless called from it.
   void close();
+  // Does not wait. `ended`, which may be empty, is called once the thread has nothing left to do.
+  void close_async(std::function<void()> ended);
+  // Blocks the thread between two callbacks until `resume` is ready. The result is ready once it is blocked, or if it
+  // never will be.
+  std::future<void> suspend(const std::shared_future<void>& resume);
   Status reload_tls();
   bool inherited() const { return ::getpid() != process_; }
   // Dropped after close().
@@ -63,6 +71,8 @@ class IoThread {
   static Result<std::shared_ptr<IoThread>> launch(std::vector<io::Address> addresses, const ClientOptions& options,
                                                   std::shared_ptr<io::Tls> tls);
   void run(std::vector<io::Address> addresses, const ClientOptions& options, std::promise<Status> started);
+  std::thread begin_close();
+  void report_end();
   bool is_current() const;
   std::optional<Error> admit(Task task);
   void release();
@@ -77,7 +87,8 @@ class IoThread {
   std::thread thread_;
   std::shared_ptr<io::Tls> tls_;  // until close()
   size_t pending_ = 0;
-  bool closed_ = false;
+  std::vector<std::function<void()>> on_end_;
+  bool closed_ = false, finished_ = false;
 };
 
 }  // namespace cantle::api

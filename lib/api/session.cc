@@ -330,7 +330,13 @@ void Session::execute(const TxnRequest& request, const TxnOptions& options, cons
 
 void Session::lock(uint64_t id, const std::string& table, Key key, const LockOptions& options,
                    const Callback<Grant>& done) {
+  lock_unless(nullptr, id, table, std::move(key), options, done);
+}
+
+void Session::lock_unless(const std::shared_ptr<const std::atomic<bool>>& cancelled, uint64_t id,
+                          const std::string& table, Key key, const LockOptions& options, const Callback<Grant>& done) {
   auto send = [=, this, key = std::move(key)](const model::Metadata& map, base::Duration) -> base::Status {
+    if (cancelled && *cancelled) return base::fail(base::Code::cancelled, "the lock was released");
     TRY_ASSIGN(auto joined, wire_key(map, key));
     client::LockOptions settings{.ttl = to_internal(options.ttl),
                                  .timeout = to_internal(options.timeout.value_or(timeout_)),

@@ -43,6 +43,9 @@ class Session {
                          const Callback<Counter>& done);
   void txn(std::vector<TxnOp> ops, const TxnOptions& options, const Callback<TxnResult>& done);
   void execute(const TxnRequest& request, const TxnOptions& options, const Callback<TxnResponse>& done);
+  void pause(base::Duration time, const Callback<std::monostate>& done) {
+    timers_.after(time, [done] { done(std::monostate()); });
+  }
   client::Client& internal() { return client_; }
 
   void open_watch(uint64_t id, std::string table, const WatchOptions& options);
@@ -51,6 +54,9 @@ class Session {
   void close_watches() { watches_.clear(); }
 
   void lock(uint64_t id, const std::string& table, Key key, const LockOptions& options, const Callback<Grant>& done);
+  // The same, unless `*cancelled` is set while the table's map is being fetched, when locks() does not know `id` yet.
+  void lock_unless(const std::shared_ptr<const std::atomic<bool>>& cancelled, uint64_t id, const std::string& table,
+                   Key key, const LockOptions& options, const Callback<Grant>& done);
   LockSet& locks() { return locks_; }
 
   // The first step of closing: ends the requests that could wait without limit.

@@ -1,0 +1,103 @@
+// The transactions of the C interface.
+
+#include <algorithm>
+
+#include "lib/api/c/handles.h"
+#include "lib/api/convert.h"
+#include "lib/api/txn_runner.h"
+
+struct cantle_txn : cantle::capi::Handle {
+  static constexpr const char* kName = "the transaction";
+  std::shared_ptr<cantle::api::TxnRunner> runner;
+};
+
+namespace cantle::capi {
+namespace {
+
+// Calls `use`. If that refuses an argument, the transaction cannot commit.
+template <class Use>
+void with_runner(cantle_txn* txn, const Use& use) {
+  auto& runner = *usable(txn).runner;
+  try {
+    use(runner);
+  } catch (const Exception& refusal) {
+    runner.reject({refusal.code(), refusal.what()});
+    throw;
+  } catch (const std::bad_alloc&) {
+    runner.reject({ErrorCode::overloaded, "out of memory"});
+    throw;
+  }
+}
+
+cantle_future* finish_run(cantle_txn* txn, bool commit) {
+  return new_future([&](const Complete& done) {
+    usable(txn).runner->finish(commit, [done](Result<bool> consistent) {
+      if (!consistent) return done(std::move(consistent));
+      consistent.value() ? done.succeed() : done(Result<Conflict>(Conflict{}));
+    });
+  });
+}
+
+}  // namespace
+
+extern "C" {
+
+cantle_txn* cantle_txn_begin(cantle_client* client, int64_t timeout_ms) {
+  return new_handle<cantle_txn>([&](cantle_txn& txn) {
+    txn.thread = usable(client).thread;
+    txn.runner = std::make_shared<api::TxnRunner>(txn.thread, client->timeout,
+                                                  TxnOptions{duration_of(timeout_ms, "the timeout")});
+  });
+}
+
+cantle_future* cantle_txn_read(cantle_txn* txn, const cantle_op* ops, size_t count) {
+  return new_future([&](const Complete& done) {
+    with_runner(txn, [&](api::TxnRunner& runner) {
+      auto gets = ops_of(ops, count);
+      if (!std::ranges::all_of(gets, api::is_txn_read)) refuse("a read takes only gets and heads");
+      runner.read(std::move(gets), done);
+    });
+  });
+}
+
+cantle_future* cantle_txn_scan(cantle_txn* txn, const cantle_range* range) {
+  return new_future([&](const Complete& done) {
+    with_runner(txn, [&](api::TxnRunner& runner) {
+      auto options = range_of(range);
+      runner.scan(table_of(range->table), std::move(options), done);
+    });
+  });
+}
+
+void cantle_txn_add(cantle_txn* txn, const cantle_op* op) try {
+  with_runner(txn, [&](api::TxnRunner& runner) {
+    auto added = op_of(op);
+    if (api::is_txn_read(added)) refuse("only writes and checks can be added to a transaction, not reads");
+    runner.add(std::move(added));
+  });
+} catch (const std::exception&) {  // the commit reports it
+}
+
+cantle_future* cantle_txn_commit(cantle_txn* txn) { return finish_run(txn, true); }
+
+cantle_future* cantle_txn_confirm(cantle_txn* txn) { return finish_run(txn, false); }
+
+void cantle_txn_free(cantle_txn* txn) {
+  free_handle(txn, [](const cantle_txn& open) { open.runner->abandon(); });
+}
+
+cantle_future* cantle_execute(cantle_client* client, const cantle_request* request) {
+  return new_future([&](const Complete& done) {
+    const auto& given = required(request, "the request");
+    TxnRequest txn{.ops = ops_of(given.ops, given.op_count),
+                   .stamp = given.stamp,
+                   .retry = bytes_of(given.retry, "the retry token")};
+    for (const auto& range : array_of(given.scans, given.scan_count, "the list of scans"))
+      txn.scans.push_back({table_of(range.table), range_of(&range)});
+    usable(client).thread->request<TxnResponse>(done, &api::Session::execute, std::move(txn),
+                                                TxnOptions{duration_of(given.timeout_ms, "the timeout")});
+  });
+}
+
+}  // extern "C"
+}  // namespace cantle::capi

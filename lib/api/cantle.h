@@ -1,0 +1,397 @@
+/* The C interface of the cantle client library; see cantle.h(3).
+ *
+ *   cantle_client* client = cantle_open(&(cantle_client_options){.endpoints = "db1:7410,db2:7410"});
+ *   cantle_future* future = cantle_get(client, "orders", cantle_text_key("2024-001"), NULL);
+ *   const cantle_result* result = cantle_future_wait(future, CANTLE_FOREVER);
+ *   if (result->code == CANTLE_OK) use(result->records[0].value);
+ *   cantle_future_free(future);
+ *   cantle_client_free(client);
+ *
+ * Errors: every request returns a future, never NULL, and reports all errors there, including a NULL or malformed
+ *   argument. Functions that create other handles return NULL only if memory or descriptors have run out.
+ * Ownership: arguments are copied before a call returns. A result lives as long as its future. Free each handle once,
+ *   in any order; freeing NULL does nothing.
+ * Threads: any thread may use any handle, but not while another thread frees it. Only cantle_future_wait() waits for
+ *   the cluster, and the library never calls application code.
+ * Cancellation: freeing a future discards its result. The request goes on, so a write may still be applied.
+ * Fork: in the child, requests on inherited handles fail with CANTLE_CANCELLED. Free them and open a new client.
+ *
+ * In options, zero selects the default, and NULL selects all defaults. Times are in milliseconds. A later release may
+ * add fields to the end of cantle_result; the other structures do not change.
+ */
+#ifndef CANTLE_H
+#define CANTLE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+typedef struct cantle_client cantle_client;
+typedef struct cantle_future cantle_future;
+typedef struct cantle_lock cantle_lock;
+typedef struct cantle_queue cantle_queue;
+typedef struct cantle_txn cantle_txn;
+typedef struct cantle_watch cantle_watch;
+
+/* As a TTL: the record never expires. As a wait: no limit. */
+#define CANTLE_FOREVER INT64_MAX
+
+/* A write that fails with any code but CANTLE_OUTCOME_UNKNOWN had no effect. */
+typedef int32_t cantle_code;
+enum {
+  CANTLE_OK,
+  CANTLE_NOT_FOUND,
+  CANTLE_CONDITION_FAILED,
+  CANTLE_NO_SUCH_TABLE,
+  CANTLE_INVALID,
+  CANTLE_TOO_LARGE,
+  CANTLE_DENIED,
+  CANTLE_UNAVAILABLE,
+  CANTLE_OVERLOADED,
+  CANTLE_OUTCOME_UNKNOWN,
+  CANTLE_EXPIRED,
+  CANTLE_CANCELLED,
+  CANTLE_SERVER_ERROR,
+  CANTLE_CONFLICT = 100 /* run the transaction again */
+};
+
+/* The release of the library, such as "0.9.0". */
+const char* cantle_version(void);
+
+/* --- Records and results --- */
+
+typedef struct cantle_bytes {
+  const char* data; /* may be NULL if size is 0 */
+  size_t size;
+} cantle_bytes;
+
+typedef struct cantle_key {
+  cantle_bytes name;
+  const double* point; /* spatial tables only */
+  size_t dimensions;
+} cantle_key;
+
+/* These two point into `text`. */
+static inline cantle_bytes cantle_text(const char* text) {
+  const cantle_bytes bytes = {text, text ? strlen(text) : 0};
+  return bytes;
+}
+static inline cantle_key cantle_text_key(const char* text) {
+  const cantle_key key = {cantle_text(text), NULL, 0};
+  return key;
+}
+
+typedef int32_t cantle_state;
+enum {
+  CANTLE_RECORD_PRESENT, /* in a watch: the record was written */
+  CANTLE_RECORD_ABSENT,  /* in a watch: it was deleted */
+  CANTLE_RECORD_EXPIRED  /* only in a watch */
+};
+
+/* A NUL byte follows the name and the value. An absent record of a read has only its state. */
+typedef struct cantle_record {
+  cantle_key key;
+  cantle_bytes value;
+  uint64_t length;    /* of the whole value, which CANTLE_OP_HEAD shortens */
+  int64_t expires_ms; /* Unix time; 0: never */
+  cantle_state state;
+  char version[44]; /* 40 hexadecimal digits; a later version of a key compares greater */
+} cantle_record;
+
+typedef struct cantle_page {
+  const cantle_record* records;
+  size_t record_count;
+  cantle_bytes cursor; /* empty: the scan is complete */
+} cantle_page;
+
+typedef struct cantle_table {
+  const char* name;
+  const char* replication;
+  const char* keyspace;
+  uint64_t partitions;
+  int64_t ttl_ms; /* the default for writes; 0: none */
+} cantle_table;
+
+/* Each request names the fields that it sets. The others are zero or empty. */
+typedef struct cantle_result {
+  cantle_code code;
+  bool synced;
+  bool results_lost;
+  const char* message; /* never NULL */
+  const char* version; /* never NULL */
+  int64_t expires_ms;  /* Unix time; 0: never; -1: not known */
+  int64_t number;
+  const cantle_record* records;
+  size_t record_count;
+  cantle_bytes cursor;
+  const cantle_page* pages;
+  size_t page_count;
+  const int64_t* numbers;
+  size_t number_count;
+  const cantle_table* tables;
+  size_t table_count;
+  cantle_bytes stamp;
+  cantle_bytes retry;
+} cantle_result;
+
+/* --- Futures --- */
+
+/* Returns NULL if the result is not ready after `wait_ms`, which may be 0. Signals do not end the wait. */
+const cantle_result* cantle_future_wait(cantle_future* future, int64_t wait_ms);
+void cantle_future_free(cantle_future* future);
+
+/* A queue tells an event loop which futures are ready. Its descriptor is readable while it holds tags. */
+cantle_queue* cantle_queue_new(void);
+int cantle_queue_fd(const cantle_queue* queue);
+/* Adds `tag` to the queue once the future is ready. A later call for the same future replaces this one. If the future
+ * is freed first, the tag may or may not arrive. */
+cantle_code cantle_queue_add(cantle_queue* queue, cantle_future* future, uint64_t tag);
+/* Removes up to `capacity` tags, and returns their number. */
+size_t cantle_queue_take(cantle_queue* queue, uint64_t* tags, size_t capacity);
+void cantle_queue_free(cantle_queue* queue);
+
+/* --- Clients --- */
+
+typedef struct cantle_client_options {
+  const char* endpoints; /* comma-separated partd addresses */
+  const char* token;
+  const char* tls_ca; /* paths of PEM files; without tls_ca, TLS is off */
+  const char* tls_cert;
+  const char* tls_key;
+  int64_t timeout_ms;   /* for each request, including retries; default: 10 seconds */
+  uint64_t max_pending; /* further requests fail with CANTLE_OVERLOADED; default: 4096 */
+  bool stored;          /* return encoded Redis values as they are stored; see cantle-redis-format(5) */
+} cantle_client_options;
+
+/* Connects on first use. If the options are invalid, every request reports that. */
+cantle_client* cantle_open(const cantle_client_options* options);
+/* Returns that error, or CANTLE_OK. Unless `message` is NULL, it gets a text that lives as long as the client. */
+cantle_code cantle_open_error(const cantle_client* client, const char** message);
+/* Succeeds once an endpoint has answered. Call it to find wrong settings at startup. */
+cantle_future* cantle_connect(cantle_client* client);
+/* Reads the TLS files again, for new connections. A failure changes nothing. */
+cantle_future* cantle_reload_tls(cantle_client* client);
+/* Cancels watches and waits for locks, lets the other requests finish, and releases the locks. */
+cantle_future* cantle_close(cantle_client* client);
+/* Closes the client in the background. Wait for cantle_close() first if the process is about to exit. */
+void cantle_client_free(cantle_client* client);
+
+/* --- Tables --- */
+
+typedef struct cantle_table_options {
+  const char* keyspace;       /* range (default), hash or space:N */
+  const char* replication;    /* quorum (default) or push */
+  const char* const* options; /* NAME=VALUE, as in zkctl table create --option */
+  size_t option_count;
+  uint32_t replicas;
+  uint32_t buckets;
+  int64_t timeout_ms;
+} cantle_table_options;
+
+/* Also succeeds if the table exists, unless its keyspace or replication differs from one that is given. */
+cantle_future* cantle_create_table(cantle_client* client, const char* name, const cantle_table_options* options);
+/* Deletes all records of the table. */
+cantle_future* cantle_drop_table(cantle_client* client, const char* name, int64_t timeout_ms);
+/* tables: those that the client may read or write, sorted by name. */
+cantle_future* cantle_list_tables(cantle_client* client, int64_t timeout_ms);
+
+/* --- Reads and writes --- */
+
+/* Consistency levels; see cantle-replication(7). The last three are for reads of quorum tables. */
+typedef int32_t cantle_level;
+enum {
+  CANTLE_LEVEL_DEFAULT,
+  CANTLE_LEVEL_ONE,
+  CANTLE_LEVEL_MAJORITY,
+  CANTLE_LEVEL_ALL,
+  CANTLE_LEVEL_LINEARIZABLE,
+  CANTLE_LEVEL_SESSION,
+  CANTLE_LEVEL_ANY
+};
+
+typedef int32_t cantle_expect;
+enum { CANTLE_EXPECT_NOTHING, CANTLE_EXPECT_ABSENT, CANTLE_EXPECT_PRESENT, CANTLE_EXPECT_VALUE, CANTLE_EXPECT_VERSION };
+
+/* An option that does not apply to a request is invalid. `expect` and `keep_ttl` need a quorum table. */
+typedef struct cantle_options {
+  int64_t timeout_ms;
+  int64_t ttl_ms; /* default: the table's. Append, increment and keep_ttl use it only for a new record */
+  cantle_level level;
+  cantle_expect expect;  /* put and delete: fail with CANTLE_CONDITION_FAILED unless this holds */
+  cantle_bytes expected; /* the value or version for `expect` */
+  bool keep_ttl;         /* put: an existing record keeps its expiry time */
+  bool dry_run;          /* delete_prefix: only count */
+} cantle_options;
+
+typedef int32_t cantle_op_kind;
+enum {
+  CANTLE_OP_PUT = 1,      /* value, ttl_ms */
+  CANTLE_OP_PUT_KEEP_TTL, /* value, ttl_ms */
+  CANTLE_OP_DELETE,
+  CANTLE_OP_INCREMENT, /* by `number`; ttl_ms */
+  CANTLE_OP_APPEND,    /* value, ttl_ms */
+  CANTLE_OP_GET,
+  CANTLE_OP_HEAD, /* a get of the first `number` bytes */
+  CANTLE_OP_CHECK_ABSENT,
+  CANTLE_OP_CHECK_PRESENT,
+  CANTLE_OP_CHECK_VALUE,    /* value */
+  CANTLE_OP_CHECK_VERSION,  /* the version is in `value` */
+  CANTLE_OP_CHECK_NUMBER,   /* the value is a decimal number from `number` to `most`; a missing key counts as 0 */
+  CANTLE_OP_CHECK_UNCHANGED /* a stamp of cantle_execute() is in `value`; no table and no key */
+};
+
+/* One operation of a batch or a transaction. */
+typedef struct cantle_op {
+  cantle_op_kind kind;
+  const char* table;
+  cantle_key key;
+  cantle_bytes value;
+  int64_t number;
+  int64_t most;
+  int64_t ttl_ms;
+} cantle_op;
+
+/* records[0], or CANTLE_NOT_FOUND. */
+cantle_future* cantle_get(cantle_client* client, const char* table, cantle_key key, const cantle_options* options);
+/* records: one for each key, in the same order. Not atomic. */
+cantle_future* cantle_get_many(cantle_client* client, const char* table, const cantle_key* keys, size_t count,
+                               const cantle_options* options);
+/* version; with keep_ttl, also expires_ms. */
+cantle_future* cantle_put(cantle_client* client, const char* table, cantle_key key, cantle_bytes value,
+                          const cantle_options* options);
+/* version. A missing key is not an error. */
+cantle_future* cantle_delete(cantle_client* client, const char* table, cantle_key key, const cantle_options* options);
+/* Applies puts and deletes in one partition of one table atomically. The TTL is in `options`, not in the operations.
+ * records: only the version of each write. */
+cantle_future* cantle_batch(cantle_client* client, const cantle_op* ops, size_t count, const cantle_options* options);
+/* number: the records deleted. Not atomic; it can be repeated after an error. */
+cantle_future* cantle_delete_prefix(cantle_client* client, const char* table, cantle_bytes prefix,
+                                    const cantle_options* options);
+
+/* These four need a quorum table. */
+/* number: 1 if the key existed, otherwise 0. */
+cantle_future* cantle_delete_existing(cantle_client* client, const char* table, cantle_key key,
+                                      const cantle_options* options);
+/* number: the new length. */
+cantle_future* cantle_append(cantle_client* client, const char* table, cantle_key key, cantle_bytes bytes,
+                             const cantle_options* options);
+/* number: the new value; version, expires_ms. */
+cantle_future* cantle_increment(cantle_client* client, const char* table, cantle_key key, int64_t by,
+                                const cantle_options* options);
+/* Gives a record the TTL in `options`. version, expires_ms; or CANTLE_NOT_FOUND. */
+cantle_future* cantle_touch(cantle_client* client, const char* table, cantle_key key, const cantle_options* options);
+
+/* --- Scans --- */
+
+/* Select records with at most one of `prefix`, `begin` and `end`, or a box. Spatial tables accept only a box. */
+typedef struct cantle_range {
+  const char* table;
+  cantle_bytes prefix;
+  cantle_bytes begin;
+  cantle_bytes end;  /* exclusive */
+  const double* low; /* the corners of a box: inclusive, and possibly infinite */
+  const double* high;
+  size_t dimensions;
+  cantle_bytes cursor; /* of the previous page */
+  uint32_t limit;      /* records per page; default: the server's maximum */
+  bool reverse;
+  bool keys_only;
+  bool consistent; /* quorum tables: all pages show one instant */
+} cantle_range;
+
+/* records, which may be none, and cursor, which is empty once the scan is complete. */
+cantle_future* cantle_scan(cantle_client* client, const cantle_range* range, const cantle_options* options);
+/* Frees the snapshot of a consistent scan that stops before its last page. */
+cantle_future* cantle_end_scan(cantle_client* client, const char* table, cantle_bytes cursor);
+/* number: the records that a complete scan would return. */
+cantle_future* cantle_count(cantle_client* client, const cantle_range* range, const cantle_options* options);
+
+/* --- Transactions; see cantle-txn(7) --- */
+
+/* Reads go to the servers, and show the transaction's own writes. Writes and checks wait for the commit.
+ * Calls take effect in the order in which they are made. The timeout applies to each request, and no run starts after
+ * it. After an error, the transaction cannot commit. */
+cantle_txn* cantle_txn_begin(cantle_client* client, int64_t timeout_ms);
+/* Takes gets and heads. records: one for each. */
+cantle_future* cantle_txn_read(cantle_txn* txn, const cantle_op* ops, size_t count);
+/* records: all in the range, or the first `limit` and a cursor. */
+cantle_future* cantle_txn_scan(cantle_txn* txn, const cantle_range* range);
+/* Adds a write or a check. The commit reports its errors. */
+void cantle_txn_add(cantle_txn* txn, const cantle_op* op);
+/* CANTLE_CONFLICT: something that was read has changed. The transaction is empty again; repeat its reads and writes.
+ * Any other result ends it. */
+cantle_future* cantle_txn_commit(cantle_txn* txn);
+/* As a commit that discards the writes and checks. Use it before reporting a decision that is based on the reads. */
+cantle_future* cantle_txn_confirm(cantle_txn* txn);
+/* Abandons the transaction, unless its commit has been requested. */
+void cantle_txn_free(cantle_txn* txn);
+
+typedef struct cantle_request {
+  const cantle_op* ops;
+  size_t op_count;
+  const cantle_range* scans; /* scans and stamps cannot be combined with writes */
+  size_t scan_count;
+  bool stamp;         /* return a stamp for CANTLE_OP_CHECK_UNCHANGED */
+  cantle_bytes retry; /* with `stamp`: from the commit that failed last */
+  int64_t timeout_ms;
+} cantle_request;
+
+/* Runs a list of operations as one transaction. records: one for each get or head; numbers: the result of each
+ * increment; pages: one for each scan; stamp. With results_lost, it has committed but these are empty.
+ * CANTLE_CONDITION_FAILED sets number: the index of the check, or -1 if that is not known; records: the checked record,
+ * if it exists; and retry. */
+cantle_future* cantle_execute(cantle_client* client, const cantle_request* request);
+
+/* --- Watches; see cantle-watch(7) --- */
+
+typedef struct cantle_watch_options {
+  cantle_bytes prefix;
+  cantle_bytes cursor; /* resume here; default: start now */
+  bool initial;        /* without a cursor: start with the current contents */
+  int64_t timeout_ms;  /* fail when a partition has been unreachable for this long; default: 30 seconds */
+} cantle_watch_options;
+
+cantle_watch* cantle_watch_open(cantle_client* client, const char* table, const cantle_watch_options* options);
+/* records: up to 1024 changes, or none after `wait_ms`; cursor, which resumes after them; synced: the watch has
+ * started, and any initial contents have been delivered. Only one call may be pending. Freeing the future loses its
+ * changes, so keep it after an interrupted wait. */
+cantle_future* cantle_watch_next(cantle_watch* watch, int64_t wait_ms);
+/* Cancels a pending cantle_watch_next(). */
+void cantle_watch_free(cantle_watch* watch);
+
+/* --- Locks; see cantle-ttl(7) --- */
+
+typedef struct cantle_lock_options {
+  int64_t ttl_ms;     /* a dead holder keeps the lock this long; 1 second to 24 hours; default: 15 seconds */
+  const char* owner;  /* stored in the record; default: the host name and process ID */
+  int64_t timeout_ms; /* for acquiring and releasing while the cluster does not answer */
+} cantle_lock_options;
+
+/* A handle acquires its lock once. The client then renews it in the background. */
+cantle_lock* cantle_lock_new(cantle_client* client, const char* table, cantle_key key,
+                             const cantle_lock_options* options);
+/* version: the fencing token, which is greater for every later holder. CANTLE_CONDITION_FAILED: another holder kept
+ * the lock for all of `wait_ms`, which may be 0. */
+cantle_future* cantle_lock_acquire(cantle_lock* lock, int64_t wait_ms);
+/* False once the lock is released or may be lost. */
+bool cantle_lock_held(const cantle_lock* lock);
+/* Becomes ready with an error when the lock is lost or was not acquired, and with CANTLE_OK when it is released. */
+cantle_future* cantle_lock_ended(cantle_lock* lock);
+/* A check for any transaction, which holds while the servers still have this lock. It lives as long as the handle.
+ * NULL until the lock is acquired. */
+const cantle_op* cantle_lock_check(const cantle_lock* lock);
+/* CANTLE_CONDITION_FAILED: the lock was lost or is not held. After other errors it expires by itself. */
+cantle_future* cantle_lock_release(cantle_lock* lock);
+/* Cancels the wait for the lock, or releases it in the background. */
+void cantle_lock_free(cantle_lock* lock);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif
