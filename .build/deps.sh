@@ -23,7 +23,8 @@ declare -A groups=(
     netcat-openbsd=nc iproute2=ip nftables=nft e2fsprogs=mkfs.ext4 python3 python3-msgpack=py:msgpack shfmt git patch zsh
     prometheus nginx haproxy openapi-specification=/usr/share/openapi-specification python3-jsonschema=py:jsonschema
     redis-server redis-tools=redis-cli python3-redis=py:redis python3-django-redis=py:django_redis tmux
-    python3-celery=py:celery python3-rq=py:rq python3-yaml=py:yaml util-linux-extra=fincore systemd=systemd-analyze'
+    python3-celery=py:celery python3-rq=py:rq python3-yaml=py:yaml python3-pytest=py:pytest
+    util-linux-extra=fincore systemd=systemd-analyze'
   [lint]='mandoc shellcheck clang-format clang-tidy flake8 mypy'
   [clang]='clang libclang-rt-dev= python3-clang=py:clang'
   [bundle]='patchelf'
@@ -32,7 +33,7 @@ declare -A groups=(
   [deb]='build-essential=dpkg-buildpackage debhelper=dh'
   [deb-test]='lintian debootstrap systemd-container=systemd-nspawn'
   [peers]='etcd-server=etcd etcd-client=etcdctl time=/usr/bin/time libnghttp2-dev=nghttp2/nghttp2.h wrk fio
-    rocksdb-tools=db_bench'
+    rocksdb-tools=db_bench python3-etcd3=py:etcd3 python3-hiredis=py:hiredis'
   [queues]='ruby-sidekiq=sidekiq'
 )
 # Other builds of Node.js include npm and conflict with Debian's package.

@@ -1,0 +1,34 @@
+"""The Python client of cantle, a partitioned, replicated record store. See cantle-python(3) and cantle-guide(7).
+
+    import cantle
+
+    db = cantle.Client("db1:7410,db2:7410")
+    db.create_table("orders")
+    db.put("orders", "2024-001", "3 apples")
+    for record in db.scan("orders", prefix="2024-"):
+        print(record.name, record.text)
+"""
+
+from . import _native
+from ._client import AsyncClient, Client, transactional
+from ._errors import (Cancelled, ConditionFailed, CursorExpired, Denied, Error, InvalidArgument, LockBusy, LockLost,
+                      NoSuchTable, NotFound, OutcomeUnknown, Overloaded, ServerError, TooLarge, Unavailable)
+from ._lock import AsyncLock, Lock
+from ._op import Op
+from ._transaction import AsyncTransaction, Transaction
+from ._types import Event, Executed, Key, Page, Range, Record, Table
+from ._watch import AsyncWatch, Watch
+
+__version__: str = _native.version().decode()
+
+__all__ = [
+    "AsyncClient", "AsyncLock", "AsyncTransaction", "AsyncWatch", "Cancelled", "Client", "ConditionFailed",
+    "CursorExpired", "Denied", "Error", "Event", "Executed", "InvalidArgument", "Key", "Lock", "LockBusy", "LockLost",
+    "NoSuchTable", "NotFound", "Op", "OutcomeUnknown", "Overloaded", "Page", "Range", "Record", "ServerError", "Table",
+    "TooLarge", "Transaction", "Unavailable", "Watch", "transactional",
+]
+
+# Tracebacks then show cantle.Unavailable instead of the private module.
+for _error in map(globals().get, __all__):
+    if isinstance(_error, type) and issubclass(_error, Error):
+        _error.__module__ = __name__

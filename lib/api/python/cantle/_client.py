@@ -1,0 +1,167 @@
+"""The two clients, and the decorator for transactions."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any, Concatenate, ParamSpec, TypeVar, overload
+
+from . import _arguments as arguments
+from . import _requests as requests
+from ._connection import Connection
+from ._lock import AsyncLock, Lock
+from ._methods import awaitable, blocking
+from ._scan import iterating, iterating_async, scan
+from ._transaction import AsyncTransaction, Transaction, transact, transact_async
+from ._types import AnyKey, Data, Seconds
+from ._watch import AsyncWatch, Watch
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+
+class Client(Connection):
+    """A client of one cluster. Threads may share it, and it reconnects by itself in a forked child."""
+
+    get = blocking(requests.get)
+    get_many = blocking(requests.get_many)
+    put = blocking(requests.put)
+    delete = blocking(requests.delete)
+    delete_existing = blocking(requests.delete_existing)
+    delete_prefix = blocking(requests.delete_prefix)
+    increment = blocking(requests.increment)
+    append = blocking(requests.append)
+    touch = blocking(requests.touch)
+    batch = blocking(requests.batch)
+    execute = blocking(requests.execute)
+    scan = iterating(scan)
+    scan_page = blocking(requests.scan_page)
+    count = blocking(requests.count)
+    create_table = blocking(requests.create_table)
+    drop_table = blocking(requests.drop_table)
+    tables = blocking(requests.tables)
+    ping = blocking(requests.ping)
+    reload_tls = blocking(requests.reload_tls)
+
+    def transact(self, body: Callable[[Transaction], T], *, timeout: Seconds | None = None) -> T:
+        """Calls body(transaction), commits its writes and returns its result. If it raises, nothing is written.
+
+        If something that it read has changed, body runs again, so it should have no other side effects.
+        """
+        return transact(self, body, timeout)
+
+    def watch(self, table: str, *, prefix: Data = b"", cursor: Data | None = None, initial: bool = False,
+              timeout: Seconds | None = None) -> Watch:
+        """Follows every change from the time at which this returns, or from the cursor of an earlier watch.
+
+        With initial and no cursor, the current records come first. The watch raises Unavailable when a partition
+        has been unreachable for `timeout`, by default 30 seconds.
+        """
+        watch = Watch(self, table, prefix, cursor, initial, timeout)
+        while watch._is_starting():
+            watch._fill(None)
+        return watch
+
+    def lock(self, table: str, key: AnyKey, *, ttl: Seconds = 15, wait: Seconds | None = None,
+             owner: str | None = None, timeout: Seconds | None = None) -> Lock:
+        """Returns a lock for a `with` statement, which waits for up to `wait`, or without limit.
+
+        If this process dies, the lock stays held for up to `ttl`.
+        """
+        return Lock(self, table, key, ttl, wait, owner, timeout)
+
+    def close(self) -> None:
+        """Cancels watches and waits for locks, lets the other requests finish, and releases the locks."""
+        if closing := self._close():
+            closing.wait()
+
+    def __enter__(self) -> Client:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+
+class AsyncClient(Connection):
+    """A Client for asyncio. Await its requests, and use `async for` and `async with`."""
+
+    get = awaitable(requests.get)
+    get_many = awaitable(requests.get_many)
+    put = awaitable(requests.put)
+    delete = awaitable(requests.delete)
+    delete_existing = awaitable(requests.delete_existing)
+    delete_prefix = awaitable(requests.delete_prefix)
+    increment = awaitable(requests.increment)
+    append = awaitable(requests.append)
+    touch = awaitable(requests.touch)
+    batch = awaitable(requests.batch)
+    execute = awaitable(requests.execute)
+    scan = iterating_async(scan)
+    scan_page = awaitable(requests.scan_page)
+    count = awaitable(requests.count)
+    create_table = awaitable(requests.create_table)
+    drop_table = awaitable(requests.drop_table)
+    tables = awaitable(requests.tables)
+    ping = awaitable(requests.ping)
+    reload_tls = awaitable(requests.reload_tls)
+
+    async def transact(self, body: Callable[[AsyncTransaction], Awaitable[T]], *, timeout: Seconds | None = None) -> T:
+        """As Client.transact(), for a coroutine function."""
+        return await transact_async(self, body, timeout)
+
+    async def watch(self, table: str, *, prefix: Data = b"", cursor: Data | None = None, initial: bool = False,
+                    timeout: Seconds | None = None) -> AsyncWatch:
+        """As Client.watch()."""
+        watch = AsyncWatch(self, table, prefix, cursor, initial, timeout)
+        while watch._is_starting():
+            await watch._fill(None)
+        return watch
+
+    def lock(self, table: str, key: AnyKey, *, ttl: Seconds = 15, wait: Seconds | None = None,
+             owner: str | None = None, timeout: Seconds | None = None) -> AsyncLock:
+        """As Client.lock(), for `async with`."""
+        return AsyncLock(self, table, key, ttl, wait, owner, timeout)
+
+    async def close(self) -> None:
+        """As Client.close()."""
+        if closing := self._close():
+            await closing.wait_async()
+
+    async def __aenter__(self) -> AsyncClient:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.close()
+
+
+@overload
+def transactional(function: Callable[Concatenate[Transaction, P], T]
+                  ) -> Callable[Concatenate[Client | Transaction, P], T]: ...
+
+
+@overload
+def transactional(function: Callable[Concatenate[AsyncTransaction, P], Awaitable[T]]
+                  ) -> Callable[Concatenate[AsyncClient | AsyncTransaction, P], Coroutine[Any, Any, T]]: ...
+
+
+def transactional(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Makes a function whose first parameter is a transaction callable with a client instead; see Client.transact().
+
+    Called with a transaction, the function becomes a part of that one.
+    """
+    def run(target: Any, args: Any, kwargs: Any, client: type[Any], transaction: type[Any]) -> Any:
+        if isinstance(target, transaction):
+            return function(target, *args, **kwargs)
+        if not isinstance(target, client):
+            raise arguments.wrong_type(f"the first argument of {function.__name__}()",
+                                       f"{client.__name__} or {transaction.__name__}", target)
+        return target.transact(lambda txn: function(txn, *args, **kwargs))
+
+    def blocking_form(target: Any, /, *args: Any, **kwargs: Any) -> Any:
+        return run(target, args, kwargs, Client, Transaction)
+
+    async def asyncio_form(target: Any, /, *args: Any, **kwargs: Any) -> Any:
+        return await run(target, args, kwargs, AsyncClient, AsyncTransaction)
+
+    return functools.wraps(function)(asyncio_form if inspect.iscoroutinefunction(function) else blocking_form)

@@ -1,0 +1,81 @@
+"""One exception for each error code of the library."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from ._types import Record
+
+
+class Error(Exception):
+    """A request failed. A write that fails with anything but OutcomeUnknown had no effect."""
+
+
+class NotFound(Error, LookupError):
+    """touch() did not find the key. Reads return None instead."""
+
+
+class ConditionFailed(Error):
+    """The condition of a write, or a check of a transaction, does not hold."""
+
+    # Only execute() sets these.
+    index: int | None = None  # of the check, unless the first response was lost
+    current: Record | None = None  # the checked record, if it exists
+    retry: bytes = b""
+
+
+class LockBusy(ConditionFailed):
+    """Another holder kept the lock for the whole wait."""
+
+
+class LockLost(ConditionFailed):
+    """The lock ended before it was released, so another holder may have had it."""
+
+
+class NoSuchTable(Error):
+    """The table does not exist."""
+
+
+class InvalidArgument(Error, ValueError):
+    """An argument or option is wrong."""
+
+
+class TooLarge(Error):
+    """A key, value, batch or transaction exceeds a limit."""
+
+
+class Denied(Error):
+    """The credentials are wrong, or do not allow the request."""
+
+
+class Unavailable(Error):
+    """No server could serve the request before its timeout, or a transaction conflicted for that long."""
+
+
+class Overloaded(Error):
+    """The client, a server or the table has too many requests."""
+
+
+class OutcomeUnknown(Error):
+    """The write may have been applied. Find out before you repeat it."""
+
+
+class CursorExpired(Error):
+    """A watch or a consistent scan cannot continue from its cursor. Start again without one."""
+
+
+class Cancelled(Error):
+    """The client is closed, or the transaction, watch or lock belongs to the parent process."""
+
+
+class ServerError(Error):
+    """Any other failure. Run zkctl status."""
+
+
+_BY_CODE = dict(enumerate([NotFound, ConditionFailed, NoSuchTable, InvalidArgument, TooLarge, Denied, Unavailable,
+                           Overloaded, OutcomeUnknown, CursorExpired, Cancelled, ServerError], start=1))
+
+
+def error_for(code: int, message: bytes | None) -> Error:
+    return _BY_CODE.get(code, ServerError)((message or b"").decode(errors="replace"))

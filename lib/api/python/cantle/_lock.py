@@ -1,0 +1,139 @@
+"""Locks as context managers."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import threading
+from collections.abc import Iterator
+from typing import Any
+
+from . import _arguments as arguments
+from . import _native as c
+from . import _results as results
+from ._call import Call
+from ._connection import Connection, created
+from ._errors import ConditionFailed, Error, InvalidArgument, LockBusy, LockLost
+from ._op import Op
+from ._types import AnyKey, Seconds
+
+
+class _Holder:
+    token: str
+    """The fencing token, which is greater for every later holder. Empty until the lock is acquired."""
+
+    def __init__(self, connection: Connection, table: str, key: AnyKey, ttl: Seconds, wait: Seconds | None,
+                 owner: str | None, timeout: Seconds | None) -> None:
+        self._connection, self._table, self._key = connection, arguments.text(table), arguments.key(key)
+        self._options = c.LockOptions(arguments.positive_ms(ttl, "ttl"), arguments.optional_text(owner, "owner"),
+                                      arguments.positive_ms(timeout, "timeout"))
+        self._wait_ms = arguments.wait_ms(wait, "wait")
+        self._handle: Any = None
+        self._in_use = threading.Lock()
+        self.token = ""
+
+    @property
+    def held(self) -> bool:
+        """False once the lock is released or may be lost. Stop the protected work then."""
+        return bool(c.lock_held(self._handle))
+
+    def check(self) -> Op:
+        """Returns a check for Transaction.check() or execute(). It fails once the servers no longer have this lock."""
+        handle = self._acquired()
+        return Op(c.Op.from_address(c.lock_check(handle)), owner=handle)
+
+    def _acquired(self) -> Any:
+        handle = self._handle
+        if not c.lock_check(handle):
+            raise InvalidArgument("the lock has not been acquired, or is already released")
+        return handle
+
+    @contextlib.contextmanager
+    def _acquiring(self) -> Iterator[Call[str]]:
+        if not self._in_use.acquire(blocking=False):
+            raise InvalidArgument("this lock object is in use; call lock() once for each thread or task")
+        try:
+            self._handle = created(c.lock_new(self._connection._handle(), self._table, self._key, self._options))
+            yield Call(c.lock_acquire(self._handle, self._wait_ms), results.version)
+        except BaseException as error:
+            self._forget()
+            if isinstance(error, ConditionFailed):
+                raise LockBusy(*error.args) from None
+            raise
+
+    @contextlib.contextmanager
+    def _releasing(self) -> Iterator[Call[None]]:
+        was_held = self.held
+        call = Call(c.lock_release(self._acquired()), results.check)
+        try:
+            yield call
+        except Error as error:
+            # After any other failure the work was protected, and the lock expires by itself.
+            if isinstance(error, ConditionFailed) or not was_held:
+                raise LockLost(*error.args) from None
+        finally:
+            self._forget()
+
+    def _forget(self) -> None:
+        self._handle = None
+        self._in_use.release()
+
+    def _ending(self, timeout: Seconds | None) -> tuple[Call[bool], float]:
+        wait = math.inf if timeout is None else arguments.seconds(timeout, "timeout")
+        return Call(c.lock_ended(self._acquired()), lambda result: bool(result.code)), wait
+
+
+class Lock(_Holder):
+    """A lock that the client renews in the background. Client.lock() returns it."""
+
+    def acquire(self) -> None:
+        """Raises LockBusy if another holder keeps the lock for the whole wait."""
+        with self._acquiring() as call:
+            self.token = call.wait()
+
+    def release(self) -> None:
+        """Raises LockLost if the lock had ended before."""
+        with self._releasing() as call:
+            call.wait()
+
+    def wait_lost(self, timeout: Seconds | None = None) -> bool:
+        """Returns True as soon as the lock is lost, and False after the timeout or a release."""
+        call, wait = self._ending(timeout)
+        return call.ready(wait) and call.result()
+
+    def __enter__(self) -> Lock:
+        self.acquire()
+        return self
+
+    def __exit__(self, raised: type[BaseException] | None, *details: object) -> None:
+        if self._handle:
+            with contextlib.suppress(*[LockLost] if raised else []):
+                self.release()
+
+
+class AsyncLock(_Holder):
+    """The same for `async with`. AsyncClient.lock() returns it."""
+
+    async def acquire(self) -> None:
+        """Raises LockBusy if another holder keeps the lock for the whole wait."""
+        with self._acquiring() as call:
+            self.token = await call.wait_async()
+
+    async def release(self) -> None:
+        """Raises LockLost if the lock had ended before."""
+        with self._releasing() as call:
+            await call.wait_async()
+
+    async def wait_lost(self, timeout: Seconds | None = None) -> bool:
+        """Returns True as soon as the lock is lost, and False after the timeout or a release."""
+        call, wait = self._ending(timeout)
+        return await call.ready_async(wait) and call.result()
+
+    async def __aenter__(self) -> AsyncLock:
+        await self.acquire()
+        return self
+
+    async def __aexit__(self, raised: type[BaseException] | None, *details: object) -> None:
+        if self._handle:
+            with contextlib.suppress(*[LockLost] if raised else []):
+                await self.release()

@@ -1,0 +1,165 @@
+"""Transactions that run a function again after a conflict. The library decides when, and how often."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+from collections.abc import Awaitable, Callable, Iterable
+from typing import Any, TypeVar
+
+from . import _arguments as arguments
+from . import _native as c
+from . import _results as results
+from ._call import Call
+from ._connection import Connection, created
+from ._errors import Error, InvalidArgument
+from ._methods import awaitable, blocking
+from ._op import Op, native_op, native_ops
+from ._types import AnyKey, Box, Data, Range, Record, Seconds
+
+T = TypeVar("T")
+
+
+class _Run:
+    """One run of a transaction's function. Writes send nothing; the commit reports their errors."""
+
+    def __init__(self, connection: Connection, handle: Any) -> None:
+        self._connection, self._txn = connection, handle
+
+    def put(self, table: str, key: AnyKey, value: Data, *, ttl: Seconds | None = None, keep_ttl: bool = False) -> None:
+        self._add(Op.put(table, key, value, ttl=ttl, keep_ttl=keep_ttl))
+
+    def delete(self, table: str, key: AnyKey) -> None:
+        self._add(Op.delete(table, key))
+
+    def increment(self, table: str, key: AnyKey, by: int = 1, *, ttl: Seconds | None = None) -> None:
+        """Adds to a decimal value without reading it, so it causes no conflict."""
+        self._add(Op.increment(table, key, by, ttl=ttl))
+
+    def append(self, table: str, key: AnyKey, value: Data, *, ttl: Seconds | None = None) -> None:
+        self._add(Op.append(table, key, value, ttl=ttl))
+
+    def check(self, condition: Op) -> None:
+        """Makes the commit raise ConditionFailed unless this holds. Pass Op.check() or a lock's check()."""
+        if native_op(condition).kind < c.OP_CHECK_ABSENT:
+            raise InvalidArgument("check() takes a check, not a read or a write")
+        self._add(condition)
+
+    def _add(self, op: Op) -> None:
+        c.txn_add(self._handle(), native_op(op))
+
+    def _handle(self) -> Any:
+        if self._txn is None:
+            raise InvalidArgument("this run of the transaction has ended; use it only inside its function")
+        return self._txn
+
+    def _slot(self) -> asyncio.Semaphore:
+        return self._connection._slot()
+
+
+def get(self: _Run, table: str, key: AnyKey) -> Call[Record | None]:
+    """Returns the record, or None. Reads are repeatable, and show the transaction's own writes."""
+    return Call(c.txn_read(self._handle(), native_op(Op.get(table, key)), 1), results.record)
+
+
+def get_many(self: _Run, table: str, keys: Iterable[AnyKey]) -> Call[list[Record | None]]:
+    """Reads several keys in one request."""
+    gets = native_ops([Op.get(table, key) for key in arguments.items(keys, "keys")])
+    return Call(c.txn_read(self._handle(), gets, len(gets)), results.records)
+
+
+def head(self: _Run, table: str, key: AnyKey, size: int = 0) -> Call[Record | None]:
+    """Reads only the first `size` bytes. The record's length is that of the whole value."""
+    return Call(c.txn_read(self._handle(), native_op(Op.head(table, key, size)), 1), results.record)
+
+
+def scan(self: _Run, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"", box: Box | None = None,
+         limit: int | None = None, reverse: bool = False, keys_only: bool = False) -> Call[list[Record]]:
+    """Returns a list of the selected records. Any later write in their range is a conflict."""
+    selected = arguments.key_range(Range(table, prefix, begin, end, box, limit, reverse, keys_only))
+    return Call(c.txn_scan(self._handle(), selected), lambda result: results.page(result).records)
+
+
+class Transaction(_Run):
+    """What Client.transact() and @transactional pass to their function."""
+
+    get = blocking(get)
+    get_many = blocking(get_many)
+    head = blocking(head)
+    scan = blocking(scan)
+
+
+class AsyncTransaction(_Run):
+    """What AsyncClient.transact() and @transactional pass to their coroutine function. Await its reads."""
+
+    get = awaitable(get)
+    get_many = awaitable(get_many)
+    head = awaitable(head)
+    scan = awaitable(scan)
+
+
+def _confirm(handle: Any, raised: Exception) -> Call[bool]:
+    """A function may have raised only because its reads were from different states. It then runs again."""
+    def is_final(result: c.Result) -> bool:
+        try:
+            return results.is_final(result)
+        except Error as error:
+            # The library repeats the error of a failed read, whose traceback is the more useful one.
+            if type(error) is type(raised) and error.args == raised.args:
+                return True
+            raise
+    return Call(c.txn_confirm(handle), is_final)
+
+
+def _check_has_run(returned: object) -> None:
+    if inspect.iscoroutine(returned):
+        returned.close()
+        raise TypeError("an async transaction function needs an AsyncClient")
+    if inspect.isgenerator(returned) or inspect.isasyncgen(returned):
+        raise TypeError("a transaction function cannot return a generator, which would run after the commit")
+
+
+def transact(connection: Connection, body: Callable[[Transaction], T], timeout: Seconds | None) -> T:
+    handle = created(c.txn_begin(connection._handle(), arguments.positive_ms(timeout, "timeout")))
+    try:
+        while True:
+            run = Transaction(connection, handle)
+            try:
+                value = body(run)
+                _check_has_run(value)
+            except Exception as raised:
+                if _confirm(handle, raised).wait():
+                    raise
+                continue
+            finally:
+                run._txn = None
+            if Call(c.txn_commit(handle), results.is_final).wait():
+                return value
+    finally:
+        del handle  # a traceback would keep it, and the keys that it has reserved
+
+
+async def transact_async(connection: Connection, body: Callable[[AsyncTransaction], Awaitable[T]],
+                         timeout: Seconds | None) -> T:
+    handle = created(c.txn_begin(connection._handle(), arguments.positive_ms(timeout, "timeout")))
+    try:
+        while True:
+            run = AsyncTransaction(connection, handle)
+            try:
+                running = body(run)
+                if not inspect.isawaitable(running):
+                    raise TypeError("a transaction function of an AsyncClient must be defined with async def")
+                value: T = await running
+                _check_has_run(value)
+            except Exception as raised:
+                async with connection._slot():
+                    if await _confirm(handle, raised).wait_async():
+                        raise
+                continue
+            finally:
+                run._txn = None
+            async with connection._slot():
+                if await Call(c.txn_commit(handle), results.is_final).wait_async():
+                    return value
+    finally:
+        del handle

@@ -1,0 +1,151 @@
+"""Watches as iterators."""
+
+from __future__ import annotations
+
+import contextlib
+import math
+import threading
+import time
+from collections import deque
+from collections.abc import Iterator
+from typing import Any
+
+from . import _arguments as arguments
+from . import _native as c
+from . import _results as results
+from ._call import Call
+from ._connection import Connection, created
+from ._errors import Error, InvalidArgument
+from ._types import Data, Event, Seconds
+
+IDLE_CURSOR_MS = 1000  # how often the cursor advances while there are no events
+
+Changes = tuple[list[Event], bytes, bool]
+
+
+class _Reader:
+    cursor: bytes
+    """Resumes after the events returned so far, or slightly before. Save it after handling an event."""
+    synced: bool
+    """The watch has started, and any initial records have been returned."""
+
+    def __init__(self, connection: Connection, table: str, prefix: Data, cursor: Data | None, initial: bool,
+                 timeout: Seconds | None) -> None:
+        self.cursor, self.synced = b"" if cursor is None else arguments.to_bytes(cursor, "cursor"), False
+        self._starts_now = not self.cursor and not initial
+        options = c.WatchOptions(arguments.data(prefix, "prefix"), arguments.data(self.cursor, "cursor"), initial,
+                                 arguments.positive_ms(timeout, "timeout"))
+        self._connection = connection
+        self._handle: Any = created(c.watch_open(connection._handle(), arguments.text(table), options))
+        self._pending: Call[Changes] | None = None  # kept after an interrupted wait, so that no event is lost
+        self._events: deque[Event] = deque()
+        self._after_events = self.cursor, False
+        self._in_use = threading.Lock()
+
+    def close(self) -> None:
+        """Ends the iteration. Another thread or task may call it."""
+        self._handle = None
+
+    @contextlib.contextmanager
+    def _exclusive(self) -> Iterator[None]:
+        if not self._in_use.acquire(blocking=False):
+            raise InvalidArgument("another thread or task is reading this watch; give each its own")
+        try:
+            yield
+        finally:
+            self._in_use.release()
+
+    def _requests(self, timeout: Seconds | None) -> Iterator[tuple[Call[Changes], float]]:
+        """Yields a call and the time to wait for it, until there is something to report."""
+        deadline = time.monotonic() + (math.inf if timeout is None else arguments.seconds(timeout, "timeout"))
+        was_synced = self.synced
+        while self._handle and not self._events and self.synced == was_synced:
+            call = self._pending = self._pending or Call(c.watch_next(self._handle, IDLE_CURSOR_MS), results.changes)
+            yield call, max(0, deadline - time.monotonic())
+            if not call.ready(0):
+                return
+            self._accept(call)
+
+    def _accept(self, call: Call[Changes]) -> None:
+        try:
+            events, cursor, synced = call.result()
+        except Error:
+            self._pending = None
+            if self._handle:
+                raise
+            return
+        # Until watch() has returned, changes precede the start.
+        self._events = deque(() if self._is_starting() else events)
+        self._after_events = cursor, synced
+        self._pending = None
+        self._note_progress()
+
+    def _note_progress(self) -> None:
+        if not self._events:
+            self.cursor, self.synced = self._after_events
+
+    def _take(self) -> Event | None:
+        event = self._events.popleft() if self._handle and self._events else None
+        self._note_progress()
+        return event
+
+    def _is_starting(self) -> bool:
+        return self._starts_now and not self._after_events[1]
+
+
+class Watch(_Reader):
+    """The changes of a table, as an endless iterator of Event. Client.watch() returns it."""
+
+    def poll(self, timeout: Seconds | None = None) -> Event | None:
+        """Returns the next event. Returns None after the timeout, when synced becomes true, or after close()."""
+        with self._exclusive():
+            self._fill(timeout)
+            return self._take()
+
+    def _fill(self, timeout: Seconds | None) -> None:
+        for call, wait in self._requests(timeout):
+            call.ready(wait)
+
+    def __iter__(self) -> Watch:
+        return self
+
+    def __next__(self) -> Event:
+        while self._handle:
+            if event := self.poll():
+                return event
+        raise StopIteration
+
+    def __enter__(self) -> Watch:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+
+class AsyncWatch(_Reader):
+    """The same for `async for`. AsyncClient.watch() returns it."""
+
+    async def poll(self, timeout: Seconds | None = None) -> Event | None:
+        """Returns the next event. Returns None after the timeout, when synced becomes true, or after close()."""
+        with self._exclusive():
+            await self._fill(timeout)
+            return self._take()
+
+    async def _fill(self, timeout: Seconds | None) -> None:
+        for call, wait in self._requests(timeout):
+            await call.ready_async(wait)
+
+    def __aiter__(self) -> AsyncWatch:
+        return self
+
+    async def __anext__(self) -> Event:
+        while self._handle:
+            if event := await self.poll():
+                return event
+        raise StopAsyncIteration
+
+    async def __aenter__(self) -> AsyncWatch:
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        self.close()

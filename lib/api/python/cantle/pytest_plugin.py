@@ -1,0 +1,28 @@
+"""pytest fixtures. pytest finds them by itself once the package is installed."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from ._client import Client
+from .testing import Cluster
+
+
+@pytest.fixture(scope="session")
+def cantle_cluster() -> Iterator[Cluster]:
+    """A temporary cluster with the servers p1, p2 and p3, which all tests share."""
+    with Cluster("--mdservers", "1") as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def cantle_client(cantle_cluster: Cluster) -> Iterator[Client]:
+    """A client of that cluster. After the test, servers that are down are started, and all tables are dropped."""
+    with cantle_cluster.client() as client:
+        yield client
+    cantle_cluster.run("cantle-local", "up")
+    with cantle_cluster.client() as client:
+        for table in client.tables():
+            client.drop_table(table.name)
