@@ -5,6 +5,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "lib/daemon/app.h"
 #include "cmd/partd/admission/logic/memory_plan.h"
@@ -58,6 +59,9 @@ struct Config {
   // main() sets these from --memory-mib or the cgroup's limit.
   proto::admission::MemoryPlan memory{};
   std::function<uint64_t()> memory_used{};  // in bytes; null without a budget
+
+  // main() sets this from the global flags; see requests/zkctl_runner.h.
+  std::function<std::vector<std::string>()> zkctl_command{};
 };
 
 }  // namespace cantle::partd

@@ -10,6 +10,7 @@
 #include "cmd/partd/admission/memory_use.h"
 #include "cmd/partd/monitoring/monitor.h"
 #include "cmd/partd/offline.h"
+#include "cmd/partd/requests/zkctl_runner.h"
 #include "cmd/partd/service.h"
 #include "lib/base/log.h"
 #include "lib/base/ownership.h"
@@ -87,6 +88,7 @@ base::Result<int> serve(const daemon::GlobalFlags& flags, partd::Config& config,
   TRY(daemon::load_access(flags, config.own));
   daemon::await_addresses(config.own.listen, monitoring.listen);
   put_heap_in_huge_pages(config.memory.budget);
+  config.zkctl_command = [&flags] { return partd::zkctl_command(flags); };
   io::Loop loop;
   partd::Service service(loop, config);
   TRY(service.open());

@@ -132,6 +132,7 @@ void Serving::start() {
   writes_.add_handlers(server_);
   transactions_.add_handlers(server_);
   storage_requests_.add_handlers(server_);
+  table_requests_.add_handlers(server_);
   trash_requests_.add_handlers(server_);
   gets_.add_handlers(server_);
   scans_.add_handlers(server_);

@@ -13,6 +13,7 @@
 #include "cmd/partd/requests/peer_requests.h"
 #include "cmd/partd/requests/status_report.h"
 #include "cmd/partd/requests/storage_requests.h"
+#include "cmd/partd/requests/table_requests.h"
 #include "cmd/partd/requests/trash_requests.h"
 #include "cmd/partd/requests/writes.h"
 #include "cmd/partd/tombstones/tombstone_collector.h"
@@ -127,6 +128,7 @@ class Serving {
   Admin admin_{loop_, run_, storage_, peers_, membership_, maps_, tables_, parked_, push_, quorum_};
   Watches watches_{{loop_, run_, storage_, session_, layout_, tables_, machine_, quorum_}};
   StorageRequests storage_requests_{engine_, storage_.identity()};
+  TableRequests table_requests_{loop_, config_, peers_.md(), tables_};
   TrashRequests trash_requests_{storage_, session_, layout_};
   StatusReport status_{loop_, config_, run_, storage_, session_, server_, peers_, maps_, tables_, machine_, quorum_};
   std::shared_ptr<RequestGate> gate_;  // from start()

@@ -169,6 +169,7 @@ void add_table_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   drop->add_option("name", f.drop.name, "Table")->required();
   drop->add_flag("--accept-loss", f.drop.accept_loss, "Confirm that all records in the table will be deleted");
   drop->add_flag("--force", f.drop.force, "Drop it even if other tables may lose writes of committed transactions");
+  drop->add_option("--uuid", f.drop.uuid, "Drop it only if it has this UUID, so that a retry spares a recreated table");
   add_timeout(drop, f.drop.timeout);
   drop->footer("example: zkctl table drop orders --accept-loss");
 }

@@ -690,16 +690,45 @@ base::Result<int> table_set(Tool& tool, const TableSetFlags& flags) {
   return daemon::kExitDone;
 }
 
+namespace {
+
+base::Error other_table(const std::string& name, const model::TableUuid& uuid) {
+  return {Code::no_such_table, "table " + name + " with UUID " + to_string(uuid) + " does not exist"};
+}
+
+// With a UUID, the change is based on a map of that table, so it cannot apply to another with the same name.
+base::Result<model::MdChangeReply> commit_drop(Tool& tool, const std::string& name,
+                                               const std::optional<model::TableUuid>& uuid, base::Duration timeout) {
+  client::ChangeSpec spec;
+  spec.table = name;
+  spec.operations = {model::ops::DropTable{true}};
+  if (!uuid) return tool.change(std::move(spec), timeout);
+  for (const auto deadline = tool.loop().refresh_now() + timeout;;) {
+    TRY_ASSIGN(const auto map, tool.map(name, timeout));
+    if (map->table != *uuid || map->dropped) return fail(other_table(name, *uuid));
+    spec.base = map->txnid;
+    auto dropped = tool.change(spec, timeout);
+    if (dropped || dropped.error().code != Code::conflict || tool.loop().refresh_now() >= deadline) return dropped;
+  }
+}
+
+}  // namespace
+
 base::Result<int> table_drop(Tool& tool, const TableDropFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
+  std::optional<model::TableUuid> uuid;
+  if (!flags.uuid.empty()) {
+    const auto parsed = model::parse_id<model::TableUuid>(flags.uuid);
+    if (!parsed) return fail(Code::usage, "--uuid must be 32 hexadecimal digits, as zkctl table show prints them");
+    uuid = *parsed;
+  }
   TRY_ASSIGN(const auto table, tool.table(flags.name));
+  if (uuid && (table.config->table_uuid != *uuid || table.config->dropped)) return fail(other_table(flags.name, *uuid));
   if (!flags.accept_loss)
     return fail(daemon::unsafe("dropping " + flags.name + " deletes all its records", "--accept-loss"));
-  TRY_ASSIGN(const auto drained_until, finish_transactions(tool, flags.name, timeout, flags.force));
-  client::ChangeSpec spec;
-  spec.table = flags.name;
-  spec.operations = {model::ops::DropTable{true}};
-  auto dropped = tool.change(std::move(spec), timeout);
+  const auto finish = uuid ? require_finished_transactions : finish_transactions;
+  TRY_ASSIGN(const auto drained_until, finish(tool, flags.name, timeout, flags.force));
+  auto dropped = commit_drop(tool, flags.name, uuid, timeout);
   const bool drained =
       (dropped || dropped.error().code == Code::outcome_unknown) && confirm_drained(tool, flags.name, drained_until);
   TRY_ASSIGN(const auto reply, std::move(dropped));

@@ -134,8 +134,8 @@ void name_transactions(Tool& tool, const DrainSurvey& survey) {
 
 }  // namespace
 
-base::Result<base::Instant> finish_transactions(Tool& tool, const std::string& table, base::Duration timeout,
-                                                bool force) {
+base::Result<base::Instant> require_finished_transactions(Tool& tool, const std::string& table, base::Duration timeout,
+                                                          bool force) {
   constexpr base::Instant kForever{base::Duration::max()};
   if (const auto cluster = tool.cluster(); cluster && cluster->format < model::kTxnFormat) return kForever;
   const auto began = tool.loop().refresh_now();
@@ -144,8 +144,10 @@ base::Result<base::Instant> finish_transactions(Tool& tool, const std::string& t
     if (map->replication != model::Replication::quorum) return kForever;
     const auto asked = tool.loop().refresh_now();
     const auto survey = survey_drain(tool, std::move(map), all_servers);
-    // The drop is probably denied too, so any warning can wait.
-    if (!survey && survey.error().code == base::Code::denied) return asked;
+    if (!survey && survey.error().code == base::Code::denied)
+      return base::fail(base::Code::denied,
+                        "table " + table + " was not dropped, because a server refused to drain its transactions (" +
+                            survey.error().text + "); upgrade all servers, or run zkctl table drop as an operator");
     if (!survey) return base::fail(survey.error());
     if (is_drained(*survey)) return asked + model::kTxnDrainTime;
     const auto now = tool.loop().refresh_now();
@@ -160,6 +162,14 @@ base::Result<base::Instant> finish_transactions(Tool& tool, const std::string& t
     tool.loop().run_for(std::clamp<base::Duration>(2 * (now - asked), std::chrono::milliseconds(50), kDrainCall),
                         [] { return false; });
   }
+}
+
+base::Result<base::Instant> finish_transactions(Tool& tool, const std::string& table, base::Duration timeout,
+                                                bool force) {
+  auto until = require_finished_transactions(tool, table, timeout, force);
+  // The drop is probably denied too, so any warning can wait.
+  if (!until && until.error().code == base::Code::denied) return tool.loop().now();
+  return until;
 }
 
 base::Instant drain_transactions(Tool& tool, const std::string& table) {

@@ -15,7 +15,11 @@ namespace cantle::zkctl {
 // warning that names the transactions, and returns Instant{}.
 base::Result<base::Instant> finish_transactions(Tool& tool, const std::string& table, base::Duration timeout,
                                                 bool force);
-// The same with `force`.
+// The same, but fails if a server denies the drain. partd's identity may drop a table, but servers of release 0.8.0 and
+// older do not let it drain one.
+base::Result<base::Instant> require_finished_transactions(Tool& tool, const std::string& table, base::Duration timeout,
+                                                          bool force);
+// finish_transactions() with `force`.
 base::Instant drain_transactions(Tool& tool, const std::string& table);
 
 // Call it after the drop. If `drained_until` has passed, returns false, and warns unless finish_transactions() did.

@@ -78,6 +78,7 @@ struct TableSetFlags {
 struct TableDropFlags {
   std::string name, timeout = "60s";
   bool accept_loss = false, force = false;
+  std::string uuid{};
 };
 struct NodeFlags {
   std::string id, timeout = "15s";

@@ -15,10 +15,12 @@ namespace {
 
 using base::Code;
 
-constexpr base::Duration kFindTimeout = std::chrono::seconds(3);
+constexpr base::Duration kFindTimeout = std::chrono::seconds(2);
 constexpr base::Duration kFirstPause = std::chrono::milliseconds(50), kLongestPause = std::chrono::seconds(2);
+constexpr base::Duration kAttemptMargin = std::chrono::milliseconds(500);
 // For the servers to learn of the result. One that is silent or cut off must not fail the call.
-constexpr base::Duration kSettleTime = std::chrono::seconds(1), kSettlePause = std::chrono::milliseconds(10);
+constexpr base::Duration kSettleTime = std::chrono::seconds(3), kSettleCall = std::chrono::seconds(1);
+constexpr base::Duration kSettlePause = std::chrono::milliseconds(10);
 
 // The lookups, retries and completion that creating and dropping share.
 class TableChange : public std::enable_shared_from_this<TableChange> {
@@ -45,8 +47,8 @@ class TableChange : public std::enable_shared_from_this<TableChange> {
     request.deadline_ms = static_cast<uint32_t>(std::min<int64_t>(left / std::chrono::milliseconds(1), UINT32_MAX));
     const rpc::CallOptions how{.timeout = left + client::kAnswerGrace, .abandon = rpc::Abandon::always};
     client_.connections().call(server, {method, rpc::encode_message(request), how},
-                               [self = shared_from_this()](const client::Hedge::Reply& reply) {
-                                 reply ? self->changed() : self->refused(reply.error());
+                               [self = shared_from_this(), left](const client::Hedge::Reply& reply) {
+                                 reply ? self->changed() : self->refused(reply.error(), left - self->time_left());
                                });
   }
 
@@ -134,19 +136,21 @@ class TableChange : public std::enable_shared_from_this<TableChange> {
     retry({Code::unavailable, "cannot look up table " + table_ + ": " + lookup_error_});
   }
 
-  // conflict and no_such_table mean that another client was first, so the next lookup decides.
-  void refused(const base::Error& error) {
+  void refused(const base::Error& error, base::Duration took) {
     may_have_changed_ |= error.code == Code::outcome_unknown;
+    // Another client was first, so the next lookup decides.
     if (error.code == Code::conflict || error.code == Code::no_such_table)
       return retry({Code::unavailable, error.text});
-    base::is_retryable(error.code) ? retry(error) : fail(error);
+    // An attempt that runs out of time would replace a clear error with outcome_unknown.
+    const bool has_time = error.code != Code::unavailable || time_left() > pause_ + 2 * took + kAttemptMargin;
+    base::is_retryable(error.code) && has_time ? retry(error) : fail(error);
   }
 
   void await_server(const model::ServerId& server, const model::TableUuid& uuid, bool exists, base::Instant until,
                     const std::function<void()>& done) {
     const auto left = until - client_.loop().now();
     if (left <= base::Duration::zero()) return done();
-    rpc::call(client_, server, kRpc.table_find, {table_, true}, left,
+    rpc::call(client_, server, kRpc.table_find, {table_, true}, std::min(left, kSettleCall),
               [=, this](const base::Result<model::TableFindReply>& reply) {
                 if (!reply || (reply->uuid == uuid) == exists) return done();
                 client_.after(kSettlePause, [=, this] { await_server(server, uuid, exists, until, done); });

@@ -61,6 +61,32 @@ api_test() { ENDPOINTS=$ENDPOINTS "$BATS_FILE_TMPDIR/api_test" --gtest_filter="$
   api_test 'Api.*:Cluster.*'
 }
 
+@test "applications create and drop tables" {
+  orders_up 3
+  api_test 'Tables.*'
+}
+
+# bats test_tags=full
+@test "table changes survive a killed server, a lost reply and a stuck zkctl" {
+  # partd runs the zkctl next to its executable, so it needs a copy and not a link.
+  mkdir bin
+  ln -s "$CANTLE_BIN"/* bin
+  rm bin/{partd,zkctl,cantle-local}
+  cp "$CANTLE_BIN"/{partd,cantle-local} bin
+  cat >bin/zkctl <<END
+#!/bin/bash
+set -- "$CANTLE_BIN/zkctl" "\$@"
+mv "$PWD/intercept" "$PWD/intercepted" 2>/dev/null || exec "\$@"
+cd "$PWD" && CANTLE_COORD=\$(<coord) CANTLE_CLUSTER=\$(<cluster) source ./intercepted
+END
+  chmod +x bin/zkctl
+  PATH=$PWD/bin:$PATH
+  orders_up 3
+  echo "$CANTLE_COORD" >coord
+  echo "$CANTLE_CLUSTER" >cluster
+  api_test 'TableFaults.*'
+}
+
 @test "connect_stored reads encoded Redis values" {
   orders_up 1
   zkctl table create resp --replication quorum --keyspace hash --buckets 1 --replicas 1 --option redis_format=3
@@ -73,10 +99,15 @@ api_test() { ENDPOINTS=$ENDPOINTS "$BATS_FILE_TMPDIR/api_test" --gtest_filter="$
 @test "the library works with TLS and a token" {
   orders_up 1 --tls --roles --tcp-only
   zkctl table create secret --replication push --replicas 1
-  zkctl token create app --writer orders >app.token
+  zkctl token create app --writer orders --writer planned >app.token
+  zkctl token create deployer --operator >deployer.token
   server reload
   wait_for 20 partc --endpoints "$ENDPOINTS" --token-file app.token count orders
-  TOKEN=$(<app.token) api_test 'Secure.*'
+  TOKEN=$(<app.token) OPERATOR_TOKEN=$(<deployer.token) api_test 'Secure.*'
+  run -0 jq -r 'select(.event == "request" and .principal == "deployer") | .method + " " + .arguments' "$CANTLE_AUDIT_LOG"
+  assert_line --index 0 --partial 'table.create table=planned'
+  assert_line --index 1 --partial 'table.drop table=planned'
+  run -1 grep zkctl-output "$CLUSTER_DIR/run/p1.log" # such as a warning that the transactions were not drained
 }
 
 # bats test_tags=full

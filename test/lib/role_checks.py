@@ -19,15 +19,15 @@ ALLOWED = {
     "reader writer server": "get scan watch txn.get",
     "writer server": "put delete batch cas append incr update touch put.ttl batch.ttl cas.ttl append.ttl incr.ttl",
     "server writer": "txn txn.add",
-    "reader writer operator server": "route hash md.get md.fetch md.find table.access",
+    "reader writer operator server": "route hash md.get md.fetch md.find table.access table.find",
     "reader writer other operator server": "servers tables gateway.report",
     "operator server": """status access.status partition.load sample storage.usage quorum.report repair.check
-        md.change md.outcome md.discover list wake fence.list processes link.check""",
+        md.change md.outcome md.discover list wake fence.list processes link.check txn.drain""",
     "reader writer": "trash.read scan.keep",
     "writer": "batch.fenced",
     "reader writer other operator": "mark",
     "operator": """drain storage.purge storage.compact md.join md.leave md.restore hold release requeue trash.list
-        txn.drain fence job.report""",
+        fence job.report table.create table.drop""",
     "server": """drop mover.view map.changed md.store md.abort repair.read horizon.sync beacon health digest epochs
         push.write push.read push.scan bulk.begin bulk.block bulk.end pipe.open pipe.cut pipe.block pipe.commit
         pipe.ack quorum.beacon quorum.suspect quorum.release quorum.outside quorum.snapshot quorum.blocks

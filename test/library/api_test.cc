@@ -6,6 +6,7 @@
 #include <cmath>
 #include <cstdlib>
 #include <filesystem>
+#include <fstream>
 #include <future>
 #include <set>
 #include <thread>
@@ -584,6 +585,142 @@ TEST_F(Api, a_push_table_says_how_to_create_a_quorum_table) {
   expect_invalid(client.increment("pushed", "k"), hint);
   expect_invalid(client.txn({TxnOp::get("pushed", "k")}), hint);
   expect_invalid(client.lock("pushed", "k"), hint);
+}
+
+struct Tables : Api {
+  // "REPLICATION KEYSPACE", or empty if the table is not listed.
+  static std::string kind(Client& of, const std::string& name) {
+    for (const auto& table : of.tables().value())
+      if (table.name == name) return table.replication + " " + table.keyspace;
+    return "";
+  }
+};
+
+TEST_F(Tables, create_applies_the_options_and_accepts_an_existing_table) {
+  client.create_table("made", {.keyspace = "hash", .replicas = 1, .buckets = 2, .options = {"ttl=1h"}}).value();
+  client.put("made", "k", "v").value();
+  EXPECT_EQ(kind(client, "made"), "quorum hash");
+  shell("zkctl table show made --json | jq -e '.replicas == 1 and (.partitions | length) == 2' >/dev/null");
+  EXPECT_EQ(code(client.create_table("made")), std::nullopt);
+  EXPECT_EQ(code(client.create_table("made", {.keyspace = "hash", .replication = "quorum"})), std::nullopt);
+  EXPECT_EQ(code(client.create_table("made", {.keyspace = "range"})), ErrorCode::condition_failed);
+  EXPECT_EQ(code(client.create_table("made", {.replication = "push"})), ErrorCode::condition_failed);
+  EXPECT_TRUE(client.get("made", "k")->expires);
+}
+
+// The name is also a subcommand of zkctl.
+TEST_F(Tables, a_dropped_name_can_be_reused_at_once) {
+  for (const TableOptions& how : {TableOptions{.keyspace = "range", .replication = "push"},
+                                  {.keyspace = "space:1", .replication = "quorum", .replicas = 1},
+                                  {.keyspace = "hash", .replication = "quorum", .buckets = 2}}) {
+    client.create_table("drop", how).value();
+    EXPECT_EQ(kind(client, "drop"), how.replication + " " + how.keyspace);
+    EXPECT_EQ(code(client.create_table("drop")), std::nullopt);
+    const Key key("k", how.keyspace == "space:1" ? Point{1} : Point{});
+    EXPECT_EQ(code(client.get("drop", key)), ErrorCode::not_found);
+    client.put("drop", key, "v").value();
+    client.drop_table("drop").value();
+    EXPECT_EQ(kind(client, "drop"), "");
+    EXPECT_EQ(code(client.put("drop", key, "v")), ErrorCode::no_such_table);
+  }
+  EXPECT_EQ(code(client.drop_table("drop")), ErrorCode::no_such_table);
+}
+
+TEST_F(Tables, many_clients_can_create_the_same_table) {
+  {
+    std::vector<std::jthread> threads(12);
+    for (auto& thread : threads)
+      thread = std::jthread([] {
+        auto own = Client::connect(options()).value();
+        ASSERT_EQ(code(own.create_table("shared")), std::nullopt);
+        EXPECT_EQ(kind(own, "shared"), "quorum range");
+        EXPECT_EQ(code(own.increment("shared", "starts")), std::nullopt);
+      });
+  }
+  EXPECT_EQ(client.get("shared", "starts")->value, "12");
+}
+
+TEST_F(Tables, bad_input_is_explained) {
+  for (const std::string& name : Names{"", "Upper", "--help", std::string("a\0b", 3)}) {
+    expect_invalid(client.create_table(name), {"table name"});
+    expect_invalid(client.drop_table(name), {"table name"});
+  }
+  expect_invalid(client.create_table("bad", {.keyspace = "tree"}), {"tree", "space:N"});
+  expect_invalid(client.create_table("bad", {.replication = "raft"}), {"raft", "quorum or push"});
+  expect_invalid(client.create_table("bad", {.replicas = 2}), {"1, 3, 5 or 7"});
+  expect_invalid(client.create_table("bad", {.replicas = 11}), {"at most 9"});
+  expect_invalid(client.create_table("bad", {.buckets = 4}), {"keyspace hash"});
+  expect_invalid(client.create_table("bad", {.keyspace = "hash", .buckets = 3}), {"power of two"});
+  expect_invalid(client.create_table("bad", {.options = {"--dry-run"}}), {"NAME=VALUE"});
+  expect_invalid(client.create_table("bad", {.options = Names(65, "ttl=1h")}), {"limit 64"});
+  expect_invalid(client.create_table("bad", {.options = {"colour=red"}}), {"colour"});
+  expect_invalid(client.create_table("bad", {.options = {"ttl=soon"}}), {"ttl", "soon"});
+  const auto too_wide = client.create_table("bad", {.replicas = 5, .timeout = 2s});
+  ASSERT_EQ(code(too_wide), ErrorCode::unavailable);
+  EXPECT_NE(too_wide.error().message.find("5 servers are needed"), std::string::npos);
+  EXPECT_EQ(kind(client, "bad"), "");
+}
+
+// The servers' zkctl is a wrapper from library.bats.
+struct TableFaults : Tables {
+  // The next zkctl that a server starts runs this shell code instead. "$@" is the real command, and $PPID the server.
+  static void intercept(const std::string& code) { std::ofstream("intercept") << code << '\n'; }
+  void TearDown() override {
+    EXPECT_FALSE(std::filesystem::exists("intercept"));
+    shell("cantle-local up >/dev/null");
+  }
+};
+
+TEST_F(TableFaults, create_continues_on_another_server) {
+  intercept("kill -KILL $PPID");
+  client.create_table("before", {.replicas = 1}).value();
+  client.put("before", "k", "v").value();
+}
+
+TEST_F(TableFaults, a_drop_succeeds_although_its_reply_is_lost) {
+  client.create_table("lost").value();
+  intercept(R"("$@" && kill -KILL $PPID)");
+  EXPECT_EQ(code(client.drop_table("lost")), std::nullopt);
+  EXPECT_EQ(kind(client, "lost"), "");
+}
+
+TEST_F(TableFaults, a_resent_drop_spares_a_recreated_table) {
+  client.create_table("twice").value();
+  intercept(R"("$@" && "$1" table create twice --replication push && kill -KILL $PPID)");
+  EXPECT_EQ(code(client.drop_table("twice")), std::nullopt);
+  EXPECT_EQ(kind(client, "twice"), "push range");
+}
+
+TEST_F(TableFaults, a_delayed_drop_spares_a_recreated_table) {
+  client.create_table("late").value();
+  intercept(R"("$1" table drop late --accept-loss && "$1" table create late --replication push && "$@")");
+  EXPECT_EQ(code(client.drop_table("late")), ErrorCode::no_such_table);
+  EXPECT_EQ(kind(client, "late"), "push range");
+}
+
+TEST_F(TableFaults, a_stuck_zkctl_is_killed_and_has_inherited_nothing) {
+  intercept("echo $$ >pid; exec sleep 60");
+  auto created = std::async([&] { return client.create_table("stuck", {.timeout = 3s}); });
+  shell("timeout 3 sh -c 'until grep -qsx sleep /proc/$(cat pid 2>/dev/null)/comm; do sleep 0.02; done'");
+  shell("timeout 1 sh -c 'until [ $(ls /proc/$(cat pid)/fd | wc -l) = 3 ]; do sleep 0.02; done'");
+  shell("test $(grep -cE '^Sig(Blk|Ign):.*0{7}$' /proc/$(cat pid)/status) = 2");
+  EXPECT_EQ(code(created.get()), ErrorCode::outcome_unknown);
+  shell("timeout 10 sh -c 'while [ -e /proc/$(cat pid) ]; do sleep 0.02; done'");
+}
+
+// The token may write orders and planned, which does not exist. OPERATOR_TOKEN has only the operator role.
+TEST_F(Secure, only_an_operator_creates_and_drops_tables) {
+  EXPECT_EQ(code(client.create_table("orders")), std::nullopt);
+  EXPECT_EQ(code(client.create_table("secret")), ErrorCode::denied);
+  EXPECT_EQ(code(client.create_table("planned")), ErrorCode::denied);
+  EXPECT_EQ(code(client.drop_table("orders")), ErrorCode::denied);
+  auto as_operator = options();
+  as_operator.token = setting("OPERATOR_TOKEN");
+  auto admin = Client::connect(as_operator).value();
+  admin.create_table("planned").value();
+  client.create_table("planned").value();
+  client.put("planned", "k", "v").value();
+  admin.drop_table("planned").value();
 }
 
 // In these tests, the key "long" of the table resp holds an encoded string.

@@ -1,5 +1,7 @@
 #include "lib/daemon/process/child.h"
 
+#include <fcntl.h>
+#include <spawn.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -58,6 +60,37 @@ base::Status Child::start(std::vector<std::string> command, const ChildOptions& 
   name_ = command.at(0);
   std::signal(SIGCHLD, SIG_DFL);  // if it is ignored, the exit status is lost
   TRY_ASSIGN(pid_, spawn_process(std::move(command), options));
+  return base::ok();
+}
+
+base::Status Child::start_isolated(std::vector<std::string> command, int error_stream) {
+  CHECK(pid_ == 0);
+  name_ = command.at(0);
+  std::signal(SIGCHLD, SIG_DFL);
+  std::vector<char*> words;
+  words.reserve(command.size() + 1);
+  for (auto& word : command) words.push_back(word.data());
+  words.push_back(nullptr);
+  sigset_t none, all;
+  ::sigemptyset(&none);
+  ::sigfillset(&all);
+  posix_spawnattr_t attributes;
+  ::posix_spawnattr_init(&attributes);
+  ::posix_spawnattr_setsigmask(&attributes, &none);
+  ::posix_spawnattr_setsigdefault(&attributes, &all);
+  ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
+  posix_spawn_file_actions_t files;
+  ::posix_spawn_file_actions_init(&files);
+  int error = ::posix_spawn_file_actions_adddup2(&files, error_stream, STDERR_FILENO);
+  if (error == 0) error = ::posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+  if (error == 0) error = ::posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
+  if (error == 0) error = ::posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
+  pid_t child = 0;
+  if (error == 0) error = ::posix_spawn(&child, words[0], &files, &attributes, words.data(), environ);
+  ::posix_spawn_file_actions_destroy(&files);
+  ::posix_spawnattr_destroy(&attributes);
+  if (error != 0) return base::fail(base::errno_error("cannot start " + name_, error));
+  pid_ = child;
   return base::ok();
 }
 

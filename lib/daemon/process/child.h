@@ -1,4 +1,5 @@
-// Runs another program. The kernel kills it when the thread that started it ends, so it never outlives this process.
+// Runs another program. Except with start_isolated(), the kernel kills it when the thread that started it ends, so it
+// never outlives this process.
 //
 //   Child child;
 //   TRY(child.start({"rclone", "version"}, {.streams = {{in, out, err}}}));
@@ -36,7 +37,7 @@ base::Result<pid_t> spawn_process(std::vector<std::string> command, const ChildO
 // Converts a status of waitpid() as a shell does: signal N gives 128 + N.
 int shell_exit_status(int wait_status);
 
-// Owns one process, and kills it on destruction. start() removes any handler of SIGCHLD.
+// Owns one process, and kills it on destruction. Starting it removes any handler of SIGCHLD.
 class Child {
  public:
   Child() { instances_++; }
@@ -45,6 +46,9 @@ class Child {
   Child& operator=(const Child&) = delete;
 
   base::Status start(std::vector<std::string> command, const ChildOptions& options);
+  // For a large server: it neither copies the address space nor searches PATH. The child gets default signal handling,
+  // and no descriptor but `error_stream`, as its stderr. It outlives this process if that is killed.
+  base::Status start_isolated(std::vector<std::string> command, int error_stream);
   // The shell_exit_status() once the process has ended. Does not wait. Do not call it again after that.
   base::Result<std::optional<int>> poll();
   pid_t pid() const { return pid_; }

@@ -3,6 +3,7 @@
 #include <bit>
 
 #include "lib/base/printable.h"
+#include "lib/model/map/operation.h"
 #include "lib/model/map/table_config.h"
 
 namespace cantle::model {
@@ -15,8 +16,12 @@ base::Status check_request(const TableCreateRequest& request) {
   if (!request.replication.empty() && request.replication != "quorum" && request.replication != "push")
     return invalid("replication must be quorum or push, not " + base::excerpt(request.replication));
   if (request.buckets != 0 && request.keyspace != "hash") return invalid("buckets needs the keyspace hash");
-  if (request.buckets != 0 && !std::has_single_bit(request.buckets))
-    return invalid("buckets must be a power of two, such as 16, not " + std::to_string(request.buckets));
+  if (request.buckets != 0 && (!std::has_single_bit(request.buckets) || request.buckets > kPartitionsAtCreation))
+    return invalid("buckets must be a power of two up to " + std::to_string(kPartitionsAtCreation) + ", not " +
+                   std::to_string(request.buckets));
+  if (request.replicas > kReplicasMax)
+    return invalid("replicas must be at most " + std::to_string(kReplicasMax) + ", not " +
+                   std::to_string(request.replicas));
   if (request.options.size() > kCreateOptionsMax)
     return invalid("too many table options (limit " + std::to_string(kCreateOptionsMax) + ")");
   for (const auto& option : request.options) {
