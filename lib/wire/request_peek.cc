@@ -5,6 +5,7 @@
 
 #include "lib/base/compare.h"
 #include "lib/model/messages/client_messages.h"
+#include "lib/model/messages/txn_get.h"
 #include "lib/wire/msgpack.h"
 
 namespace cantle::wire {
@@ -45,6 +46,8 @@ uint64_t peek_uint(std::string_view params, std::string_view field) {
   uint64_t value = 0;
   return seek_field(in, field) && in.uint(&value) ? value : 0;
 }
+
+bool is_txn_batch(std::string_view params) { return peek_uint(params, model::kTxnBatchField) != 0; }
 
 bool wants_stored(std::string_view params, bool has_table_uuid) {
   Reader in(params);

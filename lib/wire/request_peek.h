@@ -21,6 +21,8 @@ base::Duration peek_deadline(std::string_view params);
 void replace_deadline(std::string& params, base::Duration deadline);
 // Zero if the field is missing.
 uint64_t peek_uint(std::string_view params, std::string_view field);
+// Whether a `batch` request stands for a transaction; see model::kTxnBatchField.
+bool is_txn_batch(std::string_view params);
 struct PeekedList {
   uint32_t count = 0;  // as the message claims; zero if the field is missing
   Reader items;

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "lib/base/log.h"
-#include "lib/model/messages/txn_get.h"
 #include "lib/rpc/reply_budget.h"
 #include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
@@ -82,7 +81,8 @@ void RequestGate::start() {
     if (!kind || handler == nullptr) continue;
     const auto* write = wire::find_write_method(method);
     const bool txn = method.admit() == model::Admit::txn || method.admit() == model::Admit::txn_piece;
-    routes_.push_back({*kind, write != nullptr ? write->decode : nullptr, txn, method, *handler});
+    const bool batch = method.admit() == model::Admit::batch;
+    routes_.push_back({*kind, write != nullptr ? write->decode : nullptr, txn, batch, method, *handler});
     const Route *route = &routes_.back(), *for_txn = nullptr;
     // A batch that stands for a transaction has a caller waiting, so it must not be paced as a bulk load.
     if (method == kRpc.batch.name()) {
@@ -91,7 +91,7 @@ void RequestGate::start() {
       for_txn = &routes_.back();
     }
     server_.handle(method, [this, route, for_txn](const rpc::Call& call, rpc::Responder&& responder) {
-      const bool is_txn = for_txn != nullptr && wire::peek_uint(call.params, model::kTxnBatchField) != 0;
+      const bool is_txn = for_txn != nullptr && wire::is_txn_batch(call.params);
       serve(is_txn ? *for_txn : *route, call, std::move(responder));
     });
   }
@@ -168,7 +168,7 @@ void RequestGate::run(const Route& route, const rpc::Call& call, const rpc::Resp
   size_t charge = 0;
   if (request_memory_) {
     table = known_table(route, call);
-    const bool has_list = route.txn || route.method.starts_with(kRpc.batch.name());
+    const bool has_list = route.txn || route.batch;
     charge =
         proto::admission::request_memory(call.params.size(), has_list ? wire::peek_list(call.params, "ops").count : 0,
                                          storage_.config().memory.requests);

@@ -48,7 +48,7 @@ class RequestGate {
   struct Route {
     proto::admission::RequestKind kind;
     TableLimits::DecodeWrite decode;
-    bool txn;
+    bool txn, batch;
     std::string method;
     rpc::Server::Handler handler;
   };

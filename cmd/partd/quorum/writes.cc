@@ -10,7 +10,6 @@
 #include "lib/model/fence.h"
 #include "lib/model/map/redis_guard.h"
 #include "lib/model/messages/methods.h"
-#include "lib/model/messages/txn_get.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/request_peek.h"
@@ -141,7 +140,7 @@ void Writes::submit(Replica& r, LogStep step) {
 }
 
 void Writes::wait_for_lock(const Replica& r, Request& request) {
-  if (request.method == kRpc.batch && wire::peek_uint(request.params, model::kTxnBatchField) != 0)
+  if (request.method == kRpc.batch && wire::is_txn_batch(request.params))
     return request.responder.fail({Code::conflict, "a key is locked or reserved; use the method txn"});
   LockWait wait{std::move(*request.blocker), true, 0, request.params.size(), request.deadline};
   wait.done = [this, kept = std::move(request)](const base::Status& status) {

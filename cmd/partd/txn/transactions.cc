@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "cmd/partd/engine/log/txn_entries.h"
-#include "cmd/partd/txn/leader_reads.h"
 #include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
@@ -42,8 +41,7 @@ Transactions::Transactions(io::Loop& loop, Storage& storage, MapTracker& maps, c
       calls_(loop, storage.identity(), quorum_, maps, server_),
       coordinators_({loop, storage.identity(), tables, parked, quorum_, participant_, calls_, resolver_, attempts_,
                      check_growth, std::min(txn::kUploadsBytesMax, storage.config().memory.uploads),
-                     storage.config().memory.large_locks}),
-      reads_(std::make_shared<txn::LeaderReads>(loop, engine_, quorum_)) {
+                     storage.config().memory.large_locks}) {
   participant_.limit_locks(storage.config().memory.locks);
 }
 
@@ -53,7 +51,7 @@ void Transactions::add_handlers(rpc::Server& server) {
       serve(method, call.params, responder);
     });
   server.handle(kRpc.txn_get, [this](const rpc::Call& call, const rpc::Responder& responder) {
-    reads_->serve(call.params, responder);
+    reads_.serve(call.params, responder);
   });
   rpc::serve(server, kRpc.txn_drain, std::bind_front(&Transactions::serve_drain, this));
   large_locks_.add_handlers(server);
@@ -109,7 +107,7 @@ void Transactions::report(model::StatusReply& reply) const {
   reply.counts.push_back({"txn_decisions", decisions});
   reply.counts.push_back({"txn_lock_waits", quorum_.waits.size()});
   coordinators_.report(reply);
-  reads_->report(reply);
+  reads_.report(reply);
   checker_.report(reply);
 }
 

@@ -11,14 +11,11 @@
 #pragma once
 
 #include "cmd/partd/txn/coordinators.h"
+#include "cmd/partd/txn/leader_reads.h"
 #include "cmd/partd/txn/lock_checker.h"
 #include "lib/rpc/typed.h"
 
 namespace cantle::partd {
-
-namespace txn {
-class LeaderReads;
-}
 
 class Transactions {
  public:
@@ -48,7 +45,7 @@ class Transactions {
   txn::Resolver resolver_{loop_, engine_, quorum_, participant_, calls_};
   txn::LockChecker checker_{loop_, engine_, quorum_, calls_};
   txn::Coordinators coordinators_;
-  std::shared_ptr<txn::LeaderReads> reads_;
+  txn::LeaderReads reads_{loop_, engine_, quorum_};
   base::Instant tick_at_{};
 };
 
