@@ -60,7 +60,7 @@ class Client(Connection):
         """
         watch = Watch(self, table, prefix, cursor, initial, timeout)
         while watch._is_starting():
-            watch._fill(None)
+            watch.poll()
         return watch
 
     def lock(self, table: str, key: AnyKey, *, ttl: Seconds = 15, wait: Seconds | None = None,
@@ -115,7 +115,7 @@ class AsyncClient(Connection):
         """As Client.watch()."""
         watch = AsyncWatch(self, table, prefix, cursor, initial, timeout)
         while watch._is_starting():
-            await watch._fill(None)
+            await watch.poll()
         return watch
 
     def lock(self, table: str, key: AnyKey, *, ttl: Seconds = 15, wait: Seconds | None = None,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import math
+import sys
 import threading
 import time
 from collections import deque
@@ -25,7 +26,7 @@ Changes = tuple[list[Event], bytes, bool]
 
 class _Reader:
     cursor: bytes
-    """Resumes after the events returned so far, or slightly before. Save it after handling an event."""
+    """Resumes exactly after the events of the last poll(). During iteration, it can be some events behind."""
     synced: bool
     """The watch has started, and any initial records have been returned."""
 
@@ -74,45 +75,45 @@ class _Reader:
             if self._handle:
                 raise
             return
-        # Until watch() has returned, changes precede the start.
         self._events = deque(() if self._is_starting() else events)
         self._after_events = cursor, synced
         self._pending = None
         self._note_progress()
 
+    def _is_starting(self) -> bool:
+        """watch() has not returned yet, so changes precede the start."""
+        return self._starts_now and not self.synced
+
     def _note_progress(self) -> None:
         if not self._events:
             self.cursor, self.synced = self._after_events
 
-    def _take(self) -> Event | None:
-        event = self._events.popleft() if self._handle and self._events else None
+    def _take(self, most: int) -> list[Event]:
+        events = [self._events.popleft() for _ in range(min(most, len(self._events)))] if self._handle else []
         self._note_progress()
-        return event
-
-    def _is_starting(self) -> bool:
-        return self._starts_now and not self._after_events[1]
+        return events
 
 
 class Watch(_Reader):
     """The changes of a table, as an endless iterator of Event. Client.watch() returns it."""
 
-    def poll(self, timeout: Seconds | None = None) -> Event | None:
-        """Returns the next event. Returns None after the timeout, when synced becomes true, or after close()."""
-        with self._exclusive():
-            self._fill(timeout)
-            return self._take()
+    def poll(self, timeout: Seconds | None = None) -> list[Event]:
+        """Waits for the next events. There may be none after the timeout, when synced turns true, or after close()."""
+        return self._read(timeout, sys.maxsize)
 
-    def _fill(self, timeout: Seconds | None) -> None:
-        for call, wait in self._requests(timeout):
-            call.ready(wait)
+    def _read(self, timeout: Seconds | None, most: int) -> list[Event]:
+        with self._exclusive():
+            for call, wait in self._requests(timeout):
+                call.ready(wait)
+            return self._take(most)
 
     def __iter__(self) -> Watch:
         return self
 
     def __next__(self) -> Event:
         while self._handle:
-            if event := self.poll():
-                return event
+            if events := self._read(None, 1):
+                return events[0]
         raise StopIteration
 
     def __enter__(self) -> Watch:
@@ -125,23 +126,23 @@ class Watch(_Reader):
 class AsyncWatch(_Reader):
     """The same for `async for`. AsyncClient.watch() returns it."""
 
-    async def poll(self, timeout: Seconds | None = None) -> Event | None:
-        """Returns the next event. Returns None after the timeout, when synced becomes true, or after close()."""
-        with self._exclusive():
-            await self._fill(timeout)
-            return self._take()
+    async def poll(self, timeout: Seconds | None = None) -> list[Event]:
+        """As Watch.poll()."""
+        return await self._read(timeout, sys.maxsize)
 
-    async def _fill(self, timeout: Seconds | None) -> None:
-        for call, wait in self._requests(timeout):
-            await call.ready_async(wait)
+    async def _read(self, timeout: Seconds | None, most: int) -> list[Event]:
+        with self._exclusive():
+            for call, wait in self._requests(timeout):
+                await call.ready_async(wait)
+            return self._take(most)
 
     def __aiter__(self) -> AsyncWatch:
         return self
 
     async def __anext__(self) -> Event:
         while self._handle:
-            if event := await self.poll():
-                return event
+            if events := await self._read(None, 1):
+                return events[0]
         raise StopAsyncIteration
 
     async def __aenter__(self) -> AsyncWatch:

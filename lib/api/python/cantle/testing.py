@@ -30,10 +30,9 @@ class Cluster:
             raise RuntimeError("cantle-local is not on PATH; install the package cantle, or add the bin directory of "
                                "its archive or build to PATH")
         self._log = tempfile.TemporaryFile()
-        inherited = {name: value for name, value in os.environ.items() if not name.startswith("CANTLE_")}
         self._process = subprocess.Popen(
-            [program, "run", "--profile", "1", *flags, "--", "sh", "-c", _REPORT_AND_WAIT], env=inherited, bufsize=0,
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._log, start_new_session=True)
+            [program, "run", "--profile", "1", *flags, "--", "sh", "-c", _REPORT_AND_WAIT], bufsize=0, stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE, stderr=self._log, start_new_session=True)
         try:
             self.environment = self._read_environment()
         except BaseException:

@@ -1,0 +1,55 @@
+#!/usr/bin/env bats
+# The Python package, with the library of this build. Its tests are in test/library/python.
+# bats file_tags=early
+load ../lib/cluster
+
+TESTS=$BATS_TEST_DIRNAME/../library/python
+
+setup() {
+  cd "$BATS_TEST_TMPDIR" || return
+  export CANTLE_LIBRARY=$CANTLE_BIN/../lib/libcantle.so.0 PYTHONPATH=$BATS_TEST_DIRNAME/../../lib/api/python
+  export PYTHONDONTWRITEBYTECODE=1 PYTEST_PLUGINS=cantle.pytest_plugin PYTEST_DISABLE_PLUGIN_AUTOLOAD=1
+  export TMPDIR=$BATS_TEST_TMPDIR
+}
+
+# pytest NAME...: runs test_NAME.py.
+pytest() {
+  local names=("${@/#/$TESTS/test_}")
+  /usr/bin/python3 -m pytest -q -s -p no:cacheprovider -W error::pytest.PytestUnraisableExceptionWarning "${names[@]/%/.py}" 3>&-
+}
+
+@test "records, transactions, watches and locks work, and wrong arguments raise" {
+  pytest records transactions watches_and_locks arguments
+}
+
+@test "Ctrl-C, fork and exit are safe" {
+  pytest process
+}
+
+@test "the guide's examples print what it says" {
+  cantle-local run --profile 1 --mdservers 1 -- /usr/bin/python3 "$TESTS/guide.py" "$BATS_TEST_DIRNAME/../../man/cantle-guide.7" 3>&-
+}
+
+@test "the example application assigns every order while a server is killed" {
+  pytest example
+}
+
+# bats test_tags=full
+@test "the fixtures give each test a whole cluster without tables" {
+  pytest fixtures
+}
+
+# bats test_tags=full
+@test "each transfer of threads, tasks and forked processes is applied once through kills and splits" {
+  pytest bank
+}
+
+# bats test_tags=full
+@test "a long scan and an idle watch use constant memory" {
+  pytest memory
+}
+
+# bats test_tags=slow
+@test "a scan of 10 million records uses constant memory" {
+  SCAN_RECORDS=10000000 pytest memory
+}
