@@ -334,7 +334,7 @@ bench-scale: deps ## compare one table on 3, 6 and 12 servers with equal CPU quo
 	@CANTLE_BIN=$(B)/bin test/bench/scale/run.py
 bench-peers: peers-deps queue-deps ## compare with etcd and Redis, which it installs, and with Valkey and Kvrocks if they are on PATH
 	+@$(BUILD) programs $(B)/test/peers
-	@export CANTLE_BIN=$(B)/bin; status=0; for script in silent_host jobs; do test/peers/$$script.sh || status=$$?; done; \
+	@export CANTLE_BIN=$(B)/bin; status=0; for script in silent_host jobs python_client; do test/peers/$$script.sh || status=$$?; done; \
 	  for program in test/bench/resp.sh $(B)/test/peers; do test/bench/costs/counted.sh $$program || status=$$?; done; \
 	  exit $$status
 

@@ -88,13 +88,11 @@ END
 @test "the README's example runs" {
   # shellcheck disable=SC2034  # read by own_cluster_down
   CLUSTER_DIR=$PWD/cantle-local.d
-  awk '/^## / { section = $2 } /^```/ { code = !code; next } code && section ~ /^(Example|Applications)$/' "$ROOT/README.md" >example.sh
+  awk '/^## / { section = $2 } /^```/ { code = !code; next } code && section == "Example"' "$ROOT/README.md" >example.sh
   run bash -eu example.sh
   assert_success
   assert_line --regexp '2024-001.*apples'
   assert_line --regexp '2025-001.*pears'
-  assert_line --regexp '"put".*"s2".*"idle"'
-  assert_line --regexp 'berlin.*capital'
 }
 
 @test "the tutorial runs with embedded coordination" {

@@ -85,7 +85,7 @@ session() { printf '%s\n' "$@" | cli | grep . | cut -d' ' -f1-3 | paste -sd';'; 
 }
 
 @test "the README's Python example runs" {
-  awk '/^```/ { code = /python/; next } code' "$BATS_TEST_DIRNAME/../../../README.md" >example.py
+  awk '/^## / { section = $2 } /^```/ { code = /python/; next } code && section == "Redis"' "$BATS_TEST_DIRNAME/../../../README.md" >example.py
   run -0 /usr/bin/python3 example.py
   assert_output '[7, 3]'
 }
