@@ -1,6 +1,5 @@
 // Closes the clients that use TLS at exit, before OpenSSL's own exit handler frees the state that their threads use.
 // Exit handlers run in reverse order of registration, so a global client would otherwise be closed too late.
-// Their threads are also suspended during a fork, so that the child can use OpenSSL.
 // Threads: any.
 #pragma once
 

@@ -41,7 +41,10 @@ Result<std::shared_ptr<IoThread>> IoThread::start(std::vector<io::Address> addre
   const bool secure = !options.tls.ca.empty();
   if (secure && !install_exit_hook())
     return Error{ErrorCode::cancelled, "cannot use TLS: the process is exiting, or OpenSSL cannot be initialized"};
-  auto tls = io::Tls::load(tls_settings(options));
+  auto tls = [&] {
+    const ForkGuard guard;
+    return io::Tls::load(tls_settings(options));
+  }();
   if (!tls) return to_public(tls.error());
   auto self = launch(std::move(addresses), options, std::move(*tls));
   if (self && secure) close_at_exit(self.value());
@@ -65,7 +68,8 @@ Result<std::shared_ptr<IoThread>> IoThread::launch(std::vector<io::Address> addr
   self->ended_ = end.get_future();
   try {
     self->thread_ = std::thread([&, self, ready = std::move(ready), end = std::move(end)]() mutable {
-      self->run(std::move(addresses), options, std::move(ready));
+      ForkGuard guard;
+      self->run(std::move(addresses), options, std::move(ready), guard);
       if (!self->tls_settings_.ca.empty()) OPENSSL_thread_stop();
       self->report_end();
       end.set_value();
@@ -80,7 +84,8 @@ Result<std::shared_ptr<IoThread>> IoThread::launch(std::vector<io::Address> addr
   return self;
 }
 
-void IoThread::run(std::vector<io::Address> addresses, const ClientOptions& options, std::promise<Status> started) {
+void IoThread::run(std::vector<io::Address> addresses, const ClientOptions& options, std::promise<Status> started,
+                   ForkGuard& guard) {
   block_signals();
   current_thread = this;
   std::optional<io::Loop> loop;
@@ -94,7 +99,9 @@ void IoThread::run(std::vector<io::Address> addresses, const ClientOptions& opti
   loop_ = &*loop;
   session_ = &session;
   started.set_value(std::monostate());
+  guard.set_interrupt([&] { loop->post([&] { guard.yield(); }); });
   loop->run();
+  guard.set_interrupt(nullptr);
 }
 
 bool IoThread::is_current() const { return current_thread == this; }
@@ -134,20 +141,10 @@ void IoThread::report_end() {
   for (const auto& ended : std::exchange(on_end_, {})) ended();
 }
 
-std::future<void> IoThread::suspend(const std::shared_future<void>& resume) {
-  const auto blocked = std::make_shared<std::promise<void>>();
-  auto result = blocked->get_future();
-  if (!is_current())
-    post([blocked, resume](Session&) {
-      blocked->set_value();
-      resume.wait();
-    });
-  return result;
-}
-
 Status IoThread::reload_tls() {
   if (inherited()) return forked_error();
   if (tls_settings_.ca.empty()) return Error{ErrorCode::invalid, "this client does not use TLS"};
+  const ForkGuard guard;
   std::unique_lock lock(mutex_);
   const auto tls = tls_;
   lock.unlock();

@@ -14,6 +14,7 @@
 #include <mutex>
 #include <thread>
 
+#include "lib/api/fork_guard.h"
 #include "lib/api/session.h"
 #include "lib/io/tls.h"
 
@@ -34,9 +35,6 @@ class IoThread {
   void close();
   // Does not wait. `ended`, which may be empty, is called once the thread has nothing left to do.
   void close_async(std::function<void()> ended);
-  // Blocks the thread between two callbacks until `resume` is ready. The result is ready once it is blocked, or if it
-  // never will be.
-  std::future<void> suspend(const std::shared_future<void>& resume);
   Status reload_tls();
   bool inherited() const { return ::getpid() != process_; }
   // Dropped after close().
@@ -70,7 +68,8 @@ class IoThread {
  private:
   static Result<std::shared_ptr<IoThread>> launch(std::vector<io::Address> addresses, const ClientOptions& options,
                                                   std::shared_ptr<io::Tls> tls);
-  void run(std::vector<io::Address> addresses, const ClientOptions& options, std::promise<Status> started);
+  void run(std::vector<io::Address> addresses, const ClientOptions& options, std::promise<Status> started,
+           ForkGuard& guard);
   std::thread begin_close();
   void report_end();
   bool is_current() const;

@@ -1,7 +1,6 @@
 """Wrong arguments raise an exception of the expected kind, and never crash the interpreter."""
 import inspect
 import math
-import os
 import pickle
 import random
 
@@ -28,7 +27,7 @@ def odd_calls(target, names, rng):
         parameters = inspect.signature(method).parameters
         required = {p: USUAL[p] for p in parameters if parameters[p].default is inspect.Parameter.empty}
         for parameter in parameters:
-            for value in rng.sample(ODD, int(os.environ.get("ODD_VALUES", 12))):
+            for value in ODD:
                 extra = {rng.choice(list(parameters)): rng.choice(ODD)} if rng.random() < 0.2 else {}
                 yield method, {**required, **extra, parameter: value}
 
