@@ -14,8 +14,7 @@ using namespace cantle::splitter;
 void add_choice(cli::App* sub, SplitFlags& f) {
   sub->add_option("table", f.table, "Table")->required();
   sub->add_option("partition", f.partition,
-                  "Partition: ID, '#REGION', key:KEY or point:X,Y")
-      ->required();
+                  "Partition: ID, '#REGION', key:KEY or point:X,Y; default: the one that contains --at");
   sub->add_option("--at", f.at,
                   "Key or point at which the high child begins (%XX for a byte); default: the median by bytes");
   sub->add_option("--low", f.low, "Servers of the low child in slot order; default: the parent's")->delimiter(',');
@@ -60,10 +59,12 @@ int main(int argc, char** argv) {
   add_choice(split, f);
   add_following(split, f);
   split->footer(
-      "Ctrl-C detaches; the split continues.\nexample: splitter split packages key:libc6 --at libm --high p4,p5,p6");
+      "Ctrl-C detaches; the split continues.\n"
+      "example: splitter split packages --at libm\n"
+      "example: splitter split packages '#1' --high p4,p5,p6");
   auto* plan = app.add_subcommand("plan", "Print a split plan for apply, and exit with status 2");
   add_choice(plan, f);
-  plan->footer("example: splitter plan packages '#1' > FILE; splitter apply FILE");
+  plan->footer("example: splitter plan packages --at libm >FILE\nexample: splitter apply FILE");
   auto* apply =
       app.add_subcommand("apply", "Run a planned split if the partition map is unchanged, and wait until it is done");
   apply->add_option("file", f.file, "Plan file, as text or JSON; - for stdin")->required();

@@ -148,6 +148,27 @@ base::Result<std::string> median(const model::Partition& p, const Sample& sample
                         show(sample.first) + " and " + show(sample.last) + "; choose a split key with --at");
 }
 
+struct GivenPoint {
+  std::string point;  // in the order of the table's partitions
+  std::string name;   // for messages
+};
+
+base::Result<GivenPoint> given_point(const model::Metadata& map, const std::string& at) {
+  const size_t dimensions = model::dimensions(map.keyspace);
+  auto key = dimensions != 0 ? model::parse_point_code(dimensions, at) : base::unescape(at);
+  if (!key) return base::fail(Code::usage, "--at " + at + ": " + key.error().text);
+  if (key->size() > model::kKeyMax)
+    return base::fail(Code::too_large,
+                      "the split key is too long (limit " + std::to_string(model::kKeyMax) + " bytes)");
+  const auto& mapping = model::key_mapping(map);
+  auto point = mapping.boundary(*key);
+  if (model::has_slots(mapping)) {
+    point.clear();
+    base::put_u32_be(point, model::slots_hash(*key) / model::kSlotWidth * model::kSlotWidth);
+  }
+  return GivenPoint{std::move(point), dimensions != 0 ? at : base::escape(*key)};
+}
+
 base::Result<std::string> choose_point(Cluster& cluster, const SplitFlags& flags, const model::Metadata& map,
                                        const model::Partition& p) {
   if (model::is_single_slot(map, p))
@@ -164,23 +185,12 @@ base::Result<std::string> choose_point(Cluster& cluster, const SplitFlags& flags
     if (!sample) return base::fail(std::move(sample).error());
     return median(p, *sample, model::dimensions(map.keyspace) != 0);
   }
-  const size_t dimensions = model::dimensions(map.keyspace);
-  auto key = dimensions != 0 ? model::parse_point_code(dimensions, flags.at) : base::unescape(flags.at);
-  if (!key) return base::fail(Code::usage, "--at " + flags.at + ": " + key.error().text);
-  if (key->size() > model::kKeyMax)
-    return base::fail(Code::too_large,
-                      "the split key is too long (limit " + std::to_string(model::kKeyMax) + " bytes)");
-  const auto& mapping = model::key_mapping(map);
-  auto point = mapping.boundary(*key);
-  if (model::has_slots(mapping)) {
-    point.clear();
-    base::put_u32_be(point, model::slots_hash(*key) / model::kSlotWidth * model::kSlotWidth);
-  }
-  if (point <= p.interval.begin || !p.interval.contains(point))
-    return base::fail(Code::invalid, "split key " + (dimensions != 0 ? flags.at : base::escape(*key)) +
-                                         " is not inside " + mapping.describe(p.interval) + ", the key range of " +
+  TRY_ASSIGN(const auto given, given_point(map, flags.at));
+  if (given.point <= p.interval.begin || !p.interval.contains(given.point))
+    return base::fail(Code::invalid, "split key " + given.name + " is not inside " +
+                                         model::key_mapping(map).describe(p.interval) + ", the key range of " +
                                          name_of(p));
-  return point;
+  return given.point;
 }
 
 base::Result<std::vector<ServerId>> servers_of(const char* side, const std::vector<std::string>& names,
@@ -213,6 +223,20 @@ base::Status check_parent(const model::Partition& p) {
 }
 
 }  // namespace
+
+base::Status default_partition(Cluster& cluster, SplitFlags& flags) {
+  if (!flags.partition.empty()) return base::ok();
+  if (flags.at.empty())
+    return base::fail(Code::usage, "give a split key with --at, or a partition such as '#1' to split it in half");
+  TRY_ASSIGN(const auto map, cluster.map(flags.table));
+  TRY_ASSIGN(const auto given, given_point(*map, flags.at));
+  const auto& p = *map->find(given.point);
+  if (given.point == p.interval.begin && !model::is_single_slot(*map, p))
+    return base::fail(Code::invalid, "table " + map->name + " is already split at " + given.name + ", where " +
+                                         name_of(p) + " begins; choose another key");
+  flags.partition = to_string(p.id);
+  return base::ok();
+}
 
 base::Status check_servers(Cluster& cluster, const model::Metadata& map, const model::Partition& parent,
                            const model::ops::SplitPartition& split) {

@@ -24,6 +24,9 @@ struct SplitFlags : FollowFlags {
   std::string file;  // apply: the plan
 };
 
+// Sets a missing flags.partition to the one that contains flags.at.
+base::Status default_partition(Cluster& cluster, SplitFlags& flags);
+
 // The split as it would be committed: checked as far as it can be checked before. Refusals
 //   conflict   the partition is being split or moved, a server is not there
 //   invalid    the point is not inside; the partition cannot be split, with the reason (S50)

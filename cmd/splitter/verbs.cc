@@ -261,6 +261,7 @@ base::Result<proto::World> world_of(Cluster& cluster, const std::string& table, 
 base::Result<int> plan(const daemon::GlobalFlags& global, SplitFlags flags) {
   Cluster cluster(global);
   TRY(cluster.connect());
+  TRY(default_partition(cluster, flags));
   TRY(redirect_to_primary(cluster, flags.table, {&flags.partition}));
   TRY_ASSIGN(const auto both, make_plan(cluster, flags));
   if (!both.low.empty() || !both.high.empty())
@@ -284,6 +285,7 @@ base::Result<int> plan(const daemon::GlobalFlags& global, SplitFlags flags) {
 base::Result<int> split(const daemon::GlobalFlags& global, SplitFlags flags) {
   Cluster cluster(global);
   TRY(cluster.connect());
+  TRY(default_partition(cluster, flags));
   TRY(redirect_to_primary(cluster, flags.table, {&flags.partition}));
   TRY_ASSIGN(const auto made, make_plan(cluster, flags));
   auto plan = planned(made.plan, false);
