@@ -49,8 +49,8 @@ undocumented() {
   comm -23 <(sort -u help.terms) <(sort -u page.terms)
 }
 
-# run_tutorial SECTION: runs the tutorial's commands except those in SECTION, with fewer records and a free port.
-# Every command must succeed, unless a comment gives its exit status.
+# run_tutorial SECTION: runs the tutorial's commands except those in SECTION, with a free port.
+# Every command must succeed, unless a comment gives its exit status. The wait for the load must be short.
 run_tutorial() {
   cat >tutorial.sh <<'END'
 set -euxo pipefail
@@ -59,7 +59,7 @@ trap 'exit 1' TERM INT
 END
   awk -v skip=".Ss $1" '/^\.S[sh] / { section = $0 } /^\.Ed/ { code = 0 } code && section != skip; /^\.Bd/ { code = 1 }' \
     "$ROOT/man/cantle-tutorial.7" |
-    sed -E -e 's/\\e/\\/g' -e 's/^records=.*/records=1000/' -e "s/^port=.*/port=$(free_port)/" \
+    sed -E -e 's/\\e/\\/g' -e 's/^wait .load$/SECONDS=0; &; ((SECONDS < 60))/' -e "s/^port=.*/port=$(free_port)/" \
       -e 's/^(.*)# exit status ([0-9]+)$/rc=0; \1|| rc=$?; ((rc == \2))/' >>tutorial.sh
   TMPDIR=$BATS_TEST_TMPDIR run timeout 240 bash tutorial.sh 3>&-
   assert_success
