@@ -1,5 +1,6 @@
 #include "cmd/partc/input.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "cmd/partc/bulk/input_feed.h"
@@ -36,6 +37,13 @@ base::Result<client::ParserOptions> parser_options(const InputFlags& flags) {
                                 .encoding = flags.encoding,
                                 .check_format = true,
                                 .check_only = flags.check_only};
+  if (!flags.key_fields.empty()) {
+    if (std::ranges::count(flags.key_fields, "") != 0)
+      return base::fail(base::Code::usage, "--key-fields has an empty name; expected a list such as region,id");
+    options.key_field = flags.key_fields.front();
+    options.more_key_fields.assign(flags.key_fields.begin() + 1, flags.key_fields.end());
+    options.key_separator = flags.key_separator;
+  }
   options.dimensions = flags.dimensions;
   options.point_fields = flags.point_fields;
   options.records = flags.records;

@@ -25,7 +25,9 @@ struct InputFlags {
   bool exports_are_permanent = false;
   std::function<void(const std::string&)> warn{};
   bool far_expiry = false;
-  bool short_rows = false;  // a flag; last, so that released positional initializers keep working
+  bool short_rows = false;  // this flag and those below are last, so that released positional initializers work
+  std::vector<std::string> key_fields{};
+  std::string key_separator = "/";
 };
 
 // Completes `input` with what the parser must know about the table, and with a way to warn.

@@ -90,6 +90,13 @@ void add_input(cli::App* sub, InputFlags& f) {
       ->capture_default_str();
   sub->add_option("--key-field", f.key_field,
                   "Field (such as user.id) or column that holds the key; the whole object or row is the value");
+  sub->add_option("--key-fields", f.key_fields, "Like --key-field, but join several into the key (region,id)")
+      ->delimiter(',')
+      ->allow_extra_args(false)
+      ->excludes("--key-field");
+  sub->add_option("--key-separator", f.key_separator, "Text between the parts of a key from --key-fields")
+      ->capture_default_str()
+      ->needs("--key-fields");
   sub->add_option("--value-field", f.value_field, "With --key-field: store only this field or column");
   sub->add_option("--point-fields", f.point_fields, "With --key-field: fields or columns that hold the point (lon,lat)")
       ->delimiter(',')

@@ -27,6 +27,34 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   done
 }
 
+@test "--key-fields joins several columns or fields into the key" {
+  printf 'id,region,n\n1,eu,a\n1,us,b\n' >sales.csv
+  partc load "$T" sales.csv --key-fields region,id --value-field n
+  partc verify "$T" --against sales.csv --key-fields region,id --value-field n
+  printf 'x/y;2/3;c\n' | partc batch "$T" --no-header --delimiter ';' --key-fields 2,1 --key-separator :: --value-field 3
+  echo '{"at": {"region": "za"}, "id": 7, "n": "d"}' | partc load "$T" --key-fields at.region,id --value-field n
+  holds $'2/3::x/y\tc\neu/1\ta\nus/1\tb\nza/7\td'
+  printf 'Package: bash\nVersion: 5\n\nPackage: bash\nVersion: 6\n' | partc load "$T" --key-fields Package,Version
+  assert_equal "$(partc scan "$T" --prefix bash -o name)" $'bash/5\nbash/6'
+}
+
+@test "--key-fields rejects a record whose key would be incomplete or ambiguous" {
+  printf 'a,b,v\nx,y/z,1\nx/y,z,2\nx,,3\n' >parts.csv
+  run -1 partc load "$T" parts.csv --key-fields a,b --value-field v --keep-going
+  assert_line --regexp "line 3 rejected: key field 'a' is 'x/y'.*--key-separator"
+  assert_line --regexp "line 4 rejected: key field 'b' is empty"
+  holds $'x/y/z\t1'
+  run ! partc load "$T" --key-fields a,b --key-separator :: <<<'{"a": "x:", "b": "y"}'
+  assert_output --partial 'clashes with the separator'
+  run -1 partc load "$T" parts.csv --key-fields a,c
+  assert_output --partial "no column 'c'; check --key-fields"
+  run -64 partc load "$T" parts.csv --key-fields a,b --key-separator ''
+  run -64 partc load "$T" parts.csv --key-fields ''
+  run -64 partc load "$T" parts.csv --key-fields a,b --base64 key
+  run -64 partc load "$T" parts.csv --key-fields a,b --key-field a
+  run -64 partc load "$T" parts.csv --key-field a --key-separator :
+}
+
 @test "the input flags reach the parser" {
   printf 'x:y\nC\\new:K\xf6ln\n' | partc load "$T" --skip-lines 1 --no-header --key-field 2 --value-field 1 \
     --delimiter : --escapes none --encoding latin1

@@ -159,6 +159,25 @@ void Parser::stop(uint64_t at, const std::string& why, base::Code code) {
   if (!error_) error_.emplace(code, "line " + std::to_string(at) + ": " + why);
 }
 
+base::Result<std::string> join_key(const ParserOptions& options, const std::vector<std::string>& parts) {
+  std::string key;
+  for (size_t i = 0; i < parts.size(); ++i) {
+    const auto refuse = [&](const std::string& problem) {
+      const auto& name = i == 0 ? options.key_field : options.more_key_fields[i - 1];
+      return base::fail(base::Code::invalid, "key field " + base::excerpt(name) + problem);
+    };
+    if (parts[i].empty()) return refuse(" is empty or missing; every part of the key needs a value");
+    const size_t begin = key.size();
+    key += parts[i];
+    if (i + 1 == parts.size()) break;
+    key += options.key_separator;
+    if (key.find(options.key_separator, begin) != begin + parts[i].size())
+      return refuse(" is " + base::excerpt(parts[i]) + ", which clashes with the separator " +
+                    base::excerpt(options.key_separator) + "; choose another with --key-separator");
+  }
+  return key;
+}
+
 static base::Status check_point_fields(Format format, const ParserOptions& options) {
   const size_t fields = options.point_fields.size();
   if (options.dimensions == 0)
@@ -213,6 +232,10 @@ static base::Status check_parser_options(Format format, const ParserOptions& opt
     return usage("--key-field does not apply to a map, whose member names are the keys");
   if (options.base64_value && !options.key_field.empty() && options.value_field.empty())
     return usage("--base64 value needs --value-field together with --key-field");
+  if (options.key_separator.empty())
+    return usage("--key-separator must not be empty, or 1,23 and 12,3 would be one key");
+  if (options.base64_key && !options.more_key_fields.empty())
+    return usage("a base64 key must be in a single field; use --key-field instead of --key-fields");
   if (options.decimal_comma && options.dimensions == 0)
     return usage("--decimal-comma applies only to the points of a spatial table");
   return check_point_fields(format, options);

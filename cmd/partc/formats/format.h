@@ -89,7 +89,13 @@ struct ParserOptions {
   std::function<void(const std::string&)> warn{};  // told about input that is not stored and not rejected
   bool far_expiry = false;                         // accept expiry times after the year 9999
   bool short_rows = false;                         // csv and tsv rows may omit trailing columns
+  std::vector<std::string> more_key_fields{};      // appended to the key field, each after key_separator
+  std::string key_separator = "/";
 };
+
+// Joins the contents of key_field and more_key_fields. Fails if one is empty, or if other parts could give the same
+// key.
+base::Result<std::string> join_key(const ParserOptions& options, const std::vector<std::string>& parts);
 
 // The text of an expires_ms field.
 base::Result<uint64_t> parse_expiry(std::string_view text);

@@ -262,6 +262,11 @@ class CsvParser final : public Parser {
     if (!key)
       return refuse("with --no-header, --key-field is a column number from 1 to " + std::to_string(cells.size()));
     key_ = *key;
+    for (const auto& field : options().more_key_fields) {
+      const auto column = locate(field);
+      if (!column) return refuse("no column " + base::excerpt(field) + "; check --key-fields");
+      more_keys_.push_back(*column);
+    }
     value_ = locate(options().value_field);
     if (!value_ && !options().value_field.empty())
       return refuse("no column " + base::excerpt(options().value_field) + "; check --value-field");
@@ -311,6 +316,11 @@ class CsvParser final : public Parser {
 
   base::Result<Entry> read_row(const RowSplitter& row, std::string* point) {
     Entry entry{.key = std::string(row[key_]), .value = value_ ? std::string(row[*value_]) : to_json(row)};
+    if (!more_keys_.empty()) {
+      std::vector<std::string> parts{entry.key};
+      for (const size_t column : more_keys_) parts.emplace_back(row[column]);
+      TRY_ASSIGN(entry.key, join_key(options(), parts));
+    }
     if (ttl_) {
       TRY_ASSIGN(entry.ttl_ms, parse_ttl_field(names_[*ttl_], row[*ttl_]));
     }
@@ -362,7 +372,7 @@ class CsvParser final : public Parser {
   DecimalSeparators separators_{options().decimal_comma};
   uint64_t last_title_ = 0;  // its line
   uint64_t total_line_ = 0;  // of the latest record, if it looks like a total
-  std::vector<size_t> point_;
+  std::vector<size_t> more_keys_, point_;
   uint64_t begins_ = 0;  // line of the current row
   rapidjson::StringBuffer json_;
   rapidjson::Writer<rapidjson::StringBuffer> writer_{json_};

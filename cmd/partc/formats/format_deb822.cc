@@ -13,7 +13,9 @@ bool same_word(std::string_view a, std::string_view b) {
 class Deb822Parser final : public Parser {
  public:
   Deb822Parser(const ParserOptions& options, Sink sink)
-      : Parser(std::move(sink), options), key_field_(options.key_field.empty() ? "Package" : options.key_field) {}
+      : Parser(std::move(sink), options), key_fields_(options.more_key_fields), parts_(key_fields_.size() + 1) {
+    key_fields_.insert(key_fields_.begin(), options.key_field.empty() ? "Package" : options.key_field);
+  }
 
  private:
   void line(std::string_view text, bool ended) override {
@@ -33,30 +35,38 @@ class Deb822Parser final : public Parser {
   void look_for_key(std::string_view text) {
     if (text.front() == ' ' || text.front() == '\t' || text.front() == '#') return;
     const size_t colon = text.find(':');
-    if (colon == std::string_view::npos || !same_word(text.substr(0, colon), key_field_)) return;
-    if (!key_.empty() && second_key_ == 0) second_key_ = line_number();
-    key_ = daemon::trim_blanks(text.substr(colon + 1));
+    for (size_t i = 0; i < key_fields_.size() && colon != std::string_view::npos; ++i) {
+      if (!same_word(text.substr(0, colon), key_fields_[i])) continue;
+      if (!parts_[i].empty() && second_key_ == 0) {
+        second_key_ = line_number();
+        repeated_ = i;
+      }
+      parts_[i] = daemon::trim_blanks(text.substr(colon + 1));
+    }
   }
 
   void end_stanza() {
     if (bytes_ == 0) return;
     if (second_key_ != 0) {
-      reject(second_key_, "second " + key_field_ + " field in one stanza; separate stanzas with a blank line");
+      reject(second_key_,
+             "second " + key_fields_[repeated_] + " field in one stanza; separate stanzas with a blank line");
     } else if (bytes_ > model::kValueMax) {
       reject(begins_, "the stanza exceeds the limit of " + std::to_string(model::kValueMax) + " bytes");
-    } else if (key_.empty()) {
-      reject(begins_, "the stanza has no field " + key_field_ + "; check --key-field and --format");
+    } else if (parts_.front().empty()) {
+      reject(begins_, "the stanza has no field " + key_fields_.front() + "; check --key-field and --format");
+    } else if (auto key = join_key(options(), parts_); !key) {
+      reject(begins_, key.error().text);
     } else {
-      emit({.key = std::move(key_), .value = std::move(stanza_), .line = begins_});
+      emit({.key = std::move(*key), .value = std::move(stanza_), .line = begins_});
     }
-    key_.clear();
+    for (auto& part : parts_) part.clear();
     stanza_.clear();
     bytes_ = second_key_ = 0;
   }
 
-  const std::string key_field_;
-  std::string stanza_, key_;
-  size_t bytes_ = 0;
+  std::vector<std::string> key_fields_, parts_;  // their names, and their contents in this stanza
+  std::string stanza_;
+  size_t bytes_ = 0, repeated_ = 0;
   uint64_t begins_ = 0, second_key_ = 0;  // line numbers
 };
 

@@ -155,19 +155,27 @@ class ObjectReader {
     if (format_ == Format::geojson && std::ranges::any_of(members_, collection))
       return base::fail(base::Code::invalid,
                         "expected a GeoJSON feature but found a collection; use --format json to store it whole");
-    TRY_ASSIGN(auto key, field(options_.key_field));
-    if (!key && format_ == Format::geojson)
-      return bad_field(options_.key_field, "is missing from the GeoJSON feature; name a property with --key-field");
-    if (!key) {
-      std::string names;
-      for (const auto& m : members_) names.append(names.empty() ? "" : ", ").append(m.name);
-      return bad_field(options_.key_field,
-                       "is missing; --key-field must be one of " + base::excerpt(names) + records_hint());
+    TRY_ASSIGN(record_.entry.key, read_key_field(options_.key_field));
+    if (!options_.more_key_fields.empty()) {
+      std::vector<std::string> parts{record_.entry.key};
+      for (const auto& name : options_.more_key_fields) {
+        TRY_ASSIGN(parts.emplace_back(), read_key_field(name));
+      }
+      TRY_ASSIGN(record_.entry.key, join_key(options_, parts));
     }
-    TRY_ASSIGN(record_.entry.key, take_field(*key, true));
     if (!options_.value_field.empty()) return read_value();
     record_.entry.value = text;
     return base::ok();
+  }
+
+  base::Result<std::string> read_key_field(const std::string& name) {
+    TRY_ASSIGN(auto key, field(name));
+    if (key) return take_field(*key, true);
+    if (format_ == Format::geojson)
+      return bad_field(name, "is missing from the GeoJSON feature; name a property with --key-field");
+    std::string names;
+    for (const auto& m : members_) names.append(names.empty() ? "" : ", ").append(m.name);
+    return bad_field(name, "is missing; --key-field must be one of " + base::excerpt(names) + records_hint());
   }
 
   // Afterwards members_ are those of the member's value, which is where the field options apply.
