@@ -26,6 +26,7 @@ constexpr base::Duration kLookEvery = std::chrono::milliseconds(5);  // at most 
 constexpr base::Duration kLiveEvery = std::chrono::milliseconds(20);
 constexpr base::Duration kViewTimeout = std::chrono::seconds(5);
 constexpr base::Duration kReleaseEvery = std::chrono::seconds(5);
+constexpr base::Duration kQuietStart = std::chrono::seconds(5);  // for a partd that starts at the same time
 constexpr int kViewFailuresMax = 3;  // timeouts in a row, then the partd counts as gone
 
 rpc::Identity identity_of(const Config& config) {
@@ -55,7 +56,9 @@ Service::Service(host::Host& host, Config config)
       view_timer_(loop_, [this] { refresh_view(); }),
       attach_timer_(loop_, [this] { attach_soon(); }),
       look_timer_(loop_, [this] { look_at_logs(); }),
-      started_(loop_.now()) {}
+      started_(loop_.now()),
+      waits_for_("the partition server's first start in " + config_.data_dir +
+                 "; if it is running, check that --data-dir is its data directory") {}
 
 Service::~Service() = default;
 
@@ -81,7 +84,15 @@ void Service::stop(std::function<void()> done) {
 void Service::attach_soon() {
   auto status = attach();
   if (!status) return failed_(std::move(status).error());
-  if (!opened_) attach_timer_.start(startup_retry(loop_.now() - started_, kAttachEvery));
+  if (opened_) return;
+  report_long_wait();
+  attach_timer_.start(startup_retry(loop_.now() - started_, kAttachEvery));
+}
+
+void Service::report_long_wait() {
+  if (loop_.now() - started_ < kQuietStart || reported_wait_ == waits_for_) return;
+  reported_wait_ = waits_for_;
+  base::log(Level::warn, "not-attached", {{"waits_for", waits_for_}});
 }
 
 // Never before the partd's first start has made `id` and given out an incarnation.
@@ -145,6 +156,7 @@ void Service::view_answered(base::Result<std::string_view> answer) {
 
 void Service::lost(const base::Error& error) {
   waits_for_ = "the partition server: " + error.text;
+  if (ready_) report_long_wait();
   if (!attached_) return;
   base::log(Level::warn, "partd", {{"error", base::to_string(error)}});
   attached_ = false;

@@ -57,6 +57,7 @@ class Service {
   void view_answered(base::Result<std::string_view> answer);
   base::Status take_view(std::string_view bytes);
   void lost(const base::Error& error);
+  void report_long_wait();
   void show(mv::View view);
   void moved();
   void look_at_logs();
@@ -105,7 +106,7 @@ class Service {
   bool attached_ = false;  // journal, index and page of attached_to_
   bool attaching_ = false;
   model::Incarnation attached_to_;
-  std::string waits_for_ = "the partition server's first start";
+  std::string waits_for_, reported_wait_;
   store::Identity identity_;
   model::ClusterUuid cluster_;
 

@@ -144,6 +144,16 @@ END
 }
 
 # bats test_tags=full
+@test "replpush says why it waits if --data-dir is not partd's" {
+  local dir=$BATS_TEST_TMPDIR
+  spawn "$dir/log" replpush run --id p1 --data-dir "$dir/wrong" --socket "$dir/r.sock"
+  wait_for 20 grep "not-attached .*$dir/wrong.*check that --data-dir" "$dir/log"
+  run -75 replpush once --id p1 --data-dir "$dir/wrong" --timeout 10ms
+  assert_output --partial 'check that --data-dir'
+  assert_equal "$(grep -c not-attached "$dir/log")" 1
+}
+
+# bats test_tags=full
 @test "the replpush subcommands authenticate with --token-file" {
   local dir=$BATS_TEST_TMPDIR
   echo secret >"$dir/token"
