@@ -61,15 +61,25 @@ std::string normalize_duration(std::string& text, base::Duration unit) {
   return "";
 }
 
+// Returns an error text if an option such as --cache-mib is given a size with a unit.
+std::string refuse_size_unit(const std::string& name, const std::string& text) {
+  const size_t unit = text.find_first_not_of("0123456789. ");
+  if (unit == 0 || unit == std::string::npos || text.find_first_of("kKmMgGtTbB") != unit) return "";
+  const auto refusal = base::excerpt(text) + " has a unit; give a plain number of ";
+  if (name.ends_with("-mib")) return refusal + "MiB, such as 4096 for 4 GiB";
+  return name.ends_with("-kib") ? refusal + "KiB, such as 4096 for 4 MiB" : "";
+}
+
 void add_value_filters(CLI::App& app) {
   for (auto* option : app.get_options()) {
     if (option->get_items_expected_max() == 0) continue;
     const auto type = option->get_type_name();
-    const auto filter = [type = type.substr(0, type.find(':')),
+    const auto filter = [type = type.substr(0, type.find(':')), name = option->get_name(),
                          unit = unit_of(*option)](std::string& value) -> std::string {
       if (value.starts_with(kDataMark)) value.erase(0, 1);
       if (unit != base::Duration::zero())
         if (auto error = normalize_duration(value, unit); !error.empty()) return error;
+      if (auto error = refuse_size_unit(name, value); !error.empty()) return error;
       if (type == "INT") return normalize_integer<int64_t>(value);
       if (type == "UINT") return normalize_integer<uint64_t>(value);
       if (type == "FLOAT" && (value.empty() || std::isnan(std::strtod(value.c_str(), nullptr))))

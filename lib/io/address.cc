@@ -55,6 +55,7 @@ base::Result<Address> parse_address(std::string_view text) {
     return base::fail(base::Code::invalid, "address '" + std::string(text) + "': " + std::string(why) +
                                                "; expected host:port or unix:/path");
   };
+  if (text.find("://") != std::string_view::npos) return bad("a URL is not an address");
   if (text.find('/') != std::string_view::npos) return bad("a Unix socket needs an absolute path");
   const auto colon = text.rfind(':');
   if (colon == std::string_view::npos) return bad("no port");

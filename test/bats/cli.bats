@@ -47,6 +47,26 @@ bash_completes() { # LINE
   refute_output --partial CANTLE_
 }
 
+@test "a size with a unit, or a value outside two alternatives, is refused with the accepted form" {
+  local flag
+  for flag in --memory-mib --cache-mib --retention-mib; do
+    run -64 partd config "$flag" 4G
+    assert_output --partial "$flag: '4G' has a unit; give a plain number of MiB, such as 4096 for 4 GiB"
+  done
+  run -64 partd config --scrub-rate-kib '1.5 MB'
+  assert_output --partial 'give a plain number of KiB'
+  run -64 partd config --memory-mib 5
+  assert_output --partial "'5' is not valid; expected a number from 128 to 16777216, or auto"
+  partd config --memory-mib auto --cache-mib 0x1b
+}
+
+@test "a URL in place of an address is called a URL" {
+  run -64 partc tables --endpoints redis://127.0.0.1:1
+  assert_output --partial 'is a URL; give partd addresses'
+  run -64 httpgate run --listen http://127.0.0.1:0
+  assert_output --partial 'a URL is not an address; expected host:port'
+}
+
 @test "a second configuration file is refused" {
   run -64 partd config -c "$CANTLE_CONFIG" -c /dev/null
   assert_output --partial --config

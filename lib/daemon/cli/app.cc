@@ -2,10 +2,21 @@
 
 #include <CLI/CLI.hpp>
 
+#include "lib/base/printable.h"
+
 namespace cantle::cli {
 namespace {
 
 Validator share(const CLI::Validator& validator) { return {std::make_shared<CLI::Validator>(validator)}; }
+
+// Rewrites CLI11's "INT in [1 - 9]" or "{a,b}" for an error message.
+std::string accepted_values(const CLI::Validator& validator) {
+  auto text = validator.get_description();
+  if (text.starts_with('{')) return CLI::detail::find_and_replace(text.substr(1, text.size() - 2), ",", " or ");
+  const size_t open = text.find('[');
+  if (open == std::string::npos) return text;
+  return "a number from " + CLI::detail::find_and_replace(text.substr(open + 1, text.size() - open - 2), " - ", " to ");
+}
 
 }  // namespace
 
@@ -14,7 +25,14 @@ Validator Range(uint32_t min, uint32_t max) { return share(CLI::Range(min, max))
 Validator Range(uint64_t min, uint64_t max) { return share(CLI::Range(min, max)); }
 Validator Range(double min, double max) { return share(CLI::Range(min, max)); }
 Validator IsMember(std::initializer_list<const char*> values) { return share(CLI::IsMember(values)); }
-Validator operator|(const Validator& first, const Validator& second) { return share(*first.wrapped | *second.wrapped); }
+Validator operator|(const Validator& first, const Validator& second) {
+  const auto either = *first.wrapped | *second.wrapped;
+  const auto expected = accepted_values(*first.wrapped) + ", or " + accepted_values(*second.wrapped);
+  const auto check = [either, expected](std::string& value) {
+    return either(value).empty() ? "" : base::excerpt(value) + " is not valid; expected " + expected;
+  };
+  return share(CLI::Validator(check, either.get_description()));
+}
 const Validator ExistingFile = share(CLI::ExistingFile);
 const Validator NonNegativeNumber = share(CLI::NonNegativeNumber);
 const Validator PositiveNumber = share(CLI::PositiveNumber);
