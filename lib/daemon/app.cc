@@ -13,6 +13,7 @@
 #include "lib/base/testing.h"
 #include "lib/base/version.h"
 #include "lib/daemon/arguments.h"
+#include "lib/daemon/cli/misspelt_variables.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/help.h"
 #include "lib/daemon/interrupt.h"
@@ -111,6 +112,13 @@ void name_variables(base::Error& error, CLI::App& app, const std::vector<std::st
       notes.insert("; " + name + " comes from " + variable);
   }
   for (const auto& note : notes) error.text += note;
+}
+
+std::set<std::string> known_variables(CLI::App& app) {
+  std::set<std::string> names;
+  for (const auto* option : all_options(app))
+    if (!option->get_envname().empty()) names.insert(option->get_envname());
+  return names;
 }
 
 void list_crash_points() {
@@ -267,6 +275,7 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
     return kExitDone;
   }
   if (const auto status = apply(flags); !status) return refuse(status.error());
+  warn_of_misspelt_variables(known_variables(app));
   base::Result<uint32_t> profile_number = chosen_profile(app).value_or(kNoProfile);
   apply_profile(app, *profile_number);
   if (config_verb->parsed()) {

@@ -67,6 +67,33 @@ bash_completes() { # LINE
   assert_output --partial 'a URL is not an address; expected host:port'
 }
 
+@test "a misspelt variable gets a warning with the right name" {
+  local pair
+  for pair in ENDPOINT:ENDPOINTS CORD:COORD COROD:COORD LOGLEVEL:LOG_LEVEL tls_ca:TLS_CA TOKN_FILES:TOKEN_FILE CONFG:CONFIG; do
+    run -0 --separate-stderr env "CANTLE_${pair%:*}=secret" partc config
+    assert_regex "$stderr" "unknown-variable ignored=CANTLE_${pair%:*} did_you_mean=CANTLE_${pair#*:}\$"
+  done
+  run -0 env CANTLE_CORD= CANTLE_=x CANTLE_IP=x CANTLE_CLUSTER_ID=x partd config
+  refute_output --partial unknown-variable
+}
+
+@test "no program warns of a variable that another part of cantle uses" {
+  local program root=$BATS_TEST_DIRNAME/../.. names=$BATS_TEST_TMPDIR/names
+  local -a others
+  {
+    for program in "${PROGRAMS[@]}"; do "$program" --help; done
+    grep -rh --exclude=cli.bats --exclude=cantle.conf.5 --exclude='misspelt_variables.*' -I CANTLE_ "$root"/{cmd,lib,etc,man,systemd,test}
+  } | grep -oP 'CANTLE_\w*[A-Z]\b' | sort -u >"$names"
+  echo CANTLE_LIBRARY >>"$names"
+  for program in "${PROGRAMS[@]}"; do
+    # Its own variables would need valid values.
+    mapfile -t others < <(grep -vxFf <("$program" --help | grep -oP 'CANTLE_\w+') "$names" |
+      grep -vxE 'CANTLE_(CONFIG|KEEP_SPACE|CRASH_AT|TIME_SCALE)')
+    run -0 env "${others[@]/%/=x}" "$program" config
+    refute_output --partial unknown-variable
+  done
+}
+
 @test "a second configuration file is refused" {
   run -64 partd config -c "$CANTLE_CONFIG" -c /dev/null
   assert_output --partial --config
