@@ -112,23 +112,34 @@ check_new_directory() {
   refuse_existing "${taken[@]}"
 }
 
+data_files() { # NAME…: prints what the cluster created in these directories, relative to DIR
+  local name
+  for name in "$@"; do
+    # Releases up to 0.8.0 also used directories that held other files.
+    case $OWNS_DIRECTORIES/$name in
+      true/*) echo "$name" ;;
+      */coord) printf '%s\n' coord/{bell,data.mdb,lock.mdb,sessions,writer} ;;
+      */zk*) printf '%s\n' "$name"/{data,zoo.cfg} ;;
+      */m*) printf '%s\n' "$name"/{id,id.lock,id.new,meta,profile,profile.new} ;;
+      *) printf '%s\n' "$name"/{generation,id,id.lock,id.new,index,index-mount,index.bad,journal,partd,partd.new,push,scrub,sync-test,trash} ;;
+    esac
+  done
+}
+
+# NAME: deletes a stopped partition server. Its logs stay, because `run` may have them open when the name is used again.
+forget_server() {
+  local -a files
+  mapfile -t files < <(data_files "$1")
+  sed -i "/^$1 /d" "$DIR/ports"
+  (cd "$DIR" && rm -rf -- "${files[@]}" "run/$1.args" && { rmdir "$1" 2>/dev/null || true; })
+}
+
 # Deletes only what the cluster created, so that a wrong --dir loses no other files.
 purge() {
-  local name
   local -a directories files=()
   mapfile -t directories < <(names zk && names m && names p && if [ "$COORD" = file ]; then echo coord; fi)
   if [ -f "$RUN/created" ]; then mapfile -t files <"$RUN/created"; fi
-  for name in "${directories[@]}"; do
-    # Releases up to 0.8.0 also used directories that held other files.
-    case $OWNS_DIRECTORIES/$name in
-      true/*) files+=("$name") ;;
-      */coord) files+=(coord/{bell,data.mdb,lock.mdb,sessions,writer}) ;;
-      */zk*) files+=("$name"/{data,zoo.cfg}) ;;
-      */m*) files+=("$name"/{id,id.lock,id.new,meta,profile,profile.new}) ;;
-      *) files+=("$name"/{generation,id,id.lock,id.new,index,index-mount,index.bad,journal,partd,partd.new,push,scrub,sync-test,trash}) ;;
-    esac
-  done
-  mapfile -t -O "${#files[@]}" files < <(echo ports && run_files)
+  mapfile -t -O "${#files[@]}" files < <(data_files "${directories[@]}" && echo ports && run_files)
   (cd "$DIR" && rm -rf -- "${files[@]}" && { rmdir "${directories[@]}" tls run 2>/dev/null || true; })
   rmdir "$DIR" 2>/dev/null || say "cantle-local: $DIR was not removed because it contains other files"
 }

@@ -31,6 +31,7 @@ readonly SELF
 
 # The Makefile replaces each of these lines with its file, so that the installed program is one script.
 source "${SELF%/*}/messages.sh"
+source "${SELF%/*}/help.sh"
 source "${SELF%/*}/processes.sh"
 source "${SELF%/*}/addresses.sh"
 source "${SELF%/*}/directory.sh"
@@ -43,7 +44,7 @@ source "${SELF%/*}/subcommands.sh"
 
 main() {
   if [ "${1:-}" = __complete ]; then complete_words "${@:2}" && return; fi
-  local line=" $* "
+  local line=" $* " help=false
   if [[ "${line%% -- *} " == *" --json "* ]]; then JSON_ERRORS=1; fi
   DIR=${CANTLE_LOCAL_DIR:-$PWD/cantle-local.d} DIR_GIVEN=false
   VERB=''
@@ -54,7 +55,7 @@ main() {
       --) rest+=("$@") && break ;;
       --dir) DIR=$(value "$@"); DIR_GIVEN=true; shift 2 ;;
       --dir=*) DIR=${1#--dir=} DIR_GIVEN=true && shift ;;
-      -h | --help | help) usage && exit 0 ;;
+      -h | --help | help) help=true && shift ;;
       -V | --version) exec "$(program partc)" --version ;;
       --mdserver-arg | --partd-arg | --replpush-arg | --routegen-arg | --splitter-arg | --httpgate-arg | --respgate-arg) # the value is somebody else's flag, whatever it looks like
         rest+=("$1" "$(value "$@")")
@@ -68,16 +69,15 @@ main() {
         ;;
     esac
   done
+  [[ -z $VERB || $(type -t -- "verb_$VERB") == function ]] || die 64 "unknown subcommand '$VERB'; see cantle-local --help"
+  if $help; then print_help "$VERB" && exit 0; fi
+  [ -n "$VERB" ] || die 64 "usage: cantle-local SUBCOMMAND, one of: $(subcommands | xargs); see cantle-local --help"
   DIR=$(realpath -m -- "$DIR")
   RUN=$DIR/run
   # A script's background job starts with SIGINT ignored, and bash cannot trap such a signal.
   if [[ $VERB == run && -n $(trap -p INT) ]]; then exec env --default-signal=INT "$BASH" "$SELF" "${arguments[@]}"; fi
   if [ "$VERB" != env ]; then isolate; fi # env must see which variables to unset
-  case $VERB in
-    up | run | down | status | env | kill | stop | start | reload | add) "verb_$VERB" "${rest[@]}" ;;
-    '') usage >&2 && exit 64 ;;
-    *) die 64 "unknown subcommand '$VERB'; see cantle-local help" ;;
-  esac
+  "verb_$VERB" "${rest[@]}"
 }
 
 main "$@"

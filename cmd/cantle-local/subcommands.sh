@@ -6,7 +6,7 @@ verb_down() {
   while [ $# -gt 0 ]; do
     case $1 in
       --purge) purge=true && shift ;;
-      *) die 64 "down: unknown argument '$1'; see cantle-local help" ;;
+      *) die 64 "down: unknown argument '$1'; see cantle-local down --help" ;;
     esac
   done
   load_conf
@@ -20,7 +20,7 @@ verb_status() {
   while [ $# -gt 0 ]; do
     case $1 in
       --json) json=true && shift ;;
-      *) die 64 "status: unknown argument '$1'; see cantle-local help" ;;
+      *) die 64 "status: unknown argument '$1'; see cantle-local status --help" ;;
     esac
   done
   load_conf
@@ -49,13 +49,39 @@ verb_status() {
   if [[ $starting == 1 || -e $RUN/starting ]] && under_run; then exit 75; fi
 }
 
+verb_logs() {
+  local lines=20 name
+  local -a list=() follow=()
+  while [ $# -gt 0 ]; do
+    case $1 in
+      --lines | -n) lines=$(value "$@"); shift 2 ;;
+      --follow | -f) follow=(--follow=name --retry) && shift ;;
+      -*) die 64 "logs: unknown argument '$1'; see cantle-local logs --help" ;;
+      *) list+=("$1") && shift ;;
+    esac
+  done
+  [[ $lines =~ ^([0-9]{1,9}|all)$ ]] || die 64 "--lines must be a number or all, not '$lines'"
+  read_conf
+  for name in "${list[@]}"; do
+    check_name "$name"
+    [ -f "$RUN/$name.log" ] || die 3 "$name has no log yet; start it with cantle-local start $name"
+  done
+  if [ "${#list[@]}" = 0 ]; then
+    for name in $(everything); do
+      if [ -f "$RUN/$name.log" ]; then list+=("$name"); fi
+    done
+  fi
+  [ "${#list[@]}" -gt 0 ] || die 3 "no process has been started in $DIR; run cantle-local up"
+  cd "$RUN" && exec tail -n "${lines/all/+1}" "${follow[@]}" "${list[@]/%/.log}"
+}
+
 verb_kill() {
   local signal=KILL name pid
   local -a list=()
   while [ $# -gt 0 ]; do
     case $1 in
       --signal | -s) signal=$(value "$@"); shift 2 ;;
-      -*) die 64 "kill: unknown argument '$1'; see cantle-local help" ;;
+      -*) die 64 "kill: unknown argument '$1'; see cantle-local kill --help" ;;
       *) list+=("$1") && shift ;;
     esac
   done
@@ -98,7 +124,7 @@ verb_start() {
       --no-wait | --detach) wait=false && shift ;;
       --wrap) wrap=$(value "$@"); shift 2 ;;
       --) shift && break ;;
-      -*) die 64 "start: unknown argument '$1'; see cantle-local help" ;;
+      -*) die 64 "start: unknown argument '$1'; see cantle-local start --help" ;;
       *) list+=("$1") && shift ;;
     esac
   done
@@ -114,7 +140,7 @@ verb_start() {
 
 verb_reload() {
   local name pid
-  [ $# = 0 ] || die 64 "reload: unknown argument '$1'; see cantle-local help"
+  [ $# = 0 ] || die 64 "reload: unknown argument '$1'; see cantle-local reload --help"
   load_conf
   local refused=0 lines
   for name in $(names m) $(names p) $(pushers) $(controllers) $(gateways); do
@@ -143,7 +169,7 @@ verb_add() {
         [[ ${2:-} =~ ^([1-9][0-9]{0,4}|100000)$ ]] || die 64 "--weight must be a number from 1 to 100000"
         own+=("$1=$2") && shift 2
         ;;
-      -*) die 64 "add: unknown argument '$1'" ;;
+      -*) die 64 "add: unknown argument '$1'; see cantle-local add --help" ;;
       *) kind=$1 && shift ;;
     esac
   done
@@ -168,4 +194,25 @@ verb_add() {
     wait_ready "$name"
   fi
   printf '%s\n' "$name"
+}
+
+verb_remove() {
+  local name='' timeout=10m
+  local -a flags=()
+  while [ $# -gt 0 ]; do
+    case $1 in
+      --force) flags+=("$1") && shift ;;
+      --timeout) timeout=$(value "$@"); shift 2 ;;
+      -*) die 64 "remove: unknown argument '$1'; see cantle-local remove --help" ;;
+      *) [ -z "$name" ] || die 64 "remove: give one server at a time"; name=$1 && shift ;;
+    esac
+  done
+  [[ $name == p[0-9]* ]] || die 64 "remove: the name of a partition server is required, such as p4"
+  load_conf
+  check_name "$name"
+  [ "$(names p)" != "$name" ] || die 4 "$name is the last partition server; to delete the cluster, run cantle-local down --purge"
+  refuse_used_ports
+  cluster_zkctl node remove "$name" --timeout "$timeout" "${flags[@]}" >/dev/null
+  end "r${name#p}" "$name"
+  forget_server "$name"
 }

@@ -68,7 +68,7 @@ parse_flags() {
       --config) config=$(value "$@"); [[ -r $config && ! -d $config ]] || die 64 "cannot read --config $config"; shift 2 ;;
       --no-auth) no_auth=true && shift ;;
       --keep) KEEP=true && shift ;;
-      *) die 64 "$verb: unknown argument '$1'; see cantle-local help" ;;
+      *) die 64 "$verb: unknown argument '$1'; see cantle-local $verb --help" ;;
     esac
   done
 }

@@ -121,6 +121,13 @@ bash_completes() { # LINE
   json_error 3 NO_SUCH_TABLE zkctl table show t
 }
 
+@test "cantle-local has help for each subcommand, and completes its flags" {
+  assert_equal "$(cantle-local help up)" "$(cantle-local up --help)"
+  run -64 cantle-local help nonsense
+  assert_equal "$(cantle-local __complete logs -- | xargs)" '--dir --follow --help --lines --version'
+  assert_equal "$(cantle-local __complete run --tl | xargs)" '--tls --tls-mode'
+}
+
 @test "help lists subcommands first and shows no internal type names" {
   for program in "${PROGRAMS[@]}"; do
     run -0 "$program" --help

@@ -16,10 +16,6 @@ teardown() { own_cluster_down; }
 help_terms() {
   local help subcommand
   help=$("$@" --help) || return
-  if [ "$1" = cantle-local ]; then
-    grep -oP -- '--[a-z][a-z-]*|^  \K[a-z][a-z-]*' <<<"$help"
-    return
-  fi
   grep -oP '^ {2,8}\K-[-,\w]+' <<<"$help" | tr , '\n'
   while read -r subcommand; do
     echo "$subcommand"
