@@ -57,12 +57,17 @@ start_zookeeper() { # NAME
     # This version can otherwise lose writes; see cantle-coordination(7).
     [ ! -e /usr/share/java/zookeeper-3.9.3.jar ] || echo "forceSnapshotSync=true"
     for peer in $(names zk); do
+      [ "$(names zk)" != "$name" ] || break # ZooKeeper logs an ensemble of one as an error
       echo "server.${peer#zk}=127.0.0.1:$(port_of "$peer" 3):$(port_of "$peer" 4)"
     done
   } >"$dir/zoo.cfg"
   command -v java >/dev/null || die 69 "ZooKeeper needs java (Debian: default-jre-headless, libzookeeper-java)"
   [ -f /usr/share/java/zookeeper.jar ] || die 69 "cannot find /usr/share/java/zookeeper.jar (Debian: libzookeeper-java)"
+  # These classes warn in a healthy run: with a stack trace when a client exits, of no connection limit, and of
+  # the standalone mode.
+  local log=-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server
   spawn "$name" java -Xmx128m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dzookeeper.extendedTypesEnabled=true \
+    "$log".{NIOServerCnxn,ServerCnxnFactory,quorum.QuorumPeerMain}=error \
     -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -cp /usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar \
     org.apache.zookeeper.server.quorum.QuorumPeerMain "$dir/zoo.cfg"
 }

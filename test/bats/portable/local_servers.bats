@@ -71,3 +71,15 @@ process_names() { server status --json | jq -r .name | xargs; }
   echo later >>c/run/p1.log
   wait_for 10 grep -x later followed
 }
+
+# bats test_tags=full
+@test "a single ZooKeeper server logs no errors or stack traces in a good run" {
+  # shellcheck source=test/lib/zk.sh
+  source "$BATS_TEST_DIRNAME/../../lib/zk.sh"
+  zk_have || skip "needs Java and ZooKeeper"
+  cluster_up --servers 1 --mdservers 1 --coord zk --zookeepers 1
+  zkctl table create t
+  server down
+  run -0 cat c/run/zk1.log
+  refute_output --regexp 'ERROR|Exception'
+}
