@@ -6,6 +6,7 @@
 #include "lib/daemon/await_addresses.h"
 #include "lib/daemon/cli/app.h"
 #include "lib/daemon/cli/option_source.h"
+#include "lib/daemon/help.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/io/loop.h"
@@ -95,6 +96,20 @@ void add_gateway_flags(cli::App& app, Flags& f) {
   app.add_flag("--ignore-accept", f.ignore_accept, "Return records as JSON lines even for Accept: application/json");
 }
 
+void describe(cli::App& app) {
+  daemon::set_common_uses(
+      app, {{"Serve HTTP on this host only", "httpgate run --endpoints db1:7410,db2:7410"},
+            {"Serve HTTPS to other hosts",
+             "httpgate run --listen 0.0.0.0:7480 --allow-host kv.example --https-cert kv.pem --https-key kv.key"},
+            {"Read a record through the gateway", "curl http://127.0.0.1:7480/v1/tables/orders/records/2024-001"}});
+  daemon::group_options(app, "Limits and timeouts",
+                        "--timeout --read-timeout --idle-timeout --max-connections --max-body-kib --max-output-mib "
+                        "--max-tokens");
+  daemon::group_options(app, "Connection options", "--drain-seconds --drain-delay");
+  daemon::group_options(app, "TLS options", "--https-cert --https-key");
+  daemon::group_options(app, "Output options", "--ignore-accept");
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -109,6 +124,7 @@ int main(int argc, char** argv) {
   app.require_subcommand(1);
   app.add_subcommand("run", "Run the daemon")
       ->footer("example: httpgate run --listen 127.0.0.1:7480 --endpoints db1:7410,db2:7410");
+  describe(app);
   return daemon::run(app, argc, argv, flags.global, [&]() -> base::Result<int> {
     const auto source = [&](const char* name) {
       return daemon::source_of(*app.get_option(name), {argv + 1, argv + argc});

@@ -4,6 +4,7 @@
 #include "lib/daemon/access/access_control.h"
 #include "lib/daemon/await_addresses.h"
 #include "lib/daemon/cli/app.h"
+#include "lib/daemon/help.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/profile/flag.h"
 #include "lib/model/ids.h"
@@ -36,13 +37,21 @@ base::Result<int> serve(const daemon::GlobalFlags& flags, mdserver::Config& conf
   return daemon::kExitDone;
 }
 
+void describe(cli::App& app) {
+  daemon::set_common_uses(
+      app, {{"Run a metadata server",
+             "mdserver run --id m1 --data-dir /var/lib/cantle/m1 --coord zk://z1:2181,z2:2181,z3:2181"},
+            {"Run one with embedded coordination, on a single host",
+             "mdserver run --id m1 --data-dir /var/lib/cantle/m1 --coord file:///var/lib/cantle/coord"},
+            {"Show the settings, and where each comes from", "mdserver config"}});
+  daemon::group_options(app, "Connection options", "--session-ms");
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
   daemon::continue_after_closed_output();
   cli::App app("Store, serve and update the partition maps of tables.");
-  app.footer(
-      "Example:\n  mdserver run --id m1 --data-dir /var/lib/cantle/m1 --coord zk://h1:2181,h2:2181,h3:2181/cantle");
   daemon::GlobalFlags flags;
   mdserver::Config config;
   daemon::add_global_flags(app, flags);
@@ -60,7 +69,9 @@ int main(int argc, char** argv) {
   metrics::add_flags(app, config.monitoring, "mdserver");
   metrics::add_slow_request_flag(app, config.monitoring);
   auto* run = app.add_subcommand("run", "Run the daemon");
+  run->footer("example: mdserver run --id m1 --data-dir /var/lib/cantle/m1 --coord zk://z1:2181,z2:2181,z3:2181");
   app.require_subcommand(1);
+  describe(app);
   return daemon::run(app, argc, argv, flags, [&]() -> base::Result<int> {
     const base::OwnershipScope data_files(config.own.data_dir);
     config.follows_profile = app.count("--map-copies") == 0 && !daemon::chosen_profile(app);

@@ -61,12 +61,13 @@ void add_read_level(cli::App* sub, CommonFlags& f) {
 void add_hex(cli::App* sub, CommonFlags& f) {
   auto* hex = sub->add_flag("--hex", f.hex, "Read keys as hexadecimal");
   sub->add_flag("--literal", f.literal, "Read keys exactly as written (by default %XX is one byte)")->excludes(hex);
+  daemon::group_options(*sub, "Key options", "--hex --literal");
 }
 void add_key_options(cli::App* sub, CommonFlags& f) {
   add_hex(sub, f);
   sub->add_option_function<std::string>(
       "--point", [&f](const std::string& text) { f.point = text; },
-      "Coordinates of the key in a spatial table (13.4,52.52)");
+      "Coordinates of the key in a spatial table (13.4,52.52)")->group("Key options");
 }
 cli::Option* add_box(cli::App* sub, std::optional<std::string>& box, const char* says) {
   return sub->add_option_function<std::string>(
@@ -117,6 +118,10 @@ void add_input(cli::App* sub, InputFlags& f) {
   sub->add_option("--skip-lines", f.skip_lines, "Ignore this many lines at the start");
   sub->add_option("--encoding", f.encoding,
                   "Input encoding, such as windows-1252, or binary (default: detect Unicode)");
+  daemon::group_options(*sub, "Input options",
+                        "--key-separator --point-fields --decimal-comma --ttl-field --records --base64 --skip-lines "
+                        "--encoding");
+  daemon::group_options(*sub, "CSV and TSV options", "--delimiter --header --no-header --escapes --short-rows");
 }
 
 struct AllFlags {
@@ -158,7 +163,7 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   add_key_options(get, f.get);
   add_show_ttl(get, f.get)->excludes("--raw");
   get->add_flag("--stored", f.stored, "Print encoded Redis values as they are stored");
-  get->footer("example: partc get packages bash");
+  get->footer("example: partc get packages bash\nexample: partc get packages bash zsh --json");
 
   auto* put = verbs.add("put", "Write a record", f.put, partc::put);
   add_table(put, f.put);
@@ -171,7 +176,7 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   add_keep_ttl(put, f.put.keep_ttl);
   put->add_flag("--must-exist", f.put.must_exist,
                 "Write only if the key exists, otherwise exit with status 3 (quorum tables)");
-  put->footer("example: partc put orders 2024-001 '3 apples'");
+  put->footer("example: partc put orders 2024-001 '3 apples'\nexample: partc put sessions s1 active --ttl 30m");
 
   auto* remove = verbs.add("delete", "Delete records", f.remove, partc::remove);
   add_table(remove, f.remove);
@@ -195,7 +200,7 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
       ->excludes(keys);
   remove->add_flag("--progress", f.remove.progress, "Show progress even if stderr is not a terminal");
   remove->add_flag("--stored", f.stored, "Allow keys that respgate reserves; this can damage Redis values")->needs(keys);
-  remove->footer("example: partc delete orders --prefix 2023-");
+  remove->footer("example: partc delete orders 2024-001\nexample: partc delete orders --prefix 2023- --dry-run");
 
   auto* batch = verbs.add("batch", "Write several records in one partition atomically", f.batch, partc::batch);
   add_table(batch, f.batch);
@@ -307,7 +312,9 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
   scan->add_flag("--keys-only", f.scan.keys_only, "Omit the values");
   add_show_ttl(scan, f.scan);
   scan->add_flag("--stored", f.stored, "Print encoded Redis values as they are stored");
-  scan->footer("example: partc scan packages bash bat --keys-only");
+  scan->footer(
+      "example: partc scan packages --prefix lib --limit 10\n"
+      "example: partc scan packages bash bat --keys-only");
 
   auto* count = verbs.add("count", "Print the number of records in a table or range", f.count, partc::count_records);
   add_range(count, f.count);
@@ -350,7 +357,11 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
   add_level(load, f.load);
   add_timeout(load, f.load, "60s");
   add_ttl(load, f.load, "the records");
-  load->footer("example: partc load products products.csv --key-field id");
+  daemon::group_options(*load, "Tuning options", "--window --batch --gap-log");
+  load->footer(
+      "example: partc load products products.csv --key-field id\n"
+      "example: partc load sales sales.csv --key-fields region,id\n"
+      "example: partc dump orders | partc load orders_copy");
 
   auto* verify = verbs.add("verify", "Compare the replicas of a table with each other and with an input file", f.verify,
                            partc::verify);
@@ -456,7 +467,7 @@ void add_cluster_verbs(Verbs& verbs, AllFlags& f) {
       ->needs("--at")
       ->capture_default_str();
   add_timeout(status, f.status, "3s");
-  status->footer("example: partc status --at unix:/run/cantle/partd-p1.sock");
+  status->footer("example: partc status\nexample: partc status --at unix:/run/cantle/partd-p1.sock");
 }
 
 void add_job(cli::App* sub, JobFlags& f, const char* max_age) {
@@ -496,12 +507,13 @@ void add_first_primary(cli::App* sub, mirror::MirrorFlags& f) {
   auto* ca = sub->add_option("--from-tls-ca", f.from_tls_ca, "Its CA certificates (default: the --tls-* flags)")->needs(from);
   auto* cert = sub->add_option("--from-tls-cert", f.from_tls_cert, "The certificate to present to it")->needs(ca);
   cert->needs(sub->add_option("--from-tls-key", f.from_tls_key, "The private key of --from-tls-cert")->needs(cert));
+  daemon::group_options(*sub, "Options for the first primary",
+                        "--from-cluster --from-token-file --from-tls-ca --from-tls-cert --from-tls-key");
 }
 
 void add_mirror_verbs(Verbs& verbs, mirror::MirrorFlags& f) {
   auto* all = verbs.add("mirror", "Keep quorum tables current in a standby cluster", f, mirror::run_mirror);
   all->require_subcommand(1);
-  all->footer("example: partc mirror status /var/lib/cantle/mirror");
   const auto add = [&](const std::string& name, const char* says, const char* arguments) {
     auto* sub = all->add_subcommand(name, says);
     sub->callback([&f, name] { f.action = name; });
@@ -540,7 +552,8 @@ void add_backup_range_option(cli::App& app, AllFlags& f) {
   app.add_option_function<uint32_t>(
          "--backup-range-mib", [&f](uint32_t mib) { f.backup.range_mib = f.archive.range_mib = mib; },
          "Write backups in format 2, as key ranges of this size; 0: format 1 (default: by profile, or as the previous backup)")
-      ->check(cli::Range(0U, backup::kRangeMibMax));
+      ->check(cli::Range(0U, backup::kRangeMibMax))
+      ->group("Backup options");
 }
 
 void add_backup_verbs(Verbs& verbs, AllFlags& f) {
@@ -618,6 +631,9 @@ void add_bench_verb(Verbs& verbs, AllFlags& f) {
   bench->add_flag("--keep-going", b.keep_going, "Count failed requests and continue");
   add_read_level(bench, b);
   add_timeout(bench, b, "10s");
+  daemon::group_options(*bench, "Workload options",
+                        "--records --key-size --value-size --value-fill --read-share --seed --direct");
+  daemon::group_options(*bench, "Output options", "--history --gap-log");
   bench->footer("example: partc bench put orders --connections 16 --in-flight 16 --duration 30s");
 }
 
@@ -654,6 +670,21 @@ bool runs_unattended(const cli::App& app, const AllFlags& f) {
   return f.mirror.action == "run" || !f.backup.job.name.empty();
 }
 
+void describe(cli::App& app) {
+  daemon::set_common_uses(
+      app, {{"Write a record", "partc put orders 2024-001 '3 apples'"},
+            {"Read it", "partc get orders 2024-001"},
+            {"List the records whose keys have a prefix", "partc scan orders --prefix 2024-"},
+            {"Load a CSV file, with the column id as the key", "partc load products products.csv --key-field id"},
+            {"Follow the changes to a table", "partc watch orders"},
+            {"Back up a table", "partc backup orders backup/orders"}});
+  daemon::group_subcommands(app, "Records", "get put delete batch cas touch append incr txn lock");
+  daemon::group_subcommands(app, "Ranges and files", "scan count watch dump load");
+  daemon::group_subcommands(app, "Checks", "verify repair hash");
+  daemon::group_subcommands(app, "Backups and standbys", "backup restore archive mirror");
+  daemon::group_subcommands(app, "Cluster", "route tables top status bench");
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -681,11 +712,7 @@ int main(int argc, char** argv) {
   add_mirror_verbs(verbs, flags.mirror);
   add_cluster_verbs(verbs, flags);
   add_bench_verb(verbs, flags);
-  daemon::group_subcommands(app, "Records", "get put delete batch cas touch append incr txn lock");
-  daemon::group_subcommands(app, "Ranges and files", "scan count watch dump load");
-  daemon::group_subcommands(app, "Checks", "verify repair hash");
-  daemon::group_subcommands(app, "Backups and standbys", "backup restore archive mirror");
-  daemon::group_subcommands(app, "Cluster", "route tables top status bench");
+  describe(app);
   return daemon::run(app, argc, argv, global, [&]() -> base::Result<int> {
     const auto source = [&](const char* name) {
       return daemon::source_of(*app.get_option(name), {argv + 1, argv + argc});

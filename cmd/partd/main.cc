@@ -17,6 +17,7 @@
 #include "lib/daemon/access/access_control.h"
 #include "lib/daemon/await_addresses.h"
 #include "lib/daemon/cli/app.h"
+#include "lib/daemon/help.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/profile/flag.h"
 #include "lib/daemon/supervisor.h"
@@ -153,12 +154,25 @@ void add_run_flags(cli::App& app, partd::Config& config) {
       ->capture_default_str();
 }
 
+void describe(cli::App& app) {
+  daemon::set_common_uses(
+      app, {{"Run a partition server",
+             "partd run --id p1 --data-dir /var/lib/cantle/p1 --coord zk://z1:2181,z2:2181,z3:2181"},
+            {"Show the settings, and where each comes from", "partd config"},
+            {"Check a data directory for damage", "partd verify --data-dir /var/lib/cantle/p1"}});
+  daemon::group_options(app, "Storage options",
+                        "--index-dir --index-map-mib --retention-hours --retention-mib --trash-hours");
+  daemon::group_options(app, "Tuning options",
+                        "--overlay-mib --cache-mib --runs-from-mib --read-threads --scrub-rate-kib "
+                        "--scrub-interval-seconds");
+  daemon::group_options(app, "Connection options", "--pusher --session-ms");
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
   daemon::continue_after_closed_output();
   cli::App app("Store partition replicas and serve client requests.");
-  app.footer("Example:\n  partd run --id p1 --data-dir /var/lib/cantle/p1 --coord zk://h1:2181,h2:2181,h3:2181/cantle");
   daemon::GlobalFlags flags;
   partd::Config config;
   partd::Offline offline;
@@ -202,6 +216,7 @@ int main(int argc, char** argv) {
   restore->add_flag("--include-old", offline.include_old,
                     "Also restore records whose tombstones may have been collected");
   snapshot->add_option("--after", offline.after, "Resume after this key (%XX for unprintable bytes)");
+  describe(app);
   return daemon::run(app, argc, argv, flags, [&]() -> base::Result<int> {
     const base::OwnershipScope data_files(config.own.data_dir), index_files(config.index_dir);
     if (run->parsed()) {

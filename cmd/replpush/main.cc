@@ -5,6 +5,7 @@
 #include "lib/daemon/access/access_control.h"
 #include "lib/daemon/await_addresses.h"
 #include "lib/daemon/cli/app.h"
+#include "lib/daemon/help.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/sockets.h"
 #include "lib/daemon/supervisor.h"
@@ -97,6 +98,15 @@ cli::App* add_verb(cli::App& app, Flags& f, const char* name, const char* says, 
   return sub;
 }
 
+void describe(cli::App& app) {
+  daemon::set_common_uses(
+      app, {{"Run beside the partition server p1, on its data directory",
+             "replpush run --id p1 --data-dir /var/lib/cantle/p1 --coord zk://z1:2181,z2:2181,z3:2181"},
+            {"See what p1 is sending, and to which servers", "replpush list --id p1"},
+            {"Pause replication from p1 to p3", "replpush hold p3 --id p1"},
+            {"Resume it", "replpush release p3 --id p1"}});
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -133,6 +143,7 @@ int main(int argc, char** argv) {
                            "replpush requeue 3f2a --id p1");
   auto* wake = add_verb(app, f, "wake", "Retry waiting streams now", "replpush wake --id p1");
   requeue->get_option("which")->required();
+  describe(app);
   return daemon::run(app, argc, argv, f.global, [&]() -> base::Result<int> {
     f.tool.socket = socket_of(f);
     if (f.tool.which == "all") f.tool.which.clear();

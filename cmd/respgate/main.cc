@@ -9,6 +9,7 @@
 #include "lib/daemon/cli/app.h"
 #include "lib/daemon/cli/option_source.h"
 #include "lib/daemon/duration.h"
+#include "lib/daemon/help.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/profile/flag.h"
 #include "lib/daemon/supervisor.h"
@@ -290,6 +291,26 @@ void add_export_command(cli::App& app, transfer::Flags& f) {
       "redis://127.0.0.1:6380");
 }
 
+void describe(cli::App& app) {
+  daemon::set_common_uses(
+      app,
+      {{"Create the table for Redis keys", "zkctl table create resp --redis"},
+       {"Serve it to Redis clients on this host", "respgate run --table resp --endpoints db1:7410,db2:7410"},
+       {"Copy a Redis server's keys through a running gateway",
+        "respgate import redis://old:6379 --gateway redis://127.0.0.1:6379"},
+       {"Write the keys to a file that Redis can load", "respgate export dump.rdb --gateway redis://127.0.0.1:6379"}});
+  daemon::group_options(app, "Redis Cluster and Sentinel options",
+                        "--cluster-listen --cluster-replica-listen --local-server --sentinel-listen "
+                        "--replica-listen --announce --sentinel-names --open-discovery");
+  daemon::group_options(app, "Limits and timeouts",
+                        "--timeout --idle-timeout --max-connections --max-buffer-mib --max-tokens");
+  daemon::group_options(app, "Tuning options", "--sweep-interval --full-sweep-interval --pipeline-order");
+  daemon::group_options(app, "Connection options", "--drain-seconds --drain-delay");
+  daemon::group_options(app, "TLS options", "--resp-cert --resp-key");
+  daemon::group_options(*app.get_subcommand("import"), "Options for a running source",
+                        "--source-password-file --source-user --source-tls-ca --source-tls-cert --source-tls-key");
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -307,6 +328,7 @@ int main(int argc, char** argv) {
   transfer::Flags import_flags, export_flags;  // separate: CLI11 also applies the environment to the unused subcommand
   add_import_command(app, import_flags);
   add_export_command(app, export_flags);
+  describe(app);
   return daemon::run(app, argc, argv, flags.global, [&]() -> base::Result<int> {
     const auto source = [&](const char* name) {
       return daemon::source_of(*app.get_option(name), {argv + 1, argv + argc});

@@ -2,6 +2,7 @@
 #include "cmd/routegen/commands.h"
 #include "lib/daemon/access/access_control.h"
 #include "lib/daemon/cli/app.h"
+#include "lib/daemon/help.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/model/map/operation.h"
 #include "lib/route/topology.h"
@@ -72,14 +73,14 @@ void add_table_commands(cli::App& app, Flags& f) {
 // Like the settings of the other daemons, these belong to the program, so that the configuration file can set them.
 void add_watch(cli::App& app, routegen::WatchFlags& f) {
   add_command(app, "watch", "Run as a daemon that repairs and balances all tables", "--level repair");
-  const auto setting = [&](const char* name, std::string& value, const std::string& help) {
-    return app.add_option(name, value, "watch: " + help)->capture_default_str();
+  const auto setting = [&](const char* name, std::string& value, const char* help) {
+    return app.add_option(name, value, help)->capture_default_str()->group("Options of watch");
   };
-  setting("--level", f.level, "what to do automatically")->check(cli::IsMember({"off", "repair", "steady", "lively"}));
-  setting("--dead-timeout", f.dead_timeout, "replace a server that has been down this long");
-  setting("--hold-down", f.hold_down, "use a replaced server again once it has been up this long");
-  setting("--settle", f.settle, "balance a table once it and the servers have been unchanged this long");
-  setting("--interval", f.interval, "time between checks (10ms to 30s)");
+  setting("--level", f.level, "What to do automatically")->check(cli::IsMember({"off", "repair", "steady", "lively"}));
+  setting("--dead-timeout", f.dead_timeout, "Replace a server that has been down this long");
+  setting("--hold-down", f.hold_down, "Use a replaced server again once it has been up this long");
+  setting("--settle", f.settle, "Balance a table once it and the servers have been unchanged this long");
+  setting("--interval", f.interval, "Time between checks (10ms to 30s)");
   metrics::add_flags(app, f.monitoring, "routegen");
 }
 
@@ -96,6 +97,14 @@ void add_simulate(cli::App& app, routegen::SimulateFlags& f) {
   sub->add_option("--events", f.events, "Number of events")->check(cli::Range(1U, kSimulatedEventsMax));
   sub->add_option("--kind", f.kind, "Kind of event")->check(cli::IsMember({"mixed", "arrival", "departure", "weight"}));
   sub->add_option("--seed", f.seed, "Random seed");
+}
+
+void describe(cli::App& app) {
+  daemon::set_common_uses(app, {{"See whether the tables are balanced", "routegen status"},
+                                {"Preview the moves that would balance a table", "routegen diff orders --moves"},
+                                {"Balance it, for example after adding a server", "routegen apply --table orders"},
+                                {"Repair and balance all tables until stopped", "routegen watch"}});
+  daemon::group_options(app, "Options of watch", "--metrics-listen --list-metrics");
 }
 
 }  // namespace
@@ -115,6 +124,7 @@ int main(int argc, char** argv) {
   add_watch(app, watch);
   add_simulate(app, simulate);
 
+  describe(app);
   return daemon::run(app, argc, argv, global, [&]() -> base::Result<int> {
     if (app.got_subcommand("plan")) return routegen::plan(global, flags);
     if (app.got_subcommand("diff")) return routegen::diff(global, flags);

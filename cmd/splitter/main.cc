@@ -4,6 +4,7 @@
 #include "cmd/splitter/verbs.h"
 #include "lib/daemon/access/access_control.h"
 #include "lib/daemon/cli/app.h"
+#include "lib/daemon/help.h"
 #include "lib/daemon/output_stream.h"
 
 namespace {
@@ -36,6 +37,16 @@ cli::App* add_attempt(cli::App& app, AttemptFlags& f, const char* name, const ch
   sub->add_flag("--progress", f.progress, "Print progress even if stderr is not a terminal");
   sub->footer(std::string("example: splitter ") + name + " 3f2a9c0e51d84b7799aa3c1f0e6d5b42");
   return sub;
+}
+
+void describe(cli::App& app) {
+  daemon::set_common_uses(
+      app, {{"Split a table at a key", "splitter split orders --at 2025"},
+            {"Split partition 1 into halves of equal size", "splitter split orders '#1'"},
+            {"Merge the partitions that contain two keys", "splitter merge orders key:2024 key:2025"},
+            {"List the splits and merges in progress", "splitter status"},
+            {"Split and merge by size and load until stopped", "splitter auto"}});
+  daemon::group_options(app, "Options of auto", "--metrics-listen --list-metrics");
 }
 
 }  // namespace
@@ -95,7 +106,7 @@ int main(int argc, char** argv) {
   watch->footer(
       "The table options split_bytes, split_bytes_max, split_writes, split_cooldown, buckets_per_server and\n"
       "min_partitions set the thresholds.\nexample: "
-      "zkctl table set packages split_bytes 256MiB; splitter auto");
+      "zkctl table set packages split_bytes 256MiB\nexample: splitter auto");
   auto* status =
       app.add_subcommand("status", "List splits and merges in progress and the servers they are waiting for");
   status->add_option("table", table, "Show only this table");
@@ -105,6 +116,7 @@ int main(int argc, char** argv) {
       add_attempt(app, a, "resume", "Take over a split or merge that no process is running, and wait until it ends");
   auto* abort = add_attempt(app, a, "abort", "Roll back an unfinished split or merge");
 
+  describe(app);
   return daemon::run(app, argc, argv, global, [&]() -> base::Result<int> {
     if (split->parsed()) return splitter::split(global, f);
     if (plan->parsed()) return splitter::plan(global, f);

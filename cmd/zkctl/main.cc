@@ -84,7 +84,7 @@ void add_znode_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
 
   auto* cat = verbs.add(&app, "cat", "Show a znode, or the METADATA file of a table", f.cat, zkctl::cat);
   cat->add_option("path", f.cat.path, "Znode path as for ls, or table name")->required();
-  cat->footer("example: zkctl cat distribution/1_packages/config; zkctl cat packages");
+  cat->footer("example: zkctl cat distribution/1_packages/config\nexample: zkctl cat packages");
 
   auto* set = verbs.add(&app, "set", "Write a znode with compare-and-swap", f.set, zkctl::set);
   set->add_option("path", f.set.path, "Znode path, absolute or relative to the cluster root")->required();
@@ -146,7 +146,12 @@ void add_table_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   create->add_flag("--no-wait,--detach", f.create.no_wait, "Do not wait until the table is available");
   add_timeout(create, f.create.timeout);
   app.add_flag("--scale-out", f.create.scale_out, "Give new tables the options that let them grow with the cluster");
-  create->footer("example: zkctl table create orders --keyspace hash");
+  daemon::group_options(*create, "Partitioning and placement options",
+                        "--buckets --hash --points --servers --metadata-servers --group");
+  create->footer(
+      "example: zkctl table create orders\n"
+      "example: zkctl table create sessions --keyspace hash --option ttl=30m\n"
+      "example: zkctl table create resp --redis");
 
   verbs.add(table, "list", "List the tables", f.none, zkctl::table_list)->footer("example: zkctl table list -o name");
 
@@ -406,7 +411,12 @@ cli::App* add_setup_verb(cli::App& app, Verbs& verbs, setup::SetupFlags& f) {
       ->check(cli::Range(0, 1 << 24));
   sub->add_option("--replace-disk", f.replace_disk, "Mount point of the named host whose disk was lost");
   sub->add_flag("--undo", f.undo, "Undo the last change that has not been deployed");
-  sub->footer("example: zkctl setup site db1 db2 db3 --profile 1 --resp --name kv.example --backup db1");
+  daemon::group_options(*sub, "Host options", "--config-dir --user --servers --gateways --disks --memory-mib");
+  daemon::group_options(*sub, "Options for changing hosts", "--replace --remove --replace-disk --undo");
+  daemon::group_options(*sub, "Application options", "--app --reader --writer --revoke --rotate --finish-rotation");
+  sub->footer(
+      "example: zkctl setup site db1 db2 db3 --profile 1 --resp --name kv.example --backup db1\n"
+      "example: zkctl setup site --app shop --writer orders");
   return sub;
 }
 
@@ -425,6 +435,7 @@ cli::App* add_deploy_verb(cli::App& app, Verbs& verbs, deploy::DeployFlags& f) {
   sub->add_option("--ssh-option", f.ssh_options, "Option for ssh -o, such as User=admin; repeatable")
       ->allow_extra_args(false);
   sub->add_option("--timeout", f.timeout, "Time limit for each step, except moving replicas")->capture_default_str();
+  daemon::group_options(*sub, "Recovery options", "--force --reset-zookeeper --accept-loss --recover-from");
   sub->footer(
       "The cluster's settings come from admin.conf in the directory.\n"
       "example: zkctl deploy site --package cantle_*.deb");
@@ -450,7 +461,7 @@ void add_checks(cli::App& app, Verbs& verbs, AllFlags& f) {
   status->add_flag("-x", f.status.problems_only, "Show only problems; exit with status 2 if there are any");
   status->add_flag("--html", f.status.html, "Print a self-contained HTML page instead of text or JSON");
   add_timeout(status, f.status.timeout);
-  status->footer("example: zkctl status -x || mail -s cantle operator");
+  status->footer("example: zkctl status\nexample: zkctl status -x || mail -s cantle operator");
 
   auto* jobs = verbs.add(&app, "jobs", "List the backup, archive and mirror jobs", f.jobs, zkctl::jobs);
   auto* forget = jobs->add_option("--remove", f.jobs.remove, "Forget a job that no longer runs");
@@ -473,7 +484,7 @@ void add_checks(cli::App& app, Verbs& verbs, AllFlags& f) {
       ->required()
       ->expected(1, 2);
   add_timeout(explain, f.explain.timeout);
-  explain->footer("Keys are written with %XX for a byte. example: zkctl explain packages bash");
+  explain->footer("Keys are written with %XX for a byte.\nexample: zkctl explain packages bash");
 }
 
 // The caller's shell may be set up for another cluster, which must not affect a site directory.
@@ -488,6 +499,22 @@ void ignore_other_cluster(const cli::App& app, const std::vector<std::string>& a
   };
   if (is_foreign("--coord")) global.coord.clear();
   if (is_foreign("--cluster")) global.cluster = daemon::GlobalFlags().cluster;
+}
+
+void describe(cli::App& app) {
+  daemon::set_common_uses(
+      app, {{"Check the cluster; each problem comes with the command that fixes it", "zkctl status"},
+            {"Create a table", "zkctl table create orders"},
+            {"Make its new records expire after 30 days", "zkctl table set orders ttl 30d"},
+            {"Move all replicas off a server and remove it", "zkctl node remove p4"},
+            {"Install a cluster on three hosts",
+             "zkctl setup site db1 db2 db3 --profile 1 && zkctl deploy site --package cantle_*.deb"}});
+  daemon::group_subcommands(app, "Installation", "init profile setup deploy upgrade");
+  daemon::group_subcommands(app, "Znodes", "tree ls cat set");
+  daemon::group_subcommands(app, "Tables and servers", "table node arrivals quorum md trash");
+  daemon::group_subcommands(app, "Recovery", "recover inventory rebuild");
+  daemon::group_subcommands(app, "Security", "token roles acl cert");
+  daemon::group_subcommands(app, "Health", "wait status jobs fsck explain");
 }
 
 }  // namespace
@@ -526,12 +553,7 @@ int main(int argc, char** argv) {
                     add_deploy_verb(app, verbs, flags.deploy)})
     sub->callback([&global] { global.tls.mode = "off"; });
   add_checks(app, verbs, flags);
-  daemon::group_subcommands(app, "Installation", "init profile setup deploy upgrade");
-  daemon::group_subcommands(app, "Znodes", "tree ls cat set");
-  daemon::group_subcommands(app, "Tables and servers", "table node arrivals quorum md trash");
-  daemon::group_subcommands(app, "Recovery", "recover inventory rebuild");
-  daemon::group_subcommands(app, "Security", "token roles acl cert");
-  daemon::group_subcommands(app, "Health", "wait status jobs fsck explain");
+  describe(app);
   return daemon::run(app, argc, argv, global, [&]() -> base::Result<int> {
     if (flags.setup.undo && app.get_subcommand("setup")->parse_order().size() > 2)
       return base::fail(base::Code::usage, "--undo takes no hosts or other changes");

@@ -229,6 +229,7 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
   list->configurable(false);
   if (base::crash_points().empty()) list->group("");  // there are none: not in the help
   auto* config_verb = app.add_subcommand("config", "Print the effective settings and the source of each");
+  config_verb->footer("example: " + program + " config");
   bool from_cluster = false;
   if (app.get_option_no_throw("--profile") != nullptr)
     config_verb->add_flag("--from-cluster", from_cluster, "Ask the cluster for its profile, unless --profile is set")
@@ -242,6 +243,7 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
     if (option->get_default_str() == "{}") option->default_str("[]");  // an empty list, as CLI11 2.1 writes it
   const bool help = asks_for_help(app, arguments);
   if (help) show_inherited_options(app);
+  for (auto* option : {app.get_help_ptr(), app.get_version_ptr()}) option->group("Output options");
   give_variables(app);
   app.allow_config_extras(CLI::config_extras_mode::error);
   const auto file = std::make_shared<ConfigFile>(app, program);

@@ -8,6 +8,7 @@
 #include "lib/daemon/access/access_control.h"
 #include "lib/daemon/app.h"
 #include "lib/daemon/config.h"
+#include "lib/daemon/help.h"
 #include "lib/daemon/text_input.h"
 
 namespace cantle::daemon {
@@ -45,6 +46,10 @@ void add_global_flags(CLI::App& app, GlobalFlags& flags) {
       ->check(CLI::IsMember({"table", "json", "tsv", "name"}))
       ->capture_default_str();
   app.add_flag("--json", flags.json, "Same as -o json; errors on stderr are JSON too");
+  group_options(app, "Connection options", "--cluster");
+  group_options(app, "Security options", "--token-file");
+  group_options(app, "TLS options", "--tls-ca --tls-cert --tls-key --tls-mode --tls-client-auth");
+  group_options(app, "Output options", "--log-level --output --json");
 }
 
 void add_daemon_flags(CLI::App& app, DaemonFlags& flags) {
@@ -61,19 +66,23 @@ void add_daemon_flags(CLI::App& app, DaemonFlags& flags) {
   app.add_flag("--tcp-only", flags.tcp_only, "Do not advertise the Unix socket, so that local clients also use TCP");
   app.add_option("--drain-seconds", flags.drain_seconds, "Maximum time to wait for requests in progress on shutdown")
       ->capture_default_str();
+  group_options(app, "Connection options", "--advertise --socket --max-connections --tcp-only --drain-seconds");
 }
 
 void add_roles_flag(CLI::App& app, std::string& path) {
-  app.add_option("--roles-file", path, "File of principals and their roles; see cantle-security(7)");
+  app.add_option("--roles-file", path, "File of principals and their roles; see cantle-security(7)")
+      ->group("Security options");
 }
 
 void add_audit_flag(CLI::App& app, GlobalFlags& flags) {
-  app.add_option("--audit-log", flags.audit_log, "Append administrative actions to this file");
+  app.add_option("--audit-log", flags.audit_log, "Append administrative actions to this file")
+      ->group("Security options");
 }
 
 void add_admin_flags(CLI::App& app, GlobalFlags& flags) {
   add_audit_flag(app, flags);
-  app.add_option("--coord-auth-file", flags.coord_auth_file, "File with the ZooKeeper credentials, as user:password");
+  app.add_option("--coord-auth-file", flags.coord_auth_file, "File with the ZooKeeper credentials, as user:password")
+      ->group("Security options");
 }
 
 base::Result<std::string> need_coord(const GlobalFlags& flags) {

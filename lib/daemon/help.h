@@ -1,4 +1,11 @@
 // Help output and shell completion, derived from a program's CLI11 definitions.
+//
+// --help prints the description, usage and examples, then the subcommands, arguments and options. Give a subcommand its
+// examples as footer lines that start with "example: "; the other lines are printed after its options. A subcommand
+// without examples shows those of its own subcommands.
+//
+// A subcommand only names the program's options, except that it describes those in its examples and those under the
+// heading "Options of SUBCOMMAND". A daemon's `run` describes them all.
 #pragma once
 
 #include <functional>
@@ -9,8 +16,16 @@
 
 namespace cantle::daemon {
 
-// Installs the layout of --help, in which a subcommand also lists the options that it inherits.
+// Installs that layout.
 void show_inherited_options(CLI::App& app);
+
+struct CommonUse {
+  std::string purpose, command;
+};
+// Sets the program's own examples. Call it after adding the subcommands, which would otherwise inherit them.
+void set_common_uses(CLI::App& app, const std::vector<CommonUse>& uses);
+// Lists the space-separated options under `title` in --help. Leave the commonly used ones out: they come first.
+void group_options(CLI::App& app, const std::string& title, const std::string& names);
 // Lists the space-separated subcommands under `title` in --help.
 void group_subcommands(CLI::App& app, const std::string& title, const std::string& names);
 

@@ -27,12 +27,14 @@ void add_flags(CLI::App& app, Flags& flags, const std::string& program) {
                            "host:port where the daemon serves Prometheus metrics; see cantle-monitoring(7)");
   daemon::add_listing_flag(app, "--list-metrics", "Describe the daemon's metrics and exit",
                            [program](daemon::Format format) { print_catalog(program, format); });
+  daemon::group_options(app, "Monitoring options", "--metrics-listen --list-metrics");
 }
 
 void add_slow_request_flag(CLI::App& app, Flags& flags) {
   cli::App(app)
       .add_option("--slow-request-ms", flags.slow_request_ms, "Log requests that take at least this long; 0: off")
-      ->capture_default_str();
+      ->capture_default_str()
+      ->group("Monitoring options");
 }
 
 }  // namespace cantle::metrics

@@ -28,6 +28,24 @@ bash_completes() { # LINE
   echo "${COMPREPLY[*]}"
 }
 
+# check_help PROGRAM [SUBCOMMAND...]: prints what is wrong with this help and those below it.
+check_help() {
+  local help examples subcommand title='For example:'
+  help=$("$@" --help) || return
+  if [ $# = 1 ]; then title='Common uses:'; fi
+  examples=$(sed -n '5,/^$/p' <<<"$help")
+  [[ $help =~ ^[^$'\n']+$'\n'"Usage: $*"[^$'\n']*$'\n\n'"$title"$'\n' ]] || echo "$*: does not start with examples"
+  [[ $examples == *"$*"* ]] || echo "$*: no example runs it"
+  if [ $# = 1 ]; then
+    [[ $(grep -c '^  # ' <<<"$examples") == [3-6] ]] || echo "$*: needs three to six common uses"
+  fi
+  while read -r subcommand; do
+    check_help "$@" "$subcommand" || return
+  done < <(sed -n '/^Subcommands:/,/^$/p' <<<"$help" | grep -oP '^  \K[a-z][a-z-]*')
+}
+
+headings() { "$@" --help | grep -oP '^[A-Z][\w ]*(?=:$|, described)' | paste -sd '|'; }
+
 @test "an invalid variable is refused by name, unless a flag overrides it" {
   local program
   for program in "${PROGRAMS[@]}"; do
@@ -119,6 +137,36 @@ bash_completes() { # LINE
   json_error 75 CANCELLED replpush once --id p1 --data-dir "$BATS_TEST_TMPDIR" --timeout 10ms --json
   echo 'json = true' >"$CANTLE_CONFIG"
   json_error 3 NO_SUCH_TABLE zkctl table show t
+}
+
+@test "every help starts with its description, usage and examples" {
+  local directory
+  for directory in "$BATS_TEST_DIRNAME"/../../cmd/*; do
+    run -0 check_help "${directory##*/}"
+    assert_output ''
+  done
+}
+
+@test "a subcommand describes its own flags first, and only names the global ones" {
+  assert_equal "$(headings zkctl table create)" \
+    'For example|Positionals|Options|Partitioning and placement options|Global options'
+  run -0 zkctl table create --help
+  assert_output --partial --tls-client-auth
+  refute_output --partial 'PEM file'
+}
+
+@test "a subcommand describes the global flags that are meant for it" {
+  run -0 zkctl init --help
+  assert_line --regexp '^  --profile NAME +Set of defaults'
+  run -0 routegen watch --help
+  assert_line --regexp '^  --dead-timeout DURATION +Replace'
+  run -0 partd run --help
+  assert_output --regexp 'Options:.*--data-dir DIR.*Tuning options:.*--cache-mib N.*TLS options:.*--tls-ca FILE'
+}
+
+@test "descriptions wrap at the width of a terminal" {
+  run -0 script -qec 'stty cols 80; zkctl table create --help' /dev/null </dev/null
+  refute_line --regexp '^.{82}' # a line ends with a carriage return
 }
 
 @test "cantle-local has help for each subcommand, and completes its flags" {

@@ -393,7 +393,7 @@ void add_recover_verb(cli::App& app, zkctl::Verbs& verbs, RecoverFlags& f) {
       ->needs(accept);
   sub->add_flag("--progress", f.progress, "Show progress even if stderr is not a terminal");
   zkctl::add_timeout(sub, f.timeout);
-  sub->footer("example: zkctl recover; zkctl recover --lost p2,p3 --accept-loss");
+  sub->footer("example: zkctl recover\nexample: zkctl recover --lost p2,p3 --accept-loss");
 }
 
 }  // namespace cantle::recovery
