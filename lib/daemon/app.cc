@@ -13,6 +13,7 @@
 #include "lib/base/testing.h"
 #include "lib/base/version.h"
 #include "lib/daemon/arguments.h"
+#include "lib/daemon/cli/misspelt_variables.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/help.h"
 #include "lib/daemon/interrupt.h"
@@ -111,6 +112,13 @@ void name_variables(base::Error& error, CLI::App& app, const std::vector<std::st
       notes.insert("; " + name + " comes from " + variable);
   }
   for (const auto& note : notes) error.text += note;
+}
+
+std::set<std::string> known_variables(CLI::App& app) {
+  std::set<std::string> names;
+  for (const auto* option : all_options(app))
+    if (!option->get_envname().empty()) names.insert(option->get_envname());
+  return names;
 }
 
 void list_crash_points() {
@@ -221,6 +229,7 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
   list->configurable(false);
   if (base::crash_points().empty()) list->group("");  // there are none: not in the help
   auto* config_verb = app.add_subcommand("config", "Print the effective settings and the source of each");
+  config_verb->footer("example: " + program + " config");
   bool from_cluster = false;
   if (app.get_option_no_throw("--profile") != nullptr)
     config_verb->add_flag("--from-cluster", from_cluster, "Ask the cluster for its profile, unless --profile is set")
@@ -234,6 +243,7 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
     if (option->get_default_str() == "{}") option->default_str("[]");  // an empty list, as CLI11 2.1 writes it
   const bool help = asks_for_help(app, arguments);
   if (help) show_inherited_options(app);
+  for (auto* option : {app.get_help_ptr(), app.get_version_ptr()}) option->group("Output options");
   give_variables(app);
   app.allow_config_extras(CLI::config_extras_mode::error);
   const auto file = std::make_shared<ConfigFile>(app, program);
@@ -267,6 +277,7 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
     return kExitDone;
   }
   if (const auto status = apply(flags); !status) return refuse(status.error());
+  warn_of_misspelt_variables(known_variables(app));
   base::Result<uint32_t> profile_number = chosen_profile(app).value_or(kNoProfile);
   apply_profile(app, *profile_number);
   if (config_verb->parsed()) {

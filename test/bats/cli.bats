@@ -28,6 +28,24 @@ bash_completes() { # LINE
   echo "${COMPREPLY[*]}"
 }
 
+# check_help PROGRAM [SUBCOMMAND...]: prints what is wrong with this help and those below it.
+check_help() {
+  local help examples subcommand title='For example:'
+  help=$("$@" --help) || return
+  if [ $# = 1 ]; then title='Common uses:'; fi
+  examples=$(sed -n '5,/^$/p' <<<"$help")
+  [[ $help =~ ^[^$'\n']+$'\n'"Usage: $*"[^$'\n']*$'\n\n'"$title"$'\n' ]] || echo "$*: does not start with examples"
+  [[ $examples == *"$*"* ]] || echo "$*: no example runs it"
+  if [ $# = 1 ]; then
+    [[ $(grep -c '^  # ' <<<"$examples") == [3-6] ]] || echo "$*: needs three to six common uses"
+  fi
+  while read -r subcommand; do
+    check_help "$@" "$subcommand" || return
+  done < <(sed -n '/^Subcommands:/,/^$/p' <<<"$help" | grep -oP '^  \K[a-z][a-z-]*')
+}
+
+headings() { "$@" --help | grep -oP '^[A-Z][\w ]*(?=:$|, described)' | paste -sd '|'; }
+
 @test "an invalid variable is refused by name, unless a flag overrides it" {
   local program
   for program in "${PROGRAMS[@]}"; do
@@ -45,6 +63,53 @@ bash_completes() { # LINE
   CANTLE_TLS_MODE=required partd config --tls-mode off
   run -64 env CANTLE_TLS_MODE=off partd config --tls-mode required
   refute_output --partial CANTLE_
+}
+
+@test "a size with a unit, or a value outside two alternatives, is refused with the accepted form" {
+  local flag
+  for flag in --memory-mib --cache-mib --retention-mib; do
+    run -64 partd config "$flag" 4G
+    assert_output --partial "$flag: '4G' has a unit; give a plain number of MiB, such as 4096 for 4 GiB"
+  done
+  run -64 partd config --scrub-rate-kib '1.5 MB'
+  assert_output --partial 'give a plain number of KiB'
+  run -64 partd config --memory-mib 5
+  assert_output --partial "'5' is not valid; expected a number from 128 to 16777216, or auto"
+  partd config --memory-mib auto --cache-mib 0x1b
+}
+
+@test "a URL in place of an address is called a URL" {
+  run -64 partc tables --endpoints redis://127.0.0.1:1
+  assert_output --partial 'is a URL; give partd addresses'
+  run -64 httpgate run --listen http://127.0.0.1:0
+  assert_output --partial 'a URL is not an address; expected host:port'
+}
+
+@test "a misspelt variable gets a warning with the right name" {
+  local pair
+  for pair in ENDPOINT:ENDPOINTS CORD:COORD COROD:COORD LOGLEVEL:LOG_LEVEL tls_ca:TLS_CA TOKN_FILES:TOKEN_FILE CONFG:CONFIG; do
+    run -0 --separate-stderr env "CANTLE_${pair%:*}=secret" partc config
+    assert_regex "$stderr" "unknown-variable ignored=CANTLE_${pair%:*} did_you_mean=CANTLE_${pair#*:}\$"
+  done
+  run -0 env CANTLE_CORD= CANTLE_=x CANTLE_IP=x CANTLE_CLUSTER_ID=x partd config
+  refute_output --partial unknown-variable
+}
+
+@test "no program warns of a variable that another part of cantle uses" {
+  local program root=$BATS_TEST_DIRNAME/../.. names=$BATS_TEST_TMPDIR/names
+  local -a others
+  {
+    for program in "${PROGRAMS[@]}"; do "$program" --help; done
+    grep -rh --exclude=cli.bats --exclude=cantle.conf.5 --exclude='misspelt_variables.*' -I CANTLE_ "$root"/{cmd,lib,etc,man,systemd,test}
+  } | grep -oP 'CANTLE_\w*[A-Z]\b' | sort -u >"$names"
+  echo CANTLE_LIBRARY >>"$names"
+  for program in "${PROGRAMS[@]}"; do
+    # Its own variables would need valid values.
+    mapfile -t others < <(grep -vxFf <("$program" --help | grep -oP 'CANTLE_\w+') "$names" |
+      grep -vxE 'CANTLE_(CONFIG|KEEP_SPACE|CRASH_AT|TIME_SCALE)')
+    run -0 env "${others[@]/%/=x}" "$program" config
+    refute_output --partial unknown-variable
+  done
 }
 
 @test "a second configuration file is refused" {
@@ -72,6 +137,43 @@ bash_completes() { # LINE
   json_error 75 CANCELLED replpush once --id p1 --data-dir "$BATS_TEST_TMPDIR" --timeout 10ms --json
   echo 'json = true' >"$CANTLE_CONFIG"
   json_error 3 NO_SUCH_TABLE zkctl table show t
+}
+
+@test "every help starts with its description, usage and examples" {
+  local directory
+  for directory in "$BATS_TEST_DIRNAME"/../../cmd/*; do
+    run -0 check_help "${directory##*/}"
+    assert_output ''
+  done
+}
+
+@test "a subcommand describes its own flags first, and only names the global ones" {
+  assert_equal "$(headings zkctl table create)" \
+    'For example|Positionals|Options|Partitioning and placement options|Global options'
+  run -0 zkctl table create --help
+  assert_output --partial --tls-client-auth
+  refute_output --partial 'PEM file'
+}
+
+@test "a subcommand describes the global flags that are meant for it" {
+  run -0 zkctl init --help
+  assert_line --regexp '^  --profile NAME +Set of defaults'
+  run -0 routegen watch --help
+  assert_line --regexp '^  --dead-timeout DURATION +Replace'
+  run -0 partd run --help
+  assert_output --regexp 'Options:.*--data-dir DIR.*Tuning options:.*--cache-mib N.*TLS options:.*--tls-ca FILE'
+}
+
+@test "descriptions wrap at the width of a terminal" {
+  run -0 script -qec 'stty cols 80; zkctl table create --help' /dev/null </dev/null
+  refute_line --regexp '^.{82}' # a line ends with a carriage return
+}
+
+@test "cantle-local has help for each subcommand, and completes its flags" {
+  assert_equal "$(cantle-local help up)" "$(cantle-local up --help)"
+  run -64 cantle-local help nonsense
+  assert_equal "$(cantle-local __complete logs -- | xargs)" '--dir --follow --help --lines --version'
+  assert_equal "$(cantle-local __complete run --tl | xargs)" '--tls --tls-mode'
 }
 
 @test "help lists subcommands first and shows no internal type names" {
@@ -141,6 +243,16 @@ END
     grep -qw "^complete .*${path##*/}" "$COMPLETION/cantle.bash"
     grep -qw "^#compdef .*${path##*/}" "$COMPLETION/_cantle"
   done
+}
+
+# bats test_tags=full
+@test "replpush says why it waits if --data-dir is not partd's" {
+  local dir=$BATS_TEST_TMPDIR
+  spawn "$dir/log" replpush run --id p1 --data-dir "$dir/wrong" --socket "$dir/r.sock"
+  wait_for 20 grep "not-attached .*$dir/wrong.*check that --data-dir" "$dir/log"
+  run -75 replpush once --id p1 --data-dir "$dir/wrong" --timeout 10ms
+  assert_output --partial 'check that --data-dir'
+  assert_equal "$(grep -c not-attached "$dir/log")" 1
 }
 
 # bats test_tags=full
