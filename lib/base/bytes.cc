@@ -1,7 +1,7 @@
 #include "lib/base/bytes.h"
 
 #include <isa-l/crc.h>
-#include <openssl/evp.h>
+#include <openssl/sha.h>
 #include <xxhash.h>
 
 #include <cstring>
@@ -108,18 +108,19 @@ uint32_t crc32c(std::string_view bytes, uint32_t crc) {
   return crc;
 }
 
+// Unlike EVP, these functions use none of OpenSSL's global state, which is freed at exit while a thread of the client
+// library may still be running.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
 Sha256 sha256(std::string_view bytes) {
-  // Finding the algorithm by its name and making a context cost more than hashing a few hundred bytes.
-  static EVP_MD* const algorithm = EVP_MD_fetch(nullptr, "SHA256", nullptr);
-  thread_local const std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> context(EVP_MD_CTX_new(), EVP_MD_CTX_free);
+  SHA256_CTX context;
   Sha256 out{};
-  unsigned int n = 0;
-  CHECK(EVP_DigestInit_ex2(context.get(), algorithm, nullptr) == 1);
-  CHECK(EVP_DigestUpdate(context.get(), bytes.data(), bytes.size()) == 1);
-  CHECK(EVP_DigestFinal_ex(context.get(), out.data(), &n) == 1);
-  CHECK(n == out.size());
+  CHECK(SHA256_Init(&context) == 1);
+  CHECK(SHA256_Update(&context, bytes.data(), bytes.size()) == 1);
+  CHECK(SHA256_Final(out.data(), &context) == 1);
   return out;
 }
+#pragma GCC diagnostic pop
 
 Hash128& Hash128::operator+=(const Hash128& other) {
   const uint64_t before = low;

@@ -58,7 +58,8 @@ api_test() { ENDPOINTS=$ENDPOINTS "$BATS_FILE_TMPDIR/api_test" --gtest_filter="$
   gcc -std=c99 -Wall -Wextra -Wpedantic -Werror -fsanitize=address,undefined "$PREFIX/share/doc/cantle/examples/orders.c" \
     $(pkg-config --cflags --libs cantle) -Wl,-rpath,"$PREFIX/lib" -o orders
   orders_up 1
-  run -0 timeout 120 ./orders "$ENDPOINTS"
+  run timeout 120 ./orders "$ENDPOINTS"
+  assert_success
   assert_output 'sold out: order/3
 scan: order/1 pear
 scan: order/2 pear

@@ -1,13 +1,13 @@
 #!/usr/bin/env bats
 # The Python package, with the library of this build. Its tests are in test/library/python.
 # bats file_tags=early
-load ../lib/cluster
+load ../../lib/cluster
 
-TESTS=$BATS_TEST_DIRNAME/../library/python
+TESTS=$BATS_TEST_DIRNAME/../../library/python
 
 setup() {
   cd "$BATS_TEST_TMPDIR" || return
-  export CANTLE_LIBRARY=$CANTLE_BIN/../lib/libcantle.so.0 PYTHONPATH=$BATS_TEST_DIRNAME/../../lib/api/python
+  export CANTLE_LIBRARY=$CANTLE_BIN/../lib/libcantle.so.0 PYTHONPATH=$BATS_TEST_DIRNAME/../../../lib/api/python
   export PYTHONDONTWRITEBYTECODE=1 PYTEST_PLUGINS=cantle.pytest_plugin PYTEST_DISABLE_PLUGIN_AUTOLOAD=1
   export TMPDIR=$BATS_TEST_TMPDIR
 }
@@ -27,11 +27,11 @@ pytest() {
 }
 
 @test "the guide's examples print what it says" {
-  cantle-local run --profile 1 --mdservers 1 -- /usr/bin/python3 "$TESTS/guide.py" "$BATS_TEST_DIRNAME/../../man/cantle-guide.7" 3>&-
+  cantle-local run --profile 1 --mdservers 1 -- /usr/bin/python3 "$TESTS/guide.py" "$BATS_TEST_DIRNAME/../../../man/cantle-guide.7" 3>&-
 }
 
 @test "the README's example runs" {
-  awk '/^## / { section = $2 } /^```/ { code = !code; next } code && section == "Applications"' "$BATS_TEST_DIRNAME/../../README.md" >app.py
+  awk '/^## / { section = $2 } /^```/ { code = !code; next } code && section == "Applications"' "$BATS_TEST_DIRNAME/../../../README.md" >app.py
   run -0 --separate-stderr cantle-local run --profile 1 --mdservers 1 -- /usr/bin/python3 app.py 3>&-
   assert_output ada
 }
