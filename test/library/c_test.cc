@@ -177,7 +177,12 @@ TEST_F(CInterface, a_queue_is_readable_while_it_has_tags) {
 // AddressSanitizer checks most of this.
 TEST_F(CInterface, handles_can_be_freed_in_any_order_while_requests_are_pending) {
   const auto get = op(CANTLE_OP_GET, "c/key");
-  for (unsigned seed = 0; seed < 200; seed++) {
+  // In the second half of the seeds, the lock is busy, so a client can close while it is polling.
+  auto* rival = cantle_lock_new(client, "orders", cantle_text_key("c/lock"), nullptr);
+  for (unsigned seed = 0; seed < 600; seed++) {
+    if (seed == 300) {
+      ASSERT_EQ(code_of(cantle_lock_acquire(rival, CANTLE_FOREVER)), CANTLE_OK);
+    }
     std::mt19937 random(seed);
     auto* own = open_client();
     if (seed % 2 == 0) code_of(cantle_get(own, "orders", key, nullptr));
@@ -205,6 +210,7 @@ TEST_F(CInterface, handles_can_be_freed_in_any_order_while_requests_are_pending)
     }
     ASSERT_EQ(code_of(closed), CANTLE_OK) << "seed " << seed;
   }
+  cantle_lock_free(rival);
 }
 
 TEST_F(CInterface, a_child_gets_errors_from_inherited_handles) {

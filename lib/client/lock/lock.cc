@@ -39,10 +39,10 @@ Lock::Lock(Client& client, std::string table, std::string key, LockOptions optio
       key_(std::move(key)),
       options_(std::move(options)),
       value_(options_.owner.empty() ? default_lock_owner() : options_.owner),
-      next_(client.loop(), [this] { on_timer(); }),
-      deadline_(client.loop(), [this] {
+      next_(std::make_unique<io::Timer>(client.loop(), [this] { on_timer(); })),
+      deadline_(std::make_unique<io::Timer>(client.loop(), [this] {
         end({Code::unavailable, "the lock could not be renewed in time"});
-      }) {
+      })) {
   value_.append(" ").append(std::to_string(client.loop().random().u64()));
 }
 
@@ -110,27 +110,27 @@ void Lock::keep_waiting(const base::Error& why) {
   const auto pause = base::Backoff(kLockPollMin, kLockPollMax).after(pauses_++);
   auto delay = pause / 2 + base::Duration(client_.loop().random().below(pause.count() / 2));
   if (busy && options_.wait) delay = std::clamp(begun_ + *options_.wait - now(), base::Duration::zero(), delay);
-  next_.start(delay);
+  next_->start(delay);
 }
 
 void Lock::extend(base::Instant sent) {
   const base::Instant until = sent + options_.ttl * 2 / 3, at = now();
   held_until_->store(until);
-  deadline_.start(std::max(until - at, base::Duration::zero()));
-  next_.start(std::max(sent + options_.ttl / 5 - at, base::Duration::zero()));
+  deadline_->start(std::max(until - at, base::Duration::zero()));
+  next_->start(std::max(sent + options_.ttl / 5 - at, base::Duration::zero()));
 }
 
 void Lock::renew() {
   // Timers do not count the time for which the host was suspended.
   const auto left = held_until_->load() - now();
-  if (left <= base::Duration::zero()) return deadline_.start({});
+  if (left <= base::Duration::zero()) return deadline_->start({});
   write(expect_lock_value(value_), left, [this, sent = now()](const auto& reply) {
-    if (now() >= held_until_->load()) return deadline_.start({});
+    if (now() >= held_until_->load()) return deadline_->start({});
     if (reply) return extend(sent);
     if (reply.error().code == Code::condition_failed)
       return end({Code::condition_failed, "the lock's record has expired, or was changed or deleted"});
     if (ends_lock(reply.error().code)) return end(reply.error());
-    next_.start(kLockPollMin);
+    next_->start(kLockPollMin);
   });
 }
 
@@ -138,8 +138,8 @@ void Lock::end(const base::Error& why) {
   const auto self = shared_from_this();
   const State before = std::exchange(state_, State::ended);
   held_until_->store({});
-  next_.stop();
-  deadline_.stop();
+  next_.reset();
+  deadline_.reset();
   if (before == State::held) loss_ = why;
   const auto lost = std::exchange(lost_, nullptr);
   if (acquired_) return std::exchange(acquired_, nullptr)(base::fail(why));

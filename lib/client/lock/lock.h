@@ -74,7 +74,8 @@ class Lock : public std::enable_shared_from_this<Lock> {
   Done<model::Version> acquired_;
   Lost lost_;
   const std::shared_ptr<std::atomic<base::Instant>> held_until_ = std::make_shared<std::atomic<base::Instant>>();
-  io::Timer next_, deadline_;
+  // Until end(). A request that is still being retried may keep this object until the loop is destroyed.
+  std::unique_ptr<io::Timer> next_, deadline_;
 };
 
 }  // namespace cantle::client

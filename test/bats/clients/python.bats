@@ -57,5 +57,5 @@ pytest() {
 
 # bats test_tags=slow
 @test "a scan of 10 million records uses constant memory" {
-  SCAN_RECORDS=10000000 pytest memory
+  SCAN_RECORDS=10000000 TEST_SECONDS=1500 pytest memory
 }

@@ -1,9 +1,19 @@
+import os
+import signal
 import subprocess
 import sys
 import textwrap
 import uuid
 
 import pytest
+
+
+@pytest.fixture(autouse=True)
+def deadline():
+    signal.signal(signal.SIGALRM, lambda *_: pytest.fail("the test took too long"))
+    signal.alarm(int(os.environ.get("TEST_SECONDS", 240)))
+    yield
+    signal.alarm(0)
 
 
 @pytest.fixture(scope="session")

@@ -65,8 +65,13 @@ def test_no_interrupt_is_lost_in_a_busy_loop(spawn):
 def test_exit_releases_locks_and_does_not_wait_for_a_silent_server(db, spawn, silent, key):
     child = spawn(f"""
         import threading
-        lock = cantle.Client().lock("plain", {key!r}, ttl=3600)
-        lock.acquire()
+        def hold():
+            with cantle.Client().lock("plain", {key!r}, ttl=3600):
+                held.set()
+                time.sleep(600)
+        held = threading.Event()
+        threading.Thread(target=hold, daemon=True).start()
+        held.wait()
         pending = cantle._requests.get(stuck := cantle.Client({silent!r}, timeout=600), "plain", "k")
         cantle.Client().ping()
         """)
@@ -113,6 +118,39 @@ def test_forks_work_while_tls_clients_are_busy(spawn):
             os._exit(0)
             """, cluster.environment)
         assert child.communicate(timeout=600) == (os.environ.get("FORKS", "40") + "\n", "")
+
+
+@pytest.mark.parametrize("signal_name", ["KILL", "STOP"])
+def test_a_client_can_close_during_an_outage_whatever_it_was_doing(spawn, signal_name):
+    with Cluster("--servers", "1", "--mdservers", "1") as cluster:
+        child = spawn(f"""
+            async def main():
+                setup = cantle.Client()
+                setup.create_table("t", keyspace="hash", buckets=2)
+                setup.create_table("pushed", replication="push")
+                setup.execute(cantle.Op.put("t", str(i), "v" * 600_000) for i in range(4))
+                db = cantle.AsyncClient(timeout=1)
+                await db.get("pushed", "k")
+                await (held := db.lock("t", "held", ttl=2, timeout=2)).acquire()
+                await (rival := db.lock("t", "busy", ttl=600)).acquire()
+                await anext(scan := db.scan("t", consistent=True))
+                watch = await db.watch("t", prefix="idle")
+                waits = [db.lock("t", "busy", timeout=2).acquire(), watch.poll(), held.wait_lost()]
+                tasks = list(map(asyncio.create_task, waits))
+                await asyncio.sleep(0.05)
+                os.system("cantle-local kill p1 --signal {signal_name} >/dev/null")
+                requests = [db.put("t", "k", "v"), db.put("pushed", "k", "v"), anext(db.scan("t", consistent=True)),
+                            db.transact(lambda txn: txn.get("t", "k")), db.lock("t", "new", timeout=2).acquire()]
+                tasks += map(asyncio.create_task, requests)
+                await asyncio.sleep(0.5)
+                await db.close()
+                results = await asyncio.gather(*tasks, return_exceptions=True)
+                print(all(result is True or isinstance(result, cantle.Error) for result in results))
+            asyncio.run(main())
+            """, cluster.environment)
+        assert (child.communicate(timeout=120), child.returncode) == (("True\n", ""), 0)
+        if signal_name == "STOP":
+            cluster.kill("p1")
 
 
 def test_clients_and_event_loops_leave_nothing_behind(cantle_cluster, db):

@@ -79,8 +79,8 @@ def test_scans_agree_with_a_sorted_list(db, key):
 
 def test_an_abandoned_consistent_scan_frees_its_snapshot(db, key):
     db.execute(Op.put("plain", f"{key}{i}", "v" * 600_000) for i in range(4))
-    for _ in range(20):  # a server allows 8
-        assert next(db.scan("plain", prefix=key, consistent=True, timeout=10)).name == key + "0"
+    for _ in range(20):  # a server allows 8, and keeps each for 10 seconds
+        assert next(db.scan("plain", prefix=key, consistent=True, timeout=6)).name == key + "0"
 
 
 def test_spatial_keys_and_boxes(db, key):
