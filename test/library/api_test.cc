@@ -610,13 +610,15 @@ TEST_F(Tables, create_applies_the_options_and_accepts_an_existing_table) {
 
 // The name is also a subcommand of zkctl.
 TEST_F(Tables, a_dropped_name_can_be_reused_at_once) {
-  for (const TableOptions& how : {TableOptions{.keyspace = "range", .replication = "push"},
+  for (const TableOptions& how : {TableOptions{.keyspace = "range", .replication = "quorum"},
+                                  {.keyspace = "range", .replication = "push"},
                                   {.keyspace = "space:1", .replication = "quorum", .replicas = 1},
                                   {.keyspace = "hash", .replication = "quorum", .buckets = 2}}) {
     client.create_table("drop", how).value();
     EXPECT_EQ(kind(client, "drop"), how.replication + " " + how.keyspace);
     EXPECT_EQ(code(client.create_table("drop")), std::nullopt);
     const Key key("k", how.keyspace == "space:1" ? Point{1} : Point{});
+    EXPECT_EQ(scan("drop", {}), Names{});
     EXPECT_EQ(code(client.get("drop", key)), ErrorCode::not_found);
     client.put("drop", key, "v").value();
     client.drop_table("drop").value();
