@@ -350,7 +350,7 @@ lint: lint-deps ## check new files with clang-format, clang-tidy, shellcheck, fl
 	@$(call on,clang-format --dry-run -Werror,%.h %.cc)
 	@$(call on,shellcheck -x,%.sh %.bash %.bats)
 	@$(call on,flake8 --max-line-length 120,%.py)
-	@$(call on,mypy --strict --cache-dir build/mypy,cmd/%.py lib/%.py .build/%.py)
+	@$(call on,mypy --strict --cache-dir build/mypy,cmd/%.py lib/%.py etc/%.py .build/%.py)
 	@mandoc -T lint -W warning man/*.[1-8]
 	@test/lint/layers.sh
 	@$(call on,test/lint/error_wording.sh,cmd/%.h cmd/%.cc lib/%.h lib/%.cc)

@@ -33,7 +33,7 @@ class _Run:
         self._add(Op.delete(table, key))
 
     def increment(self, table: str, key: AnyKey, by: int = 1, *, ttl: Seconds | None = None) -> None:
-        """Adds to a decimal value without reading it, so it causes no conflict."""
+        """Adds to a decimal value without reading it, so it never makes the function run again."""
         self._add(Op.increment(table, key, by, ttl=ttl))
 
     def append(self, table: str, key: AnyKey, value: Data, *, ttl: Seconds | None = None) -> None:
