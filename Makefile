@@ -268,7 +268,7 @@ test-full: deps ## the same with more seeds and all process tests but the slow o
 test-slice: deps ## a tenth of the files with full tests, chosen by the commit hash (SLICE=0..9)
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@SLICE=$(or $(SLICE),$$((16#$$(git rev-parse --short=7 HEAD) % 10))) test/run.sh $(B) processes:'!slow,!timed' timed
-RELEASE_STAGES := lint test-full,NO_SKIPS=1 test-compat test-deb test-deb-trixie test-dist test-image \
+RELEASE_STAGES := lint test-full,NO_SKIPS=1 test-compat test-deb test-deb-trixie test-dist test-wheel test-image \
   test-clean-root,DEBIAN=13 test-drill test-soak test-mutants fuzz,FUZZ_SECONDS=60 test-asan test-tsan
 release-check: deps ## every check that a release must pass; skips what has passed (needs root; ONLY_FAILED=1)
 	+@test/release.sh $(RELEASE_STAGES)

@@ -1,6 +1,7 @@
 #!/bin/bash
-# deps.sh GROUP...: installs the missing packages of these groups with apt, as root or through sudo.
+# deps.sh [--check] GROUP...: installs the missing packages of these groups with apt, as root or through sudo.
 # Where that is not possible, it looks for their files instead and lists what is missing.
+# With --check it installs nothing; if something is missing, it prints the command that would, and fails.
 # APT_WAIT is the number of seconds to wait for another apt process (default 600).
 set -euo pipefail
 
@@ -28,9 +29,11 @@ declare -A groups=(
   [lint]='mandoc shellcheck clang-format clang-tidy flake8 mypy'
   [clang]='clang libclang-rt-dev= python3-clang=py:clang'
   [bundle]='patchelf'
+  [wheel]='python3'
+  [wheel-test]='git python3-venv=py:ensurepip'
   [image]='mmdebstrap uidmap='
   [roots]='debootstrap'
-  [deb]='build-essential=dpkg-buildpackage debhelper=dh'
+  [deb]='build-essential=dpkg-buildpackage debhelper=dh dh-python=dh_python3'
   [deb-test]='lintian debootstrap systemd-container=systemd-nspawn'
   [peers]='etcd-server=etcd etcd-client=etcdctl time=/usr/bin/time libnghttp2-dev=nghttp2/nghttp2.h wrk fio
     rocksdb-tools=db_bench python3-etcd3=py:etcd3 python3-hiredis=py:hiredis'
@@ -84,13 +87,22 @@ when_unlocked() {
 wait=${APT_WAIT:-600}
 [[ $wait =~ ^(0|[1-9][0-9]*)$ ]] || die "APT_WAIT must be a number of seconds, not '$wait'"
 installed=$(dpkg-query -W -f ' ${db:Status-Status}:${Package} ' 2>/dev/null || true)
-missing=()
+missing=() check=''
+[ "${1:-}" != --check ] || { check=1 && shift; }
 for group; do
   for entry in ${groups[$group]?is not a group of packages}; do
     [[ $installed == *" installed:${entry%%=*} "* ]] || missing+=("$entry")
   done
 done
 [ ${#missing[@]} != 0 ] || exit 0
+
+if [ -n "$check" ]; then
+  needed=()
+  for entry in "${missing[@]}"; do is_present "$entry" || needed+=("${entry%%=*}"); done
+  [ ${#needed[@]} != 0 ] || exit 0
+  die "packages are missing. Install them with this command, or your system's equivalent, and try again:
+  sudo apt-get install --no-install-recommends ${needed[*]}"
+fi
 
 sudo=()
 [ "$(id -u)" = 0 ] || sudo=(sudo)

@@ -1,4 +1,4 @@
-# Installation, Debian packages, the archive and the container image, with their tests. The Makefile includes this file.
+# Installation, Debian packages, the archive, the wheel and the container image, with their tests. The Makefile includes this file.
 
 PREFIX ?= /usr/local
 DESTDIR ?=
@@ -6,7 +6,8 @@ DESTDIR ?=
 SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX:/=)),/etc,$(PREFIX)/etc)
 LIBDIR ?= $(PREFIX)/lib
 UNITDIR ?= $(PREFIX)/lib/systemd/system
-.PHONY: install install-library install-programs deb deb-deps packages test-deb test-deb-trixie dist archive image test-dist test-image test-clean-root
+.PHONY: install install-library install-programs deb deb-deps packages test-deb test-deb-trixie dist archive image \
+  library wheel test-dist test-wheel test-image test-clean-root
 install: all ## install to PREFIX and SYSCONFDIR, below DESTDIR
 	+@$(MAKE) --no-print-directory install-programs install-library
 	$(if $(DESTDIR),,[ "$$(id -u)" != 0 ] || /sbin/ldconfig)
@@ -16,7 +17,7 @@ install-library:
 	ln -sf $(LIBRARY) $(DESTDIR)$(LIBDIR)/libcantle.so
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/include/cantle lib/api/cantle/*.h
 	install -m 644 -t $(DESTDIR)$(PREFIX)/include lib/api/cantle.h
-	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/doc/cantle/examples etc/examples/*.cc
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/doc/cantle/examples etc/examples/*.{c,cc,py}
 	sed 's|@PREFIX@|$(PREFIX)|; s|@LIBDIR@|$(LIBDIR)|; s|@VERSION@|$(VERSION)|' lib/api/cantle.pc.in | install -D -m 644 /dev/stdin $(DESTDIR)$(LIBDIR)/pkgconfig/cantle.pc
 install-programs:
 	install -d $(DESTDIR)$(PREFIX)/bin $(DESTDIR)$(PREFIX)/share/man $(DESTDIR)$(SYSCONFDIR)/cantle $(DESTDIR)$(UNITDIR)
@@ -34,6 +35,16 @@ install-programs:
 	install -D -m 644 etc/completion/_cantle $(DESTDIR)$(PREFIX)/share/zsh/$(if $(filter /usr,$(PREFIX:/=)),vendor-completions,site-functions)/_cantle
 	for c in etc/*.conf; do [ -e $(DESTDIR)$(SYSCONFDIR)/cantle/$${c##*/} ] || install -m 644 $$c $(DESTDIR)$(SYSCONFDIR)/cantle; done
 
+PYTHON_PACKAGE := python3 lib/api/python/build_backend.py
+WHEEL = $(B)/cantle-$(VERSION)-py3-none-linux_$(shell uname -m).whl
+# pip runs this target, so it must not install packages.
+library: ## build only libcantle
+	+@$(BUILD) $(B)/lib/$(LIBRARY)
+wheel: ## build the Python package, with libcantle inside, as a wheel in build/release
+	@.build/deps.sh build bundle wheel
+	+@$(MAKE) --no-print-directory library
+	@$(PYTHON_PACKAGE) $(B) --wheel $(B)/lib/$(LIBRARY)
+
 deb-deps:
 	@.build/deps.sh build bundle deb
 deb: deb-deps ## build Debian packages in build/release/deb (DEB_COMPRESS='-Zgzip -z1' is faster)
@@ -43,6 +54,7 @@ packages:
 	@rm -rf --one-file-system $(B)/deb
 	+@$(MAKE) -s install-programs install-library DESTDIR=$(B)/deb/source/stage PREFIX=/usr SYSCONFDIR=/etc \
 	  UNITDIR=/lib/systemd/system LIBDIR=/usr/lib/$$(dpkg-architecture -qDEB_HOST_MULTIARCH)
+	@$(PYTHON_PACKAGE) $(B)/deb/source/stage/usr/lib/python3/dist-packages
 	@.build/deb.sh $(B)/deb $(VERSION)
 test-deb: deb ## run lintian, then a cluster from the packages in a clean Debian root (needs root)
 	@.build/deps.sh deb-test
@@ -55,20 +67,23 @@ test-deb-trixie: deb ## run a cluster from the packages on Debian 13 (needs root
 
 ARCHIVE = $(B)/cantle-$(VERSION)-linux-$(shell uname -m).tar.gz
 IMAGE = $(ARCHIVE:.tar.gz=-image.tar)
-dist: ## build a relocatable archive of the programs and the manual in build/release
+dist: ## build a relocatable archive of the programs, libcantle and the manual in build/release
 	@.build/deps.sh build bundle
 	+@$(BUILD) programs
 	+@$(MAKE) --no-print-directory archive
 archive:
 	@rm -rf --one-file-system $(B)/dist
-	+@$(MAKE) -s install-programs DESTDIR=$(B)/dist PREFIX=/usr/local SYSCONFDIR=/etc
+	+@$(MAKE) -s install-programs install-library DESTDIR=$(B)/dist PREFIX=/usr/local SYSCONFDIR=/etc LIBDIR=/usr/local/lib
 	@.build/dist.sh $(B)/dist $(ARCHIVE)
 image: dist ## build a container image in build/release, with buildah or podman
 	@.build/deps.sh image
 	@.build/image.sh $(ARCHIVE) $(IMAGE) $(VERSION)
-test-dist: dist ## run the README's example from the archive in minimal Debian 12 and 13 roots (needs root)
+test-dist: dist ## run the README's example and the C example from the archive in minimal Debian 12 and 13 roots (needs root)
 	@.build/deps.sh roots
 	@ROOTS=$(ROOTS) test/portable/archive.sh $(ARCHIVE)
+test-wheel: dist wheel ## install the wheel with pip and run the guide's examples in minimal Debian 12 and 13 roots (needs root)
+	@.build/deps.sh roots wheel-test
+	@ROOTS=$(ROOTS) test/portable/wheel.sh $(WHEEL) $(ARCHIVE)
 test-image: deps image ## run the image's entry point in namespaces (needs root)
 	@test/portable/image.sh $(IMAGE)
 test-clean-root: ## run make demo and make test in a clean root of DEBIAN=12 or 13, as a user with sudo (needs root)

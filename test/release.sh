@@ -17,6 +17,7 @@ inputs() {
     lint) echo . ;;
     test-full | test-clean-root) echo ':!.ci :!test/*.md :!lib/*.md' ;;
     test-deb | test-deb-trixie | test-dist | test-image) echo ':!.ci :!test/*.md :!lib/*.md :!*.bats :!test/unit :!test/sim' ;;
+    test-wheel) echo ':!.ci :!test/*.md :!*.bats :!test/unit :!test/sim' ;;
     test-compat | test-soak) echo "$NO_DOCS :!test/bats :!test/unit :!test/sim" ;;
     test-drill | test-mutants | fuzz) echo "$NO_DOCS :!*.bats" ;;
     *) echo "$NO_DOCS" ;;

@@ -14,7 +14,21 @@ override() { printf '%s\n' '[Service]' "${@:2}" | install -D -m 644 /dev/stdin "
 apt-get -qq install --no-install-recommends ./*.deb openssl rclone
 ldconfig -p | grep libcantle.so.0
 [ "$(ldd -r /usr/lib/*/libcantle.so /usr/bin/{partd,respgate,zkctl} | grep -cE 'not found|undefined')" = 0 ]
+python3 -c 'import cantle, ssl'
 echo "ok: the packages install"
+
+apt-get -qq install --no-install-recommends gcc libc6-dev pkgconf python3-pytest
+examples=/usr/share/doc/cantle/examples
+# shellcheck disable=SC2046  # a list of flags
+cc $examples/orders.c -o orders $(pkg-config --cflags --libs cantle)
+# shellcheck disable=SC2016  # the inner shell expands this
+cantle-local run --profile 1 -- sh -c './orders "$CANTLE_LOCAL_ENDPOINTS"' >output
+grep -x 'watch: order/2 pear' output
+cantle-local run --profile 1 -- python3 $examples/couriers.py 3 >output
+grep '^3 orders delivered' output
+echo 'def test_plugin(cantle_client): assert cantle_client.tables() == []' >test_plugin.py
+python3 -m pytest test_plugin.py
+echo "ok: the C and Python examples run, and pytest finds the plugin"
 
 cp -a /etc/cantle shipped
 # shellcheck source=test/deb/secure_install.sh
@@ -78,7 +92,8 @@ pid=$(property partd@p1 MainPID)
 dpkg -i cantle_*.deb
 [ "$(property partd@p1 MainPID)" = "$pid" ]
 systemctl start partc-backup@daily.timer
-dpkg --purge cantle libcantle-dev libcantle0
+dpkg --purge cantle libcantle-dev libcantle0 python3-cantle
+[ ! -e /usr/lib/python3/dist-packages/cantle ]
 [ "$(property partc-backup@daily.timer ActiveState)" = inactive ]
 eventually '! pgrep -u cantle'
 [ -s /var/lib/cantle-index/p1/data.mdb ]

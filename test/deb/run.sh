@@ -54,9 +54,10 @@ run_test() {
     options+=(--bind-ro "$trixie-hosts:/image-trixie")
   fi
   mkdir "$root/test"
-  cp "$packages"/{cantle,libcantle0,libcantle-dev}_*.deb "$here"/*.{sh,py,service} "$here/../lib/example_config.sh" "$root/test"
+  cp "$packages"/{cantle,libcantle0,libcantle-dev,python3-cantle}_*.deb "$here"/*.{sh,py,service} "$here/../lib/example_config.sh" "$root/test"
   [ "$1" != guest ] ||
-    in_root "$root" sh -c 'apt-get -qq update && apt-get -qq install --download-only --no-install-recommends /test/*.deb openssl rclone'
+    in_root "$root" sh -c 'apt-get -qq update &&
+      apt-get -qq install --download-only --no-install-recommends /test/*.deb openssl rclone gcc libc6-dev pkgconf python3-pytest'
 
   cat >"$root/etc/systemd/system/guest.service" <<END
 [Unit]

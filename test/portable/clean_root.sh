@@ -6,8 +6,7 @@ set -euo pipefail
 source "${0%/*}/roots.bash"
 
 new_root "${1:-}"
-cp -L /etc/resolv.conf "$root/etc"
-in_root 1800 sh -c 'apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install make sudo' >/dev/null
+install_packages make sudo
 echo 'user ALL=(ALL) NOPASSWD: ALL' >"$root/etc/sudoers.d/user"
 git clone --quiet --no-hardlinks . "$root/home/user/cantle"
 mkdir -p "$ROOTS/ccache-$1" "$root/home/user/.cache/ccache"

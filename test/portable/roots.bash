@@ -33,6 +33,12 @@ new_root() {
 # in_root SECONDS COMMAND...: runs the command in $root; see enter.sh.
 in_root() { timeout --foreground --signal KILL "$1" test/portable/enter.sh "$root" "${@:2}"; }
 
+# install_packages ARGUMENT...: runs apt-get install in $root.
+install_packages() {
+  cp -L /etc/resolv.conf "$root/etc"
+  in_root 1800 sh -c 'apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install "$@"' sh "$@" >/dev/null
+}
+
 # as_user SECONDS SCRIPT [VARIABLE=VALUE...]: runs a script in the user's home directory, and stops at its first failure.
 as_user() {
   in_root "$1" setpriv --reuid user --regid user --init-groups \

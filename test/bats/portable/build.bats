@@ -69,10 +69,20 @@ fake_apt() {
   assert_not_exists calls
 }
 
+@test "with --check, which pip uses, the apt command is printed and not run" {
+  fake_apt ''
+  fake dh ''
+  run -1 deps --check deb
+  assert_line '  sudo apt-get install --no-install-recommends build-essential dh-python'
+  fake patchelf ''
+  run -0 deps --check bundle
+  assert_not_exists calls
+}
+
 @test "a busy apt is awaited until the deadline, and other errors are not" {
   fake sleep ''
   fake_apt '[ -e "tried$3" ] || { : >"tried$3"; echo "E: Could not get lock" >&2; exit 100; }'
-  fake dpkg-query 'echo " installed:build-essential  config-files:debhelper "'
+  fake dpkg-query 'echo " installed:build-essential  installed:dh-python  config-files:debhelper "'
   run -0 deps deb
   assert_output --partial 'waiting up to 600 s'
   assert_equal "$(cut -d' ' -f3,5- calls | xargs)" 'update update install debhelper install debhelper'
