@@ -4,6 +4,7 @@
 #include "cmd/splitter/verbs.h"
 #include "lib/daemon/access/access_control.h"
 #include "lib/daemon/cli/app.h"
+#include "lib/daemon/help.h"
 #include "lib/daemon/output_stream.h"
 
 namespace {
@@ -14,8 +15,7 @@ using namespace cantle::splitter;
 void add_choice(cli::App* sub, SplitFlags& f) {
   sub->add_option("table", f.table, "Table")->required();
   sub->add_option("partition", f.partition,
-                  "Partition: ID, '#REGION', key:KEY or point:X,Y")
-      ->required();
+                  "Partition: ID, '#REGION', key:KEY or point:X,Y; default: the one that contains --at");
   sub->add_option("--at", f.at,
                   "Key or point at which the high child begins (%XX for a byte); default: the median by bytes");
   sub->add_option("--low", f.low, "Servers of the low child in slot order; default: the parent's")->delimiter(',');
@@ -39,6 +39,16 @@ cli::App* add_attempt(cli::App& app, AttemptFlags& f, const char* name, const ch
   return sub;
 }
 
+void describe(cli::App& app) {
+  daemon::set_common_uses(
+      app, {{"Split a table at a key", "splitter split orders --at 2025"},
+            {"Split partition 1 into halves of equal size", "splitter split orders '#1'"},
+            {"Merge the partitions that contain two keys", "splitter merge orders key:2024 key:2025"},
+            {"List the splits and merges in progress", "splitter status"},
+            {"Split and merge by size and load until stopped", "splitter auto"}});
+  daemon::group_options(app, "Options of auto", "--metrics-listen --list-metrics");
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -60,10 +70,12 @@ int main(int argc, char** argv) {
   add_choice(split, f);
   add_following(split, f);
   split->footer(
-      "Ctrl-C detaches; the split continues.\nexample: splitter split packages key:libc6 --at libm --high p4,p5,p6");
+      "Ctrl-C detaches; the split continues.\n"
+      "example: splitter split packages --at libm\n"
+      "example: splitter split packages '#1' --high p4,p5,p6");
   auto* plan = app.add_subcommand("plan", "Print a split plan for apply, and exit with status 2");
   add_choice(plan, f);
-  plan->footer("example: splitter plan packages '#1' > FILE; splitter apply FILE");
+  plan->footer("example: splitter plan packages --at libm >FILE\nexample: splitter apply FILE");
   auto* apply =
       app.add_subcommand("apply", "Run a planned split if the partition map is unchanged, and wait until it is done");
   apply->add_option("file", f.file, "Plan file, as text or JSON; - for stdin")->required();
@@ -94,7 +106,7 @@ int main(int argc, char** argv) {
   watch->footer(
       "The table options split_bytes, split_bytes_max, split_writes, split_cooldown, buckets_per_server and\n"
       "min_partitions set the thresholds.\nexample: "
-      "zkctl table set packages split_bytes 256MiB; splitter auto");
+      "zkctl table set packages split_bytes 256MiB\nexample: splitter auto");
   auto* status =
       app.add_subcommand("status", "List splits and merges in progress and the servers they are waiting for");
   status->add_option("table", table, "Show only this table");
@@ -104,6 +116,7 @@ int main(int argc, char** argv) {
       add_attempt(app, a, "resume", "Take over a split or merge that no process is running, and wait until it ends");
   auto* abort = add_attempt(app, a, "abort", "Roll back an unfinished split or merge");
 
+  describe(app);
   return daemon::run(app, argc, argv, global, [&]() -> base::Result<int> {
     if (split->parsed()) return splitter::split(global, f);
     if (plan->parsed()) return splitter::plan(global, f);
