@@ -53,27 +53,6 @@ api_test() { ENDPOINTS=$ENDPOINTS "$BATS_FILE_TMPDIR/api_test" --gtest_filter="$
   assert_line 'watch: order/2 reserved'
 }
 
-@test "the C header is C99, and the C example passes AddressSanitizer" {
-  # shellcheck disable=SC2046  # a list of flags
-  gcc -std=c99 -Wall -Wextra -Wpedantic -Werror -fsanitize=address,undefined "$PREFIX/share/doc/cantle/examples/orders.c" \
-    $(pkg-config --cflags --libs cantle) -Wl,-rpath,"$PREFIX/lib" -o orders
-  orders_up 1
-  run timeout 120 ./orders "$ENDPOINTS"
-  assert_success
-  assert_output 'sold out: order/3
-scan: order/1 pear
-scan: order/2 pear
-watch: order/1 pear
-watch: order/2 pear'
-}
-
-# bats test_tags=full
-@test "the C interface survives wrong arguments, any order of freeing, and fork" {
-  compile "$BATS_TEST_DIRNAME/../library/c_test.cc" c_test -fsanitize=address,undefined -lgtest_main -lgtest
-  orders_up 1
-  ENDPOINTS=$ENDPOINTS ./c_test
-}
-
 @test "blocking and asynchronous calls work, also across repartitioning and failover" {
   orders_up 3
   zkctl table create pushed --replication push

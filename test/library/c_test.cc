@@ -1,5 +1,5 @@
 // The rules of cantle.h that a binding hides: wrong pointers, ownership, queues and fork. test/library/python covers
-// the requests. ENDPOINTS names a cluster with the table orders; see test/bats/library.bats.
+// the requests. ENDPOINTS names a cluster with the table orders; see test/bats/clients/c.bats.
 #include <cantle.h>
 #include <gtest/gtest.h>
 #include <poll.h>

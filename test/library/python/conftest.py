@@ -39,7 +39,8 @@ def spawn(cantle_cluster, db):
 
     def start(source, environment=None):
         children.append(subprocess.Popen(
-            [sys.executable, "-uc", "import asyncio, os, sys, time, cantle\n" + textwrap.dedent(source)],
+            [sys.executable, "-Wignore:This process", "-uc",  # Python 3.12 warns of a fork beside other threads
+             "import asyncio, os, sys, time, cantle\n" + textwrap.dedent(source)],
             env=environment or cantle_cluster.environment, text=True,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE))
         return children[-1]

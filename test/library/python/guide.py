@@ -1,7 +1,7 @@
 """guide.py PAGE: runs the Python examples of a manual page against the cluster in the environment.
 
-The comment `.\\" python` precedes a part of one program, and `.\\" output` what that part prints. `.\\" pytest` precedes
-a test file, which is skipped if pytest is not installed.
+The comment `.\\" python` precedes a part of one program, and `.\\" output` what that part prints. `.\\" pytest`
+precedes a test file, which is skipped if pytest is not installed.
 """
 import contextlib
 import importlib.util

@@ -1,5 +1,6 @@
 """Transfers from threads, asyncio and forked processes, while servers are killed and the table is split."""
 import asyncio
+import itertools
 import multiprocessing
 import random
 import time
@@ -61,6 +62,7 @@ def test_each_transfer_is_applied_once(cantle_cluster):
     db.create_table("bank")
     db.create_table("ledger", keyspace="hash", buckets=4)
     db.execute(cantle.Op.put("bank", account, str(START)) for account in ACCOUNTS)
+    watch = db.watch("ledger", timeout=120)
     fork = multiprocessing.get_context("fork")
     stop, results = fork.Event(), fork.Queue()
     workers = ["thread1", "thread2", "task1", "task2", "process1", "process2"]
@@ -86,6 +88,8 @@ def test_each_transfer_is_applied_once(cantle_cluster):
 
     ledger = {record.name: record.text.splitlines() for record in db.scan("ledger")}
     assert sorted(ledger) == sorted(acknowledged)
+    assert sorted(event.name for event in itertools.islice(watch, len(ledger))) == sorted(ledger)
+    assert watch.poll(0.2) == []
     balances = dict.fromkeys(ACCOUNTS, START)
     for [line] in ledger.values():
         source, target, amount = line.split()

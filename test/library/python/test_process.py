@@ -100,8 +100,7 @@ def test_forks_work_while_tls_clients_are_busy(spawn):
     with Cluster("--servers", "1", "--mdservers", "1", "--tls", "--roles", "--tcp-only") as cluster:
         cluster.client().create_table("secure")
         child = spawn("""
-            import signal, threading, warnings
-            warnings.simplefilter("ignore", DeprecationWarning)
+            import signal, threading
             db = cantle.Client(timeout=60)
             def churn():
                 while True:
