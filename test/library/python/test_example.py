@@ -10,9 +10,11 @@ def test_every_order_is_delivered_once_while_a_server_is_killed(cantle_cluster, 
     child = spawn(f"import runpy; sys.argv[1:] = ['{ORDERS}']; runpy.run_path({str(EXAMPLE)!r}, run_name='__main__')")
     lines = [child.stdout.readline() for _ in range(5)]
     assert all(lines), child.stderr.read()
-    cantle_cluster.kill(json.loads(cantle_cluster.run("zkctl", "quorum", "show", "orders", "#1", "--json"))["leader"])
+    leader = json.loads(cantle_cluster.run("zkctl", "quorum", "show", "orders", "#1", "--json"))["leader"]
+    cantle_cluster.kill(leader)
     assert child.poll() is None
     *deliveries, summary = lines + child.stdout.readlines()
+    cantle_cluster.start(leader)
     assert (child.stderr.read(), child.wait()) == ("", 0)
     assert summary == f"{ORDERS} orders delivered; 6 couriers are free\n"
     stored = {(json.loads(record.value)["courier"], record.name) for record in db.scan("orders")}
