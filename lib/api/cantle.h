@@ -82,7 +82,7 @@ static inline cantle_bytes cantle_text(const char* text) {
   return bytes;
 }
 static inline cantle_key cantle_text_key(const char* text) {
-  const cantle_key key = {cantle_text(text), NULL, 0};
+  const cantle_key key = {cantle_text(text), NULL, 0}; /* NOLINT(modernize-use-nullptr) */
   return key;
 }
 

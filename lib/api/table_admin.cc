@@ -97,7 +97,8 @@ class TableChange : public std::enable_shared_from_this<TableChange> {
   void find(bool cached) {
     auto servers = client_.connections().partition_servers();
     if (!servers.empty())
-      std::ranges::rotate(servers, servers.begin() + static_cast<ptrdiff_t>(first_server_ % servers.size()));
+      std::rotate(servers.begin(), servers.begin() + static_cast<ptrdiff_t>(first_server_ % servers.size()),
+                  servers.end());
     too_old_ = 0;
     client::Hedge hedge{.servers = servers.size(), .deadline = deadline_};
     hedge.ask = [this, servers, cached](size_t i, base::Duration left, client::Hedge::Done done) {
