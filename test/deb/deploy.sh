@@ -4,7 +4,7 @@ set -euxo pipefail
 cd /test
 # shellcheck source=test/deb/hosts.sh
 source ./hosts.sh
-trap '[ -e passed ] || show_journals' EXIT
+trap '[ -e passed ] || { show_journals; cat progress; }' EXIT
 
 members() { zkctl cat /zookeeper/config | grep -oP '^server\.\K\d+' | sort | xargs; }
 no_new_failures() {
