@@ -61,7 +61,7 @@ def test_asyncio_scan(cluster):
 
 
 def test_idle_watch(cluster, monkeypatch):
-    monkeypatch.setattr(cantle._watch, "IDLE_CURSOR_MS", 1)  # about two hours of requests in ten seconds
+    monkeypatch.setattr(cantle._watch, "IDLE_CURSOR_MS", 1)  # thousands of requests in ten seconds
 
     async def idle():
         watch = await cluster.async_client().watch("big")
