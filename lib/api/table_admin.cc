@@ -40,6 +40,8 @@ class TableChange : public std::enable_shared_from_this<TableChange> {
   virtual void changed() = 0;
   // Whether a server's cached map of the table will do if no server can reach the coordination service.
   virtual bool accepts_cached() const = 0;
+  // Follows the table's name in the error of a caller without the operator role.
+  virtual const char* denied_action() const = 0;
 
   template <class Method>
   void send(const model::ServerId& server, const Method& method, typename Method::Request request) {
@@ -139,6 +141,8 @@ class TableChange : public std::enable_shared_from_this<TableChange> {
 
   void refused(const base::Error& error, base::Duration took) {
     may_have_changed_ |= error.code == Code::outcome_unknown;
+    if (error.code == Code::denied)
+      return fail({Code::denied, "table " + table_ + " " + denied_action() + ": " + error.text});
     // Another client was first, so the next lookup decides.
     if (error.code == Code::conflict || error.code == Code::no_such_table)
       return retry({Code::unavailable, error.text});
@@ -186,6 +190,7 @@ class TableCreation final : public TableChange {
     start();
   }
   bool accepts_cached() const override { return true; }
+  const char* denied_action() const override { return "does not exist; ask an operator to run zkctl table create"; }
 
   base::Status compare(const model::TableFindReply& table) const {
     const auto keyspace = model::parse_keyspace(request_.keyspace);
@@ -216,6 +221,7 @@ class TableRemoval final : public TableChange {
   }
   void changed() override { settle(request_.uuid, false, base::ok()); }
   bool accepts_cached() const override { return false; }
+  const char* denied_action() const override { return "was not dropped; ask an operator to run zkctl table drop"; }
 
   model::TableDropRequest request_;
 };

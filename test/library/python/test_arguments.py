@@ -76,6 +76,8 @@ def test_transactions(db):
     (lambda db: db.scan("plain", limit=0), "limit must be from 1"),
     (lambda db: db.get_many("plain", "abc"), "keys must be a list"),
     (lambda db: db.lock("plain", "k", ttl=0.01).acquire(), "TTL"),
+    (lambda db: db.lock("plain", "k", timeout=2), "timeout"),  # redis-py's name for the TTL
+    (lambda db: db.put("places", "k", "v"), "cantle.Key"),
     (lambda db: db.create_table("--help"), "name"),
     (lambda db: cantle.Client("http://db1:7410/"), "db1"),
     (lambda db: cantle.Client("db1:7410", tls_ca="/missing.pem"), "missing.pem"),

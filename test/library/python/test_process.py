@@ -7,6 +7,7 @@ import time
 
 import pytest
 
+import cantle
 from cantle.testing import Cluster
 
 WAITS = {
@@ -99,6 +100,9 @@ def test_a_child_uses_the_parents_client_but_not_its_lock(spawn, key):
 def test_forks_work_while_tls_clients_are_busy(spawn):
     with Cluster("--servers", "1", "--mdservers", "1", "--tls", "--roles", "--tcp-only") as cluster:
         cluster.client().create_table("secure")
+        for settings, hint in [({"token": ""}, "CANTLE_TOKEN_FILE"), ({"tls_ca": ""}, "CANTLE_TLS_CA")]:
+            with pytest.raises(cantle.Error, match=hint):
+                cluster.client(**settings).ping()
         child = spawn("""
             import signal, threading
             db = cantle.Client(timeout=60)
@@ -130,21 +134,22 @@ def test_a_client_can_close_during_an_outage_whatever_it_was_doing(spawn, signal
                 setup.execute(cantle.Op.put("t", str(i), "v" * 600_000) for i in range(4))
                 db = cantle.AsyncClient(timeout=1)
                 await db.get("pushed", "k")
-                await (held := db.lock("t", "held", ttl=2, timeout=2)).acquire()
+                await (held := db.lock("t", "held", ttl=2, request_timeout=2)).acquire()
                 await (rival := db.lock("t", "busy", ttl=600)).acquire()
                 await anext(scan := db.scan("t", consistent=True))
                 watch = await db.watch("t", prefix="idle")
-                waits = [db.lock("t", "busy", timeout=2).acquire(), watch.poll(), held.wait_lost()]
+                waits = [db.lock("t", "busy", request_timeout=2).acquire(), watch.poll(), held.wait_lost()]
                 tasks = list(map(asyncio.create_task, waits))
                 await asyncio.sleep(0.05)
                 os.system("cantle-local kill p1 --signal {signal_name} >/dev/null")
                 requests = [db.put("t", "k", "v"), db.put("pushed", "k", "v"), anext(db.scan("t", consistent=True)),
-                            db.transact(lambda txn: txn.get("t", "k")), db.lock("t", "new", timeout=2).acquire()]
+                            db.transact(lambda txn: txn.get("t", "k")),
+                            db.lock("t", "new", request_timeout=2).acquire()]
                 tasks += map(asyncio.create_task, requests)
                 await asyncio.sleep(0.5)
                 await db.close()
                 results = await asyncio.gather(*tasks, return_exceptions=True)
-                print(all(result is True or isinstance(result, cantle.Error) for result in results))
+                print(all(result in (True, []) or isinstance(result, cantle.Error) for result in results))
             asyncio.run(main())
             """, cluster.environment)
         assert (child.communicate(timeout=120), child.returncode) == (("True\n", ""), 0)

@@ -114,6 +114,8 @@ def test_each_failure_has_its_exception(cantle_cluster, db, tmp_path):
         closed.ping()
     with pytest.raises(cantle.Cancelled):
         closed.get("plain", "k")
+    with pytest.raises(cantle.Cancelled):
+        closed.watch("plain")
 
 
 def test_asyncio_waits_for_room_instead_of_failing(cantle_cluster, db, key):

@@ -95,6 +95,26 @@ def test_a_function_that_would_run_outside_its_transaction_is_refused(cantle_clu
     assert db.get("plain", key) is None
 
 
+@pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
+def test_a_forgotten_await_commits_nothing(cantle_cluster, db, key):
+    @cantle.transactional
+    async def debit(txn):
+        txn.increment("plain", key, -1)
+
+    async def forgets_call(txn):
+        debit(txn)
+        txn.put("hashed", key, "credit")
+
+    async def forgets_read(txn):
+        if txn.get("plain", key) is not None:
+            await debit(txn)
+
+    for body, name in [(forgets_call, "debit"), (forgets_read, "get")]:
+        with pytest.raises(TypeError, match=f"did not await {name}"):
+            asyncio.run(cantle_cluster.async_client().transact(body))
+    assert (db.get("plain", key), db.get("hashed", key)) == (None, None)
+
+
 def test_endless_conflicts_end_at_the_timeout(db, key):
     def always_stale(txn):
         txn.get("plain", key)

@@ -54,6 +54,19 @@ def test_another_thread_can_close_a_watch(db, key):
         db.watch("missing")
 
 
+def test_an_asyncio_watch_starts_in_a_with_statement_and_ends_with_its_client(cantle_cluster, db, key):
+    async def main():
+        client, seen = cantle_cluster.async_client(timeout=60), []
+        async with client.watch("plain", prefix=key) as watch:
+            db.put("plain", key, "v")
+            async for event in watch:
+                seen.append(event.text)
+                await client.close()
+        return seen
+
+    assert asyncio.run(main()) == ["v"]
+
+
 def test_a_cancelled_wait_loses_no_event(cantle_cluster, db, key):
     async def main():
         client = cantle_cluster.async_client(timeout=60)

@@ -64,12 +64,12 @@ class Client(Connection):
         return watch
 
     def lock(self, table: str, key: AnyKey, *, ttl: Seconds = 15, wait: Seconds | None = None,
-             owner: str | None = None, timeout: Seconds | None = None) -> Lock:
+             owner: str | None = None, request_timeout: Seconds | None = None) -> Lock:
         """Returns a lock for a `with` statement, which waits for up to `wait`, or without limit.
 
-        If this process dies, the lock stays held for up to `ttl`.
+        If this process dies, the lock stays held for up to `ttl`. request_timeout limits the wait for the cluster.
         """
-        return Lock(self, table, key, ttl, wait, owner, timeout)
+        return Lock(self, table, key, ttl, wait, owner, request_timeout)
 
     def close(self) -> None:
         """Cancels watches and waits for locks, lets the other requests finish, and releases the locks."""
@@ -110,18 +110,15 @@ class AsyncClient(Connection):
         """As Client.transact(), for a coroutine function."""
         return await transact_async(self, body, timeout)
 
-    async def watch(self, table: str, *, prefix: Data = b"", cursor: Data | None = None, initial: bool = False,
-                    timeout: Seconds | None = None) -> AsyncWatch:
-        """As Client.watch()."""
-        watch = AsyncWatch(self, table, prefix, cursor, initial, timeout)
-        while watch._is_starting():
-            await watch.poll()
-        return watch
+    def watch(self, table: str, *, prefix: Data = b"", cursor: Data | None = None, initial: bool = False,
+              timeout: Seconds | None = None) -> AsyncWatch:
+        """As Client.watch(). The watch has started once `async with` has entered it, or it has been awaited."""
+        return AsyncWatch(self, table, prefix, cursor, initial, timeout)
 
     def lock(self, table: str, key: AnyKey, *, ttl: Seconds = 15, wait: Seconds | None = None,
-             owner: str | None = None, timeout: Seconds | None = None) -> AsyncLock:
+             owner: str | None = None, request_timeout: Seconds | None = None) -> AsyncLock:
         """As Client.lock(), for `async with`."""
-        return AsyncLock(self, table, key, ttl, wait, owner, timeout)
+        return AsyncLock(self, table, key, ttl, wait, owner, request_timeout)
 
     async def close(self) -> None:
         """As Client.close()."""
@@ -150,18 +147,18 @@ def transactional(function: Callable[..., Any]) -> Callable[..., Any]:
 
     Called with a transaction, the function becomes a part of that one.
     """
-    def run(target: Any, args: Any, kwargs: Any, client: type[Any], transaction: type[Any]) -> Any:
-        if isinstance(target, transaction):
-            return function(target, *args, **kwargs)
-        if not isinstance(target, client):
+    is_async = inspect.iscoroutinefunction(function)
+    client, transaction = (AsyncClient, AsyncTransaction) if is_async else (Client, Transaction)
+
+    @functools.wraps(function)
+    def run(target: Any, /, *args: Any, **kwargs: Any) -> Any:
+        if isinstance(target, client):
+            return getattr(target, "transact")(lambda txn: function(txn, *args, **kwargs))
+        if not isinstance(target, transaction):
             raise arguments.wrong_type(f"the first argument of {function.__name__}()",
                                        f"{client.__name__} or {transaction.__name__}", target)
-        return target.transact(lambda txn: function(txn, *args, **kwargs))
+        if isinstance(target, AsyncTransaction):
+            return target._must_await(function, args, kwargs)
+        return function(target, *args, **kwargs)
 
-    def blocking_form(target: Any, /, *args: Any, **kwargs: Any) -> Any:
-        return run(target, args, kwargs, Client, Transaction)
-
-    async def asyncio_form(target: Any, /, *args: Any, **kwargs: Any) -> Any:
-        return await run(target, args, kwargs, AsyncClient, AsyncTransaction)
-
-    return functools.wraps(function)(asyncio_form if inspect.iscoroutinefunction(function) else blocking_form)
+    return run

@@ -84,11 +84,11 @@ class Connection:
         raise TypeError("a cantle client cannot be pickled or copied; use a global one, or create one in each process")
 
     def _handle(self) -> Any:
+        if self._closed:
+            raise Cancelled("the client is closed")
         return self._handles.get(os.getpid()) or self._open()
 
     def _open(self) -> Any:
-        if self._closed:
-            raise Cancelled("the client is closed")
         handle, message = created(c.open_client(self._options)), c_char_p()
         if code := c.open_error(handle, message):
             raise error_for(code, message.value)

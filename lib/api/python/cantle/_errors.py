@@ -77,5 +77,14 @@ _BY_CODE = dict(enumerate([NotFound, ConditionFailed, NoSuchTable, InvalidArgume
                            Overloaded, OutcomeUnknown, CursorExpired, Cancelled, ServerError], start=1))
 
 
+# The library shares its messages with the command-line tools. These say what to do in Python.
+_HINTS = {
+    "--tls-": "in Python, pass tls_ca, tls_cert and tls_key, or set CANTLE_TLS_CA, CANTLE_TLS_CERT and CANTLE_TLS_KEY",
+    "not authenticated": "pass the token to the client, or set CANTLE_TOKEN_FILE",
+    "needs a point": "use cantle.Key(name, point)",
+}
+
+
 def error_for(code: int, message: bytes | None) -> Error:
-    return _BY_CODE.get(code, ServerError)((message or b"").decode(errors="replace"))
+    text = (message or b"").decode(errors="replace")
+    return _BY_CODE.get(code, ServerError)("; ".join([text, *(hint for cue, hint in _HINTS.items() if cue in text)]))

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-from collections.abc import Awaitable, Callable, Iterable
-from typing import Any, TypeVar
+from collections.abc import Awaitable, Callable, Coroutine, Iterable
+from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from . import _arguments as arguments
 from . import _native as c
@@ -13,14 +13,15 @@ from . import _results as results
 from ._call import Call
 from ._connection import Connection, created
 from ._errors import Error, InvalidArgument
-from ._methods import awaitable, blocking
+from ._methods import awaitable, blocking, documented_as
 from ._op import Op, native_op, native_ops
 from ._types import AnyKey, Box, Data, Range, Record, Seconds
 
+P = ParamSpec("P")
 T = TypeVar("T")
 
 
-class _Run:
+class BaseTransaction:
     """One run of a transaction's function. Writes send nothing; the commit reports their errors."""
 
     def __init__(self, connection: Connection, handle: Any) -> None:
@@ -57,30 +58,31 @@ class _Run:
         return self._connection._slot()
 
 
-def get(self: _Run, table: str, key: AnyKey) -> Call[Record | None]:
+def get(self: BaseTransaction, table: str, key: AnyKey) -> Call[Record | None]:
     """Returns the record, or None. Reads are repeatable, and show the transaction's own writes."""
     return Call(c.txn_read(self._handle(), native_op(Op.get(table, key)), 1), results.record)
 
 
-def get_many(self: _Run, table: str, keys: Iterable[AnyKey]) -> Call[list[Record | None]]:
+def get_many(self: BaseTransaction, table: str, keys: Iterable[AnyKey]) -> Call[list[Record | None]]:
     """Reads several keys in one request."""
     gets = native_ops([Op.get(table, key) for key in arguments.items(keys, "keys")])
     return Call(c.txn_read(self._handle(), gets, len(gets)), results.records)
 
 
-def head(self: _Run, table: str, key: AnyKey, size: int = 0) -> Call[Record | None]:
+def head(self: BaseTransaction, table: str, key: AnyKey, size: int = 0) -> Call[Record | None]:
     """Reads only the first `size` bytes. The record's length is that of the whole value."""
     return Call(c.txn_read(self._handle(), native_op(Op.head(table, key, size)), 1), results.record)
 
 
-def scan(self: _Run, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"", box: Box | None = None,
-         limit: int | None = None, reverse: bool = False, keys_only: bool = False) -> Call[list[Record]]:
+def scan(self: BaseTransaction, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"",
+         box: Box | None = None, limit: int | None = None, reverse: bool = False,
+         keys_only: bool = False) -> Call[list[Record]]:
     """Returns a list of the selected records. Any later write in their range is a conflict."""
     selected = arguments.key_range(Range(table, prefix, begin, end, box, limit, reverse, keys_only))
     return Call(c.txn_scan(self._handle(), selected), lambda result: results.page(result).records)
 
 
-class Transaction(_Run):
+class Transaction(BaseTransaction):
     """What Client.transact() and @transactional pass to their function."""
 
     get = blocking(get)
@@ -89,13 +91,36 @@ class Transaction(_Run):
     scan = blocking(scan)
 
 
-class AsyncTransaction(_Run):
+def _awaited_read(start: Callable[Concatenate[BaseTransaction, P], Call[T]]
+                  ) -> Callable[Concatenate[AsyncTransaction, P], Coroutine[Any, Any, T]]:
+    read = awaitable(start)
+
+    def method(self: AsyncTransaction, /, *args: P.args, **kwargs: P.kwargs) -> Coroutine[Any, Any, T]:
+        return self._must_await(read, args, kwargs)
+    return documented_as(start, method)
+
+
+class AsyncTransaction(BaseTransaction):
     """What AsyncClient.transact() and @transactional pass to their coroutine function. Await its reads."""
 
-    get = awaitable(get)
-    get_many = awaitable(get_many)
-    head = awaitable(head)
-    scan = awaitable(scan)
+    get = _awaited_read(get)
+    get_many = _awaited_read(get_many)
+    head = _awaited_read(head)
+    scan = _awaited_read(scan)
+
+    def __init__(self, connection: Connection, handle: Any) -> None:
+        super().__init__(connection, handle)
+        self._unfinished: list[str] = []
+
+    def _must_await(self, function: Callable[..., Awaitable[T]], args: Any, kwargs: Any) -> Coroutine[Any, Any, T]:
+        """A forgotten await would otherwise commit only a part of the transaction."""
+        async def call() -> T:
+            try:
+                return await function(self, *args, **kwargs)
+            finally:
+                self._unfinished.remove(function.__name__)
+        self._unfinished.append(function.__name__)
+        return call()
 
 
 def _confirm(handle: Any, raised: Exception) -> Call[bool]:
@@ -114,7 +139,7 @@ def _confirm(handle: Any, raised: Exception) -> Call[bool]:
 def _check_has_run(returned: object) -> None:
     if inspect.iscoroutine(returned):
         returned.close()
-        raise TypeError("an async transaction function needs an AsyncClient")
+        raise TypeError("the transaction function returned a coroutine; await it, and use an AsyncClient")
     if inspect.isgenerator(returned) or inspect.isasyncgen(returned):
         raise TypeError("a transaction function cannot return a generator, which would run after the commit")
 
@@ -151,6 +176,8 @@ async def transact_async(connection: Connection, body: Callable[[AsyncTransactio
                     raise TypeError("a transaction function of an AsyncClient must be defined with async def")
                 value: T = await running
                 _check_has_run(value)
+                if run._unfinished:
+                    raise TypeError(f"the transaction did not await {run._unfinished[0]}(); nothing was written")
             except Exception as raised:
                 async with connection._slot():
                     if await _confirm(handle, raised).wait_async():

@@ -8,7 +8,7 @@ import sys
 import threading
 import time
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from typing import Any
 
 from . import _arguments as arguments
@@ -44,7 +44,7 @@ class _Reader:
         self._in_use = threading.Lock()
 
     def close(self) -> None:
-        """Ends the iteration. Another thread or task may call it."""
+        """Ends the iteration, as closing the client does. Another thread or task may call it."""
         self._handle = None
 
     @contextlib.contextmanager
@@ -72,6 +72,8 @@ class _Reader:
             events, cursor, synced = call.result()
         except Error:
             self._pending = None
+            if self._connection._closed:
+                self.close()
             if self._handle:
                 raise
             return
@@ -82,7 +84,7 @@ class _Reader:
 
     def _is_starting(self) -> bool:
         """watch() has not returned yet, so changes precede the start."""
-        return self._starts_now and not self.synced
+        return self._starts_now and not self.synced and bool(self._handle)
 
     def _note_progress(self) -> None:
         if not self._events:
@@ -146,7 +148,12 @@ class AsyncWatch(_Reader):
         raise StopAsyncIteration
 
     async def __aenter__(self) -> AsyncWatch:
+        while self._is_starting():
+            await self.poll()
         return self
+
+    def __await__(self) -> Generator[Any, None, AsyncWatch]:
+        return self.__aenter__().__await__()
 
     async def __aexit__(self, *exception: object) -> None:
         self.close()
