@@ -20,8 +20,10 @@ constexpr auto kWriteMethods = std::to_array<WriteMethod>({
     {"expire", decode_expire},
 });
 
+// With -fsanitize=undefined, string_view::find() is not a constant expression.
 constexpr auto write_method_of(std::string_view method) {
-  return std::ranges::find(kWriteMethods, method.substr(0, method.find('.')), &WriteMethod::name);
+  const std::string_view name(method.begin(), std::ranges::find(method, '.'));
+  return std::ranges::find(kWriteMethods, name, &WriteMethod::name);
 }
 
 constexpr bool has_decoder_if_it_writes(const model::MethodInfo& method) {
