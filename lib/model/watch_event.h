@@ -17,6 +17,8 @@ struct WatchOptions {
   bool initial = false;  // start with the current contents; ignored with `from`
   // The watch fails when a partition has been unreachable for this long.
   base::Duration timeout = std::chrono::seconds(30);
+  // With `initial` or `from`: `synced` waits for transactions that may have committed before their writes are logged.
+  bool await_transactions = true;
 };
 
 struct WatchEvent {

@@ -3,6 +3,7 @@
 # shellcheck disable=SC2030,SC2031  # setup assigns the variables for each test
 # bats file_tags=san
 load ../lib/cluster
+load ../lib/slow_disks
 
 setup() {
   export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
@@ -123,6 +124,19 @@ under_faults() {
 # bats test_tags=full
 @test "replaying a push watch reproduces the table through crashes, splits, a merge and a move" {
   under_faults push
+}
+
+@test "a watch that has synced has the writes of a transaction that committed just before it" {
+  with_slow_disks cluster_up --servers 2 --mdservers 1
+  create home quorum --servers p1
+  create t quorum --servers p2
+  commit() { printf '{"put": {"table": "%s", "key": "%s", "value": "v"}}\n' home "$1" t "$1" | partc txn; }
+  sync_delay 500 p2 # it logs its writes after the commit is acknowledged
+  commit a
+  catch_up t --initial >events
+  assert_equal "$(changes <events)" put:a:v
+  commit b
+  assert_equal "$(catch_up t --from "$(last_cursor <events)" | changes)" put:b:v
 }
 
 # bats test_tags=full

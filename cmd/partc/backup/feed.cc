@@ -24,8 +24,8 @@ Feed::Feed(client::Client& client, client::MapPtr map, const std::string& cursor
 }
 
 void Feed::open(const std::string& cursor) {
-  watch_ =
-      std::make_unique<client::Watch>(client_, map_->name, model::WatchOptions{.from = cursor}, [this] { on_ready(); });
+  watch_ = std::make_unique<client::Watch>(
+      client_, map_->name, model::WatchOptions{.from = cursor, .await_transactions = false}, [this] { on_ready(); });
 }
 
 void Feed::on_ready() {

@@ -1,5 +1,6 @@
 #include "cmd/partd/watch/range_reader.h"
 
+#include "cmd/partd/engine/log/txn_entries.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/map/table_config.h"
 #include "lib/proto/watch/witness.h"
@@ -33,10 +34,13 @@ base::Error rewritten(const WatchPosition& position) {
                                 to_string(*position.lsn));
 }
 
+bool is_watched(const Page& page, std::string_view routing_key) {
+  return routing_key.substr(std::min(routing_key.size(), name_offset(*page.map))).starts_with(page.prefix);
+}
+
 void add_record(Page& page, WatchResult& result, const model::RecordView& record, model::Lsn lsn) {
   page.room -= std::min(page.room, record.key.size() + record.value.size());
-  const auto name = record.key.substr(std::min(record.key.size(), name_offset(*page.map)));
-  if (!model::changes_record(record.op) || !name.starts_with(page.prefix) || !result.position.keys.contains(record.key))
+  if (!model::changes_record(record.op) || !is_watched(page, record.key) || !result.position.keys.contains(record.key))
     return;
   page.room -= std::min(page.room, kChangeOverhead);
   auto& change = result.changes.emplace_back();
@@ -152,6 +156,7 @@ base::Result<RangeReader::DiskRead> RangeReader::advance_served(Page& page, Watc
   auto read = read_log(page, result, *span);
   if (result.error || span->log != tail.log || position.lsn != tail.end) return read;
   result.caught_up = log;
+  if (page.with_locks) result.lock_lsn = oldest_lock(page, position.keys, log);
   if (position.source) mark_synced(page, position, log);
   return nullptr;
 }
@@ -185,6 +190,19 @@ void RangeReader::start(const Page& page, WatchPosition& position, const Span& t
   follow(position.source.emplace());
   position.source->since_ms = since_ms;
   mark_synced(page, position, tail.log.partition);
+}
+
+// A large transaction may have a million locks, so the search ends at its first one and returns 0.
+std::optional<model::Lsn> RangeReader::oldest_lock(const Page& page, const model::Interval& keys,
+                                                   const model::PartitionId& log) const {
+  std::optional<model::Lsn> oldest;
+  engine_.txn_entries().any_lock(log, keys, [&](std::string_view key, const model::TxnEntry& lock) {
+    if (lock.kind != model::TxnEntryKind::write_lock || !is_watched(page, key)) return false;
+    const auto lsn = lock.large ? model::Lsn{} : model::quorum_lsn(lock.version);
+    oldest = std::min(oldest.value_or(lsn), lsn);
+    return lock.large;
+  });
+  return oldest;
 }
 
 void RangeReader::mark_synced(const Page& page, WatchPosition& position, const model::PartitionId& log) {

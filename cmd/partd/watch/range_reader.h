@@ -21,6 +21,7 @@ struct Page {
   std::shared_ptr<const model::Metadata> map;
   std::string prefix;
   model::Timeline timeline;  // of the positions
+  bool with_locks = false;
   size_t room = kBytesMax;
   std::shared_ptr<const RollbackCheck::History> history;
   model::WatchReply reply;
@@ -53,6 +54,8 @@ class RangeReader {
   base::Result<DiskRead> advance_served(Page& page, model::WatchResult& result, const model::PartitionId& log);
   base::Result<Span> locate(const Page& page, const model::WatchPosition& position, const Span& tail) const;
   void start(const Page& page, model::WatchPosition& position, const Span& tail);
+  std::optional<model::Lsn> oldest_lock(const Page& page, const model::Interval& keys,
+                                        const model::PartitionId& log) const;
   void mark_synced(const Page& page, model::WatchPosition& position, const model::PartitionId& log);
   void follow(model::WatchSource& source);
   bool predates_rebuild(const model::WatchSource& source) const;

@@ -174,6 +174,7 @@ base::Status Watches::Impl::accept(const rpc::Caller& caller, std::string_view p
   poll.deadline = loop.now() + std::chrono::milliseconds(std::min(request.wait_ms, model::kWatchWaitMaxMs));
   poll.page.map = std::move(map);
   poll.page.timeline = timeline;
+  poll.page.with_locks = request.with_locks.value_or(false);
   poll.shifted = !request.timeline;
   for (auto& position : request.positions)
     if (position.lsn) position.lsn = unshift_lsn(position.epoch, *position.lsn);

@@ -70,7 +70,8 @@ struct WatchRequest {
   uint32_t wait_ms = 0;
   uint64_t id = 0;                     // unless 0, ends the wait of the caller's earlier request with this ID
   std::optional<Timeline> timeline{};  // of the positions; unset: the server goes by their epochs
-  CANTLE_FIELDS(table, uuid, prefix, positions, wait_ms, id, timeline)
+  std::optional<bool> with_locks{};    // report WatchResult::lock_lsn
+  CANTLE_FIELDS(table, uuid, prefix, positions, wait_ms, id, timeline, with_locks)
 };
 
 struct WatchChange {
@@ -93,7 +94,9 @@ struct WatchResult {
   std::optional<std::string> error, text;  // why this server cannot continue from the position
   std::optional<bool> final{};             // the error holds for every server
   std::optional<std::string> detail{};     // of the error
-  CANTLE_FIELDS(changes, position, caught_up, error, text, final, detail)
+  // With caught_up: transactions have yet to write watched keys, and took their locks at this LSN or later.
+  std::optional<Lsn> lock_lsn{};
+  CANTLE_FIELDS(changes, position, caught_up, error, text, final, detail, lock_lsn)
 };
 
 struct WatchReply {

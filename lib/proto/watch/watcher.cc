@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/model/key_mapping.h"
+#include "lib/model/messages/large_txn.h"
 #include "lib/model/messages/unknown_method.h"
 #include "lib/model/record.h"
 #include "lib/model/space/point.h"
@@ -20,7 +21,7 @@ constexpr base::Duration kBackoffMin = std::chrono::milliseconds(20), kBackoffMa
 constexpr base::Duration kMapInterval = std::chrono::milliseconds(200);
 // Leaving a push replica costs a rescan, so it gets this long to recover.
 constexpr base::Duration kSourcePatience = std::chrono::seconds(1);
-// The wait of a poll that could not include all ranges of its server.
+// The wait of a poll that could not include all ranges of its server, or that must notice an aborted transaction.
 constexpr base::Duration kPartialWait = std::chrono::milliseconds(100);
 constexpr size_t kRecentKeysMax = 4096;
 
@@ -205,10 +206,12 @@ Send Watcher::begin_poll(const model::ServerId& server, std::vector<Range*> rang
   Send send{server, request()};
   for (auto* range : ranges) {
     range->polled = true;
+    if (range->lock_wait) wait = std::min(wait, kPartialWait);
     if (!range->caught_up) wait = {};
     send.request.positions.push_back(range->position);
   }
   send.request.wait_ms = static_cast<uint32_t>(base::to_ms(wait));
+  if (awaits_locks_) send.request.with_locks = true;
   auto& poll = polls_[server];
   poll.ranges = std::move(ranges);
   poll.sent = now;
@@ -251,7 +254,7 @@ base::Result<std::optional<WatchEvent>> Watcher::next() {
     coalesce();
     if (!synced_ && std::all_of(ranges_.begin(), ranges_.end(), [](const auto& r) { return r.second.synced; })) {
       synced_ = true;
-      advanced_ = false;
+      advanced_ = awaits_locks_ = false;
       return WatchEvent{.type = WatchEvent::Type::synced};
     }
     if (started() && std::exchange(advanced_, false)) return WatchEvent{.type = WatchEvent::Type::progress};
@@ -326,7 +329,7 @@ void Watcher::take_result(Range& range, model::WatchResult& result, const Poll& 
   if (advanced || result.caught_up) range.retry = {};
   range.position = std::move(result.position);
   range.caught_up = result.caught_up;
-  range.synced = range.synced || range.caught_up;
+  if (range.caught_up && !range.synced) reach_end(range, result.lock_lsn, poll.received);
   if (!result.error) return;
   base::Error error{base::code_from_name(*result.error), result.text.value_or("")};
   error.detail = result.detail.value_or("");
@@ -340,11 +343,25 @@ void Watcher::take_result(Range& range, model::WatchResult& result, const Poll& 
   failed(range, error, poll);
 }
 
+// A commit is acknowledged before its writes are in the logs of the other partitions. Later locks cannot belong to a
+// transaction that was acknowledged before the watch started.
+void Watcher::reach_end(Range& range, std::optional<model::Lsn> lock_lsn, base::Instant now) {
+  const auto wait = range.lock_wait.value_or(LockWait{range.position.lsn.value_or(model::Lsn{}), now});
+  range.synced = !lock_lsn || *lock_lsn > wait.lsn;
+  range.lock_wait = range.synced ? std::nullopt : std::optional(wait);
+  const auto limit = options_.timeout + model::kLargeTxnTimeout;
+  if (!range.synced && !error_ && now - wait.since >= limit)
+    error_ = {Code::unavailable, place(range) + "a transaction has not finished within " +
+                                     std::to_string(base::to_ms(limit)) +
+                                     " ms; check zkctl status, then resume from the last cursor"};
+}
+
 // Joins the ranges of merged partitions, which keeps the cursor short.
 void Watcher::coalesce() {
   for (auto low = ranges_.begin(), high = std::next(low); high != ranges_.end(); high = std::next(low)) {
     auto &a = low->second, &b = high->second;
-    if (!a.polled && !b.polled && a.caught_up && a.caught_up == b.caught_up && join(a.position, b.position))
+    if (!a.polled && !b.polled && !a.lock_wait && !b.lock_wait && a.caught_up && a.caught_up == b.caught_up &&
+        join(a.position, b.position))
       ranges_.erase(high);
     else
       low = high;

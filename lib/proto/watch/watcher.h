@@ -10,6 +10,7 @@
 //   * A position advances only as next() returns events, so cursor() neither skips nor repeats one.
 //   * A server has at most one poll, in flight or unconsumed.
 //   * No event is returned until every range has a starting LSN.
+//   * The first `synced` event of a watch with contents or a cursor follows every write acknowledged before its start.
 //   * All events are from one timeline.
 #pragma once
 
@@ -67,6 +68,11 @@ class Watcher {
     base::Duration spent{};           // excludes the time in which the consumer was paused
     base::Instant at{};
   };
+  // A range has reached the end of its log at `lsn`, but locks from up to there remain.
+  struct LockWait {
+    model::Lsn lsn;
+    base::Instant since;
+  };
   struct Range {
     model::WatchPosition position;
     model::ServerId server;
@@ -74,6 +80,7 @@ class Watcher {
     bool synced = false;                          // has caught up at least once
     bool polled = false;
     Retry retry;
+    std::optional<LockWait> lock_wait{};
   };
   struct Poll {
     std::vector<Range*> ranges;
@@ -96,6 +103,7 @@ class Watcher {
   bool superseded(const model::WatchChange& change);
   void narrow(Range& range, const std::string& end);
   void take_result(Range& range, model::WatchResult& result, const Poll& poll);
+  void reach_end(Range& range, std::optional<model::Lsn> lock_lsn, base::Instant now);
   void coalesce();
 
   std::vector<model::ServerId> candidates(const Range& range) const;
@@ -121,6 +129,7 @@ class Watcher {
   std::map<model::ServerId, Poll> polls_;
   std::deque<model::ServerId> answered_;
   base::SeededRandom random_{id_};
+  bool awaits_locks_ = options_.await_transactions && (options_.initial || !options_.from.empty());  // until synced
   bool synced_ = false, advanced_ = false, interrupt_ = false;
   // Push tables: the newest (version, deleted) returned for recent keys, by key hash.
   std::map<std::pair<uint64_t, uint64_t>, std::pair<model::Version, bool>> recent_;

@@ -78,6 +78,41 @@ TEST_F(WatcherTest, a_paused_consumer_causes_no_requests_and_keeps_its_position)
   EXPECT_EQ(watcher.step(now).polls.size(), 1U);
 }
 
+TEST_F(WatcherTest, a_resumed_watch_syncs_only_after_the_locks_from_before_its_start) {
+  sync();
+  for (const bool finishes : {true, false}) {
+    Watcher resumed(2, "t", {.from = watcher.cursor()});
+    resumed.step(now);
+    resumed.on_map(map, {{"p1"}, {"p2"}}, now);
+    // Answers the new polls; p1 has a lock.
+    const auto reply = [&](uint64_t end, uint64_t lock_lsn) {
+      for (const auto& poll : resumed.step(now).polls) {
+        EXPECT_EQ(poll.request.with_locks, true);
+        model::WatchResult result;
+        result.position = poll.request.positions.at(0);
+        result.position.lsn = {end};
+        result.caught_up = model::PartitionId{{static_cast<uint8_t>(poll.to.name.back())}};
+        if (poll.to.name == "p1") {
+          result.lock_lsn = {lock_lsn};
+          EXPECT_LE(poll.request.wait_ms, 100U);
+        }
+        resumed.on_reply(poll.to, model::WatchReply{{result}}, now);
+      }
+      auto event = resumed.next();
+      while (event && *event && (*event)->type == Type::progress) event = resumed.next();
+      return event;
+    };
+    EXPECT_FALSE(reply(9, 7).value());
+    EXPECT_FALSE(reply(12, 9).value());
+    if (finishes) {
+      EXPECT_EQ(reply(15, 10).value().value().type, Type::synced);
+    } else {
+      now = now + std::chrono::seconds(90);
+      EXPECT_EQ(reply(15, 9).error().code, base::Code::unavailable);
+    }
+  }
+}
+
 TEST_F(WatcherTest, an_old_server_is_named_with_the_remedy) {
   watcher.on_reply({"p2"}, base::fail(base::Code::invalid, "unknown method 'watch'"), now);
   const auto event = watcher.next();
