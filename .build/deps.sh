@@ -36,7 +36,7 @@ declare -A groups=(
   [deb]='build-essential=dpkg-buildpackage debhelper=dh dh-python=dh_python3'
   [deb-test]='lintian debootstrap systemd-container=systemd-nspawn'
   [peers]='etcd-server=etcd etcd-client=etcdctl time=/usr/bin/time libnghttp2-dev=nghttp2/nghttp2.h wrk fio
-    rocksdb-tools=db_bench python3-etcd3=py:etcd3 python3-hiredis=py:hiredis'
+    rocksdb-tools=db_bench python3-etcd3=py:etcd3'
   [queues]='ruby-sidekiq=sidekiq'
 )
 # Other builds of Node.js include npm and conflict with Debian's package.
