@@ -11,6 +11,7 @@
 #include "lib/model/fence.h"
 #include "lib/model/key_mapping.h"
 #include "lib/proto/watch/watcher.h"
+#include "lib/rpc/peer.h"
 #include "test/sim/marks/bank.h"
 #include "test/sim/rpc.h"
 
