@@ -21,10 +21,10 @@ struct Page {
   std::shared_ptr<const model::Metadata> map;
   std::string prefix;
   model::Timeline timeline;  // of the positions
-  bool with_locks = false;
   size_t room = kBytesMax;
   std::shared_ptr<const RollbackCheck::History> history;
   model::WatchReply reply;
+  bool with_locks = false;
 };
 
 class RangeReader {
