@@ -12,6 +12,8 @@
   done < <(grep -v '^#' "$BATS_TEST_DIRNAME/last_release.exceptions")
   # These tests require every method and command to be listed, and still check the old ones.
   sed -i 's/"get scan watch"/"get scan watch txn.get"/' test/lib/role_checks.py
+  sed -i 's/ table.access"/ table.access table.find"/; s/txn.drain fence/table.create table.drop fence/' test/lib/role_checks.py
+  sed -i 's/ link.check"/ link.check txn.drain"/' test/lib/role_checks.py # servers may call it too
   sed -i 's/ unwatch wait"/ unwatch wait waitaof"/' test/lib/rights/denials.py
   sed -i 's/^        check_coverage(.*/        pass/' test/lib/resp/differential.py
   mkdir -p build/release/test
