@@ -77,6 +77,7 @@ def test_transactions(db):
     (lambda db: db.get_many("plain", "abc"), "keys must be a list"),
     (lambda db: db.lock("plain", "k", ttl=0.01).acquire(), "TTL"),
     (lambda db: db.lock("plain", "k", timeout=2), "timeout"),  # redis-py's name for the TTL
+    (lambda db: db.lock("plain", "k", request_timeout=0), "request_timeout must be more than 0"),
     (lambda db: db.put("places", "k", "v"), "cantle.Key"),
     (lambda db: db.create_table("--help"), "name"),
     (lambda db: cantle.Client("http://db1:7410/"), "db1"),

@@ -23,10 +23,10 @@ class _Holder:
     """The fencing token, which is greater for every later holder. Empty until the lock is acquired."""
 
     def __init__(self, connection: Connection, table: str, key: AnyKey, ttl: Seconds, wait: Seconds | None,
-                 owner: str | None, timeout: Seconds | None) -> None:
+                 owner: str | None, request_timeout: Seconds | None) -> None:
         self._connection, self._table, self._key = connection, arguments.text(table), arguments.key(key)
         self._options = c.LockOptions(arguments.positive_ms(ttl, "ttl"), arguments.optional_text(owner, "owner"),
-                                      arguments.positive_ms(timeout, "timeout"))
+                                      arguments.positive_ms(request_timeout, "request_timeout"))
         self._wait_ms = arguments.wait_ms(wait, "wait")
         self._handle: Any = None
         self._in_use = threading.Lock()
