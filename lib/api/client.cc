@@ -3,7 +3,6 @@
 #include "lib/api/client_impl.h"
 #include "lib/api/convert.h"
 #include "lib/api/io_thread.h"
-#include "lib/base/log.h"
 #include "lib/client/transport/connections.h"
 
 namespace cantle {
@@ -48,11 +47,7 @@ Client& Client::operator=(Client&& other) noexcept {
 }
 
 Result<Client> Client::connect(const ClientOptions& options) {
-  base::set_log_level(base::Level::fatal);  // stderr belongs to the application
-  if (options.max_pending == 0) return Error{ErrorCode::invalid, "max_pending must be at least 1"};
-  auto addresses = client::parse_endpoints(options.endpoints);
-  if (!addresses) return api::to_public(addresses.error());
-  const auto started = api::IoThread::start(std::move(*addresses), options);
+  const auto started = api::IoThread::open(options);
   if (!started) return started.error();
   auto impl = std::make_unique<Impl>();
   impl->timeout = options.timeout;

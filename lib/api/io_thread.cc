@@ -7,6 +7,8 @@
 
 #include "lib/api/convert.h"
 #include "lib/api/exit_hook.h"
+#include "lib/base/log.h"
+#include "lib/client/transport/connections.h"
 #include "lib/io/loop.h"
 
 namespace cantle::api {
@@ -35,6 +37,14 @@ Error out_of_resources(const std::system_error& error) {
 
 Error forked_error() {
   return {ErrorCode::cancelled, "the client belongs to the parent process; connect again after fork"};
+}
+
+Result<std::shared_ptr<IoThread>> IoThread::open(const ClientOptions& options) {
+  base::set_log_level(base::Level::fatal);
+  if (options.max_pending == 0) return Error{ErrorCode::invalid, "max_pending must be at least 1"};
+  auto addresses = client::parse_endpoints(options.endpoints);
+  if (!addresses) return to_public(addresses.error());
+  return start(std::move(*addresses), options);
 }
 
 Result<std::shared_ptr<IoThread>> IoThread::start(std::vector<io::Address> addresses, const ClientOptions& options) {

@@ -27,6 +27,8 @@ class IoThread {
  public:
   using Task = std::function<void(Session&)>;
 
+  // Checks the options and turns logging off, because stderr belongs to the application.
+  static Result<std::shared_ptr<IoThread>> open(const ClientOptions& options);
   static Result<std::shared_ptr<IoThread>> start(std::vector<io::Address> addresses, const ClientOptions& options);
   // With TLS settings that are already loaded (null: plaintext). Throws if the thread cannot start.
   static std::shared_ptr<IoThread> start(std::vector<io::Address> addresses, const ClientOptions& options,

@@ -1,8 +1,6 @@
 // Opening and closing a cantle_client, and its requests about tables.
 
 #include "lib/api/c/handles.h"
-#include "lib/api/convert.h"
-#include "lib/base/log.h"
 #include "lib/base/version.h"
 #include "lib/client/transport/connections.h"
 
@@ -14,16 +12,13 @@ const char* cantle_version(void) { return CANTLE_VERSION; }
 
 cantle_client* cantle_open(const cantle_client_options* options) {
   return new_handle<cantle_client>([&](cantle_client& client) {
-    base::set_log_level(base::Level::fatal);  // stderr belongs to the application
     const auto given = or_defaults(options);
     ClientOptions settings{.endpoints = {&required(given.endpoints, "the option endpoints")},
                            .token = text_of(given.token),
                            .tls = {text_of(given.tls_ca), text_of(given.tls_cert), text_of(given.tls_key)}};
     client.timeout = settings.timeout = duration_of(given.timeout_ms, "the timeout").value_or(settings.timeout);
     if (given.max_pending != 0) settings.max_pending = given.max_pending;
-    auto addresses = client::parse_endpoints(settings.endpoints);
-    if (!addresses) throw Exception(api::to_public(addresses.error()));
-    client.thread = api::IoThread::start(std::move(*addresses), settings).value();
+    client.thread = api::IoThread::open(settings).value();
     if (given.stored)
       client.thread->post([](api::Session& session) { session.internal().connections().allow_stored_reads(); });
   });
