@@ -2,7 +2,7 @@
 //
 // What holds whatever comes: the same entries and refusals however it is cut, every entry within the limits, and what
 // was taken is written and read again the same. The first byte says the format; one of 0x80 and above selects
-// options for the whole input layer instead.
+// options for the whole input layer instead, and 'k' selects keys made of several fields.
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -71,6 +71,24 @@ void check_input_layer(uint8_t choice, std::string_view bytes) {
     for (const auto& e : whole.entries) CHECK(parse_json_object(e.value).has_value());
 }
 
+// --key-fields region,id. The separator can overlap with itself, and no key may have an empty part.
+void check_key_fields(std::string_view bytes) {
+  ParserOptions options;
+  options.key_field = "region";
+  options.more_key_fields = {"id"};
+  options.key_separator = "--";
+  for (const auto format : {Format::csv, Format::tsv, Format::jsonl, Format::json, Format::deb822}) {
+    const auto whole = read(format, bytes, bytes.size(), options), pieces = read(format, bytes, 5, options);
+    CHECK(whole.entries == pieces.entries && whole.rejected == pieces.rejected && whole.error == pieces.error);
+    for (const auto& r : whole.rejected) CHECK(cantle::base::printable(r.why) == r.why);
+    for (const auto& e : whole.entries) {
+      const size_t at = e.key.find(options.key_separator);
+      CHECK(at != std::string::npos && at > 0 && at + options.key_separator.size() < e.key.size());
+      CHECK(e.key.size() <= cantle::model::kKeyMax);
+    }
+  }
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -78,6 +96,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const auto format = data[0] == 'j' ? Format::jsonl : data[0] == 't' ? Format::tsv : Format::deb822;
   const std::string_view bytes(reinterpret_cast<const char*>(data) + 1, size - 1);
   if (data[0] >= 0x80) return check_input_layer(data[0], bytes), 0;
+  if (data[0] == 'k') return check_key_fields(bytes), 0;
   const auto whole = read(format, bytes, bytes.size());
   const auto pieces = read(format, bytes, 5);
   CHECK(whole.entries == pieces.entries && whole.rejected == pieces.rejected);
