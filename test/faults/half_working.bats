@@ -105,6 +105,45 @@ probe() {
   settles
 }
 
+# change_tables SERVER: creates, uses and drops a table with the Python client, which knows only that server at first.
+change_tables() {
+  CANTLE_LIBRARY=$CANTLE_BIN/../lib/libcantle.so.0 PYTHONPATH=$BATS_TEST_DIRNAME/../../lib/api/python \
+    on c /usr/bin/python3 -B - "$(net_ip "$1"):7410" <<'END'
+import sys, cantle
+with cantle.Client(sys.argv[1], timeout=30) as db:
+    for _ in range(2):
+        db.create_table("made")
+        assert db.get("made", "key") is None
+        db.put("made", "key", "value")
+        assert db.get("made", "key").text == "value"
+        db.drop_table("made")
+        assert [table.name for table in db.tables()] == ["q", "t"]
+END
+}
+
+# bats test_tags=full
+@test "a client creates and drops tables beside a wrong clock, a full disk and a cut-off server" {
+  local offset
+  for offset in 86400 -86400; do
+    set_clock $offset p1
+    wait_for 30 reports clock p1
+    change_tables p1
+    repair p1
+    settles
+  done
+  wait_for 30 fill_disk p1
+  wait_for 30 reports disk-full p1
+  change_tables p1
+  repair p1
+  settles
+  isolate p1
+  wait_for 30 reports cut-off p1
+  change_tables p1
+  repair p1
+  settles
+  zkctl fsck
+}
+
 # Starts a split or a move and leaves it to the metadata server. Either may be refused while another one runs.
 reshape() {
   local table=${TABLES[RANDOM % 2]} line=$((RANDOM % 100 + 1)) key from to
