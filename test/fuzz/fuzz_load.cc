@@ -36,6 +36,15 @@ Read read(Format format, std::string_view bytes, size_t step, const ParserOption
   return out;
 }
 
+// The result must not depend on how the input is cut, and every reason for a rejection must be printable.
+Read read_checked(Format format, std::string_view bytes, size_t step, const ParserOptions& options) {
+  auto whole = read(format, bytes, step, options);
+  const auto pieces = read(format, bytes, 5, options);
+  CHECK(whole.entries == pieces.entries && whole.rejected == pieces.rejected && whole.error == pieces.error);
+  for (const auto& r : whole.rejected) CHECK(cantle::base::printable(r.why) == r.why);
+  return whole;
+}
+
 // Decoding, format inference and the configuration syntax. Each bit of `choice` sets one option.
 void check_input_layer(uint8_t choice, std::string_view bytes) {
   constexpr size_t kTextMax = size_t{1} << 20;
@@ -62,11 +71,9 @@ void check_input_layer(uint8_t choice, std::string_view bytes) {
   constexpr Format kFormats[] = {Format::automatic, Format::csv, Format::tsv, Format::json};
   const auto format = kFormats[choice & 3];
   if (!make_parser(format, options, {})) return;
-  const auto whole = read(format, *text, kTextMax, options), pieces = read(format, *text, 5, options);
-  CHECK(whole.entries == pieces.entries && whole.rejected == pieces.rejected && whole.error == pieces.error);
+  const auto whole = read_checked(format, *text, kTextMax, options);
   options.check_only = true;
   CHECK(read(format, *text, kTextMax, options).error == whole.error);
-  for (const auto& r : whole.rejected) CHECK(cantle::base::printable(r.why) == r.why);
   if (format != Format::automatic && !options.key_field.empty())
     for (const auto& e : whole.entries) CHECK(parse_json_object(e.value).has_value());
 }
@@ -78,9 +85,7 @@ void check_key_fields(std::string_view bytes) {
   options.more_key_fields = {"id"};
   options.key_separator = "--";
   for (const auto format : {Format::csv, Format::tsv, Format::jsonl, Format::json, Format::deb822}) {
-    const auto whole = read(format, bytes, bytes.size(), options), pieces = read(format, bytes, 5, options);
-    CHECK(whole.entries == pieces.entries && whole.rejected == pieces.rejected && whole.error == pieces.error);
-    for (const auto& r : whole.rejected) CHECK(cantle::base::printable(r.why) == r.why);
+    const auto whole = read_checked(format, bytes, bytes.size(), options);
     for (const auto& e : whole.entries) {
       const size_t at = e.key.find(options.key_separator);
       CHECK(at != std::string::npos && at > 0 && at + options.key_separator.size() < e.key.size());
