@@ -55,7 +55,7 @@ new() { redis-cli -e -u "$RESP_URL" "$@"; }
 @test "servers of 0.8.0 get no copy of a table with format 4" {
   cantle-local --dir newer up --servers 1 --mdservers 1
   newer() (eval "$(cantle-local --dir newer env)" && "$@")
-  newer zkctl table create timed --redis --replicas 1
+  newer zkctl table create timed --redis --option redis_format=4 --replicas 1
   newer partc backup timed backup
   run ! partc restore backup
   assert_output --partial 'needs cluster format 9'
