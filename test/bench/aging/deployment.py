@@ -17,6 +17,7 @@ BUCKETS = 256
 REDIS_FORMAT = "redis_format=3"  # the default of cantle-local and zkctl deploy
 LIVE_RECORDS = 20000
 LARGE_RECORDS, LARGE_BYTES = 1024, 8192
+GATEWAY_PREFIX = "%ff%feRESPngateway"  # of the records in which respgate registers itself
 
 
 def live_records(count=LIVE_RECORDS):
@@ -110,12 +111,14 @@ class Deployment(Cluster):
     def backlog(self):
         """The nonzero amounts of background work that is left."""
         left = {}
+        registrations = len(self.rows("partc", "scan", "resp", "--prefix", GATEWAY_PREFIX, "--keys-only", *PATIENT))
         for server in SERVERS:
             usage, counts = self.call(server, "storage.usage"), self.counts(server)
             work = {name: counts[name] for name in ("overlay_records", "index_merge_bytes", "freeing_extents")}
             work["trash"] = len(usage["trash"])
             work["tombstones"] = sum(table["tombstones"] for table in usage["tables"])
-            work["expiring"] = sum(max(0, table["records"] - LIVE_RECORDS - LARGE_RECORDS) for table in usage["tables"])
+            extra = sum(max(0, table["records"] - LIVE_RECORDS - LARGE_RECORDS) for table in usage["tables"])
+            work["expiring"] = max(0, extra - registrations)
             left.update({f"{server} {name}": amount for name, amount in work.items() if amount})
         for table in ("quorum", "resp"):
             if rings := self.rows("zkctl", "ls", f"distribution/1_{table}/bell"):

@@ -19,7 +19,7 @@ import expiry
 import history
 import resume
 from cluster import PATIENT, Cluster, cpu_summary
-from deployment import TABLES, Deployment, live_records
+from deployment import GATEWAY_PREFIX, TABLES, Deployment, live_records
 from report import Report
 
 PARTS = ("compare", "resume", "expiry")
@@ -49,7 +49,7 @@ def parse_args():
 
 
 def digest(cluster, table):
-    records = cluster.rows("partc", "scan", table, *PATIENT)
+    records = [r for r in cluster.rows("partc", "scan", table, *PATIENT) if not r["key"].startswith(GATEWAY_PREFIX)]
     return hashlib.sha256(repr([(record["key"], record["value"]) for record in records]).encode()).digest()
 
 
