@@ -22,7 +22,7 @@ Outcome run_shared_work(const Call& call) {
 void transact_shared(Executor& executor, const Table& table, std::function<Outcome(View&)> body, const Respond& done) {
   const Command command{"internal", 1, kWrite | Command::internal, kNoKeys, run_shared_work};
   const auto work = std::make_shared<SharedWork>(SharedWork{command, table, std::move(body)});
-  work->unit.steps = {{.command = work.get(), .args = {"internal"}}};
+  work->unit.steps.push_back({.command = work.get(), .args = {"internal"}});
   executor.submit(table, {&work->unit}, [work, done] {
     const auto& unit = work->unit;
     if (unit.reply.kind != Reply::Kind::error) return done(unit.reply);
