@@ -14,7 +14,6 @@ HASH_TABLES = {"push": "push", "quorum": "quorum", "resp": "quorum"}  # with the
 RANGE_TABLES = {"push-range": "push", "quorum-range": "quorum"}
 TABLES = HASH_TABLES | RANGE_TABLES
 BUCKETS = 256
-REDIS_FORMAT = "redis_format=3"  # the default of cantle-local and zkctl deploy
 LIVE_RECORDS = 20000
 LARGE_RECORDS, LARGE_BYTES = 1024, 8192
 GATEWAY_PREFIX = "%ff%feRESPngateway"  # of the records in which respgate registers itself
@@ -39,7 +38,7 @@ class Deployment(Cluster):
             if table in HASH_TABLES:
                 flags += ["--keyspace", "hash", "--buckets", BUCKETS]
             if table == "resp":
-                flags += ["--option", REDIS_FORMAT]
+                flags += ["--redis"]
             self.run("zkctl", "table", "create", table, "--if-not-exists", "--replication", mode, *flags, *PATIENT)
         self.run("cantle-local", "up", "--keep", "--resp")
         self.wait_for_tables()

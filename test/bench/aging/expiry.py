@@ -7,7 +7,7 @@ import time
 from urllib.parse import urlsplit
 
 from cluster import PATIENT, wait_until
-from deployment import BUCKETS, REDIS_FORMAT
+from deployment import BUCKETS
 
 PERMANENT_KEYS = 5_000_000
 LOAD_STEP = 500_000
@@ -55,8 +55,7 @@ def measure(cluster, report, scale):
         return counts["overlay_records"] == 0 and counts["index_merge_bytes"] == 0
 
     cluster.up("--servers", 1, "--mdservers", 1)
-    cluster.run("zkctl", "table", "create", "resp", "--replication", "quorum", "--replicas", 1, "--keyspace", "hash",
-                "--buckets", BUCKETS, "--option", REDIS_FORMAT, *PATIENT)
+    cluster.run("zkctl", "table", "create", "resp", "--redis", "--replicas", 1, "--buckets", BUCKETS, *PATIENT)
     cluster.run("cantle-local", "up", "--resp")
     cluster.up()
     keys = round(PERMANENT_KEYS * scale)

@@ -205,8 +205,7 @@ class Run:
                 yield b"".join(b"k%015d\t%s\n" % (first + n, text[n * VALUE_BYTES:(n + 1) * VALUE_BYTES])
                                for n in range(min(10000, self.records - first)))
 
-        self.cluster.run("zkctl", "table", "create", TABLE, "--replication", "quorum", "--keyspace", "hash",
-                         "--replicas", "1", "--option", "redis_format=3")
+        self.cluster.run("zkctl", "table", "create", TABLE, "--redis", "--replicas", "1")
         with self.measured("load"):
             self.cluster.run("partc", "load", TABLE, "--format", "tsv", "--no-header", "--ttl", "7d", chunks=chunks())
             self.cluster.settle()

@@ -144,8 +144,11 @@ class Cluster:
                *([] if flags.released else ["--profile", "1"]))
         exports = output("bash", "-c", 'eval "$("$@" env)" && env -0', "-", *local)
         self.env = dict(pair.split("=", 1) for pair in exports.split("\0") if pair)
-        output("zkctl", "table", "create", "resp", "--replication", "quorum", "--keyspace", "hash", "--option",
-               "redis_format=3", *(["--buckets", str(size * 16 // 3)] if flags.released else []), env=self.env)
+        options = ["--redis"]
+        if flags.released:
+            options = ["--replication", "quorum", "--keyspace", "hash", "--option", "redis_format=3",
+                       "--buckets", str(size * 16 // 3)]
+        output("zkctl", "table", "create", "resp", *options, env=self.env)
         self.pids = [int((self.dir / f"run/p{n}.pid").read_text().split()[0]) for n in range(1, size + 1)]
         self.gateways = [Gateway(stack, self.env, [f"p{first + n}" for n in range(GROUP)], flags.released)
                          for first in range(1, size + 1, GROUP)]
