@@ -263,6 +263,7 @@ class Run:
         self.cluster.restart_quietly()
         with self.gateway("168m"), self.measured("full search, 10 min"):  # ten seconds of it are ten minutes of 7d
             time.sleep(10)
+        time.sleep(3)  # so that the next step does not count the expiry of the sweeper's lease
 
     def expire(self):
         begin = time.time() + 20
