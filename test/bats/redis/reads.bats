@@ -15,29 +15,36 @@ mapfile -t KEYS < <(seq -f 'key:%.0f' 30)
 # shellcheck disable=SC2046  # one argument per word
 set_all() { cli -e mset $(printf "%s $1 " "${KEYS[@]}"); }
 rpc() { "$TEST_LIB/rpc.py" "$CLUSTER_DIR/run/$1.sock" "${@:2}"; }
-http_txn() { curl -s --noproxy '*' -X POST -d "$1" "$CANTLE_HTTP/v1/txn"; }
+# http_txn BODY [TIMES]
+http_txn() {
+  local urls
+  mapfile -t urls < <(yes "$CANTLE_HTTP/v1/txn" | head -n "${2:-1}")
+  curl -s --noproxy '*' -X POST -d "$1" "${urls[@]}"
+}
 # requests METHOD: how many all servers have answered.
 requests() {
   for name in p1 p2 p3; do
     curl -s --noproxy '*' "http://$(grep -oP 'metrics.*\K127\.0\.0\.1:\d+' "$CLUSTER_DIR/run/$name.log" | tail -n 1)/metrics"
   done | awk -v series="cantle_request_duration_seconds_count{method=\"$1\"}" '$1 == series { n += $2 } END { print n + 0 }'
 }
-# costs METHOD LEAST MOST COMMAND...: succeeds if the command takes that many requests, and no coordinator.
+# costs METHOD LEAST MOST COMMAND...: the command repeats one operation REPEATS times. Succeeds if each takes that many
+# requests, and no coordinator. BACKGROUND allows for the few requests a second that the gateway sends for itself.
+REPEATS=400 BACKGROUND=40
 costs() {
   local before coordinated count
   before=$(requests "$1") coordinated=$(requests txn)
   "${@:4}"
   count=$(($(requests "$1") - before))
-  ((count >= $2 && count <= $3 && $(requests txn) == coordinated))
+  ((count >= $2 * REPEATS && count <= $3 * REPEATS + BACKGROUND && $(requests txn) <= coordinated + BACKGROUND))
 }
 
-# The gateway's background work and elections send requests too, so each count gets several tries.
+# Elections change the routes of requests, so each count gets several tries.
 @test "reads of several keys take one request per server and round, and writes to one partition a batch" {
   set_all v
-  wait_for 60 costs txn.get 1 3 cli -e mget "${KEYS[@]}"
-  wait_for 60 costs txn.get 1 3 cli -e exists "${KEYS[@]}"
-  wait_for 60 costs txn.get 1 3 cli -e eval 'return redis.call("MGET", unpack(KEYS))' 30 "${KEYS[@]}"
-  wait_for 60 costs batch 1 1 cli -e mset '{t}a' 1 '{t}b' 2
+  wait_for 60 costs txn.get 1 3 cli -e -r "$REPEATS" mget "${KEYS[@]}"
+  wait_for 60 costs txn.get 1 3 cli -e -r "$REPEATS" exists "${KEYS[@]}"
+  wait_for 60 costs txn.get 1 3 cli -e -r "$REPEATS" eval 'return redis.call("MGET", unpack(KEYS))' 30 "${KEYS[@]}"
+  wait_for 60 costs batch 1 1 cli -e -r "$REPEATS" mset '{t}a' 1 '{t}b' 2
   cli -e rpush list a
   cli -e set prefixed $'\xff\xfeRESP'
   run -0 cli -e mget '{t}a' none '{t}b' '{t}a'
@@ -59,11 +66,11 @@ costs() {
   cli -e hset '{g}hash' field value
   cli -e set '{g}text' value
   text='{"get": {"table": "resp", "key": "{g}text"}}'
-  wait_for 60 costs txn.get 1 1 http_txn "[$text, $text]"
+  wait_for 60 costs txn.get 1 1 http_txn "[$text, $text]" "$REPEATS"
   run -0 http_txn "[$text, ${text/text/hash}]"
   assert_output --partial 'holds a Redis collection'
   put='{"put": {"table": "resp", "key": "{g}a", "value": "v"}}'
-  wait_for 60 costs batch 1 1 http_txn "[$put, ${put/\}a/\}b}]"
+  wait_for 60 costs batch 1 1 http_txn "[$put, ${put/\}a/\}b}]" "$REPEATS"
   run -0 http_txn "[$put, "'{"put": {"table": "resp", "key": "{g}b", "value_b64": "//5SRVNQ"}}]'
   assert_output --partial 'marks encoded Redis values'
   for name in p1 p2 p3; do rpc "$name" txn.get '{"table": "resp", "keys": ["{g}text", "{g}hash"]}'; done |
