@@ -151,9 +151,9 @@ def redis_requests(owner):
             yield from ([name, line.split()[0].decode().lower(), KEY] for type_, line in lines or [] if type_ == "+")
 
 
-def predicted_runs(metrics):
+def counter(metrics, name):
     text = fetch(metrics, "GET", "/metrics").read().decode()
-    return sum(map(int, re.findall(r"^cantle_gateway_(?:mis)?predictions_total (\d+)", text, re.MULTILINE)))
+    return int(re.search(rf"^cantle_gateway_{name}_total (\d+)", text, re.MULTILINE)[1])
 
 
 def warm_redis(connection):
@@ -182,8 +182,10 @@ def try_redis(url, sentinel_url, metrics):
         queued[who].pipeline([["multi"]] + warm_redis(opened[who]))
     change_roles()
     requests += warm_redis(opened["owner"])
-    predicted = predicted_runs(metrics)
-    assert predicted > 0
+    assert counter(metrics, "predictions") > 0
+    # The servers refuse a denied caller's commit, so a run on cached values counts as a misprediction. The number of
+    # right predictions grows anyway, because the gateway polls the list of gateways.
+    mispredicted = counter(metrics, "mispredictions")
 
     def check(who, connection, request, error):
         kind, text = connection.call(*request)
@@ -200,7 +202,7 @@ def try_redis(url, sentinel_url, metrics):
     for who, error in ("revoked", b"WRONGPASS"), ("moved", b"NOPERM"):
         for request in ["auth"], ["hello", 2, "auth", "default"]:
             yield from check(who, Connection(url), request + [token_of(who)], error)
-    if predicted_runs(metrics) != predicted:
+    if counter(metrics, "mispredictions") != mispredicted:
         yield "denied commands ran on cached values"
     assert opened["owner"].call("get", KEY) == ("$", b"secret")
     assert log_in(url, "operator").call("ping") == ("+", b"PONG")
