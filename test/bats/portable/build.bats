@@ -111,8 +111,10 @@ fake_apt() {
   mkdir -p test/bats
   printf '@%s "it" { false; }\n' test >test/bats/a.bats
   printf '@%s "it" { timeout 20 sh -c "until grep -q a.bats: shown; do sleep 0.05; done"; }\n' test >test/bats/b.bats
-  # The inner Bats must inherit nothing from this one.
-  env -i PATH="${PATH//$BATS_LIBEXEC:/}" TEST_JOBS=1 "$ROOT/test/run.sh" build/release bats >shown 3>&- || echo "status $?" >>shown
+  # The inner Bats must inherit nothing from this one. It gets no timeout: if a test ends before its watchdog has set a
+  # trap, the watchdog's sleep is orphaned, and Bats waits for it.
+  env -i PATH="${PATH//$BATS_LIBEXEC:/}" TEST_JOBS=1 BATS_TEST_TIMEOUT= "$ROOT/test/run.sh" build/release bats >shown 3>&- ||
+    echo "status $?" >>shown
   run -0 cat shown
   assert_line --partial '[1/2]  test/bats/a.bats: FAILED'
   assert_line --partial '[2/2]  test/bats/b.bats: ok'
