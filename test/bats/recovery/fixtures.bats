@@ -1,0 +1,18 @@
+#!/usr/bin/env bats
+# What any release stored opens whole. See test/fixtures/README.md.
+# bats file_tags=early
+load ../../lib/cluster
+load ../../lib/resp
+load ../../lib/fixtures
+
+setup() { cd "$BATS_TEST_TMPDIR" || return; }
+teardown() { fixture_down; }
+
+opens() {
+  fixture_up "$1"
+  check_fixture
+}
+
+@test "the data of 0.1.0 opens whole and takes writes" { opens 0.1.0; }
+@test "the data of 0.8.0 opens whole and takes writes" { opens 0.8.0; }
+@test "the data of 0.9.0 opens whole and takes writes" { opens 0.9.0; }
