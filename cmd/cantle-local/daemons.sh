@@ -17,7 +17,6 @@ start_one() { # NAME [WRAP [EXTRA…]]
     splitter) command+=("$(program splitter)" auto "${SPLITTER_ARGS[@]}") ;;
     httpgate) command+=("$(program httpgate)" run --listen "$(host_port "$LISTEN" httpgate)" "${HTTPGATE_ARGS[@]}") ;;
     respgate)
-      if $SCALE_OUT; then command+=(env CANTLE_FULL_SWEEP_INTERVAL=7d); fi
       for kind in cluster cluster-replica sentinel replica; do
         if [ -n "$(port_of "resp$kind")" ]; then own+=("--$kind-listen" "$(host_port "$LISTEN" "resp$kind")"); fi
       done
@@ -110,35 +109,22 @@ wait_ready() { # NAME…
   done
 }
 
-# Creates the Redis gateway's table and, under a profile, gives the gateway its other ports.
+# Creates the Redis gateway's table, and gives the gateway the other ports that it has on a site.
 prepare_resp() {
-  local replicas=3 format=3 cluster_format kind
-  local -a options=(--redis)
-  if [[ $(cluster_zkctl profile show 2>/dev/null) =~ profile[^[:alnum:]]+[1-9] ]]; then
-    # As on a site. A running gateway cannot open another port.
-    for kind in cluster cluster-replica sentinel replica; do
-      if [[ $kind = cluster-replica && ${RESPGATE_ARGS[*]} = *--cluster-listen* ]]; then continue; fi
-      if gone respgate && [[ ${RESPGATE_ARGS[*]} != *--$kind-listen* ]]; then assign_port "resp$kind"; fi
-    done
-  else
-    cluster_format=$(cluster_zkctl cat format | sed -n 's/^format: //p')
-    if [ "${cluster_format:-1}" -lt 7 ]; then format=2; fi
-    if [ "$(names p | wc -l)" -lt 3 ]; then replicas=1; fi
-    options=(--keyspace hash --replication quorum --option "redis_format=$format" --replicas "$replicas")
-  fi
-  if $SCALE_OUT; then options+=(--scale-out); fi
-  interruptible "$(program zkctl)" --coord "$(url)" --cluster "$CLUSTER" table create resp --if-not-exists \
-    "${options[@]}" --timeout "${READY_SECONDS}s" >/dev/null
+  local kind
+  for kind in cluster cluster-replica sentinel replica; do
+    if [[ $kind = cluster-replica && ${RESPGATE_ARGS[*]} = *--cluster-listen* ]]; then continue; fi
+    # A running gateway cannot open another port.
+    if gone respgate && [[ ${RESPGATE_ARGS[*]} != *--$kind-listen* ]]; then assign_port "resp$kind"; fi
+  done
+  interruptible "$(program zkctl)" --coord "$(url)" --cluster "$CLUSTER" table create resp --if-not-exists --redis \
+    --timeout "${READY_SECONDS}s" >/dev/null
 }
 
 initialise() {
   local output
-  # Capturing standard error hides zkctl's own hint about the profile.
-  output=$(cluster_zkctl init --if-missing ${PROFILE:+--profile "$PROFILE"} 2>&1) || { say "$output" && return 1; }
+  output=$(cluster_zkctl init --if-missing 2>&1) || { say "$output" && return 1; }
   $HAS_COMMAND || say "$output"
-  if [[ -z $PROFILE && -t 2 ]]; then
-    say "cantle-local: hint: add --profile 1 for the recommended defaults, such as quorum replication"
-  fi
   : >"$RUN/initialised"
 }
 
@@ -149,11 +135,7 @@ bring_up() {
   for name in $(names zk); do start_one "$name"; done
   # shellcheck disable=SC2046
   wait_ready $(names zk) || return 1
-  if [ ! -f "$RUN/initialised" ]; then
-    initialise || return 1
-  elif [ -n "$PROFILE" ]; then
-    cluster_zkctl profile set "$PROFILE" >/dev/null || return 1
-  fi
+  [ -f "$RUN/initialised" ] || initialise || return 1
   for name in "${daemons[@]}"; do start_one "$name"; done
   wait_ready "${daemons[@]}" || return 1
   if $RESP; then prepare_resp || return 1; fi

@@ -7,7 +7,7 @@ foreign_variables() {
   local name
   for name in "${!CANTLE_@}"; do
     case ${name#CANTLE_} in
-      CONFIG | COORD | CLUSTER | ENDPOINTS | PROFILE | SCALE_OUT | TABLE | HTTP | RESP | RESP_CLUSTER | RESP_SENTINEL) ;;
+      CONFIG | COORD | CLUSTER | ENDPOINTS | TABLE | HTTP | RESP | RESP_CLUSTER | RESP_SENTINEL) ;;
       TOKEN_FILE | ROLES_FILE | COORD_AUTH_FILE | AUDIT_LOG) ;;
       TLS_MODE | TLS_CA | TLS_CERT | TLS_KEY | HTTPS_CERT | HTTPS_KEY | RESP_CERT | RESP_KEY) ;;
       ID | DATA_DIR | INDEX_DIR | SOCKET | PARTD | PUSHER | ADVERTISE | ANNOUNCE) ;;
@@ -57,7 +57,6 @@ verb_env() {
   if $RESP; then printf 'export CANTLE_RESP=%q\n' "$(resp_url)"; fi
   if [ -n "$(port_of respcluster)" ]; then printf 'export CANTLE_RESP_CLUSTER=%q\n' "$(resp_url respcluster)"; fi
   if [ -n "$(port_of respsentinel)" ]; then printf 'export CANTLE_RESP_SENTINEL=%q\n' "$(resp_url respsentinel)"; fi
-  if $SCALE_OUT; then echo 'export CANTLE_SCALE_OUT=true'; fi
   credentials admin
   # shellcheck disable=SC2016  # for the caller's shell to expand
   printf 'export PATH=%q:"$PATH"\n' "${SELF%/*}"

@@ -30,13 +30,13 @@ Usage: cantle-local [OPTIONS] SUBCOMMAND
 
 Common uses:
   # Start three servers, and point this shell's tools at them
-  cantle-local up --profile 1 && eval "$(cantle-local env)"
+  cantle-local up && eval "$(cantle-local env)"
   # Crash a server, then start it again
   cantle-local kill p2 && cantle-local start p2
   # Read its log
   cantle-local logs p2
   # Run tests against a temporary cluster that has a Redis gateway
-  cantle-local run --profile 1 --resp -- pytest
+  cantle-local run --resp -- pytest
   # Stop the cluster and delete its data
   cantle-local down --purge
 
@@ -68,11 +68,10 @@ cluster_options() {
   cat <<'END'
 
 Options:
-  --profile NAME              Set of defaults: 1 (recommended) or none [$CANTLE_LOCAL_PROFILE]
   --servers N                 Number of partition servers [default: 3]
   --http                      Also run httpgate; env exports its URL as CANTLE_HTTP
   --resp                      Also create the table resp and run respgate; env exports CANTLE_RESP,
-                              and with the profile CANTLE_RESP_SENTINEL and CANTLE_RESP_CLUSTER
+                              CANTLE_RESP_SENTINEL and CANTLE_RESP_CLUSTER
   --auto                      Also run routegen watch and splitter auto
 
 Cluster options:
@@ -80,7 +79,7 @@ Cluster options:
   --coord file|zk             Use embedded coordination or ZooKeeper [default: file]
   --zookeepers 1|3            Number of ZooKeeper servers [default: 3]
   --cluster NAME              Name of the cluster [default: cantle]
-  --scale-out                 Let new tables grow with the cluster; profile 1 includes this
+  --profile 1                 Set of defaults; there is only one [$CANTLE_LOCAL_PROFILE]
 
 Daemon options:
   --config FILE               Configuration file for the programs; the host's is never read
@@ -95,7 +94,7 @@ Daemon options:
 Connection options:
   --base-port N               Use the ports above this one [default: a free block]
   --listen HOST               Address of the gateways; beyond loopback it needs a token or --no-auth
-  --resp-cluster              Like --resp, and open the port for Redis Cluster clients without the profile too
+  --resp-cluster              Same as --resp
   --tcp-only                  Connect over TCP instead of Unix sockets
 
 Security options:
@@ -113,8 +112,8 @@ Start a cluster, or its stopped processes, and wait until they are ready
 Usage: cantle-local up [OPTIONS]
 
 For example:
-  cantle-local up --profile 1
-  cantle-local up --profile 1 --servers 5 --auto --http --resp
+  cantle-local up
+  cantle-local up --servers 5 --auto --http --resp
 END
   cluster_options
   printf '\nDebugging options:\n  --keep                      Leave the started processes running after a failure\n'
@@ -126,8 +125,8 @@ Run a cluster in the foreground, or for the duration of a command
 Usage: cantle-local run [OPTIONS] [-- command...]
 
 For example:
-  cantle-local run --profile 1 --http
-  cantle-local run --profile 1 --servers 1 --resp -- pytest
+  cantle-local run --http
+  cantle-local run --servers 1 --resp -- pytest
 END
   cluster_options
   cat <<'END'

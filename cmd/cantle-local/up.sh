@@ -1,14 +1,14 @@
 # The up subcommand, and the flags that it shares with run.
 # shellcheck shell=bash disable=SC2034,SC2153  # other parts of the script set and read these variables
 
-# VERB FLAG…: creates the cluster's directory or updates its settings, for `up` and `run`. Sets KEEP and PROFILE.
+# VERB FLAG…: creates the cluster's directory or updates its settings, for `up` and `run`. Sets KEEP.
 # Its local variables hold the flags, and are shared with the functions that it calls.
 configure() {
   local verb=$1 servers=3 mdservers=3 given_servers='' given_mdservers='' zookeepers='' base=0 new_coord='' new_cluster=''
-  local auto=false http=false resp=false resp_cluster=false scale_out=false tcp_only=false
+  local auto=false http=false resp=false tcp_only=false profile=${CANTLE_LOCAL_PROFILE:-1}
   local new_tls='' roles=false listen='' no_auth=false token=${CANTLE_LOCAL_TOKEN:-} token_file='' config=''
   local -a new_mdserver=() new_partd=() new_replpush=() new_routegen=() new_splitter=() new_httpgate=() new_respgate=()
-  KEEP=false PROFILE=${CANTLE_LOCAL_PROFILE:-}
+  KEEP=false
   parse_flags "${@:2}"
   check_flags
   choose_authentication
@@ -45,7 +45,7 @@ parse_flags() {
       --zookeepers) zookeepers=$(value "$@"); shift 2 ;;
       --coord) new_coord=$(value "$@"); shift 2 ;;
       --cluster) new_cluster=$(value "$@"); shift 2 ;;
-      --profile) PROFILE=$(value "$@"); [ -n "$PROFILE" ] || die 64 "--profile requires a value"; shift 2 ;;
+      --profile) profile=$(value "$@"); shift 2 ;;
       --base-port) base=$(value "$@"); shift 2 ;;
       --mdserver-arg) new_mdserver+=("$(value "$@")"); shift 2 ;;
       --partd-arg) new_partd+=("$(value "$@")"); shift 2 ;;
@@ -55,10 +55,9 @@ parse_flags() {
       --httpgate-arg) new_httpgate+=("$(value "$@")"); http=true; shift 2 ;;
       --http) http=true && shift ;;
       --respgate-arg) new_respgate+=("$(value "$@")"); resp=true; shift 2 ;;
-      --resp) resp=true && shift ;;
-      --resp-cluster) resp=true resp_cluster=true && shift ;;
+      --resp | --resp-cluster) resp=true && shift ;;
       --auto) auto=true && shift ;;
-      --scale-out) scale_out=true && shift ;;
+      --scale-out) die 64 "--scale-out was removed: new tables always grow with the cluster, so delete it" ;;
       --tls) new_tls=${new_tls:-require} && shift ;;
       --tls-mode) new_tls=$(value "$@"); shift 2 ;;
       --tcp-only) tcp_only=true && shift ;;
@@ -80,7 +79,8 @@ check_flags() {
   [[ $base =~ ^[0-9]+$ && $base -le 65000 ]] || die 64 "--base-port must be 1 to 65000, or 0 to choose automatically"
   [[ ${new_coord:-file} =~ ^(file|zk)$ ]] || die 64 "--coord must be file or zk"
   [[ -z $zookeepers || $new_coord/$zookeepers == zk/[13] ]] || die 64 "--zookeepers must be 1 or 3, and needs --coord zk"
-  [[ ${PROFILE:-none} =~ ^(1|none)$ ]] || die 64 "--profile or CANTLE_LOCAL_PROFILE must be 1 or none, not '$PROFILE'"
+  [ "$profile" = 1 ] ||
+    die 64 "only profile 1 exists; remove --profile and CANTLE_LOCAL_PROFILE, and use --replication push for a push table"
   [[ ${new_tls:-off} =~ ^(off|allow|prefer|require)$ ]] || die 64 "--tls-mode must be off, allow, prefer or require"
   [ "$verb/$KEEP" != run/true ] || die 64 "run always stops its daemons; omit --keep, or use up"
   if [[ $listen == \[*\] ]]; then listen=${listen:1:-1}; fi
@@ -149,9 +149,7 @@ apply_flags() {
   if $http; then HTTP=true && assign_port httpgate; fi
   if [ "${#new_respgate[@]}" -gt 0 ]; then RESPGATE_ARGS=("${new_respgate[@]}"); fi
   if $resp; then RESP=true && assign_port respgate; fi
-  if $resp_cluster; then assign_port respcluster; fi
   if $auto; then AUTO=true; fi
-  if $scale_out; then SCALE_OUT=true; fi
   if $tcp_only; then TCP_ONLY=true; fi
   if [ -n "$config" ]; then CONFIG=$(realpath -s -- "$config"); fi
   TLS_MODE=${new_tls:-$TLS_MODE} LISTEN=${listen:-$LISTEN}

@@ -17,8 +17,7 @@ struct Config {
   std::string rack;
   uint32_t session_ms = 4000;  // of the coordination service
   metrics::Flags monitoring{};
-  uint32_t map_copies = 0;
-  bool follows_profile = false;  // the cluster's profile sets the number of map copies
+  uint32_t map_copies = 3;
 };
 
 }  // namespace cantle::mdserver

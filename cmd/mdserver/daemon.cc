@@ -9,7 +9,6 @@
 #include "lib/base/log.h"
 #include "lib/base/version.h"
 #include "lib/coord/task/task_session.h"
-#include "lib/daemon/profile/profile.h"
 #include "lib/model/series.h"
 #include "lib/store/disk/lane_monitor.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
@@ -47,7 +46,6 @@ Daemon::~Daemon() {
   registration_.reset();
   monitor_.reset();
   tolerance_.reset();
-  profile_.reset();
   joiner_.reset();
   server_.reset();
   service_.reset();
@@ -166,15 +164,7 @@ void Daemon::format_read(const coord::Format& format) {
     if (auto raised = dir_->raise_format(current.format); !raised)
       base::log(Level::warn, "format-not-recorded", {{"error", to_string(raised.error())}});
   });
-  profile_.emplace(*session_, layout_, timers_, disk_, [this](uint32_t number) { follow_profile(number); });
   clone_check_->run(active(), [this](const base::Status& alone) { alone ? register_self() : fail(alone.error()); });
-}
-
-void Daemon::follow_profile(uint32_t number) {
-  if (!config_.follows_profile) return;
-  joiner_.reset();
-  if (const auto copies = model::parse_number(daemon::profile(number).setting("mdserver", "map-copies")))
-    joiner_.emplace(loop_, *world_, *service_, *copies);
 }
 
 base::Status Daemon::begin(const model::ClusterUuid& cluster) {

@@ -11,7 +11,6 @@
 #include "cmd/mdserver/config.h"
 #include "cmd/mdserver/map_joiner.h"
 #include "cmd/mdserver/meta/service.h"
-#include "cmd/mdserver/profile_copy.h"
 #include "cmd/mdserver/reserve.h"
 #include "cmd/mdserver/tolerance_metrics.h"
 #include "cmd/mdserver/world.h"
@@ -44,7 +43,6 @@ class Daemon {
   base::Status begin(const model::ClusterUuid& cluster);
   base::Result<coord::Format> read_format(io::Task& task);
   void format_read(const coord::Format& format);
-  void follow_profile(uint32_t number);
   coord::Active active() const;
   void register_self();
   void write_info();
@@ -80,7 +78,6 @@ class Daemon {
   daemon::Listening listening_;
   base::SystemRandom random_;
   coord::LoopTimers timers_;
-  std::optional<ProfileCopy> profile_;
   std::unique_ptr<client::CloneCheck> clone_check_;
   std::unique_ptr<coord::Registration> registration_;
   std::unique_ptr<daemon::Supervisor> life_;

@@ -6,7 +6,6 @@
 #include "lib/daemon/cli/app.h"
 #include "lib/daemon/help.h"
 #include "lib/daemon/output_stream.h"
-#include "lib/daemon/profile/flag.h"
 #include "lib/model/ids.h"
 
 namespace {
@@ -58,7 +57,6 @@ int main(int argc, char** argv) {
   daemon::add_daemon_flags(app, config.own);
   daemon::add_roles_flag(app, config.own.roles_file);
   daemon::add_admin_flags(app, flags);
-  daemon::add_profile_flag(app);
   app.add_option("--rack", config.rack, "Rack name, shown by zkctl");
   app.add_option("--map-copies", config.map_copies, "Join any partition map that has fewer metadata servers than this")
       ->check(cli::Range(0, 7))
@@ -74,7 +72,6 @@ int main(int argc, char** argv) {
   describe(app);
   return daemon::run(app, argc, argv, flags, [&]() -> base::Result<int> {
     const base::OwnershipScope data_files(config.own.data_dir);
-    config.follows_profile = app.count("--map-copies") == 0 && !daemon::chosen_profile(app);
     if (run->parsed()) return serve(flags, config);
     return base::fail(base::Code::usage, "a subcommand is required; see mdserver --help");
   });

@@ -15,7 +15,6 @@
 #include "lib/daemon/help.h"
 #include "lib/daemon/interrupt.h"
 #include "lib/daemon/output_stream.h"
-#include "lib/daemon/profile/flag.h"
 
 namespace {
 
@@ -549,9 +548,11 @@ void add_mirror_verbs(Verbs& verbs, mirror::MirrorFlags& f) {
 
 // Global, so that cantle.conf can set it.
 void add_backup_range_option(cli::App& app, AllFlags& f) {
+  constexpr uint32_t kRangeMibDefault = 128;
+  f.backup.range_mib = f.archive.range_mib = kRangeMibDefault;
   app.add_option_function<uint32_t>(
          "--backup-range-mib", [&f](uint32_t mib) { f.backup.range_mib = f.archive.range_mib = mib; },
-         "Write backups in format 2, as key ranges of this size; 0: format 1 (default: by profile, or as the previous backup)")
+         "Write backups as key ranges of this size (default 128); 0: backup format 1")
       ->check(cli::Range(0U, backup::kRangeMibMax))
       ->group("Backup options");
 }
@@ -699,7 +700,6 @@ int main(int argc, char** argv) {
   app.require_subcommand(1);  // exactly: a table that is called like a verb is an argument
   Tool tool(global);
   AllFlags flags;
-  daemon::add_profile_flag(app);
   add_backup_range_option(app, flags);
   Verbs verbs(app, tool);
   add_record_verbs(verbs, flags);
@@ -720,11 +720,6 @@ int main(int argc, char** argv) {
     if (!endpoints.empty() && source("--endpoints") >= source("--coord"))
       TRY(tool.use_endpoints(endpoints, app.count("--cluster") > 0 ? global.cluster : ""));
     tool.guards_redis_values = guards_redis_values(app, flags, global.format);
-    if (app.got_subcommand("backup") || app.got_subcommand("archive"))
-      tool.on_coordination = [&]() -> base::Status {
-        TRY(daemon::follow_profile(app, tool.coordination(), global.cluster));
-        return base::ok();
-      };
     const auto reload = runs_unattended(app, flags) ? reload_on_hangup(tool) : nullptr;
     daemon::set_interrupt_note(interrupt_note(app.get_subcommands().front()->get_name(), flags));
     auto status = verbs.run();

@@ -76,7 +76,7 @@ base::Status Tool::require_coordination(const std::string& subcommand) {
   TRY(connect_coordination());
   if (parts_->endpoints && parts_->endpoints->cluster() != parts_->identity.cluster)
     return base::fail(Code::identity, "--endpoints and --coord name different clusters; correct or remove one");
-  return on_coordination ? on_coordination() : base::ok();
+  return base::ok();
 }
 
 base::Status Tool::connect() {

@@ -66,7 +66,6 @@ class Tool {
   const model::ClusterUuid& cluster_uuid() const;
 
   bool guards_redis_values = false;  // see lib/model/map/redis_guard.h; set it before the first client()
-  std::function<base::Status()> on_coordination{};  // the last step of require_coordination()
 
  private:
   struct Parts;

@@ -20,7 +20,6 @@
 #include "lib/daemon/cli/app.h"
 #include "lib/daemon/help.h"
 #include "lib/daemon/output_stream.h"
-#include "lib/daemon/profile/flag.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/store/disk/lane_monitor.h"
 #include "lib/store/index/lmdb/prefetcher.h"
@@ -41,7 +40,7 @@ void put_heap_in_huge_pages(uint64_t budget) {
   std::free(heap);
 }
 
-// `flag` is empty, "auto" or a valid number.
+// `flag` is "auto" or a valid number.
 void set_memory_budget(partd::Config& config, const std::string& flag, bool has_overlay_flag) {
   using proto::admission::kMemoryMibMin;
   auto memory_mib = static_cast<uint32_t>(std::strtoul(flag.c_str(), nullptr, 0));
@@ -51,17 +50,6 @@ void set_memory_budget(partd::Config& config, const std::string& flag, bool has_
   config.memory = proto::admission::plan_memory(memory_mib);
   if (has_overlay_flag) config.memory.memtable = UINT64_MAX;
   config.memory_used = [budget = config.memory.budget] { return partd::trim_and_measure_memory(budget); };
-}
-
-// The budget must be known before the data directory is opened, and a server cannot serve without the coordination
-// service anyway. Other errors are left to the service, which explains them.
-void await_profile(cli::App& app, const daemon::GlobalFlags& flags) {
-  for (;; ::sleep(1)) {
-    const auto number = daemon::follow_profile(app, flags);
-    if (number) return;
-    base::log(base::Level::warn, "profile-not-read", {{"error", number.error().text}});
-    if (number.error().code != base::Code::unavailable) return;
-  }
 }
 
 base::Status check(partd::Config& config, const daemon::GlobalFlags& flags) {
@@ -182,11 +170,11 @@ int main(int argc, char** argv) {
   daemon::add_daemon_flags(app, config.own);
   daemon::add_roles_flag(app, config.own.roles_file);
   daemon::add_admin_flags(app, flags);
-  daemon::add_profile_flag(app);
   add_run_flags(app, config);
-  std::string memory_mib;
+  std::string memory_mib = "auto";
   app.add_option("--memory-mib", memory_mib, "Memory budget of the server, or auto for its cgroup's limit")
-      ->check(cli::Range(proto::admission::kMemoryMibMin, kMemoryMibMax) | cli::IsMember({"auto"}));
+      ->check(cli::Range(proto::admission::kMemoryMibMin, kMemoryMibMax) | cli::IsMember({"auto"}))
+      ->capture_default_str();
   metrics::Flags monitoring;
   metrics::add_flags(app, monitoring, "partd");
   metrics::add_slow_request_flag(app, monitoring);
@@ -222,8 +210,6 @@ int main(int argc, char** argv) {
   return daemon::run(app, argc, argv, flags, [&]() -> base::Result<int> {
     const base::OwnershipScope data_files(config.own.data_dir), index_files(config.index_dir);
     if (run->parsed()) {
-      // The profile sets only --memory-mib auto, which has no effect without a cgroup limit.
-      if (memory_mib.empty() && store::cgroup_memory_limit() != 0) await_profile(app, flags);
       set_memory_budget(config, memory_mib, app.count("--overlay-mib") != 0);
       return serve(flags, config, monitoring);
     }

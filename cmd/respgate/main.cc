@@ -11,7 +11,6 @@
 #include "lib/daemon/duration.h"
 #include "lib/daemon/help.h"
 #include "lib/daemon/output_stream.h"
-#include "lib/daemon/profile/flag.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/metrics/endpoint.h"
 #include "lib/metrics/requests.h"
@@ -27,7 +26,7 @@ struct Flags {
   Options options;
   std::vector<std::string> listen{"127.0.0.1:6379"}, endpoints;
   gateway::ListenerCertificate certificate{"resp", "", ""};
-  std::string timeout = "10s", idle_timeout = "0", sweep_interval = "10m", full_sweep_interval = "0";
+  std::string timeout = "10s", idle_timeout = "0", sweep_interval = "10m", full_sweep_interval = "7d";
   std::string pipeline_order = "connection";
   size_t max_buffer_mib = Options().buffered_bytes_max >> 20;
   uint32_t drain_seconds = 30;
@@ -47,6 +46,7 @@ base::Result<Options> server_options(const Flags& flags) {
   options.buffered_bytes_max = flags.max_buffer_mib << 20;
   TRY_ASSIGN(options.timeout, gateway::positive_duration("--timeout", flags.timeout));
   TRY_ASSIGN(options.idle_timeout, duration_flag("--idle-timeout", flags.idle_timeout));
+  TRY_ASSIGN(options.full_sweep_interval, duration_flag("--full-sweep-interval", flags.full_sweep_interval));
   TRY_ASSIGN(options.sweep_interval, duration_flag("--sweep-interval", flags.sweep_interval));
   options.order_by_slot = flags.pipeline_order == "slot";
   for (const auto& name : options.sentinel_names)
@@ -141,7 +141,7 @@ void collect_gateway(const GatewayState& state, metrics::Scrape& scrape) {
   state.sweeper.collect(scrape);
 }
 
-base::Result<int> serve(cli::App& app, const Flags& flags) {
+base::Result<int> serve(const Flags& flags) {
   TRY_ASSIGN(auto options, server_options(flags));
   TRY_ASSIGN(const auto drain_delay, gateway::drain_delay(flags.drain_delay, flags.drain_seconds));
   TRY_ASSIGN(const auto addresses, gateway::listen_addresses(flags.listen));
@@ -152,9 +152,6 @@ base::Result<int> serve(cli::App& app, const Flags& flags) {
       {flags.cluster_listen, flags.cluster_replica_listen, flags.sentinel_listen, flags.replica_listen}, "");
   io::Loop loop;
   TRY_ASSIGN(const auto cluster, gateway::find_cluster(loop, flags.global, flags.endpoints));
-  if (cluster.session) TRY(daemon::follow_profile(app, *cluster.session, flags.global.cluster));
-  // The profile may have changed this flag's default.
-  TRY_ASSIGN(options.full_sweep_interval, duration_flag("--full-sweep-interval", flags.full_sweep_interval));
   metrics::Requests requests(logged_as_slow());
   options.observe = [&](std::string_view command, std::string_view error, base::Duration took) {
     requests.record({command, took, error, flags.options.table}, loop.now());
@@ -318,7 +315,6 @@ int main(int argc, char** argv) {
   cli::App app("Serve a table of a cantle cluster to Redis clients.");
   Flags flags;
   daemon::add_global_flags(app, flags.global);
-  daemon::add_profile_flag(app);
   add_gateway_flags(app, flags);
   metrics::add_flags(app, flags.monitoring, "respgate");
   metrics::add_slow_request_flag(app, flags.monitoring);
@@ -347,6 +343,6 @@ int main(int argc, char** argv) {
     if (source("--token-file") == daemon::Source::command_line) TRY(daemon::read_token(flags.global));
     if (source("--endpoints") < source("--coord")) flags.endpoints.clear();
     std::erase(flags.local_servers, "");
-    return serve(app, flags);
+    return serve(flags);
   });
 }

@@ -3,7 +3,6 @@
 #include "cmd/zkctl/deploy/command.h"
 #include "cmd/zkctl/jobs.h"
 #include "cmd/zkctl/membership.h"
-#include "cmd/zkctl/profile/commands.h"
 #include "cmd/zkctl/rebuild/commands.h"
 #include "cmd/zkctl/recover/command.h"
 #include "cmd/zkctl/security/commands.h"
@@ -20,7 +19,6 @@
 #include "lib/daemon/help.h"
 #include "lib/daemon/interrupt.h"
 #include "lib/daemon/output_stream.h"
-#include "lib/daemon/profile/flag.h"
 #include "lib/model/map/table_options.h"
 
 namespace {
@@ -31,7 +29,6 @@ using namespace cantle::zkctl;
 struct AllFlags {
   NoFlags none;
   InitFlags init;
-  ProfileFlags profile;
   TreeFlags tree;
   PathFlags ls, cat;
   SetFlags set;
@@ -69,7 +66,7 @@ struct AllFlags {
 void add_znode_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   auto* init = verbs.add(&app, "init", "Create a cluster in the coordination service", f.init, zkctl::init);
   init->add_flag("--if-missing", f.init.if_missing, "Succeed if the cluster already exists");
-  init->footer("example: zkctl init --profile 1 --coord file:///var/lib/cantle/coord");
+  init->footer("example: zkctl init --coord file:///var/lib/cantle/coord");
 
   auto* tree = verbs.add(&app, "tree", "Show servers, tables and regions with their split and merge history", f.tree,
                          zkctl::tree);
@@ -95,16 +92,6 @@ void add_znode_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   set->footer("example: zkctl cat nodes/info/p1 | sed 's/^rack:.*/rack: r2/' | zkctl set nodes/info/p1 -");
 }
 
-void add_profile_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
-  auto* profile = app.add_subcommand("profile", "The cluster's set of defaults: show, set");
-  profile->require_subcommand(1);
-  verbs.add(profile, "show", "Print the cluster's profile", f.none, zkctl::profile_show)
-      ->footer("example: zkctl profile show");
-  auto* set = verbs.add(profile, "set", "Adopt a profile; existing tables stay as they are", f.profile, profile_set);
-  set->add_option("name", f.profile.name, "1 (recommended) or none")->required();
-  set->footer("example: zkctl profile set 1");
-}
-
 void add_table_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   auto* table = app.add_subcommand("table", "Tables: create, list, show, size, set, drop, undrop");
   table->require_subcommand(1);
@@ -116,18 +103,17 @@ void add_table_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
       ->capture_default_str();
   create
       ->add_option("--buckets", f.create.buckets,
-                   "Partitions of a hash table, a power of two (default: 16, or by cluster size with --scale-out)")
+                   "Partitions of a hash table, a power of two (default: by cluster size)")
       ->check(cli::Range(size_t{1}, model::kPartitionsAtCreation));
   create->add_option("--hash", f.create.hash, "Hash function: murmur3 (default), xxhash, or slots for {tags}");
   create
       ->add_option("--replication", f.create.replication,
-                   "quorum (a leader per partition; 1, 3, 5 or 7 replicas) or push; default: quorum, or push without a "
-                   "profile");
+                   "quorum (a leader per partition; 1, 3, 5 or 7 replicas) or push")
+      ->capture_default_str();
   create->add_flag("--redis", f.create.redis, "Create a table for respgate, with the newest Redis format");
   create
       ->add_option("--replicas", f.create.replicas,
-                   "Replicas per partition; the profile lowers the default in a small cluster")
-      ->capture_default_str()
+                   "Replicas per partition (default: 3, or fewer until the cluster has three servers)")
       ->check(cli::Range(1, 9));
   create->add_option("--servers", f.create.servers,
                      "Partition servers, such as p1,p2,p3; default: unused servers first, in distinct racks");
@@ -145,7 +131,6 @@ void add_table_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   create->add_flag("--dry-run", f.create.dry_run, "Print the placement without creating the table");
   create->add_flag("--no-wait,--detach", f.create.no_wait, "Do not wait until the table is available");
   add_timeout(create, f.create.timeout);
-  app.add_flag("--scale-out", f.create.scale_out, "Give new tables the options that let them grow with the cluster");
   daemon::group_options(*create, "Partitioning and placement options",
                         "--buckets --hash --points --servers --metadata-servers --group");
   create->footer(
@@ -390,7 +375,8 @@ cli::App* add_setup_verb(cli::App& app, Verbs& verbs, setup::SetupFlags& f) {
   sub->add_flag("--zookeeper", f.zookeeper, "Run ZooKeeper on the hosts; the default for a new site without --coord");
   sub->add_flag("--http", f.http, "Run the HTTP gateway on every host");
   sub->add_flag("--resp", f.resp, "Run the Redis gateway on every host");
-  sub->add_flag("--metrics", f.metrics, "Turn on every daemon's metrics, and write Prometheus's files; in profile 1");
+  auto* metrics = sub->add_flag("--metrics", f.metrics, "Turn on every daemon's metrics; the default for a new site");
+  sub->add_flag("--no-metrics", f.no_metrics, "Leave the metrics of a new site off")->excludes(metrics);
   sub->add_option("--name", f.names, "Add a name, such as a load balancer's, to every host's certificate; repeatable")
       ->delimiter(',')
       ->allow_extra_args(false);
@@ -416,7 +402,7 @@ cli::App* add_setup_verb(cli::App& app, Verbs& verbs, setup::SetupFlags& f) {
   daemon::group_options(*sub, "Options for changing hosts", "--replace --remove --replace-disk --undo");
   daemon::group_options(*sub, "Application options", "--app --reader --writer --revoke --rotate --finish-rotation");
   sub->footer(
-      "example: zkctl setup site db1 db2 db3 --profile 1 --resp --name kv.example --backup db1\n"
+      "example: zkctl setup site db1 db2 db3 --resp --name kv.example --backup db1\n"
       "example: zkctl setup site --app shop --writer orders");
   return sub;
 }
@@ -509,8 +495,8 @@ void describe(cli::App& app) {
             {"Make its new records expire after 30 days", "zkctl table set orders ttl 30d"},
             {"Move all replicas off a server and remove it", "zkctl node remove p4"},
             {"Install a cluster on three hosts",
-             "zkctl setup site db1 db2 db3 --profile 1 && zkctl deploy site --package cantle_*.deb"}});
-  daemon::group_subcommands(app, "Installation", "init profile setup deploy upgrade");
+             "zkctl setup site db1 db2 db3 && zkctl deploy site --package cantle_*.deb"}});
+  daemon::group_subcommands(app, "Installation", "init setup deploy upgrade");
   daemon::group_subcommands(app, "Znodes", "tree ls cat set");
   daemon::group_subcommands(app, "Tables and servers", "table node arrivals quorum md trash");
   daemon::group_subcommands(app, "Recovery", "recover inventory rebuild");
@@ -532,13 +518,11 @@ int main(int argc, char** argv) {
   global.log_level = "warn";  // what a person typed is answered, not logged
   daemon::add_global_flags(app, global);
   daemon::add_admin_flags(app, global);
-  daemon::add_profile_flag(app);
   app.require_subcommand(1);  // exactly: a table that is called like a verb is an argument
   Tool tool(global);
   AllFlags flags;
   Verbs verbs(tool);
   add_znode_verbs(app, verbs, flags);
-  add_profile_verbs(app, verbs, flags);
   add_table_verbs(app, verbs, flags);
   add_node_verbs(app, verbs, flags);
   add_quorum_verbs(app, verbs, flags);
@@ -559,13 +543,6 @@ int main(int argc, char** argv) {
     if (flags.setup.undo && app.get_subcommand("setup")->parse_order().size() > 2)
       return base::fail(base::Code::usage, "--undo takes no hosts or other changes");
     if (app.got_subcommand("setup")) ignore_other_cluster(app, arguments, flags.setup, global);
-    flags.init.profile = flags.rebuild.profile = daemon::chosen_profile(app);
-    // The configuration file may be that of another site.
-    if (daemon::overrides_file(*app.get_option("--profile"), arguments)) flags.setup.profile = flags.init.profile;
-    if (app.get_subcommand("table")->got_subcommand("create")) {
-      TRY_ASSIGN(auto* session, tool.coord());
-      TRY_ASSIGN(flags.create.profile, daemon::follow_profile(app, *session, global.cluster));
-    }
     if (app.got_subcommand("fsck")) daemon::set_interrupt_note("the check is incomplete");
     if (app.got_subcommand("recover") || app.got_subcommand("rebuild") ||
         app.get_subcommand("quorum")->got_subcommand("recover"))

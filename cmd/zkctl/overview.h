@@ -80,7 +80,6 @@ struct Overview {
   Tolerance tolerance{};
   std::vector<BlockedLink> blocked_links{};
   std::map<model::ServerId, Problem> absent{};  // servers that are down or dead, as the cause of tables' problems
-  uint32_t profile = 0;                         // 0: none
 };
 
 // Asks all servers at once, and waits up to `timeout` for them.

@@ -21,8 +21,6 @@
 #include "lib/base/printable.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
-#include "lib/daemon/profile/profile.h"
-#include "lib/daemon/profile/stored.h"
 #include "lib/model/messages/methods.h"
 #include "lib/model/restore_marker.h"
 
@@ -99,18 +97,6 @@ base::Status find_skipped_hosts(Tool& tool, Overview& o) {
   return base::ok();
 }
 
-// A damaged profile must not hide the rest of the report.
-base::Status find_profile(Tool& tool, Overview& o) {
-  TRY_ASSIGN(auto* session, tool.coord());
-  const auto profile = daemon::read_profile(*session, tool.at());
-  if (!profile && profile.error().code != base::Code::corrupt) return base::fail(profile.error());
-  if (profile)
-    o.profile = *profile;
-  else
-    o.problems.push_back({"profile", "", "", "the stored profile is not a number", "run zkctl profile set 1, or none"});
-  return base::ok();
-}
-
 void ask_servers(Tool& tool, Overview& o, base::Duration timeout, bool sizes) {
   Poll poll(tool, timeout);
   for (const auto& [id, node] : o.nodes) {
@@ -159,7 +145,6 @@ base::Result<Overview> look(Tool& tool, base::Duration timeout, bool sizes) {
   Overview o;
   TRY(tool.coord(true, timeout));
   TRY_ASSIGN(o.format, tool.cluster());
-  TRY(find_profile(tool, o));
   TRY_ASSIGN(o.nodes, tool.nodes());
   TRY_ASSIGN(auto ensemble, read_ensemble(tool));
   TRY_ASSIGN(const auto requests, request_maps(tool, o.nodes, timeout));
@@ -315,7 +300,6 @@ void print_json(const Overview& o, const std::string& cluster, const std::vector
       .member("cluster", cluster)
       .member("uuid", to_string(o.format.cluster))
       .member("healthy", o.problems.empty());
-  o.profile == 0 ? j.key("profile").null() : j.member("profile", o.profile);
   add_hosts(j, o);
   j.key("problems").array();
   for (const auto& p : o.problems) j.text(p.text);
@@ -440,8 +424,7 @@ base::Result<int> status(Tool& tool, const StatusFlags& flags) {
     if (o.problems.empty()) daemon::print_line("all is well");
     return exit;
   }
-  daemon::print_line("cluster " + tool.flags().cluster + "  " + to_string(o.format.cluster) + "  profile " +
-                     daemon::profile_name(o.profile));
+  daemon::print_line("cluster " + tool.flags().cluster + "  " + to_string(o.format.cluster));
   if (several_hosts) print_hosts(o);
   print_nodes(o);
   print_gateways(o);

@@ -7,8 +7,8 @@
 #include "cmd/zkctl/await_drop.h"
 #include "cmd/zkctl/group.h"
 #include "cmd/zkctl/place.h"
-#include "cmd/zkctl/profile/commands.h"
 #include "cmd/zkctl/redis_upgrade.h"
+#include "cmd/zkctl/table_defaults.h"
 #include "cmd/zkctl/txn_drain.h"
 #include "cmd/zkctl/undrop/command.h"
 #include "cmd/zkctl/verbs.h"
@@ -41,7 +41,6 @@ using model::ServerId;
 namespace {
 
 constexpr uint32_t kBucketsDefault = 16;
-constexpr const char* kScaleOutSplitBytesMax = "16G";
 
 base::Result<model::Keyspace> parse_keyspace(const std::string& word) {
   const auto keyspace = model::parse_keyspace(word);
@@ -183,16 +182,6 @@ base::Result<std::vector<std::string>> read_points(const std::string& path, size
   return points;
 }
 
-// An explicit bucket count stays as it is.
-void add_scale_out_options(const TableCreateFlags& flags, model::ops::CreateTable& op) {
-  op.options.try_emplace(model::kPlacementOption, model::kCopysetsValue);
-  op.options.try_emplace(model::kSplitBytesMaxOption, kScaleOutSplitBytesMax);
-  if (op.keyspace == model::Keyspace::hash && flags.buckets == 0)
-    op.options.try_emplace(model::kBucketsPerServerOption, std::to_string(route::kBucketsPerServerAdvised));
-  if (op.keyspace == model::Keyspace::hash && flags.hash.empty() && op.options.contains(model::kRedisFormatOption))
-    op.options.try_emplace(std::string(model::kHashOption), model::kSlotsHash);
-}
-
 base::Result<uint32_t> initial_buckets(Tool& tool, const TableCreateFlags& flags, const model::ops::CreateTable& op) {
   if (flags.buckets != 0) return flags.buckets;
   model::Metadata map;
@@ -302,7 +291,7 @@ base::Result<std::vector<ServerId>> lay_out(Tool& tool, const TableCreateFlags& 
   TRY_ASSIGN(const auto groups, open_groups(tool));
   TRY_ASSIGN(const auto members, groups->members(flags.group));
   if (members.empty()) {
-    if (flags.scale_out) add_scale_out_options(flags, op);
+    if (flags.grows) add_growth_options(flags, op);
     TRY_ASSIGN(auto servers, choose_servers(tool, flags, leader_racks_of(op), timeout));
     auto slots = servers;
     if (flags.servers.empty() && op.replication == model::Replication::quorum) {
@@ -473,7 +462,6 @@ base::Result<int> table_create(Tool& tool, const TableCreateFlags& given) {
     if (const auto name = word.substr(0, word.find('=')); model::is_system_setting(name))
       return fail(Code::invalid, "unknown table option " + name + "; see zkctl table show");
   auto created = create_new(tool, flags);
-  if (created) explain_defaults(tool, flags);
   if (created || !flags.if_not_exists) return created;
   if (created.error().code != Code::exists && created.error().code != Code::conflict) return created;
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));

@@ -21,7 +21,6 @@ base::Status check_survivors(Tool& tool, const model::ServerId& id, const std::s
 struct NoFlags {};
 struct InitFlags {
   bool if_missing = false;
-  std::optional<uint32_t> profile{};
 };
 struct TreeFlags {
   std::string table;
@@ -55,7 +54,7 @@ struct ExplainFlags {
   std::string timeout = "5s";
 };
 struct TableCreateFlags {
-  std::string name, keyspace = "range", replication = "push", servers, metadata_servers, points, timeout = "30s";
+  std::string name, keyspace = "range", replication = "quorum", servers, metadata_servers, points, timeout = "30s";
   uint32_t replicas = 3;
   std::vector<std::string> options;
   bool dry_run = false, no_wait = false;
@@ -65,8 +64,8 @@ struct TableCreateFlags {
   bool has_keyspace = false, has_replicas = false;  // given, and so not to be taken from the group
   bool has_replication = false, if_not_exists = false;
   std::optional<std::vector<std::string>> boundaries{};  // routing keys, in place of `points` or `buckets`
-  bool scale_out = false, redis = false;
-  uint32_t profile = 0;
+  bool grows = false;  // it gets add_growth_options(); a table that is undropped keeps its own
+  bool redis = false;
 };
 struct TableFlags {
   std::string name, timeout = "15s";

@@ -1,7 +1,6 @@
 // init, ls, cat, set: the znodes as they are.
 #include <algorithm>
 
-#include "cmd/zkctl/profile/commands.h"
 #include "cmd/zkctl/rebuild/tree_writer.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/base/bytes.h"
@@ -9,35 +8,17 @@
 #include "lib/coord/path.h"
 #include "lib/coord/settle.h"
 #include "lib/daemon/json.h"
-#include "lib/daemon/profile/stored.h"
 
 namespace cantle::zkctl {
 
 using base::Code;
 using base::fail;
 
-namespace {
-
-// The cluster's profile affects every user, so init does not change it in passing.
-base::Result<int> keep_cluster(Tool& tool, const InitFlags& flags) {
-  if (!flags.profile) return daemon::kExitDone;
-  TRY_ASSIGN(auto* session, tool.coord());
-  TRY(session->sync("/"));
-  TRY_ASSIGN(const auto stored, daemon::read_profile(*session, tool.at()));
-  if (stored != *flags.profile)
-    print_note(tool.format(), "cluster " + tool.flags().cluster + " already exists and keeps its profile (" +
-                                  daemon::profile_name(stored) + "); to change that, run zkctl profile set " +
-                                  daemon::profile_name(*flags.profile));
-  return daemon::kExitDone;
-}
-
-}  // namespace
-
 base::Result<int> init(Tool& tool, const InitFlags& flags) {
   TRY_ASSIGN(auto* session, tool.coord(false));
   const auto& at = tool.at();
   const auto there = tool.cluster();
-  if (there && flags.if_missing) return keep_cluster(tool, flags);
+  if (there && flags.if_missing) return daemon::kExitDone;
   if (there)
     return fail(Code::exists,
                 "cluster " + tool.flags().cluster + " already exists with ID " + to_string(there->cluster));
@@ -50,16 +31,12 @@ base::Result<int> init(Tool& tool, const InitFlags& flags) {
   }
   // Last: it is what makes a cluster. Two who try at once: one uuid wins.
   const coord::Format format{coord::kLayoutVersion, model::ClusterUuid::draw(tool.random()), model::kFormatMax};
-  const auto made = session->settled_multi(
-      {coord::OpCreate{at.format(), coord::format_text(format)},
-       coord::OpSet{at.root(), daemon::stored_profile_text(flags.profile.value_or(daemon::kNoProfile))}},
-      0);
-  if (!made && made.error().code == Code::exists && flags.if_missing) return keep_cluster(tool, flags);
+  const auto made = session->settled_create(at.format(), coord::format_text(format));
+  if (!made && made.error().code == Code::exists && flags.if_missing) return daemon::kExitDone;
   if (!made) return fail(made.error());
   daemon::print_object(
       tool.format(),
       {{"cluster", tool.flags().cluster}, {"uuid", to_string(format.cluster)}, {"layout", format.layout}});
-  if (!flags.profile) print_hint(tool, "run zkctl profile set 1 to use the recommended defaults; see cantle.conf(5)");
   return daemon::kExitDone;
 }
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Couriers on a map: box queries, orders assigned in transactions, and a watch. See cantle-guide(7).
 
-    cantle-local run --profile 1 -- python3 couriers.py [ORDERS]
+    cantle-local run -- python3 couriers.py [ORDERS]
 
 Two dispatchers compete for every order. No order is assigned twice and no courier gets two orders at once, also if a
 server crashes meanwhile.

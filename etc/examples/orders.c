@@ -1,7 +1,7 @@
 /* A tour of cantle.h(3).
  *
  *   cc orders.c $(pkg-config --cflags --libs cantle) -o orders
- *   cantle-local run --profile 1 -- sh -c './orders "$CANTLE_LOCAL_ENDPOINTS"'
+ *   cantle-local run -- sh -c './orders "$CANTLE_LOCAL_ENDPOINTS"'
  */
 #include <cantle.h>
 #include <stdio.h>

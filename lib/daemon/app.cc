@@ -14,11 +14,11 @@
 #include "lib/base/version.h"
 #include "lib/daemon/arguments.h"
 #include "lib/daemon/cli/misspelt_variables.h"
+#include "lib/daemon/cli/removed.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/help.h"
 #include "lib/daemon/interrupt.h"
 #include "lib/daemon/json.h"
-#include "lib/daemon/profile/flag.h"
 #include "lib/daemon/reload.h"
 #include "lib/io/held_signal.h"
 #include "lib/io/init_process.h"
@@ -159,6 +159,7 @@ base::Error parse_failure(const CLI::ParseError& error, const CLI::App& app, con
   std::string text = error.what();
   if (error.get_exit_code() == static_cast<int>(CLI::ExitCodes::FileError))
     return {base::Code::identity, "configuration " + text};  // which names the file
+  if (auto step = upgrade_step(app.get_name(), app.remaining(true)); !step.empty()) return {base::Code::usage, step};
   if (error.get_exit_code() == static_cast<int>(CLI::ExitCodes::RequiredError))
     if (const auto verb = wrong_verb(app, arguments); !verb.empty()) return {base::Code::usage, verb + "; try --help"};
   bool in_file = error.get_exit_code() == static_cast<int>(CLI::ExitCodes::ConfigError);
@@ -230,10 +231,6 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
   if (base::crash_points().empty()) list->group("");  // there are none: not in the help
   auto* config_verb = app.add_subcommand("config", "Print the effective settings and the source of each");
   config_verb->footer("example: " + program + " config");
-  bool from_cluster = false;
-  if (app.get_option_no_throw("--profile") != nullptr)
-    config_verb->add_flag("--from-cluster", from_cluster, "Ask the cluster for its profile, unless --profile is set")
-        ->configurable(false);
   allow_globals_anywhere(app);
   if (!arguments.empty() && arguments[0] == "__complete") {
     print_completions(app, {arguments.begin() + 1, arguments.end()});
@@ -278,12 +275,8 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
   }
   if (const auto status = apply(flags); !status) return refuse(status.error());
   warn_of_misspelt_variables(known_variables(app));
-  base::Result<uint32_t> profile_number = chosen_profile(app).value_or(kNoProfile);
-  apply_profile(app, *profile_number);
   if (config_verb->parsed()) {
-    if (from_cluster) profile_number = follow_profile(app, flags);
-    if (!profile_number) return refuse(profile_number.error());
-    print_config(app, *file, arguments, flags.format, *profile_number);
+    print_config(app, *file, arguments, flags.format);
     return kExitDone;
   }
   // A daemon may take minutes to recover before it handles reload requests.

@@ -5,7 +5,7 @@
 #include <cstdlib>
 
 #include "lib/base/printable.h"
-#include "lib/daemon/profile/profile.h"
+#include "lib/daemon/cli/removed.h"
 #include "lib/daemon/text_input.h"
 
 namespace cantle::daemon {
@@ -16,8 +16,7 @@ constexpr auto kPrograms = std::to_array<std::string_view>({"mdserver", "partd",
 // May stand at the top of the file although not every program has them.
 constexpr auto kSharedKeys = std::to_array<std::string_view>(
     {"coord", "cluster", "log-level", "output", "json", "token-file", "id", "data-dir", "listen", "socket", "advertise",
-     "drain-seconds", "tcp-only", "endpoints", "slow-request-ms", "roles-file", "audit-log", "coord-auth-file",
-     "profile"});
+     "drain-seconds", "tcp-only", "endpoints", "slow-request-ms", "roles-file", "audit-log", "coord-auth-file"});
 
 template <size_t N>
 bool among(const std::array<std::string_view, N>& words, std::string_view word) {
@@ -130,6 +129,9 @@ const CLI::Option* ConfigFile::option_of(const ConfigLine& setting) const {
   const auto* option = app->get_option_no_throw("--" + setting.name);
   if (option != nullptr && option->get_configurable()) return option;
   if (setting.sections.empty() && among(kSharedKeys, setting.name)) return nullptr;
+  // zkctl setup of 0.8.0 and 0.9.0 stored this in sites.
+  if (setting.name == "scale-out" && setting.values == std::vector<std::string>{"true"}) return nullptr;
+  if (const auto step = upgrade_step(program_, {"--" + setting.name}); !step.empty()) refuse_setting(setting, step);
   refuse_setting(setting, "unknown setting " + base::printable(setting.name) + "; see cantle.conf(5)");
 }
 
@@ -144,11 +146,6 @@ Source source_of(const CLI::Option& option, const std::vector<std::string>& argu
 
 void print_config(const CLI::App& app, const ConfigFile& file, const std::vector<std::string>& arguments,
                   Format format) {
-  print_config(app, file, arguments, format, kNoProfile);
-}
-
-void print_config(const CLI::App& app, const ConfigFile& file, const std::vector<std::string>& arguments,
-                  Format format, uint32_t profile_number) {
   const auto* config = app.get_config_ptr();
   const auto path = config != nullptr ? value_of(*config) : "";
   Printer out(format, {"setting", "value", "from"});
@@ -163,12 +160,7 @@ void print_config(const CLI::App& app, const ConfigFile& file, const std::vector
       from = "environment " + option->get_envname();
     else if (file.taken().contains(name))
       from = "file " + path;
-    else if (!profile(profile_number).setting(app.get_name(), name).empty())
-      from = "profile " + profile_name(profile_number);
-    if (name == "profile" && option->count() == 0 && profile_number != kNoProfile)
-      out.row({name, profile_name(profile_number), "cluster"});
-    else
-      out.row({name, value_of(*option), from});
+    out.row({name, value_of(*option), from});
   }
 }
 

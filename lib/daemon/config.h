@@ -42,8 +42,5 @@ class ConfigFile final : public CLI::ConfigTOML {
 // The verb `config`: every setting, its value, and whence it came.
 void print_config(const CLI::App& app, const ConfigFile& file, const std::vector<std::string>& arguments,
                   Format format);
-// The same after apply_profile().
-void print_config(const CLI::App& app, const ConfigFile& file, const std::vector<std::string>& arguments,
-                  Format format, uint32_t profile_number);
 
 }  // namespace cantle::daemon

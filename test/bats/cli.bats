@@ -156,8 +156,6 @@ headings() { "$@" --help | grep -oP '^[A-Z][\w ]*(?=:$|, described)' | paste -sd
 }
 
 @test "a subcommand describes the global flags that are meant for it" {
-  run -0 zkctl init --help
-  assert_line --regexp '^  --profile NAME +Set of defaults'
   run -0 routegen watch --help
   assert_line --regexp '^  --dead-timeout DURATION +Replace'
   run -0 partd run --help

@@ -51,7 +51,7 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
 # bats test_tags=full
 @test "servers refuse newer METADATA and a newer cluster with exit status 78" {
   cluster_up --servers 1 --mdservers 1
-  zkctl table create t --replicas 1 --profile none # a map of format 1
+  zkctl table create t --replicas 1 --replication push "${FIXED_LAYOUT[@]}" # a map of format 1
   server stop m1
   set_format metadata m1 10
   run -78 start_by_hand mdserver m1
@@ -68,12 +68,12 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
 }
 
 @test "a server that was never seen upgraded blocks new features until it is marked dead" {
-  cluster_up --profile none --servers 3 --mdservers 1
+  cluster_up --servers 3 --mdservers 1
   edit_format '/^format:/d'
   server stop r1 p1
   set_format id p1 1
   server start p1 r1
-  zkctl table create t --replicas 1 --servers p1
+  zkctl table create t --replicas 1 --servers p1 --replication push "${FIXED_LAYOUT[@]}"
   wait_for 20 format_has "p2=9 p3=9"
   server stop r2 p2 r3 p3
   wait_for 20 unregistered p3
@@ -81,7 +81,7 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   run -4 zkctl table set t split_bytes 1000000
   assert_output --partial "needs cluster format 2, which is not supported by p3 (down);"
   for flag in --keyspace=space:2 --group=g; do
-    run -4 zkctl table create new --replicas 1 "$flag"
+    run -4 zkctl table create new --replicas 1 "$flag" "${FIXED_LAYOUT[@]}"
     assert_output --partial "needs cluster format 4"
   done
   run -4 zkctl upgrade
@@ -93,9 +93,9 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   zkctl table set t pipeline star
   zkctl node dead p3 --mark-only
   # An invalid change does not raise the format.
-  run ! zkctl table create h --keyspace hash --replicas 1 --option pipeline=none
+  run ! zkctl table create h --replication push "${FIXED_LAYOUT[@]}" --keyspace hash --replicas 1 --option pipeline=none
   run ! format_has "^format:"
-  zkctl table create h --keyspace hash --replicas 1
+  zkctl table create h --replication push "${FIXED_LAYOUT[@]}" --keyspace hash --replicas 1
   format_has "^format: 2"
   assert_equal "$(zkctl table show t --json | jq .format) $(zkctl table show h --json | jq .format)" "1 2"
   assert_equal "$(head -n 1 "$CLUSTER_DIR/p1/id")" "cantle-id 2"

@@ -63,7 +63,7 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
   wait_for 30 zkctl status -x
 }
 
-@test "status shows the profile, the gateways, replication modes and a removed server" {
+@test "status shows the gateways, replication modes and a removed server" {
   cluster_up --servers 2 --mdservers 1
   zkctl table create q --replication quorum --replicas 1 --servers p1
   zkctl table create t --replication push --replicas 1 --servers p1
@@ -80,15 +80,6 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
   assert_line --regexp '^  t .* push +healthy$'
   run -0 "$TEST_LIB/page_text.py" < <(zkctl status --html)
   assert_line --partial "respgate|$HOSTNAME|unix:$PWD/<i>resp"
-
-  zkctl profile set 1
-  zkctl status --json | jq -e '.profile == 1'
-  run -0 zkctl status
-  assert_line -n 0 --regexp '^cluster cantle .*  profile 1$'
-  zkctl profile set none
-  zkctl status --json | jq -e 'has("profile") and .profile == null'
-  run -0 zkctl status --html
-  assert_output --partial 'profile none'
 }
 
 @test "a table is writable only while enough of its servers answer" {

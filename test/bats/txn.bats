@@ -294,8 +294,8 @@ assert_absent() { run -3 partc get "$@"; }
   (
     export CLUSTER_DIR=$PWD/old
     trap 'cluster_down && free_journals' EXIT
-    cluster_up --profile none --servers 1 --mdservers 1
-    zkctl table create q --replication quorum --replicas 1
+    cluster_up --servers 1 --mdservers 1
+    zkctl table create q "${FIXED_LAYOUT[@]}"
     zkctl set format "$(zkctl cat format | sed 's/^format:.*/format: 4/')" --force
     server stop p1
     "$BATS_TEST_DIRNAME/../lib/set_format.py" id "$CLUSTER_DIR/p1" 4

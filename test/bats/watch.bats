@@ -394,7 +394,7 @@ lost_cursors_fail() {
 @test "any MessagePack client can watch, once the cluster is upgraded" {
   single
   rpc() { "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/p1.sock" watch '{"table": "t", "positions": ['"$1"']}'; }
-  CANTLE_PROFILE=none create t quorum # the profile's options need a newer format
+  create t quorum "${FIXED_LAYOUT[@]}" # the default options need a newer format
   server stop r1 p1
   zkctl set format "$(zkctl cat format | sed 's/^format: .*/format: 3/')" --force
   "$BATS_TEST_DIRNAME/../lib/set_format.py" id "$CLUSTER_DIR/p1" 3

@@ -14,12 +14,9 @@ clean_up() {
 trap clean_up EXIT
 missed=0
 
-# Uses the profile or, in a release that has none, the options of its sites.
+# Benchmarks also run the last release, which needs the profile for the same defaults.
 up() {
-  local flags=()
-  if grep -q -e --scale-out "$(command -v cantle-local)"; then flags=(--scale-out); fi
-  if grep -q -e --profile "$(command -v cantle-local)"; then flags=(--profile 1); fi
-  cluster up --mdservers 1 "${flags[@]}" "$@" >"$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
+  cluster up --mdservers 1 --profile 1 "$@" >"$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
   eval "$(cluster env)"
 }
 down() { cluster down --purge >/dev/null 2>&1; }

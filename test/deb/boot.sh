@@ -37,7 +37,7 @@ echo '2001:db8::3 db3' >>/hosts/db3/root/etc/hosts
 power_on db1 db2 db3
 on db3 grep '^13' /etc/debian_version
 
-zkctl setup site db1 db2 db3 --profile 1 --resp --disks /srv/a
+zkctl setup site db1 db2 db3 --resp --disks /srv/a
 sed -i 's/\[::\]:7410/192.0.2.3:7410/' site/hosts/db3/cantle.conf
 on db1 'mkdir /srv/a && mount -t tmpfs -o size=64M small /srv/a'
 add_disk db2 a /srv/a

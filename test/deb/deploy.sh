@@ -17,7 +17,7 @@ create_network 192.0.2. 24
 power_on db1 db2 db3
 for host in db1 db3; do on $host sed -i /db4/d /etc/hosts; done
 
-zkctl setup site db1 db2 db3 --profile 1 --resp --name kv.example --backup db1
+zkctl setup site db1 db2 db3 --resp --name kv.example --backup db1
 zkctl setup site --http
 on db2 systemd-run --unit squatter python3 -m http.server 2181 --directory /var/empty
 eventually 'ssh -n db2 ss -ltn | grep :2181'

@@ -20,7 +20,7 @@ as_shop() { partc --token-file "$1" get resp k0; }
 dpkg -i cantle_*.deb
 create_network 2001:db8:: 64
 new_hosts db1 db2 db3
-zkctl setup site db1=r1 db2=r2 db3=r3 --profile 1 --resp --servers 2 --gateways 2 --disks /srv/a,/srv/b --memory-mib 512
+zkctl setup site db1=r1 db2=r2 db3=r3 --resp --servers 2 --gateways 2 --disks /srv/a,/srv/b --memory-mib 512
 zkctl setup site --app shop --writer resp
 zkctl deploy site --package cantle_*.deb
 export CANTLE_CONFIG=$PWD/site/admin.conf

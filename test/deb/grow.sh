@@ -29,7 +29,7 @@ on db1 partd config
 on db1 sed -i /no-such-setting/d site/hosts/db1/cantle.conf
 echo "ok: a file with an unknown setting is not installed"
 
-admin zkctl setup site db2 db3 --zookeeper --profile 1
+admin zkctl setup site db2 db3 --zookeeper
 exits 5 admin zkctl deploy site --package cantle_*.deb
 admin zkctl deploy site --package cantle_*.deb --allow-downtime
 for table in push quorum; do admin zkctl table set $table replicas 3; done

@@ -22,9 +22,9 @@ examples=/usr/share/doc/cantle/examples
 # shellcheck disable=SC2046  # a list of flags
 cc $examples/orders.c -o orders $(pkg-config --cflags --libs cantle)
 # shellcheck disable=SC2016  # the inner shell expands this
-cantle-local run --profile 1 -- sh -c './orders "$CANTLE_LOCAL_ENDPOINTS"' >output
+cantle-local run -- sh -c './orders "$CANTLE_LOCAL_ENDPOINTS"' >output
 grep -x 'watch: order/2 pear' output
-cantle-local run --profile 1 -- python3 $examples/couriers.py 3 >output
+cantle-local run -- python3 $examples/couriers.py 3 >output
 grep '^3 orders delivered' output
 echo 'def test_plugin(cantle_client): assert cantle_client.tables() == []' >test_plugin.py
 python3 -m pytest test_plugin.py

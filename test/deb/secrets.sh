@@ -26,7 +26,7 @@ deploy=$!
 cp -a site copy
 cp -r site/apps/shop client
 touch writes
-./sentinel_writer.py client 6379 >writes & # this site has no profile
+./sentinel_writer.py client 26379 >writes &
 writer=$!
 exits 4 zkctl deploy copy
 grep 'another deploy is running.*/test/site' out

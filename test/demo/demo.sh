@@ -20,7 +20,7 @@ main() {
   trap finish EXIT
   trap 'exit 130' INT TERM
   step "Start three servers (coordination: $COORD) and create a $REPLICATION hash table with 256 buckets"
-  quietly cantle-local up --profile 1 --servers 3 --coord "$COORD"
+  quietly cantle-local up --servers 3 --coord "$COORD"
   eval "$(cantle-local env)"
   quietly zkctl table create pkgs --keyspace hash --buckets 256 --replication "$REPLICATION"
   say "$(replica_counts)"

@@ -77,7 +77,8 @@ void create_table(Drill& d, Site site, const std::string& table) {
   const bool hashed = d.random.chance(0.3) || table == kRedisTable, scales_out = d.random.chance(0.5);
   if (hashed) line += " --keyspace hash --buckets 2";
   if (table == kRedisTable) line += " --option redis_format=3";
-  line += !scales_out ? " --scale-out=false" : hashed ? " --scale-out --hash slots" : " --scale-out";
+  if (!scales_out) line += " --option placement=spread --option split_bytes_max=0";
+  if (hashed) line += scales_out ? " --hash slots" : " --hash murmur3";
   d.shell.perform({site, line});
   count("tables with copysets", scales_out ? 1 : 0);
   count("tables with hash slots", scales_out && hashed ? 1 : 0);
@@ -174,14 +175,6 @@ bool tune(Drill& d) {
   const auto option = d.pick(std::array<std::string, 3>{
       "leader_racks " + d.pick(site.servers), "max_rate " + std::to_string(50 + d.random.below(200)), "max_bytes 64M"});
   d.shell.perform({d.primary(), "zkctl table set " + table + " " + option});
-  return true;
-}
-
-// Changes the defaults of later tables and backups.
-bool set_profile(Drill& d) {
-  const Site site = draw_site(d);
-  const std::string name = d.random.chance(0.7) ? "1" : "none";
-  d.shell.perform({site, "zkctl profile set " + name});
   return true;
 }
 
@@ -903,7 +896,6 @@ const std::vector<Action> kActions{
     {"restart", 3, restart_service},
     {"status", 4, read_status},
     {"tune", 3, tune},
-    {"profile", 2, set_profile},
     {"slow", 5, slow_down},
     {"silence", 5, silence_host},
     {"load", 4, dump_and_load, true},
@@ -928,7 +920,7 @@ bool step(Drill& d, const std::string& name) {
 void set_up(Drill& d) {
   std::filesystem::create_directory("store");
   for (const Site site : {0, 1}) {
-    d.shell.run({site, "zkctl init --profile 1"});
+    d.shell.run({site, "zkctl init"});
     for (size_t host = 0; host < kHosts; host++) {
       d.sites[site].servers.push_back(new_server_id(d));
       d.sites[site].mdservers.push_back("m" + std::to_string(d.servers_started));

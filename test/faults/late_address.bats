@@ -9,7 +9,7 @@ setup() {
   HOST=$SPAWN_PID
   wait_for 10 test -e up
   export CANTLE_COORD=file://$PWD/coord CANTLE_CONFIG=/dev/null
-  zkctl init --profile 1
+  zkctl init
 }
 teardown() { kill_jobs TERM; }
 

@@ -7,7 +7,6 @@ load ../lib/netns
 setup() {
   net_have || skip "$(net_why)"
   cd "$BATS_TEST_TMPDIR" || return
-  export CANTLE_PROFILE=1
   net_up 3
 }
 teardown() {

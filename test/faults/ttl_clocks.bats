@@ -78,11 +78,11 @@ restart_with_clock() {
 
 @test "a TTL is refused until zkctl upgrade has raised the cluster format" {
   local name
-  # The profile's table options would raise the format again.
+  # The default table options would raise the format again.
   cluster_down --purge
-  cluster_up --profile none --servers 3 --mdservers 1
-  zkctl table create q --replication quorum
-  zkctl table create t --replication push
+  cluster_up --servers 3 --mdservers 1
+  zkctl table create q --replication quorum "${FIXED_LAYOUT[@]}"
+  zkctl table create t --replication push "${FIXED_LAYOUT[@]}"
   zkctl set format "$(zkctl cat format | sed 's/^format:.*/format: 3/')" --force
   server stop p1 p2 p3
   for name in p1 p2 p3; do "$BATS_TEST_DIRNAME/../lib/set_format.py" id "$CLUSTER_DIR/$name" 3; done

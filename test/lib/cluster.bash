@@ -100,8 +100,11 @@ kill_jobs() {
 eval "library_$(declare -f cluster_up)"
 eval "library_$(declare -f cluster_down)"
 
-# A test of the defaults without a profile passes --profile none.
-cluster_up() { library_cluster_up --profile 1 --coord "${COORD:-file}" "$@"; }
+# Flags of zkctl table create for a table that does not grow with the cluster, and needs no newer cluster format.
+# shellcheck disable=SC2034  # for the tests
+FIXED_LAYOUT=(--option placement=spread --option split_bytes_max=0 --option buckets_per_server=0)
+
+cluster_up() { library_cluster_up --coord "${COORD:-file}" "$@"; }
 
 cluster_down() {
   library_cluster_down "$@"

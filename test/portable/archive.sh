@@ -28,7 +28,7 @@ for release in 12 13; do
   install_packages --no-install-recommends gcc libc6-dev pkgconf libssl3
   as_user 300 'cp -a "any place" moved
     cc moved/share/doc/cantle/examples/orders.c -o orders $(pkg-config --cflags --libs cantle)
-    moved/bin/cantle-local run --profile 1 -- sh -c "./orders \$CANTLE_LOCAL_ENDPOINTS"' \
+    moved/bin/cantle-local run -- sh -c "./orders \$CANTLE_LOCAL_ENDPOINTS"' \
     PKG_CONFIG_PATH=/home/user/moved/lib/pkgconfig >"$work/output"
   grep -qx 'watch: order/2 pear' "$work/output" || die "Debian $release: the C example printed: $(<"$work/output")"
   echo "ok: Debian $release builds and runs the C example"

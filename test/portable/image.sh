@@ -66,7 +66,7 @@ grep -q -- --no-auth "$work/log"
 echo "ok: without a token or --no-auth, the image refuses to start"
 
 token=$(openssl rand -hex 16)
-start "CANTLE_LOCAL_TOKEN=$token" "${entry_point[@]}" --profile 1
+start "CANTLE_LOCAL_TOKEN=$token" "${entry_point[@]}"
 [ "$(inside id -un)" = cantle ]
 [ "$(ps -o uid= -p "$(init)")" -gt 0 ]
 [[ $(redis set k v) == NOAUTH* ]]
@@ -94,10 +94,10 @@ done
 echo "ok: a new container serves the volume's data, also after SIGKILL"
 
 rm -r "${work:?}/volume"/*
-start CANTLE_LOCAL_PROFILE=1 "${entry_point[@]}" --no-auth --servers 3
+start "${entry_point[@]}" --no-auth --servers 3
 [ "$(redis set k v)" = OK ]
 [ "$(redis -c -p "$cluster" get k)" = v ]
 inside cantle-local status | grep -c '^p3 *serving' >/dev/null
 stop
-echo "ok: --no-auth serves without a token, arguments override the defaults, and the profile opens the Cluster port"
+echo "ok: --no-auth serves without a token, arguments override the defaults, and the Cluster port is open"
 echo "test-image: ok"

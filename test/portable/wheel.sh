@@ -11,7 +11,7 @@ home=$root/home/user clone=$PWD
 # new_venv DIRECTORY [FLAG...]
 new_venv() { as_user 300 "python3 -m venv ${*:2} $1 && $1/bin/pip -q install --no-index cantle-*.whl"; }
 run_guide() {
-  as_user 900 "cantle-local run --profile 1 -- $1/bin/python guide.py cantle-guide.7" PATH=/home/user/servers/bin:/usr/bin:/bin
+  as_user 900 "cantle-local run -- $1/bin/python guide.py cantle-guide.7" PATH=/home/user/servers/bin:/usr/bin:/bin
 }
 
 for release in 12 13; do
@@ -48,6 +48,6 @@ cd "$work"
 /usr/bin/python3 -m venv venv
 venv/bin/pip -q install --no-index "git+file://$clone#subdirectory=lib/api/python"
 venv/bin/python "$home/wheel_libraries.py" cantle ssl libxxhash.so.0
-"$home/servers/bin/cantle-local" run --profile 1 -- venv/bin/python -c 'import cantle; cantle.Client().create_table("orders")'
+"$home/servers/bin/cantle-local" run -- venv/bin/python -c 'import cantle; cantle.Client().create_table("orders")'
 echo "ok: pip builds and installs the package from a git URL"
 echo "test-wheel: ok"

@@ -3,6 +3,7 @@
 #include <absl/strings/str_join.h>
 #include <unistd.h>
 
+#include <cstdio>
 #include <filesystem>
 #include <thread>
 
@@ -11,7 +12,6 @@
 #include "cmd/zkctl/deploy/logic/recovery.h"
 #include "cmd/zkctl/deploy/lost_site.h"
 #include "cmd/zkctl/deploy/survey.h"
-#include "cmd/zkctl/profile/commands.h"
 #include "cmd/zkctl/setup/history.h"
 #include "cmd/zkctl/setup/host_files.h"
 #include "lib/base/printable.h"
@@ -21,6 +21,13 @@
 
 namespace cantle::deploy {
 namespace {
+
+// Prints on stderr something that the user must know, although the command succeeds.
+void print_note(daemon::Format format, const std::string& text) {
+  if (format == daemon::Format::json)
+    return daemon::print_error("zkctl", {base::Code::exists, "note: " + text}, format);
+  std::fprintf(stderr, "zkctl: note: %s\n", base::printable(text).c_str());
+}
 
 using zkctl::setup::Site;
 
@@ -119,7 +126,7 @@ class Deployment {
   }
 
   void advise(const std::string& text) {
-    if (advice_.insert(text).second) zkctl::print_note(format_, text);
+    if (advice_.insert(text).second) print_note(format_, text);
   }
 
   void print_plan(const std::vector<Step>& steps) {

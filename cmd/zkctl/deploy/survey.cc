@@ -12,7 +12,6 @@
 #include "cmd/zkctl/deploy/logic/storage.h"
 #include "cmd/zkctl/setup/ensemble.h"
 #include "cmd/zkctl/setup/instances.h"
-#include "lib/daemon/profile/stored.h"
 #include "lib/daemon/text_input.h"
 #include "lib/model/series.h"
 
@@ -148,14 +147,6 @@ base::Result<ClusterState> read_cluster(const Remote& remote, const std::string&
   if (!format) return base::fail(format.error());
   for (const auto& line : *format)
     if (line[0].starts_with("cluster: ")) cluster.uuid = line[0].substr(line[0].find(' ') + 1);
-  cluster.has_format_7 = std::ranges::any_of(*format, [](const auto& line) {
-    return line[0].starts_with("format: ") &&
-           model::parse_number(line[0].substr(line[0].find(' ') + 1)).value_or(0) >= 7;
-  });
-  TRY_ASSIGN(const auto profile, remote.query({"cat", "/" + name}));
-  if (!profile.empty()) {
-    TRY_ASSIGN(cluster.profile, daemon::parse_stored_profile(profile[0][0]));
-  }
   TRY(read_record(remote, cluster));
   TRY(read_servers(remote, cluster));
   TRY(read_tables(remote, cluster));
@@ -249,7 +240,6 @@ base::Result<State> survey(const Remote& remote, const Payload& payload, const S
   if (plan.current_hosts().size() == 1) resolve_here(remote, state.hosts.front());
   if (!plan.uses_zookeeper()) TRY(check_is_this_machine(state.hosts.front()));
   const auto table = setup::config_values(payload.host_files.begin()->second.at("cantle.conf"), "respgate", "table");
-  state.profile = static_cast<uint32_t>(plan.profile);
   if (plan.resp) state.resp_table = table.empty() ? "resp" : table[0];
   const auto cluster = read_cluster(remote, plan.cluster, state);
   if (!cluster && cluster.error().code != base::Code::unavailable) return base::fail(cluster.error());

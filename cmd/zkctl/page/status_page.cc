@@ -13,7 +13,6 @@
 #include "cmd/zkctl/page/html.h"
 #include "cmd/zkctl/page/style.h"
 #include "cmd/zkctl/page/units.h"
-#include "lib/daemon/profile/profile.h"
 #include "lib/model/key_mapping.h"
 
 namespace cantle::zkctl {
@@ -292,8 +291,7 @@ std::string status_page(const Overview& overview, const std::string& cluster, ba
   const auto verdict = problems == 0 ? "healthy" : number_text(problems) + (problems == 1 ? " problem" : " problems");
   const auto header =
       tag("h1", "Cluster " + cluster + " " + badge(problems == 0 ? Tone::good : Tone::bad, verdict)) +
-      tag("p", "Generated " + utc_text(now) + " · format " + std::to_string(overview.format.format) + " · profile " +
-                   daemon::profile_name(overview.profile) + " · " + to_string(overview.format.cluster));
+      tag("p", "Generated " + utc_text(now) + " · format " + std::to_string(overview.format.format) + " · " + to_string(overview.format.cluster));
   auto content = totals(overview, reports) + problems_section(overview) + conditions_section(overview) +
                  operations_section(overview) + hosts_section(overview) + servers_section(overview) +
                  gateways_section(overview);

@@ -24,7 +24,6 @@ base::Result<Plan> plan_from(zkctl::Tool& tool, const RebuildFlags& flags) {
     inventories.push_back(std::move(*inventory));
   }
   TRY_ASSIGN(auto plan, make_plan(inventories, options));
-  plan.profile = flags.profile.value_or(plan.profile);
   return plan;
 }
 

@@ -14,7 +14,6 @@ struct RebuildFlags {
   std::vector<std::string> sources;
   std::string lost, choose;  // comma-separated
   bool dry_run = false, replace = false, new_timeline = false;
-  std::optional<uint32_t> profile{};  // unset: as the metadata servers recorded it
 };
 base::Result<int> run_rebuild(zkctl::Tool& tool, const RebuildFlags& flags);
 

@@ -5,7 +5,6 @@
 
 #include "lib/base/newer_format.h"
 #include "lib/daemon/output_file.h"
-#include "lib/daemon/profile/stored.h"
 #include "lib/meta/file_store.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/rows.h"
@@ -33,15 +32,6 @@ base::Status read_maps(const std::string& directory, Inventory& out) {
     }
     out.tables.push_back(std::move(known));
   }
-  return base::ok();
-}
-
-base::Status read_profile_copy(store::Disk& disk, Inventory& out) {
-  const auto text = disk.read_whole(daemon::kProfileFile, kInventoryBytesMax);
-  if (!text && text.error().code == base::Code::not_found) return base::ok();
-  const auto number = text.and_then(daemon::parse_stored_profile);
-  if (!number) return base::fail(number.error().code, "cannot read its file `profile`; remove it and pass --profile");
-  out.profile = *number;
   return base::ok();
 }
 
@@ -95,7 +85,6 @@ base::Result<Inventory> take_inventory(const std::string& data_dir, const std::s
   if (has_maps) {
     out.role = coord::Role::mdserver;
     TRY(read_maps(data_dir + "/meta", out));
-    TRY(read_profile_copy(disk, out));
     return out;
   }
   TRY(read_partd_state(disk, out));

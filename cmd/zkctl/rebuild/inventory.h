@@ -35,8 +35,7 @@ struct Inventory {
   std::string instance;
   std::vector<KnownTable> tables;
   std::vector<HeldReplica> replicas;
-  uint32_t profile = 0;  // metadata servers only
-  CANTLE_FIELDS(server, role, cluster, format, number, instance, tables, replicas, profile)
+  CANTLE_FIELDS(server, role, cluster, format, number, instance, tables, replicas)
 };
 
 // An empty `index_dir` means the default. conflict: the server is running.

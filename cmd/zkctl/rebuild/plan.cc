@@ -38,7 +38,6 @@ base::Status add_server(const Inventory& server, Plan& plan) {
   planned.info.number = server.number;
   planned.instance = server.instance;
   plan.format.format = std::max(plan.format.format, server.format);
-  plan.profile = std::max(plan.profile, server.profile);
   plan.last_server_number = std::max(plan.last_server_number, server.number.value + kServerNumberMargin);
   for (const auto& replica : server.replicas)
     if (timeline_rank(replica.epoch) == 0) plan.epoch = std::max(plan.epoch, replica.epoch);

@@ -47,7 +47,6 @@ struct Plan {
   std::map<model::ServerId, ServerPlan> servers;
   std::vector<TablePlan> tables;
   std::vector<std::string> warnings;
-  uint32_t profile = 0;
 };
 
 base::Result<Plan> make_plan(const std::vector<Inventory>& inventories, const PlanOptions& options);

@@ -4,7 +4,6 @@
 
 #include "lib/base/testing.h"
 #include "lib/daemon/exit.h"
-#include "lib/daemon/profile/stored.h"
 #include "lib/meta/config_ops.h"
 
 namespace cantle::rebuild {
@@ -117,7 +116,6 @@ base::Status write_tree(coord::SyncSession& session, const coord::Layout& at, co
   TRY(add_removals(session, at.root(), marker, ops));
   for (const auto& path : at.skeleton())
     if (path != at.root()) ops.emplace_back(OpCreate{path, ""});
-  ops.emplace_back(coord::OpSet{at.root(), daemon::stored_profile_text(plan.profile)});
   add_server_nodes(at, plan, ops);
   for (const auto& table : plan.tables) add_table_nodes(at, table, ops);
   for (auto next = ops.begin(); next != ops.end();) {

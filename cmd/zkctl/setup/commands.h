@@ -34,8 +34,7 @@ struct SetupFlags {
   std::optional<size_t> memory_mib{};
   std::string disks{}, replace_disk{};
   bool undo = false;
-  std::optional<uint32_t> profile{};
-  bool metrics = false;
+  bool metrics = false, no_metrics = false;
 };
 base::Result<int> write_setup(Tool& tool, const SetupFlags& flags);
 

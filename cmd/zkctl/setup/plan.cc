@@ -1,5 +1,7 @@
 #include "cmd/zkctl/setup/plan.h"
 
+#include <absl/strings/str_replace.h>
+
 #include <algorithm>
 #include <array>
 #include <cctype>
@@ -12,7 +14,6 @@
 #include "lib/coord/layout.h"
 #include "lib/coord/zookeeper/zk_hosts.h"
 #include "lib/daemon/config_syntax.h"
-#include "lib/daemon/profile/profile.h"
 #include "lib/daemon/sockets.h"
 #include "lib/daemon/text_input.h"
 #include "lib/io/address.h"
@@ -21,13 +22,9 @@ namespace cantle::zkctl::setup {
 namespace {
 
 constexpr size_t kMetadataHosts = 3;
-// These three are for sites without a profile.
-constexpr const char* kScaleOutSetting = "zkctl.scale-out = true\n";
-constexpr const char* kScaleOutServer = "memory-mib = \"auto\"\n";
-constexpr const char* kScaleOutGateway = "full-sweep-interval = \"7d\"\n";
 constexpr std::array kPlanCounts{
     std::pair{"rotation-stages", &Plan::rotation_stages}, std::pair{"revoked-hosts", &Plan::revoked_hosts},
-    std::pair{"earlier-clusters", &Plan::earlier_clusters}, std::pair{"profile", &Plan::profile}};
+    std::pair{"earlier-clusters", &Plan::earlier_clusters}};
 constexpr std::array<std::pair<const char*, uint16_t>, 7> kMetricsPorts{{{"mdserver", 7500},
                                                                          {"partd", 7510},
                                                                          {"replpush", 7520},
@@ -55,12 +52,11 @@ std::string listen_section(const char* program, const Host& host, uint16_t port)
   return std::string("\n[") + program + "]\n" + setting("listen", listen_address(host, port));
 }
 
-std::string discovery_settings(const Host& host, size_t profile) {
+std::string discovery_settings(const Host& host) {
   constexpr uint16_t kPortRespCluster = 7379, kPortRespReplica = 8379, kPortClusterReplica = 9379,
                      kPortSentinel = 26379;
-  auto text = setting("announce", host.address) + setting("cluster-listen", listen_address(host, kPortRespCluster));
-  if (!daemon::profile(static_cast<uint32_t>(profile)).sentinel_port) return text;
-  return text + setting("sentinel-listen", listen_address(host, kPortSentinel)) +
+  return setting("announce", host.address) + setting("cluster-listen", listen_address(host, kPortRespCluster)) +
+         setting("sentinel-listen", listen_address(host, kPortSentinel)) +
          setting("replica-listen", listen_address(host, kPortRespReplica)) +
          setting("cluster-replica-listen", listen_address(host, kPortClusterReplica));
 }
@@ -81,12 +77,11 @@ void replace_line(std::string& text, size_t begin, const std::string& lines) {
   text.replace(begin, std::min(text.find('\n', begin), text.size()) + 1 - begin, lines);
 }
 
-// Adds the setting before the first section, unless the file has one.
-void add_profile(std::string& config, size_t profile) {
-  if (profile == daemon::kNoProfile || line_of(config, {}, "profile") != 0) return;
-  size_t at = 0;
-  while (config[at] == '#' && config.find('\n', at) != std::string::npos) at = config.find('\n', at) + 1;
-  config.insert(at, "profile = " + std::to_string(profile) + "\n");
+// 0.8.0 and 0.9.0 wrote these lines for what is now the default.
+std::string without_old_settings(std::string config) {
+  for (const char* line : {"\nprofile = 1\n", "\nzkctl.scale-out = true\n"})
+    absl::StrReplaceAll({{line, "\n"}}, &config);
+  return config;
 }
 
 // The endpoints need a client certificate, as the servers' own ports do, so they listen on the same addresses.
@@ -272,19 +267,17 @@ std::string Plan::units(size_t index) const {
 
 std::string Plan::host_config(size_t index, std::string existing) const {
   const auto host = numbered(hosts[index], index);
-  auto text = std::move(existing);
+  auto text = without_old_settings(std::move(existing));
   const std::string heading = "# systemd units: ";
-  const bool explicit_settings = scale_out && profile == daemon::kNoProfile;
-  const auto unless_profile = [&](const char* lines) { return explicit_settings ? lines : ""; };
-  const auto mdserver = server_section("mdserver", host, daemon::kPortMdserver) + unless_profile("map-copies = 3\n");
+  const auto mdserver = server_section("mdserver", host, daemon::kPortMdserver);
   if (text.empty())
     text =
         with_coord("# Settings for " + host.address + "; see cantle.conf(5).\n" + heading + "\n" +
                        setting("coord", coord) + setting("cluster", cluster) +
                        setting("roles-file", config_dir + "/roles.conf") + setting("tls-ca", config_dir + "/ca.pem") +
                        setting("tls-cert", config_dir + "/host.pem") + setting("tls-key", config_dir + "/host.key") +
-                       unless_profile(kScaleOutSetting) + (host.metadata ? mdserver : "") +
-                       server_section("partd", host, daemon::kPortPartd) + unless_profile(kScaleOutServer),
+                       (host.metadata ? mdserver : "") +
+                       server_section("partd", host, daemon::kPortPartd),
                    config_dir);
   if (const auto at = text.find(heading); at != std::string::npos)
     replace_line(text, at, heading + units(index) + "\n");
@@ -292,28 +285,22 @@ std::string Plan::host_config(size_t index, std::string existing) const {
   if (host.metadata && lacks("mdserver") && line_of(text, {"mdserver"}, "advertise") == 0) text += mdserver;
   if (http && lacks("httpgate")) text += listen_section("httpgate", host, kPortHttp);
   if (resp && lacks("respgate"))
-    text += listen_section("respgate", host, kPortResp) + unless_profile(kScaleOutGateway) +
-            (scale_out || profile != daemon::kNoProfile ? discovery_settings(host, profile) : "");
-  if (explicit_settings && host.address == backup && line_of(text, {"partc"}, "backup-range-mib") == 0)
-    text += "\n[partc]\nbackup-range-mib = 128\n";
+    text += listen_section("respgate", host, kPortResp) + discovery_settings(host);
   if (metrics) add_metrics(text, host, unit_names(host));
-  add_profile(text, profile);
   return text;
 }
 
 base::Result<std::string> Plan::admin_config(const std::string& directory, std::string existing) const {
   TRY(check_quotable(directory));
   const CertificateDirectory certificates(directory + "/certs");
-  auto text = std::move(existing);
+  auto text = without_old_settings(std::move(existing));
   if (text.empty())
     text = with_coord("# Settings for the tools, with the administrator's certificate.\n" + setting("coord", coord) +
                           setting("cluster", cluster) + setting("roles-file", directory + "/roles.conf") +
                           setting("tls-ca", certificates.certificate_path(kCaName)) +
                           setting("tls-cert", certificates.certificate_path(kAdminName)) +
-                          setting("tls-key", certificates.key_path(kAdminName)) +
-                          (scale_out && profile == daemon::kNoProfile ? kScaleOutSetting : ""),
+                          setting("tls-key", certificates.key_path(kAdminName)),
                       directory);
-  add_profile(text, profile);
   // replpush listens only on a Unix socket, which carries no certificate. The dotted name opens no section, so
   // settings that are appended to the file still apply to every tool.
   if (line_of(text, {"replpush"}, "token-file") == 0 && line_of(text, {}, "token-file") == 0)
@@ -372,12 +359,13 @@ std::string Plan::text() const {
   if (http) lines.word("http");
   if (resp) lines.word("resp");
   if (metrics) lines.word("metrics");
-  if (scale_out) lines.word("scale-out");
-  if (order_reviewed) lines.word("order-reviewed");
+  if (retired.scale_out) lines.word("scale-out");
+  if (retired.order_reviewed) lines.word("order-reviewed");
   for (size_t i = 0; i < names.size(); ++i) lines.add("name" + std::to_string(i + 1), names[i]);
   if (!backup.empty()) lines.add("backup", backup);
   for (const auto& [key, member] : kPlanCounts)
     if (this->*member != 0) lines.add(key, this->*member);
+  if (retired.profile != 0) lines.add("profile", retired.profile);
   return lines.text();
 }
 
@@ -401,15 +389,14 @@ base::Result<Plan> Plan::parse(std::string_view text) {
   plan.http = lines.has_word("http");
   plan.resp = lines.has_word("resp");
   plan.metrics = lines.has_word("metrics");
-  plan.scale_out = lines.has_word("scale-out");
-  plan.order_reviewed = lines.has_word("order-reviewed");
+  plan.retired.scale_out = lines.has_word("scale-out");
+  plan.retired.order_reviewed = lines.has_word("order-reviewed");
   for (size_t n = 1; const auto* name = lines.find("name" + std::to_string(n)); ++n) plan.names.push_back(*name);
   plan.backup = lines.get("backup");
   for (const auto& [key, member] : kPlanCounts) {
     TRY_ASSIGN(plan.*member, lines.number_or(key, 0));
   }
-  if (plan.profile > daemon::kNewestProfile)
-    return bad_plan("the site has profile " + std::to_string(plan.profile) + "; use a newer zkctl");
+  TRY_ASSIGN(plan.retired.profile, lines.number_or("profile", 0));
   if (std::ranges::count(text, '\n') != std::ranges::count(plan.text(), '\n'))
     return bad_plan("a line was added or removed; undo that, because the hosts' numbers are their server IDs");
   return plan;

@@ -38,13 +38,15 @@ struct Plan {
   bool http = false, resp = false;
   std::vector<std::string> names{};  // further names in every host's certificate
   std::string backup{};              // the address of the host that runs the backup jobs
-  bool scale_out = false;            // set for every new site
   size_t rotation_stages = 0;        // that were written so far; see rotation.h
   size_t revoked_hosts = 0;          // how many hosts had been removed when the last rotation began
   size_t earlier_clusters = 0;       // whose backups are on the backup host
-  size_t profile = 0;                // 0: none
-  bool order_reviewed = false;       // any pipeline-order setting is the operator's; see slot_order.h
   bool metrics = false;
+  // What 0.8.0 and 0.9.0 stored. It is written back unchanged until the next zkctl setup clears it.
+  struct {
+    bool scale_out = false, order_reviewed = false;  // see slot_order.h
+    size_t profile = 0;
+  } retired{};
 
   bool uses_zookeeper() const { return coord.starts_with("zk://"); }
   std::vector<Host> current_hosts() const;

@@ -3,7 +3,6 @@
 #include <cstdio>
 #include <utility>
 
-#include "cmd/zkctl/profile/commands.h"
 #include "cmd/zkctl/setup/commands.h"
 #include "cmd/zkctl/setup/ensemble.h"
 #include "cmd/zkctl/setup/history.h"
@@ -12,7 +11,6 @@
 #include "cmd/zkctl/setup/site.h"
 #include "cmd/zkctl/setup/slot_order.h"
 #include "lib/coord/zookeeper/zk_hosts.h"
-#include "lib/daemon/profile/profile.h"
 
 namespace cantle::zkctl::setup {
 namespace {
@@ -47,15 +45,12 @@ base::Status apply_settings(Plan& plan, const daemon::GlobalFlags& global, const
     return base::fail(base::Code::conflict, "--zookeeper conflicts with the coord setting " + plan.coord +
                                                 "; it is for a new site without one, or an existing file:// site");
   plan.own_ensemble |= flags.zookeeper || plan.coord.empty();
-  plan.scale_out |= first;
   plan.http |= flags.http;
   plan.resp |= flags.resp;
-  plan.order_reviewed |= plan.scale_out && plan.resp;
-  if (flags.profile && *flags.profile < plan.profile)
-    return base::fail(base::Code::conflict, flags.directory + " has profile " + std::to_string(plan.profile) +
-                                                ", which setup cannot remove; change single settings in cantle.conf");
-  if (flags.profile) plan.profile = *flags.profile;
-  plan.metrics |= flags.metrics || daemon::profile(static_cast<uint32_t>(plan.profile)).site_metrics;
+  plan.retired = {};
+  if (plan.metrics && flags.no_metrics)
+    return base::fail(base::Code::conflict, "--no-metrics is for a new site; edit metrics-listen in cantle.conf");
+  plan.metrics |= flags.metrics || (first && !flags.no_metrics);
   for (const auto& name : flags.names)
     if (std::ranges::count(plan.names, name) == 0) plan.names.push_back(name);
   return base::ok();
@@ -151,7 +146,7 @@ base::Status commit_plan(const Site& site, const Plan& before, const Plan& plan,
   for (const auto& host : before.current_hosts())
     if (plan.hosts[host.number - 1].removed) TRY(delete_host_files(site, plan, host));
   if (moved) TRY(update_coord(site, plan, "admin.conf", absolute));
-  if (before.resp && plan.order_reviewed && !before.order_reviewed) TRY(remove_slot_order(site, plan));
+  if (before.resp && before.retired.scale_out && !before.retired.order_reviewed) TRY(remove_slot_order(site, plan));
   return site.write("plan", plan.text());
 }
 
@@ -179,8 +174,6 @@ base::Status change_site(Tool& tool, const Site& site, const SetupFlags& flags) 
   TRY(site.write("admin.conf", admin_config));
   TRY(commit_plan(site, before, plan, absolute));
   TRY(change_principals(site, tool.random(), flags));
-  if (before.hosts.empty() && !flags.profile)
-    print_hint(tool, "repeat with --profile 1 to use the recommended defaults; see cantle.conf(5)");
   return write_derived_files(site, plan);
 }
 

@@ -1,5 +1,5 @@
 // Release 0.8.0 wrote pipeline-order = "slot" into each new site, which lets the ordinary Redis port reorder a
-// pipeline. setup removes that line once, and then sets Plan::order_reviewed.
+// pipeline. setup removes that line once, if the plan has `scale_out` but not `order_reviewed`.
 #pragma once
 
 #include "cmd/zkctl/setup/plan.h"

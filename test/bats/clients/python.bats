@@ -27,12 +27,12 @@ pytest() {
 }
 
 @test "the guide's examples print what it says" {
-  cantle-local run --profile 1 --mdservers 1 -- /usr/bin/python3 "$TESTS/guide.py" "$BATS_TEST_DIRNAME/../../../man/cantle-guide.7" 3>&-
+  cantle-local run --mdservers 1 -- /usr/bin/python3 "$TESTS/guide.py" "$BATS_TEST_DIRNAME/../../../man/cantle-guide.7" 3>&-
 }
 
 @test "the README's example runs" {
   awk '/^## / { section = $2 } /^```/ { code = !code; next } code && section == "Applications"' "$BATS_TEST_DIRNAME/../../../README.md" >app.py
-  run -0 --separate-stderr cantle-local run --profile 1 --mdservers 1 -- /usr/bin/python3 app.py 3>&-
+  run -0 --separate-stderr cantle-local run --mdservers 1 -- /usr/bin/python3 app.py 3>&-
   assert_output ada
 }
 

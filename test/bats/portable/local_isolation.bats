@@ -47,7 +47,7 @@ in_copy() { cantle-local --dir copy "$@"; }
   while read -r name; do
     name=${name^^}
     variables+=("CANTLE_${name//-/_}=foreign")
-  done < <(cut -f1 settings | grep -E '(file|dir|listen|cert|key|ca|log|socket|endpoints|profile)$' | sort -u)
+  done < <(cut -f1 settings | grep -E '(file|dir|listen|cert|key|ca|log|socket|endpoints)$' | sort -u)
   assert [ "${#variables[@]}" -gt 15 ]
   # shellcheck disable=SC2016  # for the inner shell
   run -0 env "${variables[@]}" CANTLE_LOG_LEVEL=debug bash -ec 'eval "$(cantle-local env)" && env'

@@ -199,7 +199,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
   local marker
   fill t --replication quorum
   partc backup t dir
-  zkctl table create copy --replication push --replicas 1 --servers p4 --scale-out=false
+  zkctl table create copy --replication push --replicas 1 --servers p4 "${FIXED_LAYOUT[@]}"
   wait_for 30 partc count copy
   drain() { "$BATS_TEST_DIRNAME/../../lib/rpc.py" "$CLUSTER_DIR/run/p4.sock" drain "{\"on\": $1}"; }
   drain true

@@ -315,7 +315,7 @@ holds_nothing() { rpc "$1" status | jq -e '[.tables[].partitions[]] == []'; }
 
 # bats test_tags=full
 @test "zkctl upgrade corrects a content hash that undetected damage has left wrong" {
-  cluster_up --profile none --servers 3 --mdservers 1 --partd-arg --scrub-rate-kib=0
+  cluster_up --servers 3 --mdservers 1 --partd-arg --scrub-rate-kib=0
   zkctl set format "$(zkctl cat format | sed '/^format:/d')" --force
   server stop p1 p2 p3
   for name in p1 p2 p3; do
@@ -323,7 +323,7 @@ holds_nothing() { rpc "$1" status | jq -e '[.tables[].partitions[]] == []'; }
     rm -r "$CLUSTER_DIR/$name/index" # the new one has no checksums
   done
   server start p1 p2 p3
-  zkctl table create t --keyspace range --replication push
+  zkctl table create t --keyspace range --replication push "${FIXED_LAYOUT[@]}"
   partc put t account balance=1000 --level all
   verified t
   corrupt p1

@@ -138,6 +138,9 @@ start_listeners() {
 @test "subscribers, waiters and INFO have limits" {
   # INFO samples a table of murmur3 hashes. With slots it keeps a count for each slot.
   export CLUSTER_DIR=$PWD/own
-  cluster_up --profile none --servers 1 --mdservers 1 --resp --respgate-arg --timeout=120s
+  cluster_up --servers 1 --mdservers 1
+  zkctl table create resp --redis --hash murmur3
+  server up --resp --respgate-arg --timeout=120s
+  cluster_env
   on_two_gateways Limits
 }

@@ -74,7 +74,7 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
 @test "with --full-sweep-interval, a sweep frees what its gateway has listed, and the slow search frees the rest" {
   for hash in slots murmur3; do
     create "$hash" --option redis_format=3 --hash "$hash"
-    FULL_SWEEP='' serve "$hash" # the profile's 7 days
+    FULL_SWEEP='' serve "$hash" # the default of 7 days
     fill '{a}kept'
     pages=$(reserved "$hash" p)
     fill '{b}unlisted'

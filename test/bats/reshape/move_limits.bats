@@ -27,7 +27,7 @@ throttled_then_released() {
 }
 
 @test "node replace needs fewer transactions than partitions, and keeps format 1" {
-  loaded_table 32 --scale-out=false
+  loaded_table 32 "${FIXED_LAYOUT[@]}"
   run -0 zkctl node replace p3 p4 --timeout 60s
   assert_equal "$(replicas_on p4)" 32
   zkctl table show t --json | jq -e '.txnseq < 32 and .format == 1'

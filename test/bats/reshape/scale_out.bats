@@ -28,7 +28,7 @@ advice() { zkctl status --json | jq -er ".advice[] | select(.table == \"$1\") | 
   cluster_up --servers 3 --mdservers 1 --auto --splitter-arg --interval=200ms --routegen-arg --settle=1s
   zkctl table create grows --replication quorum --keyspace hash
   zkctl table create fixed --replication quorum --keyspace hash --buckets 2
-  zkctl table create plain --keyspace hash --scale-out=false
+  zkctl table create plain --keyspace hash "${FIXED_LAYOUT[@]}"
   assert_equal "$(option grows placement) $(option grows split_bytes_max) $(option plain placement)" 'copysets 16G null'
   assert_equal "$(buckets grows)" 16
   zkctl table create redis --replication quorum --keyspace hash --buckets 1 --option redis_format=3
@@ -50,7 +50,7 @@ advice() { zkctl status --json | jq -er ".advice[] | select(.table == \"$1\") | 
   records data 500
   local table
   for table in push quorum; do
-    zkctl table create "$table" --replication "$table" --keyspace hash --scale-out=false
+    zkctl table create "$table" --replication "$table" --keyspace hash "${FIXED_LAYOUT[@]}"
     partc load "$table" data --format tsv
   done
   assert_equal "$(most_peers push quorum)" 5
@@ -68,8 +68,8 @@ advice() { zkctl status --json | jq -er ".advice[] | select(.table == \"$1\") | 
 
 @test "status names a busy table that leaves servers idle, and its fix works" {
   cluster_up --servers 4 --mdservers 1
-  zkctl table create busy --replication quorum --keyspace hash --buckets 2 --scale-out=false
-  zkctl table create quiet --replication quorum --keyspace hash --buckets 2 --scale-out=false
+  zkctl table create busy --replication quorum --keyspace hash --buckets 2 "${FIXED_LAYOUT[@]}"
+  zkctl table create quiet --replication quorum --keyspace hash --buckets 2 "${FIXED_LAYOUT[@]}"
   spawn bench.log partc bench put busy --rate 500 --duration 5m --keep-going
   wait_for 30 advice busy
   run -0 zkctl status
@@ -85,7 +85,7 @@ advice() { zkctl status --json | jq -er ".advice[] | select(.table == \"$1\") | 
 # bats test_tags=full
 @test "the advice for a range table names its busiest partition" {
   cluster_up --servers 4 --mdservers 1
-  zkctl table create busy --replication quorum --scale-out=false
+  zkctl table create busy --replication quorum "${FIXED_LAYOUT[@]}"
   spawn bench.log partc bench put busy --rate 500 --duration 5m --keep-going
   wait_for 30 advice busy
   run -0 advice busy
@@ -102,7 +102,7 @@ advice() { zkctl status --json | jq -er ".advice[] | select(.table == \"$1\") | 
   local setting table=0
   for setting in placement=copysets buckets_per_server=1 split_bytes_max=2G; do
     zkctl set format "$(zkctl cat format | sed 's/^format: .*/format: 7/')" --force
-    zkctl table create "t$((++table))" --keyspace hash --buckets 1 --replicas 1 --scale-out=false --replication push --option placement=ring
+    zkctl table create "t$((++table))" --keyspace hash --buckets 1 --replicas 1 --replication push "${FIXED_LAYOUT[@]}" --option placement=ring
     run -0 zkctl cat format
     assert_line 'format: 7'
     zkctl table set "t$table" "${setting%=*}" "${setting#*=}"

@@ -78,24 +78,6 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
   assert_output --partial 'more than one'
 }
 
-@test "a new site creates tables with scale-out, and an earlier site does not" {
-  zkctl setup site db1 db2 db3 --resp
-  zkctl setup site db4
-  local file
-  for file in admin.conf hosts/db1/cantle.conf hosts/db4/cantle.conf; do
-    assert_equal "$(setting zkctl "site/$file" scale-out)" true
-  done
-  assert_equal "$(setting respgate site/hosts/db4/cantle.conf pipeline-order)" connection
-  assert_equal "$(setting respgate site/hosts/db4/cantle.conf full-sweep-interval)" 7d
-  assert_equal "$(setting partd site/hosts/db4/cantle.conf memory-mib)" auto
-  sed -i /scale-out/d site/plan site/admin.conf site/hosts/*/cantle.conf
-  rm site/undo
-  zkctl setup site db5
-  run -1 grep -r scale-out site
-  assert_equal "$(setting respgate site/hosts/db5/cantle.conf full-sweep-interval)" 0
-}
-
-# bats test_tags=full
 @test "setup can be repeated to add hosts, and keeps secrets, edits and server IDs" {
   zkctl setup site db1=r1 DB2 2001:db8::3 --coord zk://db1,db2 --user "$UID"
   assert_equal "$(setting partd site/hosts/db1/cantle.conf rack)" r1
@@ -133,7 +115,6 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
   assert_line --regexp '^db5.*cantle-zookeeper mdserver@m5 partd@p5 .*respgate partc-backup@daily.timer'
   assert_equal "$(setting partd site/hosts/db5/cantle.conf rack)" r2
   assert_equal "$(setting partd site/hosts/db1/cantle.conf weight)" 50
-  assert_equal "$(grep -lx 'backup-range-mib = 128' site/hosts/*/cantle.conf)" site/hosts/db5/cantle.conf
   assert_equal "$(setting zkctl site/admin.conf coord)" zk://db1:2181,db3:2181,db5:2181
   run -1 grep -w db2 site/*.conf site/hosts/*/{*.conf,zoo.members}
   [ ! -e site/certs/db2.key ]

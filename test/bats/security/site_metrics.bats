@@ -20,8 +20,8 @@ teardown() {
 
 targets() { grep -oP '^    - "\K[^"]+' site/prometheus/targets.yml; }
 
-@test "setup turns on metrics only when asked or with the profile, and lists every unit as a target" {
-  zkctl setup site db1 db2 db3 db4 --resp --backup db1
+@test "setup turns on metrics unless told not to, and lists every unit as a target" {
+  zkctl setup site db1 db2 db3 db4 --resp --backup db1 --no-metrics
   run -1 grep -r metrics site
   sed -i '/^\[partd\]/a metrics-listen = "127.0.0.1:9000"' site/hosts/db2/cantle.conf
   zkctl setup site --metrics
@@ -42,9 +42,10 @@ targets() { grep -oP '^    - "\K[^"]+' site/prometheus/targets.yml; }
   run -1 grep db4 site/prometheus/targets.yml
   run -64 zkctl setup site --app site-metrics --reader t
 
-  zkctl setup other 2001:db8::1
+  run -4 zkctl setup site --no-metrics
+  zkctl setup other 2001:db8::1 --no-metrics
   cp -a other before
-  zkctl setup other --profile 1
+  zkctl setup other --metrics
   grep -Fx 'metrics-listen = "[2001:db8::1]:7510"' other/hosts/*/cantle.conf
   promtool check config other/prometheus/prometheus.yml
   zkctl setup other --undo
@@ -60,7 +61,7 @@ query() { curl -sfG --noproxy '*' "http://$WEB/api/v1/query" --data-urlencode "q
 # bats test_tags=full
 @test "Prometheus scrapes every daemon of a site with setup's files, and the alerts work" {
   local files=$PWD/site/hosts/127.0.0.1 port target
-  zkctl setup site 127.0.0.1 --profile 1 --http --resp --coord "file://$PWD/coord" --user "$UID"
+  zkctl setup site 127.0.0.1 --http --resp --coord "file://$PWD/coord" --user "$UID"
   sed -i "s|/etc/cantle|$files|" "$files/cantle.conf"
   for port in 6379 7379 8379 9379 26379 7400 7410 7480 75{0..6}0; do sed -i "s/:$port\"/:$(free_port)\"/" "$files/cantle.conf"; done
   zkctl setup site

@@ -140,14 +140,13 @@ class Cluster:
         self.dir, self.size = directory, size
         local = ["cantle-local", "--dir", str(directory)]
         stack.callback(subprocess.run, [*local, "down", "--purge"], capture_output=True)
-        output(*local, "up", "--servers", str(size), "--mdservers", "1", "--tcp-only",
-               *([] if flags.released else ["--profile", "1"]))
+        output(*local, "up", "--servers", str(size), "--mdservers", "1", "--tcp-only", "--profile", "1")
         exports = output("bash", "-c", 'eval "$("$@" env)" && env -0', "-", *local)
         self.env = dict(pair.split("=", 1) for pair in exports.split("\0") if pair)
         options = ["--redis"]
         if flags.released:
             options = ["--replication", "quorum", "--keyspace", "hash", "--option", "redis_format=3",
-                       "--buckets", str(size * 16 // 3)]
+                       "--buckets", str(size * 16 // 3), "--hash", "murmur3", "--option", "placement=spread"]
         output("zkctl", "table", "create", "resp", *options, env=self.env)
         self.pids = [int((self.dir / f"run/p{n}.pid").read_text().split()[0]) for n in range(1, size + 1)]
         self.gateways = [Gateway(stack, self.env, [f"p{first + n}" for n in range(GROUP)], flags.released)
@@ -343,7 +342,7 @@ def main():
                         help="percent of a core for each partd, lowered if the machine is saturated; 0: no limit")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=3, help="of one measurement")
-    parser.add_argument("--released", action="store_true", help="use neither the profile nor slot order")
+    parser.add_argument("--released", action="store_true", help="use neither hash slots, copysets nor slot order")
     flags = parser.parse_args()
     rows = [Row(client, command) for client in flags.clients for command in COMMANDS[client] if command in flags.rows]
     if not rows:

@@ -79,7 +79,7 @@ class Gateway:
 
 
 class SentinelGateway(Gateway):
-    """It has the ports that the profile gives it."""
+    """It has the ports that a site gives it."""
     drain_delay = "0"
 
     def __init__(self, *flags, **options):

@@ -245,8 +245,6 @@ bool SiteModel::change_cluster(const Words& command) {
   if (command[0] == "init") {
     EXPECT_TRUE(cluster.known.empty()) << "an empty cluster has replaced one with data";
     cluster.uuid = "c1";
-  } else if (command[0] == "profile") {
-    cluster.profile = static_cast<uint32_t>(std::stoul(command[2]));
   } else if (command[1] == "--can-stop") {
     return is_available(host_of(command[2]));
   } else if (command[0] == "wait") {

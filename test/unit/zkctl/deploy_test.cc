@@ -57,14 +57,6 @@ void expect_one_problem(const State& state, const std::string& start) {
   EXPECT_EQ(problems[0].substr(0, start.size()), start);
 }
 
-TEST(Deploy, stores_the_profile_that_an_existing_site_has_adopted) {
-  auto state = running_site();
-  state.profile = 1;
-  EXPECT_EQ(steps_of(state), Words{"zkctl profile set 1"});
-  state.cluster.profile = 1;
-  EXPECT_EQ(steps_of(state), Words{});
-}
-
 TEST(Deploy, a_current_site_needs_nothing_and_a_masked_unit_stays_down) {
   auto state = running_site();
   state.hosts[0].units.emplace_back("splitter-auto");
@@ -193,11 +185,7 @@ TEST(Deploy, no_server_is_created_on_a_disk_that_is_not_mounted) {
   auto& facts = state.hosts[2].facts.values;
   facts["missing"] = {"p4", "m4"};
   facts["storage"] = {"/srv/a/p4 9000 /"};
-  EXPECT_EQ(find_problems(state), Words{});
-  EXPECT_TRUE(mentions(find_advice(state), "db4: /srv/a is on the root file system"));
-  state.profile = 1;
   expect_one_problem(state, "db4: /srv/a is on the root file system; mount its disk");
-  state.profile = 0;
   state.hosts[0].facts.values["storage"] = {"/srv/a/p1 9000 /srv/a"};
   expect_one_problem(state, "db4: /srv/a is on the root file system; mount its disk");
   facts["storage"] = {"/srv/a/p4 9000 /srv"};

@@ -85,12 +85,10 @@ struct ClusterState {
   std::set<size_t> ensemble{};          // the numbers of ZooKeeper's members
   std::set<size_t> wildcard_members{};  // those that accept clients on every address
   std::vector<TableState> tables{};
-  bool has_format_7 = true;  // as a new cluster does
   // See site_record.h.
   Revision revision{};
   std::set<std::string> skipped{};
   bool ensemble_closed = false;
-  uint32_t profile = 0;
 };
 
 struct State {
@@ -106,7 +104,6 @@ struct State {
   std::vector<HostState> skipped{};  // without facts
   std::vector<HostState> leaving{};  // removed from the plan, but not yet from the cluster
   ClusterState cluster{};
-  uint32_t profile = 0;    // of the plan
   size_t package_mib = 0;  // once installed
 
   bool any_host(const std::string& kind, const std::string& value) const;

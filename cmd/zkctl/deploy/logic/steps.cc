@@ -122,9 +122,7 @@ class Planner {
     if (host != state_.hosts.end())
       list_.on(*host, "migrate-to-zookeeper");
     else if (cluster_.uuid.empty())
-      list_.zkctl({"init", "--if-missing"});  // admin.conf names the profile
-    else if (cluster_.profile < state_.profile)
-      list_.zkctl({"profile", "set", std::to_string(state_.profile)});
+      list_.zkctl({"init", "--if-missing"});
   }
 
   // A server may become ready only once its peers run.
@@ -138,12 +136,7 @@ class Planner {
   }
 
   void create_resp_table() {
-    const char* replicas = state_.hosts.size() + state_.skipped.size() < kCopies ? "--replicas=1" : "--replicas=3";
-    if (state_.profile != 0 && cluster_.has_format_7)
-      list_.zkctl({"table", "create", state_.resp_table, "--if-not-exists", "--redis", replicas});
-    else
-      list_.zkctl({"table", "create", state_.resp_table, "--if-not-exists", "--replication=quorum", "--keyspace=hash",
-                   replicas, cluster_.has_format_7 ? "--option=redis_format=3" : "--option=redis_format=2"});
+    list_.zkctl({"table", "create", state_.resp_table, "--if-not-exists", "--redis"});
   }
 
   void start_clients() {

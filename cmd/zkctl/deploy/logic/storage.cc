@@ -51,14 +51,6 @@ std::map<std::string, std::string> mounts_by_server(const HostState& host) {
   return mounts;
 }
 
-// Without the profile, --disks may name plain directories, unless the site's other disks show that it should not.
-bool needs_real_disks(const State& state) {
-  for (const auto& host : state.hosts)
-    for (const auto& entry : mounts_by_server(host))
-      if (entry.second.size() > 1) return true;
-  return state.profile != 0;
-}
-
 void check_mounted(const State& state, const HostState& host, StorageFindings& found) {
   for (const auto& mount : host.facts.all("unmounted"))
     found.problems.push_back(mount + " is in /etc/fstab, but is not mounted; mount it");
@@ -80,7 +72,7 @@ void check_disks(const State& state, const HostState& host, StorageFindings& fou
     const bool is_new = host.facts.has("missing", id);
     if (mount != "/" || (is_new && state.cluster.known.contains(id)) || !named.insert(disk).second) continue;
     const auto text = disk + " is on the root file system";
-    if (is_new && needs_real_disks(state))
+    if (is_new)
       found.problems.push_back(text + "; mount its disk, or a bind mount if you mean to use the root disk");
     else
       found.advice.push_back(text + ", so " + id + " can fill that; check that no disk should be mounted there");

@@ -31,7 +31,7 @@ class Cluster:
                                "its archive or build to PATH")
         self._log = tempfile.TemporaryFile()
         self._process = subprocess.Popen(
-            [program, "run", "--profile", "1", *flags, "--", "sh", "-c", _REPORT_AND_WAIT], bufsize=0,
+            [program, "run", *flags, "--", "sh", "-c", _REPORT_AND_WAIT], bufsize=0,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._log, start_new_session=True)
         try:
             self.environment = self._read_environment()

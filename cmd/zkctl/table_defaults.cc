@@ -1,0 +1,71 @@
+#include "cmd/zkctl/table_defaults.h"
+
+#include <algorithm>
+
+#include "lib/model/map/buckets.h"
+#include "lib/model/map/hash_slots.h"
+#include "lib/model/map/redis_format.h"
+#include "lib/model/map/scale_options.h"
+#include "lib/route/sizing.h"
+
+namespace cantle::zkctl {
+namespace {
+
+constexpr const char* kSplitBytesMaxDefault = "16G";
+
+// Creating a table does not raise the cluster's format for this, because gateways of 0.8.0 may still be in use.
+base::Result<std::string> default_redis_format(Tool& tool) {
+  TRY_ASSIGN(auto* session, tool.coord());
+  TRY_ASSIGN(const auto stored, session->get(tool.at().format()));
+  TRY_ASSIGN(const auto cluster, coord::parse_format(stored.value));
+  return cluster.format >= model::kRedisFieldTtlsClusterFormat ? model::kRedisFieldTtlsValue : model::kRedisSmallWritesValue;
+}
+
+base::Status add_redis_defaults(Tool& tool, TableCreateFlags& flags) {
+  if ((flags.has_keyspace && flags.keyspace != "hash") || (flags.has_replication && flags.replication != "quorum"))
+    return base::fail(base::Code::usage, "--redis creates a quorum hash table; omit --keyspace and --replication");
+  flags.keyspace = "hash";
+  flags.replication = "quorum";
+  flags.has_keyspace = flags.has_replication = true;
+  TRY_ASSIGN(const auto format, default_redis_format(tool));
+  // A later --option overrides this one.
+  flags.options.insert(flags.options.begin(), std::string(model::kRedisFormatOption) + "=" + format);
+  return base::ok();
+}
+
+// Servers that are down or dead count too, so that an outage never leaves a new table with fewer replicas.
+base::Result<uint32_t> fitting_replicas(Tool& tool, const TableCreateFlags& flags) {
+  if (!flags.servers.empty()) return static_cast<uint32_t>(split_list(flags.servers).size());
+  TRY_ASSIGN(const auto nodes, tool.nodes());
+  const auto servers = static_cast<uint32_t>(std::ranges::count_if(
+      nodes, [](const auto& node) { return node.second.info && node.second.info->role == coord::Role::partd; }));
+  if (servers == 0 || servers >= flags.replicas) return flags.replicas;
+  return flags.replication == "quorum" ? 1 : servers;
+}
+
+}  // namespace
+
+base::Result<TableCreateFlags> with_table_defaults(Tool& tool, TableCreateFlags flags) {
+  if (flags.redis) TRY(add_redis_defaults(tool, flags));
+  if (!flags.has_replicas) {
+    TRY_ASSIGN(flags.replicas, fitting_replicas(tool, flags));
+  }
+  flags.grows = true;
+  return flags;
+}
+
+// An explicit bucket count stays as it is.
+void add_growth_options(const TableCreateFlags& flags, model::ops::CreateTable& op) {
+  op.options.try_emplace(model::kPlacementOption, model::kCopysetsValue);
+  op.options.try_emplace(model::kSplitBytesMaxOption, kSplitBytesMaxDefault);
+  if (op.keyspace == model::Keyspace::hash && flags.buckets == 0)
+    op.options.try_emplace(model::kBucketsPerServerOption, std::to_string(route::kBucketsPerServerAdvised));
+  if (op.keyspace == model::Keyspace::hash && flags.hash.empty() && op.options.contains(model::kRedisFormatOption))
+    op.options.try_emplace(std::string(model::kHashOption), model::kSlotsHash);
+  // An absent option means the same, and needs no newer cluster format.
+  for (const char* name : {model::kPlacementOption, model::kSplitBytesMaxOption, model::kBucketsPerServerOption})
+    if (const auto it = op.options.find(name); it != op.options.end() && it->second == model::default_option(name))
+      op.options.erase(it);
+}
+
+}  // namespace cantle::zkctl
