@@ -48,7 +48,7 @@ COMPILER_ENV := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=
 CPPFLAGS := -I. -DMSGPACK_NO_BOOST
 LDFLAGS := -pthread -fuse-ld=lld -Wl,--as-needed
 ABSL_LIBS := $(shell pkg-config --libs absl_btree absl_flat_hash_map absl_time absl_strings 2>/dev/null)
-LDLIBS := -luv -llmdb -lzookeeper_st -lssl -lcrypto -lxxhash -lmurmurhash -lcsv -lz -lsystemd -lisal -lzstd -laio -luring -lprometheus-cpp-core $(ABSL_LIBS)
+LDLIBS := -luv -llmdb -lzookeeper_st -lssl -lcrypto -lxxhash -lmurmurhash -lcsv -lz -lsystemd -lisal -lzstd -laio -luring -l:libboost_context.a -lprometheus-cpp-core $(ABSL_LIBS)
 # In the place of glibc's malloc, but not of a sanitizer's; the simulation has an allocator of its own.
 ALLOCATOR := $(if $(SAN),,-Wl$(comma)--no-as-needed -ltcmalloc_minimal -Wl$(comma)--as-needed)
 ifneq ($(TESTING),)
@@ -119,12 +119,8 @@ UNIT_DIRS := $(sort $(patsubst %/,%,$(dir $(filter test/unit/%,$(GROUPED)))))
 .PHONY: all programs deps demo-deps lint-deps clang-deps peers-deps queue-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-queues test-soak test-mutants test-long bench bench-aging bench-scale bench-peers lint fmt clean help
 all: ## build every binary
 	+@$(BUILD) programs
-programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS)) build/include
+programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS))
 	@:
-
-# Forwarding headers: with -Ibuild/include, programs still find released headers that have moved.
-build/include: .build/moved-headers
-	@while read -r old new; do mkdir -p $@/$${old%/*}; echo "#include \"$$new\"" >$@/$$old; done <$<; touch $@
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 20
@@ -164,16 +160,6 @@ endef
 $(foreach d,$(MODULES) $(BINARIES:%=cmd/%) test/support test/drill, \
   $(eval $(call archive_rules,$(B)/obj/$(d).a,$(filter-out $(COLD),$(call members,$(d))))) \
   $(eval $(call archive_rules,$(B)/obj/$(d).cold.a,$(filter $(COLD),$(call members,$(d))))))
-# The released archives, $(B)/libMODULE.a, also hold the programs that some of the module's headers have moved to.
-moved_from = $(sort $(shell sed -nE 's,^$(1)/\S+ (cmd/[a-z]+)/.*,\1,p' .build/moved-headers))
-with_redis = $(1) $(if $(filter cmd/partc cmd/respgate cmd/zkctl,$(1)),lib/redis)
-$(foreach d,$(MODULES) lib/api $(BINARIES:%=cmd/%),$(eval $(call archive_rules,$(B)/lib$(notdir $(d)).a,$(call members,$(call with_redis,$(d) $(call moved_from,$(d)))))))
-programs: $(MODULES:lib/%=$(B)/lib%.a) $(B)/libapi.a
-# The archives of lib/io include Boost.Context, so that the released link commands need no further library.
-BOOST_CONTEXT := $(B)/obj/boost_context.o
-$(BOOST_CONTEXT):
-	@mkdir -p $(@D) && $(CXX) -r -nostdlib $(patsubst %,-u %_fcontext,make jump ontop) -l:libboost_context.a -o $@.$$$$ && mv $@.$$$$ $@
-$(B)/obj/lib/io.a $(B)/libio.a: $(BOOST_CONTEXT)
 
 # The linker keeps the first copy of each inline function, so all hot code comes before the cold code. lld also finds
 # symbols in archives that it has passed.
@@ -214,7 +200,7 @@ UNIT_TESTS := $(addprefix $(B)/test/unit_,$(notdir $(UNIT_DIRS)))
 $(B)/test/unit_base: private LDLIBS += $(ALLOCATOR)
 
 # The simulator runs the real daemons, with test/sim/io in place of lib/io and lib/coord/open.cc.
-$(B)/test/sim: $(call objects,test/sim) $(call obj,$(patsubst %,lib/io/%.cc,address certificate fiber resolver task tls)) $(BOOST_CONTEXT) \
+$(B)/test/sim: $(call objects,test/sim) $(call obj,$(patsubst %,lib/io/%.cc,address certificate fiber resolver task tls)) \
   $(filter-out %/open.o,$(call objects,lib/coord)) $(filter-out $(call archive,lib/io lib/coord),$(ALL_ARCHIVES)) \
   $(patsubst %,$(B)/obj/test/sim/%_main.o,partc zkctl splitter) \
   $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate respgate partc routegen splitter zkctl) test/support test/drill)
@@ -288,7 +274,7 @@ test-conformance: deps ## the coordination backends, ZooKeeper among them
 test-bats: deps ## the binaries as an operator meets them
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@test/run.sh $(B) bats:'!timed' faults:'!slow,!timed' timed
-test-compat: clang-deps ## rolling upgrades from every release
+test-compat: deps ## rolling upgrades from every release
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@CANTLE_BIN=$(B)/bin test/compat/run.sh
 test-drill: deps ## random operator actions on two real sites (SEEDS=30, DRILL_JOBS=n at a time)

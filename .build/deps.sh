@@ -27,7 +27,7 @@ declare -A groups=(
     python3-celery=py:celery python3-rq=py:rq python3-yaml=py:yaml python3-pytest=py:pytest
     util-linux-extra=fincore systemd=systemd-analyze xz-utils=xz'
   [lint]='mandoc shellcheck clang-format clang-tidy flake8 mypy'
-  [clang]='clang libclang-rt-dev= python3-clang=py:clang'
+  [clang]='clang libclang-rt-dev='
   [bundle]='patchelf'
   [wheel]='python3'
   [wheel-test]='git python3-venv=py:ensurepip'

@@ -18,7 +18,8 @@ base::Result<std::string> default_redis_format(Tool& tool) {
   TRY_ASSIGN(auto* session, tool.coord());
   TRY_ASSIGN(const auto stored, session->get(tool.at().format()));
   TRY_ASSIGN(const auto cluster, coord::parse_format(stored.value));
-  return cluster.format >= model::kRedisFieldTtlsClusterFormat ? model::kRedisFieldTtlsValue : model::kRedisSmallWritesValue;
+  return cluster.format >= model::kRedisFieldTtlsClusterFormat ? model::kRedisFieldTtlsValue
+                                                               : model::kRedisSmallWritesValue;
 }
 
 base::Status add_redis_defaults(Tool& tool, TableCreateFlags& flags) {

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <functional>
-#include <memory>
 #include <utility>
 
 #include "lib/base/lifetime.h"
@@ -17,16 +16,6 @@ inline coord::Watch hint_watch(bool& armed, const base::Lifetime& lifetime, std:
     armed = false;
     fired();
   });
-}
-
-// The same for an owner that holds `alive`. Part of the released interface.
-inline coord::Watch hint_watch(bool& armed, const std::shared_ptr<bool>& alive, std::function<void()> fired) {
-  if (std::exchange(armed, true)) return nullptr;
-  return [&armed, weak = std::weak_ptr(alive), fired = std::move(fired)] {
-    if (!weak.lock()) return;
-    armed = false;
-    fired();
-  };
 }
 
 }  // namespace cantle::meta

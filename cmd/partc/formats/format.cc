@@ -264,14 +264,6 @@ base::Result<std::unique_ptr<Parser>> make_parser(Format format, const ParserOpt
   return base::fail(base::Code::usage, "unknown format");
 }
 
-std::unique_ptr<Parser> make_jsonl_parser(std::string key_field, Sink sink) {
-  return detail::jsonl_parser({.key_field = std::move(key_field)}, std::move(sink));
-}
-std::unique_ptr<Parser> make_tsv_parser(Sink sink) { return detail::tsv_parser({}, std::move(sink)); }
-std::unique_ptr<Parser> make_deb822_parser(std::string key_field, Sink sink) {
-  return detail::deb822_parser({.key_field = std::move(key_field)}, std::move(sink));
-}
-
 namespace {
 
 void write_tsv(std::string_view text, std::string* out) {

@@ -157,11 +157,6 @@ base::Result<std::unique_ptr<Parser>> make_parser(Format format, const ParserOpt
 void write_entry(Format format, std::string_view key, std::string_view value, std::string* out, size_t dimensions = 0,
                  std::optional<uint64_t> expires_ms = {}, bool null_expiry = false);
 
-// Shorthands for make_parser.
-std::unique_ptr<Parser> make_jsonl_parser(std::string key_field, Sink sink);
-std::unique_ptr<Parser> make_tsv_parser(Sink sink);
-std::unique_ptr<Parser> make_deb822_parser(std::string key_field, Sink sink);
-
 // Each is defined in the file of its format.
 namespace detail {
 std::unique_ptr<Parser> jsonl_parser(const ParserOptions& options, Sink sink);

@@ -34,8 +34,6 @@ class Catalog {
   // Also returns find_log().
   const Log* footprint(const model::PartitionId& partition, base::Footprint& f) const;
   const TenureRow* find_row(const TenureId& id) const;
-  // For released callers. Change rows with update_metadata(), which checks the change.
-  TenureRow* find_row(const TenureId& id) { return const_cast<TenureRow*>(std::as_const(*this).find_row(id)); }
   // Like Log::update_metadata(), for a replica in any state. Does nothing if there is none.
   void update_metadata(const TenureId& id, const std::function<void(TenureRow&)>& change);
   base::Result<const Log*> readable(const model::PartitionId& partition) const;

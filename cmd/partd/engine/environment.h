@@ -18,15 +18,6 @@ struct Environment : EngineParts {
   Identity identity;
   model::Epoch epoch;  // of our log blocks: the incarnation
   base::Lifetime lifetime{};
-
-  // Released alternatives to `lifetime`.
-  std::shared_ptr<int> alive = std::make_shared<int>(0);
-  template <class F>
-  auto guarded(F fn) const {
-    return [fn = std::move(fn), token = std::weak_ptr(alive)](auto&&... args) mutable {
-      if (!token.expired()) fn(std::forward<decltype(args)>(args)...);
-    };
-  }
 };
 
 constexpr uint32_t kWriteRetryMs = 20, kSnapshotRetryMs = 50;

@@ -62,6 +62,3 @@ class Set : public Members {
 };
 
 }  // namespace cantle::respgate
-
-// Released programs find Hash through this header.
-#include "cmd/respgate/data/hash.h"

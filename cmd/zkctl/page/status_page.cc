@@ -289,9 +289,9 @@ std::string status_page(const Overview& overview, const std::string& cluster, ba
   size_t problems = 0;
   for (const auto& [host, causes] : group_problems(overview)) problems += causes.size();
   const auto verdict = problems == 0 ? "healthy" : number_text(problems) + (problems == 1 ? " problem" : " problems");
-  const auto header =
-      tag("h1", "Cluster " + cluster + " " + badge(problems == 0 ? Tone::good : Tone::bad, verdict)) +
-      tag("p", "Generated " + utc_text(now) + " · format " + std::to_string(overview.format.format) + " · " + to_string(overview.format.cluster));
+  const auto header = tag("h1", "Cluster " + cluster + " " + badge(problems == 0 ? Tone::good : Tone::bad, verdict)) +
+                      tag("p", "Generated " + utc_text(now) + " · format " + std::to_string(overview.format.format) +
+                                   " · " + to_string(overview.format.cluster));
   auto content = totals(overview, reports) + problems_section(overview) + conditions_section(overview) +
                  operations_section(overview) + hosts_section(overview) + servers_section(overview) +
                  gateways_section(overview);

@@ -22,9 +22,9 @@ namespace cantle::zkctl::setup {
 namespace {
 
 constexpr size_t kMetadataHosts = 3;
-constexpr std::array kPlanCounts{
-    std::pair{"rotation-stages", &Plan::rotation_stages}, std::pair{"revoked-hosts", &Plan::revoked_hosts},
-    std::pair{"earlier-clusters", &Plan::earlier_clusters}};
+constexpr std::array kPlanCounts{std::pair{"rotation-stages", &Plan::rotation_stages},
+                                 std::pair{"revoked-hosts", &Plan::revoked_hosts},
+                                 std::pair{"earlier-clusters", &Plan::earlier_clusters}};
 constexpr std::array<std::pair<const char*, uint16_t>, 7> kMetricsPorts{{{"mdserver", 7500},
                                                                          {"partd", 7510},
                                                                          {"replpush", 7520},
@@ -276,16 +276,14 @@ std::string Plan::host_config(size_t index, std::string existing) const {
                        setting("coord", coord) + setting("cluster", cluster) +
                        setting("roles-file", config_dir + "/roles.conf") + setting("tls-ca", config_dir + "/ca.pem") +
                        setting("tls-cert", config_dir + "/host.pem") + setting("tls-key", config_dir + "/host.key") +
-                       (host.metadata ? mdserver : "") +
-                       server_section("partd", host, daemon::kPortPartd),
+                       (host.metadata ? mdserver : "") + server_section("partd", host, daemon::kPortPartd),
                    config_dir);
   if (const auto at = text.find(heading); at != std::string::npos)
     replace_line(text, at, heading + units(index) + "\n");
   const auto lacks = [&](const char* program) { return line_of(text, {program}, "listen") == 0; };
   if (host.metadata && lacks("mdserver") && line_of(text, {"mdserver"}, "advertise") == 0) text += mdserver;
   if (http && lacks("httpgate")) text += listen_section("httpgate", host, kPortHttp);
-  if (resp && lacks("respgate"))
-    text += listen_section("respgate", host, kPortResp) + discovery_settings(host);
+  if (resp && lacks("respgate")) text += listen_section("respgate", host, kPortResp) + discovery_settings(host);
   if (metrics) add_metrics(text, host, unit_names(host));
   return text;
 }

@@ -29,7 +29,6 @@ struct TxnRowChange {
   model::ExtentId extent{};
   std::string key{};
   std::string record{};  // empty: delete the row
-  bool is_new = false;   // unused; part of the released interface
 };
 using TxnRowChanges = std::map<std::string, TxnRowChange>;
 base::Status apply_txn_rows(WriteTxn& txn, const TxnRowChanges& changes);

@@ -14,14 +14,13 @@ namespace {
 constexpr base::Duration kExpireEvery = std::chrono::milliseconds(20);
 }  // namespace
 
-Leader::Leader(model::Hop self, model::Epoch epoch, model::Voters voters, Log& log, Gatherer* gatherer,
-               Pipeline pipeline, KeptRoom* room)
+Leader::Leader(model::Hop self, model::Epoch epoch, model::Voters voters, Log& log, Pipeline pipeline,
+               KeptRoom* room)
     : ctx_{std::move(self), epoch, log},
       log_(log),
       peers_(ctx_, std::move(voters)),
       sender_(ctx_, peers_, pipeline, room),
-      sync_(ctx_, peers_, sender_, committer_, writes_, room != nullptr ? &room->catch_up : nullptr),
-      gatherer_(gatherer) {}
+      sync_(ctx_, peers_, sender_, committer_, writes_, room != nullptr ? &room->catch_up : nullptr) {}
 
 void Leader::begin(Instant now, Effects& out) {
   ctx_.now = now;
@@ -61,7 +60,6 @@ std::optional<WriteSlot> Leader::admit_waiting(Instant now, Effects& out) {
 void Leader::flush(Instant now, uint32_t min_records, Effects& out) {
   ctx_.now = now;
   min_records_ = min_records;
-  gather_waiting(out);
   close_batch_if_due(out);
 }
 
@@ -77,20 +75,6 @@ bool Leader::holds(const Gathered& batch) const {
 
 void Leader::close_batch_if_due(Effects& out) {
   if (const auto& batch = writes_.batch(); batch && !holds(*batch)) writes_.close_batch(out);
-}
-
-void Leader::write(Instant now, RequestId request, size_t bytes, Instant deadline, Effects& out) {
-  CHECK(gatherer_ != nullptr);
-  if (const auto slot = admit(now, request, bytes, deadline, out)) gather(*slot, out);
-}
-
-void Leader::gather_waiting(Effects& out) {
-  if (gatherer_ == nullptr) return;
-  while (const auto slot = admit_waiting(ctx_.now, out)) gather(*slot, out);
-}
-
-void Leader::gather(const WriteSlot& slot, Effects& out) {
-  place(slot, gatherer_->gather(slot.request, slot.batch, slot.epoch, slot.first), out);
 }
 
 void Leader::built(Instant now, BatchId id, const base::Result<Placed>& placed, Effects& out) {
@@ -224,7 +208,6 @@ void Leader::expire(Effects& out) {
 
 void Leader::tick(Instant now, Effects& out) {
   if (!accept(now)) return;
-  gather_waiting(out);
   close_batch_if_due(out);
   expire(out);
   sync_.reopen_due(out);

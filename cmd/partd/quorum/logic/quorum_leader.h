@@ -2,7 +2,7 @@
 // resynchronisation of its replicas (design/replication.md).
 //
 // Use
-//   Leader leader(self, epoch, voters, log, nullptr, pipeline);
+//   Leader leader(self, epoch, voters, log, pipeline);
 //   leader.begin(now, out);                        // after the government was won: the epoch start
 //   if (auto slot = leader.admit(now, request, bytes, deadline, out)) leader.place(*slot, judge(*slot), out);
 //   while (auto slot = leader.admit_waiting(now, out)) leader.place(…);   // before flush() and tick()
@@ -47,11 +47,8 @@ constexpr base::Duration kLevelTick = std::chrono::seconds(1);            // and
 class Leader {
  public:
   // `room`, if any, outlives it.
-  Leader(model::Hop self, model::Epoch epoch, model::Voters voters, Log& log, Gatherer* gatherer, Pipeline pipeline,
+  Leader(model::Hop self, model::Epoch epoch, model::Voters voters, Log& log, Pipeline pipeline,
          KeptRoom* room = nullptr);
-  Leader(model::Hop self, model::Epoch epoch, model::Voters voters, Log& log, Gatherer& gatherer, Pipeline pipeline,
-         KeptRoom* room = nullptr)
-      : Leader(std::move(self), epoch, std::move(voters), log, &gatherer, pipeline, room) {}
   Leader(const Leader&) = delete;
   Leader& operator=(const Leader&) = delete;
 
@@ -64,9 +61,7 @@ class Leader {
   void place(const WriteSlot& slot, const Judged& judged, Effects& out) { writes_.place(slot, judged, out); }
   // While on, writes wait outside the log because the store is overloaded. Update it before admitting writes.
   void throttle(bool on);
-  // admit() and place() in one call. Requires a Gatherer.
-  void write(base::Instant now, RequestId request, size_t bytes, base::Instant deadline, Effects& out);
-  // Closes the open block, unless it may yet gather. With a Gatherer, admits queued writes first.
+  // Closes the open block, unless it may yet gather.
   void flush(base::Instant now, Effects& out) { flush(now, 0, out); }
   // Until the next flush, a batch of fewer than `min_records` also waits for earlier blocks to commit, if commits are
   // fast. It waits for at most kHoldMost.
@@ -148,8 +143,6 @@ class Leader {
     return !stopped_;
   }
   bool takes_writes() const;
-  void gather(const WriteSlot& slot, Effects& out);
-  void gather_waiting(Effects& out);
   bool holds(const Gathered& batch) const;
   void close_batch_if_due(Effects& out);
   void arrange_peers(Effects& out);
@@ -164,7 +157,6 @@ class Leader {
   Committer committer_{ctx_, log_, peers_, writes_, waiting_};
   PeerSync sync_;
 
-  Gatherer* gatherer_;
   bool begun_ = false, stopped_ = false, throttled_ = false;
   uint32_t min_records_ = 0;
   model::Lsn uncut_;                // its last one: what waits is judged by a store that shows all before it

@@ -44,11 +44,6 @@ QuorumReplica::QuorumReplica(const ReplicaSelf& self, Beacons& beacons)
       role_(self, log_, follower_, election_, beacons, planner_, repair_),
       gate_(self.who.server, log_, election_, planner_, role_) {}
 
-QuorumReplica::QuorumReplica(const ReplicaSelf& self, Beacons& beacons, Gatherer& gatherer)
-    : QuorumReplica(self, beacons) {
-  role_.use_gatherer(gatherer);
-}
-
 QuorumReplica::~QuorumReplica() = default;
 
 // --- the election ----------------------------------------------------------------------------------
@@ -331,12 +326,6 @@ std::optional<WriteSlot> QuorumReplica::admit_waiting(Instant now, Out& out) {
 
 void QuorumReplica::place(Instant now, const WriteSlot& slot, const Judged& judged, Out& out) {
   role_.at_leader(now, out, [&](Leader& leader, Effects& effects) { leader.place(slot, judged, effects); });
-}
-
-void QuorumReplica::write(Instant now, RequestId request, size_t bytes, Instant deadline, Out& out) {
-  CHECK(role_.gatherer() != nullptr);
-  if (const auto slot = admit_write(now, request, bytes, deadline, out))
-    place(now, *slot, role_.gatherer()->gather(request, slot->batch, slot->epoch, slot->first), out);
 }
 
 void QuorumReplica::flush(Instant now, uint32_t min_records, Out& out) {

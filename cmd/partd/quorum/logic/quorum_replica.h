@@ -56,7 +56,6 @@ struct ReplicaStatus {
 class QuorumReplica {
  public:
   QuorumReplica(const quorum::ReplicaSelf& self, Beacons& beacons);
-  QuorumReplica(const quorum::ReplicaSelf& self, Beacons& beacons, quorum::Gatherer& gatherer);
   ~QuorumReplica();
   QuorumReplica(const QuorumReplica&) = delete;
   QuorumReplica& operator=(const QuorumReplica&) = delete;
@@ -133,8 +132,6 @@ class QuorumReplica {
   void throttle(bool on) {
     if (auto* leader = role_.leader()) leader->throttle(on);
   }
-  // admit_write() and place() in one call. Requires a Gatherer.
-  void write(base::Instant now, quorum::RequestId request, size_t bytes, base::Instant deadline, Out& out);
   void flush(base::Instant now, Out& out) { flush(now, 0, out); }
   void flush(base::Instant now, uint32_t min_records, Out& out);
   bool has_batch() const { return role_.leader() && role_.leader()->has_batch(); }

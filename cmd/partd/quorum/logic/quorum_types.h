@@ -41,14 +41,6 @@ struct WriteSlot {
   model::Lsn first;
   base::Instant deadline;
 };
-// Callback alternative to admit() and place(): write(), flush() and tick() call it for each slot, in log order.
-class Gatherer {
- public:
-  virtual ~Gatherer() = default;
-  // Judges the request, and puts its records, the first of which gets this LSN, into the batch's payload.
-  virtual Judged gather(RequestId request, BatchId batch, model::Epoch epoch, model::Lsn first) = 0;
-};
-
 // How a block gets to the replicas: from one to the next, or from the leader to each.
 enum class Pipeline : uint8_t { chain, star };
 

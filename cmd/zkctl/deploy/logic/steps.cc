@@ -135,9 +135,7 @@ class Planner {
       if (list_.start(host, is_server, "start") || restarted.contains(host.number)) list_.await_servers(host);
   }
 
-  void create_resp_table() {
-    list_.zkctl({"table", "create", state_.resp_table, "--if-not-exists", "--redis"});
-  }
+  void create_resp_table() { list_.zkctl({"table", "create", state_.resp_table, "--if-not-exists", "--redis"}); }
 
   void start_clients() {
     // Running gateways without a table mean that it was dropped, perhaps to be restored.

@@ -289,7 +289,7 @@ class PipelineWorld {
   void lead(Node& n) {
     stop_leading(n);
     n.promise = std::max(n.promise, model::Epoch{epoch_});
-    n.leader = std::make_unique<Leader>(n.hop, model::Epoch{epoch_}, voters_, *n.state, nullptr, options_.pipeline);
+    n.leader = std::make_unique<Leader>(n.hop, model::Epoch{epoch_}, voters_, *n.state, options_.pipeline);
     Effects out;
     n.leader->begin(now_, out);
     perform(n, out);

@@ -49,8 +49,7 @@ class CutRig : public testing::Test {
     if (!out.empty()) perform();
   }
   void lead(uint64_t epoch) {
-    leader = std::make_unique<Leader>(self, model::Epoch{epoch}, model::Voters{{0, self.server, self.assignment}}, log,
-                                      nullptr, Pipeline::star);
+    leader = std::make_unique<Leader>(self, model::Epoch{epoch}, model::Voters{{0, self.server, self.assignment}}, log, Pipeline::star);
     leader->begin(now, out);
     perform();
   }
@@ -232,7 +231,7 @@ class MergeCutRig : public CutRig {
         {0, self.server, self.assignment}, {1, second.server, second.assignment}, {2, third.server, third.assignment}};
   }
   void lead_three(uint64_t epoch) {
-    leader = std::make_unique<Leader>(self, model::Epoch{epoch}, three(), log, nullptr, Pipeline::star);
+    leader = std::make_unique<Leader>(self, model::Epoch{epoch}, three(), log, Pipeline::star);
     leader->begin(now, out);
     perform();
     ASSERT_NO_FATAL_FAILURE(join(second));

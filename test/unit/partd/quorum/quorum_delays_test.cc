@@ -71,7 +71,7 @@ struct DelayRig {
   base::Instant now{100s};
   PeerDelays delays;
   Log log{{}, {}, {}};
-  Leader leader{model::Hop{{"p0"}, {}}, model::Epoch{1}, voters, log, nullptr, Pipeline::chain};
+  Leader leader{model::Hop{{"p0"}, {}}, model::Epoch{1}, voters, log, Pipeline::chain};
   Effects out;
 };
 

@@ -123,26 +123,6 @@ TEST_F(LeaderParts, a_new_pipeline_reaches_each_follower_once_even_if_another_is
   EXPECT_EQ(take_receivers(), "p3p4");
 }
 
-TEST_F(LeaderParts, the_released_gatherer_gets_queued_and_new_writes_in_log_order) {
-  struct Recorder final : Gatherer {
-    Judged gather(RequestId request, BatchId, model::Epoch, Lsn first) override {
-      calls.emplace_back(request, first.value);
-      return {1, 10, {}, true};
-    }
-    std::vector<std::pair<RequestId, uint64_t>> calls;
-  } recorder;
-  Leader leader(hop(1), ctx.epoch, voters({1}), log, recorder, Pipeline::chain);
-  leader.begin(ctx.now, out);
-  leader.write(ctx.now, 1, 10, ctx.now + 1s, out);
-  leader.built(ctx.now, std::get<Build>(out.at(0)).batch, Leader::Placed{Lsn{11}, point(11), 0}, out);
-  log.durable(log.end());
-  leader.durable(ctx.now, out);
-  EXPECT_TRUE(recorder.calls.empty());
-  leader.flush(ctx.now, out);
-  leader.write(ctx.now, 2, 10, ctx.now + 1s, out);
-  EXPECT_EQ(recorder.calls, (decltype(recorder.calls){{1, 12}, {2, 13}}));
-}
-
 TEST(DiskWatch, a_stall_counts_from_the_first_unsynced_block_or_the_last_sync) {
   const base::Instant start{100s};
   DiskWatch disk;

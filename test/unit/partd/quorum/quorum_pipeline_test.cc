@@ -219,7 +219,7 @@ struct AloneRig {
   base::Instant now{100s};
   size_t bytes = 100;
   Log log{at(1, 9), Lsn{9}, table({{1, 1}})};
-  Leader leader{{model::ServerId{"p1"}, {}}, Epoch{2}, {{0, model::ServerId{"p1"}, {}}}, log, nullptr, Pipeline::chain};
+  Leader leader{{model::ServerId{"p1"}, {}}, Epoch{2}, {{0, model::ServerId{"p1"}, {}}}, log, Pipeline::chain};
   Effects out;
   RequestId requests = 0;
 
@@ -269,7 +269,7 @@ struct ChainRig {
       hops.push_back({model::ServerId{"p" + std::to_string(i + 1)}, model::AssignmentId::draw(random)});
       voters.push_back({i, hops.back().server, hops.back().assignment});
     }
-    leader.emplace(model::Hop{model::ServerId{"p1"}, {}}, Epoch{2}, voters, log, nullptr, pipeline, room);
+    leader.emplace(model::Hop{model::ServerId{"p1"}, {}}, Epoch{2}, voters, log, pipeline, room);
     leader->begin(now, out);
     const auto begun = std::exchange(out, {});
     for (const auto& e : begun)
@@ -554,7 +554,6 @@ struct TrailingRig {
                 Epoch{2},
                 {{0, model::ServerId{"p1"}, {}}, {1, other.server, other.assignment}},
                 log,
-                nullptr,
                 Pipeline::chain};
   Effects out;
   uint64_t generation = 0;

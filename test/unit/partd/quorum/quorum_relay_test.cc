@@ -19,7 +19,7 @@ struct RelayRig {
     for (uint8_t i = 1; i <= followers + 1; i++)
       voters.push_back({i, {"p" + std::to_string(i)}, model::AssignmentId::draw(random)});
     lagging = {voters.back().server, voters.back().assignment};
-    leader.emplace(model::Hop{{"p0"}, {}}, model::Epoch{2}, voters, log, nullptr, Pipeline::chain);
+    leader.emplace(model::Hop{{"p0"}, {}}, model::Epoch{2}, voters, log, Pipeline::chain);
     leader->begin(now, out);
     const auto begun = std::exchange(out, {});
     leader->built(now, std::get<Build>(begun.front()).batch, Leader::Placed{{101}, point(101), 100}, out);

@@ -106,7 +106,7 @@ void RoleSwitch::lead(Instant now, const election::Lead& e, Out& out) {
   Effects effects;
   follower_.leave(effects);
   repair_.cancel_snapshot();
-  leader_ = std::make_unique<Leader>(self_, e.epoch, e.government.voters, log_, gatherer_, pipeline_, kept_room_);
+  leader_ = std::make_unique<Leader>(self_, e.epoch, e.government.voters, log_, pipeline_, kept_room_);
   leader_->use_delays(delays_);
   leader_->adopt(std::move(unanswered));
   configure_leader(now, effects);

@@ -36,9 +36,6 @@ class RoleSwitch {
   RoleSwitch(const ReplicaSelf& self, Log& log, Follower& follower, Election& election, Beacons& beacons,
              const MemberPlanner& planner, LogRepair& repair);
 
-  void use_gatherer(Gatherer& gatherer) { gatherer_ = &gatherer; }
-  Gatherer* gatherer() const { return gatherer_; }
-
   void elect(base::Instant now, const election::Input& input, Out& out);
   void pass(base::Instant now, Effects& effects, Out& out);
   // Calls act(leader, effects) if this replica leads, and does so in `epoch` if one is given.
@@ -92,7 +89,6 @@ class RoleSwitch {
   Pipeline pipeline_;  // until the members are known
   KeptRoom* kept_room_;
   const PeerDelays* delays_;
-  Gatherer* gatherer_ = nullptr;
 };
 
 }  // namespace cantle::proto::quorum
