@@ -8,7 +8,7 @@
 #include "cmd/zkctl/group.h"
 #include "cmd/zkctl/place.h"
 #include "cmd/zkctl/redis_upgrade.h"
-#include "cmd/zkctl/table_defaults.h"
+#include "cmd/zkctl/create/defaults.h"
 #include "cmd/zkctl/txn_drain.h"
 #include "cmd/zkctl/undrop/command.h"
 #include "cmd/zkctl/verbs.h"

@@ -1,4 +1,4 @@
-#include "cmd/zkctl/table_defaults.h"
+#include "cmd/zkctl/create/defaults.h"
 
 #include <algorithm>
 
