@@ -441,11 +441,11 @@ void add_checks(cli::App& app, Verbs& verbs, AllFlags& f) {
   wait->footer(
       "table:NAME:exists|gone|available|settled|writable\n"
       "node:ID:active|gone|ready|readwrite  op:ATTEMPT:done  md:ID:current\n"
-      "Only writable checks that a table takes writes now.\n"
+      "A table is available if it answers reads now, and writable if it takes writes now.\n"
       "example: zkctl wait table:packages:writable node:p2:ready --timeout 2m");
 
-  auto* status = verbs.add(&app, "status", "Show a cluster summary", f.status, zkctl::status);
-  status->add_flag("-x", f.status.problems_only, "Show only problems; exit with status 2 if there are any");
+  auto* status = verbs.add(&app, "status", "Show a cluster summary; exit with status 2 if there is a problem", f.status, zkctl::status);
+  status->add_flag("-x", f.status.problems_only, "Show only the problems");
   status->add_flag("--html", f.status.html, "Print a self-contained HTML page instead of text or JSON");
   add_timeout(status, f.status.timeout);
   status->footer("example: zkctl status\nexample: zkctl status -x || mail -s cantle operator");

@@ -22,8 +22,10 @@ struct TableSummary {
   size_t short_of_replica = 0;               // partitions with fewer working replicas than they should have
   size_t short_of_majority = 0;              // partitions that cannot be read or written at level majority
   size_t unavailable = 0;                    // of these, those that work at no level
+  size_t without_leader = 0;                 // of these, those that lack only a leader
   bool unhealthy = false;                    // a server reports a problem with one of its replicas
   std::vector<std::string> why;              // what the first partition without a majority lacks
+  std::vector<std::string> why_no_leader;    // the same for the first that lacks only a leader
   std::set<model::ServerId> majority_needs;  // down, with a replica of a partition that has no majority
   std::set<model::ServerId> not_replaced;    // down, with a replica that no move is replacing
   std::set<model::ServerId> cut_off;         // with a replica
@@ -33,7 +35,7 @@ struct TableSummary {
   std::map<model::PartitionId, std::vector<model::ServerId>> voters{};
 };
 
-// A problem that a server reports about itself or its data. Unlike the others, it sets the exit status without -x too.
+// A problem that a server reports about itself or its data.
 struct DataCondition {
   model::ServerId server;
   model::StatusProblem problem;

@@ -269,7 +269,14 @@ void check_partitions(Overview& o, const TableSummary& t) {
   std::string why;
   for (const auto& w : t.why) why += (why.empty() ? ": " : ", ") + w;
   add("unavailable", t.unavailable, " unavailable at every level" + why, majority_fix(t));
-  add("no-majority", t.short_of_majority - t.unavailable, " without a majority of replicas" + why, majority_fix(t));
+  add("no-majority", t.short_of_majority - t.unavailable - t.without_leader, " without a majority of replicas" + why,
+      majority_fix(t));
+  why.clear();
+  // The first reason is that it has no leader.
+  for (size_t i = 1; i < t.why_no_leader.size(); ++i) why += (i == 1 ? ": " : ", ") + t.why_no_leader[i];
+  add("no-leader", t.without_leader, " without a leader" + why,
+      "wait for the election; if it does not end, check the coordination service and run zkctl explain " +
+          t.entry.name);
   add("missing-replica", t.short_of_replica, " missing a replica",
       t.majority_needs.empty() ? replica_fix(o, t) : majority_fix(t));
 }

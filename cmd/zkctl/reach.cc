@@ -114,6 +114,7 @@ void look_for_leader(Tool& tool, Reach& reach, const model::Metadata& map, const
     const auto* copy = copy_of(partds, p, a);
     if (copy == nullptr || !copy->quorum || copy->role == "faulted") continue;
     reach.reads = std::max(reach.reads, std::optional(Level::one));
+    reach.present += model::answers_reads(a.state) && !has_problem(*partds.at(a.server), "cut-off");
     if (copy->role != "leader" || copy->state != "serving" || copy->quorum->lease_ms == 0) continue;
     reach.leader = a.server;
     reach.reads = Level::all;

@@ -32,7 +32,9 @@ struct Reach {
   // Of a quorum table: `all` is what a leader gives, `one` what any replica does.
   bool quorum = false;
   model::ServerId leader;  // who serves as one; empty: nobody
+  size_t present = 0;      // replicas that could take part in an election
 
+  bool lacks_only_leader() const { return quorum && leader.name.empty() && present >= model::majority(slots); }
   bool none() const { return !reads && !writes; }
   bool below_majority() const { return reads < model::Level::majority || writes < model::Level::majority; }
 };

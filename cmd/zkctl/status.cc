@@ -47,8 +47,9 @@ void look_at_partitions(Tool& tool, TableSummary& t, const Nodes& nodes, const P
         t.not_replaced.insert(a.server);
     }
     if (!reach.below_majority()) continue;
-    if (t.why.empty()) t.why = reach.why;
+    if (auto& why = reach.lacks_only_leader() ? t.why_no_leader : t.why; why.empty()) why = reach.why;
     t.short_of_majority++;
+    t.without_leader += reach.lacks_only_leader();
     t.unavailable += reach.none();
   }
 }
@@ -188,7 +189,8 @@ base::Result<Overview> look(Tool& tool, base::Duration timeout, bool sizes) {
 // Reports a partition's trouble at once if a server explains it, and otherwise only if it lasts.
 base::Result<Overview> look_until_steady(Tool& tool, base::Duration timeout, bool sizes) {
   const auto may_pass = [](const Problem& p) {
-    return p.kind == "unavailable" || p.kind == "no-majority" || p.kind == "host-tolerance";
+    return p.kind == "unavailable" || p.kind == "no-majority" || p.kind == "no-leader" ||
+           p.kind == "host-tolerance";
   };
   for (int rechecks = 0;; ++rechecks) {
     TRY_ASSIGN(auto o, look(tool, timeout, sizes));
@@ -346,6 +348,7 @@ void print_json(const Overview& o, const std::string& cluster, const std::vector
     j.member("partitions", t.map ? t.map->partitions.size() : 0)
         .member("short_of_replica", t.short_of_replica)
         .member("short_of_majority", t.short_of_majority)
+        .member("without_leader", t.without_leader)
         .member("unavailable", t.unavailable)
         .member("fenced", t.fenced)
         .member("state", table_state(t))
@@ -377,7 +380,9 @@ const char* table_state(const TableSummary& t) {
   const auto n = t.map->partitions.size();
   if (t.unavailable == n) return "unavailable";
   if (t.unavailable > 0) return "unavailable in part";
-  if (t.short_of_majority > 0) return t.short_of_majority == n ? "no majority" : "no majority in part";
+  if (const auto lost = t.short_of_majority - t.without_leader; lost > 0)
+    return lost == n ? "no majority" : "no majority in part";
+  if (t.without_leader > 0) return t.without_leader == n ? "no leader" : "no leader in part";
   if (t.fenced && !t.standby) return "fenced";
   return t.short_of_replica ? "short of replicas" : t.unhealthy ? "degraded" : t.standby ? "standby" : "healthy";
 }
@@ -404,15 +409,7 @@ base::Result<int> status(Tool& tool, const StatusFlags& flags) {
   TRY_ASSIGN(auto o, look_until_steady(tool, timeout, flags.html));
   find_redis_problems(tool, o, timeout);
   find_large_tags(tool, o, timeout);
-  const auto concerns_data = [](const auto& c) {
-    return c.problem.kind != "connections-full" && c.problem.kind != "merges-behind" &&
-           c.problem.kind != "blocking-reads" && c.problem.kind != "memory-short" &&
-           c.problem.kind != "clock" && c.problem.kind != "cut-off" && c.problem.kind != "slow";
-  };
-  const bool findings =
-      flags.problems_only ? !o.problems.empty() : std::any_of(o.conditions.begin(), o.conditions.end(), concerns_data);
-  const bool damaged_keys = std::ranges::any_of(o.problems, [](const auto& p) { return p.kind == kRedisDamagedKind; });
-  const int exit = findings || damaged_keys ? daemon::kExitFindings : daemon::kExitDone;
+  const int exit = o.problems.empty() ? daemon::kExitDone : daemon::kExitFindings;
   if (flags.html) return daemon::print_line(status_page(o, tool.flags().cluster, o.now)), exit;
   const auto advice = flags.problems_only ? std::vector<Problem>() : find_idle_servers(tool, o, timeout);
   if (tool.format() == daemon::Format::json) return print_json(o, tool.flags().cluster, advice), exit;

@@ -16,6 +16,7 @@
 #include "lib/base/printable.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/interrupt.h"
+#include "lib/model/messages/methods.h"
 
 namespace cantle::zkctl {
 
@@ -69,7 +70,8 @@ Missing table_missing(Tool& tool, const Condition& c) {
     for (const auto& a : p.assignments)
       if (a.state != model::AssignmentState::available)
         return a.server.name + " is " + std::string(name_of(a.state)) + " in region " + to_string(p.region);
-  if (c.state == "available") return "";
+  TRY_ASSIGN(const auto why, why_not_available(tool, *world.map));
+  if (!why.empty() || c.state == "available") return why;
   for (const auto& op : operations_of(*world.map))
     return "a " + op.what + " of region " + to_string(op.region) + ": " + next_step(op, world);
   for (const auto& id : world.live) {
@@ -91,7 +93,10 @@ Missing node_missing(Tool& tool, const Condition& c) {
   if (!live) return c.name + " is not registered";
   if (c.state == "active") return "";
   if (c.state == "readwrite") return it->second.active->readonly ? c.name + " is read-only" : "";
-  if (it->second.active->role == coord::Role::mdserver) return "";
+  if (it->second.active->role == coord::Role::mdserver) {
+    const auto answer = tool.ask({c.name}, kRpc.status, "", std::chrono::seconds(2));
+    return answer ? "" : c.name + ": " + answer.error().text;
+  }
   const auto status = tool.status_of({c.name}, "", std::chrono::seconds(2));
   if (!status) return c.name + ": " + status.error().text;
   return status->ready ? "" : c.name + " is catching up";
@@ -144,7 +149,7 @@ base::Result<int> wait(Tool& tool, const WaitFlags& flags) {
     std::string why;
     for (const auto& c : open) {
       const auto lacking = missing(tool, c);
-      if (!lacking && c.state == "writable" && lacking.error().code == Code::denied) return fail(lacking.error());
+      if (!lacking && lacking.error().code == Code::denied) return fail(lacking.error());
       why = lacking ? *lacking : to_string(lacking.error());  // a service that is away may come back
       if (!why.empty()) break;
     }

@@ -27,8 +27,7 @@ read_from_disk() {
   dd if="$file" iflag=nocache count=0 status=none
   (($(fincore -bn -o RES "$file") < 4 << 20)) || skip "this file system keeps its page cache"
   wait_for 30 reported
-  run -0 zkctl status
-  run -2 zkctl status -x
+  run -2 zkctl status
 }
 
 @test "status reports disk reads on the event loop if mincore is refused" {

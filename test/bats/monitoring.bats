@@ -39,7 +39,7 @@ scrape() { fetch -f "http://$(address "$1")/metrics"; }
 # has NAME SERIES CONDITION
 has() { scrape "$1" | awk -v series="$2" '$1 == series { print; ok = ($2 '"$3"') } END { exit !ok }'; }
 rpc() { "$ROOT/test/lib/rpc.py" "$CLUSTER_DIR/run/$1.sock" "${@:2}"; }
-page() { zkctl status --html >page.html && "$ROOT/test/lib/page_text.py" <page.html; }
+page() { { zkctl status --html || [ $? = 2 ]; } >page.html && "$ROOT/test/lib/page_text.py" <page.html; }
 page_matches() { page | grep -E "$1"; }
 
 @test "the manual lists exactly the metrics and alerts that exist" {

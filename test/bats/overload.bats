@@ -90,7 +90,7 @@ hold() {
   wait_for 30 fails_with 'short of memory \([0-9]+ MiB in use, budget 256 MiB\)' partc put q k v --timeout 300ms
   (($(count_of p1 memory_refusals) > 0))
   (($(count_of p1 memory_used_bytes) < 256 << 20))
-  run -0 zkctl status
+  run -2 zkctl status
   assert_output --partial 'p1: memory-short'
   kill "$SPAWN_PID"
   partc put q k v --timeout 30s

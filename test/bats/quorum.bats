@@ -274,12 +274,12 @@ load_while() {
   server kill "$other"
   behind() { zkctl explain q a | grep -q "; $other waiting ("; }
   wait_for 20 behind
-  run -0 zkctl status
+  run -2 zkctl status
   assert_line --regexp "^ +q .*short of replicas"
   for server in p1 p2 p3; do [ "$server" = "$lead" ] || [ "$server" = "$other" ] || server kill "$server"; done
   nobody() { zkctl explain q a | grep -q "^Writes fail, and reads work only at level any; it has no leader"; }
   wait_for 20 nobody
-  run -0 zkctl status
+  run -2 zkctl status
   assert_line --partial "without a majority of replicas: it has no leader"
 }
 

@@ -82,11 +82,11 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
   assert_line --partial "respgate|$HOSTNAME|unix:$PWD/<i>resp"
 }
 
-@test "a table is writable only while enough of its servers answer" {
-  cluster_up --servers 3 --mdservers 1 --partd-arg --session-ms=30000
+@test "a table is available and writable only while enough of its servers answer" {
+  cluster_up --servers 3 --mdservers 1 --partd-arg --session-ms=30000 --mdserver-arg --session-ms=30000
   zkctl table create q --replication quorum
   zkctl table create t --replication push
-  zkctl wait table:q:writable table:t:writable
+  zkctl wait table:{q,t}:{writable,available}
   server kill p2 p3 --signal STOP
   run zkctl wait table:t:writable --timeout 100ms
   server kill p2 p3 --signal CONT
@@ -96,7 +96,13 @@ metric_is() { [ "$(metric "$1" "$2")" = "$3" ]; }
   server kill p1 p2 p3
   run -75 zkctl wait table:q:writable --timeout 100ms
   assert_output --partial 'it has no leader'
-  zkctl wait table:q:available
+  for condition in table:{q,t}:{available,settled}; do
+    run -75 zkctl wait "$condition" --timeout 100ms
+    assert_output --partial 'answers no reads in region 1'
+  done
+  run -2 zkctl status
+  server kill m1
+  run -75 zkctl wait node:m1:ready --timeout 100ms
 }
 
 # bats test_tags=full

@@ -224,9 +224,9 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   assert_line "p3 is down"
   assert_line --partial "missing a replica"
   refute_line --partial "table st: 1 partition without a majority"
-  run -0 zkctl status
+  run -2 zkctl status
   assert_line --regexp '^ +p3 +partd +down'
-  run -0 --separate-stderr zkctl status --json
+  run -2 --separate-stderr zkctl status --json
   assert_equal "$(jq -r .healthy <<<"$output")" false
   run -0 zkctl explain st a
   assert_line "Reads and writes work at one and majority: p3 is down."
@@ -238,7 +238,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   assert_line --regexp 'Reads and writes work at one, not at majority, the default: .*p3 is down'
   run -2 zkctl status -x
   assert_line --regexp 'table st: 1 partition without a majority of replicas: .*p3 is down'
-  run -0 zkctl status
+  run -2 zkctl status
   assert_line --regexp '^ +st .* no majority$'
 
   server kill p1
@@ -247,7 +247,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   run -0 zkctl explain st a
   assert_line --partial "It is unavailable: neither reads nor writes work"
   refute_line --partial "Status:"
-  run -0 zkctl status
+  run -2 zkctl status
   assert_line --regexp '^ +st .* unavailable$'
   run -75 partc verify st --timeout 100ms # nothing could be compared
   server start p1 p2 p3
@@ -279,7 +279,7 @@ set_rack() { zkctl cat "nodes/info/$1" | sed "s/^rack:.*/rack: $2/" | zkctl set 
   assert_line --regexp 'replpush has not been running on p1 for [0-9]+ s.*Start replpush there'
   run -0 partc status
   assert_line --regexp '^p1 .*replpush not connected'
-  run -0 --separate-stderr zkctl status --json
+  run -2 --separate-stderr zkctl status --json
   assert_equal "$(jq -r '.nodes[] | select(.id == "p1").pusher' <<<"$output")" missing
   server start r1
   wait_for 30 attached

@@ -56,5 +56,5 @@ fill_until_later() { # SERVER…
   assert_output 6
   server start "$gone"
   run -0 partc verify q --timeout 60s
-  run -0 zkctl status
+  wait_for 30 zkctl status
 }

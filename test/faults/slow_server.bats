@@ -27,7 +27,6 @@ epoch() { zkctl cat distribution/1_q/regions/1/government | grep '^epoch:'; }
   wait_for 30 leader_is_not "$OLD"
   run -2 zkctl status -x
   assert_output --partial "$OLD: slow: its disk has been much slower"
-  run -0 zkctl status
   run -0 curl -sSf --noproxy '*' "http://$(grep -oP 'metrics address=\K\S+' "c/run/$OLD.log")/metrics"
   assert_line 'cantle_unfit{reason="slow"} 1'
   zkctl table create t --replication push --keyspace hash --buckets 2

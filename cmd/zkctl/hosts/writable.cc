@@ -32,7 +32,7 @@ std::string partition_obstacle(const proto::World& world, const model::Partition
 }
 
 // Other servers are not asked, so a hung one costs no time.
-Partds ask_replica_servers(Tool& tool, const model::Metadata& map, const Nodes& nodes) {
+base::Result<Partds> ask_replica_servers(Tool& tool, const model::Metadata& map, const Nodes& nodes) {
   Partds partds;
   Poll poll(tool, kWritableAnswerTimeout);
   for (const auto& p : map.partitions)
@@ -40,6 +40,8 @@ Partds ask_replica_servers(Tool& tool, const model::Metadata& map, const Nodes& 
       if (nodes.contains(a.server) && nodes.at(a.server).live() && !partds.contains(a.server))
         poll.ask(nodes.at(a.server), kRpc.status, wire::encode(model::StatusRequest{map.name}), partds);
   poll.wait();
+  for (const auto& [id, status] : partds)
+    if (!status && status.error().code == base::Code::denied) return base::fail(status.error());
   return partds;
 }
 
@@ -81,12 +83,25 @@ std::string write_obstacle(const proto::World& world, const Partds& partds, cons
          " partitions; " + first;
 }
 
+base::Result<std::string> why_not_available(Tool& tool, const model::Metadata& map) {
+  TRY_ASSIGN(const auto nodes, tool.nodes());
+  TRY_ASSIGN(const auto partds, ask_replica_servers(tool, map, nodes));
+  const auto needed = model::default_read_level(map, model::Level::majority) == model::Level::one
+                          ? model::Level::one
+                          : model::Level::majority;
+  for (const auto& p : map.partitions) {
+    const auto reach = reach_of(tool, map, p, nodes, partds);
+    if (reach.reads < needed)
+      return "table " + map.name + " answers no reads in region " + to_string(p.region) + ": " +
+             absl::StrJoin(reach.why, ", ");
+  }
+  return "";
+}
+
 base::Result<std::string> why_not_writable(Tool& tool, const std::string& table) {
   TRY_ASSIGN(const auto world, world_of(tool, table, kWritableMapTimeout));
   TRY_ASSIGN(const auto nodes, tool.nodes());
-  auto partds = ask_replica_servers(tool, *world.map, nodes);
-  for (const auto& [id, status] : partds)
-    if (!status && status.error().code == base::Code::denied) return base::fail(status.error());
+  TRY_ASSIGN(auto partds, ask_replica_servers(tool, *world.map, nodes));
   const auto fences = ask_fences(tool, nodes, partds, kWritableAnswerTimeout);
   // A missing list could hide a fence.
   for (const auto& [id, list] : fences)

@@ -1,4 +1,4 @@
-// The condition table:NAME:writable of zkctl wait.
+// The conditions table:NAME:available and table:NAME:writable of zkctl wait.
 #pragma once
 
 #include "cmd/zkctl/reach.h"
@@ -6,7 +6,9 @@
 
 namespace cantle::zkctl {
 
-// Asks the table's servers. Empty if every partition can acknowledge a client's write at the table's default level.
+// Both ask the table's servers. Empty if every partition answers reads at the table's default level.
+base::Result<std::string> why_not_available(Tool& tool, const model::Metadata& map);
+// Empty if every partition can acknowledge a client's write at the table's default level.
 base::Result<std::string> why_not_writable(Tool& tool, const std::string& table);
 
 // The parts of that decision. No I/O.

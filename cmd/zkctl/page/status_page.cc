@@ -195,7 +195,7 @@ struct PartitionRow {
 
 std::pair<Tone, std::string> partition_state(const model::Partition& p, const Reach& reach, const Reports& reports) {
   if (reach.none()) return {Tone::bad, "unavailable"};
-  if (reach.below_majority()) return {Tone::bad, "no majority"};
+  if (reach.below_majority()) return {Tone::bad, reach.lacks_only_leader() ? "no leader" : "no majority"};
   if (reach.missing > 0) return {Tone::warn, "short of replicas"};
   if (reports.with_condition.contains(p.id)) return {Tone::warn, "degraded"};
   if (p.state != model::PartitionState::active) return {Tone::busy, std::string(name_of(p.state))};

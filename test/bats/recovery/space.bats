@@ -76,7 +76,7 @@ status_has() { { zkctl status || true; } | grep -q -- "$1"; }
   server kill p1
   server down
   server up --partd-arg --index-map-mib=64
-  zkctl status
+  wait_for 30 zkctl status
   partc put keep more 1
   sized t 100
 }

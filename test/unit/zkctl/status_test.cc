@@ -1,5 +1,7 @@
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include "cmd/zkctl/hosts/host_groups.h"
 #include "cmd/zkctl/hosts/writable.h"
 #include "cmd/zkctl/problems.h"
@@ -57,6 +59,17 @@ TEST_F(DeadServer, thousands_of_tables_take_one_line) {
             std::vector<std::string>{"tables missing a replica: t0, t1, t2, t3, t4, t5, t6, t7, t8, t9 and 2990 more"});
   EXPECT_EQ(shown[0].tables.size(), 3000U);
   EXPECT_EQ(o_.problems.size(), 3001U);
+}
+
+TEST_F(DeadServer, a_partition_that_lacks_only_a_leader_has_not_lost_its_majority) {
+  auto& t = add_table("electing");
+  t.short_of_majority = t.without_leader = 1;
+  t.why_no_leader = {"it has no leader", "p2 is down"};
+  causes();
+  EXPECT_EQ(std::ranges::count(o_.problems, "no-majority", &Problem::kind), 0);
+  EXPECT_EQ(std::ranges::count(o_.problems, "table electing: 1 partition without a leader: p2 is down", &Problem::text),
+            1);
+  EXPECT_STREQ(table_state(t), "no leader");
 }
 
 TEST_F(DeadServer, a_table_without_a_majority_keeps_its_problems) {
