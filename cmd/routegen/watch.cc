@@ -5,6 +5,7 @@
 #include "cmd/routegen/connection.h"
 #include "lib/base/log.h"
 #include "lib/client/op_driver.h"
+#include "lib/client/replica_choice.h"
 #include "lib/daemon/await_addresses.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/supervisor.h"
@@ -72,6 +73,10 @@ class Watcher {
     TRY_ASSIGN(const auto names, c_.cluster->table_names());
     for (const auto& name : names) {
       if (auto map = c_.cluster->map(name)) {
+        if ((*map)->replicas < client::kReplicasDefault) {
+          TRY_ASSIGN(const auto record, client::read_replica_choice(*c_.session, c_.md->layout(), name));
+          if (record.choice == client::ReplicaChoice::automatic) seen.wanted_replicas[name] = client::kReplicasDefault;
+        }
         seen.tables.push_back(std::move(*map));
       } else if (map.error().code != base::Code::no_such_table) {
         warn("table " + name + ": " + map.error().text);

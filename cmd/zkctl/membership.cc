@@ -9,6 +9,7 @@
 #include "cmd/zkctl/hosts/liveness.h"
 #include "lib/base/printable.h"
 #include "lib/client/rebalancer.h"
+#include "lib/client/replica_choice.h"
 #include "lib/client/sizes.h"
 #include "lib/daemon/duration.h"
 #include "lib/route/recent_faults.h"
@@ -295,6 +296,9 @@ base::Result<int> table_change(Tool& tool, const TableChangeFlags& flags) {
     TRY_ASSIGN(const auto next, route::plan_table(*map, std::move(servers),
                                                   {.replicas = replicas, .background = load.background(map->table)}));
     TRY_ASSIGN(txnseq, cluster->commit(map->name, {next.goals}));
+  } else if (replicas < client::kReplicasDefault) {
+    TRY_ASSIGN(auto* session, tool.coord());
+    TRY(client::write_replica_choice(*session, tool.at(), map->name, client::ReplicaChoice::chosen));
   }
   if (!flags.no_wait)
     TRY(cluster->wait_until([&] { return cluster->remaining(set.name); }, tool.loop().refresh_now() + timeout,

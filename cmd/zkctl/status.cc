@@ -6,6 +6,7 @@
 #include "cmd/zkctl/deploy/logic/site_record.h"
 #include "cmd/zkctl/fences.h"
 #include "cmd/zkctl/hosts/failover_links.h"
+#include "cmd/zkctl/hosts/few_replicas.h"
 #include "cmd/zkctl/hosts/gateways.h"
 #include "cmd/zkctl/hosts/host_groups.h"
 #include "cmd/zkctl/hosts/idle_servers.h"
@@ -179,6 +180,7 @@ base::Result<Overview> look(Tool& tool, base::Duration timeout, bool sizes) {
   o.now = tool.loop().wall_ms();
   locate_servers(o);
   find_problems(o);
+  TRY(find_few_replicas(tool, o));
   find_recovery_problems(o);
   find_blocked_links(tool, o, timeout);
   find_tolerance(o);

@@ -10,6 +10,7 @@
 #include "lib/client/cluster/listing.h"
 #include "lib/client/groups.h"
 #include "lib/client/hosts/server_hosts.h"
+#include "lib/client/replica_choice.h"
 #include "lib/io/loop.h"
 
 namespace cantle::client {
@@ -132,6 +133,10 @@ base::Status Rebalancer::edit_server(const model::ServerId& id, const std::funct
 
 base::Result<model::TxnSeq> Rebalancer::commit(const std::string& table, std::vector<model::Operation> operations,
                                                model::TxnId base) {
+  for (const auto& operation : operations)
+    if (const auto* set = std::get_if<model::ops::SetGoals>(&operation);
+        set != nullptr && set->replicas != 0 && set->replicas < kReplicasDefault)
+      TRY(write_replica_choice(coord_, md_.layout(), table, ReplicaChoice::chosen));
   ChangeSpec spec;
   spec.table = table;
   spec.operations = std::move(operations);

@@ -17,6 +17,8 @@ Watch::Effects Watch::step(const Observed& seen) {
   std::erase_if(planned, [&](const auto& map) { return primary_of(*map, seen.tables) != nullptr; });
   for (const auto& map : planned)
     if (!map->dropped) replan(seen, *map, true, effects);
+  for (const auto& map : planned)
+    if (!map->dropped) add_replicas(seen, *map, effects);
   for (const auto& s : servers_)
     if (s.unfit() && s.verdict.disk_full && s.member()) relieve(seen, planned, s.id, effects);
   for (const auto& map : planned)
@@ -92,6 +94,17 @@ void Watch::check_servers(const Observed& seen, Effects& effects) {
     else if (s.reserve && s.live && !repairing && std::any_of(seen.tables.begin(), seen.tables.end(), holds))
       effects.emplace_back(Enlist{s.id});
   }
+}
+
+void Watch::add_replicas(const Observed& seen, const model::Metadata& map, Effects& effects) {
+  const auto wanted = seen.wanted_replicas.find(map.name);
+  auto& t = tables_.at(map.table);
+  if (wanted == seen.wanted_replicas.end() || wanted->second <= map.replicas || t.busy || now_ < t.retry_at ||
+      std::cmp_less(std::ranges::count_if(servers_, &Server::receives), wanted->second))
+    return;
+  auto next = plan_table(map, servers_, {.replicas = wanted->second, .background = load(seen).background(map.table)});
+  if (next) return commit(map, std::move(*next), true, {}, effects);
+  t.retry_at = now_ + options_.settle;  // for example, one of its servers is down
 }
 
 // A table whose map has just changed is left alone at every level: a merge first moves two partitions to the same

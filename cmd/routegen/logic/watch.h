@@ -49,8 +49,9 @@ class Watch {
     base::Instant now;
     std::vector<Server> servers;  // partition servers, in a stable order
     std::vector<std::shared_ptr<const model::Metadata>> tables;
-    std::optional<Sizes> sizes = {};  // as last reported
-    bool complete = true;             // false: the map of some table could not be read
+    std::optional<Sizes> sizes = {};                       // as last reported
+    bool complete = true;                                  // false: the map of some table could not be read
+    std::map<std::string, uint32_t> wanted_replicas = {};  // of tables that got fewer for lack of servers
   };
 
   struct MarkDead {  // set `dead` and `timed_out`
@@ -100,6 +101,7 @@ class Watch {
 
   void observe(const Observed& seen);
   void check_servers(const Observed& seen, Effects& effects);
+  void add_replicas(const Observed& seen, const model::Metadata& map, Effects& effects);
   bool may_balance(const TableState& table) const;
   void replan(const Observed& seen, const model::Metadata& map, bool repair, Effects& effects);
   void relieve(const Observed& seen, const Maps& planned, const model::ServerId& server, Effects& effects);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "lib/client/replica_choice.h"
 #include "lib/model/map/buckets.h"
 #include "lib/model/map/hash_slots.h"
 #include "lib/model/map/redis_format.h"
@@ -67,6 +68,15 @@ void add_growth_options(const TableCreateFlags& flags, model::ops::CreateTable& 
   for (const char* name : {model::kPlacementOption, model::kSplitBytesMaxOption, model::kBucketsPerServerOption})
     if (const auto it = op.options.find(name); it != op.options.end() && it->second == model::default_option(name))
       op.options.erase(it);
+}
+
+void record_replica_choice(Tool& tool, const TableCreateFlags& flags, const model::ops::CreateTable& op) {
+  const auto session = tool.coord();
+  if (!session || op.replicas >= client::kReplicasDefault) return;
+  const bool chosen = flags.has_replicas || !flags.servers.empty();
+  // If this fails, zkctl status still reports the table once the cluster has grown.
+  (void)client::write_replica_choice(**session, tool.at(), op.name,
+                                     chosen ? client::ReplicaChoice::chosen : client::ReplicaChoice::automatic);
 }
 
 }  // namespace cantle::zkctl

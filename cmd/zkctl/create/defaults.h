@@ -12,5 +12,7 @@ namespace cantle::zkctl {
 base::Result<TableCreateFlags> with_table_defaults(Tool& tool, TableCreateFlags flags);
 // Adds the options that let a table grow with the cluster, unless `op` has them.
 void add_growth_options(const TableCreateFlags& flags, model::ops::CreateTable& op);
+// After the table was created: lets routegen watch raise a replica count that only fits a small cluster.
+void record_replica_choice(Tool& tool, const TableCreateFlags& flags, const model::ops::CreateTable& op);
 
 }  // namespace cantle::zkctl

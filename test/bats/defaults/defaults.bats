@@ -58,6 +58,32 @@ range_mib() { sed -n 's/^range_mib: //p' "$1"/*.manifest; }
   assert_output --partial 'line 1: --scale-out was removed'
 }
 
+@test "when a cluster grows, a replica count that nobody chose is reported and raised" {
+  reported() { zkctl status --json | jq -r '[.findings[] | select(.kind == "few-replicas").table] | join(" ")'; }
+  cluster_up --servers 1 --mdservers 1
+  for name in auto lowered old; do zkctl table create "$name"; done
+  zkctl table create chosen --replicas 1
+  zkctl set distribution/1_old '' --force # as release 0.9.0 left it
+  partc put auto k v
+  server add server
+  assert_equal "$(reported)" ''
+  server add server
+  zkctl table create late --replicas 1
+  zkctl set distribution/1_late '' --force
+  assert_equal "$(reported)" 'auto lowered old'
+  zkctl table set lowered replicas 3
+  zkctl table set lowered replicas 1
+
+  server up --auto
+  only_old() { [ "$(reported)" = old ]; }
+  wait_for 60 only_old
+  assert_equal "$(zkctl table list --json | jq -j .replicas)" 31111
+  zkctl table set old replicas 1
+  wait_for 30 zkctl status
+  server kill p1
+  assert_equal "$(partc get auto k)" v
+}
+
 @test "a metadata server joins a map that has too few" {
   cluster_up --servers 1 --mdservers 2
   zkctl table create t --metadata-servers m1

@@ -19,7 +19,8 @@ struct Watched : TestCluster {
     std::string log;
     for (int i = 0; i < seconds; ++i) {
       now = now + 1s;
-      for (const auto& effect : watch.step({now, servers, {std::make_shared<model::Metadata>(map)}}))
+      for (const auto& effect :
+           watch.step({now, servers, {std::make_shared<model::Metadata>(map)}, {}, true, wanted_replicas}))
         log += (log.empty() ? "" : ", ") + std::visit([&](const auto& e) { return perform(e); }, effect);
     }
     return log;
@@ -47,6 +48,7 @@ struct Watched : TestCluster {
   Watch watch;
   base::Instant now;
   bool fail_next_commit = false;
+  std::map<std::string, uint32_t> wanted_replicas;
 };
 
 TEST(Watch, steady_batches_arrivals_and_finishes_one_transition_before_the_next) {
@@ -68,6 +70,18 @@ TEST(Watch, a_table_that_keeps_changing_is_balanced_eventually) {
     w.map.txnseq = w.map.txnseq.next();
     EXPECT_EQ(w.run(5), i < 12 ? "" : "balance 45");
   }
+}
+
+TEST(Watch, a_table_gets_the_replicas_that_it_wants_once_enough_servers_are_up) {
+  Watched w(3, Level::repair);
+  w.add();
+  w.add().live = false;
+  w.wanted_replicas = {{"t", 5}};
+  EXPECT_EQ(w.run(10), "");
+  w.servers.back().live = true;
+  w.fail_next_commit = true;
+  EXPECT_EQ(w.run(10), "failed, repair 120");
+  EXPECT_EQ(w.map.replicas, 5U);
 }
 
 TEST(Watch, lively_starts_at_once_and_abandons_a_transition) {
