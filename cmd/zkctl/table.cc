@@ -26,6 +26,7 @@
 #include "lib/model/map/operation.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/model/map/scale_options.h"
+#include "lib/model/map/table_match.h"
 #include "lib/model/map/table_options.h"
 #include "lib/model/restore_marker.h"
 #include "lib/model/space/point.h"
@@ -97,7 +98,7 @@ uint64_t free_bytes(const model::StatusReply& status) {
 base::Result<std::vector<Candidate>> candidates(Tool& tool, base::Duration timeout) {
   TRY_ASSIGN(const auto nodes, tool.nodes());
   std::map<ServerId, uint64_t> assignments;
-  TRY_ASSIGN(const auto maps, tool.maps(timeout));
+  TRY_ASSIGN(const auto maps, tool.readable_maps(timeout));
   for (const auto& map : maps) {
     for (const auto& partition : map->partitions)
       for (const auto& a : partition.assignments) assignments[a.server]++;
@@ -125,7 +126,7 @@ namespace {
 
 // By count only: a new table has no bytes.
 base::Result<route::ClusterLoad> cluster_load(Tool& tool, base::Duration timeout) {
-  TRY_ASSIGN(const auto maps, tool.maps(timeout));
+  TRY_ASSIGN(const auto maps, tool.readable_maps(timeout));
   return route::ClusterLoad(maps, std::nullopt);
 }
 
@@ -427,14 +428,18 @@ base::Result<int> create_new(Tool& tool, const TableCreateFlags& flags, bool qui
 }
 
 // Prints what `table create` would have, and waits for the table's live servers.
-base::Result<int> use_existing(Tool& tool, const TableCreateFlags& flags, const model::Metadata& map,
-                               base::Duration timeout) {
+base::Result<int> use_existing(Tool& tool, const TableCreateFlags& given, const TableCreateFlags& flags,
+                               const model::Metadata& map, base::Duration timeout) {
   TRY_ASSIGN(const auto wanted, make_operation(tool, flags));
   if ((flags.has_keyspace && wanted.keyspace != map.keyspace) ||
       (flags.has_replication && wanted.replication != map.replication))
     return fail(Code::exists, "table " + map.name + " already exists as a " + std::string(to_string(map.replication)) +
                                   " table with keyspace " + std::string(to_string(map.keyspace)) +
                                   ", which cannot be changed; use another name");
+  auto options = given.options;
+  if (!given.hash.empty()) options.push_back(std::string(model::kHashOption) + "=" + given.hash);
+  if (!given.group.empty()) options.push_back(std::string(route::kGroupOption) + "=" + given.group);
+  TRY(model::check_same_settings(map, given.has_replicas ? given.replicas : 0, options));
   std::set<ServerId> used;
   for (const auto& p : map.partitions)
     for (const auto& a : p.assignments) used.insert(a.server);
@@ -468,7 +473,7 @@ base::Result<int> table_create(Tool& tool, const TableCreateFlags& given) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   const auto map = tool.map(flags.name, timeout);
   if (!map && map.error().code != Code::no_such_table) return fail(map.error());
-  return map && !(*map)->dropped ? use_existing(tool, flags, **map, timeout) : created;
+  return map && !(*map)->dropped ? use_existing(tool, given, flags, **map, timeout) : created;
 }
 
 base::Result<int> table_list(Tool& tool, const NoFlags&) {

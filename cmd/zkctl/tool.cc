@@ -140,6 +140,34 @@ base::Result<std::vector<client::MdClient::MapPtr>> Tool::maps(base::Duration ti
   return client::read_table_maps(cluster_.md(), names, timeout);
 }
 
+base::Result<std::vector<client::MdClient::MapPtr>> Tool::readable_maps(base::Duration timeout) {
+  constexpr base::Duration kPatience = std::chrono::seconds(2);
+  struct Replies {
+    std::map<std::string, client::MdClient::MapPtr> maps;
+    size_t pending = 0;
+  };
+  TRY_ASSIGN(const auto list, tables());
+  TRY_ASSIGN(auto* client, md());
+  const auto patience = std::min(kPatience, timeout / 4);
+  const auto replies = std::make_shared<Replies>();
+  for (const auto& t : list) {
+    if (!t.config || t.config->dropped || unreadable_.contains(t.name)) continue;
+    auto& slot = replies->maps[t.name];
+    ++replies->pending;
+    client->get(t.name, {}, patience, [replies, &slot](const base::Result<client::MdClient::MapPtr>& map) {
+      --replies->pending;
+      slot = map.value_or(nullptr);
+    });
+  }
+  loop_.run_for(patience, [&] { return replies->pending == 0; });
+  std::vector<client::MdClient::MapPtr> maps;
+  for (const auto& [name, map] : replies->maps) {
+    if (!map) unreadable_.insert(name);
+    if (map && !map->dropped) maps.push_back(map);
+  }
+  return maps;
+}
+
 base::Result<model::MdChangeReply> Tool::change(client::ChangeSpec spec, base::Duration timeout) {
   TRY_ASSIGN(auto* client, md());
   return client::wait_for<model::MdChangeReply>(loop_, timeout + std::chrono::seconds(1), [&](auto done) {

@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -72,6 +73,8 @@ class Tool {
   base::Result<client::MdClient::MapPtr> map(const std::string& table, base::Duration timeout);
   // Of every table that is not dropped.
   base::Result<std::vector<client::MdClient::MapPtr>> maps(base::Duration timeout);
+  // The same without those that fail or take long, for weighing the load of servers. It gives each table one chance.
+  base::Result<std::vector<client::MdClient::MapPtr>> readable_maps(base::Duration timeout);
   base::Result<model::MdChangeReply> change(client::ChangeSpec spec, base::Duration timeout);
   // What that server answers to a request.
   base::Result<std::string> ask(const model::ServerId& server, std::string_view method, const std::string& params,
@@ -94,6 +97,7 @@ class Tool {
   base::SystemRandom random_;
   client::Cluster cluster_{loop_, flags_, {.role = "zkctl", .invalid_name = base::Code::usage}};
   std::optional<io::Signal> interrupt_, terminate_;
+  std::set<std::string> unreadable_;  // tables
   bool interrupted_ = false;
 };
 

@@ -7,6 +7,7 @@
 #include "lib/client/transport/hedge.h"
 #include "lib/io/loop.h"
 #include "lib/model/map/table_config.h"
+#include "lib/model/map/table_match.h"
 #include "lib/model/messages/unknown_method.h"
 #include "lib/rpc/typed.h"
 
@@ -82,6 +83,16 @@ class TableChange : public std::enable_shared_from_this<TableChange> {
     done_(base::fail(std::move(error)));
   }
 
+  // Gets the table's map from the servers, not from the client's cache.
+  void fetch_map(std::function<void(const model::Metadata&)> then) {
+    client_.forget_map(table_);
+    client_.with_map(table_, {}, [self = shared_from_this(), then = std::move(then)](const auto& map) {
+      if (map) return then(**map);
+      const auto& error = map.error();
+      error.code == Code::denied ? self->fail(error) : self->retry({Code::unavailable, error.text});
+    });
+  }
+
   bool may_have_changed() const { return may_have_changed_; }
   void assume_changed() { may_have_changed_ = true; }
 
@@ -146,6 +157,8 @@ class TableChange : public std::enable_shared_from_this<TableChange> {
     // Another client was first, so the next lookup decides.
     if (error.code == Code::conflict || error.code == Code::no_such_table)
       return retry({Code::unavailable, error.text});
+    // The fault may be that server's own, such as a damaged credential file.
+    if (error.code == Code::faulted && ++faults_ < live_servers().size()) return retry(error);
     // An attempt that runs out of time would replace a clear error with outcome_unknown.
     const bool has_time = error.code != Code::unavailable || time_left() > pause_ + 2 * took + kAttemptMargin;
     base::is_retryable(error.code) && has_time ? retry(error) : fail(error);
@@ -167,7 +180,7 @@ class TableChange : public std::enable_shared_from_this<TableChange> {
   const base::Instant deadline_;
   client::Done<base::Nothing> done_;
   base::Duration pause_ = kFirstPause;
-  size_t first_server_ = 0, too_old_ = 0;
+  size_t first_server_ = 0, too_old_ = 0, faults_ = 0;
   std::string lookup_error_ = "no partition server is reachable";
   bool may_have_changed_ = false;
 };
@@ -180,12 +193,23 @@ class TableCreation final : public TableChange {
 
  private:
   void found(const model::ServerId& server, const model::TableFindReply& table) override {
-    if (!table.uuid.none()) return settle(table.uuid, true, compare(table));
-    auto request = request_;
-    if (request.replication.empty()) request.replication = "quorum";
-    send(server, kRpc.table_create, std::move(request));
+    if (table.uuid.none()) {
+      auto request = request_;
+      if (request.replication.empty()) request.replication = "quorum";
+      return send(server, kRpc.table_create, std::move(request));
+    }
+    auto same = compare(table);
+    if (!same || made_ || (request_.replicas == 0 && request_.options.empty()))
+      return settle(table.uuid, true, std::move(same));
+    fetch_map([this, uuid = table.uuid](const model::Metadata& map) {
+      if (map.table != uuid) return retry({Code::unavailable, "table " + map.name + " was dropped and created again"});
+      auto result = model::check_same_settings(map, request_.replicas, request_.options);
+      if (!result && result.error().code == Code::exists) result.error().code = Code::condition_failed;
+      settle(uuid, true, std::move(result));
+    });
   }
   void changed() override {
+    made_ = true;
     assume_changed();
     start();
   }
@@ -203,6 +227,7 @@ class TableCreation final : public TableChange {
   }
 
   const model::TableCreateRequest request_;
+  bool made_ = false;  // zkctl has created the table, or compared its settings
 };
 
 class TableRemoval final : public TableChange {

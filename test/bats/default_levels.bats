@@ -73,12 +73,12 @@ set_option() { zkctl table set "$@" --json | jq .txnseq; }
   run ! partc get r k --timeout 500ms
   for method in scan count dump; do run -75 partc "$method" r --timeout 500ms; done
   run ! partc put r other v --timeout 500ms
-  run -0 rpc p1 get '{"table":"r","key":"k"}'
-  seq=$(set_option r read_level majority)
   for method in get scan; do
-    run -1 rpc p1 "$method" '{"table":"r","key":"k","txnseq":'"$seq}"
+    run -1 rpc p1 "$method" '{"table":"r","key":"k"}'
     assert_output --partial NO_QUORUM
   done
+  seq=$(set_option r read_level --default) # as in a table of release 0.9.0
+  run -0 rpc p1 get '{"table":"r","key":"k","txnseq":'"$seq}"
   zkctl table set r read_level one
   zkctl table set r write_level one
   run -0 partc get r k

@@ -606,6 +606,14 @@ TEST_F(Tables, create_applies_the_options_and_accepts_an_existing_table) {
   EXPECT_EQ(code(client.create_table("made", {.keyspace = "range"})), ErrorCode::condition_failed);
   EXPECT_EQ(code(client.create_table("made", {.replication = "push"})), ErrorCode::condition_failed);
   EXPECT_TRUE(client.get("made", "k")->expires);
+
+  const Names same{"ttl=60m", "split_bytes=1024M", "tombstone_grace=1d", "pipeline=chain"};
+  EXPECT_EQ(code(client.create_table("made", {.replicas = 1, .options = same})), std::nullopt);
+  EXPECT_EQ(code(client.create_table("made", {.replicas = 3})), ErrorCode::condition_failed);
+  expect_invalid(client.create_table("made", {.options = {"colour=red"}}), {"colour"});
+  const auto other = client.create_table("made", {.options = {"pipeline=chain", "ttl=30d"}});
+  ASSERT_EQ(code(other), ErrorCode::condition_failed);
+  EXPECT_NE(other.error().message.find("ttl=1h, not 30d"), std::string::npos) << other.error().message;
 }
 
 // The name is also a subcommand of zkctl.

@@ -42,8 +42,8 @@ std::vector<std::string> zkctl_command(const daemon::GlobalFlags& flags) {
   const char* implied_mode = tls.ca.empty() && tls.cert.empty() && tls.key.empty() ? "off" : "require";
   std::vector<std::string> words{directory / "zkctl", "--json"};
   const auto add = [&](const char* flag, const std::string& value) { words.insert(words.end(), {flag, value}); };
-  // The file supplies the site's table defaults. Empty values are passed too, to override its settings for zkctl.
-  if (flags.config != daemon::kDefaultConfig) add("--config", flags.config);
+  // The configuration file may have been edited since the server read it. Empty values override the environment.
+  add("--config", "/dev/null");
   add("--log-level", "warn");
   add("--coord", flags.coord);
   add("--cluster", flags.cluster);

@@ -52,6 +52,7 @@ base::Result<TableCreateFlags> with_table_defaults(Tool& tool, TableCreateFlags 
   if (!flags.has_replicas) {
     TRY_ASSIGN(flags.replicas, fitting_replicas(tool, flags));
   }
+  if (flags.replication == "push") flags.options.insert(flags.options.begin(), "read_level=majority");
   flags.grows = true;
   return flags;
 }

@@ -58,6 +58,31 @@ range_mib() { sed -n 's/^range_mib: //p' "$1"/*.manifest; }
   assert_output --partial 'line 1: --scale-out was removed'
 }
 
+@test "creating a table fails if it exists with other settings" {
+  cluster_up --servers 1 --mdservers 1
+  zkctl table create t --keyspace hash --option ttl=2s
+  zkctl table create t --if-not-exists --redis --option ttl=2000ms --option split_bytes=1G --replicas 1
+  for flag in --option=ttl=30d --option=max_bytes=1G --replicas=3 --hash=xxhash --group=g; do
+    run -4 zkctl table create t --if-not-exists "$flag"
+    assert_output --regexp "already exists with [a-z_]+=.*, not ${flag##*=};"
+  done
+}
+
+@test "creating a table depends on no other table, and on no server's files" {
+  create_from_python() {
+    /usr/bin/python3 -c 'import sys, cantle; cantle.Client().create_table(sys.argv[1], replicas=1)' "$1"
+  }
+  export PYTHONPATH=$TEST_LIB/../../lib/api/python CANTLE_LIBRARY=$CANTLE_BIN/../lib/libcantle.so.0 PYTHONDONTWRITEBYTECODE=1
+  : >server.conf
+  cluster_up --servers 1 --mdservers 3 --mdserver-arg --map-copies=0 --partd-arg "--config=$PWD/server.conf"
+  zkctl table create lost --metadata-servers m3
+  server kill m3
+  zkctl wait node:m3:gone
+  echo 'log-levl = "debug"' >server.conf
+  create_from_python t
+  partc put t k v
+}
+
 @test "when a cluster grows, a replica count that nobody chose is reported and raised" {
   reported() { zkctl status --json | jq -r '[.findings[] | select(.kind == "few-replicas").table] | join(" ")'; }
   cluster_up --servers 1 --mdservers 1
