@@ -74,8 +74,8 @@ bool has_live_majority(const DrainSurvey& survey, const model::Partition& partit
   return live > voters / 2;
 }
 
-// Whether another table may need a decision in this one. It needs a survey of all servers. If a partition has lost its
-// majority, its remaining replicas are trusted, because dropping the table is a way to release undecided locks.
+// Whether another table may need a decision in this one. It needs a survey of all servers. A partition without a leader
+// may have committed any transaction that holds a lock elsewhere.
 bool needs_decisions(const DrainSurvey& survey) {
   std::set<model::AttemptId> decided, locked;
   for (const auto& [id, reply] : survey.replies) {
@@ -85,17 +85,14 @@ bool needs_decisions(const DrainSurvey& survey) {
       if (one.lock.table != survey.map->name) (one.committed ? decided : locked).insert(one.attempt);
   }
   bool unconfirmed = false, lost_majority = false;
-  const auto is_live = [&](const model::Assignment& a) { return survey.replies.contains(a.server); };
   for (const auto& partition : survey.map->partitions) {
     if (survey.led.contains(partition.id)) continue;
-    if (!locked.empty() && std::ranges::none_of(partition.assignments, is_live)) return true;
+    if (!locked.empty()) return true;
     (has_live_majority(survey, partition) ? unconfirmed : lost_majority) = true;
   }
-  if (unconfirmed && (!locked.empty() || !survey.silent.empty())) return true;
+  if (unconfirmed && !survey.silent.empty()) return true;
   // Without a majority, a decision stays after its locks are gone.
-  return std::ranges::any_of(decided, [&](const model::AttemptId& attempt) {
-    return !lost_majority || !survey.silent.empty() || locked.contains(attempt);
-  });
+  return !decided.empty() && (!lost_majority || !survey.silent.empty());
 }
 
 base::Error drop_refusal(const DrainSurvey& survey) {

@@ -55,11 +55,13 @@ lock_undecided() {
   wait_for 60 drops_silently
 }
 
-@test "without a majority, errors name the servers that are down, and a drop warns and aborts undecided transactions" {
+@test "without a majority, errors name the servers that are down, and a drop needs --force to abort undecided transactions" {
   lock_undecided
   wait_for 60 txn_fails_with 'region 1 of table q is on p1, p2, p3, of which p2, p3 are down' incr q n incr solo n
   run -69 partc get solo k --timeout 1s
-  run -0 zkctl table drop q --accept-loss
+  run -69 zkctl table drop q --accept-loss --timeout 2s
+  assert_output --partial 'add --force'
+  run -0 zkctl table drop q --accept-loss --force
   assert_output --partial 'warning: cannot confirm that the transactions of table q have finished'
   assert_output --regexp "transaction 0102.* may have committed, and may lose its write to key 'k' of table solo"
   run -3 get solo k

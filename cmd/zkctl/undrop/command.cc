@@ -30,11 +30,14 @@ void print_warning(const std::string& text) {
 
 base::Status check_coverage(const std::vector<Range>& ranges, const Trashed& trashed, const model::Metadata& dropped,
                             bool accept_loss) {
-  if (const auto range = std::ranges::find_if(ranges, &Range::unapplied); range != ranges.end())
-    print_warning(
+  if (const auto range = std::ranges::find_if(ranges, &Range::unapplied); range != ranges.end()) {
+    const auto text =
         "the last writes and transactions before the drop may be missing, because replicas had not applied them; the "
         "first such key range is " +
-        model::key_mapping(dropped).describe(range->interval));
+        model::key_mapping(dropped).describe(range->interval);
+    if (!accept_loss) return fail(daemon::unsafe(text, "--accept-loss"));
+    print_warning(text);
+  }
   const auto& worst = *std::ranges::max_element(ranges, {}, &Range::coverage);
   if (worst.coverage == Coverage::all) return base::ok();
   const char* problem = worst.coverage == Coverage::none       ? "no replica, so its records are lost"
@@ -49,7 +52,8 @@ base::Status check_coverage(const std::vector<Range>& ranges, const Trashed& tra
   const auto text = "for the key range " + model::key_mapping(dropped).describe(worst.interval) +
                     (others > 0 ? " and " + std::to_string(others) + " more" : "") + ", the trash has " + problem +
                     (trashed.silent.empty() ? "" : "; no answer from " + trashed.silent);
-  if (worst.coverage != Coverage::majority && !accept_loss) return fail(daemon::unsafe(text, "--accept-loss"));
+  const bool only_level_one = worst.coverage == Coverage::majority && dropped.replication == model::Replication::push;
+  if (!only_level_one && !accept_loss) return fail(daemon::unsafe(text, "--accept-loss"));
   print_warning(text);
   return base::ok();
 }

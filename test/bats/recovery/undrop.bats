@@ -89,7 +89,12 @@ trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
     for server in p1 p2 p4; do wait_for 60 trashed_on "$mode" "$server"; done
 
     zkctl trash purge "$mode" --server p1 --accept-loss
-    run -0 zkctl table undrop "$mode" --as "$mode-two"
+    if [ "$mode" = quorum ]; then
+      run -5 zkctl table undrop "$mode" --as "$mode-two"
+      run -0 zkctl table undrop "$mode" --as "$mode-two" --accept-loss
+    else
+      run -0 zkctl table undrop "$mode" --as "$mode-two"
+    fi
     assert_output --partial 'only a majority'
     assert_equal "$(partc scan "$mode-two" -o name)" kept
     zkctl trash purge "$mode" --server p2 --accept-loss
