@@ -7,7 +7,7 @@
 #include "lib/client/op_driver.h"
 #include "lib/client/replica_choice.h"
 #include "lib/daemon/await_addresses.h"
-#include "lib/daemon/duration.h"
+#include "lib/daemon/period.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/io/held_signal.h"
 #include "lib/metrics/endpoint.h"
@@ -32,8 +32,8 @@ base::Result<WatchSettings> parse_settings(const WatchFlags& flags) {
   const std::map<std::string, Level> levels{
       {"off", Level::off}, {"repair", Level::repair}, {"steady", Level::steady}, {"lively", Level::lively}};
   route::WatchOptions options{.level = levels.at(flags.level)};
-  TRY_ASSIGN(options.dead_timeout, daemon::parse_duration(flags.dead_timeout));
-  TRY_ASSIGN(options.hold_down, daemon::parse_duration(flags.hold_down));
+  TRY_ASSIGN(options.dead_timeout, daemon::parse_period("--dead-timeout", flags.dead_timeout));
+  TRY_ASSIGN(options.hold_down, daemon::parse_period("--hold-down", flags.hold_down));
   TRY_ASSIGN(options.settle, daemon::parse_duration(flags.settle));
   TRY_ASSIGN(const auto interval, daemon::parse_duration(flags.interval));
   if (interval < kIntervalMin || interval > kIntervalMax)

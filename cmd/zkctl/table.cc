@@ -16,7 +16,7 @@
 #include "lib/base/printable.h"
 #include "lib/client/rebalancer.h"
 #include "lib/client/timelines.h"
-#include "lib/daemon/duration.h"
+#include "lib/daemon/period.h"
 #include "lib/daemon/json.h"
 #include "lib/daemon/text_input.h"
 #include "lib/model/map/buckets.h"
@@ -68,6 +68,9 @@ base::Result<std::string> stored_value(const std::string& option, const std::str
   using Kind = model::OptionValues::Kind;
   const auto* row = model::find_option(option);
   if (row == nullptr) return value;
+  // With a wrong unit, these two delete records early or let deleted ones return. 0 turns them off.
+  if ((row->values.kind == Kind::ttl || option == "tombstone_grace") && value != "0")
+    TRY(daemon::require_unit(option, value));
   if (row->values.kind == Kind::ttl && !model::validate_option(option, value))
     if (const auto ms = model::parse_ttl(value)) return with_single_unit(*ms);
   if (row->values.kind != Kind::seconds || model::validate_option(option, value)) return value;

@@ -13,7 +13,7 @@ counter() { rpc "$1" status | jq --arg name "$2" '.counts[] | select(.name == $n
 positive() { [ "$(counter "$@")" -gt 0 ]; }
 create() {
   zkctl table create t --replication "$1" --keyspace range --replicas 3
-  zkctl table set t tombstone_grace 1
+  zkctl table set t tombstone_grace 1s
 }
 insert() { seq -f '{"key":"k%060g","value":"v"}' "$1" "$2" | partc load t - "${@:3}" >/dev/null; }
 remove() { seq -f '{"key":"k%060g","deleted":true}' "$1" "$2" | partc load t - "${@:3}" >/dev/null; }

@@ -111,7 +111,7 @@ put_expired() { partc batch "$1" "${@:2}" <<<'{"key":"gone","value":"7","expires
   local t
   records in.tsv 2500
   for t in push quorum; do
-    create swept-$t $t --option tombstone_grace=1
+    create swept-$t $t --option tombstone_grace=1s
     partc load swept-$t in.tsv --ttl 1s
     partc put swept-$t k0000001 renewed --ttl 1h
   done

@@ -188,7 +188,7 @@ under_faults() {
 # bats test_tags=full
 @test "a push cursor that needs a collected tombstone gets FEED_LOST" {
   single
-  create t push --option tombstone_grace=1
+  create t push --option tombstone_grace=1s
   partc put t k v
   catch_up t --initial | last_cursor >cursor
   partc delete t k
@@ -204,14 +204,14 @@ under_faults() {
 # bats test_tags=full
 @test "a push cursor that needs a collected expiry gets FEED_LOST, whatever tombstone_grace is now" {
   single
-  create t push --option tombstone_grace=1
+  create t push --option tombstone_grace=1s
   partc put t brief v --ttl 12s
   partc delete t other # moves the horizon past the record
   only_record() { [ "$(catch_up t --initial | changes)" = put:brief:v ]; }
   wait_for 10 only_record
-  zkctl table set t tombstone_grace 86400
+  zkctl table set t tombstone_grace 86400s
   catch_up t --initial | last_cursor >cursor
-  zkctl table set t tombstone_grace 1
+  zkctl table set t tombstone_grace 1s
   wait_for 60 gone
   zkctl table set t tombstone_grace 0
   server stop p1
@@ -223,12 +223,12 @@ under_faults() {
 # bats test_tags=full
 @test "a push cursor made just after a collection survives a restart" {
   single
-  create t push --option tombstone_grace=1
+  create t push --option tombstone_grace=1s
   partc put t brief v --ttl 1s
   no_tombstones() { "$TEST_LIB/rpc.py" "$CLUSTER_DIR/run/p1.sock" storage.usage | jq -e 'all(.tables[]; .tombstones + .records == 0)'; }
   wait_for 60 gone
   wait_for 60 no_tombstones
-  zkctl table set t tombstone_grace 86400
+  zkctl table set t tombstone_grace 86400s
   catch_up t | last_cursor >cursor
   partc put t k v
   server stop p1

@@ -4,16 +4,15 @@
 
 #include "cmd/zkctl/setup/certificates.h"
 #include "cmd/zkctl/setup/commands.h"
-#include "lib/daemon/duration.h"
+#include "lib/daemon/period.h"
 
 namespace cantle::zkctl::setup {
 namespace {
 
 base::Result<base::Duration> validity_of(const CertFlags& flags, const std::string& name) {
   if (flags.valid.empty()) return name == kCaName ? kCaValidity : kCertificateValidity;
-  TRY_ASSIGN(const auto validity, daemon::parse_duration(flags.valid));
-  if (validity < std::chrono::hours(1))
-    return base::fail(base::Code::usage, "--valid must be at least 1h; for days, write " + flags.valid + "d");
+  TRY_ASSIGN(const auto validity, daemon::parse_period("--valid", flags.valid));
+  if (validity < std::chrono::hours(1)) return base::fail(base::Code::usage, "--valid must be at least 1h");
   return validity;
 }
 
@@ -73,7 +72,7 @@ base::Result<int> cert_renew(Tool& tool, const CertFlags& flags) {
   const CertificateDirectory directory(flags.directory);
   auto names = flags.names;
   if (names.empty()) {
-    TRY_ASSIGN(const auto within, daemon::parse_duration(flags.within));
+    TRY_ASSIGN(const auto within, daemon::parse_period("--within", flags.within));
     const auto due = static_cast<int64_t>(tool.loop().wall_ms() / 1000) + within / std::chrono::seconds(1);
     TRY(directory.inspect(kCaName));  // a wrong --dir must not look as if nothing were due
     TRY_ASSIGN(const auto all, directory.list());

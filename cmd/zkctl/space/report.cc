@@ -102,11 +102,11 @@ class HoldFinder {
     const uint64_t grace_s = model::number_option(*map, "tombstone_grace");
     if (grace_s == 0)
       return hold("disabled", "tombstone_grace is 0, so they are kept forever",
-                  "run zkctl table set TABLE tombstone_grace SECONDS");
+                  "run zkctl table set TABLE tombstone_grace DURATION");
     const bool may_be_shorter =
         map->replication == model::Replication::quorum && !map->options.contains("tombstone_grace");
     hold("grace", "the grace period is " + std::string(may_be_shorter ? "up to " : "") + period_text(grace_s * 1000),
-         "wait, or run zkctl table set TABLE tombstone_grace SECONDS");
+         "wait, or run zkctl table set TABLE tombstone_grace DURATION");
     if (map->replication != model::Replication::push) return;
     for (const auto& replica : table.partitions) {
       const auto* partition = map->find(replica.id);

@@ -48,7 +48,7 @@ disk_bytes() { du -scB1 "$@" | tail -n 1 | cut -f1; }
 
 @test "a stopped replica holds the journal and tombstones of a push table until it returns" {
   cluster_up --mdservers 1
-  zkctl table create t --replication push --option tombstone_grace=1
+  zkctl table create t --replication push --option tombstone_grace=1s
   server stop p3
   partc delete t gone
   fill_segment t

@@ -109,7 +109,7 @@ roll_back() {
   wait_for 60 zkctl node accept p1 --accept-loss
   token_grows quorum
   for mode in quorum push; do cursor_ends "$mode"; done
-  zkctl table set quorum tombstone_grace 1
+  zkctl table set quorum tombstone_grace 1s
   collected() { rpc status | jq -e '.counts[] | select(.name == "tombstones_collected") | .value > 0'; }
   verified quorum
   wait_for 60 collected

@@ -14,7 +14,7 @@ IDLE_SECONDS = 20  # a multiple of the archive's interval
 
 def settle(cluster, report):
     """Waits for background work for as long as it makes progress."""
-    cluster.set_tombstone_grace(5)
+    cluster.set_tombstone_grace("5s")
     began = changed = shown = time.monotonic()
     least = {}
     while (left := cluster.backlog()) or time.monotonic() < began + QUIET_SECONDS:
