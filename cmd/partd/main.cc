@@ -200,6 +200,8 @@ int main(int argc, char** argv) {
                        "partd restore --data-dir /var/lib/cantle/p1 --partition 3f2a <FILE");
   for (auto* sub : {hash, dump, report, snapshot, restore})
     sub->add_option("--partition", offline.partition, "Partition: ID (at least four digits) or '#REGION'");
+  for (auto* sub : {hash, snapshot})
+    sub->add_flag("--index-only", offline.index_only, "Accept an index that lacks the journal's last writes");
   dump->add_flag("--records", offline.records, "Also list the records, one per line");
   snapshot->get_option("--partition")->required();
   restore->get_option("--partition")->required();

@@ -15,6 +15,7 @@
 #include "lib/store/index/direct_reader.h"
 #include "lib/store/index/index_dir.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
+#include "lib/store/journal/unapplied.h"
 #include "lib/wire/block.h"
 #include "lib/wire/snapshot_file.h"
 
@@ -54,6 +55,16 @@ base::Result<store::Tenure> only(const Offline& what, const std::vector<store::T
     return base::fail(Code::not_found,
                       "no partition in this data directory has an ID that starts with " + what.partition);
   return *found;
+}
+
+// An index that has the journal's writes to the selected partitions.
+base::Result<std::unique_ptr<store::DirectReader>> open_current(const Offline& what) {
+  TRY(check_digits(what));
+  TRY_ASSIGN(auto reader, store::DirectReader::open(what.data_dir, what.index_dir));
+  if (!what.index_only)
+    TRY(store::require_applied(what.data_dir, what.index_dir, [&](const auto& t) { return named(what, t.id); }));
+  TRY(reader->refresh());
+  return reader;
 }
 
 // All records of a copy, a page at a time, each in a snapshot of its own.
@@ -126,9 +137,7 @@ base::Result<store::ContentHash> content_of(store::DirectReader& reader, const s
 }
 
 base::Result<int> hash(const Offline& what) {
-  TRY(check_digits(what));
-  TRY_ASSIGN(auto reader, store::DirectReader::open(what.data_dir, what.index_dir));
-  TRY(reader->refresh());
+  TRY_ASSIGN(auto reader, open_current(what));
   TRY_ASSIGN(const auto tenures, reader->tenures());
   store::RealDisk disk(what.data_dir);
   TRY_ASSIGN(const auto identity, store::DataDir::read(disk));
@@ -165,8 +174,7 @@ base::Result<int> snapshot(const Offline& what) {
   TRY_ASSIGN(const auto after, base::unescape(what.after));
   store::RealDisk disk(what.data_dir);
   TRY_ASSIGN(const auto identity, store::DataDir::read(disk));
-  TRY_ASSIGN(auto reader, store::DirectReader::open(what.data_dir, what.index_dir));
-  TRY(reader->refresh());
+  TRY_ASSIGN(auto reader, open_current(what));
   TRY_ASSIGN(const auto tenures, reader->tenures());
   TRY_ASSIGN(const auto tenure, only(what, tenures));
   store::SnapshotReader source(*reader, tenure.id, tenure.interval, after);

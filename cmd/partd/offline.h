@@ -17,6 +17,7 @@ struct Offline {
   std::string after;      // snapshot: resume behind this key, escaped
   bool records = false;   // dump-journal
   daemon::Format format = daemon::Format::table;
+  bool index_only = false;       // hash, snapshot
   bool include_old = false;      // restore
   uint64_t index_map_bytes = 0;  // restore; 0: the default
 };

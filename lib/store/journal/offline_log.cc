@@ -15,7 +15,7 @@ namespace cantle::store {
 
 base::Status scan_offline(Disk& disk, std::function<base::Status(const Frame&, std::string_view)> frame,
                           const std::function<void(const DamagedPlace&, const std::optional<Frame>&)>& damage,
-                          uint64_t applied) {
+                          uint64_t applied, const JournalPosition& from) {
   JournalScan what;
   // Before the segments are read: a server that runs goes on.
   const auto page = LivePage::attach(disk);
@@ -32,6 +32,7 @@ base::Status scan_offline(Disk& disk, std::function<base::Status(const Frame&, s
     what.durable = std::max(what.durable, roots->newest()->head.sequence);
     what.start.segment = std::max(segments.front(), roots->newest()->oldest_segment);
   }
+  if (from.segment >= what.start.segment && from.segment <= segments.back()) what.start = from;
   TRY_ASSIGN(auto first, disk.open(segment_path(what.start.segment), OpenMode::read));
   TRY_ASSIGN(what.segment_bytes, first->size());
   what.sync = false;

@@ -14,9 +14,10 @@ namespace cantle::store {
 
 // From the oldest segment that is needed to the end. Nothing is written. What a root block or the live page knows to be
 // durable is damaged where it is not there, as recovery has it; `applied`: or the index, its sequence.
+// Frames before `from` may be skipped.
 base::Status scan_offline(Disk& disk, std::function<base::Status(const Frame&, std::string_view)> frame,
                           const std::function<void(const DamagedPlace&, const std::optional<Frame>&)>& damage,
-                          uint64_t applied = 0);
+                          uint64_t applied = 0, const JournalPosition& from = {});
 
 struct OfflineLog {
   model::CopyReport report;
