@@ -351,7 +351,7 @@ class Bench {
 // Reads without a server, in this thread.
 base::Result<int> bench_direct(Tool& tool, const BenchFlags& flags, const Plan& plan) {
   if (plan.workload != Workload::get) return base::fail(Code::usage, "--direct applies only to bench get");
-  TRY_ASSIGN(auto direct, Direct::open(tool, flags.table, flags.direct));
+  TRY_ASSIGN(auto direct, Direct::open(tool, flags.table, flags.direct, {.obsolete_ok = false, .index_only = true}));
   base::SeededRandom random(plan.seed);
   Result r;
   client::GapMeter gaps;

@@ -9,6 +9,7 @@
 #include "lib/model/map/redis_guard.h"
 #include "lib/model/scan_filter.h"
 #include "lib/store/index/direct_reader.h"
+#include "lib/store/journal/unapplied.h"
 
 namespace cantle::partc {
 
@@ -18,15 +19,17 @@ Direct::Direct() = default;
 Direct::~Direct() = default;
 
 base::Result<std::unique_ptr<Direct>> Direct::open(Tool& tool, const std::string& table, const std::string& data_dir,
-                                                   bool obsolete_ok) {
+                                                   const Options& options) {
   TRY_ASSIGN(const auto map, tool.map(table, std::chrono::seconds(10)));
   std::unique_ptr<Direct> direct(new Direct());
   direct->map_ = map;
-  direct->obsolete_ok_ = obsolete_ok;
+  direct->options_ = options;
   direct->table_ = map->table;
   direct->guarded_ = tool.guards_redis_values && model::is_redis_table(*map);
   direct->mapping_ = &model::key_mapping(*map);
   TRY_ASSIGN(direct->reader_, store::DirectReader::open(data_dir));
+  if (!options.index_only)
+    TRY(store::require_applied(data_dir, "", [&](const store::Tenure& t) { return t.table == map->table; }));
   TRY(direct->refresh());
   return direct;
 }
@@ -48,7 +51,10 @@ tl::unexpected<base::Error> not_here(const std::string& what) {
 // A server that was down while its replica was moved still has that replica, with records that may be long deleted.
 base::Status Direct::check_current(const store::Tenure& replica) const {
   const auto& id = replica.id.assignment;
-  if (obsolete_ok_ || map_->replication != model::Replication::quorum || replica.region >= map_->next_region ||
+  if (!replica.whole && !options_.index_only)
+    return base::fail(Code::unavailable, "this directory's replica of region " + to_string(replica.region) +
+                                             " may lack records after damage; pass --index-only to read it as it is");
+  if (options_.obsolete_ok || map_->replication != model::Replication::quorum || replica.region >= map_->next_region ||
       map_->partitions.by_assignment(id) != nullptr)
     return base::ok();
   const auto* ended = model::find_ended(*map_, replica.id.partition);

@@ -1,4 +1,4 @@
-// Direct: records read from a data directory of this host, without a server: as of the last apply of its partd.
+// Direct: records read from a data directory of this host, without a server.
 #pragma once
 
 #include <memory>
@@ -17,9 +17,13 @@ namespace cantle::partc {
 
 class Direct {
  public:
-  // Which table is meant is asked of the cluster once. `obsolete_ok`: also read quorum replicas that have left the map.
+  struct Options {
+    bool obsolete_ok;  // also read quorum replicas that have left the map
+    bool index_only;   // also read replicas whose index lacks records
+  };
+  // Which table is meant is asked of the cluster once.
   static base::Result<std::unique_ptr<Direct>> open(Tool& tool, const std::string& table, const std::string& data_dir,
-                                                    bool obsolete_ok = false);
+                                                    const Options& options);
   ~Direct();
 
   // not_found: no such record; unavailable: this directory does not hold the key's partition.
@@ -37,7 +41,7 @@ class Direct {
   client::MapPtr map_;
   model::TableUuid table_;
   const model::KeyMapping* mapping_ = nullptr;
-  bool obsolete_ok_ = false;
+  Options options_{};
   bool guarded_ = false;  // refuse encoded Redis values, as a server does
 };
 

@@ -5,7 +5,7 @@
 #include "lib/base/backoff.h"
 #include "lib/client/await.h"
 #include "lib/client/marker.h"
-#include "lib/daemon/duration.h"
+#include "lib/daemon/period.h"
 #include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 
@@ -25,7 +25,7 @@ base::Result<Job> Job::open(const JobFlags& flags, const char* kind) {
   if (flags.name.empty()) return job;
   if (!model::validate_table_name(flags.name))
     return base::fail(base::Code::usage, "--job must match [a-z][a-z0-9_-]{0,62}");
-  TRY_ASSIGN(const auto max_age, daemon::parse_duration(flags.max_age));
+  TRY_ASSIGN(const auto max_age, daemon::parse_period("--max-age", flags.max_age));
   job.job_ = {flags.name, kind, static_cast<uint64_t>(base::to_ms(max_age))};
   return job;
 }

@@ -77,6 +77,12 @@ cli::Option* add_ttl(cli::App* sub, CommonFlags& f, const std::string& what) {
       "--ttl", [&f](const std::string& text) { f.ttl = text; },
       "Expire " + what + " after this time (30s, 5m, 7d or never; default: the table's ttl)");
 }
+void add_direct(cli::App* sub, std::string& directory, bool& index_only) {
+  auto* direct = sub->add_option("--direct", directory, "Read this local data directory instead of asking a server");
+  sub->add_flag("--index-only", index_only, "With --direct: accept an index that lacks the journal's last writes")
+      ->needs(direct);
+}
+
 cli::Option* add_keep_ttl(cli::App* sub, bool& keep_ttl) {
   return sub->add_flag("--keep-ttl", keep_ttl,
                        "Keep the expiry time of an existing record; --ttl applies only to a new one (quorum tables)");
@@ -156,7 +162,7 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   add_table(get, f.get);
   get->add_option("key", f.get.keys, "Keys; - reads them from stdin, one per line")->required();
   get->add_flag("--raw", f.get.raw, "Print the value without adding a newline");
-  get->add_option("--direct", f.get.direct, "Read this local data directory instead of asking a server");
+  add_direct(get, f.get.direct, f.get.index_only);
   add_read_level(get, f.get);
   add_timeout(get, f.get, "10s");
   add_key_options(get, f.get);
@@ -294,7 +300,7 @@ void add_range(cli::App* sub, ScanFlags& f) {
   sub->add_option("--after", f.after, "Resume after this key, in the order of the scan");
   sub->add_option("--limit", f.limit, "Maximum number of records (0: no limit)")->capture_default_str();
   sub->add_flag("--consistent", f.consistent, "Read all partitions at one instant and report their LSNs (quorum tables)");
-  sub->add_option("--direct", f.direct, "Read this local data directory instead of asking a server");
+  add_direct(sub, f.direct, f.index_only);
   add_read_level(sub, f);
   add_timeout(sub, f, "10s");
   add_key_options(sub, f);
@@ -362,13 +368,15 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
       "example: partc load sales sales.csv --key-fields region,id\n"
       "example: partc dump orders | partc load orders_copy");
 
-  auto* verify = verbs.add("verify", "Compare the replicas of a table with each other and with an input file", f.verify,
+  auto* verify = verbs.add("verify", "Check every record on all replicas, and compare with an input file", f.verify,
                            partc::verify);
   add_table(verify, f.verify);
   verify->add_option("--against", f.verify.against,
                      "Check that the table holds exactly the records in this file; - for stdin");
   add_input(verify, f.verify);
-  verify->add_flag("--deep", f.verify.deep, "Compare every record instead of the stored hashes, and check Redis keys");
+  verify->add_flag("--deep", f.verify.deep, "Do not wait for equal hashes first; for a table that is being written");
+  verify->add_flag("--quick", f.verify.quick, "Compare only the stored hashes, which does not find damaged records")
+      ->excludes("--deep");
   verify->add_option("--show-differences", f.verify.show_differences, "Maximum number of differences to report")
       ->capture_default_str();
   verify->add_flag("--progress", f.verify.progress, "Show progress even if stderr is not a terminal");
@@ -478,7 +486,7 @@ void add_job(cli::App* sub, JobFlags& f, const char* max_age) {
 }
 
 void add_reread_within(cli::App* sub, std::string& duration) {
-  sub->add_option("--reread-within", duration, "In format 2, read each file of earlier backups again within this time; 0s: all")
+  sub->add_option("--reread-within", duration, "Check only a share of the earlier files, each within this time; 0s: all")
       ->capture_default_str();
 }
 
@@ -489,7 +497,7 @@ void add_archive_verb(Verbs& verbs, backup::ArchiveFlags& f) {
   sub->add_option("--interval", f.interval, "Time between restorable instants")->capture_default_str();
   sub->add_option("--backup-every", f.backup_every, "Time between the backups that a restore starts from")
       ->capture_default_str();
-  sub->add_option("--keep", f.keep, "How far back a restore must remain possible")->capture_default_str();
+  sub->add_option("--keep", f.keep, "How far back a restore must remain possible, with a unit")->capture_default_str();
   add_reread_within(sub, f.reread_within);
   auto* once = sub->add_flag("--once", f.once, "Catch up, store one instant and exit");
   sub->add_flag("--list", f.list, "List the restorable periods and exit")->excludes(tables, once);
@@ -534,7 +542,11 @@ void add_mirror_verbs(Verbs& verbs, mirror::MirrorFlags& f) {
   add("status", "Show the roles of the clusters, the lag and the promotable tables", directory);
   add("switchover", "Exchange primary and standby without losing a write", "/var/lib/cantle/mirror --to zk://west1:2181")
       ->add_option("--to", f.to, "Coordination URL of the new primary; makes the command safe to repeat");
-  add("failover", "Promote the standby without the primary, and report the loss", directory);
+  auto* failover = add("failover", "Promote the standby when the primary is failing or lost",
+                       "/var/lib/cantle/mirror --accept-loss --accept-unfenced");
+  failover->add_flag("--accept-loss", f.accept_loss, "Proceed even if the primary's last writes cannot be copied");
+  failover->add_flag("--accept-unfenced", f.accept_unfenced, "Proceed even if the primary may go on accepting writes")
+      ->needs("--accept-loss");
   add("failback", "After a failover, update the old primary and switch back to it", directory)
       ->add_flag("--no-switch", f.no_switch, "Leave the old primary as the standby");
   auto* resync = add("resync", "Overwrite the standby's copies of stopped tables with the primary's",
@@ -562,11 +574,11 @@ void add_backup_verbs(Verbs& verbs, AllFlags& f) {
   add_table(save, f.backup);
   save->add_option("dir", f.backup.directory, "Directory or rclone:REMOTE:PATH; later backups are incremental");
   auto* all = save->add_flag("--all", f.backup.all, "Back up every table at the same instant; give only DIR");
-  save->add_option("--keep", f.backup.keep, "With --all: remove backups that are not needed to go back this far")
+  save->add_option("--keep", f.backup.keep, "With --all: remove backups that are not needed to go back this far, such as 30d")
       ->needs(all);
   add_job(save, f.backup.job, "26h");
   save->add_flag("--full", f.backup.full, "Store all records, independently of earlier backups");
-  save->add_flag("--verify", f.backup.verify, "Read the backup back; with only DIR, list and check its backups");
+  save->add_flag("--verify", f.backup.verify, "Read all files of the backup; with only DIR, list and check its backups");
   add_reread_within(save, f.backup.reread_within);
   save->add_option("--level", f.backup.level,
                    "Push replicas that must be read (default: majority, or all if write_level is one)")
@@ -585,8 +597,16 @@ void add_backup_verbs(Verbs& verbs, AllFlags& f) {
   restore
       ->add_option_function<std::string>(
           "--at", [&f](const std::string& text) { f.restore.at = text; },
-          "Restore the last instant at or before this time (2026-03-01T14:05:00Z, '5m ago')")
+          "Restore the state at this time (2026-03-01T14:05:00Z, '5m ago', now)")
       ->excludes("--backup");
+  const auto at_or_before = [&f](const std::string& text) {
+    f.restore.at = text;
+    f.restore.at_or_before = true;
+  };
+  restore
+      ->add_option_function<std::string>("--at-or-before", at_or_before,
+                                         "Restore the newest instant up to this time, however old it is")
+      ->excludes("--backup", "--at");
   restore->add_option("--table", f.restore.tables, "Restore this table of an archive; may be repeated (default: all)")
       ->allow_extra_args(false);
   restore->add_option_function<std::string>(
@@ -599,6 +619,10 @@ void add_backup_verbs(Verbs& verbs, AllFlags& f) {
   restore->add_flag("--verify", f.restore.verify, "Compare the restored table with the backup");
   restore->add_flag("--check", f.restore.check, "Only check that the backup or instant is intact; needs no cluster")
       ->excludes("--verify", "--as", "--replicas", "--replication");
+  restore->add_flag("--accept-inconsistent", f.restore.accept_inconsistent,
+                    "Restore a state that can hold part of a transaction, such as a standby's");
+  restore->add_flag("--accept-unfenced", f.restore.accept_unfenced,
+                    "Without the operator role: fill tables that stay open to other clients");
   restore->add_flag("--progress", f.restore.progress, "Show progress even if stderr is not a terminal");
   add_timeout(restore, f.restore, "60s");
   restore->footer("--timeout applies to each request.\nexample: partc restore /backup/orders --as orders_copy");

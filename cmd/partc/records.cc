@@ -39,7 +39,7 @@ using TakeValue = std::function<base::Status(size_t, const base::Result<model::G
 base::Status get_each(Tool& tool, const GetFlags& flags, const Common& common, const std::vector<std::string>& keys,
                       const TakeValue& take) {
   if (!flags.direct.empty()) {
-    TRY_ASSIGN(const auto direct, Direct::open(tool, flags.table, flags.direct));
+    TRY_ASSIGN(const auto direct, Direct::open(tool, flags.table, flags.direct, {false, flags.index_only}));
     for (size_t i = 0; i < keys.size(); ++i) TRY(take(i, direct->get(keys[i])));
     return base::ok();
   }

@@ -153,7 +153,7 @@ base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& 
   if (!flags.direct.empty() && flags.consistent)
     return base::fail(base::Code::usage, "--consistent cannot be combined with --direct");
   if (!flags.direct.empty()) {
-    TRY_ASSIGN(direct, Direct::open(tool, flags.table, flags.direct, flags.level == "any"));
+    TRY_ASSIGN(direct, Direct::open(tool, flags.table, flags.direct, {flags.level == "any", flags.index_only}));
     pages = [&](const model::ScanRequest& page) { return direct->scan(page); };
   } else {
     TRY_ASSIGN(auto* c, tool.client({.deadline = timeout}));

@@ -15,6 +15,7 @@ struct GetFlags : CommonFlags {
   std::vector<std::string> keys;
   bool raw = false;    // the value and nothing behind it
   std::string direct;  // a data directory of this host
+  bool index_only = false;
 };
 base::Result<int> get(Tool& tool, const GetFlags& flags);
 
@@ -62,7 +63,7 @@ base::Result<int> incr(Tool& tool, const IncrFlags& flags);
 // --- scan.cc
 struct ScanFlags : CommonFlags {
   std::string begin, end, prefix, after, direct;
-  bool reverse = false, keys_only = false, consistent = false;
+  bool reverse = false, keys_only = false, consistent = false, index_only = false;
   uint64_t limit = 0;
   std::optional<std::string> box{};
   bool stats = false, progress = false;
@@ -91,7 +92,7 @@ struct VerifyFlags : CommonFlags, InputFlags {
   std::string against;
   uint64_t show_differences = 20;
   bool progress = false;
-  bool deep = false;
+  bool deep = false, quick = false;  // only the records; only the stored hashes
 };
 base::Result<int> verify(Tool& tool, const VerifyFlags& flags);
 base::Result<int> hash(Tool& tool, const CommonFlags& flags);

@@ -27,7 +27,7 @@ struct Findings {
   uint64_t missing = 0, extra = 0, differing = 0, other_expiries = 0;
   uint64_t shown = 0, show = 20;
   std::optional<uint64_t> damaged_keys;  // if Redis keys were checked
-  bool keys_unread = false;
+  bool keys_unread = false, records_read = false;
 
   uint64_t all() const { return disagreeing + missing + extra + differing + other_expiries + damaged_keys.value_or(0); }
   bool incomplete() const { return not_compared > 0 || keys_unread; }
@@ -118,8 +118,20 @@ base::Status check_records(client::Client& client, const VerifyFlags& flags, bas
   findings->partitions = totals.partitions;
   findings->disagreeing = totals.differing;
   findings->not_compared = totals.not_compared;
-  findings->records = totals.records;
+  if (flags.deep) findings->records = totals.records;
   return base::ok();
+}
+
+// Equal hashes show that the replicas have caught up. Only reading the records shows that they are intact.
+base::Status check_copies(Tool& tool, client::Client& client, const VerifyFlags& flags, base::Duration limit,
+                          Findings* findings) {
+  if (!flags.deep) TRY(check_replicas(tool, client, flags, limit, findings));
+  if (flags.quick || findings->exit() != daemon::kExitDone) return base::ok();
+  auto status = check_records(client, flags, limit, findings);
+  if (!status && status.error().code == Code::denied)
+    status.error().text += "; pass --quick to compare only the stored hashes";
+  findings->records_read = true;
+  return status;
 }
 
 void check_redis_keys(Tool& tool, const client::RedisTable& table, bool progress, Findings* findings) {
@@ -191,14 +203,14 @@ base::Result<int> verify(Tool& tool, const VerifyFlags& flags) {
   TRY_ASSIGN(auto* c, tool.client({.deadline = timeout}));
   Findings findings;
   findings.show = flags.show_differences;
-  TRY(flags.deep ? check_records(*c, flags, timeout, &findings) : check_replicas(tool, *c, flags, timeout, &findings));
+  TRY(check_copies(tool, *c, flags, timeout, &findings));
   if (!flags.against.empty()) {
     auto input = flags;
     TRY(prepare_input(tool, flags, &input));
     input.exports_are_permanent = true;
     TRY(check_values(*c, input, timeout, &findings));
   }
-  if (flags.deep) check_redis_keys(tool, {*c, flags.table, timeout}, flags.progress, &findings);
+  if (findings.records_read) check_redis_keys(tool, {*c, flags.table, timeout}, flags.progress, &findings);
   if (findings.shown > findings.show)
     std::fprintf(stderr, "partc: … and %llu more\n", static_cast<unsigned long long>(findings.shown - findings.show));
   std::vector<std::pair<std::string, daemon::Cell>> members = {{"table", flags.table},

@@ -57,7 +57,7 @@ eval "$(cantle-local --dir cluster env)"
 for table in quorum-1 quorum-3 push-3; do
   zkctl table create "$table" --replication "${table%-*}" --replicas "${table#*-}" >/dev/null
   partc load "$table" records.tsv --format tsv >/dev/null
-  partc verify "$table" >/dev/null
+  partc verify "$table" --quick >/dev/null
   measure "cantle $table backup" "$table" partc backup "$table" "$table"
   measure "cantle $table restore" "$table" partc restore "$table" --as "$table-copy"
   [ "$(partc count "$table-copy")" = "$records" ]

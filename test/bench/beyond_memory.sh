@@ -129,7 +129,7 @@ measure_huge() {
   echo "split: $((SECONDS - began)) s"
   mix "reads only, after the split" 1 $n
   elections=$(count p1 elections_won)
-  partc verify t --timeout 30m >/dev/null # counts the records of both halves
+  partc verify t --quick --timeout 30m >/dev/null # counts the records of both halves
   report "records / loaded" "$(zkctl table size t --json | jq -s 'map(.records) | add')" $n min 1
   no_election_since "$elections"
   down

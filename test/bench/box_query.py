@@ -54,7 +54,7 @@ class Cantle:
         subprocess.run(["cantle-local", "up", "--dir", directory, "--profile", "1", "--servers", "3"], check=True)
         run("zkctl table create places --keyspace space:2 --replication quorum")
         run("partc load places --format tsv", "".join(f"p{i}\t{x},{y}\t\n" for i, (x, y) in enumerate(points)))
-        run("partc verify places")
+        run("partc verify places --quick")
         leader = json.loads(run("routegen table places --json"))["leader"]
         self.link = connect(next(n["tcp"] for n in json.loads(run("zkctl tree --json"))["nodes"] if n["id"] == leader))
 

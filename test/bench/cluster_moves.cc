@@ -236,7 +236,7 @@ void catch_up(Bench& bench) {
     const double seconds = cluster.running_s("p3");  // the script that starts it is not what is measured
     ours.add(static_cast<double>(kMib << 20) / 1e6 / seconds);
     std::printf("  caught up in %.2f s\n", seconds);
-    cluster.tool("partc verify " + table + " --timeout 120s >&2");
+    cluster.tool("partc verify " + table + " --quick --timeout 120s >&2");
     settle(cluster, {"p3"});
   }
   bench.report({"catching up on 500 MiB of 4 KiB values", "MB/s", ours.median(), "plain copy", copy.median(), 0.5,

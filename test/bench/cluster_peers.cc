@@ -32,7 +32,7 @@ void puts_during_catch_up(Bench& bench) {
     put_p50_us(cluster, "q");  // lets the servers finish their flushes
     cluster.local("start --no-wait " + follower);
     during.add(put_p50_us(cluster, "q"));
-    cluster.tool("partc verify q --timeout 300s >&2");
+    cluster.tool("partc verify q --quick --timeout 300s >&2");
   }
   bench.report(
       {"put p50 while a follower catches up", "us", during.median(), "before", before.median(), 1.5, Bar::at_most});

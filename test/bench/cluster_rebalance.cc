@@ -86,7 +86,7 @@ class MovedTable {
   }
 
  private:
-  void verify() { cluster_.tool("partc verify t --timeout 120s && sync"); }
+  void verify() { cluster_.tool("partc verify t --quick --timeout 120s && sync"); }
   double process_number(const char* daemon, const std::string& awk, const std::string& file) {
     return std::stod(must("awk '" + awk + "' /proc/" + std::to_string(cluster_.pid(daemon)) + "/" + file));
   }

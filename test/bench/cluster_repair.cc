@@ -23,7 +23,7 @@ void load(const LocalCluster& cluster, const std::string& dir) {
        R"( 'BEGIN { for (i = 0; i < n; i++) printf "k%015d\t%s%094d\n", i, i % step ? "normal" : "MARKED", i }' >)" +
        dir + "/in");
   cluster.tool("partc load t --format tsv " + dir + "/in");
-  cluster.tool("partc verify t --timeout 5m");
+  cluster.tool("partc verify t --quick --timeout 5m");
 }
 
 void repair_traffic(Bench& bench) {

@@ -33,7 +33,8 @@ fill() {
 count() { "$here/../lib/rpc.py" "$work/cluster/run/$1.sock" status | jq ".counts[] | select(.name == \"$2\") | .value"; }
 # settle TABLE SERVER...: flushes the memtables and waits for the merges.
 settle() {
-  partc verify "$1" --timeout 30m >/dev/null
+  # Reading the records would change the page cache. Releases before 1.0.0 have no flag for that, and do not read them.
+  partc verify "$1" --quick --timeout 30m >/dev/null 2>&1 || partc verify "$1" --timeout 30m >/dev/null
   local server deadline=$((SECONDS + 3600))
   for server in "${@:2}"; do
     until [ "$(count "$server" index_merge_bytes)" = 0 ]; do

@@ -67,6 +67,6 @@ teardown() { cluster_diagnose; }
   old zkctl wait node:p2:gone
   old zkctl recover --accept-loss
   for key in {1..10}; do partc put d "$key" v --timeout 60s; done
-  partc mirror failover dir
+  partc mirror failover dir --accept-loss
   partc mirror failback dir --json | jq -e '.lost_records == 10'
 }

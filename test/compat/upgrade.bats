@@ -23,8 +23,11 @@ teardown() {
   cluster_diagnose
 }
 
-intact() { # [old]
-  for kind in push quorum; do "$@" partc verify "$kind" --against "$INPUT" --format tsv --timeout 60s; done
+# intact [old]: the old servers cannot compare their records, so the new partc must not ask for that.
+intact() {
+  local quick=--quick
+  [ $# = 0 ] || quick=
+  for kind in push quorum; do "$@" partc verify "$kind" ${quick:+"$quick"} --against "$INPUT" --format tsv --timeout 60s; done
 }
 refused_by() {
   run -4 zkctl table create h --keyspace hash

@@ -163,7 +163,7 @@ bool undrop(Drill& d) {
 bool alter(Drill& d) {
   const auto table = d.pick(d.sites[d.primary()].tables);
   d.model.forget_description(d.primary(), table, d.now());
-  const auto value = d.random.chance(0.2) ? "--default" : std::to_string(10000 + d.random.below(10000));
+  const auto value = d.random.chance(0.2) ? "--default" : std::to_string(10000 + d.random.below(10000)) + "s";
   d.shell.perform({d.primary(), "zkctl table set " + table + " " + kAlteredOption + " " + value});
   return true;
 }
@@ -358,7 +358,7 @@ void check_writes_and_map_changes(Drill& d, Site site, const std::set<std::strin
               "zkctl said that the host may fail, but " + table + " takes no writes");
     d.model.forget_description(site, table, d.now());
     d.shell.run({site, "zkctl table set " + table + " " + kAlteredOption + " " +
-                           std::to_string(10000 + d.random.below(10000))});
+                           std::to_string(10000 + d.random.below(10000)) + "s"});
   }
   count("checked: tolerated host losses");
 }
@@ -542,8 +542,10 @@ bool store_instant(Drill& d, bool continuous, const std::string& flags) {
     d.shell.perform({site, "partc backup --all " + directory + " --job " + job + flags, true});
   d.archives[directory] = site;
   d.check_backup(directory, std::nullopt, began);
-  if (const auto [period, at] = draw_restorable(d, directory); !period.has("directory"))
+  if (const auto [period, at] = draw_restorable(d, directory); !period.has("directory")) {
     d.check_backup(directory, at, at == period.time("to") ? at : period.time("from"));
+    d.check_exact_time(directory, period["table"], at);
+  }
   return true;
 }
 
@@ -601,7 +603,7 @@ void back_up_beside_damage(Drill& d, const std::string& directory, bool ranges) 
   d.check_backup(directory, std::nullopt, began);
 }
 
-// The damage stays, so these backups have their own directories. The tables are small, so every backup rereads all.
+// The damage stays, so these backups have their own directories.
 bool damage_backups(Drill& d) {
   const Site site = draw_site(d);
   if (d.sites[site].tables.empty()) return false;
@@ -633,7 +635,8 @@ bool restore(Drill& d) {
   const auto directory = d.pick(d.archives).first;
   const auto [period, at] = draw_restorable(d, directory);
   const auto table = period["table"];
-  const auto line = "partc restore " + directory + " --table " + table + " --at " + backup::instant_text(at);
+  auto line = "partc restore " + directory + " --table " + table + " --at-or-before " + backup::instant_text(at);
+  if (period["consistent"] == "false") line += " --accept-inconsistent";
   drop_table(d, site, table);
   const auto began = d.now();
   auto output = d.shell.perform({site, line + (d.random.chance(0.5) ? " --verify" : "")}, {0},
@@ -751,8 +754,17 @@ bool failover(Drill& d) {
   if (outage) kill_servers(d, all_servers(d, old));
   const auto before = d.mirror;
   const auto began = d.now();
-  const auto output =
-      d.shell.perform({1, "partc mirror failover store/mirror", true}, {0, kExitFindings, kExitConflict});
+  std::string line = "partc mirror failover store/mirror";
+  const auto attempt = [&] { return d.shell.perform({1, line, true}, {0, kExitFindings, kExitConflict, kExitUnsafe}); };
+  auto output = attempt();
+  const bool lossless = output.status != kExitUnsafe;
+  require(!outage || !lossless, "the failover needs no flag, but the primary is down");
+  for (const auto* flag : {" --accept-loss", " --accept-unfenced"}) {
+    if (output.status != kExitUnsafe) break;
+    line += flag;
+    output = attempt();
+  }
+  require(output.status != kExitUnsafe, line + " is refused: " + output.errors);
   if (outage) start_site(d, old);
   const bool refused = output.status == kExitConflict;
   for (const auto& table : before.list("promotable"))
@@ -766,7 +778,13 @@ bool failover(Drill& d) {
   for (const auto& [table, row] : stopped)
     require(lost_after <= row.time("instant"), "writes_lost_after is after the instant of " + table);
   const auto earliest = std::max(lost_after, before.has("instant") ? before.time("instant") : 0);
-  check_promotion(d, output, began, earliest, stopped.empty() ? earliest : d.now());
+  if (lossless) {
+    count("checked: lossless failovers");
+    d.clients(old).settle();
+    check_promotion(d, output, began, d.now(), d.now());
+  } else {
+    check_promotion(d, output, began, earliest, stopped.empty() ? earliest : d.now());
+  }
   d.promoted.clear();
   for (auto& [table, contents] : d.clients(d.primary()).read()) d.promoted.merge(contents.writes);
   return true;

@@ -82,7 +82,7 @@ void Drill::check_restored(const std::string& directory, const Output& restore, 
 
 void Drill::check_backup(const std::string& directory, std::optional<WallMs> at, WallMs oldest) {
   const Site source = archives.at(directory);
-  auto line = "partc restore --check " + directory + (at ? " --at " + backup::instant_text(*at) : "");
+  auto line = "partc restore --check " + directory + (at ? " --at-or-before " + backup::instant_text(*at) : "");
   auto check = shell.run({source, line}, {0, at ? daemon::kExitNotThere : 0});
   // Tables are pruned separately. Each one that is still listed for this time must restore.
   std::vector<std::string> listed;
@@ -101,6 +101,17 @@ void Drill::check_backup(const std::string& directory, std::optional<WallMs> at,
     if (!check.says(name, "standby") &&
         (tables.contains(name) || (listed.empty() && !check.says(name, "is not in the instant"))))
       model.check_has(directory, tables[name].writes, model.required(source, name, std::max(instant, oldest)));
+}
+
+void Drill::check_exact_time(const std::string& directory, const std::string& table, WallMs at) {
+  const Site source = archives.at(directory);
+  const auto line = "partc restore --check " + directory + " --table " + table + " --at " + backup::instant_text(at);
+  const auto check = shell.run({source, line}, {0, daemon::kExitNotThere});
+  require(check.status == 0 || check.says("nearest instant") || check.says("was pruned"),
+          line + " fails: " + check.errors);
+  if (check.status != 0 || check.last()["consistent"] == "false") return;
+  model.check_has(line, clients(source).read_backup(directory, at, {table})[table].writes,
+                  model.required(source, table, at));
 }
 
 bool Drill::check_status(Site site) {

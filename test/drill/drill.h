@@ -51,6 +51,8 @@ struct Drill {
   std::optional<WriteIds> read_collections(const std::string& table);
   // The directory restores the time `at`, by default its newest instant, and that instant is not before `oldest`.
   void check_backup(const std::string& directory, std::optional<WallMs> at, WallMs oldest);
+  // partc restore --at either refuses, or has every write that was acknowledged by then.
+  void check_exact_time(const std::string& directory, const std::string& table, WallMs at);
   // Compares the tables with the instant that partc restore printed.
   void check_restored(const std::string& directory, const Output& restore, Tables tables);
   // If zkctl status finds no problem, there is none. Returns whether it found none.

@@ -188,6 +188,7 @@ Tables Workload::read_backup(const std::string& directory, WallMs at, const std:
   flags.tables = names;
   flags.directory = directory;
   flags.at = backup::instant_text(at);
+  flags.at_or_before = true;
   Tables tables;
   for (const auto& source : value_of(backup::open_sources(tool_, flags), "open " + directory)) {
     const auto& map = source.manifest.table;

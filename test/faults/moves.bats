@@ -11,7 +11,7 @@ journals_begin_later() {
   for s in p1 p2 p3; do [ ! -e "$CLUSTER_DIR/$s/journal/000000000001.seg" ] || return 1; done
 }
 # holds SERVER N FROM TO: so many keys of eight bytes, or of two, are in its own copy.
-holds() { [ "$(partc scan t "$3" ${4:+"$4"} --keys-only --direct "$CLUSTER_DIR/$1" -o tsv | awk 'length($1) == 8 || length($1) == 2' | wc -l)" = "$2" ]; }
+holds() { [ "$(partc scan t "$3" ${4:+"$4"} --keys-only --direct "$CLUSTER_DIR/$1" --index-only -o tsv | awk 'length($1) == 8 || length($1) == 2' | wc -l)" = "$2" ]; }
 holders() { zkctl cat t --json | jq -r '[.partitions[0].assignments[].server] | sort | join(" ")'; }
 
 # What a replica got by a snapshot is in no log of it: it has to give it on by a snapshot, too.

@@ -9,7 +9,7 @@
 #include "cmd/partc/backup/table_backup.h"
 #include "cmd/partc/backup/time_text.h"
 #include "lib/base/backoff.h"
-#include "lib/daemon/duration.h"
+#include "lib/daemon/period.h"
 #include "lib/io/loop.h"
 
 namespace cantle::backup {
@@ -17,6 +17,7 @@ namespace {
 
 constexpr base::Duration kPruneEvery = std::chrono::hours(1), kMaintenancePause = std::chrono::seconds(1);
 constexpr int kInstantsPerAudit = 30, kInterruptionsMax = 3;
+constexpr int kRereadPauseFactor = 20;  // reading all files again takes at most about 5% of the time
 
 struct ArchiveTimes {
   base::Duration interval{}, backup_every{}, keep{}, timeout{}, reread_within{};
@@ -116,7 +117,13 @@ class Archiver final : public Destination {
   }
 
   base::Status check() {
+    const auto began = now();
+    // Downloads cost money, so a remote's files are checked again only by the next backup.
+    const bool reread = began >= reread_at_ && !archive_.folder()->remote();
+    if (reread) audit_.forget_intact();
     auto status = audit_.run();
+    if (reread)
+      reread_at_ = now() + std::max({kRereadPauseFactor * (now() - began), times_.reread_within, kMaintenancePause});
     if (!interrupted_) auditing_.finish(status, now(), kInstantsPerAudit * times_.interval);
     return status;
   }
@@ -188,17 +195,17 @@ class Archiver final : public Destination {
   uint64_t cluster_time_ms_ = archive_.newest_time_ms();
   bool warned_of_standby_ = false, interrupted_ = false;
   int interruptions_ = 0;  // consecutive
-  base::Instant copied_{};
+  base::Instant copied_{}, reread_at_{};
   std::optional<base::Instant> stored_;
 };
 
 base::Result<ArchiveTimes> archive_times(const ArchiveFlags& flags) {
   ArchiveTimes times;
   TRY_ASSIGN(times.interval, parse_interval(flags.interval));
-  TRY_ASSIGN(times.backup_every, daemon::parse_duration(flags.backup_every));
-  TRY_ASSIGN(times.keep, daemon::parse_duration(flags.keep));
+  TRY_ASSIGN(times.backup_every, daemon::parse_period("--backup-every", flags.backup_every));
+  TRY_ASSIGN(times.keep, daemon::parse_period("--keep", flags.keep));
   TRY_ASSIGN(times.timeout, daemon::parse_duration(flags.timeout));
-  TRY_ASSIGN(times.reread_within, daemon::parse_duration(flags.reread_within));
+  TRY_ASSIGN(times.reread_within, daemon::parse_period("--reread-within", flags.reread_within));
   return times;
 }
 

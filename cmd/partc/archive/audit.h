@@ -1,7 +1,7 @@
 // Audit: checks for an archive's writer that the newest instant can be restored.
 //
-// It reads each base and segment back once, and afterwards checks only that they still exist and have the same size.
-// The same holds for the ranges that a base shares with the previous one.
+// It reads each base and segment back once. Until it is told to forget that, it checks only that they still exist and
+// have the same size. The same holds for the ranges that a base shares with the previous one.
 #pragma once
 
 #include "cmd/partc/archive/archive.h"
@@ -34,6 +34,10 @@ class Audit {
   bool is_damaged(const SegmentTable& table) const;
   // Makes the next run read the table's files again.
   void forget(const std::string& table) { tables_.erase(table); }
+  // The same for all tables that are not known to be damaged.
+  void forget_intact() {
+    std::erase_if(tables_, [](const auto& table) { return table.second.status.has_value(); });
+  }
 
  private:
   base::Status check_base(const SegmentTable& table, Checked& checked) const;

@@ -7,7 +7,7 @@
 #include "cmd/partc/backup/table_backup.h"
 #include "cmd/partc/backup/time_text.h"
 #include "lib/client/rebalancer.h"
-#include "lib/daemon/duration.h"
+#include "lib/daemon/period.h"
 #include "lib/io/loop.h"
 #include "lib/model/restore_marker.h"
 
@@ -224,7 +224,7 @@ class BackupRun {
                                        .level = level,
                                        .timeout = times_.timeout,
                                        .range_mib = flags_.range_mib,
-                                       .read_base = suspect_.contains(map->name),
+                                       .read_base = flags_.verify || suspect_.contains(map->name),
                                        .reread_within = times_.reread_within,
                                        .staging = staging};
     backups_.erase(map->name);
@@ -325,8 +325,8 @@ class BackupRun {
 base::Result<int> take_backup(partc::Tool& tool, const BackupFlags& flags, partc::Job& job) {
   BackupTimes times;
   TRY_ASSIGN(times.timeout, daemon::parse_duration(flags.timeout));
-  TRY_ASSIGN(times.keep, flags.keep.empty() ? base::Duration{} : daemon::parse_duration(flags.keep));
-  TRY_ASSIGN(times.reread_within, daemon::parse_duration(flags.reread_within));
+  TRY_ASSIGN(times.keep, flags.keep.empty() ? base::Duration{} : daemon::parse_period("--keep", flags.keep));
+  TRY_ASSIGN(times.reread_within, daemon::parse_period("--reread-within", flags.reread_within));
   TRY_ASSIGN(const auto folder, open_storage(tool, flags.all ? flags.table : flags.directory, flags.timeout));
   TRY(tool.require_coordination("backup"));
   TRY_ASSIGN(auto* client, tool.client());

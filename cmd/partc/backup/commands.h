@@ -12,7 +12,7 @@ struct BackupFlags : partc::CommonFlags {
   std::string keep{};
   partc::JobFlags job{};
   std::optional<uint32_t> range_mib{};
-  std::string reread_within = "7d";
+  std::string reread_within = "0s";
 };
 base::Result<int> run_backup(partc::Tool& tool, const BackupFlags& flags);
 
@@ -23,7 +23,7 @@ struct ArchiveFlags : partc::CommonFlags {
   bool once = false, list = false, verify = false;
   partc::JobFlags job{};
   std::optional<uint32_t> range_mib{};
-  std::string reread_within = "7d";
+  std::string reread_within = "0s";
 };
 base::Result<int> run_archive(partc::Tool& tool, const ArchiveFlags& flags);
 
@@ -34,7 +34,9 @@ struct RestoreFlags : partc::CommonFlags {
   bool verify = false, progress = false;
   std::optional<std::string> at{}, prefix{};
   std::vector<std::string> tables{};  // in the archive; empty: all
-  bool check = false;                 // only read the source, without a cluster
+  bool at_or_before = false;          // `at` may select any earlier instant
+  bool accept_inconsistent = false, accept_unfenced = false;
+  bool check = false;  // only read the source, without a cluster
 };
 base::Result<int> run_restore(partc::Tool& tool, const RestoreFlags& flags);
 

@@ -17,7 +17,6 @@ using storage::Descriptor;
 using storage::file_reader;
 using storage::file_writer;
 using storage::is_damage;
-using storage::kBackupFileMode;
 using storage::lock_directory;
 using storage::lock_file;
 using storage::make_directory;

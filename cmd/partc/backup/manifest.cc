@@ -107,6 +107,24 @@ bool parse_range(std::string_view text, uint64_t number, Range& range) {
   return true;
 }
 
+// A file without an entry is read instead, so a short list is harmless.
+void parse_checksums(std::string_view text, Manifest& m) {
+  for (auto& range : m.ranges)
+    for (auto& file : range.files)
+      if (const auto word = take_until(text, ' '); word != "-") file.checksum = word;
+}
+
+std::string checksums_line(const Manifest& m) {
+  std::string line = "\nchecksums:";
+  bool any = false;
+  for (const auto& range : m.ranges)
+    for (const auto& file : range.files) {
+      line += " " + (file.checksum.empty() ? "-" : file.checksum);
+      any = any || !file.checksum.empty();
+    }
+  return any ? line : "";
+}
+
 base::Status parse_ranges(const coord::Lines& lines, Manifest& m) {
   TRY_ASSIGN(m.range_mib, u32_field(lines, "range_mib"));
   TRY_ASSIGN(m.depth, u32_field(lines, "depth"));
@@ -128,6 +146,7 @@ base::Status parse_ranges(const coord::Lines& lines, Manifest& m) {
   for (auto& range : m.ranges)
     if (!read_times.empty() && !take_number(times, ' ', range.read_ms))
       return base::fail(base::Code::invalid, "read_ms needs a time for each range");
+  parse_checksums(lines.get("checksums"), m);
   const auto unread = lines.get("unread");
   for (std::string_view rest = unread; !rest.empty();) {
     auto word = take_until(rest, ' ');
@@ -157,6 +176,7 @@ std::string ranges_text(const Manifest& m) {
     text += "\nread_ms:";
     for (const auto& range : m.ranges) text += " " + std::to_string(range.read_ms);
   }
+  text += checksums_line(m);
   if (!m.unread.empty()) text += "\nunread:";
   for (const auto& keys : m.unread) text += " " + base::to_hex(keys.begin) + "," + base::to_hex(keys.end);
   return text + "\n";

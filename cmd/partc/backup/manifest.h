@@ -26,6 +26,7 @@ struct DataSummary {
 struct RangeFile {
   uint64_t backup = 0, id = 0;  // the number of the backup that wrote it, and a random ID
   DataSummary data{};
+  std::string checksum{};  // the storage's, from when the file was last read and found intact; empty: unknown
   friend bool operator==(const RangeFile&, const RangeFile&) = default;
 };
 
@@ -34,7 +35,7 @@ struct Range {
   std::string begin{};
   uint64_t records = 0;
   std::vector<RangeFile> files{};  // newest first; their entries with other keys do not count
-  uint64_t read_ms = 0;            // start of the last backup that wrote or read all of these files; 0: unknown
+  uint64_t read_ms = 0;            // start of the last backup that wrote or checked all of these files; 0: unknown
   friend bool operator==(const Range&, const Range&) = default;
 };
 

@@ -13,6 +13,7 @@
 #include "cmd/partc/catalog.h"
 #include "cmd/partc/redis/key_audit.h"
 #include "lib/client/copy/redis_table.h"
+#include "lib/client/copy/roles.h"
 #include "lib/client/copy/table_fill.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
@@ -202,10 +203,26 @@ class TableRestore {
   client::FillCounts gateway_records_;  // which a Digest leaves out
 };
 
-base::Result<std::vector<client::FillCounts>> fill_tables(partc::Tool& tool, std::list<TableRestore>& tables,
-                                                          base::Duration timeout) {
+base::Status require_consistent(const RestoreSource& source) {
+  const auto& manifest = source.manifest;
+  if (!manifest.standby && (source.instant_ms != 0 || !needs_segments(manifest))) return base::ok();
+  return base::fail(daemon::unsafe("this state of table " + manifest.table.name + " can hold part of a transaction",
+                                   "--accept-inconsistent"));
+}
+
+// Only an operator can close the tables and start a new timeline.
+base::Status require_operator(client::Client& client, base::Duration timeout) {
+  auto status = client::require_roles(client, {.is_operator = true}, timeout);
+  if (!status && status.error().code == base::Code::denied)
+    status.error().text += "; to fill existing tables without closing them to other clients, pass --accept-unfenced";
+  return status;
+}
+
+base::Result<std::vector<client::FillCounts>> fill_tables(partc::Tool& tool, const RestoreFlags& flags,
+                                                          std::list<TableRestore>& tables, base::Duration timeout) {
   tool.loop().refresh_now();  // checking the sources may have taken long
   TRY_ASSIGN(auto* client, tool.client());
+  if (!flags.accept_unfenced) TRY(require_operator(*client, timeout));
   client::TableFill fill(tool.coordination(), tool.metadata(), *client, timeout,
                          [&](base::Code code, const std::string& text) { tool.report(code, text); });
   std::vector<client::FillSource> sources;
@@ -227,16 +244,21 @@ base::Result<int> run_restore(partc::Tool& tool, const RestoreFlags& flags) {
   auto selection = flags;
   base::Result<uint64_t> earlier = uint64_t{0};
   if (!flags.check) earlier = interrupted_instant(tool, flags, timeout);
-  if (earlier && *earlier != 0 && flags.number == 0) selection.at = instant_text(*earlier);
+  if (earlier && *earlier != 0 && flags.number == 0) {
+    selection.at = instant_text(*earlier);
+    selection.at_or_before = true;
+  }
   TRY_ASSIGN(auto sources, open_sources(tool, selection));
   if (!earlier) return base::fail(earlier.error());
+  if (!flags.check && !flags.accept_inconsistent)
+    for (const auto& source : sources) TRY(require_consistent(source));
 
   std::list<TableRestore> tables;
   base::Result<std::vector<client::FillCounts>> counts;
   for (auto& source : sources) {
     TRY_ASSIGN(counts->emplace_back(), tables.emplace_back(tool, flags, std::move(source), timeout).check_source());
   }
-  if (!flags.check) counts = fill_tables(tool, tables, timeout);
+  if (!flags.check) counts = fill_tables(tool, flags, tables, timeout);
   if (!counts && counts.error().code != base::Code::diverged) return base::fail(counts.error());
   if (!counts) {
     tool.report(base::Code::diverged, counts.error().text);
@@ -244,8 +266,7 @@ base::Result<int> run_restore(partc::Tool& tool, const RestoreFlags& flags) {
   }
   auto count = counts->begin();
   for (const auto& table : tables) table.print(*count++);
-  const bool damaged = std::ranges::any_of(tables, &TableRestore::has_damaged_keys);
-  return damaged && (flags.check || flags.verify) ? daemon::kExitFindings : daemon::kExitDone;
+  return std::ranges::any_of(tables, &TableRestore::has_damaged_keys) ? daemon::kExitFindings : daemon::kExitDone;
 }
 
 }  // namespace cantle::backup

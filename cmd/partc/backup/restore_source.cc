@@ -6,41 +6,53 @@
 
 #include "cmd/partc/archive/archive.h"
 #include "cmd/partc/archive/pin.h"
+#include "cmd/partc/backup/restore_time.h"
 #include "cmd/partc/backup/time_text.h"
 #include "lib/base/printable.h"
-#include "lib/client/marker.h"
-#include "lib/daemon/duration.h"
 #include "lib/route/group.h"
 
 namespace cantle::backup {
 namespace {
 
 using Sources = std::vector<RestoreSource>;
+using Time = std::optional<RestoreTime>;
 
-// Instants carry the cluster's time, so a relative time must not count from this host's clock.
-base::Result<uint64_t> resolve_time(partc::Tool& tool, const RestoreFlags& flags) {
-  const auto& text = *flags.at;
-  TRY_ASSIGN(const auto time_ms, parse_time(text, base::SystemClock().wall_ms()));
-  if (!is_relative_time(text) || flags.check) return time_ms;
-  TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
-  TRY(tool.require_coordination("restore"));
-  TRY_ASSIGN(auto* client, tool.client());
-  TRY_ASSIGN(const auto now, client::Marker(*client).take({}, timeout));
-  return parse_time(text, now.time_ms);
+std::string oldest_text(const std::optional<Segment>& oldest) {
+  return oldest ? "; the oldest instant is " + instant_text(oldest->time_ms) : "";
+}
+
+// Describes a backup in the way of a segment of partc backup --all.
+Segment as_segment(const Manifest& manifest) {
+  const auto& table = manifest.table;
+  return {.id = manifest.number,
+          .previous_id = manifest.number - 1,
+          .time_ms = manifest.instant_ms,
+          .tables = {{.name = table.name, .uuid = table.table, .options = table.options, .cursor = manifest.positions}},
+          .cluster = manifest.cluster};
 }
 
 base::Result<Manifest> choose_backup(partc::Tool& tool, const Directory& directory, const RestoreFlags& flags,
-                                     std::optional<uint64_t> at_ms) {
+                                     const Time& time) {
   if (flags.number != 0) return directory.manifest(flags.number);
+  if (!time) {
+    if (directory.highest_number() > directory.newest())
+      tool.report(base::Code::not_found, "warning: backup " + std::to_string(directory.highest_number()) +
+                                             " has no manifest; restoring backup " +
+                                             std::to_string(directory.newest()));
+    return directory.manifest(directory.newest());
+  }
+  std::optional<Segment> next;
   for (auto number = directory.backups().rbegin(); number != directory.backups().rend(); ++number) {
     TRY_ASSIGN(auto manifest, directory.manifest(*number));
-    if (!at_ms && directory.highest_number() > manifest.number)
-      tool.report(base::Code::not_found, "warning: backup " + std::to_string(directory.highest_number()) +
-                                             " has no manifest; restoring backup " + std::to_string(manifest.number));
-    if (!at_ms || (manifest.instant_ms != 0 && manifest.instant_ms <= *at_ms)) return manifest;
+    if (manifest.instant_ms == 0) continue;
+    if (manifest.instant_ms <= time->ms()) {
+      TRY(time->accept({as_segment(manifest), next}));
+      return manifest;
+    }
+    next = as_segment(manifest);
   }
   return base::fail(base::Code::not_found, "no backup in " + flags.directory + " has an instant at or before " +
-                                               instant_text(at_ms.value_or(0)) +
+                                               instant_text(time->ms()) + oldest_text(next) +
                                                "; list them with partc backup --verify, and pass --backup");
 }
 
@@ -50,7 +62,7 @@ base::Result<RestoreSource> open_backup(partc::Tool& tool, Directory directory, 
     return base::fail(chain.error().code,
                       chain.error().text + "; nothing was restored; use another copy or an earlier --backup or --at");
   if (manifest.standby) tool.report(base::Code::read_only, standby_warning(manifest.table.name));
-  if (manifest.in_archive && manifest.instant_ms == 0 && manifest.table.replication == model::Replication::quorum)
+  if (needs_segments(manifest))
     tool.report(base::Code::invalid, "warning: " + directory.path() +
                                          " is not consistent by itself; restore from the archive that contains it");
   const auto instant_ms = manifest.instant_ms;
@@ -60,8 +72,10 @@ base::Result<RestoreSource> open_backup(partc::Tool& tool, Directory directory, 
 // Finds and opens the instant of an archive that the flags select.
 class InstantChooser {
  public:
-  InstantChooser(partc::Tool& tool, const Archive& archive, const RestoreFlags& flags, std::optional<uint64_t> at_ms)
-      : tool_(tool), archive_(archive), flags_(flags), at_ms_(at_ms) {}
+  InstantChooser(partc::Tool& tool, const Archive& archive, const RestoreFlags& flags, const Time& time)
+      : tool_(tool), archive_(archive), flags_(flags), time_(time) {
+    if (time) at_ms_ = time->ms();
+  }
 
   base::Result<Sources> open(const std::string& prefix) {
     if (flags_.number != 0)
@@ -70,15 +84,14 @@ class InstantChooser {
     TRY_ASSIGN(auto saved, open_final(segment, prefix));
     if (!saved.empty()) return saved;
     if (!segment)
-      return base::fail(base::Code::not_found, archive_.path() + " has no instant" +
-                                                   (at_ms_ ? " at or before " + instant_text(*at_ms_) : "") +
-                                                   (flags_.tables.empty() ? "" : " with these tables") +
-                                                   "; list the restorable times with partc archive --list");
+      return base::fail(base::Code::not_found,
+                        archive_.path() + " has no instant" + (at_ms_ ? " at or before " + instant_text(*at_ms_) : "") +
+                            (flags_.tables.empty() ? oldest_text(later_) : " with these tables") +
+                            "; list the restorable times with partc archive --list");
+    auto selected = select_tables(*segment, flags_);
+    if (time_) TRY(time_->accept({selected, later_}));
     if (flags_.tables.empty()) warn_of_other_tables(*segment);
-    auto tables = segment->tables;
-    std::erase_if(tables, [&](const SegmentTable& table) {
-      return !flags_.tables.empty() && std::ranges::count(flags_.tables, table.name) == 0;
-    });
+    auto& tables = selected.tables;
     if (tables.size() > 1 && !flags_.table.empty())
       return base::fail(base::Code::usage, "--as needs one table, and the archive has " +
                                                std::to_string(tables.size()) + "; choose one with --table");
@@ -168,6 +181,7 @@ class InstantChooser {
         TRY(found);
         const auto instant_ms = found->manifest.instant_ms;
         if (at_ms_ && at_ms_ != instant_ms && (!segment || segment->number != number)) break;
+        if (time_) TRY(time_->accept({as_segment(found->manifest), later_}));
         if (at_ms_ != instant_ms) warn("table " + saved.table + " was last archived at " + instant_text(instant_ms));
         TRY_ASSIGN(auto source, open_backup(tool_, std::move(found->directory), std::move(found->manifest), prefix));
         sources.push_back(std::move(source));
@@ -209,7 +223,7 @@ class InstantChooser {
     // JSON output has the field `consistent` instead.
     if (manifest.table.replication == model::Replication::push && tool_.flags().format != daemon::Format::json)
       warn("table " + name + " is a push table, so its partitions are not at one instant");
-    if (segment.time_ms == at_ms_ || (!later_ && !at_ms_)) return;
+    if (at_ms_ ? segment.time_ms == at_ms_ || !flags_.at_or_before : !later_) return;
     const auto* next = later_ ? later_->find(name) : nullptr;
     if (!later_ || next == nullptr || !next->continues)
       warn("the archive has no changes of table " + name + " right after " + instant_text(segment.time_ms));
@@ -221,25 +235,31 @@ class InstantChooser {
   partc::Tool& tool_;
   const Archive& archive_;
   const RestoreFlags& flags_;
+  const Time& time_;
   std::optional<uint64_t> at_ms_;
   std::optional<Segment> later_;  // the readable segment after the chosen one
 };
 
 }  // namespace
 
+bool needs_segments(const Manifest& manifest) {
+  return manifest.in_archive && manifest.instant_ms == 0 && manifest.table.replication == model::Replication::quorum;
+}
+
 base::Result<Sources> open_sources(partc::Tool& tool, const RestoreFlags& flags) {
   TRY_ASSIGN(const auto folder, open_storage(tool, flags.directory, flags.timeout));
-  std::optional<uint64_t> at_ms;
+  Time time;
   if (flags.at) {
-    TRY_ASSIGN(at_ms, resolve_time(tool, flags));
+    TRY_ASSIGN(time, RestoreTime::resolve(tool, flags));
   }
   TRY_ASSIGN(const auto prefix, partc::parse_key(flags.prefix.value_or(""), flags));
   if (flags.prefix && prefix.empty())
     return base::fail(base::Code::usage, "--prefix is empty; omit it to restore all records");
-  TRY_ASSIGN(const auto archive, Archive::find(folder));
-  if (archive) return InstantChooser(tool, *archive, flags, at_ms).open(prefix);
+  TRY_ASSIGN(auto archive, Archive::find(folder));
+  if (archive && time) TRY(time->follow_archiver(*archive));
+  if (archive) return InstantChooser(tool, *archive, flags, time).open(prefix);
   TRY_ASSIGN(auto directory, Directory::open(folder));
-  TRY_ASSIGN(auto manifest, choose_backup(tool, directory, flags, at_ms));
+  TRY_ASSIGN(auto manifest, choose_backup(tool, directory, flags, time));
   for (const auto& table : flags.tables)
     if (table != manifest.table.name)
       return base::fail(base::Code::not_found,

@@ -53,8 +53,12 @@ base::Result<std::unique_ptr<TableBackup>> TableBackup::open(client::MapPtr map,
   auto backup = std::make_unique<TableBackup>(std::move(map), folder, std::move(directory), options);
   TRY(backup->choose_base());
   if (backup->manifest_.has_ranges()) {
-    const RangeBackup::Options ranges{backup->stores_versions(), options.progress, options.timeout,
-                                      options.read_base ? base::Duration{} : options.reread_within, options.staging};
+    const RangeBackup::Options ranges{.versions = backup->stores_versions(),
+                                      .progress = options.progress,
+                                      .read_base = options.read_base,
+                                      .timeout = options.timeout,
+                                      .reread_within = options.read_base ? base::Duration{} : options.reread_within,
+                                      .staging = options.staging};
     TRY_ASSIGN(backup->ranges_, RangeBackup::open(backup->directory_, backup->manifest_,
                                                   backup->base_ ? &*backup->base_ : nullptr, ranges));
   }

@@ -18,9 +18,9 @@ class TableBackup {
     model::Level level = model::Level::unspecified;
     base::Duration timeout{};
     std::optional<uint32_t> range_mib{};  // 0: format 1; unset: as the previous backup
-    bool read_base = false;               // in format 2 also, check all data of the base first
-    // In format 2: reads the files of earlier backups that nothing has read for this long, and a share of the others.
-    base::Duration reread_within = std::chrono::days(7);
+    bool read_base = false;               // read all files of the base, even if their checksums or age would do
+    // If not 0, format 2 checks only the earlier files that were not checked for this long, and a share of the others.
+    base::Duration reread_within{};
     std::function<base::Status()> staging = base::ok;  // see RangeBackup
   };
 

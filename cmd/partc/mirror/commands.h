@@ -13,7 +13,7 @@ struct MirrorFlags : partc::CommonFlags {
   std::string from, from_cluster, from_token_file, from_tls_ca, from_tls_cert, from_tls_key;
   std::string interval = "500ms";
   uint32_t replicas = 0;  // 0: as in the primary, if the standby has enough servers
-  bool once = false, no_switch = false, accept_loss = false;
+  bool once = false, no_switch = false, accept_loss = false, accept_unfenced = false;
   partc::JobFlags job{};
   std::string to{};  // the target of a switchover; empty: the standby
 };

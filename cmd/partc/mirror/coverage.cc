@@ -59,7 +59,7 @@ base::Status needs_decision(const std::string& table, const std::string& reason,
   const bool other = reason == why::kOpened || reason == why::kForeign;
   if (!other && reason != why::kTimeline && reason != why::kRecreated && reason != why::kVanished) return base::ok();
   auto text = "the mirror is stopped for table " + table + ": " + explain(reason) + "; to keep the standby's copy, ";
-  text += other ? "back it up" : "back it up or run partc mirror failover " + directory;
+  text += other ? "back it up" : "back it up or run partc mirror failover " + directory + " --accept-loss";
   text += "; to discard it, ";
   if (reason != why::kVanished) text += "run partc mirror resync " + directory + " " + table + " --accept-loss, or ";
   return base::fail(other ? base::Code::exists : base::Code::conflict,

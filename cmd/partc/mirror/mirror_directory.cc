@@ -58,7 +58,7 @@ base::Status MirrorDirectory::load() {
 }
 
 base::Status MirrorDirectory::save(State state) {
-  if (state != state_) TRY(daemon::replace_file(state_path(), state_text(state), backup::kBackupFileMode));
+  if (state != state_) TRY(daemon::replace_file(state_path(), state_text(state), storage::backup_file_mode(path_)));
   state_ = std::move(state);
   return base::ok();
 }

@@ -54,6 +54,10 @@ base::Status print_status(partc::Tool& tool, const MirrorDirectory& directory, c
   const auto& state = directory.state();
   const bool detached = failed_over(state.roles.phase);
   TRY_ASSIGN(const auto last, directory.segment(detached ? state.standby() : state.primary()));
+  // A failover applies these changes, so the tables are promotable only if they are intact.
+  if (last && !detached)
+    for (const auto& entry : last->segment().tables)
+      TRY(last->for_each_change(entry, [](const backup::Record&) { return base::ok(); }));
   const auto coverage = last ? coverage_of(last->segment()) : Coverage{};
   const auto tables = detached ? 0 : coverage.promotable.size();
   const auto known = [&](const daemon::Cell& cell) { return tables != 0 ? cell : daemon::Missing{}; };

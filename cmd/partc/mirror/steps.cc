@@ -18,7 +18,7 @@ using proto::mirror::Command;
 using proto::mirror::Phase;
 using proto::mirror::Step;
 
-constexpr base::Duration kIsolateTimeout = std::chrono::seconds(5), kIsolateEvery = std::chrono::seconds(1);
+constexpr base::Duration kIsolateEvery = std::chrono::seconds(1);
 constexpr base::Duration kWaitPoll = std::chrono::milliseconds(100);
 
 namespace {
@@ -64,8 +64,8 @@ base::Status Steps::run(Command command) {
     auto status = perform(step);
     if (status) continue;
     // The state is read again, because a failed write may still have changed the roles.
-    if (step == Step::hand_over && directory_.load() && directory_.state().roles.phase == Phase::switching)
-      status.error().text += perform(Step::open) ? "; the switchover was undone"
+    if (fencing_ && directory_.load() && directory_.state().roles.phase == Phase::switching)
+      status.error().text += perform(Step::open) ? "; the primary accepts writes again"
                                                  : "; the primary may refuse writes until the command is repeated";
     return status;
   }
@@ -102,6 +102,7 @@ base::Status Steps::perform(Step step) {
     case Step::wait: return wait();
     case Step::announce: TRY(require_complete()); break;
     case Step::hand_over: TRY(hand_over()); break;
+    case Step::drain: return drain();
     case Step::promote: TRY(promote()); break;
     case Step::open: TRY(open()); break;
     case Step::isolate: return isolate();
@@ -109,7 +110,7 @@ base::Status Steps::perform(Step step) {
   }
   auto next = directory_.state();
   if (step == Step::announce || step == Step::promote) next.tables = coverage_of(standby_->last()).promotable;
-  if (step == Step::promote) next.old_primary_fenced = false;
+  if (step == Step::promote) next.old_primary_fenced = fenced_;
   next.roles = after(next.roles, step);
   if (next.roles.unreported) next.switched_ms = tool_.loop().wall_ms();
   return directory_.save(std::move(next));
@@ -182,6 +183,8 @@ base::Status Steps::start_following() {
     job_.set_standby(standby->tool(), standby_->tables());
     job_.report_if_due({&primary->tool(), &standby->tool()});
     TRY(job_.check());
+    if (give_up_at_ && tool_.loop().refresh_now() >= *give_up_at_)
+      return base::fail(Code::unavailable, "catching up takes longer than --timeout");
     return directory_.poll();
   };
   follower_.emplace(primary->tool(), primary->client(), *standby_, job_,
@@ -222,13 +225,14 @@ base::Status Steps::require_complete() {
   for (const auto& [table, stop] : coverage.stopped) behind[table] = stop.reason;
   for (const auto& [table, reason] : behind)
     if (proto::mirror::is_loss(reason))
-      return base::fail(Code::conflict, "table " + table + " cannot be switched over: " + explain(reason));
+      return base::fail(Code::conflict, "table " + table + " is not current in the standby: " + explain(reason));
   if (coverage.promotable.empty()) return base::fail(Code::not_found, "the primary has no quorum table to switch over");
   return base::ok();
 }
 
 base::Status Steps::hand_over() {
   const auto tables = directory_.state().tables;
+  fencing_ = true;
   TRY(sites_[directory_.state().primary()]->close(follower_->tables(), times_.timeout));
   TRY(follower_->store_instant());
   TRY(require_complete());
@@ -379,7 +383,7 @@ base::Status Steps::isolate() {
     });
     const auto now_ms = mark ? mark->time_ms : tool_.loop().wall_ms();
     report_.emplace_back("writes_lost_after", backup::instant_text(instant_ms));
-    report_.emplace_back("loss_window_ms", std::max(now_ms, instant_ms) - instant_ms);
+    report_.emplace_back("loss_window_ms", drained_ ? 0 : std::max(now_ms, instant_ms) - instant_ms);
   }
   if (const auto fenced = fence_old_primary(kIsolateTimeout); !fenced && !directory_.state().old_primary_fenced)
     tool_.report(fenced.error().code,

@@ -7,6 +7,9 @@
 
 namespace cantle::mirror {
 
+// For a primary that may be lost.
+constexpr base::Duration kIsolateTimeout = std::chrono::seconds(5);
+
 class Steps {
  public:
   struct Times {
@@ -33,6 +36,11 @@ class Steps {
   base::Status wait();
   base::Status require_complete();
   base::Status hand_over();
+  // The next four are in drain.cc.
+  base::Status drain();
+  base::Status drain_primary();
+  base::Result<std::vector<client::MapPtr>> fenceable_tables();
+  base::Status fence_primary();
   base::Status promote();
   base::Status write_reverse(bool complete);
   base::Status open();
@@ -54,6 +62,9 @@ class Steps {
   std::set<std::string> approved_;    // for a resync
   std::set<model::TableUuid> named_;  // unpromoted tables that have had their warning
   Report report_;
+  std::optional<base::Instant> give_up_at_;  // ends the catch-up of a failover that accepts a loss
+  bool fencing_ = false;                     // this command has begun to fence the primary
+  bool fenced_ = false, drained_ = false;    // what a failover achieved before the promotion
   bool partial_ = false;
 };
 

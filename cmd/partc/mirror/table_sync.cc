@@ -1,6 +1,7 @@
 #include "cmd/partc/mirror/table_sync.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <set>
 
 #include "cmd/partc/backup/files.h"
@@ -18,6 +19,10 @@
 
 namespace cantle::mirror {
 namespace {
+
+auto open_export(const std::string& path) {
+  return daemon::OutputFile::open(path, storage::backup_file_mode(std::filesystem::path(path).parent_path()));
+}
 
 // The live records of a table in the order of their routing keys, one page at a time.
 class TableRows {
@@ -110,7 +115,7 @@ base::Result<uint64_t> export_changed(client::Client& client, const model::Metad
                                       const std::string& path, base::Duration timeout) {
   const auto mark = proto::watch::parse_cursor(cursor);
   const bool known = mark && mark->table == map.table;
-  TRY_ASSIGN(const auto file, daemon::OutputFile::open(path, backup::kBackupFileMode));
+  TRY_ASSIGN(const auto file, open_export(path));
   const auto write = backup::file_writer(file->fd(), path);
   uint64_t records = 0, bytes = 0;
   const auto changed = [&](const TableRows& at) {
@@ -141,7 +146,7 @@ base::Result<uint64_t> export_changed(client::Client& client, const model::Metad
 base::Result<uint64_t> export_deleted(client::Client& old, client::Client& promoted, const model::Metadata& map,
                                       const std::string& promotion, const std::string& path, base::Duration timeout) {
   TRY_ASSIGN(const auto mark, proto::watch::parse_cursor(promotion));
-  TRY_ASSIGN(const auto file, daemon::OutputFile::open(path, backup::kBackupFileMode));
+  TRY_ASSIGN(const auto file, open_export(path));
   const auto write = backup::file_writer(file->fd(), path);
   uint64_t keys = 0, bytes = 0;
   TableRows kept(old, map, timeout);

@@ -48,7 +48,7 @@ class LocalStorage final : public Storage {
   LocalStorage(std::string name, const Storage* parent) : Storage(std::move(name), parent), top_(parent == nullptr) {}
 
   base::Result<std::unique_ptr<Upload>> put(const std::string& name) override {
-    TRY_ASSIGN(auto file, daemon::OutputFile::open(path_of(name), kBackupFileMode));
+    TRY_ASSIGN(auto file, daemon::OutputFile::open(path_of(name), backup_file_mode(path())));
     TRY(inherit_owner(file->fd()));
     return std::make_unique<LocalUpload>(std::move(file), path_of(name));
   }

@@ -23,7 +23,14 @@ Descriptor own_descriptor(int fd) {
           }};
 }
 
+bool is_shared(const std::string& directory) {
+  struct stat found {};
+  return ::stat(directory.c_str(), &found) == 0 && (found.st_mode & S_ISGID) != 0;
+}
+
 }  // namespace
+
+unsigned backup_file_mode(const std::string& directory) { return is_shared(directory) ? 0640 : 0600; }
 
 base::Result<Descriptor> open_descriptor(const std::string& path, int flags) {
   const int fd = ::open(path.c_str(), flags | O_CLOEXEC | O_NONBLOCK, 0660);
@@ -120,7 +127,8 @@ base::Status make_directory(const std::string& path) {
     reached /= part;
     if (::access(reached.c_str(), F_OK) == 0) continue;
     const bool last = reached == path || reached / "" == path;
-    if (::mkdir(reached.c_str(), last ? 0750 : 0777) != 0 && errno != EEXIST)
+    const mode_t mode = is_shared(parent) ? 0750 : 0700;
+    if (::mkdir(reached.c_str(), last ? mode : 0777) != 0 && errno != EEXIST)
       return base::fail(base::errno_error("cannot create directory " + path, errno));
     TRY(daemon::sync_directory(parent));
   }

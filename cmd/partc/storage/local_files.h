@@ -11,8 +11,9 @@
 
 namespace cantle::storage {
 
-// As in a data directory. Manifests have keys too: the partition boundaries.
-constexpr unsigned kBackupFileMode = 0640;
+// The mode of a new file in `directory`. Backups hold whole tables, and a user's primary group may have other members,
+// so only the owner gets access. A directory with the setgid bit is meant to be shared with its group.
+unsigned backup_file_mode(const std::string& directory);
 
 using Descriptor = std::shared_ptr<const int>;
 // Returns fewer bytes only at the end of the file.

@@ -86,13 +86,37 @@ class RemoteUpload final : public Upload {
   std::string name_ = "a temporary file in " + temporary_directory();
 };
 
+struct RemoteFeatures {
+  bool has_rename = false;
+  std::string hash{};  // rclone's name of a checksum that the remote offers; empty: none
+};
+
+// `json` is the output of rclone backend features.
+RemoteFeatures parse_features(const std::string& json) {
+  RemoteFeatures features{.has_rename = json.find("\"Move\": true") != std::string::npos};
+  const auto begin = std::min(json.find("\"Hashes\": ["), json.size());
+  const auto hashes = json.substr(begin, json.find(']', begin) - begin);
+  for (const std::string hash : {"md5", "sha1", "sha256"})
+    if (features.hash.empty() && hashes.find('"' + hash + '"') != std::string::npos) features.hash = hash;
+  return features;
+}
+
+// Passes each line of a listing to `take`, as the text before the first semicolon and the name after it.
+void for_each_entry(std::string_view listing, const std::function<void(std::string_view, std::string_view)>& take) {
+  while (!listing.empty()) {
+    const auto line = listing.substr(0, listing.find('\n'));
+    listing.remove_prefix(std::min(listing.size(), line.size() + 1));
+    take(line.substr(0, line.find(';')), line.substr(line.find(';') + 1));
+  }
+}
+
 // Shared by all folders of a storage.
 struct RemoteSession {
   RemoteOptions options;
   base::Duration retry_for{};
   int processes = 0;  // running; a tick can start another
   std::weak_ptr<Lease> lease{};
-  std::optional<bool> has_rename{};
+  std::optional<RemoteFeatures> features{};
 };
 
 class RemoteStorage final : public Storage, public std::enable_shared_from_this<RemoteStorage> {
@@ -142,14 +166,27 @@ class RemoteStorage final : public Storage, public std::enable_shared_from_this<
     if (!text && text.error().code == base::Code::not_found) return Sizes{};
     if (!text) return base::fail(std::move(text).error().wrap("cannot list " + path()));
     Sizes sizes;
-    for (std::string_view rest = *text; !rest.empty();) {
-      const auto line = rest.substr(0, rest.find('\n'));
-      rest.remove_prefix(std::min(rest.size(), line.size() + 1));
+    for_each_entry(*text, [&](std::string_view digits, std::string_view name) {
       uint64_t size = kUnknownSize;  // rclone prints -1
-      std::from_chars(line.data(), line.data() + line.size(), size);
-      sizes.emplace(line.substr(line.find(';') + 1), size);
-    }
+      std::from_chars(digits.data(), digits.data() + digits.size(), size);
+      sizes.emplace(name, size);
+    });
     return sizes;
+  }
+
+  base::Result<Checksums> checksums(const Names& names) override {
+    Checksums found;
+    TRY_ASSIGN(const auto offered, names.empty() ? RemoteFeatures{} : features());
+    if (offered.hash.empty()) return found;
+    const auto listing = run_on(names, {"lsf", target(), "--format=hp", "--separator=;", "--hash=" + offered.hash});
+    if (!listing) return base::fail(base::Error(listing.error()).wrap("cannot list the checksums in " + path()));
+    TRY_ASSIGN(const auto text, listing->read(0, std::min<uint64_t>(listing->size, kListingBytesMax)));
+    for_each_entry(text, [&](std::string_view hash, std::string_view name) {
+      // For an object without one, rclone prints nothing or a word such as UNSUPPORTED.
+      if (!hash.empty() && hash.find_first_not_of("0123456789abcdef") == std::string_view::npos)
+        found.emplace(name, hash);
+    });
+    return found;
   }
 
   base::Status remove(const Names& names) override {
@@ -194,13 +231,18 @@ class RemoteStorage final : public Storage, public std::enable_shared_from_this<
     return (name.empty() ? path() : path_of(name)).substr(path().find(':') + 1);
   }
 
+  base::Result<RemoteFeatures> features() {
+    if (!session_->features) {
+      TRY_ASSIGN(const auto json, output_of({"backend", "features", target()}));
+      session_->features = parse_features(json);
+    }
+    return session_->features.value_or(RemoteFeatures{});
+  }
+
   // Object stores publish an upload atomically. Remotes that can rename, such as SFTP, show it while it is partial.
   base::Status upload(const std::string& name, const Descriptor& spool, uint64_t size) {
-    if (size != 0 && !session_->has_rename) {
-      TRY_ASSIGN(const auto features, output_of({"backend", "features", target()}));
-      session_->has_rename = features.find("\"Move\": true") != std::string::npos;
-    }
-    const bool staged = size != 0 && session_->has_rename.value_or(false);
+    TRY_ASSIGN(const auto offered, size == 0 ? RemoteFeatures{} : features());
+    const bool staged = offered.has_rename;
     const auto first = staged ? std::string(kPartialPrefix) + std::to_string(base::SystemRandom().u64()) : name;
     TRY(renew_lock());
     TRY(run({"copyto", "/proc/self/fd/0", target(first), "--copy-links", "--ignore-times"}, spool));

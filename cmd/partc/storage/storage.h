@@ -22,7 +22,8 @@ class Loop;
 namespace cantle::storage {
 
 using Names = std::vector<std::string>;
-using Sizes = std::map<std::string, uint64_t>;  // in bytes, by name
+using Sizes = std::map<std::string, uint64_t>;         // in bytes, by name
+using Checksums = std::map<std::string, std::string>;  // in hexadecimal, by name
 constexpr uint64_t kUnknownSize = UINT64_MAX;
 Names names_in(const Sizes& sizes);
 using Tick = std::function<base::Status()>;
@@ -51,6 +52,8 @@ class Storage {
   virtual base::Result<Names> list() = 0;
   // The same with the size of each object, without reading it. The size of a folder means nothing.
   virtual base::Result<Sizes> list_sizes();
+  // The checksums that the storage can report without sending the objects. Other names are left out.
+  virtual base::Result<Checksums> checksums(const Names&) { return Checksums{}; }
   // In any order. A missing object is no error.
   virtual base::Status remove(const Names& names) = 0;
   // Announces calls of get(), so that a remote can fetch the objects together.

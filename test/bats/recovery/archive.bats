@@ -64,7 +64,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
   wait_for 60 archived_past "$(utc_now)"
   for time in "sets ${times[0]}" "sets ${times[-1]}" "dir ${times[0]}" "dir ${times[${#times[@]} / 2]}" "dir now"; do
     n=$((n + 1))
-    partc restore "${time% *}" --at "${time#* }" --table left --as "l$n" --replicas 1 --json >restored
+    partc restore "${time% *}" --at-or-before "${time#* }" --table left --as "l$n" --replicas 1 --json >restored
     partc restore "${time% *}" --at "$(jq -r .instant restored)" --table right --as "r$n" --replicas 1
     assert_total "l$n" "r$n"
   done
@@ -93,7 +93,8 @@ utc_now() { date -u +%FT%T.%3NZ; }
     partc dump "$mode-undo" | partc load "$mode"
     contents "$mode" | cmp - "$mode.expected"
   done
-  partc restore dir --table places --at '0s ago'
+  run -3 partc restore dir --table places --at '0s ago'
+  partc restore dir --table places --at-or-before '0s ago'
   contents places | cmp - places.expected
   run -3 partc restore dir --at '1d ago'
   run -64 partc restore dir --at '2026-03-01 14:05'
@@ -174,7 +175,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
     age=$(($(date +%s) - $(date -d "$(with_clock "$offset" checkpoint t --job log)" +%s)))
     ((age > -600 && age < 600))
     zkctl jobs --json | jq -e '.state == "ok" and .lag_ms < 600000'
-    with_clock "$offset" partc restore dir --at now --as "copy${offset/+/_}" --replicas 1
+    with_clock "$offset" partc restore dir --at-or-before now --as "copy${offset/+/_}" --replicas 1
     assert_equal "$(partc get "copy${offset/+/_}" k)" "$offset"
     run -3 with_clock "$offset" partc restore dir --at '1h ago' --as early
   done

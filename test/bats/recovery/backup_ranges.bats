@@ -300,19 +300,19 @@ overflow_at_upload() {
 }
 
 # bats test_tags=full
-@test "a large table's files are checked by size, read in turns, and replaced whenever damage shows" {
+@test "with --reread-within, files are checked by size, read in turns, and replaced whenever damage shows" {
   local RANGE_MIB=4
   fill quorum 4000 10000 --replicas 1 # 30 MB in 10 ranges, of which a backup reads 16 MiB
   back_up first --verify
   # start N COMMAND: copies the first backup to dir, and applies the command to the file of the Nth range.
   start() { rm -rf dir && cp -r first dir && "${@:2}" "$(range_file dir "$1")"; }
-  replaces() { back_up dir "$@" && grep 'replaces 1 damaged range ' log && restores dir; }
+  replaces() { back_up dir --reread-within "${1:-7d}" && grep 'replaces 1 damaged range ' log && restores dir; }
   start 9 truncate -s -1
   replaces
   start 9 damage
-  replaces --reread-within 0s
+  replaces 0s
   start 9 damage
-  back_up dir
+  back_up dir --reread-within 7d
   grep 'checked 6 earlier ranges' log
   replaces
   start 9 damage
@@ -327,7 +327,7 @@ overflow_at_upload() {
   partc backup --all dir --backup-range-mib 0
   partc backup --all dir --backup-range-mib 4 --verify
   damage "dir/t/000002-$(awk '/^ranges:/ { split($10, f, "[,-]"); print f[4] }' dir/t/000002.manifest).zst"
-  run -0 partc backup --all dir --keep 0s
+  run -0 partc backup --all dir --keep 0s --reread-within 7d
   assert_output --regexp 'cannot prune.*starting again'
   assert_not_exists dir/t/000001.zst
   restores dir

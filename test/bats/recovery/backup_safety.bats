@@ -135,7 +135,8 @@ checkpoint() { partc archive dir --once --json "$@" | jq -er .instant; }
   checkpoint
   assert_equal "$(partc archive dir --list --json | jq -r '"\(.table):\(.instants):\(.consistent)"' | xargs)" \
     'idle:3:false t:2:true t:1:true'
-  run -0 partc restore dir --at '60s ago' --table t --as copy
+  run -3 partc restore dir --at '60s ago' --table t --as copy
+  run -0 partc restore dir --at-or-before '60s ago' --table t --as copy
   assert_output --partial 'has an outage'
   run -0 partc restore dir --at '60s ago' --table idle --as idle-copy
   assert_output --partial 'is a push table'
@@ -152,4 +153,31 @@ checkpoint() { partc archive dir --once --json "$@" | jq -er .instant; }
   ln -sf "$PWD/outside" dir/t/.lock
   checkpoint --backup-every 0s
   assert_equal "$(find dir outside ! -user nobody ! -type l)" outside
+}
+
+@test "a period without a unit is refused before anything is removed" {
+  local command
+  for command in 'partc backup --all dir --keep' 'partc archive dir --once --keep' 'partc archive dir --once --backup-every' \
+    'partc backup t dir --reread-within' 'partc backup t dir --job j --max-age' 'routegen watch --dead-timeout' \
+    'routegen watch --hold-down' 'zkctl cert renew --within' 'zkctl cert ca --valid' 'zkctl table set t ttl' \
+    'zkctl table set t tombstone_grace'; do
+    # shellcheck disable=SC2086  # several words
+    run -64 timeout 20 $command 7
+    assert_output --partial 'has no unit; write 7d for days'
+  done
+  run -64 zkctl table create u --option ttl=30
+  run -64 partc backup --all dir --keep 0
+  assert_not_exists dir
+  zkctl table set t tombstone_grace 0
+  partc put t k v --ttl 600 --timeout 5
+}
+
+@test "only the owner can read backups, unless their directory is setgid" {
+  umask 002
+  partc backup --all dir
+  partc archive log --once
+  assert_equal "$(find dir log -perm /077 ! -name .lock)" ''
+  mkdir -m 2770 shared
+  partc backup --all shared/dir
+  assert_equal "$(find shared/dir ! -name .lock -printf '%m\n' | sort -u | xargs)" '2750 640'
 }

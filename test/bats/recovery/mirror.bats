@@ -84,7 +84,7 @@ writes_reach() { tail -n 1 acknowledged | grep -F " $1"; }
   server kill p1 p3 p4
   crash "$BANK"
 
-  run -0 --separate-stderr partc mirror failover dir --json
+  run -0 --separate-stderr partc mirror failover dir --accept-loss --accept-unfenced --json
   jq -e '.phase == "detached" and .writes_lost_after and .old_primary_fenced == false' <<<"$output"
   west assert_total left right
   west partc put left new 2
@@ -113,7 +113,10 @@ writes_reach() { tail -n 1 acknowledged | grep -F " $1"; }
   with_clock +30d partc mirror switchover dir
   assert_equal "$(west partc scan t -o name | xargs)" 'k+30d k-30d'
   partc mirror run dir --once
-  with_clock +30d partc mirror failover dir --json | jq -e '.loss_window_ms > 0 and .loss_window_ms < 600000'
+  west server kill p1
+  with_clock +30d partc mirror failover dir --accept-loss --accept-unfenced --json >report
+  west server start p1
+  jq -e '.loss_window_ms > 0 and .loss_window_ms < 600000' report
 }
 
 # bats test_tags=full

@@ -32,6 +32,15 @@ start_mirror() { west background mirror.log partc mirror run dir --from "$EAST" 
 shows() { partc mirror status dir --json | jq -e "$1"; }
 keys() { partc scan "$1" -o name | xargs; }
 own() { (CLUSTER_DIR=$PWD/own && cluster_env && "$@"); }
+# Fails over while the primary's first server is down. Its other servers answer, but cannot take a mark.
+fail_over_without_p1() {
+  local result=0
+  server kill p1
+  partc mirror failover dir --accept-loss --accept-unfenced --timeout 2s || result=$?
+  server start p1
+  return "$result"
+}
+lossless_failover() { assert_equal "$(partc mirror failover dir "$@" --json | jq -c '[.loss_window_ms, .old_primary_fenced]')" '[0,true]'; }
 status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
 
 @test "a recreated table stops until a resync, which also replaces its options" {
@@ -55,6 +64,46 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   assert_equal "$(west contents t | jq -c '[.[0], .[3]]' | xargs)" '[new,null] [permanent,null]'
 }
 
+@test "a failover copies and fences a primary that answers, and otherwise needs flags" {
+  table t
+  once
+  partc put t k v
+  table late
+  partc put late k v
+  server kill p1
+  run -5 partc mirror failover dir --timeout 1s
+  assert_output --partial 'pass --accept-loss --accept-unfenced'
+  run -5 partc mirror failover dir --timeout 1s --accept-loss
+  shows '.phase == "following"'
+  server start p1
+  partc put t later v --timeout 60s
+  run -75 west partc put t k v
+  lossless_failover
+  assert_equal "$(west keys t), $(west keys late)" 'k later, k'
+  run -75 partc put t k v
+  assert_equal "$(partc mirror failback dir --json | jq .lost_records)" 0
+}
+
+# bats test_tags=full
+@test "the flags of a failover do not discard what the primary can still deliver" {
+  table t
+  once
+  partc put t k v
+  lossless_failover --accept-loss --accept-unfenced
+  assert_equal "$(west keys t)" k
+}
+
+# bats test_tags=full
+@test "status does not call tables promotable if their stored changes are damaged" {
+  table t
+  once
+  partc put t k v
+  once
+  printf damage | dd of=dir/first.changes bs=1 seek=20 conv=notrunc
+  run -1 partc mirror status dir
+  assert_output --partial 'dir/first.changes'
+}
+
 @test "a failover names what it lacks, and a refused failback changes nothing and can be repeated" {
   table t
   table gone
@@ -64,7 +113,7 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   once
   table late
   partc put late east v
-  run -0 partc mirror failover dir
+  run -0 fail_over_without_p1
   assert_output --partial 'table events is not promoted: it is a push table'
   assert_output --partial 'table gone is not promoted: it was dropped'
   west table late
@@ -92,7 +141,10 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   run -4 once
   run ! bash -c 'trap "" XFSZ; ulimit -f 1024; exec partc mirror resync dir t --accept-loss'
   assert_output --partial 'a temporary file in dir'
-  run -2 partc mirror failover dir
+  run -5 partc mirror failover dir
+  partc put t writable v
+  run -2 partc mirror failover dir --accept-loss
+  run -75 partc put t fenced v
   assert_equal "$(west keys t)" old
 }
 
@@ -155,7 +207,7 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   printf '{"put": {"table": "%s", "key": "k", "value": "v"}}\n' a b | partc txn
   wait_for 60 west partc get a k
   crash "$SPAWN_PID"
-  partc mirror failover dir
+  fail_over_without_p1
   assert_equal "$(west partc get b k)" v
 }
 
@@ -164,6 +216,8 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   table t
   once
   west partc backup --all all --json | jq -e '.consistent == false'
+  run -5 west partc restore all --as copy
+  west partc restore all --as copy --accept-inconsistent
   run -0 west partc scan t --consistent
   assert_output --partial 'table t is a standby'
 }
@@ -173,7 +227,7 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   table t
   once
   server kill p1
-  partc mirror failover dir --json | jq -e '.old_primary_fenced == false'
+  partc mirror failover dir --accept-loss --accept-unfenced --json | jq -e '.old_primary_fenced == false'
   start_mirror --job returned
   server start p1
   wait_for 60 shows .old_primary_fenced
@@ -210,7 +264,7 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   zkctl wait node:p9:ready --coord "file://$PWD/earlier"
   run -4 partc mirror run dir --from "file://$PWD/earlier" --once
   shows '.stopped[0].reason == "vanished"'
-  run -2 partc mirror failover dir
+  run -2 partc mirror failover dir --accept-loss
   west partc put t new v
   assert_equal "$(west keys t)" 'k new'
 }
@@ -228,7 +282,7 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   partc put t new v --timeout 60s
   partc put other k v
   wait_for 60 west partc get other k
-  run -2 --separate-stderr partc mirror failover dir --json
+  run -2 --separate-stderr partc mirror failover dir --accept-loss --json
   jq -e '.stopped == [{table: "t", reason: "timeline", instant: .writes_lost_after}]' <<<"$output"
   partc mirror failback dir
   assert_equal "$(keys t) $(jq -r .key dir/lost-1-t.jsonl)" 'old new'
@@ -256,8 +310,10 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   once
   table late
   partc put late k v
-  run -0 partc mirror failover dir
+  run -0 fail_over_without_p1
   assert_output --partial 'table late of the old primary was not promoted'
+  wait_for 60 partc get late k
+  partc mirror failover dir # fences what it could not reach
   run -75 partc put late k v
   partc mirror open t --accept-loss
   server kill p2
@@ -304,7 +360,9 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   west status_says 'table gone is fenced'
   zkctl jobs --remove stopped
   west zkctl jobs --remove stopped
-  run -2 partc mirror failover dir
+  west server kill p1 p2
+  run -2 partc mirror failover dir --accept-loss --accept-unfenced --timeout 2s
+  west server start p1 p2
   assert_output --partial 'table gone is not promoted: it is fenced in the primary'
   assert_output --partial 'table events is not promoted: it is a push table'
   assert_output --partial 'table extra is not promoted: the standby has no complete copy'

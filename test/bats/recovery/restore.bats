@@ -38,7 +38,9 @@ leave_closed() {
   assert_output --partial 'operator role'
   no_tables
   zkctl table create b --replicas 1
-  run -0 partc restore all --table b --token-file app.token
+  run -77 partc restore all --table b --token-file app.token
+  assert_output --partial --accept-unfenced
+  run -0 partc restore all --table b --token-file app.token --accept-unfenced
   assert_output --partial 'without the operator role'
   run -4 partc restore all
   run -3 zkctl table show a
@@ -102,7 +104,7 @@ leave_closed() {
 
 @test "--check needs no cluster, and finds damage" {
   check() { env -u CANTLE_COORD partc restore --check "$@"; }
-  check all --at now --json | jq -es 'map([.table, .records, .consistent]) == [["a", 50, true], ["b", 50, false]]'
+  check all --at-or-before now --json | jq -es 'map([.table, .records, .consistent]) == [["a", 50, true], ["b", 50, false]]'
   cp -r all damaged
   truncate -s -1 damaged/b/*.zst
   run ! check damaged

@@ -25,7 +25,7 @@ marker() { printf 'arrivals/event-%010d/generation' "$(sed -n 's/^number=//p' "$
 generation() { sed -n '1s/^generation: //p'; }
 copy_is_behind() { (($(zkctl cat "$(marker "$1")" | generation) > $(generation <"$BATS_TEST_TMPDIR/p$1/generation"))); }
 conditions_are() { [ "$(zkctl status --json | jq -r '[.conditions[] | .server + ":" + .kind] | join(" ")')" = "$1" ]; }
-holds() { [ "$(partc scan "$2" --direct "$CLUSTER_DIR/p$1" --keys-only -o name | xargs)" = "$3" ]; }
+holds() { [ "$(partc scan "$2" --direct "$CLUSTER_DIR/p$1" --index-only --keys-only -o name | xargs)" = "$3" ]; }
 does_not_lead() {
   "$BATS_TEST_DIRNAME/../../lib/rpc.py" "$CLUSTER_DIR/run/$1.sock" status |
     jq -e '.tables[] | select(.name == "q").partitions[0].role != "leader"'
@@ -39,7 +39,7 @@ all_hold() {
 }
 
 @test "a directory restored from an old copy is rebuilt, across splits and new tables" {
-  for table in t q; do zkctl table set "$table" tombstone_grace 1; done
+  for table in t q; do zkctl table set "$table" tombstone_grace 1s; done
   cold_copy 2
   change t q
   for table in t q; do splitter split "$table" key:m --at m; done
@@ -235,7 +235,7 @@ all_hold() {
 # bats test_tags=full
 @test "accepted copies from before and after a tombstone collection end with the newer records" {
   zkctl table drop q --accept-loss
-  zkctl table set t tombstone_grace 1
+  zkctl table set t tombstone_grace 1s
   cold_copy 1
   cold_copy 2
   change t

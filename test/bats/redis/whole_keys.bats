@@ -201,7 +201,9 @@ other_up() {
   partc mirror run mirror mirrored --from "$CANTLE_COORD" --coord "$OTHER" --once
   cli rpop list
   cli del gone
-  partc mirror failover mirror --coord "$OTHER"
+  server stop p1
+  partc mirror failover mirror --coord "$OTHER" --accept-loss --accept-unfenced --timeout 2s
+  server start p1
   serve mirrored --coord "$OTHER"
   cli lpop list
   cli set added 1

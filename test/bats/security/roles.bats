@@ -62,6 +62,9 @@ teardown() {
   run -77 as reader partc get secret k
   run -77 as reader timeout 60 partc repair orders --timeout 1h
   run -77 as reader timeout 60 partc verify orders --deep --timeout 1h
+  run -77 as reader partc verify orders
+  assert_output --partial 'pass --quick'
+  as reader partc verify orders --quick
   run -77 as reader timeout 60 zkctl table show secret --timeout 1h
   run -77 as operator partc get orders k
   run -77 as writer zkctl table drop orders --accept-loss

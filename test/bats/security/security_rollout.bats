@@ -59,7 +59,7 @@ turn_roles_on() { # PERMISSIVE_SECTION
 
   run -1 grep '"event":"denied"' audit.log
   run -77 partc get push k
-  for kind in push quorum; do CANTLE_TOKEN_FILE=$PWD/app.token verified "$kind"; done
+  for kind in push quorum; do CANTLE_TOKEN_FILE=$PWD/app.token verified "$kind" --quick; done
 }
 
 @test "roles are turned on under load in an open cluster" {

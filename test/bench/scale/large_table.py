@@ -280,7 +280,7 @@ class Run:
             sys.exit(f"{self.cluster.count('records_expired')} of {EXPIRIES} keys expired during the measurement")
 
     def back_up(self):
-        command = ["partc", "backup", TABLE, "rclone:store:backup", "--json"]
+        command = ["partc", "backup", TABLE, "rclone:store:backup", "--json", "--reread-within", "7d"]
         self.cluster.restart("p1")
         with self.measured("full backup"):
             self.cluster.run(*command)

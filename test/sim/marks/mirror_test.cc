@@ -1,8 +1,8 @@
 // The production partc mirror between two clusters, each under bursts of every fault of QuorumWorld.
 //
 // Clients send transfers to both clusters. The mirror's commands follow each other at random, and are killed at random.
-// Whenever a cluster is the open primary, its accounts must add up to 0. Until the first failover, it must also have
-// every acknowledged transfer.
+// Whenever a cluster is the open primary, its accounts must add up to 0. Until a failover accepts a loss, it must
+// also have every acknowledged transfer.
 #include <gtest/gtest.h>
 
 #include "cmd/partc/mirror/steps.h"
@@ -58,7 +58,8 @@ class MirrorWorld final : ToolWorld {
     first().scheduler.note("mirror", command, state_.roles.generation, state_.roles.phase);
     last_ = command;
     const daemon::GlobalFlags global;
-    const mirror::MirrorFlags flags;
+    mirror::MirrorFlags flags;
+    flags.accept_loss = flags.accept_unfenced = command == Command::failover && random_.chance(0.5);
     partc::Job job;
     mirror::MirrorDirectory directory(path_);
     CHECK(directory.load());
@@ -67,13 +68,13 @@ class MirrorWorld final : ToolWorld {
     });
     first().scheduler.note("mirror ended", status ? "" : status.error().text);
     observe(directory);
+    lossless_ = lossless_ && !(flags.accept_loss && failed_over());
     return status;
   }
 
   void observe(mirror::MirrorDirectory& directory) {
     CHECK(directory.load());
     state_ = directory.state();
-    lossless_ = lossless_ && !failed_over();
     // A failover leaves out a table that was being copied, and says so.
     partial_ = failed_over() && state_.tables.size() < kBankTables;
     // Until its tables are fenced, the standby would acknowledge writes that the first copy overwrites.
@@ -93,7 +94,7 @@ class MirrorWorld final : ToolWorld {
     const auto [accounts, transfers] = **sums;
     if (accounts != 0) first().violation("the primary's accounts add up to " + std::to_string(accounts));
     if (lossless_ && transfers < acknowledged)
-      first().violation("a switchover lost " + std::to_string(acknowledged - transfers) + " acknowledged transfers");
+      first().violation("a promotion lost " + std::to_string(acknowledged - transfers) + " acknowledged transfers");
     if (std::exchange(audited_generation_, state_.roles.generation) != state_.roles.generation && has_faults())
       ++(failed_over() ? failovers : switchovers);
     return true;

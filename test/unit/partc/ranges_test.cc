@@ -43,6 +43,12 @@ class CountingStorage final : public storage::Storage {
     for (const auto& [name, bytes] : objects) sizes[name] = bytes.size();
     return sizes;
   }
+  base::Result<storage::Checksums> checksums(const storage::Names& names) override {
+    storage::Checksums found;
+    for (const auto& name : names)
+      if (has_checksums && objects.contains(name)) found[name] = base::to_hex(base::hash128(objects.at(name)));
+    return found;
+  }
   base::Status remove(const storage::Names& names) override {
     for (const auto& name : names) objects.erase(name);
     return base::ok();
@@ -53,6 +59,7 @@ class CountingStorage final : public storage::Storage {
 
   Contents objects;
   size_t downloads = 0, staged = 0, staged_max = 0;
+  bool has_checksums = false;
 
  private:
   class Pending final : public storage::Upload {
@@ -275,6 +282,28 @@ TEST_F(Ranges, exactly_the_damaged_ranges_are_read_from_the_table_again) {
     ASSERT_TRUE(writer.finish());
     EXPECT_EQ(stored().value(), table);
   }
+}
+
+TEST_F(Ranges, a_file_is_read_again_only_if_the_storage_reports_another_checksum_or_none) {
+  fill(60);
+  const size_t files = folder_->objects.size();
+  // Returns the numbers of downloads and of damaged ranges.
+  const auto check = [&] {
+    manifest_ = parse_manifest(manifest_text(manifest_)).value();
+    folder_->downloads = 0;
+    const auto damage =
+        drop_damaged_ranges(Directory::open_for_writing(folder_).value(), manifest_, {1}, false).value();
+    return std::vector{folder_->downloads, damage.size()};
+  };
+  using Counts = std::vector<size_t>;
+  for (int round = 0; round < 2; round++) EXPECT_EQ(check(), (Counts{files, 0}));
+  folder_->has_checksums = true;
+  EXPECT_EQ(check(), (Counts{files, 0}));
+  EXPECT_EQ(check(), (Counts{0, 0}));
+  forget_checksums(manifest_);
+  EXPECT_EQ(check(), (Counts{files, 0}));
+  folder_->objects.begin()->second[20] ^= 1;
+  EXPECT_EQ(check(), (Counts{1, 1}));
 }
 
 TEST_F(Ranges, a_range_counts_as_read_only_when_all_its_files_were) {

@@ -150,10 +150,12 @@ TEST(MirrorPlan, no_crash_lets_a_switchover_lose_writes_or_a_failback_overwrite_
       const auto steps = plan(command, world.phase);
       for (const auto step : steps.value_or(std::vector<Step>())) {
         const auto standby = 1 - world.primary;
-        const bool writes_standby = step == Step::follow || step == Step::catch_up || step == Step::hand_over;
+        const bool writes_standby =
+            step == Step::follow || step == Step::catch_up || step == Step::hand_over || step == Step::drain;
         EXPECT_FALSE(writes_standby && (world.unexported || world.open[standby]));
         EXPECT_FALSE(step == Step::open && world.open[standby] && !world.unexported);
         if (step == Step::hand_over || step == Step::open) world.open[world.primary] = step == Step::open;
+        if (step == Step::drain) pending.push_back({world.primary, Phase::switching, {}, world.unexported});
         if (step == Step::rejoin) world.open[standby] = world.unexported = false;
         pending.push_back(world);
         const auto roles = after({world.primary, world.phase}, step);

@@ -121,6 +121,7 @@ base::Result<std::unique_ptr<RangeBackup>> RangeBackup::open(Directory& director
     manifest.deletes = saved->deletes;
   }
   if (start == nullptr) return backup;
+  if (options.read_base) forget_checksums(manifest);
   const RereadTimes times{manifest.started_ms, (base != nullptr ? base : start)->started_ms,
                           static_cast<uint64_t>(base::to_ms(options.reread_within))};
   TRY_ASSIGN(backup->damage_, drop_damaged_ranges(directory, manifest, times, options.progress));
@@ -287,7 +288,7 @@ base::Status RangeBackup::checked(base::Status status) {
   if (status) return status;
   const auto code = status.error().code;
   found_damage_ = code == base::Code::corrupt;
-  if (found_damage_ ? options_.reread_within == base::Duration{} : code == base::Code::no_space && !folder_.remote())
+  if (found_damage_ ? options_.read_base : code == base::Code::no_space && !folder_.remote())
     (void)directory_.remove_unused_files(manifest_.number, {});
   return status;
 }

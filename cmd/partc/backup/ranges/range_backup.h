@@ -22,8 +22,9 @@ class RangeBackup {
  public:
   struct Options {
     bool versions = false, progress = false;
+    bool read_base = false;  // do not rely on the storage's checksums
     base::Duration timeout{};
-    base::Duration reread_within{};  // 0: read all earlier files
+    base::Duration reread_within{};  // 0: check all earlier files
     // Fails once the changes during the scan are no longer collected, so that roll_forward() is not possible.
     std::function<base::Status()> staging = base::ok;
   };

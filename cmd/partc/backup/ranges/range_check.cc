@@ -1,10 +1,41 @@
 #include "cmd/partc/backup/ranges/range_check.h"
 
+#include <span>
+
 #include "cmd/partc/backup/logic/changed_keys.h"
 #include "cmd/partc/backup/meter.h"
 #include "cmd/partc/backup/ranges/range_reader.h"
 
 namespace cantle::backup {
+namespace {
+
+base::Result<storage::Checksums> range_checksums(storage::Storage& folder, const Manifest& manifest,
+                                                 std::span<const size_t> indexes) {
+  storage::Names names;
+  for (const auto index : indexes)
+    for (const auto& file : manifest.ranges[index].files) names.push_back(range_file_name(file));
+  return folder.checksums(names);
+}
+
+// `current` is from before the read, so a file that changes in between is read again by the next backup.
+base::Status check_range(storage::Storage& folder, Manifest& manifest, size_t index,
+                         const storage::Checksums& current) {
+  bool unchanged = true;
+  for (auto& file : manifest.ranges[index].files) {
+    const auto found = current.find(range_file_name(file));
+    const auto checksum = found == current.end() ? "" : found->second;
+    unchanged = unchanged && !checksum.empty() && checksum == file.checksum;
+    file.checksum = checksum;
+  }
+  return unchanged ? base::ok() : verify_range(folder, manifest, index);
+}
+
+}  // namespace
+
+void forget_checksums(Manifest& manifest) {
+  for (auto& range : manifest.ranges)
+    for (auto& file : range.files) file.checksum.clear();
+}
 
 base::Result<std::vector<base::Error>> drop_damaged_ranges(const Directory& directory, Manifest& manifest,
                                                            const RereadTimes& times, bool progress) {
@@ -23,10 +54,11 @@ base::Result<std::vector<base::Error>> drop_damaged_ranges(const Directory& dire
   for (const auto& range : manifest.ranges) stored.push_back({stored_bytes(range), range.read_ms});
   const size_t due = ranges_to_reread(stored, times).size();
   const auto oldest_first = ranges_to_reread(stored, {.now_ms = times.now_ms});
+  TRY_ASSIGN(const auto checksums, range_checksums(*directory.folder(), manifest, std::span(oldest_first).first(due)));
   Meter meter(progress, "checked", 0, "earlier ranges");
   for (size_t i = 0; i < (damage.empty() ? due : oldest_first.size()); i++) {
     const size_t index = oldest_first[i];
-    const auto read = verify_range(*directory.folder(), manifest, index);
+    const auto read = check_range(*directory.folder(), manifest, index, checksums);
     if (!read && !is_damage(read.error())) return base::fail(read.error());
     if (read)
       manifest.ranges[index].read_ms = times.now_ms;

@@ -30,7 +30,7 @@ base::Result<std::vector<Step>> plan(Command command, Phase phase) {
   };
   switch (command) {
     case Command::run: return then({failed_over(phase) ? wait : follow});
-    case Command::failover: return failed_over(phase) ? then({isolate}) : std::vector{promote, open, isolate};
+    case Command::failover: return failed_over(phase) ? then({isolate}) : std::vector{drain, promote, open, isolate};
     case Command::switchover:
     case Command::resync:
       if (failed_over(phase))

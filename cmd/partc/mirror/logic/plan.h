@@ -3,6 +3,7 @@
 //
 // Invariants
 //   * Only the primary's tables are ever opened, and a switchover closes them before the roles change.
+//   * A failover fences the primary and applies its last changes first, unless the operator accepts less.
 //   * The old primary is overwritten after a failover only once `rejoin` has exported its unreplicated records.
 #pragma once
 
@@ -40,6 +41,7 @@ enum class Step : uint8_t {
   catch_up,   // copy the missing tables and apply a recent instant
   announce,   // record which tables are about to be fenced
   hand_over,  // fence the primary and apply its last changes
+  drain,      // catch_up, announce and fence for a failover, as far as the primary allows
   promote,    // finish applying the last stored instant
   open,       // let clients write to the primary
   isolate,    // fence the old primary if it is reachable
