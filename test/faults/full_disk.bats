@@ -48,6 +48,80 @@ allocate() {
 rows() { awk -v n="$1" -v v="$(incompressible 4000)" 'BEGIN { for (i = 0; i < n; i++) print "key" i "\t" v }'; }
 applied() { [ "$(zkctl table size "$1" --json | jq -s 'map(.records) | min')" = "$2" ]; }
 
+daemon_pids() { server status | awk '$3 ~ /^[0-9]+$/ { print $1, $3 }'; }
+# The files that a daemon may write through a memory map.
+mapped_files() {
+  local pid
+  for pid in $(daemon_pids | cut -d' ' -f2); do awk '$2 == "rw-s" && $6 ~ /^\// { print $6 }' "/proc/$pid/maps"; done |
+    grep "^$CLUSTER_DIR" | sort -u
+}
+no_free_byte() { [ "$(stat -f -c %a "$CLUSTER_DIR")" = 0 ]; }
+http() { curl -fsS --noproxy '*' --max-time 30 "${@:2}" "$CANTLE_HTTP/v1/tables/q/$1"; }
+redis() { redis-cli -e --no-auth-warning -u "$CANTLE_RESP" "$@"; }
+
+# full_cluster SERVERS: every daemon, its log and the coordination service share one disk without a free byte.
+full_cluster() {
+  local n file
+  mkdir "$CLUSTER_DIR"
+  mount -t tmpfs -o "size=$(($1 * 250))m" tmpfs "$CLUSTER_DIR" || skip "cannot mount a tmpfs here"
+  MOUNTED+=("$CLUSTER_DIR")
+  cluster_up --servers "$1" --mdservers 1 --http --resp
+  zkctl table create q --keyspace range --replicas "$1"
+  zkctl table create t --replication push --replicas "$1"
+  records rows 2000
+  for table in q t; do partc load $table rows --format tsv >/dev/null; done
+  partc put t k old
+  redis set k old
+
+  # Older releases and copies leave holes in these files.
+  mapfile -t mapped < <(mapped_files)
+  assert [ "${#mapped[@]}" -ge $((2 + 3 * $1)) ]
+  server down
+  for file in "${mapped[@]}"; do fallocate --dig-holes "$file"; done
+  server up
+  cluster_env
+  wait_for 60 leads
+  daemon_pids >before
+
+  # It also takes the space that the daemons release.
+  spawn filler.log bash -c "while :; do cat /dev/zero >>$CLUSTER_DIR/other; sleep 0.02; done"
+  for n in $(seq "$1"); do wait_for 60 read_only "p$n"; done
+  wait_for 60 no_free_byte
+  # Each open environment takes a slot in the tables of readers.
+  for n in {1..70}; do spawn "watch$n" partc watch t; done
+  for _ in 1 2; do
+    "$BATS_TEST_DIRNAME/full_disk_clients.py" "127.0.0.1:$(awk '$1 == "p1" { print $2 }' "$CLUSTER_DIR/ports")"
+  done
+  partc dump q --format tsv --timeout 60s | cmp - rows
+  assert_equal "$(partc get t k --timeout 60s)" old
+  assert_equal "$(http scan | grep -c '"key"')" 2000
+  assert_equal "$(redis get k)" old
+  partc route q k
+  replpush list --socket "$CLUSTER_DIR/run/r1.sock"
+  run ! partc put q k new --timeout 1s
+  run ! zkctl table create refused --replicas "$1" --timeout 1s
+  kill_jobs KILL
+  daemon_pids | diff before -
+  for file in "${mapped[@]}"; do assert [ "$(($(stat -c '%b * %B' "$file")))" -ge "$(stat -c %s "$file")" ]; done
+
+  rm "$CLUSTER_DIR/other"
+  for table in q t; do wait_for 60 partc put $table k new; done
+  wait_for 60 redis set k new
+  wait_for 60 http records/k -X PUT -d newer
+  zkctl table create later --replicas "$1"
+  partc put later k v
+  for table in q t; do verified $table; done
+  daemon_pids | diff before -
+  server kill p1
+  server start p1
+  run -1 grep index-set-aside "$CLUSTER_DIR"/run/p?.log
+}
+
+@test "on a disk without a free byte, every daemon keeps serving reads, and recovers" { full_cluster 1; }
+
+# bats test_tags=full
+@test "so do the daemons of three servers" { full_cluster 3; }
+
 # bats test_tags=full
 @test "with every disk full, puts name the cause, and reads and deletes work in both kinds of table" {
   cluster_up --servers 3 --mdservers 1

@@ -142,12 +142,8 @@ base::Status Env::open_files(const std::string& dir) {
   dir_ = dir;
   TRY_ASSIGN(writer_fd_, open_fd(dir + "/writer"));
   TRY_ASSIGN(bell_fd_, open_fd(bell_path()));
-  const int rc = env_->open([&](MDB_env* created) {
-    mdb_env_set_maxdbs(created, 8);
-    mdb_env_set_mapsize(created, kMapBytes);
-    mdb_env_set_maxreaders(created, kReadersMax);
-    return mdb_env_open(created, dir.c_str(), MDB_NOTLS, kFileMode);
-  });
+  const int rc = env_->open(dir, {.databases = 8, .readers = kReadersMax, .map_bytes = kMapBytes});
+  for (const char* name : {"/data.mdb", "/lock.mdb"}) base::inherit_owner(dir + name);
   if (rc == base::LmdbEnvironment::kPidTaken)
     return fail(Code::conflict, "a process in another PID namespace uses it with the same PID (" +
                                     std::to_string(::getpid()) + "); share one PID namespace, or connect to endpoints");
@@ -158,7 +154,6 @@ base::Status Env::open_files(const std::string& dir) {
                     " GiB of address space; raise ulimit -v or LimitAS, or use --endpoints in clients";
     return fail(std::move(error));
   }
-  for (const char* name : {"/data.mdb", "/lock.mdb"}) base::inherit_owner(dir + name);
   int fd = -1;
   if (mdb_env_get_fd(raw(), &fd) == 0) ::fcntl(fd, F_SETFD, FD_CLOEXEC);  // LMDB forgets this one
   int dead = 0;

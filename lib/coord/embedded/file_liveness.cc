@@ -36,11 +36,12 @@ base::Result<std::unique_ptr<SessionFile>> SessionFile::create(const std::string
   const int fd = ::open(fresh.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
   if (fd < 0) return base::fail(base::errno_error(fresh, errno));
   base::inherit_owner(fresh);  // the servers must be able to see that a session of root has died
-  std::unique_ptr<SessionFile> file(new SessionFile(path, id, fd));
+  std::unique_ptr<SessionFile> file(new SessionFile(fresh, id, fd));  // removes it on failure, as on a full disk
   auto lock = whole_file(F_WRLCK);
   if (::fcntl(fd, F_OFD_SETLK, &lock) != 0) return base::fail(base::errno_error("lock " + fresh, errno));
   TRY(file->beat(now));
   if (::rename(fresh.c_str(), path.c_str()) != 0) return base::fail(base::errno_error("rename " + fresh, errno));
+  file->path_ = path;
   return file;
 }
 

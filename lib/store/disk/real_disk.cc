@@ -21,6 +21,7 @@
 #include <sstream>
 
 #include "lib/base/check.h"
+#include "lib/base/file_blocks.h"
 #include "lib/store/disk/disk.h"
 
 namespace cantle::store {
@@ -297,10 +298,11 @@ base::Result<std::unique_ptr<Mapping>> RealDisk::map(std::string_view path, size
   if (::fstat(fd.get(), &st) != 0) return fail(errno_error(name, errno));
   if (static_cast<size_t>(st.st_size) < size) {
     if (!create) return fail(Code::not_found, name + ": shorter than " + std::to_string(size) + " bytes");
-    // Real blocks, so that a full disk is an error here and no SIGBUS later.
     if (const int err = ::posix_fallocate(fd.get(), 0, static_cast<off_t>(size)); err != 0)
       return fail(errno_error(name, err));
   }
+  // A copy of the file may be sparse.
+  if (const int err = base::allocate_blocks(fd.get(), 0); err != 0) return fail(errno_error(name, err));
   void* data = ::mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd.get(), 0);
   if (data == MAP_FAILED) return fail(errno_error("mapping " + name, errno));
   return std::make_unique<RealMapping>(static_cast<char*>(data), size);

@@ -13,7 +13,8 @@ namespace cantle::store {
 void mark_suspect(const std::string& dir, std::string_view why);  // best effort
 std::string suspect_reason(const std::string& dir);               // empty: not marked
 
-// From now on SIGBUS, or a crash during an LmdbCall on `dir`, marks `dir` and then takes its normal course.
+// From now on a SIGBUS in the map of DIR/data.mdb, or another crash during an LmdbCall on `dir`, marks `dir` and then
+// takes its normal course. A SIGBUS elsewhere, as in lock.mdb on a full disk, says nothing about the index.
 // One directory per process; call before opening the index.
 void mark_suspect_on_crash(const std::string& dir);
 bool marks_suspect_on_crash(const std::string& dir);

@@ -621,6 +621,16 @@ uint64_t fit_address_space(uint64_t wanted, bool write) {
   return bytes;
 }
 
+// LMDB reports the same errors for a bad header in either of its files.
+bool opens_without_lock_file(const std::string& dir) {
+  MDB_env* env = nullptr;
+  if (mdb_env_create(&env) != 0) return false;
+  mdb_env_set_mapsize(env, 1);  // raised to the size in use
+  const int rc = mdb_env_open(env, dir.c_str(), MDB_RDONLY | MDB_NOLOCK, 0);
+  mdb_env_close(env);
+  return rc == 0;
+}
+
 base::Result<std::unique_ptr<Env>> open_env(const std::string& dir, const LmdbOptions& options) {
   const auto data = dir + "/data.mdb";
   const bool fresh = ::access(data.c_str(), F_OK) != 0;
@@ -645,13 +655,13 @@ base::Result<std::unique_ptr<Env>> open_env(const std::string& dir, const LmdbOp
   if (options.write && map_bytes < wanted)
     base::log(base::Level::notice, "index-map-lowered",
               {{"dir", dir}, {"to_mib", map_bytes >> 20}, {"why", "the address space is too small"}});
-  const int rc = env->owner.open([&](MDB_env* created) {
-    mdb_env_set_maxdbs(created, kDbs);
-    mdb_env_set_mapsize(created, map_bytes);
-    mdb_env_set_maxreaders(created, options.readers);
-    return mdb_env_open(created, dir.c_str(), MDB_NOTLS | MDB_NORDAHEAD | (options.write ? 0U : MDB_RDONLY), 0640);
-  });
+  const unsigned flags = MDB_NORDAHEAD | (options.write ? 0U : MDB_RDONLY);
+  const int rc = env->owner.open(dir, {flags, kDbs, options.readers, map_bytes});
   env->env = env->owner.get();
+  if ((rc == MDB_INVALID || rc == MDB_VERSION_MISMATCH) && opens_without_lock_file(dir))
+    return fail(Code::io_error, "index " + dir +
+                                    ": lock.mdb is damaged, or in use by an incompatible LMDB; stop every process "
+                                    "that has it open, and start again");
   if (rc == ENOMEM) {
     auto error = env->error("open", rc);
     error.text +=
@@ -788,7 +798,5 @@ base::Status LmdbIndexFactory::purge_discarded() {
   }
   return ok();
 }
-
-void mark_suspect_on_sigbus(const std::string& dir) { mark_suspect_on_crash(dir); }
 
 }  // namespace cantle::store

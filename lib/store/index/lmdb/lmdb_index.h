@@ -68,7 +68,4 @@ class LmdbIndexFactory final : public IndexFactory {
   LmdbOptions options_;
 };
 
-// The same as mark_suspect_on_crash() in suspect.h.
-void mark_suspect_on_sigbus(const std::string& dir);
-
 }  // namespace cantle::store

@@ -1,6 +1,7 @@
 // Index checksums, quarantine, migration, page checks and compaction.
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -304,6 +305,38 @@ TEST_F(IndexFile, only_a_crash_inside_lmdb_marks_the_index) {
     EXPECT_FALSE(LmdbIndexFactory(dir).open());
     EXPECT_TRUE(LmdbIndexFactory(dir).set_aside("test"));
   }
+}
+
+TEST_F(IndexFile, only_a_bus_error_in_the_data_file_marks_the_index) {
+  build(1, 1);
+  const auto read_past_end = [&](const std::string& name) {
+    ::signal(SIGBUS, SIG_DFL);  // a sanitizer's handler would report the crash
+    mark_suspect_on_crash(dir);
+    const LmdbCall call(true);
+    const int fd = ::open((dir + name).c_str(), O_RDONLY);
+    const off_t past_end = off_t{1} << 30;
+    return *static_cast<volatile char*>(::mmap(nullptr, 1, PROT_READ, MAP_SHARED, fd, past_end));
+  };
+  EXPECT_EXIT(read_past_end("/lock.mdb"), testing::KilledBySignal(SIGBUS), "");
+  EXPECT_TRUE(LmdbIndexFactory(dir).open());
+  EXPECT_EXIT(read_past_end("/data.mdb"), testing::KilledBySignal(SIGBUS), "");
+  EXPECT_FALSE(LmdbIndexFactory(dir).open());
+}
+
+TEST_F(IndexFile, a_damaged_lock_file_is_no_damage_to_the_index) {
+  build(1, 1);
+  // As another process would, this keeps LMDB from initializing the file again.
+  const int fd = ::open((dir + "/lock.mdb").c_str(), O_RDWR);
+  struct flock shared {};
+  shared.l_type = F_RDLCK;
+  shared.l_len = 1;
+  ASSERT_EQ(::fcntl(fd, F_OFD_SETLK, &shared), 0);
+  ASSERT_EQ(::pwrite(fd, "junk", 4, 0), 4);
+  const auto refused = LmdbIndexFactory(dir).open();
+  ::close(fd);
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().code, base::Code::io_error) << refused.error().text;
+  EXPECT_TRUE(read_all(*LmdbIndexFactory(dir).open().value()));
 }
 
 // replpush can be the only process that reads a damaged row, and only partd can rebuild the index.
