@@ -91,10 +91,9 @@ QuorumHooks Serving::quorum_hooks() {
   hooks.verdict_of = [this](const model::ServerId& server) {
     return server == peers_.self() ? run_.verdict() : run_.health().verdict_of(server);
   };
-  hooks.check_memory = [this] { return gate_->check_memory(); };
+  hooks.values = values_;
   hooks.check_pressure = [this] { return gate_->check_pressure(); };
   hooks.memory_stuck = [this] { return gate_->memory_stuck(); };
-  hooks.note_read = [this](size_t bytes) { gate_->note_read(bytes); };
   hooks.check_ttl = std::bind_front(&PushHost::check_ttl, &push_);
   hooks.expiry_time = std::bind_front(&Expiry::now, &expiry_);
   hooks.confirm_expiry = std::bind_front(&Expiry::confirm, &expiry_);
@@ -143,10 +142,8 @@ void Serving::start() {
   admin_.add_handlers(server_);
   status_.add_handlers(server_);
   health_.add_handlers(server_);
-  gate_ = std::make_shared<RequestGate>(loop_, server_, storage_, peers_, tables_);
+  gate_ = std::make_shared<RequestGate>(loop_, server_, storage_, peers_, tables_, *values_);
   gate_->start();
-  gets_.check_memory_with([this] { return gate_->check_memory(); });
-  scans_.check_memory_with([this] { return gate_->check_memory(); });
   pusher_.start();
   const auto page_pause = [this] { return proto::admission::sweep_pause(gate_->overloaded()); };
   collector_.start(server_, page_pause, config_.timing.early_grace);

@@ -90,6 +90,7 @@ class Serving {
 
   MapTracker maps_{loop_, run_, storage_, session_, layout_, peers_.md(), map_events()};
   ReadBudget budget_{host_};
+  std::shared_ptr<ValueBudget> values_ = std::make_shared<ValueBudget>();
   proto::PushServer machine_{push_self()};
   PushHost push_{loop_, run_, storage_, peers_, maps_, machine_, push_hooks()};
   Quorum quorum_{{loop_, engine_, session_, layout_, peers_.links(), storage_.identity().incarnation},
@@ -107,18 +108,9 @@ class Serving {
   ExpirySweeper expiry_sweeper_{loop_, engine_, tables_, quorum_, expiry_};
   Writes writes_{loop_, tables_, parked_, push_, quorum_, guard_, storage_};
   Transactions transactions_{loop_, storage_, maps_, tables_, parked_, quorum_, growth_check()};
-  Gets gets_{loop_,
-             engine_,
-             peers_,
-             tables_,
-             parked_,
-             budget_,
-             machine_,
-             quorum_,
-             repair_,
-             expiry_,
-             config_.report_tombstones};
-  Scans scans_{loop_, engine_, peers_, tables_, parked_, budget_, machine_, quorum_, repair_, expiry_};
+  Gets gets_{loop_,    engine_,  peers_,  tables_, parked_, budget_,
+             *values_, machine_, quorum_, repair_, expiry_, config_.report_tombstones};
+  Scans scans_{loop_, engine_, peers_, tables_, parked_, budget_, *values_, machine_, quorum_, repair_, expiry_};
   marks::Marks marks_{{loop_, engine_, tables_, quorum_.requests(), transactions_.participant(), scans_.kept()},
                       storage_,
                       peers_,

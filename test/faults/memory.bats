@@ -94,6 +94,26 @@ many_watchers() {
   for table in q bulk; do partc verify $table --timeout 2m; done
 }
 
+# large_reads PATTERN: bursts of the kinds of request that match.
+large_reads() {
+  local name servers=()
+  cluster_up --servers 3 --mdservers 1 --partd-arg --memory-mib=256
+  zkctl table create one --keyspace range --replicas 1 --servers p1
+  zkctl table create two --keyspace hash --buckets 4 --replicas 1 --servers p2
+  zkctl table create three --keyspace range --replicas 1 --servers p3
+  zkctl table create all --keyspace range
+  zkctl table create push --keyspace range --replication push
+  for name in p1 p2 p3; do servers+=("$(pid_of $name):127.0.0.1:$(awk -v p=$name '$1 == p { print $2 }' "$CLUSTER_DIR/ports")"); done
+  "$BATS_TEST_DIRNAME/memory_values.py" 256 "$1" "${servers[@]}"
+}
+
+@test "failed checks and conditions on large records stay within the budget" {
+  large_reads '^local failed (check|cas)$|^stalled push get$'
+}
+
+# bats test_tags=full
+@test "so does every other request that reads large values" { large_reads .; }
+
 @test "a transaction that a follower can never hold fails at once" {
   cluster_up --servers 3 --mdservers 1
   restart_with p3 -- --memory-mib=128

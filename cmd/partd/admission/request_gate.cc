@@ -60,18 +60,25 @@ struct RequestGate::Waiting final : Queue::Job {
   base::Instant deadline;
 };
 
-RequestGate::RequestGate(io::Loop& loop, rpc::Server& server, Storage& storage, Peers& peers, const Tables& tables)
+RequestGate::RequestGate(io::Loop& loop, rpc::Server& server, Storage& storage, Peers& peers, const Tables& tables,
+                         proto::admission::ValueBudget& values)
     : loop_(loop),
       server_(server),
       storage_(storage),
       peers_(peers),
       tables_(tables),
+      values_(values),
       limits_(loop, storage.engine(), peers, tables),
       pacing_timer_(loop, [this] { pump(); }) {
   const auto& memory = storage.config().memory;
   queue_.limit_bytes(memory.request_queues);
   moves_.limit_bytes(memory.delayed_blocks);
-  if (memory.budget != 0) request_memory_.emplace(memory.requests);
+  if (memory.budget == 0) return;
+  request_memory_.emplace(memory.requests);
+  values.limit(memory.values, [this](bool share_is_full) {
+    return share_is_full ? base::fail(memory_refusal("values that requests have read fill their share; "))
+                         : check_memory();
+  });
 }
 
 void RequestGate::start() {
@@ -248,14 +255,14 @@ void RequestGate::tick() {
 
 uint64_t RequestGate::traffic() const {
   const auto counters = server_.counters();
-  return counters.bytes_in + counters.bytes_out + read_bytes_;
+  return counters.bytes_in + counters.bytes_out + values_.charged();
 }
 
 void RequestGate::update_memory() {
   const auto& config = storage_.config();
   if (!config.memory_used) return;
   measured_traffic_ = traffic();
-  memory_used_ = config.memory_used() + reserved_bytes_ + server_.replies().in_kernel();
+  memory_used_ = config.memory_used() + server_.replies().in_kernel();
   pressure_ = proto::admission::memory_pressure(memory_used_, config.memory.budget);
   queue_.set_throttled(pressure_ != MemoryPressure::none);
   measure_at_ = loop_.now() + (server_.inflight() == 0 && pressure_ == MemoryPressure::none ? kMeasureIdle : kGateTick);
@@ -275,13 +282,6 @@ void RequestGate::note_shortage() {
   overloaded_until_ = loop_.now() + kOverloadMemory;
 }
 
-void RequestGate::note_read(size_t bytes) {
-  if (memory_used_ == 0 || bytes < proto::admission::kLargeReplyBytes) return;
-  if (reserved_bytes_ == 0) loop_.next_turn(lifetime_.guard([this] { reserved_bytes_ = 0; }));
-  reserved_bytes_ += bytes;
-  read_bytes_ += bytes;
-}
-
 std::string RequestGate::memory_text() const {
   return std::to_string(memory_used_ >> 20) + " MiB in use, budget " +
          std::to_string(storage_.config().memory.budget >> 20) + " MiB";
@@ -290,7 +290,7 @@ std::string RequestGate::memory_text() const {
 base::Status RequestGate::check_memory() {
   TRY(check_pressure());
   auto& replies = server_.replies();
-  if (reserved_bytes_ < replies.limit() && replies.has_room(replies.limit())) return base::ok();
+  if (replies.has_room(replies.limit())) return base::ok();
   return base::fail(memory_refusal("undelivered replies fill their share; "));
 }
 

@@ -10,6 +10,7 @@
 
 #include "cmd/partd/admission/logic/fair_queue.h"
 #include "cmd/partd/admission/logic/memory_shortage.h"
+#include "cmd/partd/admission/logic/value_budget.h"
 #include "cmd/partd/admission/move_gate.h"
 #include "cmd/partd/admission/table_limits.h"
 #include "cmd/partd/storage.h"
@@ -21,7 +22,8 @@ namespace cantle::partd {
 
 class RequestGate {
  public:
-  RequestGate(io::Loop& loop, rpc::Server& server, Storage& storage, Peers& peers, const Tables& tables);
+  RequestGate(io::Loop& loop, rpc::Server& server, Storage& storage, Peers& peers, const Tables& tables,
+              proto::admission::ValueBudget& values);
 
   // Wraps the handlers of client requests, which must be registered by now.
   void start();
@@ -29,17 +31,13 @@ class RequestGate {
   TableLimits& limits() { return limits_; }
   void tick();
   void report(model::StatusReply& status) const;
-  // overloaded: the server is too close to its memory budget to take a request or to send a large reply.
-  base::Status check_memory();
-  // The same, whatever the room for replies.
+  // overloaded: the server is too close to its memory budget.
   base::Status check_pressure();
   // Requests have been refused for so long that the others have ended, and their replies are not the cause.
   bool memory_stuck();
   bool lasting_shortage() const { return shortage_.lasting(); }
   // Until that shortage ends, requests that lack memory fail with UNAVAILABLE, so that clients try another server.
   void redirect_clients() { redirecting_ = true; }
-  // Reserves memory for values that were read in this turn and will be copied into a reply.
-  void note_read(size_t bytes);
   // Clients have recently had to wait, so background work should slow down.
   bool overloaded() const { return loop_.now() < overloaded_until_; }
 
@@ -65,7 +63,9 @@ class RequestGate {
   void resume(const Queue::Popped& popped);
   void pump_soon();
   void pump();
-  uint64_t traffic() const;  // bytes of requests, replies and note_read() so far
+  // check_pressure(), and whether there is room for another reply.
+  base::Status check_memory();
+  uint64_t traffic() const;  // bytes of requests, replies and held values so far
   void update_memory();
   void note_shortage();
   base::Error memory_refusal(std::string_view cause);
@@ -78,6 +78,7 @@ class RequestGate {
   const Storage& storage_;
   Peers& peers_;
   const Tables& tables_;
+  const proto::admission::ValueBudget& values_;
   TableLimits limits_;
   MoveGate moves_{loop_, tables_, [this] { return overloaded() || loop_.now() < peer_overloaded_until_; }};
   std::list<Route> routes_;
@@ -89,7 +90,6 @@ class RequestGate {
   base::Instant tick_at_, sample_at_, batch_at_, ask_peers_at_, peer_interactive_until_;
   base::Instant overloaded_until_, peer_overloaded_until_;
   uint64_t memory_used_ = 0, measured_traffic_ = 0, refused_for_memory_ = 0;
-  uint64_t read_bytes_ = 0, reserved_bytes_ = 0;  // of note_read(): in all, and in this turn
   proto::admission::MemoryPressure pressure_ = proto::admission::MemoryPressure::none;
   proto::admission::MemoryShortage shortage_;
   base::Instant measure_at_, had_room_at_, short_of_memory_until_;

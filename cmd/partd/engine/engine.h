@@ -425,8 +425,8 @@ class Engine {
   base::Status install(const model::PartitionId& partition, Done done);
 
   // --- reading ------------------------------------------------------------------------------------
-  // Views are valid until the loop's next turn. All reads of one turn see one snapshot of the index. `partition` is a
-  // live tenure's.
+  // Views are valid until the next get() or the end of the loop's turn. All reads of one turn see one snapshot of the
+  // index. `partition` is a live tenure's.
   base::Result<std::optional<Found>> get(const model::PartitionId& partition, std::string_view key);
   using Each = std::function<bool(std::string_view key, const Found& found)>;
   base::Result<ScanEnd> scan(const model::PartitionId& partition, const ScanRange& range, const Each& each);

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "cmd/partd/admission/logic/value_budget.h"
 #include "lib/model/horizon.h"
 #include "lib/model/map/metadata.h"
 #include "lib/model/map/operation.h"
@@ -15,6 +16,8 @@
 #include "lib/wire/client_request.h"
 
 namespace cantle::partd {
+
+using proto::admission::ValueBudget;
 
 struct QuorumHooks {
   std::function<void(const base::Error&)> fail;
@@ -50,9 +53,7 @@ struct QuorumHooks {
   std::function<void(bool busy, std::function<void()>)> close_batches = [](bool, const auto& close) { close(); };
   // A read is about to return the stamp of a range or an absent key.
   std::function<void(const model::PartitionId&)> stamp_issued = [](const model::PartitionId&) {};
-  // RequestGate::check_memory(), before a get is answered, and before a transaction reads values.
-  std::function<base::Status()> check_memory = [] { return base::ok(); };
-  std::function<void(size_t bytes)> note_read = [](size_t) {};  // RequestGate::note_read()
+  std::shared_ptr<ValueBudget> values = std::make_shared<ValueBudget>();
   // RequestGate::check_pressure(), before a transaction takes many locks.
   std::function<base::Status()> check_pressure = [] { return base::ok(); };
   std::function<bool()> memory_stuck = [] { return false; };  // RequestGate::memory_stuck()

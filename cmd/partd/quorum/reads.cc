@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "cmd/partd/admission/logic/memory_plan.h"
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/quorum/write_locks.h"
 #include "lib/model/default_levels.h"
@@ -90,8 +89,8 @@ void Reads::answer_get(const Answering& a, const Replica* r, std::string_view ke
   if (model::is_redis_encoded((*found)->value) && !wire::wants_stored(params))
     if (const auto map = tables_.installed(r->name); map && model::is_redis_table(*map))
       return a.responder.fail(model::redis_encoded_error());
-  if ((*found)->value.size() >= proto::admission::kLargeReplyBytes)
-    if (const auto room = hooks_.check_memory(); !room) return a.responder.fail(room.error());
+  if (const auto room = hooks_.values->admit_reply((*found)->value.size()); !room)
+    return a.responder.fail(room.error());
   answer_.clear();
   wire::BufferedWriter w(answer_);
   w.map((a.lag_ms ? 4U : 3U) + (expires_ms != 0 ? 1U : 0U));

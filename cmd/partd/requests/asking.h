@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "cmd/partd/admission/logic/value_budget.h"
 #include "cmd/partd/push/feed.h"
 #include "lib/model/expiry.h"
 #include "lib/model/messages/messages.h"
@@ -30,18 +31,34 @@ struct Asking {
   rpc::Responder responder;
   size_t left;
   bool over = false;
+  proto::admission::ValueBudget::Hold values;  // of `quorum`
   std::string refusals;
-  std::string params;            // of a get
-  std::function<void()> repair;  // set if the local replica is damaged: the last resort when too few answer
+  std::optional<base::Error> overload;  // of a replica
+  std::string params;                   // of a get
+  std::function<void()> repair;         // set if the local replica is damaged: the last resort when too few answer
 
-  void refused(const base::Error& error) { refusals += (refusals.empty() ? "" : "; ") + to_string(error); }
-  // True once, when it is decided.
-  bool decided() {
-    if (over || (!quorum.done() && left > 0)) return false;
-    over = true;
-    return true;
+  // Counts an answer with that many bytes. False if the request has ended, or fails now for lack of memory.
+  bool accept(proto::admission::ValueBudget& budget, size_t bytes) {
+    if (over) return false;
+    left--;
+    const auto room = budget.take(values, bytes);
+    if (room) return true;
+    finish();
+    responder.fail(room.error());
+    return false;
   }
-  void give_up() const { repair ? repair() : responder.fail(too_few()); }
+  void refused(const base::Error& error) {
+    refusals += (refusals.empty() ? "" : "; ") + to_string(error);
+    if (error.code == base::Code::overloaded) overload = error;
+  }
+  bool decided() const { return quorum.done() || left == 0; }
+  // Moves the answers out, because a silent replica keeps this object alive until its call times out.
+  Quorum finish() {
+    over = true;
+    values.release();
+    return std::move(quorum);
+  }
+  void give_up() const { repair ? repair() : responder.fail(overload.value_or(too_few())); }
   base::Error too_few() const {
     base::Error error{base::Code::no_quorum, "too few replicas answered: " + refusals};
     error.retry_after_ms = push::kRetryAfterMs;

@@ -1,6 +1,5 @@
 #include "cmd/partd/requests/gets.h"
 
-#include "cmd/partd/admission/logic/memory_plan.h"
 #include "cmd/partd/quorum/logic/quorum_read.h"
 #include "cmd/partd/requests/asking.h"
 #include "lib/base/bytes.h"
@@ -103,8 +102,7 @@ base::Error Gets::not_found(const model::Version& version) const {
 void Gets::answer_with(std::string_view params, model::Level level, const store::Found& record,
                        const rpc::Responder& responder) {
   if (!record.deleted && !expiry_.has_expired(record.expires_ms)) {
-    if (record.value.size() >= proto::admission::kLargeReplyBytes)
-      if (const auto room = check_memory_(); !room) return responder.fail(room.error());
+    if (const auto room = values_.admit_reply(record.value.size()); !room) return responder.fail(room.error());
     encode_get(answer_, record.value, record.version, record.expires_ms);
     return responder.ok(answer_);
   }
@@ -148,25 +146,21 @@ void Gets::get_many(const wire::GetView& request, const push::Where& where, std:
                                        plan->asks.size() + (plan->here ? 1 : 0));
   state->params = params;
   const auto take = [this, state, level = request.level](uint32_t slot, base::Result<model::PushReadReply> reply) {
-    state->left--;
+    if (!state->accept(values_, reply ? reply->value.size() : 0)) return;
     if (reply)
       state->quorum.answered(slot, *reply);
     else
       state->refused(reply.error());
     if (!state->decided()) return;
-    if (!state->quorum.done()) return state->give_up();
-    if (const auto expired = state->quorum.partial_expiry())
-      return answer_with(state->params, level, {true, state->quorum.version(), {}, 0, *expired}, state->responder);
-    const auto result = state->quorum.result();
-    if (!result) return state->responder.fail(not_found(state->quorum.version()));
+    const auto answers = state->finish();
+    if (!answers.done()) return state->give_up();
+    if (const auto expired = answers.partial_expiry())
+      return answer_with(state->params, level, {true, answers.version(), {}, 0, *expired}, state->responder);
+    const auto result = answers.result();
+    if (!result) return state->responder.fail(not_found(answers.version()));
     answer_with(state->params, level, {false, result->version, result->value, 0, result->expires_ms.value_or(0)},
                 state->responder);
   };
-  for (const auto& ask : plan->asks)
-    peer_reads_.read(
-        ask.to, ask.envelope, request.key, request.deadline(),
-        [take, slot = ask.slot](base::Result<model::PushReadReply> reply) { take(slot, std::move(reply)); });
-  if (!plan->here) return;
   const auto take_own = lifetime_.guard([this, take = take, state, log = plan->log, key = std::string(request.key),
                                          slot = plan->own_slot](const auto& found) {
     if (!found && store::is_record_damage(found.error()))
@@ -176,9 +170,16 @@ void Gets::get_many(const wire::GetView& request, const push::Where& where, std:
     if (!found) return take(slot, base::fail(found.error()));
     take(slot, read_reply(*found));
   });
-  if (!engine_.needs_disk(plan->log, request.key) && budget_.get_on_loop())
-    return take_own(engine_.get(plan->log, request.key));
-  engine_.get_async(plan->log, request.key, take_own);
+  // The local replica comes first, so that the others are not asked for a value that does not fit.
+  if (plan->here && !engine_.needs_disk(plan->log, request.key) && budget_.get_on_loop())
+    take_own(engine_.get(plan->log, request.key));
+  else if (plan->here)
+    engine_.get_async(plan->log, request.key, take_own);
+  if (state->over) return;
+  for (const auto& ask : plan->asks)
+    peer_reads_.read(
+        ask.to, ask.envelope, request.key, request.deadline(),
+        [take, slot = ask.slot](base::Result<model::PushReadReply> reply) { take(slot, std::move(reply)); });
 }
 
 }  // namespace cantle::partd

@@ -13,14 +13,15 @@ namespace cantle::partd {
 class Gets {
  public:
   Gets(io::Loop& loop, store::Engine& engine, Peers& peers, const Tables& tables, ParkedRequests& parked,
-       ReadBudget& budget, const proto::PushServer& machine, Quorum& quorum, Repair& repair, Expiry& expiry,
-       bool report_tombstones)
+       ReadBudget& budget, ValueBudget& values, const proto::PushServer& machine, Quorum& quorum, Repair& repair,
+       Expiry& expiry, bool report_tombstones)
       : loop_(loop),
         engine_(engine),
         peers_(peers),
         tables_(tables),
         parked_(parked),
         budget_(budget),
+        values_(values),
         machine_(machine),
         quorum_(quorum),
         repair_(repair),
@@ -28,7 +29,6 @@ class Gets {
         report_tombstones_(report_tombstones) {}
 
   void add_handlers(rpc::Server& server);
-  void check_memory_with(std::function<base::Status()> check) { check_memory_ = std::move(check); }
   uint64_t count() const { return count_; }
 
  private:
@@ -50,6 +50,7 @@ class Gets {
   const Tables& tables_;
   ParkedRequests& parked_;
   ReadBudget& budget_;
+  ValueBudget& values_;
   const proto::PushServer& machine_;
   Quorum& quorum_;
   Repair& repair_;
@@ -58,7 +59,6 @@ class Gets {
   PeerReads peer_reads_{loop_, peers_.links()};
   std::string answer_;  // answers are built here
   uint64_t count_ = 0;
-  std::function<base::Status()> check_memory_ = [] { return base::ok(); };
   base::Lifetime lifetime_;
 };
 

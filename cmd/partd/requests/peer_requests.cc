@@ -77,9 +77,16 @@ void leave_out_known(store::Engine& engine, const model::PartitionId& log, model
 
 void PeerRequests::add_handlers(rpc::Server& server) {
   server.handle(kRpc.push_write, std::bind_front(&PeerRequests::serve_push_write, this));
-  server.handle(kRpc.push_read, std::bind_front(&PeerRequests::serve_push_read, this));
-  server.handle(kRpc.push_reads, std::bind_front(&PeerRequests::serve_push_reads, this));
-  server.handle(kRpc.push_scan, std::bind_front(&PeerRequests::serve_push_scan, this));
+  // These serve the clients of other servers, so their replies must fit in the share for undelivered replies.
+  const auto refusable = [this](auto serve) {
+    return [this, serve](const rpc::Call& call, rpc::Responder responder) {
+      responder.set_refusable();
+      (this->*serve)(call, std::move(responder));
+    };
+  };
+  server.handle(kRpc.push_read, refusable(&PeerRequests::serve_push_read));
+  server.handle(kRpc.push_reads, refusable(&PeerRequests::serve_push_reads));
+  server.handle(kRpc.push_scan, refusable(&PeerRequests::serve_push_scan));
   server.handle(kRpc.bulk_begin, std::bind_front(&PeerRequests::serve_bulk_begin, this));
   server.handle(kRpc.bulk_block, std::bind_front(&PeerRequests::serve_bulk_block, this));
   server.handle(kRpc.bulk_end, std::bind_front(&PeerRequests::serve_bulk_end, this));

@@ -1,6 +1,5 @@
 #include "cmd/partd/requests/scans.h"
 
-#include "cmd/partd/admission/logic/memory_plan.h"
 #include "cmd/partd/quorum/logic/quorum_read.h"
 #include "cmd/partd/requests/asking.h"
 #include "cmd/partd/requests/principal.h"
@@ -186,6 +185,12 @@ class ScanAnswer {
   size_t count_ = 0;
   std::optional<uint64_t> examined_;
 };
+
+size_t page_bytes(const model::PushScanReply& page) {
+  size_t bytes = 0;
+  for (const auto& entry : page.entries) bytes += sizeof entry + entry.key.size() + entry.value.size();
+  return bytes;
+}
 
 }  // namespace
 
@@ -449,10 +454,12 @@ void Scans::send_page(const ScanPlan& plan, const Expiry::Rows& expired, std::st
     return responder.fail(readable.error());
   }
   // There are few snapshots, and each serves one page at a time.
-  if (!plan.pin && page.size() >= proto::admission::kLargeReplyBytes)
-    if (const auto room = check_memory_(); !room) return responder.fail(room.error());
+  const size_t bytes = plan.pin ? 0 : page.size();
+  if (const auto room = values_.admit_reply(bytes); !room) return responder.fail(room.error());
   // A quorum table is read without its leader at levels session and any.
   if (expired.empty() || (plan.quorum && !model::is_linearizable(request.level))) return responder.ok(page);
+  const auto hold = std::make_shared<ValueBudget::Hold>();
+  if (const auto room = values_.take(*hold, bytes); !room) return responder.fail(room.error());
   // The deletes invalidate the page's stamp, so it is read again. On a full disk, nothing is deleted.
   const auto is_stale = [this, stamped = request.with_stamp == true, log = plan.log, row = expired.front()] {
     if (!stamped) return false;
@@ -460,7 +467,7 @@ void Scans::send_page(const ScanPlan& plan, const Expiry::Rows& expired, std::st
     return found && (!*found || (*found)->version != row.version);
   };
   expiry_.confirm(request.table, request.level, expired,
-                  [this, page = std::move(page), responder, snapshot = plan.pin.has_value(), params = plan.params,
+                  [this, page = std::move(page), hold, responder, snapshot = plan.pin.has_value(), params = plan.params,
                    as_of = plan.as_of, is_stale](const base::Status& status) {
                     // A snapshot outlives leadership and cannot be read again.
                     if ((status && !is_stale()) || snapshot) return responder.ok(page);
@@ -501,19 +508,20 @@ void Scans::scan_replicas(const ScanPlan& plan, const push::ReadPlan& reads, con
   const auto examined = plan.box ? std::make_shared<uint64_t>(0) : nullptr;
   const auto take = [this, state, plan, reads, window, examined](uint32_t slot,
                                                                  base::Result<model::PushScanReply> page) {
-    state->left--;
+    if (!state->accept(values_, page ? page_bytes(*page) : 0)) return;
     if (page && examined) *examined += page->examined.value_or(0);
     if (!page && store::is_record_damage(page.error()))
       state->repair = [this, plan, to = state->responder] { repair_and_retry(plan, to); };
     if (!page)
       state->refused(page.error());
-    else if (!state->over)
+    else
       state->quorum.answered(slot, std::move(*page));
     if (!state->decided()) return;
-    if (!state->quorum.done()) return state->give_up();
-    const auto result = state->quorum.result();
+    const auto answers = state->finish();
+    if (!answers.done()) return state->give_up();
+    const auto result = answers.result();
     const bool can_grow = window.records_max < model::kScanRecordsMax || window.bytes_max < model::kScanBytesMax;
-    if (can_grow && state->quorum.needs_larger_pages(result)) {
+    if (can_grow && answers.needs_larger_pages(result)) {
       auto larger = window;
       larger.records_max = std::min(window.records_max * kScanPageGrowth, model::kScanRecordsMax);
       larger.bytes_max = std::min<size_t>(window.bytes_max * kScanPageGrowth, model::kScanBytesMax);

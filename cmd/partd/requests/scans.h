@@ -13,21 +13,21 @@ namespace cantle::partd {
 class Scans {
  public:
   Scans(io::Loop& loop, store::Engine& engine, Peers& peers, const Tables& tables, ParkedRequests& parked,
-        ReadBudget& budget, const proto::PushServer& machine, Quorum& quorum, Repair& repair, Expiry& expiry)
+        ReadBudget& budget, ValueBudget& values, const proto::PushServer& machine, Quorum& quorum, Repair& repair,
+        Expiry& expiry)
       : loop_(loop),
         engine_(engine),
         peers_(peers),
         tables_(tables),
         parked_(parked),
         budget_(budget),
+        values_(values),
         machine_(machine),
         quorum_(quorum),
         repair_(repair),
         expiry_(expiry) {}
 
   void add_handlers(rpc::Server& server);
-  // A large page is sent only if `check` succeeds.
-  void check_memory_with(std::function<base::Status()> check) { check_memory_ = std::move(check); }
   // `as_of` is the time by which records expire, if not the current one.
   void scan(std::string_view params, rpc::Responder responder, bool parked, base::WallMs as_of = 0);
   void read_page(const model::PartitionId& log, store::ScanRange range,
@@ -61,13 +61,13 @@ class Scans {
   const Tables& tables_;
   ParkedRequests& parked_;
   ReadBudget& budget_;
+  ValueBudget& values_;
   const proto::PushServer& machine_;
   Quorum& quorum_;
   Repair& repair_;
   Expiry& expiry_;
   KeptScans kept_scans_{loop_.random()};
   uint64_t count_ = 0;
-  std::function<base::Status()> check_memory_ = [] { return base::ok(); };
   base::Lifetime lifetime_;
 };
 

@@ -161,6 +161,7 @@ struct Coordinators::Attempt {
   base::WallMs ttl_from;
   base::Duration part_limit;
   proto::txn::Coordinator machine;
+  ValueBudget::Hold values{};  // in the replies of its parts
 
   const model::TxnOp& first_op(size_t index) const { return request->txn.ops[machine.part(index).front()]; }
   void recall_positions(size_t parts, const proto::txn::SeenPositions& seen, const QuorumRequests& quorum) {
@@ -502,7 +503,7 @@ void Coordinators::send(const AttemptPtr& attempt, const std::vector<proto::txn:
       perform(attempt, attempt->machine.replied(index, std::move(reply)));
     };
     calls.reserve(sends.size());
-    calls.push_back({attempt->request_for(each), replied});
+    calls.push_back({attempt->request_for(each), replied, &attempt->values});
   }
   const auto timeout = std::min(attempt->request->deadline - parts_.loop.now(), attempt->part_limit);
   parts_.calls.call_all(sends.back().step == Step::prepare ? kPrepare : kRead, std::move(calls), timeout);
@@ -536,6 +537,7 @@ void Coordinators::run_at_home(const AttemptPtr& attempt, const proto::txn::Send
   job.sequence = {request.txn.client.value_or(0), request.txn.series.value_or(0), request.txn.age_ms.value_or(0)};
   job.home_locks = attempt->machine.home_locks();
   job.cause = step.cause;
+  job.values = &attempt->values;
   job.deadline = request.deadline;
   // A reply in a single partition leads to no other step, so it may be handled inside the write path.
   const bool is_last = attempt->machine.part_count() == 1 && !request.txn.reservation;

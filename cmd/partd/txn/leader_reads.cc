@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "cmd/partd/admission/logic/memory_plan.h"
 #include "cmd/partd/txn/logic/key_read.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/messages/limit_messages.h"
@@ -171,8 +170,7 @@ void LeaderReads::answer(const model::TxnGetRequest& request, const Plan& plan, 
   for (const auto& part : plan.parts)
     if (part.replica != nullptr)
       if (const auto may = part.replica->machine->may_read(read_at); !may) return responder.fail(may.error());
-  if (encoded.size() >= proto::admission::kLargeReplyBytes)
-    if (const auto room = quorum_.hooks.check_memory(); !room) return responder.fail(room.error());
+  if (const auto room = quorum_.hooks.values->admit_reply(encoded.size()); !room) return responder.fail(room.error());
   keys_ += plan.keys.size();
   unanswered_ += unanswered;
   if (!plan.reply.positions.empty()) responder.set_partition(plan.reply.positions.front().partition);

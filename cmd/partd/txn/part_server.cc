@@ -74,11 +74,11 @@ class BatchAnswer {
   void skip() {
     if (--awaited_ == 0) answer_within_frame(responder_, wire::encode(reply_));
   }
+  ValueBudget::Hold* values() { return &values_; }
 
  private:
   void keep(size_t index, model::TxnPartReply part) {
-    if (part.result.current) value_bytes_ += part.result.current->value.size();
-    for (const auto& got : part.result.values) value_bytes_ += got.value.size();
+    value_bytes_ += value_bytes(part);
     if (value_bytes_ > model::kTxnReadBytesMax && part.locks.empty()) return;
     for (auto& lock : part.locks) {
       lock.table.clear();
@@ -90,6 +90,7 @@ class BatchAnswer {
   rpc::Responder responder_;
   size_t awaited_, value_bytes_ = 0;
   model::TxnBatchReply reply_;
+  ValueBudget::Hold values_;
 };
 
 }  // namespace
@@ -152,7 +153,7 @@ void PartServer::serve_batch(std::string_view method, model::TxnPartRequest shar
     if (const auto valid = check_part(method, request); !valid)
       answer->add(index, base::fail(valid.error()));
     else if (const auto* r = find_led(method, request))
-      run(method, *r, std::move(request), std::bind_front(&BatchAnswer::add, answer, index));
+      run(method, *r, std::move(request), std::bind_front(&BatchAnswer::add, answer, index), answer->values());
     else
       answer->skip();
   }
@@ -166,8 +167,8 @@ const quorum::Replica* PartServer::find_led(std::string_view method, const model
   return r != nullptr && r->table == request.table_uuid && r->machine->may_write() ? r : nullptr;
 }
 
-void PartServer::run(std::string_view method, const quorum::Replica& led, model::TxnPartRequest request,
-                     PartDone done) {
+void PartServer::run(std::string_view method, const quorum::Replica& led, model::TxnPartRequest request, PartDone done,
+                     ValueBudget::Hold* values) {
   const auto partition = led.partition;
   if (request.yield) {
     yield(method, partition, request.attempt);
@@ -186,6 +187,7 @@ void PartServer::run(std::string_view method, const quorum::Replica& led, model:
   Job job{action, led.assignment, std::nullopt, std::move(request)};
   job.deadline = loop_.now() + part_timeout(job.request);
   job.done = std::move(done);
+  job.values = values;
   if (checks_ranges(method, job.request)) return ranges_.run(*quorum_.tables.installed(led.name), std::move(job));
   participant_.run(std::move(job));
 }

@@ -40,8 +40,9 @@ class PartServer {
   void serve(std::string_view method, std::string_view params, const rpc::Responder& responder, bool parked = false);
   // Null unless this server leads a partition with all the request's keys.
   const quorum::Replica* find_led(std::string_view method, const model::TxnPartRequest& request) const;
-  // `done` may be called at once, or from inside the write path.
-  void run(std::string_view method, const quorum::Replica& led, model::TxnPartRequest request, PartDone done);
+  // `done` may be called at once, or from inside the write path. `values`: as in Job.
+  void run(std::string_view method, const quorum::Replica& led, model::TxnPartRequest request, PartDone done,
+           ValueBudget::Hold* values = nullptr);
 
  private:
   void serve_batch(std::string_view method, model::TxnPartRequest shared, const rpc::Responder& responder);

@@ -62,6 +62,12 @@ proto::quorum::Priority priority_of_step(const model::TxnPartRequest& request) {
 
 }  // namespace
 
+size_t value_bytes(const model::TxnPartReply& reply) {
+  size_t bytes = reply.result.current ? reply.result.current->value.size() : 0;
+  for (const auto& got : reply.result.values) bytes += got.value.size();
+  return bytes;
+}
+
 base::Instant lock_wait_deadline(const Job& job, const quorum::Replica* r, base::Instant now) {
   const auto allowance = r != nullptr ? r->machine->commit_allowance(now) : base::Duration{};
   return std::min(job.deadline, now + kLockWaitMost + proto::quorum::kCommitsPerLock * allowance);
@@ -103,6 +109,7 @@ struct Participant::Running {
   proto::txn::Evaluation evaluation{};
   base::WallMs expired_by = 0;                  // read: records that had expired by this time have been deleted
   std::map<std::string_view, bool> reserved{};  // its keys, and whether it writes them
+  ValueBudget::Hold values;                     // unless the job names another
 };
 
 bool Participant::has_write_locks(const model::PartitionId& partition, const model::Interval& keys) const {
@@ -228,17 +235,20 @@ base::Status Participant::admit_large(const model::TxnPartRequest& prepare) cons
 }
 
 // Many steps can read before the first reply is sent, so the check at their arrival is not enough.
-proto::txn::Evaluation Participant::within_memory(const Job& job, const auto& evaluate) const {
-  const auto is_get = [](const model::TxnOp& op) { return op.op == model::TxnOpKind::get; };
-  if (!job.home_locks.empty() || std::ranges::none_of(job.request.ops, is_get)) return evaluate();
-  if (const auto room = quorum_.hooks.check_memory(); !room) return {base::fail(room.error())};
+proto::txn::Evaluation Participant::within_memory(Running& running, const auto& evaluate) const {
+  const auto& job = running.job;
+  if (!job.home_locks.empty() || std::ranges::all_of(job.request.ops, model::is_write, &model::TxnOp::op))
+    return evaluate();
+  auto& budget = *quorum_.hooks.values;
+  auto& hold = job.values != nullptr ? *job.values : running.values;
+  // A large transaction may itself be the cause of a shortage, which admit_large() handles.
+  if (const auto room = job.request.large ? base::ok() : budget.admit_step(); !room) return {base::fail(room.error())};
   auto evaluation = evaluate();
-  size_t bytes = 0;
-  if (evaluation.reply)
-    for (const auto& got : evaluation.reply->result.values) bytes += got.value.size();
-  else if (evaluation.reply.error().code == Code::too_large)
-    bytes = model::kTxnReadBytesMax;
-  quorum_.hooks.note_read(bytes);
+  const size_t bytes = evaluation.reply ? value_bytes(*evaluation.reply) : 0;
+  if (job.request.large || !evaluation.records.empty())
+    budget.charge(hold, bytes);
+  else if (const auto room = budget.take(hold, bytes); !room)
+    return {base::fail(room.error())};
   return evaluation;
 }
 
@@ -255,7 +265,7 @@ void Participant::step(const RunningPtr& running) {
   log_step.evaluate = [this, running](proto::quorum::Judge& judge, const proto::quorum::WriteSlot& slot) {
     auto& request = running->job.request;
     request.queues = request.queues && !yielding_.contains(request.attempt);
-    const auto& e = running->evaluation = within_memory(running->job, [&] {
+    const auto& e = running->evaluation = within_memory(*running, [&] {
       return evaluate(*running, {judge, slot.epoch, slot.first});
     });
     return quorum::LogStep::Outcome{e.records, e.after, e.repeat};
@@ -390,7 +400,7 @@ void Participant::read(const RunningPtr& running, const quorum::Replica& r) {
   }
   const auto now = running->expired_by != 0 ? running->expired_by : quorum_.hooks.expiry_time();
   const auto& e = running->evaluation =
-      within_memory(job, [&] { return proto::txn::read(quorum_.writes.judge(r), *epoch, job.request, now); });
+      within_memory(*running, [&] { return proto::txn::read(quorum_.writes.judge(r), *epoch, job.request, now); });
   if (const auto may = r.machine->may_read(loop_.refresh_now()); !may) return job.done(base::fail(may.error()));
   if (e.expired.empty() || running->expired_by != 0) return evaluated(running);
   // As for a get: a leader with a slower clock must not return these records later.

@@ -41,8 +41,12 @@ struct Job {
   std::vector<model::TxnKey> home_locks{};          // decide, if the home was prepared
   std::vector<proto::txn::DecisionId> decisions{};  // forget
   base::Instant deadline{};
-  PartDone done{};  // may be called from inside the write path
+  PartDone done{};                      // may be called from inside the write path
+  ValueBudget::Hold* values = nullptr;  // set if `done` keeps the reply; `done` must keep this alive
 };
+
+// Of its gets, and of the record that failed a check.
+size_t value_bytes(const model::TxnPartReply& reply);
 
 // When a step stops waiting for locks. Its attempt then releases the locks that it holds elsewhere. `r` may be null.
 base::Instant lock_wait_deadline(const Job& job, const quorum::Replica* r, base::Instant now);
@@ -88,8 +92,8 @@ class Participant {
   base::Status admit(const quorum::Replica& r, const Job& job) const;
   base::Status check_lock_space(const quorum::Replica& r, const std::string& key) const;
   base::Status admit_large(const model::TxnPartRequest& prepare) const;
-  // Fails a step that would read values while the server is short of memory.
-  proto::txn::Evaluation within_memory(const Job& job, const auto& evaluate) const;
+  // Charges the values that a step returns to the memory budget, or fails it without any effect.
+  proto::txn::Evaluation within_memory(Running& running, const auto& evaluate) const;
   proto::txn::Evaluation resolve(const Running& running, const proto::txn::Slot& slot) const;
   bool refuses_prepares(const model::PartitionId& partition) const;
   bool is_drained(const model::TableUuid& table) const;

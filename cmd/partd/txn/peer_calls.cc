@@ -42,6 +42,7 @@ struct PeerCalls::Call {
         table(part.request.table),
         request(std::move(part.request)),
         done(std::move(part.done)),
+        values(part.values),
         deadline(until) {}
   base::Duration timeout() const { return std::chrono::milliseconds(request.deadline_ms); }
 
@@ -49,6 +50,7 @@ struct PeerCalls::Call {
   std::string table;
   model::TxnPartRequest request;  // moved out if it runs on this server
   PartDone done;
+  ValueBudget::Hold* values;
   base::Instant deadline;
   base::Result<model::TxnPartReply> reply;
 };
@@ -99,7 +101,7 @@ void PeerCalls::route(const CallPtr& pending, std::vector<Batch>* batches) {
   const auto leader = partition != nullptr ? quorum_.router.remote_leader(partition->id) : std::nullopt;
   if (const auto* r = !leader ? server_.find_led(method, request) : nullptr)
     return server_.run(method, *r, std::move(request),
-                       lifetime_.guard(std::bind_front(&PeerCalls::finish, this, pending)));
+                       lifetime_.guard(std::bind_front(&PeerCalls::finish, this, pending)), pending->values);
   if (const auto bytes = batched_bytes(method, request); bytes && leader && batches != nullptr) {
     auto batch = std::ranges::find_if(*batches, [&](const Batch& b) {
       return b.leader == *leader && b.table == map->table && b.bytes + *bytes <= kPartBatchBytesMax &&
@@ -145,7 +147,7 @@ void PeerCalls::batch_replied(const std::vector<CallPtr>& calls, const base::Res
         lock.table = pending->table;
         lock.table_uuid = pending->request.table_uuid;
       }
-      finish(pending, std::move(*part.reply));
+      received(pending, std::move(*part.reply));
     } else if (part.error) {
       finish(pending, base::fail(wire::decode_error(*part.error)));
     } else {
@@ -156,8 +158,21 @@ void PeerCalls::batch_replied(const std::vector<CallPtr>& calls, const base::Res
 
 std::function<void(base::Result<std::string_view>)> PeerCalls::decoder_for(const CallPtr& pending) {
   return lifetime_.guard([this, pending = pending](const base::Result<std::string_view>& bytes) {
-    finish(pending, bytes ? wire::decode<model::TxnPartReply>(*bytes) : base::fail(bytes.error()));
+    received(pending, bytes ? wire::decode<model::TxnPartReply>(*bytes) : base::fail(bytes.error()));
   });
+}
+
+// The values in an encoded reply have not been charged to this server's memory budget yet.
+void PeerCalls::received(const CallPtr& pending, base::Result<model::TxnPartReply> reply) {
+  if (reply && pending->values != nullptr)
+    if (const auto room = quorum_.hooks.values->take(*pending->values, value_bytes(*reply)); !room) {
+      // The attempt cannot commit without this reply, and will not learn of these locks.
+      loop_.defer(lifetime_.guard([this, attempt = pending->request.attempt, locks = std::move(reply->locks)] {
+        resolve(attempt, locks, false, nullptr);
+      }));
+      reply = base::fail(room.error());
+    }
+  finish(pending, std::move(reply));
 }
 
 void PeerCalls::finish(const CallPtr& pending, base::Result<model::TxnPartReply> reply) {

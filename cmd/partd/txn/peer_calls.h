@@ -20,6 +20,7 @@ constexpr base::Duration kPeerCallMost = std::chrono::seconds(2);
 struct PartCall {
   model::TxnPartRequest request;
   PartDone done{};  // optional; runs from the loop. no_such_table: the table with that UUID has been dropped
+  ValueBudget::Hold* values = nullptr;  // as in Job
 };
 
 class PeerCalls {
@@ -52,6 +53,7 @@ class PeerCalls {
   void send_batch(Batch batch);
   void batch_replied(const std::vector<CallPtr>& calls, const base::Result<std::string_view>& bytes);
   std::function<void(base::Result<std::string_view>)> decoder_for(const CallPtr& pending);
+  void received(const CallPtr& pending, base::Result<model::TxnPartReply> reply);
   void finish(const CallPtr& pending, base::Result<model::TxnPartReply> reply);
   void check_dropped(const model::TxnPartRequest& request, PartDone done);
 

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "cmd/partd/admission/logic/memory_shortage.h"
+#include "cmd/partd/admission/logic/value_budget.h"
 #include "cmd/partd/watch/shared_parts.h"
 #include "lib/model/messages/watch_messages.h"
 #include "lib/wire/codec.h"
@@ -10,6 +11,29 @@ namespace cantle::proto::admission {
 namespace {
 
 using namespace std::chrono_literals;
+
+TEST(ValueBudget, requests_that_have_started_can_finish_and_released_values_make_room) {
+  constexpr uint64_t kValue = uint64_t{1} << 20;
+  ValueBudget budget;
+  ValueBudget::Hold first, second;
+  ASSERT_TRUE(budget.take(first, 100 * kValue)) << "without a limit, nothing is counted";
+  budget.limit(4 * kValue, [](bool full) { return full ? base::fail(base::Code::overloaded, "full") : base::ok(); });
+  ASSERT_TRUE(budget.take(first, 2 * kValue));
+  EXPECT_FALSE(budget.take(second, kValue));
+  EXPECT_TRUE(budget.take(second, kRequestBytes));
+  EXPECT_TRUE(budget.take(first, kValue));
+  {
+    ValueBudget::Hold written;
+    ASSERT_TRUE(budget.admit_step());
+    budget.charge(written, kValue);
+    EXPECT_FALSE(budget.admit_step());
+    EXPECT_FALSE(budget.take(first, kValue));
+    EXPECT_TRUE(budget.admit_reply(kValue));
+  }
+  EXPECT_TRUE(budget.admit_step());
+  first.release();
+  EXPECT_TRUE(budget.take(second, kValue));
+}
 
 class LastingShortage : public testing::Test {
  protected:

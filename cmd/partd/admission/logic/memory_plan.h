@@ -12,6 +12,7 @@ namespace cantle::proto::admission {
 constexpr uint32_t kMemoryMibMin = 128;
 // Reads are admitted before their size is known, so from this size they are checked again.
 constexpr uint64_t kLargeReplyBytes = uint64_t{16} << 10;
+constexpr uint64_t kRequestBytes = 1024;  // charged for any request in progress
 
 // In bytes. Each is an upper limit for a setting that has its own default.
 struct MemoryPlan {
@@ -20,7 +21,7 @@ struct MemoryPlan {
   uint64_t journal_queue = UINT64_MAX, uncommitted = UINT64_MAX, kept_blocks = UINT64_MAX;
   uint64_t request_queues = UINT64_MAX, partial_frames = UINT64_MAX, uploads = UINT64_MAX;
   uint64_t locks = UINT64_MAX, large_locks = UINT64_MAX;  // of ordinary and of large transactions
-  uint64_t requests = UINT64_MAX, replies = UINT64_MAX, connections = UINT64_MAX;
+  uint64_t requests = UINT64_MAX, values = UINT64_MAX, replies = UINT64_MAX, connections = UINT64_MAX;
   uint64_t watches = UINT64_MAX, watch_cache = UINT64_MAX;
   uint64_t reservations = UINT64_MAX, partial_blocks = UINT64_MAX, delayed_blocks = UINT64_MAX;
 };
@@ -42,6 +43,7 @@ constexpr MemoryPlan plan_memory(uint32_t budget_mib) {
           .locks = budget / 16,
           .large_locks = budget / 4,
           .requests = budget / 4,
+          .values = budget / 4,
           .replies = budget / 4,
           .connections = budget / 4,
           .watches = budget / 8,
@@ -54,7 +56,7 @@ constexpr MemoryPlan plan_memory(uint32_t budget_mib) {
 // What a client's request takes until it is answered: its bytes as parameters, decoded and in a block, and the state
 // of each operation. Every request fits in the share by itself.
 constexpr uint64_t request_memory(uint64_t bytes, uint64_t operations, uint64_t share) {
-  return std::min(1024 + 3 * bytes + 384 * operations, share);
+  return std::min(kRequestBytes + 3 * bytes + 384 * operations, share);
 }
 
 enum class MemoryPressure : uint8_t { none, throttle, refuse };

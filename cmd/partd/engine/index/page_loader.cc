@@ -93,7 +93,7 @@ void PageLoader::finish(const std::shared_ptr<Batch>& batch) {
   answer(batch, 0);
 }
 
-// The rest of a batch of large values waits until those of this turn have been released.
+// The rest of a batch of large values waits, so that the replies of this turn can be sent first.
 void PageLoader::answer(const std::shared_ptr<Batch>& batch, size_t from) {
   while (from < batch->done.size() && !readers_.turn_is_full()) batch->done[from++]();
   if (from < batch->done.size()) env_.executor.defer(env_.lifetime.guard([this, batch, from] { answer(batch, from); }));

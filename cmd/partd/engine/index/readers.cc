@@ -46,7 +46,7 @@ bool Readers::use_loaded(LoadedRows& rows) {
   const auto reader = turn_reader();
   if (!reader || !rows.snapshot || rows.snapshot != (*reader)->snapshot_id()) return false;
   for (const auto& [key, row] : rows.by_key) rows.pack(key, row);
-  for (std::string_view rest = turn_values_.emplace_back(std::exchange(rows.packed, {})); !rest.empty();) {
+  for (std::string_view rest = loaded_rows_.emplace_back(std::exchange(rows.packed, {})); !rest.empty();) {
     PackedRowHead head{};
     std::memcpy(&head, rest.data(), sizeof head);
     auto& row = loaded_[rest.substr(sizeof head, head.key_size)];
@@ -81,7 +81,7 @@ base::Result<std::optional<Found>> Readers::get(const model::PartitionId& partit
   if (held.entry != nullptr && held.entry->version >= row.version) return found_in(*held.entry);
   Found found{row.deleted, row.version, row.tail, row.flags, row.expires_ms};
   if (row.in_pieces || row.compressed) {
-    TRY_ASSIGN(found.value, value_of(*reader, keys, {key, row}, turn_values_.emplace_back()));
+    TRY_ASSIGN(found.value, value_of(*reader, keys, {key, row}, value_));
     turn_bytes_ += found.value.size();
   }
   if (cacheable && !row.in_pieces) cache_.add(part->extent, key, found);
@@ -239,8 +239,8 @@ base::Result<std::optional<Found>> Readers::found_in(const Entry& e) {
     std::string unused;
     return Found{e.deleted, e.version, *e.value(unused), e.flags, e.expires_ms()};
   }
-  TRY(turn_reader());  // ends the views with the turn
-  auto value = e.value(turn_values_.emplace_back());
+  TRY(turn_reader());  // so that end_turn() resets turn_bytes_
+  auto value = e.value(value_);
   turn_bytes_ += e.value_size;
   if (value) return Found{e.deleted, e.version, *value, e.flags, e.expires_ms()};
   // What was durable is not there any more: recovery finds out what is, and the other replicas have the rest (S62).
@@ -268,7 +268,7 @@ base::Result<Reader*> Readers::turn_reader() {
 void Readers::end_turn() {
   turn_->reset();
   turn_open_ = turn_stale_ = false;
-  turn_values_.clear();
+  loaded_rows_.clear();
   turn_bytes_ = 0;
   loaded_.clear();
 }

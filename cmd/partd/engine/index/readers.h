@@ -43,7 +43,7 @@ class Readers {
   Engine::Size size(const model::PartitionId& partition);
   base::Result<Reader*> turn_reader();
   void end_turn();
-  // The values that get() has assembled stay in memory until the end of the turn. True if they should not grow.
+  // True if get() has assembled so many large values that further reads should wait for the next turn.
   bool turn_is_full() const { return turn_bytes_ >= kTurnBytesMax; }
   void begin_ingest();
   // Begins a read on a read thread, now or when one of those under way has ended: each holds a slot of the index.
@@ -84,14 +84,15 @@ class Readers {
   Memtable& memtable_;
 
   std::unique_ptr<Reader> turn_;
-  // In the snapshot of turn_. The views point into turn_values_.
+  // In the snapshot of turn_. The views point into loaded_rows_.
   absl::flat_hash_map<std::string_view, std::optional<std::string_view>> loaded_;
   uint64_t reads_ = 0;
   bool turn_open_ = false;
   bool turn_stale_ = false;  // its snapshot may be older than an ingested chunk
   bool searching_ = false;
   model::PartitionId searched_;  // partitions take turns
-  std::deque<std::string> turn_values_;
+  std::deque<std::string> loaded_rows_;
+  std::string value_;  // the last one that get() had to assemble, decompress or read from the journal
   size_t turn_bytes_ = 0;
   // Of the pages that read threads have scanned and the loop has not yet delivered.
   std::shared_ptr<std::atomic<size_t>> scanned_bytes_ = std::make_shared<std::atomic<size_t>>(0);
