@@ -31,7 +31,7 @@ class Monitor {
 
  private:
   base::Clock& clock_;
-  metrics::Requests requests_{{"get", "scan", "put", "delete", "batch", "append", "incr", "touch"}};
+  metrics::Requests requests_{{"get", "scan", "put", "delete", "batch", "append", "incr", "touch", "multi_get", "txn"}};
 };
 
 }  // namespace cantle::httpgate

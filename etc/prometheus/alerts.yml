@@ -139,20 +139,28 @@ groups:
           description: "Lagging push replicas cannot catch up from this server. Start replpush."
 
       - alert: CantleRequestErrors
+        # Both request alerts list what they ignore, so they cover a new method, command or error code.
+        # This one ignores answers such as NOT_FOUND, redirects, mistakes of the caller, and replication.
         expr: |
-          sum without (method, code) (rate(cantle_request_errors_total{method=~"get|scan|put|delete|batch|cas|append|incr",
-            code=~"UNAVAILABLE|NO_QUORUM|OVERLOADED|READ_ONLY|OUTCOME_UNKNOWN|FAULTED|IO_ERROR|CORRUPT|NO_SPACE|5.."}[5m]))
-          / sum without (method) (rate(cantle_request_duration_seconds_count{method=~"get|scan|put|delete|batch|cas|append|incr"}[5m])) > 0.05
-        for: 5m
+          sum without (code) (rate(cantle_request_errors_total{
+            code!~"NOT_FOUND|CONDITION_FAILED|CONFLICT|EXISTS|STALE_ROUTE|NOT_LEADER|CATCHING_UP|FEED_LOST",
+            code!~"MALFORMED|INVALID|TOO_LARGE|NO_SUCH_TABLE|DENIED|4([^2].|2[^9])",
+            code!~"ERR|WRONGTYPE|NOSCRIPT|EXECABORT|NOAUTH|WRONGPASS|NOPERM|UNBLOCKED|NOGROUP|BUSYGROUP|BUSYKEY",
+            method!~"(bulk|horizon|pipe|push|quorum|repair)[.].*|digest|drop|epochs"}[5m]))
+          / rate(cantle_request_duration_seconds_count[5m]) > 0.05
+        for: 6m
         labels: {severity: warning}
         annotations:
-          summary: "More than 5% of the requests to {{ $labels.instance }} fail"
+          summary: "More than 5% of the {{ $labels.method }} requests to {{ $labels.instance }} fail"
           description: "Check the codes in cantle_request_errors_total and run zkctl status -x."
 
       - alert: CantleSlowRequests
+        # It ignores requests that wait by design or work through a whole range, and replication.
         expr: |
-          histogram_quantile(0.99,
-            rate(cantle_request_duration_seconds_bucket{method=~"get|put|delete|batch|cas|append|incr"}[5m])) > 0.5
+          histogram_quantile(0.99, rate(cantle_request_duration_seconds_bucket{
+            method!~"watch|txn[.](add|drain)|mark([.]step)?|fence|drain|link[.]check|table[.](create|drop)",
+            method!~"count|delete_prefix|hash|sample|(storage|trash)[.].*",
+            method!~"(bulk|horizon|pipe|push|quorum|repair)[.].*|digest|drop|epochs"}[5m])) > 0.5
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -4,12 +4,26 @@
 
 namespace cantle::metrics {
 
-constexpr std::string_view kTtlAlias = ".ttl";  // put.ttl counts as put
+namespace {
+
+// put.ttl counts as put.
+std::string_view counted_as(std::string_view method) {
+  constexpr std::string_view kTtlAlias = ".ttl";
+  if (method.ends_with(kTtlAlias)) method.remove_suffix(kTtlAlias.size());
+  return method;
+}
+
+// The last piece of a large transaction waits for the whole commit, so it is slow by design.
+bool is_record_request(model::Admit admit) {
+  return admit != model::Admit::always && admit != model::Admit::move && admit != model::Admit::txn_piece;
+}
+
+}  // namespace
 
 std::set<std::string_view> slow_log_methods() {
   std::set<std::string_view> names;
   for (const auto& method : model::all_methods())
-    if (method.traits().slow_log) names.insert(method.name());
+    if (method.traits().slow_log || is_record_request(method.admit())) names.insert(counted_as(method.name()));
   return names;
 }
 
@@ -22,11 +36,10 @@ RpcMonitor::~RpcMonitor() { server_.observe(nullptr); }
 
 void RpcMonitor::record(const rpc::Answered& answered) {
   const auto now = clock_.now();
-  Request request{.method = answered.method.empty() ? "unknown" : answered.method,
+  Request request{.method = answered.method.empty() ? "unknown" : counted_as(answered.method),
                   .took = now - answered.arrived,
                   .partition = answered.partition,
                   .peer = answered.caller.peer};
-  if (request.method.ends_with(kTtlAlias)) request.method.remove_suffix(kTtlAlias.size());
   if (answered.error != nullptr) request.error = base::code_name(answered.error->code);
   if (hook_ && !answered.partition.none()) request.table = hook_(answered, request.took);
   requests_.record(request, now);

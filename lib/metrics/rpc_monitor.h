@@ -8,7 +8,7 @@
 
 namespace cantle::metrics {
 
-std::set<std::string_view> slow_log_methods();  // those that are declared with slow_log
+std::set<std::string_view> slow_log_methods();  // reads and writes of records, and those declared with slow_log
 
 class RpcMonitor {
  public:

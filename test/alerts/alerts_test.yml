@@ -245,13 +245,56 @@ tests:
       - {series: 'cantle_request_errors_total{instance="good",method="get",code="NO_QUORUM"}', values: 0+1x90}
       - {series: 'cantle_request_errors_total{instance="good",method="get",code="NOT_FOUND"}', values: 0+90x90}
       - {series: 'cantle_request_duration_seconds_count{instance="good",method="get"}', values: 0+100x90}
+      # Successful requests of another kind do not hide them.
+      - {series: 'cantle_request_duration_seconds_count{instance="bad",method="put"}', values: 0+100000x90}
+      - {series: 'cantle_request_errors_total{instance="bad",method="txn",code="READ_ONLY"}', values: 0+10x90}
+      - {series: 'cantle_request_duration_seconds_count{instance="bad",method="txn"}', values: 0+10x90}
+      - {series: 'cantle_request_errors_total{instance="bad",method="future",code="FUTURE"}', values: 0+10x90}
+      - {series: 'cantle_request_duration_seconds_count{instance="bad",method="future"}', values: 0+10x90}
+      - {series: 'cantle_request_errors_total{instance="redis",method="hset",code="TRYAGAIN"}', values: 0+10x90}
+      - {series: 'cantle_request_duration_seconds_count{instance="redis",method="hset"}', values: 0+10x90}
+      - {series: 'cantle_request_errors_total{instance="http",method="multi_get",code="503"}', values: 0+10x90}
+      - {series: 'cantle_request_duration_seconds_count{instance="http",method="multi_get"}', values: 0+10x90}
+      - {series: 'cantle_request_errors_total{instance="http",method="txn",code="429"}', values: 0+10x90}
+      - {series: 'cantle_request_duration_seconds_count{instance="http",method="txn"}', values: 0+10x90}
+      - {series: 'cantle_request_errors_total{instance="good",method="lpush",code="WRONGTYPE"}', values: 0+10x90}
+      - {series: 'cantle_request_errors_total{instance="good",method="lpush",code="ERR"}', values: 0+10x90}
+      - {series: 'cantle_request_duration_seconds_count{instance="good",method="lpush"}', values: 0+20x90}
+      - {series: 'cantle_request_errors_total{instance="good",method="put",code="412"}', values: 0+10x90}
+      - {series: 'cantle_request_errors_total{instance="good",method="put",code="422"}', values: 0+10x90}
+      - {series: 'cantle_request_duration_seconds_count{instance="good",method="put"}', values: 0+20x90}
+      - {series: 'cantle_request_errors_total{instance="good",method="bulk.block",code="OVERLOADED"}', values: 0+10x90}
+      - {series: 'cantle_request_duration_seconds_count{instance="good",method="bulk.block"}', values: 0+10x90}
+      # One failure of a rare request.
+      - {series: 'cantle_request_errors_total{instance="good",method="fence",code="UNAVAILABLE"}', values: 0x28 1x60}
+      - {series: 'cantle_request_duration_seconds_count{instance="good",method="fence"}', values: 0x28 1x60}
     alert_rule_test:
       - alertname: CantleRequestErrors
         eval_time: 33m
         exp_alerts:
-          - exp_labels: {instance: bad, severity: warning}
+          - exp_labels: {instance: bad, method: get, severity: warning}
             exp_annotations:
-              summary: More than 5% of the requests to bad fail
+              summary: More than 5% of the get requests to bad fail
+              description: Check the codes in cantle_request_errors_total and run zkctl status -x.
+          - exp_labels: {instance: bad, method: txn, severity: warning}
+            exp_annotations:
+              summary: More than 5% of the txn requests to bad fail
+              description: Check the codes in cantle_request_errors_total and run zkctl status -x.
+          - exp_labels: {instance: bad, method: future, severity: warning}
+            exp_annotations:
+              summary: More than 5% of the future requests to bad fail
+              description: Check the codes in cantle_request_errors_total and run zkctl status -x.
+          - exp_labels: {instance: redis, method: hset, severity: warning}
+            exp_annotations:
+              summary: More than 5% of the hset requests to redis fail
+              description: Check the codes in cantle_request_errors_total and run zkctl status -x.
+          - exp_labels: {instance: http, method: multi_get, severity: warning}
+            exp_annotations:
+              summary: More than 5% of the multi_get requests to http fail
+              description: Check the codes in cantle_request_errors_total and run zkctl status -x.
+          - exp_labels: {instance: http, method: txn, severity: warning}
+            exp_annotations:
+              summary: More than 5% of the txn requests to http fail
               description: Check the codes in cantle_request_errors_total and run zkctl status -x.
 
   - interval: 1m
@@ -262,10 +305,27 @@ tests:
       - {series: 'cantle_request_duration_seconds_bucket{instance="good",method="put",le="0.5"}', values: 0+100x90}
       - {series: 'cantle_request_duration_seconds_bucket{instance="good",method="put",le="+Inf"}', values: 0+100x90}
       - {series: 'cantle_request_duration_seconds_bucket{instance="good",method="put",le="5"}', values: 0+100x90}
+      - {series: 'cantle_request_duration_seconds_bucket{instance="bad",method="txn",le="0.5"}', values: 0x90}
+      - {series: 'cantle_request_duration_seconds_bucket{instance="bad",method="txn",le="5"}', values: 0+10x90}
+      - {series: 'cantle_request_duration_seconds_bucket{instance="bad",method="txn",le="+Inf"}', values: 0+10x90}
+      - {series: 'cantle_request_duration_seconds_bucket{instance="bad",method="future",le="0.5"}', values: 0x90}
+      - {series: 'cantle_request_duration_seconds_bucket{instance="bad",method="future",le="5"}', values: 0+10x90}
+      - {series: 'cantle_request_duration_seconds_bucket{instance="bad",method="future",le="+Inf"}', values: 0+10x90}
+      - {series: 'cantle_request_duration_seconds_bucket{instance="good",method="watch",le="0.5"}', values: 0x90}
+      - {series: 'cantle_request_duration_seconds_bucket{instance="good",method="watch",le="5"}', values: 0+10x90}
+      - {series: 'cantle_request_duration_seconds_bucket{instance="good",method="watch",le="+Inf"}', values: 0+10x90}
     alert_rule_test:
       - alertname: CantleSlowRequests
         eval_time: 33m
         exp_alerts:
+          - exp_labels: {method: txn, instance: bad, severity: warning}
+            exp_annotations:
+              summary: The p99 latency of txn on bad is above 500 ms
+              description: Read the slow-request log and run partc top.
+          - exp_labels: {method: future, instance: bad, severity: warning}
+            exp_annotations:
+              summary: The p99 latency of future on bad is above 500 ms
+              description: Read the slow-request log and run partc top.
           - exp_labels: {method: put, instance: bad, severity: warning}
             exp_annotations:
               summary: The p99 latency of put on bad is above 500 ms

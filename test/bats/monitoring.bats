@@ -106,6 +106,42 @@ page_matches() { page | grep -E "$1"; }
   run -64 splitter auto --metrics-listen 127.0.0.1:99999
 }
 
+# alerts_of NAME: the alerts that fire if the daemon's requests so far repeat every minute, as "ALERT METHOD".
+alerts_of() {
+  cp "$ROOT/etc/prometheus/alerts.yml" .
+  {
+    printf '%s\n' 'rule_files: [alerts.yml]' 'tests:' '- interval: 1m' '  input_series:'
+    scrape "$1" | awk -v q="'" '/^cantle_request_(errors|duration_seconds_count)/ { print "  - {series: " q $1 q ", values: 0+" $2 "x30}" }'
+    echo "  promql_expr_test: [{expr: 'ALERTS{alertstate=\"firing\"}', eval_time: 30m, exp_samples: []}]"
+  } >test.yml
+  promtool test rules test.yml 2>&1 | grep -oP 'alertname="\K\w+"[^}]* method="[^"]+' | sed 's/".*"/ /' | sort
+}
+
+@test "failing transactions, HTTP requests and Redis commands raise the error alert, and a caller's mistakes do not" {
+  export CANTLE_METRICS_LISTEN=127.0.0.1:0
+  cluster_up --servers 2 --mdservers 1
+  zkctl table create q --replicas 1 --servers p1
+  zkctl table create far --replicas 1 --servers p2
+  start gate httpgate run --listen 127.0.0.1:0
+  start resp respgate run --listen 127.0.0.1:0 --table far --timeout 1s
+  http=http://$(address gate listening)/v1 redis=redis://$(address resp listening)
+  wait_for 30 redis-cli -e -u "$redis" set k v
+  run -1 redis-cli -e -u "$redis" lpush k v
+  run -1 redis-cli -e -u "$redis" incr k
+  run -22 fetch -f "$http/tables/q/records/none"
+  run -3 partc get q none
+  assert_equal "$(for name in p1 m1 r1 gate resp; do alerts_of $name; done)" ''
+
+  server kill p2
+  run -1 rpc p1 txn '{"ops": [{"op": 6, "table": "q", "key": "k"}, {"op": 6, "table": "far", "key": "k"}], "deadline_ms": 500}'
+  run -1 redis-cli -e -u "$redis" hget h field
+  run -22 fetch -f "$http/tables/far/count?timeout=500ms"
+  for pair in p1:txn resp:hget gate:count; do
+    run alerts_of "${pair%:*}"
+    assert_line "CantleRequestErrors ${pair#*:}"
+  done
+}
+
 @test "metrics follow a failover, lag, a lost majority and the recovery" {
   up
   old=$(leader)

@@ -67,8 +67,16 @@ void GatewayState::deliver(const Message& message, const std::function<bool(uint
     }
 }
 
+// Redis clients get ERR both for their own mistakes and for faults such as a damaged record. Alerts must tell them
+// apart.
+static std::string_view metric_label(const Unit& unit) {
+  const auto label = error_label(unit.reply);
+  return label == "ERR" && unit.error && unit.error->code != base::Code::invalid ? base::code_name(unit.error->code)
+                                                                                 : label;
+}
+
 void GatewayState::record(const Caller& caller, const Unit& unit, base::Duration took) {
-  if (options.observe) options.observe(unit.name, error_label(unit.reply), took);
+  if (options.observe) options.observe(unit.name, metric_label(unit), took);
   statistics.record(unit, took, loop.now());
   if (caller.table) field_expirer.notice(*caller.table);
   if (unit.refused) refusals.add(unit, caller.peer, loop.now());
