@@ -106,12 +106,13 @@ page_matches() { page | grep -E "$1"; }
   run -64 splitter auto --metrics-listen 127.0.0.1:99999
 }
 
-# alerts_of NAME: the alerts that fire if the daemon's requests so far repeat every minute, as "ALERT METHOD".
+# alerts_of NAME: the alerts that fire if the requests since NAME.before was scraped repeat every minute, as "ALERT METHOD".
 alerts_of() {
   cp "$ROOT/etc/prometheus/alerts.yml" .
   {
     printf '%s\n' 'rule_files: [alerts.yml]' 'tests:' '- interval: 1m' '  input_series:'
-    scrape "$1" | awk -v q="'" '/^cantle_request_(errors|duration_seconds_count)/ { print "  - {series: " q $1 q ", values: 0+" $2 "x30}" }'
+    scrape "$1" | awk -v q="'" 'NR == FNR { before[$1] = $2; next }
+      /^cantle_request_(errors|duration_seconds_count)/ { print "  - {series: " q $1 q ", values: 0+" $2 - before[$1] "x30}" }' "$1.before" -
     echo "  promql_expr_test: [{expr: 'ALERTS{alertstate=\"firing\"}', eval_time: 30m, exp_samples: []}]"
   } >test.yml
   promtool test rules test.yml 2>&1 | grep -oP 'alertname="\K\w+"[^}]* method="[^"]+' | sed 's/".*"/ /' | sort
@@ -121,11 +122,12 @@ alerts_of() {
   export CANTLE_METRICS_LISTEN=127.0.0.1:0
   cluster_up --servers 2 --mdservers 1
   zkctl table create q --replicas 1 --servers p1
-  zkctl table create far --replicas 1 --servers p2
+  zkctl table create far --replicas 1 --servers p2 --keyspace hash --option redis_format=3
   start gate httpgate run --listen 127.0.0.1:0
   start resp respgate run --listen 127.0.0.1:0 --table far --timeout 1s
   http=http://$(address gate listening)/v1 redis=redis://$(address resp listening)
   wait_for 30 redis-cli -e -u "$redis" set k v
+  for name in p1 m1 r1 gate resp; do scrape $name >$name.before; done
   run -1 redis-cli -e -u "$redis" lpush k v
   run -1 redis-cli -e -u "$redis" incr k
   run -22 fetch -f "$http/tables/q/records/none"
