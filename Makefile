@@ -200,7 +200,7 @@ UNIT_TESTS := $(addprefix $(B)/test/unit_,$(notdir $(UNIT_DIRS)))
 $(B)/test/unit_base: private LDLIBS += $(ALLOCATOR)
 
 # The simulator runs the real daemons, with test/sim/io in place of lib/io and lib/coord/open.cc.
-$(B)/test/sim: $(call objects,test/sim) $(call obj,$(patsubst %,lib/io/%.cc,address certificate fiber resolver task tls)) \
+$(B)/test/sim: $(call objects,test/sim) $(call obj,$(patsubst %,lib/io/%.cc,address certificate fiber resolver task tls tls_stream)) \
   $(filter-out %/open.o,$(call objects,lib/coord)) $(filter-out $(call archive,lib/io lib/coord),$(ALL_ARCHIVES)) \
   $(patsubst %,$(B)/obj/test/sim/%_main.o,partc zkctl splitter) \
   $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate respgate partc routegen splitter zkctl) test/support test/drill)

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/client/hosts/server_hosts.h"
+#include "lib/coord/zookeeper/zk_hosts.h"
 
 namespace cantle::mdserver {
 namespace {
@@ -26,7 +27,7 @@ void add_weakest(metrics::Scrape& scrape, const metrics::Scrape::Labels& labels,
 
 ToleranceMetrics::ToleranceMetrics(io::Loop& loop, coord::Session& session, std::string url)
     : loop_(loop), session_(session), url_(std::move(url)) {
-  if (url_.starts_with("zk://")) timer_.start({}, kProbeEvery);
+  if (coord::zk::is_zookeeper_url(url_)) timer_.start({}, kProbeEvery);
 }
 
 void ToleranceMetrics::probe() {

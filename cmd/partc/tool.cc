@@ -17,6 +17,7 @@
 #include "lib/client/transport/connections.h"
 #include "lib/coord/layout.h"
 #include "lib/coord/sync_session.h"
+#include "lib/coord/zookeeper/zk_hosts.h"
 #include "lib/daemon/descriptor.h"
 #include "lib/io/loop.h"
 
@@ -121,7 +122,7 @@ base::Result<client::Client*> Tool::client(const client::RetryOptions& retry) {
     if (!parts_->coord) return parts_->client.get();
     parts_->route_maps.attach(*parts_->client);
     TRY(parts_->coord->connect());
-    if (flags_.coord.starts_with("zk://") && parts_->coord->listing_time() >= kDistantListing)
+    if (coord::zk::is_zookeeper_url(flags_.coord) && parts_->coord->listing_time() >= kDistantListing)
       for (const auto role : {coord::Role::mdserver, coord::Role::partd}) parts_->preconnect(role);
   }
   return parts_->client.get();

@@ -27,14 +27,14 @@ base::Result<std::unique_ptr<Session>> open(io::Loop& loop, const Options& optio
     TRY_ASSIGN(auto session, file::FileSession::open(loop, dir, options.session_timeout, patience, options.read_only));
     return with_audit(loop, std::move(session), options);
   }
-  if (url.starts_with("zk://")) {
-    TRY_ASSIGN(auto session, zk::ZkSession::open(loop, url.substr(5), options.session_timeout, patience));
+  if (zk::is_zookeeper_url(url)) {
+    TRY_ASSIGN(auto session, zk::ZkSession::open(loop, url, options.session_timeout, patience));
     session->authenticate(options.auth, options.acl_root);
     if (options.read_only) session->set_read_only();
     return with_audit(loop, std::move(session), options);
   }
   return fail(Code::invalid,
-              "coordination URL must be zk://host:port,…[/chroot] or file:///directory, not \"" + options.url + "\"");
+              "coordination URL must be zk[s]://host:port,…[/chroot] or file:///dir, not \"" + options.url + "\"");
 }
 
 }  // namespace cantle::coord

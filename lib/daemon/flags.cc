@@ -6,6 +6,7 @@
 #include <fstream>
 
 #include "lib/daemon/access/access_control.h"
+#include "lib/coord/zookeeper/zk_hosts.h"
 #include "lib/daemon/app.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/help.h"
@@ -28,7 +29,7 @@ void add_global_flags(CLI::App& app, GlobalFlags& flags) {
   app.fallthrough();
   flags.config = config_from_environment();
   app.set_config("-c,--config", flags.config, "Configuration file");
-  app.add_option("--coord", flags.coord, "Coordination service: zk://h1:p,h2:p,h3:p[/chroot] or file:///dir");
+  app.add_option("--coord", flags.coord, "Coordination service: zk[s]://h1:p,h2:p,h3:p[/chroot] or file:///dir");
   app.add_option("--cluster", flags.cluster, "Name of the cluster")->capture_default_str();
   app.add_option("--token-file", flags.token_file, "File with the access token or the shared secret");
   app.add_option("--tls-ca", flags.tls.ca, "PEM file of trusted CA certificates; enables TLS");
@@ -91,10 +92,10 @@ void add_admin_flags(CLI::App& app, GlobalFlags& flags) {
 }
 
 base::Result<std::string> need_coord(const GlobalFlags& flags) {
-  if (flags.coord.starts_with("zk://") || flags.coord.starts_with("file://")) return flags.coord;
+  if (coord::zk::is_zookeeper_url(flags.coord) || flags.coord.starts_with("file://")) return flags.coord;
   if (!flags.coord.empty())
     return base::fail(base::Code::usage,
-                      "coordination service '" + flags.coord + "' must be zk://h1:p,h2:p,h3:p[/chroot] or file:///dir");
+                      "coordination service '" + flags.coord + "' must be zk[s]://h1:p,h2:p[/chroot] or file:///dir");
   return base::fail(base::Code::usage,
                     "no coordination service: set --coord URL, CANTLE_COORD, or `coord = \"…\"` in " + flags.config);
 }

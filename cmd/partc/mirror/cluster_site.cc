@@ -21,6 +21,7 @@ ClusterSite::ClusterSite(partc::Tool& main, const Site& site) : flags_(main.flag
 base::Result<std::unique_ptr<ClusterSite>> ClusterSite::connect(partc::Tool& main, const Site& site) {
   auto self = std::make_unique<ClusterSite>(main, site);
   main.loop().refresh_now();
+  if (!site.tls_ca.empty()) TRY(self->use_tls(site));
   if (auto connected = self->tool_.require_coordination("mirror"); !connected)
     return base::fail(std::move(connected).error().wrap("cluster " + describe(site)));
   TRY_ASSIGN(const auto node, self->tool_.coordination().get(coord::Layout(site.cluster).format()));
@@ -34,7 +35,7 @@ base::Result<std::unique_ptr<ClusterSite>> ClusterSite::connect(partc::Tool& mai
                                                "; upgrade all servers of " + describe(site) +
                                                ", then run zkctl upgrade");
   self->uuid_ = format.cluster;
-  if (!site.tls_ca.empty()) TRY(self->use_tls(site));
+  if (!site.tls_ca.empty()) main.loop().set_tls_for(self->uuid_.view(), main.loop().tls_for(site.coord));
   TRY_ASSIGN(self->client_, self->tool_.client());
   return self;
 }
@@ -43,7 +44,7 @@ base::Status ClusterSite::use_tls(const Site& site) {
   const io::TlsSettings settings{.ca = site.tls_ca, .cert = site.tls_cert, .key = site.tls_key};
   auto loaded = io::Tls::load(settings);
   if (!loaded) return base::fail(std::move(loaded).error().wrap("TLS files for cluster " + describe(site)));
-  tool_.loop().set_tls_for(uuid_.view(), *loaded);
+  tool_.loop().set_tls_for(site.coord, *loaded);
   reload_.emplace(tool_.loop(), SIGHUP, [this, settings, tls = *loaded] {
     if (const auto status = tls->reload(settings); !status)
       tool_.report(status.error().code, "warning: cannot reload the TLS files: " + status.error().text);

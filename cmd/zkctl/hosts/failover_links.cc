@@ -24,7 +24,8 @@ std::map<std::string, LinkTarget> link_targets(const Overview& o) {
   for (const auto& server : o.ensemble.servers) {
     if (!server.answered || io::is_loopback(server.address) || server.address.host == "localhost") continue;
     const auto host = o.server_hosts.of_address(server.address.host);
-    targets[to_string(server.address)] = {model::kZooKeeperLink, server.name(), host};
+    targets[to_string(server.address)] = {o.ensemble.tls ? model::kServerLink : model::kZooKeeperLink, server.name(),
+                                          host};
     if (server.election_address.empty()) continue;
     targets[server.election_address] = {model::kOpenLink, server.name(), host, true};
     // Only the leader listens there, and a server that cannot reach it does not serve.

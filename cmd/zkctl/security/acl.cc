@@ -30,11 +30,11 @@ class AclTree {
 
   base::Status connect() {
     TRY_ASSIGN(auto options, daemon::tool_coord_options(tool_.flags()));
-    if (!options.url.starts_with("zk://"))
+    if (!zk::is_zookeeper_url(options.url))
       return fail(Code::usage, "ACLs need ZooKeeper; protect a file:// store with its directory permissions");
     TRY(tool_.cluster());
     const std::chrono::seconds timeout(10);
-    TRY_ASSIGN(session_, zk::ZkSession::open(tool_.loop(), options.url.substr(5), timeout, timeout));
+    TRY_ASSIGN(session_, zk::ZkSession::open(tool_.loop(), options.url, timeout, timeout));
     session_->authenticate(options.auth, options.acl_root);
     return base::ok();
   }

@@ -6,6 +6,7 @@
 #include "lib/client/hosts/server_hosts.h"
 #include "lib/coord/zookeeper/zk_hosts.h"
 #include "lib/io/conn.h"
+#include "lib/io/loop.h"
 
 namespace cantle::hosts {
 namespace {
@@ -19,8 +20,8 @@ void add_server(std::vector<EnsembleServer>& servers, const std::string& host, u
   if (std::ranges::count(servers, address, &EnsembleServer::address) == 0) servers.push_back({address});
 }
 
-// A voter's line is server.N=HOST:PORT:PORT:participant[;CLIENT-ADDRESS].
-Ensemble configured_voters(std::string_view config, uint16_t default_port) {
+// A voter's line is server.N=HOST:PORT:PORT:participant[;CLIENT-ADDRESS]. The client address is never a TLS-only port.
+Ensemble configured_voters(std::string_view config, uint16_t default_port, bool tls) {
   Ensemble ensemble;
   std::istringstream lines{std::string(config)};
   for (std::string line; std::getline(lines, line);) {
@@ -29,7 +30,7 @@ Ensemble configured_voters(std::string_view config, uint16_t default_port) {
     const auto value = line.substr(line.find('=') + 1);
     const auto host = value.substr(0, value.find(':', value.starts_with('[') ? value.find(']') : 0));
     const size_t semicolon = value.find(';');
-    const auto client = io::parse_address(semicolon == std::string::npos ? "" : value.substr(semicolon + 1));
+    const auto client = io::parse_address(semicolon == std::string::npos || tls ? "" : value.substr(semicolon + 1));
     add_server(ensemble.servers, client && !io::is_wildcard(*client) ? client->host : host,
                client ? client->port : default_port);
     std::istringstream ports(value.substr(host.size()));
@@ -45,13 +46,12 @@ Ensemble configured_voters(std::string_view config, uint16_t default_port) {
 }  // namespace
 
 Ensemble find_ensemble(std::string_view url, std::string_view config) {
-  constexpr std::string_view kScheme = "zk://";
-  if (!url.starts_with(kScheme)) return {};
-  const auto target = coord::zk::parse_target(url.substr(kScheme.size()));
+  const auto target = coord::zk::parse_url(url);
   if (!target) return {};
   std::vector<EnsembleServer> listed;
   for (const auto& [host, port] : target->servers) add_server(listed, host, static_cast<uint16_t>(std::stoul(port)));
-  auto ensemble = configured_voters(config, listed.front().address.port);
+  auto ensemble = configured_voters(config, listed.front().address.port, target->tls);
+  ensemble.tls = target->tls;
   for (auto& server : listed)
     for (const auto& voter : ensemble.servers)
       if (voter.address == server.address) server = voter;
@@ -77,9 +77,8 @@ route::HostQuorum ensemble_quorum(const Ensemble& ensemble) {
 
 class EnsembleProbe::Request final : io::ConnHandler {
  public:
-  // ZooKeeper connections do not use the cluster's TLS settings.
-  Request(io::Loop& loop, EnsembleServer& server)
-      : server_(server), conn_(io::Conn::connect(loop, server.address, *this, nullptr)) {
+  Request(io::Loop& loop, EnsembleServer& server, bool tls)
+      : server_(server), conn_(io::Conn::connect(loop, server.address, *this, tls ? loop.tls() : nullptr)) {
     server_.error = "does not answer: timed out";
   }
   bool done() const { return !conn_; }
@@ -109,7 +108,7 @@ class EnsembleProbe::Request final : io::ConnHandler {
 
 EnsembleProbe::EnsembleProbe(io::Loop& loop, Ensemble ensemble, base::Duration timeout)
     : ensemble_(std::move(ensemble)), deadline_(loop, [this] { requests_.clear(); }) {
-  for (auto& server : ensemble_.servers) requests_.emplace_back(loop, server);
+  for (auto& server : ensemble_.servers) requests_.emplace_back(loop, server, ensemble_.tls);
   deadline_.start(timeout);
 }
 

@@ -30,6 +30,7 @@ struct EnsembleServer {
 struct Ensemble {
   std::vector<EnsembleServer> servers;  // none with embedded coordination
   size_t voters = 0;                    // 0 if the configuration is unknown
+  bool tls = false;                     // the URL requires it
 };
 
 // The servers in the URL or, if it lists too few, the voters in `config`, the value of kEnsembleConfigPath.

@@ -1,11 +1,28 @@
 #include "lib/coord/zookeeper/zk_acl.h"
 
+#include <absl/strings/escaping.h>
+#include <openssl/sha.h>
+
 #include <algorithm>
 
 namespace cantle::coord::zk {
 
 Acl open_acl() { return {{"world", "anyone", ZOO_PERM_ALL}}; }
 Acl creator_acl() { return {{"auth", "", ZOO_PERM_ALL}, {"world", "anyone", ZOO_PERM_READ}}; }
+
+std::string digest_id(const std::string& credentials) {
+  std::string digest(SHA_DIGEST_LENGTH, '\0');
+  SHA1(reinterpret_cast<const unsigned char*>(credentials.data()), credentials.size(),
+       reinterpret_cast<unsigned char*>(digest.data()));
+  return credentials.substr(0, credentials.find(':')) + ":" + absl::Base64Escape(digest);
+}
+
+Acl with_digests(Acl acl, const std::vector<std::string>& credentials) {
+  if (std::erase_if(acl, [](const AclEntry& entry) { return entry.scheme == "auth"; }) == 0) return acl;
+  for (const auto& secret : credentials) acl.push_back({"digest", digest_id(secret), ZOO_PERM_ALL});
+  std::sort(acl.begin(), acl.end());
+  return acl;
+}
 
 Acl inherited_acl(Acl root, std::string_view path) {
   const auto parent = [](std::string_view p) { return p.substr(0, std::min(p.rfind('/'), p.size())); };

@@ -30,6 +30,10 @@ using Acl = std::vector<AclEntry>;  // sorted
 Acl open_acl();
 // All permissions for the session's credentials, and read permission for everyone.
 Acl creator_acl();
+// ZooKeeper's name for the holder of "user:password".
+std::string digest_id(const std::string& credentials);
+// Names the credentials in creator_acl(). Over TLS, ZooKeeper would also grant its rights to the client's certificate.
+Acl with_digests(Acl acl, const std::vector<std::string>& credentials);
 // The ACL of the persistent znode at `path` in a cluster whose root has the ACL `root`.
 Acl inherited_acl(Acl root, std::string_view path);
 Acl from_library(const ACL_vector& list);

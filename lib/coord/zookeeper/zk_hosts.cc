@@ -41,10 +41,15 @@ constexpr base::Duration kLateNames = std::chrono::seconds(1);
 
 class Resolution {
  public:
-  Resolution(io::Loop& loop, const Target& target, std::function<void(base::Result<std::string>)> done)
+  Resolution(io::Loop& loop, const Target& target, std::function<void(base::Result<std::string>)> done,
+             HostNames* names)
       : done_(std::move(done)), outstanding_(target.servers.size()), timer_(loop, [this] { finish(); }) {
     for (const auto& server : target.servers) {
-      const auto found = [this, port = server.second](const io::Resolved& ips) { add(ips, port); };
+      const auto found = [this, server, names](const io::Resolved& ips) {
+        if (ips && names != nullptr)
+          for (const auto& ip : *ips) (*names)[ip + ":" + server.second] = server.first;
+        add(ips, server.second);
+      };
       if (io::is_numeric_host(server.first))
         loop.defer(lifetime_.guard([found, ip = server.first] { found(std::vector{ip}); }));
       else
@@ -94,6 +99,13 @@ base::Result<Target> parse_target(std::string_view text) {
   }
 }
 
+base::Result<Target> parse_url(std::string_view url) {
+  if (!is_zookeeper_url(url)) return fail(Code::invalid, "a ZooKeeper URL must start with zk:// or zks://");
+  TRY_ASSIGN(auto target, parse_target(url.substr(url.find("//") + 2)));
+  target.tls = url.starts_with("zks://");
+  return target;
+}
+
 std::string odd_list(std::vector<std::string> addresses) {
   std::sort(addresses.begin(), addresses.end());
   addresses.erase(std::unique(addresses.begin(), addresses.end()), addresses.end());
@@ -104,8 +116,8 @@ std::string odd_list(std::vector<std::string> addresses) {
 }
 
 std::shared_ptr<void> resolve(io::Loop& loop, const Target& target,
-                              std::function<void(base::Result<std::string>)> done) {
-  return std::make_shared<Resolution>(loop, target, std::move(done));
+                              std::function<void(base::Result<std::string>)> done, HostNames* names) {
+  return std::make_shared<Resolution>(loop, target, std::move(done), names);
 }
 
 }  // namespace cantle::coord::zk

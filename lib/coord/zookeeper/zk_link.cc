@@ -21,9 +21,11 @@ using namespace std::chrono_literals;
 namespace {
 
 constexpr base::Duration kRetry = 10ms;  // after the library reported an error; it spaces its own attempts
+constexpr base::Duration kClosePatience = 1500ms;  // as in the library
 
 std::mutex log_mutex;   // sessions may run on different threads
 std::string last_text;  // the log is the program's one global, and so is what the library last said
+base::Code last_code = base::Code::unavailable;
 
 // With all servers down the library talks tens of times a second; a line a second says as much. What it says is for who
 // asks: the session tells of a lost connection itself.
@@ -52,9 +54,15 @@ int from_uv(int events) {
 
 }  // namespace
 
-void note_problem(std::string text) {
+void note_problem(std::string text, base::Code code) {
   const std::lock_guard lock(log_mutex);
   last_text = std::move(text);
+  last_code = code;
+}
+
+base::Code problem_code() {
+  const std::lock_guard lock(log_mutex);
+  return last_code;
 }
 
 std::string library_said() {
@@ -68,12 +76,15 @@ std::string library_said() {
   return last_text;
 }
 
-Link::Link(io::Loop& loop, LinkOwner& owner) : loop_(loop), owner_(owner), timer_(loop, [this] { pump(); }) {}
+Link::Link(io::Loop& loop, LinkOwner& owner, const LinkSecurity& security)
+    : loop_(loop), owner_(owner), security_(security), timer_(loop, [this] { pump(); }) {}
 
 Link::~Link() { stop(); }
 
 bool Link::start(const std::string& addresses, base::Duration timeout, const clientid_t* resume) {
   stop();
+  tls_mode_ = security_.required || !security_.tls ? std::optional(security_.required) : std::nullopt;
+  try_tls_.clear();
   zoo_set_debug_level(ZOO_LOG_LEVEL_WARN);
   handle_ = zookeeper_init2(addresses.c_str(), on_session, static_cast<int>(base::to_ms(timeout)), resume, this,
                             ZOO_NO_LOG_CLIENTENV, log_line);
@@ -84,27 +95,56 @@ bool Link::start(const std::string& addresses, base::Duration timeout, const cli
   return true;
 }
 
-void Link::stop() {
+void Link::stop() { close(kClosePatience); }
+
+// zookeeper_close() waits until the socket is readable. The relay cannot run meanwhile, so it waits afterwards.
+void Link::close(base::Duration patience) {
   CHECK(!in_library_);
+  const auto relay = std::move(relay_);
+  const bool ends_session = connected() && poll_fd_ >= 0;
+  if (ends_session && (relay || patience == 0ms)) ::shutdown(poll_fd_, SHUT_RD);
   timer_.stop();
   drop_poll();
   if (!handle_) return;
   in_library_ = true;
   zookeeper_close(std::exchange(handle_, nullptr));  // answers what is outstanding with ZCLOSING
   in_library_ = false;
+  if (ends_session && relay) relay->finish(patience);
   changes_.clear();
 }
 
 // zookeeper_close() ends the session if it can reach the server.
 void Link::detach() {
   if (connected() && poll_fd_ >= 0) ::shutdown(poll_fd_, SHUT_RDWR);
-  stop();
+  close(0ms);
 }
 
-// zookeeper_close() waits until the socket is readable.
-void Link::hang_up() {
-  if (connected() && poll_fd_ >= 0) ::shutdown(poll_fd_, SHUT_RD);
-  stop();
+void Link::hang_up() { close(0ms); }
+
+bool Link::uses_tls(const io::Address& server) const {
+  return tls_mode_.value_or(try_tls_.contains(to_string(server)));
+}
+
+std::string Link::name_of(const io::Address& server) const {
+  const auto name = security_.names.find(server.host + ":" + std::to_string(server.port));
+  return name == security_.names.end() ? server.host : name->second;
+}
+
+// The library may have replaced its socket without reporting an error, so this asks the socket itself.
+void Link::add_tls(int fd) {
+  if (tls_mode_ == false || TlsRelay::is_relayed(fd)) return;
+  const auto server = server_address(zoo_get_current_server(handle_));
+  if (!uses_tls(server)) return;
+  drop_poll();
+  relay_ = std::make_unique<TlsRelay>(loop_, fd, *security_.tls, name_of(server));
+}
+
+void Link::connection_ended() {
+  drop_poll();
+  if (relay_ && !relay_->status()) note_problem(relay_->status().error().text, relay_->status().error().code);
+  relay_.reset();
+  const auto server = std::exchange(greeted_, "");
+  if (!server.empty() && try_tls_.erase(server) == 0) try_tls_.insert(server);
 }
 
 void Link::note_expired() {
@@ -130,10 +170,12 @@ void Link::pump() {
   in_library_ = true;
   const int rc = zookeeper_interest(handle_, &fd, &interest, &wait);
   in_library_ = false;
-  if (rc != ZOK || fd == -1)
-    drop_poll();
-  else
+  if (rc != ZOK || fd == -1) {
+    connection_ended();
+  } else {
+    add_tls(fd);
     watch_socket(fd, interest);
+  }
   timer_.start(rc != ZOK ? kRetry
                          : std::max<base::Duration>(
                                std::chrono::seconds(wait.tv_sec) + std::chrono::microseconds(wait.tv_usec), 1ms));
@@ -151,6 +193,8 @@ void Link::watch_socket(int fd, int interest) {
     poll_->data = this;
     poll_fd_ = fd;
   }
+  if (!tls_mode_ && zoo_state(handle_) == ZOO_ASSOCIATING_STATE)
+    greeted_ = to_string(server_address(zoo_get_current_server(handle_)));
   if (!connected()) watchdog_.expect(zoo_get_current_server(handle_), false);
   uv_poll_start(poll_, to_uv(interest), [](uv_poll_t* handle, int status, int events) {
     if (handle->data) static_cast<Link*>(handle->data)->ready(status, events);
@@ -191,7 +235,7 @@ void Link::process(int events) {
     events = ZOOKEEPER_READ;
   }
   in_library_ = false;
-  if (rc != ZOK && rc != ZNOTHING) drop_poll();
+  if (rc != ZOK && rc != ZNOTHING) connection_ended();
   tell_owner();
   pump();
 }
@@ -201,6 +245,7 @@ void Link::on_session(zhandle_t*, int type, int state, const char*, void* contex
 }
 
 void Link::note(int state) {
+  if (state == ZOO_CONNECTED_STATE && !tls_mode_) tls_mode_ = encrypted();
   if (state == ZOO_CONNECTED_STATE)
     changes_.push_back(Change::connected);
   else if (state == ZOO_EXPIRED_SESSION_STATE || state == ZOO_AUTH_FAILED_STATE)

@@ -88,10 +88,14 @@ int mode_of(CreateMode mode) {
 
 // --- Life --------------------------------------------------------------------------------------
 
-Result<std::unique_ptr<ZkSession>> ZkSession::open(io::Loop& loop, std::string_view target, Duration timeout,
+Result<std::unique_ptr<ZkSession>> ZkSession::open(io::Loop& loop, std::string_view url, Duration timeout,
                                                    Duration operation_timeout) {
-  TRY_ASSIGN(auto parsed, parse_target(target));
+  TRY_ASSIGN(auto parsed, parse_url(url));
+  LinkSecurity security{loop.tls_for(url), parsed.tls};
+  if (security.required && !security.tls)
+    return fail(Code::usage, "zks:// needs TLS; set --tls-ca, --tls-cert and --tls-key");
   std::unique_ptr<ZkSession> session(new ZkSession(loop, std::move(parsed), timeout, operation_timeout));
+  session->security_ = std::move(security);
   session->resolve_and_start(false);
   session->tick_timer_.start(timeout / 6, timeout / 6);
   return session;
@@ -111,7 +115,7 @@ ZkSession::ZkSession(io::Loop& loop, Target target, Duration timeout, Duration o
                  [this] {
                    if (online_) adopt_root_acl();
                  }),
-      link_(loop, *this) {}
+      link_(loop, *this, security_) {}
 
 ZkSession::~ZkSession() {
   lifetime_.end();
@@ -123,7 +127,7 @@ ZkSession::~ZkSession() {
 // `resume`: with the session we had, if any; whether it still lives, the servers say.
 void ZkSession::resolve_and_start(bool resume) {
   offline_since_ = loop_.refresh_now();
-  resolving_ = resolve(loop_, target_, [this, resume](Result<std::string> list) {
+  const auto resolved = [this, resume](Result<std::string> list) {
     const bool started = list && link_.start(*list, timeout_, resume && identity_ ? &*identity_ : nullptr);
     if (started) {
       offline_since_ = loop_.now();
@@ -135,7 +139,8 @@ void ZkSession::resolve_and_start(bool resume) {
     base::log(Level::warn, "coord.zookeeper",
               {{"error", list ? std::string("refused: ") + std::strerror(errno) : list.error().text}});
     retry_timer_.start(kResolveAgain);
-  });
+  };
+  resolving_ = resolve(loop_, target_, resolved, &security_.names);
 }
 
 void ZkSession::link_connected() { read_only_ ? deliver([this] { adopt_root_acl(); }) : greet(); }
@@ -209,9 +214,11 @@ void ZkSession::adopt_root_acl() {
 }
 
 Acl ZkSession::acl_for(std::string_view path, CreateMode mode) const {
-  if (mode == CreateMode::ephemeral || mode == CreateMode::ephemeral_sequential) return ephemeral_acl_;
-  return inherited_acl(persistent_acl_, path);
+  if (mode == CreateMode::ephemeral || mode == CreateMode::ephemeral_sequential) return as_sent(ephemeral_acl_);
+  return as_sent(inherited_acl(persistent_acl_, path));
 }
+
+Acl ZkSession::as_sent(Acl acl) const { return link_.encrypted() ? with_digests(std::move(acl), credentials_) : acl; }
 
 void ZkSession::go_online() {
   if (online_ || !link_.connected()) return;
@@ -502,8 +509,8 @@ void ZkSession::get_acl(const std::string& path, Done<Acl> done) {
 }
 
 void ZkSession::set_acl(const std::string& path, Acl acl, Done<Nothing> done) {
-  auto send = [p = full(path), acl = std::move(acl)](zhandle_t* zh, Call* call) {
-    return zoo_aset_acl(zh, p.c_str(), kAnyVersion, AclView(acl).get(), on_void, call);
+  auto send = [this, p = full(path), acl = std::move(acl)](zhandle_t* zh, Call* call) {
+    return zoo_aset_acl(zh, p.c_str(), kAnyVersion, AclView(as_sent(acl)).get(), on_void, call);
   };
   change<Nothing>(
       path, validate_path(path), send, [](const Reply&) { return Nothing{}; }, std::move(done));

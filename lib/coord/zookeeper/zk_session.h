@@ -1,4 +1,4 @@
-// ZkSession: a session with a ZooKeeper ensemble, `zk://h1:p,h2:p[/chroot]`.
+// ZkSession: a session with a ZooKeeper ensemble, `zk://h1:p,h2:p[/chroot]`, or `zks://` for TLS.
 //
 // Requests wait here until the session is connected, are handed to the library in order, and answered
 // once. A read whose reply was lost is asked again until its deadline. A change whose reply was lost is
@@ -31,8 +31,8 @@ namespace cantle::coord::zk {
 
 class ZkSession final : public Session, private LinkOwner {
  public:
-  // `target`: the URL without zk://.
-  static base::Result<std::unique_ptr<ZkSession>> open(io::Loop& loop, std::string_view target, base::Duration timeout,
+  // TLS uses loop.tls_for(url).
+  static base::Result<std::unique_ptr<ZkSession>> open(io::Loop& loop, std::string_view url, base::Duration timeout,
                                                        base::Duration operation_timeout);
   ~ZkSession() override;
 
@@ -109,6 +109,7 @@ class ZkSession final : public Session, private LinkOwner {
   void make_chroot(size_t upto);
   void adopt_root_acl();
   Acl acl_for(std::string_view path, CreateMode mode) const;
+  Acl as_sent(Acl acl) const;
   void go_online();
   void tick();
   void ping();
@@ -153,6 +154,7 @@ class ZkSession final : public Session, private LinkOwner {
 
   io::Loop& loop_;
   Target target_;
+  LinkSecurity security_;
   std::vector<std::string> credentials_;
   std::string acl_root_;
   Acl persistent_acl_ = open_acl(), ephemeral_acl_ = open_acl();

@@ -14,12 +14,18 @@
 
 #include "lib/io/conn.h"
 #include "lib/io/timer.h"
+#include "lib/io/tls_stream.h"
 
 namespace cantle::coord::zk {
 
+// "ip:port", as the client library writes it.
+io::Address server_address(std::string text);
+
 class Watchdog final : private io::ConnHandler {
  public:
-  Watchdog(io::Loop& loop, std::function<void()> silent);
+  // Returns null for a server that is reached without TLS.
+  using MakeTls = std::function<std::unique_ptr<io::TlsStream>(const io::Address& server)>;
+  Watchdog(io::Loop& loop, std::function<void()> silent, MakeTls make_tls);
 
   void set_servers(const std::string& list);  // "ip:port,ip:port"
   // Input from `server` is due. Unless `established`, leaving it loses nothing, so it gets less time.
@@ -31,17 +37,21 @@ class Watchdog final : private io::ConnHandler {
     io::Address server;
     std::unique_ptr<io::Conn> conn{};
     unsigned sent_at = 0;
+    std::unique_ptr<io::TlsStream> tls{};  // not the Conn's own, which would have to resolve the name again
     bool not_serving = false;
   };
 
   void send(Probe& probe);
-  void on_connected(io::Conn& conn) override { conn.write("srvr"); }
+  Probe& probe_of(const io::Conn& conn);
+  std::string_view decrypt(Probe& probe, std::string_view bytes);
+  void on_connected(io::Conn& conn) override;
   void on_bytes(io::Conn& conn, std::string_view reply) override;
   void on_closed(io::Conn& conn, const base::Error&) override;
   void tick();
 
   io::Loop& loop_;
   std::function<void()> silent_;
+  MakeTls make_tls_;
   std::vector<io::Address> servers_;
   std::string current_;
   std::list<Probe> probes_;
