@@ -13,6 +13,7 @@
 #include "cmd/zkctl/storage.h"
 #include "cmd/zkctl/undrop/command.h"
 #include "cmd/zkctl/verbs.h"
+#include "lib/coord/zookeeper/zk_hosts.h"
 #include "lib/daemon/access/access_control.h"
 #include "lib/daemon/cli/app.h"
 #include "lib/daemon/cli/option_source.h"
@@ -413,6 +414,8 @@ cli::App* add_deploy_verb(cli::App& app, Verbs& verbs, deploy::DeployFlags& f) {
   sub->add_option("--package", f.package, "Debian package of cantle to install or upgrade to");
   sub->add_flag("--dry-run", f.dry_run, "Check the hosts and print the steps; exit with status 2 if there are any");
   sub->add_flag("--allow-downtime", f.allow_downtime, "Restart a host even if tables are unavailable without it");
+  sub->add_flag("--plaintext-zookeeper", f.plaintext_zookeeper,
+                "Use ZooKeeper without TLS, as release 0.9.0 needs; exposes its password");
   sub->add_option("--skip", f.skip, "Leave out these unreachable hosts, comma-separated")->join(',');
   sub->add_flag("--force", f.force, "Overwrite changes from another copy of the directory, and stop its deploy");
   sub->add_option("--reset-zookeeper", f.reset_zookeeper, "Replace this host's damaged ZooKeeper data from the others");
@@ -481,7 +484,7 @@ void ignore_other_cluster(const cli::App& app, const std::vector<std::string>& a
     const auto source = daemon::source_of(*app.get_option(flag), arguments);
     if (source == daemon::Source::command_line) return false;
     if (source == daemon::Source::file_or_default && global.tls.ca.ends_with("/ca.pem")) return true;
-    const bool updates_ensemble = !(site.replace + site.remove).empty() && global.coord.starts_with("zk://");
+    const bool updates_ensemble = !(site.replace + site.remove).empty() && coord::zk::is_zookeeper_url(global.coord);
     return setup::Site(site.directory).has("plan") && !updates_ensemble;
   };
   if (is_foreign("--coord")) global.coord.clear();

@@ -46,9 +46,7 @@ echo "ok: a killed install finishes when repeated"
 pids db1 db2 db3 >before
 zkctl setup site --app shop --writer orders,resp
 zkctl deploy site
-sed -E '/default-server resolvers/d; /server db3/ { p; s/db3/db4/gp; s/db4/db5/g; }' /usr/share/cantle/haproxy/haproxy.cfg >/etc/haproxy/haproxy.cfg
-install -m 644 site/certs/ca.pem /etc/haproxy/cantle-ca.pem
-systemctl start haproxy
+start_proxy
 touch writes failures
 SSL_CERT_FILE=/dev/null ./writer.py site/apps/shop >writes &
 writer=$!
@@ -56,9 +54,10 @@ zkctl cert renew --dir site/certs --within 400d
 zkctl setup site
 zkctl deploy site
 openssl s_client -connect db2:7480 </dev/null | openssl x509 | diff site/certs/db2.pem -
+zookeeper_certificate db2 | diff site/certs/db2.pem -
 pids db1 db2 db3 | diff before -
 no_new_failures
-echo "ok: a new application and renewed certificates need no restart"
+echo "ok: a new application and renewed certificates restart only ZooKeeper"
 
 power_cut db2
 exits 4 zkctl deploy site

@@ -47,11 +47,11 @@ writes_work
 echo "ok: one disk is replaced"
 
 pids db2 db3 >before
-sed -i 's/:2181/:2182/g' site/hosts/*/cantle.conf
+sed -i 's/:2181/:2189/g' site/hosts/*/cantle.conf
 exits 75 zkctl deploy site --timeout 60s
 grep 'the previous files are back' out
 pids db2 db3 | diff before -
-exits 1 grep 2182 /hosts/*/root/etc/cantle/cantle.conf
+exits 1 grep 2189 /hosts/*/root/etc/cantle/cantle.conf
 eventually 'zkctl status -x'
 zkctl setup site --undo
 zkctl deploy site

@@ -26,6 +26,27 @@ has_acknowledged_writes() {
   [ -z "$(comm -23 acknowledged stored)" ]
 }
 
+as_admin=(-CAfile site/certs/ca.pem -cert site/certs/admin.pem -key site/certs/admin.key)
+zookeeper_certificate() { openssl s_client -connect "$1:2181" "${as_admin[@]}" </dev/null | openssl x509; }
+# requires_tls HOST...: their ZooKeeper servers refuse clients without TLS, and clients without a certificate.
+requires_tls() {
+  local host
+  for host; do
+    zkctl cat format --coord "zks://$host:2181"
+    exits 69 zkctl --config /dev/null cat format --coord "zk://$host:2181"
+    exits 77 zkctl --config /dev/null cat format --coord "zks://$host:2181" --tls-ca site/certs/ca.pem
+    on "$host" cat '/var/lib/cantle-zookeeper/*/zoo.cfg' >zoo.cfg
+    [ "$(grep -cxE '(sslQuorum|forceSnapshotSync|(client.)?portUnification)=true' zoo.cfg)" = 2 ]
+  done
+}
+
+# HAProxy serves kv.example for writer.py.
+start_proxy() {
+  sed -E '/default-server resolvers/d; /server db3/ { p; s/db3/db4/gp; s/db4/db5/g; }' /usr/share/cantle/haproxy/haproxy.cfg >/etc/haproxy/haproxy.cfg
+  install -m 644 site/certs/ca.pem /etc/haproxy/cantle-ca.pem
+  systemctl start haproxy
+}
+
 show_journals() {
   local host
   for host in /hosts/*; do on "${host##*/}" journalctl --no-pager -p notice -n 15 || true; done

@@ -1,10 +1,12 @@
 #!/bin/bash
 # run.sh DIR [TEST...]: checks the packages in DIR with lintian, then boots a copy of a clean Debian root without a
-# network for each test: guest (one host), and deploy, grow, faults, secrets and boot (several). Needs root.
-# DEB_ROOT names the cached clean root, and DEB_CODENAME its release. DEB_TRIXIE_ROOT is that of boot's Debian 13 host.
-# DEB_LINT=0 skips lintian.
+# network for each test: guest (one host), and the others in the last lines (several). Needs root.
+# DEB_ROOT names the cached clean root, and DEB_CODENAME its release. DEB_TRIXIE_ROOT is that of the Debian 13 host.
+# DEB_LINT=0 skips lintian. DEB_090 names the cantle package of release 0.9.0, which is otherwise built from git.
 set -euo pipefail
 here=$(realpath "$(dirname "$0")")
+# shellcheck source=test/compat/releases.bash
+source "$here/../compat/releases.bash"
 packages=$(realpath "$1")
 clean=$(realpath -m "${DEB_ROOT:-build/deb-root}")
 trixie=$(realpath -m "${DEB_TRIXIE_ROOT:-build/roots/trixie-systemd}")
@@ -24,9 +26,9 @@ in_root() {
 # prepare_image ROOT: the hosts' image, ROOT-hosts, has everything but cantle and ZooKeeper, which zkctl deploy installs.
 prepare_image() {
   local needs image=$1-hosts
-  [ -d "$image" ] || { cp -aT "$1" "$image.new" && mv "$image.new" "$image"; }
+  [ -d "$image" ] || { cp -aT "$1" "$image.new"; mv "$image.new" "$image"; }
   needs="$(dpkg-deb -f "$packages"/cantle_*.deb Depends), default-jre-headless, libzookeeper-java, openssh-server, sudo"
-  needs+=", iproute2, systemd-container, haproxy, python3-redis"
+  needs+=", iproute2, systemd-container, haproxy, python3-redis, tcpdump"
   ! grep -qsxF "$needs" "$image/needs" || return 0
   in_root "$image" apt-get -qq update
   in_root "$image" apt-get -qq satisfy --no-install-recommends "$needs"
@@ -35,6 +37,16 @@ prepare_image() {
   systemctl -q --root "$image" disable haproxy apt-daily.timer apt-daily-upgrade.timer
   : >"$image/etc/machine-id"
   echo "$needs" >"$image/needs"
+}
+
+package_090() {
+  local tree=build/compat/$RELEASE_090-deb
+  if ! compgen -G "$tree/build/release/deb/cantle_*.deb" >/dev/null; then
+    mkdir -p "$tree"
+    git archive "$RELEASE_090" | tar -x -C "$tree"
+    env -u MAKEFLAGS make -C "$tree" deb DEB_COMPRESS='-Zgzip -z1' >&2
+  fi
+  echo "$tree"/build/release/deb/cantle_*.deb
 }
 
 run_test() {
@@ -48,13 +60,14 @@ run_test() {
     cp -a "$clean-hosts" "$root"
     options+=(--bind-ro "$clean-hosts:/image")
   fi
-  if [ "$1" = boot ]; then
+  if [[ $1 =~ ^(boot|encryption|upgrade)$ ]]; then
     "$here/root.sh" "$trixie" trixie
     prepare_image "$trixie" >>"$packages/image.log"
     options+=(--bind-ro "$trixie-hosts:/image-trixie")
   fi
   mkdir "$root/test"
   cp "$packages"/{cantle,libcantle0,libcantle-dev,python3-cantle}_*.deb "$here"/*.{sh,py,service} "$here/../lib/example_config.sh" "$root/test"
+  [ "$1" != upgrade ] || cp "${DEB_090:-$(package_090)}" "$root/test/old.deb"
   [ "$1" != guest ] ||
     in_root "$root" sh -c 'apt-get -qq update &&
       apt-get -qq install --download-only --no-install-recommends /test/*.deb openssl rclone gcc libc6-dev pkgconf python3-pytest'
@@ -80,6 +93,6 @@ END
 }
 
 shift
-[ $# -gt 0 ] || set -- guest deploy grow faults secrets boot
+[ $# -gt 0 ] || set -- guest deploy grow faults secrets boot encryption upgrade upgrade_070
 for name; do run_test "$name"; done
 echo "test-deb: ok"

@@ -1,44 +1,21 @@
 #!/bin/bash
-# Runs inside the container that run.sh boots: secures an older site's ZooKeeper, and loses the site directory,
-# a ZooKeeper log, and at last all hosts.
+# Runs inside the container that run.sh boots: loses a ZooKeeper secret and log, the site directory, and at last all hosts.
 set -euxo pipefail
 cd /test
 # shellcheck source=test/deb/hosts.sh
 source ./hosts.sh
 trap '[ -e passed ] || show_journals' EXIT
 
-listeners() { on "$1" ss -Hltn | grep -oE '[0-9.*]+]?:(2181|3888)' | tr -d ']' | sort | xargs; }
-
 dpkg -i cantle_*.deb
 create_network 192.0.2. 24
 power_on db1 db2 db3
 zkctl setup site db1 db2 db3 --resp --backup db1 --app shop --writer resp
-# As release 0.7.0 wrote and installed it.
-rm site/{revisions,zk-peers.auth} site/hosts/*/{zk-peers.auth,zoo.sh}
-sed -i 's/;.*:2181/;2181/' site/hosts/*/zoo.members
-for host in db1 db2 db3; do
-  echo quorumListenOnAllIPs=true >>site/hosts/$host/zoo.cfg
-  sed "s/{id}/${host#db}/g" zookeeper_070.service >site/hosts/$host/cantle-zookeeper.service
-done
-deploy_until '^done.*roles status' --package cantle_*.deb
-deploy=$!
-[ "$(listeners db2)" = '*:2181 *:3888' ]
-cp -a site copy
+zkctl deploy site --package cantle_*.deb
+export CANTLE_CONFIG=$PWD/site/admin.conf
 cp -r site/apps/shop client
 touch writes
 ./sentinel_writer.py client 26379 >writes &
 writer=$!
-exits 4 zkctl deploy copy
-grep 'another deploy is running.*/test/site' out
-wait $deploy || { cat progress && false; }
-export CANTLE_CONFIG=$PWD/site/admin.conf
-[ "$(listeners db2)" = '127.0.1.1:2181 192.0.2.2:2181 192.0.2.2:3888' ]
-zkctl acl check --ensemble
-exits 77 zkctl set /visitor hello --create --coord-auth-file ''
-exits 4 zkctl deploy copy --force
-grep 'this copy of the directory is stale' out
-exits 1 grep ^failed writes
-echo "ok: a rolling deploy secures ZooKeeper, and another copy of the directory is refused"
 
 on db3 'echo 0: >/etc/cantle/zk-peers.auth && systemctl restart cantle-zookeeper'
 eventually 'ssh -n db1 journalctl -u cantle-zookeeper | grep "authentication is required"'
@@ -55,7 +32,8 @@ echo "ok: a ZooKeeper server with the wrong secret or damaged data is repaired"
 follower=$(zkctl status --json | jq -r 'first(.zookeeper[] | select(.mode == "follower")).address[:3]')
 ip -n "$follower" rule add ipproto 6 sport 2888 blackhole
 eventually "zkctl status -x | grep 'cannot reach $follower:2888'"
-zkctl status | grep 'tolerates 0 host failures'
+exits 2 zkctl status -x
+grep 'tolerates 0 host failures' out
 ip -n "$follower" rule delete ipproto 6 sport 2888 blackhole
 echo "ok: status reports a blocked port that is idle"
 

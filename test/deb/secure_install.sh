@@ -13,7 +13,7 @@ fails_visibly() {
   systemctl start "partc-$1@$2" || true
   job_is "$2" failing
   [ "$(property "partc-$1@$2" SubState)" != running ]
-  zkctl status --json | jq -e '.healthy | not'
+  jq -e '.healthy | not' <(zkctl status --json)
   eventually "! systemctl is-active partc-job-expected@$1:$2"
   zkctl jobs --remove "$2"
 }

@@ -34,6 +34,9 @@ using zkctl::setup::Site;
 constexpr const char* kRebuildWarning =
     "ZooKeeper has lost its majority. The cluster can be rebuilt from the remaining hosts, without the writes that "
     "only the lost hosts had; first read Recover from the loss of most hosts in cantle-install(7)";
+constexpr const char* kPlaintextWarning =
+    "with zk://, ZooKeeper's password and the metadata cross the network in clear text; give ZooKeeper a TLS port and "
+    "run zkctl setup DIRECTORY --coord zks://HOST:PORT,...";
 constexpr auto kZooKeeperNoticeTime = std::chrono::seconds(5);  // twice its tickTime times syncLimit
 
 // Prints each step as it happens, so that the output is complete even if zkctl is killed.
@@ -67,6 +70,8 @@ class Deployment {
 
   base::Result<int> run() {
     TRY_ASSIGN(payload_, Payload::load(site_, flags_.package));
+    if (payload_.plan.has_plaintext_foreign_ensemble() && !flags_.plaintext_zookeeper)
+      return base::fail(daemon::unsafe(kPlaintextWarning, "--plaintext-zookeeper"));
     TRY(read_host_flags());
     daemon::set_interrupt_note("run the command again to finish");
     auto status = converge();
@@ -146,10 +151,14 @@ class Deployment {
     TRY_ASSIGN(auto state, settled_survey());
     state.allow_downtime = flags_.allow_downtime;
     state.reset_zookeeper = reset_zookeeper_;
+    state.plaintext_zookeeper = flags_.plaintext_zookeeper;
+    if (read_only_ && state.tls_goal() != state.tls_stage)
+      advise("the change of ZooKeeper's TLS settings waits until the directory is writable");
     if (read_only_ && (state.old_ca || state.old_passwords))
       advise("new secrets for the hosts wait until the directory is writable");
     // The applications need the new CA before the hosts use it.
-    if (read_only_ || !flags_.recover_from.empty()) state.old_ca = state.old_passwords = false;
+    state.keeps_tls_stage = read_only_ || !flags_.recover_from.empty();
+    if (state.keeps_tls_stage) state.old_ca = state.old_passwords = false;
     // A later conflict means that another deploy has taken over.
     state.force = done_ == 0 && (flags_.force || !flags_.recover_from.empty());
     if (!flags_.dry_run) options_.claim = "try";

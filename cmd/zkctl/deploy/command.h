@@ -15,7 +15,7 @@ struct DeployFlags {
   std::string directory, package;
   std::vector<std::string> ssh_options;
   std::string timeout = "10m";
-  bool dry_run = false, allow_downtime = false, force = false, accept_loss = false;
+  bool dry_run = false, allow_downtime = false, force = false, accept_loss = false, plaintext_zookeeper = false;
   std::string skip, reset_zookeeper, recover_from;  // hosts
 };
 base::Result<int> run_deploy(zkctl::Tool& tool, const DeployFlags& flags);

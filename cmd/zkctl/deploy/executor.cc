@@ -59,6 +59,8 @@ base::Status Executor::perform_here(const Step& step) const {
   if (step.action == "record-revision") return write_record(step.arguments, state_.cluster.ensemble_closed);
   if (step.action == "rotate-secrets")
     return zkctl::setup::advance_rotation(site_, random, [this](const auto& path) { return secure_znodes(path); });
+  if (step.action == "zookeeper-tls-stage")
+    return zkctl::setup::write_tls_stage(site_, random, std::stoul(step.arguments[0]));
   if (step.action == "replace-passwords") return zkctl::setup::replace_passwords(site_, random);
   if (step.action == "rename-backup-jobs") return rename_backup_jobs();
   if (step.action == "rebuild") return rebuild();
@@ -83,8 +85,8 @@ base::Result<Remote::Variables> Executor::data_for(const Step& step) const {
   }
   if (step.action == "join-zookeeper" || step.action == "bind-zookeeper" || step.action == "remove-zookeeper-member") {
     data["credentials"] = {payload_.zookeeper_credentials};
-    data["ensemble"] = {payload_.plan.coord.substr(std::string_view("zk://").size())};
-    data["member"] = {zkctl::setup::ensemble_member(host)};
+    data["ensemble"] = {payload_.plan.coord};
+    data["member"] = {zkctl::setup::ensemble_member(payload_.plan, host)};
   }
   if (step.action == "join-zookeeper") {
     TRY_ASSIGN(const auto members, remote_.ensemble());

@@ -36,7 +36,7 @@ base::Status check_setting(const std::string& name, const std::string& value, Na
   daemon::GlobalFlags flags;
   flags.coord = value;
   TRY(daemon::need_coord(flags));
-  if (value.starts_with("zk://")) TRY(coord::zk::parse_target(value.substr(value.find("//") + 2)));
+  if (coord::zk::is_zookeeper_url(value)) TRY(coord::zk::parse_url(value));
   return base::ok();
 }
 

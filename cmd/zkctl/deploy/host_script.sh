@@ -22,11 +22,15 @@ mark() { mkdir -p $state/pending && touch "${@/#/$state/pending/}" && sync $stat
 unmark() { rm -f "${@/#/$state/pending/}"; }
 
 # The host's own name may lead to another address than ZooKeeper's.
+zookeeper_address() { xargs 2>/dev/null </etc/cantle/zoo.address || echo "${address:?}"; }
+zookeeper_members() { grep -soP '^dynamicConfigFile=\K.*' "$zookeeper/zoo.cfg" || echo "$zookeeper/zoo.cfg"; }
+accepts() { (: <>"/dev/tcp/$1/2181") 2>/dev/null; }
+
+# A server that requires TLS answers srvr in plaintext only on loopback.
 zookeeper_serves() {
-  local target
-  target=$(xargs 2>/dev/null </etc/cantle/zoo.address) || target=${address:?}
   # shellcheck disable=SC2016  # the inner shell expands this
-  [[ $(timeout 5 bash -c 'exec 3<>"/dev/tcp/$0/2181" && printf srvr >&3 && cat <&3' "$target" 2>/dev/null) == *Mode:* ]]
+  [[ $(timeout 5 bash -c 'exec 3<>/dev/tcp/127.0.0.1/2182 || exec 3<>"/dev/tcp/$0/2181" && printf srvr >&3 && cat <&3' \
+    "$(zookeeper_address)" 2>/dev/null) == *Mode:* ]]
 }
 
 path_of() {
@@ -66,11 +70,14 @@ begin_change() {
 }
 
 probe_zookeeper() {
-  local members mount
+  local mount
   if command -v java >/dev/null && [[ $(version libzookeeper-java) == installed* ]]; then echo installed zookeeper; fi
   if compgen -G "$zookeeper/version-2/snapshot.*" >/dev/null; then echo installed zookeeper-data; fi
-  members=$(grep -soP '^dynamicConfigFile=\K.*' "$zookeeper/zoo.cfg") || members=$zookeeper/zoo.cfg
-  grep -soP '^server[.]\K\d+' "$members" | sed 's/^/member /' || true
+  grep -soP '^server[.]\K\d+' "$(zookeeper_members)" | sed 's/^/member /' || true
+  if [ -e /run/cantle-zookeeper/keys.pem ]; then
+    cat /etc/cantle/{host.key,host.pem,ca.pem} | cmp -s - <(cat /run/cantle-zookeeper/{keys,ca}.pem) &&
+      echo certificates current || echo certificates old
+  fi
   sed -n '1s/^/zookeeper-address /p' /etc/cantle/zoo.address 2>/dev/null || true
   sed -n '1s/^/zookeeper-bound /p' /run/cantle-zookeeper/address 2>/dev/null || true
   if read -r mount 2>/dev/null </etc/cantle/zoo.mount && ! mountpoint -q "$mount"; then echo "zookeeper-unmounted $mount"; fi
@@ -79,8 +86,9 @@ probe_zookeeper() {
     systemctl -q is-active cantle-zookeeper 2>/dev/null || break
     if zookeeper_serves; then
       echo serving zookeeper
-      # A member that has lost only zoo.sh's loopback proxy still votes, so it must restart in turn.
-      [[ $(getent ahosts "$address") != 127.* ]] || (: <>"/dev/tcp/$address/2181") 2>/dev/null || echo pending zookeeper
+      # A member that has lost only its client port or zoo.sh's loopback proxy still votes, so it must restart in turn.
+      accepts "$(zookeeper_address)" || printf '%s zookeeper\n' closed pending
+      [[ $(getent ahosts "$address") != 127.* ]] || accepts "$address" || echo pending zookeeper
       break
     fi
     sleep 1
@@ -172,7 +180,10 @@ probe() {
       echo "$(systemctl is-enabled "$item" 2>/dev/null) $item"
     done
   fi
-  if command -v partd >/dev/null; then echo installed cantle; fi
+  if command -v partd >/dev/null; then
+    echo installed cantle
+    [[ $(zkctl deploy --help 2>&1) == *--plaintext-zookeeper* ]] || echo lacks zookeeper-tls
+  fi
   probe_zookeeper
   if [ -e /etc/cantle/host.key ]; then echo installed key; fi
   if [ -s $state/package ] && read -r item found <$state/package && [ "$found" = "$(version cantle)" ]; then
@@ -229,7 +240,8 @@ check_file() {
     *.env.new)
       program=${1##*/} program=${program%%[-.]*}
       [[ ! $program =~ ^(mdserver|partd|replpush|routegen|splitter|httpgate|respgate|partc)$ ]] ||
-        systemd-run -q --pipe --collect -p "EnvironmentFile=$1" "$program" config --config /dev/null </dev/null
+        systemd-run -q --pipe --collect -p "EnvironmentFile=$1" -E CANTLE_TRUSTED_NETWORK=true \
+          "$program" config --config /dev/null </dev/null
       ;;
   esac
 }
@@ -285,7 +297,8 @@ restore-files() {
   for item in "$state"/trial/added/*; do
     set -- "${item##*/}"
     [[ $1 == zoo.* || $1 == *.service || -e $state/trial/enabled/${1%.dropin} ]] ||
-      [[ $1 == zk-peers.auth && -e $state/trial/enabled/cantle-zookeeper ]] || rm -f "$(path_of "$1")" "$state/files/$1"
+      [[ ($1 == zk-peers.auth || $1 == zk.tls) && -e $state/trial/enabled/cantle-zookeeper ]] ||
+      rm -f "$(path_of "$1")" "$state/files/$1"
   done
   for item in "$state"/trial/replaced/*; do
     path=$(path_of "${item##*/}")
@@ -430,17 +443,26 @@ empty_zookeeper() {
 }
 
 # The password goes through a pipe, so that no process has it as an argument.
-reconfigure() {
+reconfigure() (
+  keys=$(mktemp -p /run)
+  trap 'rm "$keys"' EXIT
+  cat /etc/cantle/host.{key,pem} >"$keys"
+  options=(-Dorg.slf4j.simpleLogger.defaultLogLevel=off)
+  [[ ${ensemble:?} != zks://* ]] ||
+    options+=(-Dzookeeper.{client.secure=true,clientCnxnSocket=org.apache.zookeeper.ClientCnxnSocketNetty}
+      -Dzookeeper.ssl.{keyStore.location="$keys",trustStore.location=/etc/cantle/ca.pem,{key,trust}Store.type=PEM}
+      -Dzookeeper.ssl.{protocol=TLSv1.3,ciphersuites=TLS_AES_128_GCM_SHA256})
+  jars=$(printf '/usr/share/java/%s.jar:' zookeeper slf4j-simple commons-cli \
+    netty-{codec,resolver,transport-native-unix-common})
   for _ in 1 2 3 4 5; do
     if printf 'addauth digest %s\nreconfig %s\n' "${credentials:?}" "$*" |
-      java -Dorg.slf4j.simpleLogger.defaultLogLevel=off \
-        -cp /usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar:/usr/share/java/commons-cli.jar \
-        org.apache.zookeeper.ZooKeeperMain -server "${ensemble:?}" | grep 'Committed new configuration'; then return; fi
+      java "${options[@]}" -cp "${jars%:}" org.apache.zookeeper.ZooKeeperMain -server "${ensemble#*//}" |
+      grep 'Committed new configuration'; then return; fi
     sleep 2
   done
   echo "ZooKeeper did not confirm reconfig $*; check that its other members run" >&2
   return 1
-}
+)
 
 # The server starts with the current members and itself, so that it cannot form a majority with another new one.
 join-zookeeper() {
@@ -456,9 +478,18 @@ join-zookeeper() {
 
 remove-zookeeper-member() { reconfigure -remove "$1"; }
 
+# zoo.sh decides from the member's own line whether port 2181 requires TLS.
 bind-zookeeper() {
   reconfigure -add "$member"
-  await-zookeeper
+  until grep -qs "^server[.]$number=.*:${member##*:}\$" "$(zookeeper_members)"; do sleep 0.2; done
+  restart zookeeper
+}
+
+# It cannot serve while its peers have expired certificates, and their turn comes next.
+load-zookeeper-certificates() {
+  systemctl restart cantle-zookeeper
+  local deadline=$((SECONDS + 60))
+  until zookeeper_serves || ((SECONDS > deadline)); do sleep 0.5; done
 }
 
 # take_inventory DIRECTORY FILE

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "cmd/zkctl/deploy/file_checks.h"
+#include "cmd/zkctl/deploy/host_script.h"
 #include "cmd/zkctl/deploy/logic/storage.h"
 #include "cmd/zkctl/deploy/logic/zookeeper_address.h"
 #include "cmd/zkctl/deploy/process.h"
@@ -42,6 +43,11 @@ base::Result<Payload::Files> read_host_files(const Site& site, const zkctl::setu
   }
   // These follow from cantle.conf, which may have been edited since zkctl setup.
   for (const auto& [name, text] : zkctl::setup::drop_ins(plan, host, files["cantle.conf"])) files[name] = text;
+  // These carry this release's fixes, also if zkctl setup has not run since the upgrade.
+  if (files.contains("zoo.sh")) {
+    files["zoo.sh"] = zookeeper_script();
+    files["cantle-zookeeper.service"] = zkctl::setup::ensemble_unit(plan, host);
+  }
   files[kPlanCopyFile] = plan.text();
   return files;
 }

@@ -35,7 +35,8 @@ HostState planned_host(const setup::Plan& plan, const setup::Host& host) {
 Words ports_of(const Payload& payload, size_t host, const std::string& unit) {
   Words ports;
   if (unit == kZooKeeperUnit)
-    for (const auto port : {setup::kPortZooKeeper, setup::kPortZooKeeperQuorum, setup::kPortZooKeeperElection})
+    for (const auto port : {setup::kPortZooKeeper, setup::kPortZooKeeperLoopback, setup::kPortZooKeeperQuorum,
+                            setup::kPortZooKeeperElection})
       ports.push_back(std::to_string(port));
   const auto& config = payload.host_files.at(host).at("cantle.conf");
   for (const auto& [name, addresses] : setup::unit_addresses(payload.plan.hosts[host - 1], config, unit))
@@ -59,7 +60,7 @@ void add_settings(const Payload& payload, HostState& host) {
   for (const char* job : {"daily", "log"})
     if (host.address == plan.backup)
       host.other_directories.push_back("/var/lib/cantle-backup/" + (job + plan.job_suffix()));
-  host.waits_for_address = files["zoo.sh"].find(setup::kZooKeeperAddressFile) != std::string::npos;
+  host.waits_for_address = files.contains("zoo.sh");
   host.zookeeper_address = absl::AsciiStrToLower(absl::StripAsciiWhitespace(files[setup::kZooKeeperAddressFile]));
 }
 
@@ -131,7 +132,8 @@ base::Status read_record(const Remote& remote, ClusterState& cluster) {
   return base::ok();
 }
 
-base::Result<ClusterState> read_cluster(const Remote& remote, const std::string& name, const State& state) {
+base::Result<ClusterState> read_cluster(const Remote& remote, const setup::Plan& plan, const State& state) {
+  const auto& name = plan.cluster;
   ClusterState cluster;
   if (state.own_ensemble) {
     if (!state.any_host("running", kZooKeeperUnit) && state.skipped.empty())
@@ -139,7 +141,7 @@ base::Result<ClusterState> read_cluster(const Remote& remote, const std::string&
     TRY_ASSIGN(const auto members, remote.ensemble());
     for (const auto& [number, line] : members) {
       cluster.ensemble.insert(number);
-      if (line.find(";0.0.0.0:") != std::string::npos) cluster.wildcard_members.insert(number);
+      if (setup::is_misbound(plan, line)) cluster.misbound_members.insert(number);
     }
   }
   const auto format = remote.query({"cat", "/" + name + "/format"});
@@ -223,6 +225,8 @@ base::Result<State> survey(const Remote& remote, const Payload& payload, const S
               .old_passwords = payload.old_passwords,
               .old_ca = payload.old_ca,
               .package_mib = payload.package_mib};
+  state.tls_stage = plan.coord.starts_with("zks://") && !plan.own_ensemble ? kTlsRequired : plan.tls_stage;
+  state.package_lacks_tls = payload.package_control.find("cantle-zookeeper-tls") == std::string::npos;
   for (const auto& planned : plan.current_hosts()) {
     const bool skip = options.skip.contains(planned.number);
     auto& host = (skip ? state.skipped : state.hosts).emplace_back(planned_host(plan, planned));
@@ -241,7 +245,7 @@ base::Result<State> survey(const Remote& remote, const Payload& payload, const S
   if (!plan.uses_zookeeper()) TRY(check_is_this_machine(state.hosts.front()));
   const auto table = setup::config_values(payload.host_files.begin()->second.at("cantle.conf"), "respgate", "table");
   if (plan.resp) state.resp_table = table.empty() ? "resp" : table[0];
-  const auto cluster = read_cluster(remote, plan.cluster, state);
+  const auto cluster = read_cluster(remote, plan, state);
   if (!cluster && cluster.error().code != base::Code::unavailable) return base::fail(cluster.error());
   state.cluster = cluster ? *cluster : ClusterState{.unreachable = cluster.error().text};
   find_leaving(remote, plan, state);

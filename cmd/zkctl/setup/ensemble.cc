@@ -1,9 +1,8 @@
 #include "cmd/zkctl/setup/ensemble.h"
 
 #include <absl/strings/str_replace.h>
-#include <openssl/sha.h>
 
-#include "lib/daemon/json.h"
+#include "lib/coord/zookeeper/zk_acl.h"
 
 namespace cantle::zkctl::setup {
 namespace {
@@ -60,6 +59,7 @@ RestartSec=3s
 User={user}
 UMask=0027
 LimitNOFILE=65536
+LimitCORE=0
 NoNewPrivileges=yes
 CapabilityBoundingSet=
 ProtectSystem=strict
@@ -78,22 +78,31 @@ std::string ensemble_config(const std::string& credentials) {
 }
 
 std::string ensemble_admin_line(const std::string& credentials) {
-  std::string digest(SHA_DIGEST_LENGTH, '\0');
-  SHA1(reinterpret_cast<const unsigned char*>(credentials.data()), credentials.size(),
-       reinterpret_cast<unsigned char*>(digest.data()));
-  return "DigestAuthenticationProvider.superDigest=" + credentials.substr(0, credentials.find(':')) + ":" +
-         daemon::to_base64(digest) + "\n";
+  return "DigestAuthenticationProvider.superDigest=" + coord::zk::digest_id(credentials) + "\n";
 }
 
-std::string ensemble_member(const Host& host) {
+std::string ensemble_tls_stage(const Plan& plan) {
+  return plan.tls_stage == deploy::kTlsAccepted ? "accept\n"
+         : plan.tls_stage == deploy::kTlsUsed   ? "use\n"
+                                                : "require\n";
+}
+
+std::string ensemble_member(const Plan& plan, const Host& host) {
   return "server." + std::to_string(host.number) + "=" + host.endpoint(kPortZooKeeperQuorum) + ":" +
-         std::to_string(kPortZooKeeperElection) + ";" + host.endpoint(kPortZooKeeper);
+         std::to_string(kPortZooKeeperElection) + ";" +
+         (plan.tls_stage == deploy::kTlsRequired ? Host{"127.0.0.1"}.endpoint(kPortZooKeeperLoopback)
+                                                 : host.endpoint(kPortZooKeeper));
+}
+
+bool is_misbound(const Plan& plan, const std::string& member) {
+  return member.find(";0.0.0.0:") != std::string::npos ||
+         member.ends_with(":" + std::to_string(kPortZooKeeperLoopback)) != (plan.tls_stage == deploy::kTlsRequired);
 }
 
 std::string ensemble_members(const Plan& plan) {
   std::string text;
   for (const auto& host : plan.current_hosts())
-    if (host.metadata) text += ensemble_member(host) + "\n";
+    if (host.metadata) text += ensemble_member(plan, host) + "\n";
   return text;
 }
 

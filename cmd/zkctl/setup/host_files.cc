@@ -37,6 +37,8 @@ base::Status write_ensemble_files(const Site& site, const Plan& plan, const Host
   TRY_ASSIGN(const auto credentials, site.read_line("zk-admin.auth"));
   TRY(site.write_if_missing(directory + "zoo.cfg", ensemble_config(credentials)));
   TRY(site.write(directory + "zoo.members", ensemble_members(plan)));
+  TRY(plan.tls_stage == deploy::kTlsOff ? site.remove(directory + kTlsStageFile)
+                                        : site.write(directory + kTlsStageFile, ensemble_tls_stage(plan)));
   // A unit from an earlier release stays until deploy secures the ensemble, because a new one needs a restart.
   if (site.has(kPeerSecretsFile))
     TRY(site.copy(kPeerSecretsFile, directory + kPeerSecretsFile));
@@ -62,7 +64,19 @@ base::Status write_host(const Site& site, const Plan& plan, const Host& host) {
   return plan.own_ensemble && host.metadata ? write_ensemble_files(site, plan, host) : base::ok();
 }
 
+base::Status update_coord(const Site& site, const Plan& plan, const std::string& file, const std::string& directory) {
+  TRY_ASSIGN(const auto text, site.read_config(file));
+  return text.empty() ? base::ok() : site.write(file, plan.with_coord(text, directory));
+}
+
 }  // namespace
+
+base::Status write_coord(const Site& site, const Plan& plan) {
+  for (const auto& host : plan.current_hosts())
+    TRY(update_coord(site, plan, Site::host_directory(host) + "/cantle.conf", plan.config_dir));
+  TRY_ASSIGN(const auto directory, site.absolute_path());
+  return update_coord(site, plan, "admin.conf", directory);
+}
 
 base::Status write_derived_files(const Site& site, const Plan& plan) {
   TRY(copy_client_certificates(site));

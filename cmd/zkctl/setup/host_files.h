@@ -9,6 +9,8 @@ namespace cantle::zkctl::setup {
 base::Status write_derived_files(const Site& site, const Plan& plan);
 // Points admin.conf at the directory's present path.
 base::Status relocate(const Site& site);
+// Points the hosts' and the administrator's settings at plan.coord.
+base::Status write_coord(const Site& site, const Plan& plan);
 base::Status remove_certificate(const Site& site, const std::string& name);
 
 }  // namespace cantle::zkctl::setup

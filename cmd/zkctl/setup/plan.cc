@@ -10,6 +10,7 @@
 
 #include "cmd/zkctl/setup/certificates.h"
 #include "cmd/zkctl/setup/ensemble.h"
+#include "cmd/zkctl/setup/rotation.h"
 #include "lib/base/printable.h"
 #include "lib/coord/layout.h"
 #include "lib/coord/zookeeper/zk_hosts.h"
@@ -22,9 +23,9 @@ namespace cantle::zkctl::setup {
 namespace {
 
 constexpr size_t kMetadataHosts = 3;
-constexpr std::array kPlanCounts{std::pair{"rotation-stages", &Plan::rotation_stages},
-                                 std::pair{"revoked-hosts", &Plan::revoked_hosts},
-                                 std::pair{"earlier-clusters", &Plan::earlier_clusters}};
+constexpr std::array kPlanCounts{
+    std::pair{"zookeeper-tls", &Plan::tls_stage}, std::pair{"rotation-stages", &Plan::rotation_stages},
+    std::pair{"revoked-hosts", &Plan::revoked_hosts}, std::pair{"earlier-clusters", &Plan::earlier_clusters}};
 constexpr std::array<std::pair<const char*, uint16_t>, 7> kMetricsPorts{{{"mdserver", 7500},
                                                                          {"partd", 7510},
                                                                          {"replpush", 7520},
@@ -145,6 +146,22 @@ std::string Host::endpoint(uint16_t port) const {
   return to_string(result);
 }
 
+bool Plan::uses_zookeeper() const { return cantle::coord::zk::is_zookeeper_url(coord); }
+
+bool Plan::has_plaintext_foreign_ensemble() const {
+  const auto target = cantle::coord::zk::parse_url(coord);
+  return !own_ensemble && target && !target->tls && std::ranges::any_of(target->servers, [](const auto& server) {
+    return server.first != "localhost" && !io::is_loopback({.host = server.first, .path = {}});
+  });
+}
+
+// A stage counts as a whole rotation, so that permanent_changes() grows in both directions, also for release 0.9.0.
+void Plan::set_tls_stage(size_t stage) {
+  tls_stage = stage;
+  rotation_stages += kRotationStages;
+  assign_servers();
+}
+
 std::vector<Host> Plan::current_hosts() const {
   auto current = hosts;
   std::erase_if(current, [](const Host& host) { return host.removed; });
@@ -211,7 +228,7 @@ void Plan::assign_servers() {
   std::string servers;
   for (const auto& host : current_hosts())
     if (host.metadata) servers += (servers.empty() ? "" : ",") + host.endpoint(kPortZooKeeper);
-  if (own_ensemble) coord = "zk://" + servers;
+  if (own_ensemble) coord = (tls_stage >= deploy::kTlsUsed ? "zks://" : "zk://") + servers;
 }
 
 base::Status Plan::validate() const {
@@ -224,14 +241,13 @@ base::Status Plan::validate() const {
   if (const auto valid = cantle::coord::validate_cluster_name(cluster); !valid) return bad_plan(valid.error().text);
   if (!config_dir.starts_with('/')) return bad_plan("--config-dir must be an absolute path");
   if (uses_zookeeper()) {
-    const auto target =
-        cantle::coord::zk::parse_target(std::string_view(coord).substr(std::string_view("zk://").size()));
+    const auto target = cantle::coord::zk::parse_url(coord);
     return target ? base::ok() : bad_plan("--coord: " + target.error().text);
   }
   if (coord.starts_with("file:///") && hosts.size() == 1) return base::ok();
   if (coord.starts_with("file:///"))
     return bad_plan("a file:// coordination service serves a single host; use --zookeeper to run ZooKeeper instead");
-  return bad_plan("--coord must be zk://HOST:PORT,... or, for a single host, file:///DIRECTORY");
+  return bad_plan("--coord must be zks://HOST:PORT,... or, for a single host, file:///DIRECTORY");
 }
 
 size_t Plan::permanent_changes() const {
@@ -395,6 +411,7 @@ base::Result<Plan> Plan::parse(std::string_view text) {
     TRY_ASSIGN(plan.*member, lines.number_or(key, 0));
   }
   TRY_ASSIGN(plan.retired.profile, lines.number_or("profile", 0));
+  if (plan.tls_stage > deploy::kTlsRequired) return bad_plan("zookeeper-tls must be 0 to 3");
   if (std::ranges::count(text, '\n') != std::ranges::count(plan.text(), '\n'))
     return bad_plan("a line was added or removed; undo that, because the hosts' numbers are their server IDs");
   return plan;

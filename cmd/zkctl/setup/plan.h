@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cmd/zkctl/deploy/logic/tls_stages.h"
 #include "cmd/zkctl/setup/host_layout.h"
 #include "lib/base/result.h"
 
@@ -47,8 +48,12 @@ struct Plan {
     bool scale_out = false, order_reviewed = false;  // see slot_order.h
     size_t profile = 0;
   } retired{};
+  size_t tls_stage = deploy::kTlsOff;  // of its own ensemble
 
-  bool uses_zookeeper() const { return coord.starts_with("zk://"); }
+  bool uses_zookeeper() const;
+  // Whether the password travels over a network in clear text, to an ensemble that the site does not run.
+  bool has_plaintext_foreign_ensemble() const;
+  void set_tls_stage(size_t stage);
   std::vector<Host> current_hosts() const;
   // HOST or HOST=RACK. A host that is already in the plan is not added again.
   base::Status add_host(const std::string& argument);

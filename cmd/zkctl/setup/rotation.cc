@@ -67,7 +67,7 @@ base::Status rotate_ca(const Site& site, const Plan& plan, size_t stage) {
 
 bool has_old_passwords(const Site& site, const Plan& plan) {
   return plan.rotation_stages % kRotationStages != 0 || plan.revoked_hosts < removed_hosts(plan) ||
-         (plan.own_ensemble && site.read_line(kPeerSecretsFile).value_or("0:") == "0:");
+         site.has(kNextPasswordFile) || (plan.own_ensemble && site.read_line(kPeerSecretsFile).value_or("0:") == "0:");
 }
 
 base::Status advance_rotation(const Site& site, base::Random& random, const SecureZnodes& secure) {
@@ -76,6 +76,15 @@ base::Status advance_rotation(const Site& site, base::Random& random, const Secu
   if (plan.uses_zookeeper()) TRY(rotate_password(site, random, plan, stage, secure));
   if (plan.own_ensemble) TRY(rotate_peer_secret(site, random, stage));
   if (site.has(kLostCaFile)) TRY(rotate_ca(site, plan, stage));
+  TRY(write_derived_files(site, plan));
+  return site.write("plan", plan.text());
+}
+
+base::Status write_tls_stage(const Site& site, base::Random& random, size_t stage) {
+  TRY_ASSIGN(auto plan, site.read_plan());
+  plan.set_tls_stage(stage);
+  if (stage == deploy::kTlsRequired) TRY(site.write(kNextPasswordFile, "cantle:" + random_secret(random) + "\n"));
+  TRY(write_coord(site, plan));
   TRY(write_derived_files(site, plan));
   return site.write("plan", plan.text());
 }

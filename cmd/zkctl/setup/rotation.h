@@ -22,9 +22,12 @@ constexpr const char* kLostCaFile = "lost-ca.pem";
 // Runs zkctl acl secure with the credentials in a file.
 using SecureZnodes = std::function<base::Status(const std::string& path)>;
 
-// A removed host knows them, ZooKeeper's peers have none, or their rotation is unfinished.
+// A removed host knows them, they were sent in clear text, ZooKeeper's peers have none, or their rotation is
+// unfinished.
 bool has_old_passwords(const Site& site, const Plan& plan);
 base::Status advance_rotation(const Site& site, base::Random& random, const SecureZnodes& secure);
+// Writes the files for a stage of deploy/logic/tls_stages.h. The last one is followed by a rotation.
+base::Status write_tls_stage(const Site& site, base::Random& random, size_t stage);
 // All stages at once, for an ensemble that is about to start empty.
 base::Status replace_passwords(const Site& site, base::Random& random);
 

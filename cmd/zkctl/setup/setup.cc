@@ -16,14 +16,14 @@ namespace cantle::zkctl::setup {
 namespace {
 
 coord::zk::Target ensemble_of(const std::string& url) {
-  const coord::zk::Target none;
-  return url.starts_with("zk://") ? coord::zk::parse_target(url.substr(5)).value_or(none) : none;
+  return coord::zk::parse_url(url).value_or(coord::zk::Target());
 }
 
-// Whether two URLs can name one ensemble before and after a membership change.
+// Whether two URLs can name one ensemble before and after a membership change, or a move to or from a TLS port.
 bool same_ensemble(const std::string& before, const std::string& after) {
   const auto a = ensemble_of(before), b = ensemble_of(after);
-  return a.chroot == b.chroot && std::ranges::find_first_of(a.servers, b.servers) != a.servers.end();
+  const auto same_server = [&](const auto& x, const auto& y) { return a.tls == b.tls ? x == y : x.first == y.first; };
+  return a.chroot == b.chroot && std::ranges::find_first_of(a.servers, b.servers, same_server) != a.servers.end();
 }
 
 // The settings of the whole cluster are fixed by the first run.
@@ -36,7 +36,9 @@ base::Status apply_settings(Plan& plan, const daemon::GlobalFlags& global, const
     if (!given.empty()) stored = given;
     return base::ok();
   };
-  if (host_leaves && !plan.own_ensemble && same_ensemble(plan.coord, global.coord)) plan.coord = global.coord;
+  const bool changes_tls = ensemble_of(plan.coord).tls != ensemble_of(global.coord).tls;
+  if ((host_leaves || changes_tls) && !plan.own_ensemble && same_ensemble(plan.coord, global.coord))
+    plan.coord = global.coord;
   TRY(take("--coord", plan.coord, global.coord));
   TRY(take("--cluster", plan.cluster, first || global.cluster != daemon::GlobalFlags().cluster ? global.cluster : ""));
   TRY(take("--config-dir", plan.config_dir, flags.config_dir));
@@ -44,7 +46,10 @@ base::Status apply_settings(Plan& plan, const daemon::GlobalFlags& global, const
   if (flags.zookeeper && !plan.own_ensemble && (first ? !plan.coord.empty() : plan.uses_zookeeper()))
     return base::fail(base::Code::conflict, "--zookeeper conflicts with the coord setting " + plan.coord +
                                                 "; it is for a new site without one, or an existing file:// site");
-  plan.own_ensemble |= flags.zookeeper || plan.coord.empty();
+  if (!plan.own_ensemble && (flags.zookeeper || plan.coord.empty())) {
+    plan.own_ensemble = true;
+    plan.tls_stage = deploy::kTlsRequired;
+  }
   plan.http |= flags.http;
   plan.resp |= flags.resp;
   plan.retired = {};
@@ -120,11 +125,6 @@ base::Status create_secrets(const Site& site, base::Random& random, const Plan& 
   return site.write_if_missing("roles.conf", plan.first_roles());
 }
 
-base::Status update_coord(const Site& site, const Plan& plan, const std::string& file, const std::string& directory) {
-  TRY_ASSIGN(const auto text, site.read_config(file));
-  return text.empty() ? base::ok() : site.write(file, plan.with_coord(text, directory));
-}
-
 // A host that replaces itself keeps its settings, and gets a new key.
 base::Status delete_host_files(const Site& site, const Plan& plan, const Host& host) {
   TRY(remove_certificate(site, host.name()));
@@ -138,14 +138,11 @@ base::Status delete_host_files(const Site& site, const Plan& plan, const Host& h
 }
 
 // The plan is written last, so that repeating a failed command finds the same differences.
-base::Status commit_plan(const Site& site, const Plan& before, const Plan& plan, const std::string& absolute) {
+base::Status commit_plan(const Site& site, const Plan& before, const Plan& plan) {
   TRY(update_host_roles(site, before, plan));
-  const bool moved = plan.coord != before.coord;
-  for (const auto& host : plan.current_hosts())
-    if (moved) TRY(update_coord(site, plan, Site::host_directory(host) + "/cantle.conf", plan.config_dir));
+  if (plan.coord != before.coord) TRY(write_coord(site, plan));
   for (const auto& host : before.current_hosts())
     if (plan.hosts[host.number - 1].removed) TRY(delete_host_files(site, plan, host));
-  if (moved) TRY(update_coord(site, plan, "admin.conf", absolute));
   if (before.resp && before.retired.scale_out && !before.retired.order_reviewed) TRY(remove_slot_order(site, plan));
   return site.write("plan", plan.text());
 }
@@ -172,7 +169,7 @@ base::Status change_site(Tool& tool, const Site& site, const SetupFlags& flags) 
   TRY(create_secrets(site, tool.random(), before, plan));
   TRY(add_admin_token(site, tool.random()));
   TRY(site.write("admin.conf", admin_config));
-  TRY(commit_plan(site, before, plan, absolute));
+  TRY(commit_plan(site, before, plan));
   TRY(change_principals(site, tool.random(), flags));
   return write_derived_files(site, plan);
 }

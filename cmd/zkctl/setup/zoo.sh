@@ -19,7 +19,7 @@ loopback_address() {
     "$run/system/hosts"
 }
 
-# ZooKeeper has no TLS, so its address is never guessed: before a private network is up, every route is a public one.
+# The address is never guessed: before a private network is up, every route is a public one.
 configured_addresses() {
   if [[ $host =~ :|^[0-9.]+$ ]]; then
     echo "$host"
@@ -83,6 +83,40 @@ peer_settings() {
   [[ " ${lines[*]} " == *' 0: '* ]] || echo quorum.auth.serverRequireSasl=true
 }
 
+# ZooKeeper rewrites these lines when its members change, so zoo.members applies only to the first start.
+member_settings() { grep -s -e ^dynamicConfigFile= -e '^server[.]' zoo.cfg || cat "$config/zoo.members"; }
+
+# zk.tls is accept, use or require; see cantle-security(7). ZooKeeper cannot reload all of its certificates, so it runs
+# from copies, by which zkctl deploy tells whether it needs a restart.
+tls_settings() {
+  local stage prefix members copies=${run:-$PWD}
+  stage=$(<"$config/zk.tls")
+  (umask 077 && cat "$config"/host.{key,pem} >"$copies/keys.pem" && cat "$config/ca.pem" >"$copies/ca.pem")
+  # Checking a peer's name would need reverse DNS. Peers prove their membership with zk-peers.auth instead.
+  for prefix in ssl ssl.quorum; do
+    printf "$prefix.%s\n" "keyStore.location=$copies/keys.pem" "trustStore.location=$copies/ca.pem" \
+      {key,trust}Store.type=PEM {protocol,enabledProtocols}=TLSv1.3 hostnameVerification=false clientAuth=need \
+      ciphersuites=TLS_AES_128_GCM_SHA256,TLS_AES_256_GCM_SHA384
+  done
+  echo serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory
+  echo authProvider.x509=org.apache.zookeeper.server.auth.X509AuthenticationProvider
+  # Otherwise the handshakes of waiting clients would slow an election down.
+  echo netty.server.earlyDropSecureConnectionHandshakes=true
+  # Closing a TLS connection to a silent peer blocks, and would delay the election.
+  printf '%s.closeSocketAsync=true\n' leader learner
+  [ "$stage" = accept ] || echo sslQuorum=true
+  [ "$stage" = require ] || echo portUnification=true
+  # The client port in a member's line always accepts plaintext. Once it has moved to loopback, where it answers only
+  # srvr, port 2181 is free for TLS alone.
+  members=$(member_settings)
+  [[ $members != dynamicConfigFile=* ]] || members=$(<"${members#*=}")
+  if grep -q "^server[.]$id=.*:2182\$" <<<"$members"; then
+    printf '%s\n' secureClientPort=2181 "secureClientPortAddress=$host" enforce.auth.{enabled=true,schemes=x509}
+  else
+    echo client.portUnification=true
+  fi
+}
+
 if [ "$1" = reload ]; then
   [ ! -e "$run/address" ] || write_hosts "$(<"$run/address")"
   exit
@@ -106,16 +140,18 @@ echo "$id" >myid
 {
   cat "$config/zoo.cfg"
   printf '\n%s\n' "dataDir=$PWD" quorumListenOnAllIPs=false
-  # A leader of this version can leave committed writes out of an incremental sync (ZOOKEEPER-4925).
-  [ ! -e /usr/share/java/zookeeper-3.9.3.jar ] || echo forceSnapshotSync=true
+  # An incremental sync can lose committed writes (ZOOKEEPER-4785 in Debian 12, ZOOKEEPER-4925 in Debian 13).
+  echo forceSnapshotSync=true
+  [ ! -e "$config/zk.tls" ] || tls_settings
   if [ -e "$config/zk-peers.auth" ]; then
     peer_settings
     options=("-Djava.security.auth.login.config=$jaas")
   fi
-  grep -s -e ^dynamicConfigFile= -e '^server[.]' zoo.cfg || cat "$config/zoo.members"
+  member_settings
 } >zoo.new
 sync zoo.new
 mv zoo.new zoo.cfg
+# Debian's zookeeper.jar does not name all the parts of Netty that TLS needs.
+jars=$(printf '/usr/share/java/%s.jar:' zookeeper slf4j-simple netty-{codec,resolver,transport-native-unix-common})
 exec java -XX:+ExitOnOutOfMemoryError -Dorg.slf4j.simpleLogger.defaultLogLevel=warn "${options[@]}" \
-  -cp /usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar \
-  org.apache.zookeeper.server.quorum.QuorumPeerMain "$PWD/zoo.cfg"
+  -cp "${jars%:}" org.apache.zookeeper.server.quorum.QuorumPeerMain "$PWD/zoo.cfg"

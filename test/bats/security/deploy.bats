@@ -42,6 +42,22 @@ END
   run -1 grep -v '^db. probe ' calls
 }
 
+@test "deploy sends the password to an external ZooKeeper in clear text only with a flag" {
+  zkctl setup other db1 db2 db3 --coord zk://zoo.invalid
+  run -5 zkctl deploy other
+  assert_output --regexp 'zks://.*--plaintext-zookeeper'
+  [ ! -e calls ]
+  # Another deploy's lease ends the run after its first probe.
+  echo 'leased elsewhere' >db1.facts
+  echo "clock $(date +%s%3N)" >>db1.facts
+  run -4 zkctl deploy other --plaintext-zookeeper
+  assert_output --partial 'another deploy is running'
+  zkctl setup other --coord zks://zoo.invalid:2281
+  assert_equal "$(grep -l 'zks://zoo' other/{admin.conf,hosts/*/cantle.conf} | wc -l)" 4
+  run -4 zkctl deploy other
+  assert_output --partial 'another deploy is running'
+}
+
 @test "deploy stops at a failed step, quotes names and keeps secrets out of arguments" {
   touch "site/hosts/db1/it's \$HOME"
   run -69 zkctl deploy site --ssh-option User=admin
@@ -89,7 +105,7 @@ END
   done
   control libneeded $'Filename: libneeded.deb\nSize: 1' >db1/source/Packages
   install -d -m 755 package/DEBIAN
-  control cantle 'Depends: libneeded (>= 1)' >package/DEBIAN/control
+  control cantle $'Depends: libneeded (>= 1)\nProvides: cantle-zookeeper-tls' >package/DEBIAN/control
   dpkg-deb --build package cantle.deb
   run -4 zkctl deploy site --package cantle.deb
   refute_line --partial db1:

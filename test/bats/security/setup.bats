@@ -87,7 +87,7 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
   assert_equal "$(find site/hosts -perm /077)" ""
   run -1 grep -rqFf <(sed -n 2p site/certs/ca.key) site/hosts
 
-  echo 'weight = 50' >>site/hosts/db1/cantle.conf
+  sed -i '/^\[partd\]/a weight = 50' site/hosts/db1/cantle.conf
   zkctl -c site/admin.conf token create shop --writer orders
   sha256sum site/certs/* site/zk.auth >secrets
   run -0 zkctl setup site db4 db2 -o tsv
@@ -115,7 +115,7 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
   assert_line --regexp '^db5.*cantle-zookeeper mdserver@m5 partd@p5 .*respgate partc-backup@daily.timer'
   assert_equal "$(setting partd site/hosts/db5/cantle.conf rack)" r2
   assert_equal "$(setting partd site/hosts/db1/cantle.conf weight)" 50
-  assert_equal "$(setting zkctl site/admin.conf coord)" zk://db1:2181,db3:2181,db5:2181
+  assert_equal "$(setting zkctl site/admin.conf coord)" zks://db1:2181,db3:2181,db5:2181
   run -1 grep -w db2 site/*.conf site/hosts/*/{*.conf,zoo.members}
   [ ! -e site/certs/db2.key ]
 
@@ -164,7 +164,7 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
 @test "setup spreads servers over disks, and metadata servers over racks" {
   run -0 zkctl setup site a1=a a2=a b1=b b2=b c1=c --resp --servers 3 --disks /srv/a,/srv/b/ --gateways 2 --memory-mib 3000
   assert_line --regexp '^a2 .* partd@p2 replpush@p2 partd@p2-2 .* partd@p2-3 replpush@p2-3 respgate respgate@2'
-  assert_equal "$(setting zkctl site/admin.conf coord)" zk://a1:2181,b1:2181,c1:2181
+  assert_equal "$(setting zkctl site/admin.conf coord)" zks://a1:2181,b1:2181,c1:2181
   assert_equal "$(grep -ohE 'data-dir \S+|ADVERTISE=[^"]+|MIB=[0-9]+' site/hosts/a2/partd@p2-2.dropin | xargs)" \
     'ADVERTISE=a2:7411 MIB=1000 data-dir /srv/b/%i'
   grep -F 'CLUSTER_LISTEN=[::]:7380' site/hosts/a2/respgate@2.dropin
@@ -172,7 +172,7 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
   assert_equal "$(partds a2 --replace-disk /srv/b)" 'p2 p2-3 p2-4'
   assert_equal "$(partds a2 --servers 2)" 'p2 p2-4'
   assert_equal "$(partds b2 --remove b1)" 'p4 p4-2 p4-3'
-  assert_equal "$(setting zkctl site/admin.conf coord)" zk://a1:2181,b2:2181,c1:2181
+  assert_equal "$(setting zkctl site/admin.conf coord)" zks://a1:2181,b2:2181,c1:2181
   run -3 zkctl setup site a2 --replace-disk /srv/c
   run -64 zkctl setup site --replace-disk /srv/a
   run -64 zkctl setup site --servers 1
@@ -210,7 +210,7 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
   zkctl setup first db1 db2 db3
   export CANTLE_CONFIG=$PWD/first/admin.conf
   zkctl setup other db7
-  assert_equal "$(setting zkctl other/admin.conf coord)" zk://db7:2181
+  assert_equal "$(setting zkctl other/admin.conf coord)" zks://db7:2181
   echo 'cache-mib = 512' >>first/hosts/db3/cantle.conf
   cp -a first before
   zkctl setup first db4 --replace db3

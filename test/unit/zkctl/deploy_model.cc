@@ -21,13 +21,15 @@ bool has_majority(const Members& members, Test test) {
 ModelFiles ModelDirectory::files(const zkctl::setup::Host& host) const {
   auto all = edits;
   all["cantle.conf"] += " " + plan.coord + " " + plan.units(host.number - 1);
-  all["zk-peers.auth"] = std::to_string(plan.rotation_stages);
+  all["zk-peers.auth"] = std::to_string(peer_secret);
+  all["zk.tls"] = std::to_string(plan.tls_stage);
   if (!host.metadata) std::erase_if(all, [](const auto& file) { return file.first.starts_with('z'); });
   return all;
 }
 
 bool ModelDirectory::has_old_passwords() const {
-  return plan.rotation_stages % 3 != 0 || plan.revoked_hosts + plan.current_hosts().size() < plan.hosts.size();
+  return next_password || plan.rotation_stages % 3 != 0 ||
+         plan.revoked_hosts + plan.current_hosts().size() < plan.hosts.size();
 }
 
 void ModelDirectory::commit() {
@@ -103,6 +105,8 @@ HostState SiteModel::probe(const ModelDirectory& directory, const zkctl::setup::
   for (const auto& [unit, files] : host.running) {
     facts["running"].insert(unit);
     if (host.works(unit) || host.hung.contains(unit) || is_zookeeper(unit)) facts["active"].insert(unit);
+    if (is_zookeeper(unit) && files.at("zk.tls") != "0")
+      facts["certificates"] = {files.at("host.pem") == host.files.at("host.pem") ? "current" : "old"};
   }
   for (const auto& [name, text] : planned.removed ? ModelFiles() : directory.files(planned))
     if (!host.files.contains(name) || host.files.at(name) != text) state.changed_files.insert(name);
@@ -114,6 +118,9 @@ State SiteModel::survey(const ModelDirectory& directory, const std::set<size_t>&
   state.cluster = !has_quorum()          ? ClusterState{.unreachable = "down"}
                   : cluster.uuid.empty() ? ClusterState{.ensemble = cluster.ensemble}
                                          : cluster;
+  state.tls_stage = directory.plan.tls_stage;
+  for (const size_t member : state.cluster.ensemble)
+    if (tls_only.contains(member) != (state.tls_stage == kTlsRequired)) state.cluster.misbound_members.insert(member);
   for (const auto& id : state.cluster.known)
     if (is_live(id)) state.cluster.live.insert(id);
   for (const auto& planned : directory.plan.hosts) {
@@ -134,7 +141,13 @@ bool SiteModel::perform(ModelDirectory& directory, const Step& step) {
   bool done = true;
   if (step.host != 0) {
     done = change_host(directory, step);
+  } else if (step.action == "zookeeper-tls-stage") {
+    plan.set_tls_stage(std::stoul(step.arguments[0]));
+    directory.next_password = plan.tls_stage == kTlsRequired;
+    directory.commit();
   } else if (step.changes_directory()) {
+    ++directory.peer_secret;
+    directory.next_password = false;
     if (plan.rotation_stages % 3 == 0 || step.action == "replace-passwords")
       plan.revoked_hosts = plan.hosts.size() - plan.current_hosts().size();
     plan.rotation_stages += step.action == "rotate-secrets" ? 1 : 3 - plan.rotation_stages % 3;
@@ -189,7 +202,7 @@ bool SiteModel::change_host(const ModelDirectory& directory, const Step& step) {
     for (const auto& unit : words) host.start(unit);
     if (is_zookeeper(words[0]) && cluster.ensemble.empty())
       for (const auto& member : directory.plan.current_hosts())
-        if (member.metadata) cluster.ensemble.insert(member.number);
+        if (member.metadata && cluster.ensemble.insert(member.number).second) bind(directory, member.number);
     return action == "launch" || is_zookeeper(words[0]) || std::ranges::all_of(words, works);
   } else if (action == "stop-unready" || action == "disable") {
     for (const auto& unit : words) {
@@ -216,7 +229,13 @@ bool SiteModel::change_host(const ModelDirectory& directory, const Step& step) {
     }
   } else if (action == "await-zookeeper") {
     return serves(step.host);
+  } else if (action == "bind-zookeeper" || action == "load-zookeeper-certificates") {
+    EXPECT_TRUE(is_available(step.host)) << action << " has taken a majority down";
+    if (action == "bind-zookeeper") bind(directory, step.host);
+    host.running.at(kZooKeeperUnit) = host.files;
+    return serves(step.host);
   } else if (action == "join-zookeeper") {
+    bind(directory, step.host);
     host.running.erase(kZooKeeperUnit);
     host.start(kZooKeeperUnit);
     return host.works(kZooKeeperUnit) && has_quorum() && cluster.ensemble.insert(step.host).second;
@@ -239,6 +258,11 @@ bool SiteModel::change_host(const ModelDirectory& directory, const Step& step) {
     EXPECT_EQ(action, "revoke-roles");
   }
   return true;
+}
+
+void SiteModel::bind(const ModelDirectory& directory, size_t member) {
+  tls_only.erase(member);
+  if (directory.plan.tls_stage == kTlsRequired) tls_only.insert(member);
 }
 
 bool SiteModel::change_cluster(const Words& command) {

@@ -14,8 +14,10 @@ using ModelFiles = std::map<std::string, std::string>;
 
 struct ModelDirectory {
   zkctl::setup::Plan plan{};
-  ModelFiles edits{};  // the versions of cantle.conf, zoo.cfg and roles.conf
+  ModelFiles edits{};  // the versions of cantle.conf, zoo.cfg, roles.conf and host.pem
   Revisions revisions{};
+  size_t peer_secret = 0;
+  bool next_password = false;
 
   ModelFiles files(const zkctl::setup::Host& host) const;
   bool has_old_passwords() const;
@@ -41,6 +43,7 @@ struct SiteModel {
   std::map<size_t, ModelHost> hosts{};
   ClusterState cluster{};  // without `live`
   std::set<std::string> replicas{}, draining{};
+  std::set<size_t> tls_only{};  // the members whose plaintext port is on loopback
 
   State survey(const ModelDirectory& directory, const std::set<size_t>& skip);
   bool perform(ModelDirectory& directory, const Step& step);
@@ -53,6 +56,7 @@ struct SiteModel {
   bool serves(size_t host) const;
   HostState probe(const ModelDirectory& directory, const zkctl::setup::Host& planned);
   bool change_host(const ModelDirectory& directory, const Step& step);
+  void bind(const ModelDirectory& directory, size_t member);
   bool change_cluster(const Words& command);
   bool move_replica(const std::string& id);
 };

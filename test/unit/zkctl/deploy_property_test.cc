@@ -21,7 +21,9 @@ class ModelOperator {
 
   void run() {
     plan().own_ensemble = plan().resp = true;
-    for (const char* file : {"cantle.conf", "zoo.cfg", "roles.conf"}) edit(file, "good");
+    plaintext_ = random_.chance(0.5);
+    plan().tls_stage = plaintext_ ? kTlsOff : kTlsRequired;
+    for (const char* file : {"cantle.conf", "zoo.cfg", "roles.conf", "host.pem"}) edit(file, "good");
     for (int i = 0; i < 3; ++i) EXPECT_TRUE(plan().add_host(next_address()));
     converge();
     site_.cluster.tables = {{"t", 3, {"m1", "m2", "m3"}}};
@@ -55,7 +57,8 @@ class ModelOperator {
     const auto address = any_host().address;
     const char* file = random_.chance(0.5) ? "cantle.conf" : "zoo.cfg";
     const auto kind = random_.below(7);
-    if (kind == 0) edit("roles.conf", "good");
+    if (random_.chance(0.3)) plaintext_ = !plaintext_;
+    if (kind == 0) edit(random_.chance(0.5) ? "roles.conf" : "host.pem", "good");
     if (kind == 1) edit(file, "good");
     if (kind == 2) edit(file, "bad");
     EXPECT_TRUE(kind == 3                                        ? plan().add_host(next_address())
@@ -100,14 +103,32 @@ class ModelOperator {
       if (const auto& host = site_.hosts[member]; host.works(kZooKeeperUnit))
         stages.insert(std::stoi(host.running.at(kZooKeeperUnit).at("zk-peers.auth")));
     EXPECT_TRUE(stages.empty() || *stages.rbegin() - *stages.begin() <= 1) << "ZooKeeper's servers share no secret";
+    expect_compatible_tls();
     return done;
+  }
+
+  void expect_compatible_tls() {
+    for (const size_t member : site_.cluster.ensemble) {
+      if (!site_.hosts[member].works(kZooKeeperUnit)) continue;
+      const size_t stage = std::stoul(site_.hosts[member].running.at(kZooKeeperUnit).at("zk.tls"));
+      for (const auto& planned : plan().current_hosts())
+        for (const auto& [unit, files] : site_.hosts[planned.number].running) {
+          if (!site_.hosts[planned.number].works(unit)) continue;
+          const bool uses_tls = is_zookeeper(unit) ? std::stoul(files.at("zk.tls")) >= kTlsUsed
+                                                   : files.at("cantle.conf").find("zks://") != std::string::npos;
+          const bool refuses_plaintext = is_zookeeper(unit) ? stage == kTlsRequired : site_.tls_only.contains(member);
+          EXPECT_TRUE(uses_tls ? stage >= kTlsAccepted : !refuses_plaintext)
+              << unit << " on " << planned.address << " cannot connect to member " << member;
+        }
+    }
   }
 
   // As zkctl deploy --accept-loss. Returns "" or why it stopped.
   std::string deploy(ModelDirectory& directory, double interruptions) {
     log += "deploy\n";
     for (int round = 1; round <= kRoundsMax; ++round) {
-      const auto state = site_.survey(directory, skip_);
+      auto state = site_.survey(directory, skip_);
+      state.plaintext_zookeeper = plaintext_;
       if (const auto problems = find_problems(state); !problems.empty()) return problems[0];
       const auto steps = plan_steps(state);
       if (steps.empty()) return "";
@@ -190,6 +211,12 @@ class ModelOperator {
   void expect_wanted_state() {
     EXPECT_FALSE(directory_.has_old_passwords());
     EXPECT_TRUE(site_.cluster.ensemble_closed);
+    EXPECT_EQ(plan().tls_stage, plaintext_ ? kTlsOff : kTlsRequired);
+    for (const size_t member : site_.cluster.ensemble) {
+      EXPECT_NE(site_.tls_only.contains(member), plaintext_) << member;
+      EXPECT_TRUE(plaintext_ ||
+                  site_.hosts[member].running[kZooKeeperUnit]["host.pem"] == directory_.edits["host.pem"]);
+    }
     for (const auto& host : plan().hosts)
       EXPECT_EQ(site_.cluster.ensemble.contains(host.number), host.metadata && !host.removed) << host.address;
     for (const auto& planned : plan().current_hosts()) {
@@ -198,7 +225,7 @@ class ModelOperator {
       EXPECT_TRUE(site_.is_available(planned.number) && !host.saved && host.pending.empty()) << planned.address;
       EXPECT_EQ(host.running.size(), plan().unit_names(planned).size()) << planned.address;
       for (const auto& unit : plan().unit_names(planned))
-        for (const auto& file : is_zookeeper(unit) ? Words{"zoo.cfg", "zk-peers.auth"} : Words{"cantle.conf"})
+        for (const auto& file : is_zookeeper(unit) ? Words{"zoo.cfg", "zk-peers.auth", "zk.tls"} : Words{"cantle.conf"})
           EXPECT_EQ(host.running[unit][file], host.files[file]) << planned.address << " " << unit;
     }
   }
@@ -218,6 +245,7 @@ class ModelOperator {
   ModelDirectory directory_;
   SiteModel site_;
   std::set<size_t> skip_, lost_;
+  bool plaintext_ = false;
 };
 
 TEST(DeployProperty, no_deploy_takes_a_majority_down_and_repeating_it_reaches_the_plan) {
@@ -228,8 +256,9 @@ TEST(DeployProperty, no_deploy_takes_a_majority_down_and_repeating_it_reaches_th
     person.run();
     ASSERT_FALSE(HasFailure()) << person.log << "seed " << seed;
   }
-  for (const char* event : {"restore-files", "stop-unready", "rebuild", "retire", "rotate-secrets", "interrupted",
-                            "--skip", "--replace-disk", "restart-unregistered"})
+  for (const char* event :
+       {"restore-files", "stop-unready", "rebuild", "retire", "rotate-secrets", "interrupted", "--skip",
+        "--replace-disk", "restart-unregistered", "zookeeper-tls-stage", "bind-zookeeper"})
     EXPECT_GT(tally[event], 0U) << event;
 }
 

@@ -57,6 +57,25 @@ void expect_one_problem(const State& state, const std::string& start) {
   EXPECT_EQ(problems[0].substr(0, start.size()), start);
 }
 
+TEST(Deploy, zookeeper_moves_to_tls_only_while_every_host_can_follow) {
+  auto state = running_site();
+  state.tls_stage = kTlsAccepted;
+  EXPECT_EQ(steps_of(state), Words{"zookeeper-tls-stage 2"});
+  state.hosts[1].facts.values["lacks"] = {"zookeeper-tls"};
+  EXPECT_EQ(steps_of(state), Words{});
+  EXPECT_EQ(find_problems(state), Words{});
+  state.tls_stage = kTlsUsed;
+  expect_one_problem(state, "db2: releases before 1.0.0 cannot reach ZooKeeper with TLS");
+}
+
+TEST(Deploy, zookeeper_restarts_for_new_certificates_even_if_it_refuses_this_machine) {
+  auto state = running_site();
+  state.hosts[1].facts.values["certificates"] = {"old"};
+  EXPECT_EQ(steps_of(state), (Words{"zkctl wait --can-stop db2", "2 restart zookeeper"}));
+  state.cluster = {.unreachable = "unknown CA"};
+  EXPECT_EQ(steps_of(state), (Words{"2 load-zookeeper-certificates", "zkctl cat format"}));
+}
+
 TEST(Deploy, a_current_site_needs_nothing_and_a_masked_unit_stays_down) {
   auto state = running_site();
   state.hosts[0].units.emplace_back("splitter-auto");

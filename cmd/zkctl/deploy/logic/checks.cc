@@ -19,6 +19,10 @@ void check_software(const State& state, const HostState& host, Words& problems) 
     problems.emplace_back("systemd is not running; use Debian 12 or 13 with systemd");
   if (state.package_hash.empty() && !facts.has("installed", "cantle"))
     problems.emplace_back("cantle is not installed; pass --package");
+  if (state.tls_stage >= kTlsUsed && state.lacks_tls(host))
+    problems.emplace_back(
+        "releases before 1.0.0 cannot reach ZooKeeper with TLS; pass a newer --package or, to roll back, first deploy "
+        "with --plaintext-zookeeper and without --package");
   if (!state.package_hash.empty() && !facts.has("architecture", state.package_architecture))
     problems.push_back("its architecture is " + facts.one("architecture") + ", but the package is for " +
                        state.package_architecture + "; build one for this host");
@@ -217,13 +221,18 @@ Words find_advice(const State& state) {
                        host.address + " --servers " + std::to_string(advised));
   }
   const auto downtime = state.allow_downtime ? "" : rolling_downtime_reason(state);
-  if (state.old_passwords || state.old_ca) {
-    const std::string text = "new secrets for the hosts need a restart of each, ";
+  if (const bool secrets = state.old_passwords || state.old_ca; secrets || state.tls_goal() != state.tls_stage) {
+    const std::string text = secrets ? "new secrets for the hosts need a restart of each, "
+                                     : "ZooKeeper's new TLS settings need a restart of each host, ";
     if (!state.skipped.empty())
       advice.push_back(text + "and wait for a deploy without --skip");
     else if (!downtime.empty())
       advice.push_back(text + "and " + downtime + "; they wait for a deploy with --allow-downtime");
   }
+  if (state.own_ensemble && state.tls_goal() < kTlsUsed && !state.keeps_tls_stage)
+    advice.emplace_back(std::string("ZooKeeper's password and the metadata cross the network in clear text until ") +
+                        (state.plaintext_zookeeper ? "a deploy without --plaintext-zookeeper"
+                                                   : "every host has release 1.0.0 or later"));
   return advice;
 }
 

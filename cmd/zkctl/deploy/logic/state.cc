@@ -52,7 +52,7 @@ Words HostState::broken(UnitKind kind) const {
 }
 
 std::string HostState::part_using(const std::string& file) const {
-  if (file == "zoo.cfg" || file == "zoo.sh" || file == "zoo.address" || file == "zk-peers.auth" ||
+  if (file == "zoo.cfg" || file == "zoo.sh" || file == "zoo.address" || file == "zk-peers.auth" || file == "zk.tls" ||
       file.ends_with(".service"))
     return runs(kZooKeeperUnit) ? "zookeeper" : "";
   if (file.ends_with(".dropin")) return runs(file.substr(0, file.rfind('.'))) ? "cantle" : "";
@@ -68,6 +68,18 @@ std::set<std::string> HostState::outdated_parts() const {
     if (facts.has("pending", part)) parts.insert(part);
   parts.erase("");
   return parts;
+}
+
+bool HostState::has_old_certificates() const {
+  return facts.has("certificates", "old") || (facts.has("certificates", "current") &&
+                                              (changed_files.contains("ca.pem") || changed_files.contains("host.pem")));
+}
+
+size_t State::tls_goal() const {
+  if (!own_ensemble || keeps_tls_stage) return tls_stage;
+  if (plaintext_zookeeper) return kTlsOff;
+  return std::ranges::any_of(hosts, [this](const HostState& host) { return lacks_tls(host); }) ? tls_stage
+                                                                                               : kTlsRequired;
 }
 
 bool State::any_host(const std::string& kind, const std::string& value) const {

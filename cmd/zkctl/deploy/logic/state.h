@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "cmd/zkctl/deploy/logic/revisions.h"
+#include "cmd/zkctl/deploy/logic/tls_stages.h"
 
 namespace cantle::deploy {
 
@@ -55,7 +56,7 @@ struct HostState {
   Words other_directories{};                               // for its backups and indexes
   std::string zookeeper_address{};                         // the operator's, from zoo.address
   Words addresses_here{};                                  // of its name on this machine, if it is the only host
-  bool waits_for_address = false;                          // its zoo.sh reads zoo.address; that of 0.8.0 does not
+  bool waits_for_address = false;                          // it has a zoo.sh, which reads zoo.address
 
   std::string mdserver() const { return "m" + std::to_string(number); }
   Words servers() const;         // its mdserver and partds, including the leaving ones
@@ -69,6 +70,8 @@ struct HostState {
   // What must restart to use a new version of the file: "cantle", "zookeeper" or nothing.
   std::string part_using(const std::string& file) const;
   std::set<std::string> outdated_parts() const;  // once its changed files are installed
+  // Likewise. ZooKeeper reads its certificates only when it starts.
+  bool has_old_certificates() const;
 };
 
 struct TableState {
@@ -83,7 +86,7 @@ struct ClusterState {
   // Server IDs. A retired server is marked dead and, if it is a partition server, drained.
   std::set<std::string> known{}, live{}, retired{};
   std::set<size_t> ensemble{};          // the numbers of ZooKeeper's members
-  std::set<size_t> wildcard_members{};  // those that accept clients on every address
+  std::set<size_t> misbound_members{};  // those whose client address must change
   std::vector<TableState> tables{};
   // See site_record.h.
   Revision revision{};
@@ -105,6 +108,8 @@ struct State {
   std::vector<HostState> leaving{};  // removed from the plan, but not yet from the cluster
   ClusterState cluster{};
   size_t package_mib = 0;  // once installed
+  size_t tls_stage = kTlsRequired;
+  bool plaintext_zookeeper = false, keeps_tls_stage = false, package_lacks_tls = false;
 
   bool any_host(const std::string& kind, const std::string& value) const;
   bool is_live(const HostState& host) const;
@@ -119,6 +124,11 @@ struct State {
   bool needs_package(const HostState& host) const {
     return !package_hash.empty() && !host.facts.has("package", package_hash);
   }
+  // Whether the release that it is going to run cannot reach ZooKeeper with TLS.
+  bool lacks_tls(const HostState& host) const {
+    return needs_package(host) ? package_lacks_tls : host.facts.has("lacks", "zookeeper-tls");
+  }
+  size_t tls_goal() const;
   // Most of ZooKeeper's members were removed and are down, or have lost their data; or a rebuild is unfinished.
   bool needs_rebuild() const;
   std::map<std::string, Revision> deployed_revisions() const;  // by where they were found

@@ -53,7 +53,7 @@ class Planner {
 
   bool is_suspect(const HostState& host) const {
     return host.facts.has("pending", "trial") || needs_files_first(host) || !is_serving(host) ||
-           !host.broken(is_client).empty();
+           !host.broken(is_client).empty() || host.facts.has("closed", "zookeeper");
   }
 
   static Words files_of(const HostState& host, bool need_restart) {
@@ -67,6 +67,7 @@ class Planner {
     if (state_.migrates(host)) return {};
     auto parts = host.outdated_parts();
     if (state_.needs_package(host) && std::ranges::any_of(host.facts.all("running"), is_server)) parts.insert("cantle");
+    if (host.has_old_certificates() && state_.skipped.empty()) parts.insert("zookeeper");
     return parts;
   }
 
@@ -113,6 +114,9 @@ class Planner {
       for (const auto& host : *hosts)
         if (host.facts.has("installed", "zookeeper-data") && host.number != state_.reset_zookeeper)
           list_.start(host, is_zookeeper, "start");
+    // A server that works but is out of reach may have expired certificates, or may not know a new CA.
+    for (const auto& host : state_.hosts)
+      if (host.is_healthy(kZooKeeperUnit) && host.has_old_certificates()) list_.on(host, "load-zookeeper-certificates");
     list_.zkctl({"cat", "format"});
     for (const auto& host : state_.hosts) list_.blame(host);
   }
@@ -175,11 +179,13 @@ class Planner {
     if (state_.own_ensemble && !cluster_.ensemble_closed) return list_.local("close-ensemble");
     if (!state_.allow_downtime && !rolling_downtime_reason(state_).empty()) return;
     for (const auto& host : state_.hosts) {
-      if (!cluster_.wildcard_members.contains(host.number)) continue;
+      if (!cluster_.misbound_members.contains(host.number)) continue;
       list_.await_turn(host);
       list_.on(host, "bind-zookeeper");
     }
-    if (state_.old_passwords || state_.old_ca) list_.local("rotate-secrets");
+    if (state_.old_passwords || state_.old_ca) return list_.local("rotate-secrets");
+    if (const size_t stage = state_.tls_stage, goal = state_.tls_goal(); stage != goal)
+      list_.local("zookeeper-tls-stage", {std::to_string(stage < goal ? stage + 1 : stage - 1)});
   }
 
   const State& state_;

@@ -24,7 +24,8 @@ struct Step {
   std::string text() const;
   // Such a step is the last of its plan, and the directory must be read again after it.
   bool changes_directory() const {
-    return action == "rotate-secrets" || action == "replace-passwords" || action == "rename-backup-jobs";
+    return action == "rotate-secrets" || action == "replace-passwords" || action == "rename-backup-jobs" ||
+           action == "zookeeper-tls-stage";
   }
   bool operator==(const Step&) const = default;
 };
