@@ -2,6 +2,7 @@
 # run.sh DIR [TEST...]: checks the packages in DIR with lintian, then boots a copy of a clean Debian root without a
 # network for each test: guest (one host), and the others in the last lines (several). Needs root.
 # DEB_ROOT names the cached clean root, and DEB_CODENAME its release. DEB_TRIXIE_ROOT is that of the Debian 13 host.
+# Run one at a time: without systemd on this machine, the containers of two runs would share their cgroups.
 # DEB_LINT=0 skips lintian. DEB_090 names the cantle package of release 0.9.0, which is otherwise built from git.
 set -euo pipefail
 here=$(realpath "$(dirname "$0")")

@@ -15,6 +15,7 @@ void ConnHandler::on_eof(Conn& conn) { conn.finish(); }
 // Simulated connections have no TLS.
 void Loop::set_tls_for(std::string_view, std::shared_ptr<Tls>) {}
 const std::shared_ptr<Tls>& Loop::tls_for(std::string_view) const { return tls(); }
+char* Loop::decrypt_buffer() { return nullptr; }
 std::unique_ptr<Conn> Conn::connect(Loop& loop, const Address& address, ConnHandler& handler,
                                     const std::shared_ptr<Tls>&) {
   return connect(loop, address, handler);
