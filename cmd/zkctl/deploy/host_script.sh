@@ -456,8 +456,8 @@ reconfigure() (
     netty-{codec,resolver,transport-native-unix-common})
   for _ in 1 2 3 4 5; do
     if printf 'addauth digest %s\nreconfig %s\n' "${credentials:?}" "$*" |
-      java "${options[@]}" -cp "${jars%:}" org.apache.zookeeper.ZooKeeperMain -server "${ensemble#*//}" |
-      grep 'Committed new configuration'; then return; fi
+      java "${options[@]}" -cp "${jars%:}" org.apache.zookeeper.ZooKeeperMain -server "${ensemble#*//}" \
+        -waitforconnection | grep 'Committed new configuration'; then return; fi
     sleep 2
   done
   echo "ZooKeeper did not confirm reconfig $*; check that its other members run" >&2

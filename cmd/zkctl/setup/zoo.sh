@@ -102,6 +102,8 @@ tls_settings() {
   echo authProvider.x509=org.apache.zookeeper.server.auth.X509AuthenticationProvider
   # Otherwise the handshakes of waiting clients would slow an election down.
   echo netty.server.earlyDropSecureConnectionHandshakes=true
+  # Without a limit, a slow server falls ever further behind with handshakes that their clients have given up.
+  echo netty.server.outstandingHandshake.limit=16
   # Closing a TLS connection to a silent peer blocks, and would delay the election.
   printf '%s.closeSocketAsync=true\n' leader learner
   [ "$stage" = accept ] || echo sslQuorum=true

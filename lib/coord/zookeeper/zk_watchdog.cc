@@ -12,6 +12,8 @@ namespace {
 constexpr base::Duration kEstablishedTick = std::chrono::milliseconds(100);
 constexpr base::Duration kConnectingTick = std::chrono::milliseconds(40);
 constexpr unsigned kProbeTick = 2, kGraceTicks = 2, kReprobeTicks = 4, kRoundTicks = 20;
+// Each probe then costs a server a handshake, and repeating them would keep an overloaded one from catching up.
+constexpr unsigned kTlsRoundTicks = 100;
 
 bool refuses_sessions(std::string_view srvr_reply) {
   return srvr_reply.find("not currently serving") != std::string_view::npos ||
@@ -59,7 +61,8 @@ void Watchdog::tick() {
     reset();
     return silent_();
   }
-  if (ticks_ >= std::max(kRoundTicks, silent_at_)) ticks_ = silent_at_ = 0;
+  const bool tls = !probes_.empty() && probes_.front().tls;
+  if (ticks_ >= std::max(tls ? kTlsRoundTicks : kRoundTicks, silent_at_)) ticks_ = silent_at_ = 0;
   for (auto& probe : probes_)
     if (!responded_ && probe.not_serving && ticks_ >= probe.sent_at + kReprobeTicks) send(probe);
   if (ticks_ != kProbeTick) return;
