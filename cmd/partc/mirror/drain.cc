@@ -55,6 +55,8 @@ base::Status Steps::drain_primary() {
     if (fenced && follower_) copied = follower_->store_instant().and_then([&](auto) { return require_complete(); });
     TRY(require_consent(flags_, fenced, copied));
   }
+  if (!copied)
+    tool_.report(copied.error().code, "warning: cannot copy all writes of the primary: " + copied.error().text);
   drained_ = fenced_ && copied;
   return base::ok();
 }

@@ -144,6 +144,7 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   run -5 partc mirror failover dir
   partc put t writable v
   run -2 partc mirror failover dir --accept-loss
+  assert_output --partial 'warning: cannot copy all writes'
   run -75 partc put t fenced v
   assert_equal "$(west keys t)" old
 }
