@@ -92,7 +92,7 @@ class RealWorld final : public World {
     if (own_network_) configure_network("ip link set lo up mtu 1500");
     for (const Site site : {0, 1}) {
       Child setup(bin_,
-                  "zkctl setup " + path(site, "") + " " + host_ + " --mirror --config /dev/null --coord " +
+                  "zkctl setup " + path(site, "") + " " + host_ + " --mirror --no-metrics --config /dev/null --coord " +
                       coord_url(site) + " --user " + std::to_string(getuid()) + " --config-dir " +
                       path(site, "/hosts/" + host_),
                   "logs/setup");
