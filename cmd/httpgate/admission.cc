@@ -1,31 +1,19 @@
 #include "cmd/httpgate/admission.h"
 
-#include <algorithm>
-
 #include "lib/base/printable.h"
 #include "lib/client/gateway/sessions.h"
-#include "lib/io/address.h"
+#include "lib/http/host.h"
 #include "lib/rpc/identity.h"
 
 namespace cantle::httpgate {
 
-namespace {
-
 using gateway::kTokenMax;
-
-std::string_view without_port(std::string_view host) {
-  return host.starts_with('[') ? host.substr(1, host.find(']') - 1) : host.substr(0, host.rfind(':'));
-}
-
-}  // namespace
 
 base::Status check_not_from_web_page(const http::Request& request, const std::vector<std::string>& hosts) {
   if (request.header("origin") || request.header("sec-fetch-site").value_or("none") != "none")
     return base::fail(base::Code::denied, "requests from web pages are not allowed (Origin or Sec-Fetch-Site is set)");
-  const std::string host(without_port(request.header("host").value_or("localhost")));
-  const auto matches = [&](std::string_view name) { return name == "*" || http::equals_ignoring_case(name, host); };
-  if (io::is_numeric_host(host) || matches("localhost") || std::any_of(hosts.begin(), hosts.end(), matches))
-    return base::ok();
+  const auto host = http::host_of(request);
+  if (http::is_known_host(host, hosts)) return base::ok();
   return base::fail(base::Code::denied, "unknown host name " + base::excerpt(host) +
                                             "; use an IP address, or add it to --allow-host, or send a valid token");
 }

@@ -1,5 +1,6 @@
 #include "cmd/httpgate/token_check.h"
 
+#include "lib/client/gateway/setup.h"
 #include "lib/client/transport/hedge.h"
 #include "lib/io/loop.h"
 #include "lib/rpc/hello.h"
@@ -10,7 +11,7 @@ namespace cantle::httpgate {
 void TokenCheck::is_secret(const std::string& token, base::Duration timeout, const Done& done) {
   const auto hash = base::sha256(token);
   if (secrets_.contains(hash)) return done(true);
-  const auto servers = addresses();
+  const auto servers = gateway::partition_servers(discovery_);
   client::Hedge hedge{.servers = servers.size(), .deadline = loop_.now() + timeout};
   // A server's reply is DENIED unless the token is a secret.
   hedge.ask = [this, servers, token](size_t i, base::Duration time_left, const client::Hedge::Done& reply) {
@@ -35,15 +36,6 @@ void TokenCheck::is_secret(const std::string& token, base::Duration timeout, con
   };
   if (servers.empty()) return hedge.exhausted();
   client::run_hedged(timers_, std::move(hedge));
-}
-
-std::vector<io::Address> TokenCheck::addresses() const {
-  if (!discovery_.endpoints.empty()) return discovery_.endpoints;
-  std::vector<io::Address> found;
-  for (const auto& server : discovery_.servers->all())
-    if (const auto address = server.address(); address && server.active.role == coord::Role::partd)
-      found.push_back(*address);
-  return found;
 }
 
 // False if the server refuses the token, or treats its caller as anonymous.

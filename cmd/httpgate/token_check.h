@@ -26,7 +26,6 @@ class TokenCheck {
   void is_secret(const std::string& token, base::Duration timeout, const Done& done);
 
  private:
-  std::vector<io::Address> addresses() const;
   void knows_caller(const io::Address& server, const std::string& token, base::Duration timeout, const Done& done);
 
   io::Loop& loop_;

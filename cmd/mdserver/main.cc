@@ -2,6 +2,7 @@
 #include "cmd/mdserver/daemon.h"
 #include "lib/base/ownership.h"
 #include "lib/daemon/access/access_control.h"
+#include "lib/daemon/access/token_reload.h"
 #include "lib/daemon/await_addresses.h"
 #include "lib/daemon/cli/app.h"
 #include "lib/daemon/help.h"
@@ -14,7 +15,7 @@ using namespace cantle;
 
 base::Result<int> serve(const daemon::GlobalFlags& flags, mdserver::Config& config) {
   TRY_ASSIGN(config.coord, daemon::need_coord(flags));
-  TRY_ASSIGN(config.token, daemon::read_token(flags));
+  TRY_ASSIGN(config.token, daemon::adopt_token(flags));
   TRY_ASSIGN(config.own.coord_auth, daemon::read_coord_auth(flags));
   config.cluster = flags.cluster;
   if (auto valid = coord::validate_cluster_name(config.cluster); !valid)
@@ -25,12 +26,14 @@ base::Result<int> serve(const daemon::GlobalFlags& flags, mdserver::Config& conf
   TRY(daemon::load_access(flags, config.own));
   daemon::await_addresses(config.own.listen, config.monitoring.listen);
   mdserver::Daemon daemon(config);
-  const auto reload = [&]() -> base::Status {
-    TRY(flags.reload({"rack", "slow-request-ms", "roles-file", "audit-log"}));
+  const auto apply = [&]() -> base::Status {
     TRY(daemon::load_access(flags, config.own));
     daemon.set_slow_ms(config.monitoring.slow_request_ms);
     daemon.set_rack(config.rack);
     return base::ok();
+  };
+  const auto reload = [&] {
+    return daemon::reload_with_token(flags, {"rack", "slow-request-ms", "roles-file", "audit-log"}, apply);
   };
   TRY(daemon.run(reload));
   return daemon::kExitDone;

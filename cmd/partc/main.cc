@@ -744,6 +744,8 @@ int main(int argc, char** argv) {
     if (!endpoints.empty() && source("--endpoints") >= source("--coord"))
       TRY(tool.use_endpoints(endpoints, app.count("--cluster") > 0 ? global.cluster : ""));
     tool.guards_redis_values = guards_redis_values(app, flags, global.format);
+    // A mirror's two sites may share a token today and not tomorrow, so replacing it takes a restart.
+    if (runs_unattended(app, flags) && flags.mirror.action != "run") TRY(daemon::adopt_token(global));
     const auto reload = runs_unattended(app, flags) ? reload_on_hangup(tool) : nullptr;
     daemon::set_interrupt_note(interrupt_note(app.get_subcommands().front()->get_name(), flags));
     auto status = verbs.run();

@@ -1,4 +1,4 @@
-// Makes SIGHUP reload the log level and the TLS files, as it does in the daemons.
+// Makes SIGHUP reload the log level, the TLS files and an adopted token, as it does in the daemons.
 #pragma once
 
 #include <csignal>
@@ -6,6 +6,7 @@
 
 #include "cmd/partc/tool.h"
 #include "lib/base/log.h"
+#include "lib/daemon/access/token_reload.h"
 #include "lib/io/signal.h"
 
 namespace cantle::partc {
@@ -13,7 +14,7 @@ namespace cantle::partc {
 // The result must be destroyed before the body of daemon::run() returns.
 inline std::unique_ptr<io::Signal> reload_on_hangup(Tool& tool) {
   return std::make_unique<io::Signal>(tool.loop(), SIGHUP, [&tool] {
-    if (const auto status = tool.flags().reload({}); !status)
+    if (const auto status = daemon::reload_with_token(tool.flags(), {}); !status)
       return base::log(base::Level::error, "reload-refused", {{"error", status.error().text}});
     base::log(base::Level::notice, "reloaded");
   });

@@ -16,6 +16,7 @@
 #include "lib/base/ownership.h"
 #include "lib/coord/layout.h"
 #include "lib/daemon/access/access_control.h"
+#include "lib/daemon/access/token_reload.h"
 #include "lib/daemon/await_addresses.h"
 #include "lib/daemon/cli/app.h"
 #include "lib/daemon/help.h"
@@ -54,7 +55,7 @@ void set_memory_budget(partd::Config& config, const std::string& flag, bool has_
 
 base::Status check(partd::Config& config, const daemon::GlobalFlags& flags) {
   TRY_ASSIGN(config.coord, daemon::need_coord(flags));
-  TRY_ASSIGN(config.token, daemon::read_token(flags));
+  TRY_ASSIGN(config.token, daemon::adopt_token(flags));
   TRY_ASSIGN(config.own.coord_auth, daemon::read_coord_auth(flags));
   config.cluster = flags.cluster;
   if (auto valid = coord::validate_cluster_name(config.cluster); !valid)
@@ -83,11 +84,13 @@ base::Result<int> serve(const daemon::GlobalFlags& flags, partd::Config& config,
   TRY(service.open());
   partd::Monitor monitor(loop, service);
   TRY(monitor.start(monitoring));
-  const auto reload = [&]() -> base::Status {
-    TRY(flags.reload({"rack", "weight", "slow-request-ms", "roles-file", "audit-log"}));
+  const auto apply = [&]() -> base::Status {
     TRY(daemon::load_access(flags, config.own));
     monitor.set_slow_ms(monitoring.slow_request_ms);
     return service.set_placement(config.rack, config.weight);
+  };
+  const auto reload = [&] {
+    return daemon::reload_with_token(flags, {"rack", "weight", "slow-request-ms", "roles-file", "audit-log"}, apply);
   };
   store::LaneMonitor threads{{store::Lane::journal, "journal"}, {store::Lane::apply, "index"}};
   daemon::Supervisor life(loop, {.name = "partd " + config.own.id,

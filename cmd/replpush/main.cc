@@ -3,6 +3,7 @@
 #include "cmd/replpush/verbs.h"
 #include "lib/base/ownership.h"
 #include "lib/daemon/access/access_control.h"
+#include "lib/daemon/access/token_reload.h"
 #include "lib/daemon/await_addresses.h"
 #include "lib/daemon/cli/app.h"
 #include "lib/daemon/help.h"
@@ -37,7 +38,7 @@ base::Result<Config> config_of(const Flags& flags) {
   config.data_dir = flags.own.data_dir;
   config.coord = flags.global.coord;
   config.cluster = flags.global.cluster;
-  TRY_ASSIGN(config.token, daemon::read_token(flags.global));
+  TRY_ASSIGN(config.token, daemon::adopt_token(flags.global));
   if (config.partd.empty() && config.coord.empty())
     return base::fail(base::Code::usage, "--partd or --coord is required to find the partition server");
   if (config.partd.empty() && config.id.name.empty())
@@ -73,9 +74,9 @@ base::Result<int> serve(Flags& flags) {
     server.stop_accepting();
     service.stop(std::move(done));
   };
-  about.reload = [&]() -> base::Status {
-    TRY(flags.global.reload({"roles-file", "audit-log"}));
-    return daemon::load_access(flags.global, flags.own);
+  about.reload = [&] {
+    return daemon::reload_with_token(flags.global, {"roles-file", "audit-log"},
+                                     [&] { return daemon::load_access(flags.global, flags.own); });
   };
   about.status = [&] { return service.status_line(); };
   about.healthy = [&] { return service.check_threads(); };

@@ -5,6 +5,7 @@
 #include "cmd/respgate/transfer/transfer.h"
 #include "lib/client/gateway/setup.h"
 #include "lib/client/gateway/status_reporter.h"
+#include "lib/daemon/access/token_reload.h"
 #include "lib/daemon/await_addresses.h"
 #include "lib/daemon/cli/app.h"
 #include "lib/daemon/cli/option_source.h"
@@ -57,7 +58,7 @@ base::Result<Options> server_options(const Flags& flags) {
   if (flags.cluster_listen.empty() && (!flags.cluster_replica_listen.empty() || !flags.local_servers.empty()))
     return base::fail(base::Code::usage, "--cluster-replica-listen and --local-server need --cluster-listen");
   // The file may be meant for other programs, and callers do not need it.
-  if (auto token = daemon::read_token(flags.global))
+  if (auto token = daemon::adopt_token(flags.global))
     options.own_token = std::move(*token);
   else
     base::log(base::Level::warn, "token_not_read", {{"error", token.error().text}});
@@ -114,11 +115,12 @@ std::set<std::string_view> logged_as_slow() {
 }
 
 base::Status reload(const Flags& flags, io::Tls* tls) {
-  if (tls == nullptr) return flags.global.reload({"slow-request-ms"});
-  TRY(flags.global.reload({"slow-request-ms", "resp-cert", "resp-key"}));
-  TRY_ASSIGN(const auto settings, gateway::listener_tls(flags.global, flags.certificate));
-  if (settings.cert.empty()) return base::fail(base::Code::usage, "turning TLS off requires a restart");
-  return tls->reload(settings);
+  if (tls == nullptr) return daemon::reload_with_token(flags.global, {"slow-request-ms"});
+  return daemon::reload_with_token(flags.global, {"slow-request-ms", "resp-cert", "resp-key"}, [&]() -> base::Status {
+    TRY_ASSIGN(const auto settings, gateway::listener_tls(flags.global, flags.certificate));
+    if (settings.cert.empty()) return base::fail(base::Code::usage, "turning TLS off requires a restart");
+    return tls->reload(settings);
+  });
 }
 
 void collect_gateway(const GatewayState& state, metrics::Scrape& scrape) {

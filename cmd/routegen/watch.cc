@@ -6,6 +6,7 @@
 #include "lib/base/log.h"
 #include "lib/client/op_driver.h"
 #include "lib/client/replica_choice.h"
+#include "lib/daemon/access/token_reload.h"
 #include "lib/daemon/await_addresses.h"
 #include "lib/daemon/period.h"
 #include "lib/daemon/supervisor.h"
@@ -181,10 +182,13 @@ class Watcher {
 
 base::Result<int> watch(const daemon::GlobalFlags& global, const WatchFlags& flags) {
   TRY_ASSIGN(auto settings, parse_settings(flags));
-  const auto reload = [&]() -> base::Status {
-    TRY(global.reload({"level", "dead-timeout", "hold-down", "settle", "interval"}));
+  TRY(daemon::adopt_token(global));
+  const auto apply = [&]() -> base::Status {
     TRY_ASSIGN(settings, parse_settings(flags));
     return base::ok();
+  };
+  const auto reload = [&] {
+    return daemon::reload_with_token(global, {"level", "dead-timeout", "hold-down", "settle", "interval"}, apply);
   };
   io::hold_signal(SIGHUP);
   daemon::await_addresses({}, flags.monitoring.listen);

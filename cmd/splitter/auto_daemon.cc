@@ -8,6 +8,7 @@
 #include "cmd/splitter/wave.h"
 #include "lib/base/log.h"
 #include "lib/client/op_driver.h"
+#include "lib/daemon/access/token_reload.h"
 #include "lib/daemon/await_addresses.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/supervisor.h"
@@ -217,10 +218,11 @@ base::Result<int> run_auto(const daemon::GlobalFlags& global, const AutoFlags& f
   TRY_ASSIGN(const auto interval, daemon::parse_duration(flags.interval));
   if (interval < kIntervalMin) return base::fail(base::Code::usage, "--interval must be at least 100ms");
   daemon::await_addresses({}, flags.monitoring.listen);
+  TRY(daemon::adopt_token(global));
   Cluster cluster(global);
-  // Only the log level needs a reload: the thresholds are table options, which every round reads again.
+  // The thresholds need no reload: they are table options, which every round reads again.
   const io::Signal hangup(cluster.loop(), SIGHUP, [&] {
-    if (const auto status = global.reload({}); !status)
+    if (const auto status = daemon::reload_with_token(global, {}); !status)
       return base::log(base::Level::error, "reload-refused", {{"error", status.error().text}});
     base::log(base::Level::notice, "reloaded");
   });

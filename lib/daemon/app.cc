@@ -12,6 +12,7 @@
 #include "lib/base/printable.h"
 #include "lib/base/testing.h"
 #include "lib/base/version.h"
+#include "lib/daemon/access/exposure.h"
 #include "lib/daemon/arguments.h"
 #include "lib/daemon/cli/misspelt_variables.h"
 #include "lib/daemon/cli/removed.h"
@@ -277,15 +278,20 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
   }
   if (const auto status = apply(flags); !status) return refuse(status.error());
   warn_of_misspelt_variables(known_variables(app));
+  apply_network_flags(app);
   if (config_verb->parsed()) {
     print_config(app, *file, arguments, flags.format);
-    return kExitDone;
+    const auto allowed = check_exposure(app, flags);
+    return allowed ? kExitDone : refuse(allowed.error());
   }
   // A daemon may take minutes to recover before it handles reload requests.
   for (const auto* sub : app.get_subcommands())
     if (sub->get_name() == "run") io::hold_signal(SIGHUP);
   const auto tls = io::Tls::load(flags.tls);
   if (!tls) return refuse(tls.error());
+  for (const auto* sub : app.get_subcommands())
+    if (const auto& name = sub->get_name(); name == "run" || name == "watch" || name == "auto")
+      if (const auto allowed = check_exposure(app, flags); !allowed) return refuse(allowed.error());
   io::set_default_tls(*tls);
   Reloader reloader(app, flags.config, arguments);
   flags.reload = [&](std::set<std::string> options) -> base::Status {

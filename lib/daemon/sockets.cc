@@ -7,6 +7,7 @@
 #include <cstdlib>
 
 #include "lib/base/log.h"
+#include "lib/daemon/access/exposure.h"
 #include "lib/daemon/advertise.h"
 #include "lib/rpc/server.h"
 
@@ -86,6 +87,7 @@ base::Result<Listening> listen_all(rpc::Server& server, const DaemonFlags& flags
     TRY(listen_configured(server, flags, role, default_port));
   else
     TRY(listen_passed(server, passed));
+  for (const auto& address : server.addresses()) TRY(check_bound_address(address));
   Listening result;
   for (const auto& address : server.addresses()) note(result, address);
   if (flags.tcp_only && !result.tcp.empty()) result.local.clear();

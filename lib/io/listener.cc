@@ -20,7 +20,9 @@
 #include "lib/base/log.h"
 #include "lib/io/log_gate.h"
 #include "lib/io/loop.h"
+#include "lib/io/network_policy.h"
 #include "lib/io/resolver.h"
+#include "lib/io/socket_owner.h"
 #include "lib/io/timer.h"
 #include "lib/io/tls.h"
 
@@ -145,12 +147,15 @@ struct Listener::Core {
   dev_t socket_dev = 0;  // of the socket file that we made
   ino_t socket_ino = 0;
   uint64_t accepted = 0, refused = 0, starved = 0;
+  bool owner_only = false;
   LogGate gate;
 
   base::Status bind_local(const Address& to);
   base::Status bind_tcp(const Address& to);
   base::Status bind_host(const Address& to);
   base::Status check_tls();
+  base::Status restrict_to_owner();
+  bool admits(int connection);
   base::Status begin();
   void want(bool on);
   void ready();
@@ -225,10 +230,32 @@ base::Status Listener::Core::check_tls() {
   return base::ok();
 }
 
+base::Status Listener::Core::restrict_to_owner() {
+  const bool local = address.kind == Address::Kind::local;
+  owner_only = network_policy().owner_only && (local || is_loopback(address));
+  if (!owner_only || local || socket_owner(ip_socket_address(address.host, address.port), nullptr)) return base::ok();
+  return base::fail(base::Code::identity,
+                    "--owner-only needs sock_diag(7), which this kernel or sandbox lacks; use a token instead, as with "
+                    "cantle-local up --all-users --roles");
+}
+
+bool Listener::Core::admits(int connection) {
+  if (!owner_only) return true;
+  const auto user = connection_owner(connection);
+  if (user && !is_self_or_root(*user) && gate.open(loop.now()))
+    base::log(base::Level::warn, "other-user-refused",
+              {{"at", to_string(address)},
+               {"user", *user},
+               {"fix", "to admit other users, omit --owner-only, or pass --all-users to cantle-local"},
+               {"missed", gate.take_missed()}});
+  return user && is_self_or_root(*user);
+}
+
 base::Status Listener::Core::begin() {
   if (::listen(fd.get(), kBacklog) != 0) return base::fail(listen_error(address, "listen", errno));
   address = bound_address(fd.get());
   TRY(check_tls());
+  TRY(restrict_to_owner());
   reserve.reset(open("/dev/null", O_RDONLY | O_CLOEXEC));
   poll = new Poll;
   poll->ready = [this] { ready(); };
@@ -283,6 +310,11 @@ bool Listener::Core::take_one() {
 }
 
 void Listener::Core::take(int connection) {
+  // First, because making room may close another connection.
+  if (!admits(connection)) {
+    ::close(connection);
+    return;
+  }
   if ((room && !room()) || running_short(connection, address.kind)) {
     ++refused;
     ::close(connection);

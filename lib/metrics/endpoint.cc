@@ -9,6 +9,7 @@
 
 #include "lib/base/log.h"
 #include "lib/base/version.h"
+#include "lib/http/host.h"
 #include "lib/http/server.h"
 #include "lib/io/tls.h"
 
@@ -46,8 +47,11 @@ base::Status Endpoint::listen(const Flags& flags, const std::shared_ptr<io::Tls>
   if (flags.listen.empty()) return base::ok();
   const auto address = io::parse_address(flags.listen);
   if (!address) return base::fail(base::Code::usage, "--metrics-listen: " + address.error().text);
-  const auto serve = [this](const http::ExchangePtr& exchange) {
+  const auto serve = [this, name = address->host](const http::ExchangePtr& exchange) {
     const auto& request = exchange->request();
+    // On loopback, the likely stranger is a web page in the user's browser.
+    if (io::is_loopback(server_->address()) && !loop_.tls() && !http::is_known_host(http::host_of(request), {name}))
+      return exchange->respond({403, "text/plain", "Unknown host name; use the address in --metrics-listen\n"});
     if (request.path() != "/metrics") return exchange->respond({404, "text/plain", "Not found; use /metrics\n"});
     if (request.method != "GET" && request.method != "HEAD")
       return exchange->respond({405, "text/plain", "Method not allowed; use GET\n", "Allow: GET, HEAD\r\n"});

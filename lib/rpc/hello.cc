@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "lib/base/version.h"
+#include "lib/io/network_policy.h"
+#include "lib/rpc/access/own_token.h"
 
 namespace cantle::rpc {
 namespace {
@@ -24,9 +26,12 @@ Hello hello_of(const Identity& identity) {
   hello.protocol_min = identity.protocol_min;
   hello.protocol_max = identity.protocol_max;
   hello.cluster = identity.cluster;
-  hello.token = identity.token;
+  auto latest = identity;
+  update_token(latest);
+  hello.token = std::move(latest.token);
   hello.from.value = identity.id;
   if (identity.token_only) hello.token_only = true;
+  if (identity.token_only && io::network_policy().exposed_gateway) hello.exposed = true;
   if (identity.role == "zkctl" || identity.role == "routegen" || identity.role == "splitter") hello.admin = true;
   return hello;
 }

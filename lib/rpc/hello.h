@@ -18,8 +18,9 @@ struct Hello {
   wire::Text from;
   std::optional<bool> token_only{};
   std::optional<bool> admin{};  // asks for a reserved connection
-  std::optional<bool> probe{};  // on a Unix socket: asks who listens, before a second hello with the token
-  CANTLE_FIELDS(protocol_min, protocol_max, cluster, token, from, token_only, admin, probe)
+  std::optional<bool> probe{};  // a second hello will have the token; on a Unix socket, asks who listens
+  std::optional<bool> exposed{};  // from a gateway that other hosts can reach: refuse it if no token is required
+  CANTLE_FIELDS(protocol_min, protocol_max, cluster, token, from, token_only, admin, probe, exposed)
 };
 struct HelloReply {
   uint32_t protocol = 0;  // the highest that both speak

@@ -15,8 +15,12 @@
 #include "lib/io/conn.h"
 #include "lib/io/file_range.h"
 #include "lib/io/loop.h"
+#include "lib/io/network_policy.h"
+#include "lib/io/resolver.h"
+#include "lib/io/socket_owner.h"
 #include "lib/io/timer.h"
 #include "lib/io/tls.h"
+#include "lib/rpc/access/own_token.h"
 #include "lib/rpc/advertised_socket.h"
 #include "lib/rpc/hello.h"
 #include "lib/rpc/socket_trust.h"
@@ -51,6 +55,11 @@ struct Queued {
 
 base::Error not_sent(std::string_view why) { return {base::Code::unavailable, std::string(why)}; }
 
+std::optional<uid_t> loopback_listener(const io::Address& address) {
+  if (!io::is_loopback(address) || address.kind != io::Address::Kind::tcp) return std::nullopt;
+  return io::socket_owner(io::ip_socket_address(address.host, address.port), nullptr);
+}
+
 }  // namespace
 
 struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
@@ -78,6 +87,7 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
 
   bool can_send() const { return state == State::ready; }
   bool could_use_certificate() const;
+  bool exposes_token() const;
   uint32_t draw_msgid();
   void enqueue(uint32_t msgid, std::string frame);
   void send_queue();
@@ -100,9 +110,9 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
 
   io::Loop& loop;
   io::Address address;
-  // These six are for an advertised socket.
   bool probing = false;      // the hello in progress has no token
   bool skip_probe = false;   // the next connection sends its token at once
+  // These four are for an advertised socket.
   bool over_tcp = false;     // the latest connection went to its TCP address
   bool skip_socket = false;  // so will the next
   bool socket_retried = false;
@@ -130,12 +140,14 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
   Notify on_notify;
   std::function<void(bool)> on_state;
   bool told_connected = false;
+  bool accepted = false;  // the latest connection was established
   base::Backoff backoff;
   std::string last_failure;
   std::optional<base::Error> token_refusal;  // why the last connection failed, if it carried a gateway caller's token
   io::Timer connect_timer, backoff_timer, expiry, trimmer;
   uint64_t bytes_trimmed = 0;  // in and out when the trimmer was started
   base::Instant expiry_at{};
+  std::shared_ptr<void> token_watch;
   bool closed = false;
 };
 
@@ -147,7 +159,10 @@ Peer::Core::Core(io::Loop& l, io::Address a, PeerOptions o)
       connect_timer(l, [this] { fail_and_skip_socket(not_sent("timed out connecting to " + to_string(target()))); }),
       backoff_timer(l, [this] { rested(); }),
       expiry(l, [this] { expire(); }),
-      trimmer(l, [this] { trim(); }) {}
+      trimmer(l, [this] { trim(); }),
+      token_watch(watch_own_token(l, [this] {
+        if (update_token(options.identity) && conn) lost(not_sent("the token was replaced"));
+      })) {}
 
 void Peer::Core::call(std::string_view method, std::string_view params, Tail tail, const CallOptions& how, Done done) {
   const auto refuse = [&](base::Error error) {
@@ -237,8 +252,10 @@ uint32_t Peer::Core::draw_msgid() {
 void Peer::Core::begin(bool use_tcp) {
   over_tcp = std::exchange(skip_socket, false) || use_tcp;
   if (!over_tcp) socket_failure.clear();
+  update_token(options.identity);
   state = State::connecting;
   ++connection;
+  accepted = false;
   backoff_timer.stop();
   scanner.reset();
   std::string().swap(pending);
@@ -248,6 +265,10 @@ void Peer::Core::begin(bool use_tcp) {
 }
 
 void Peer::Core::failed(base::Error why) {
+  if (accepted && conn && conn->bytes_in() == 0)
+    if (const auto user = loopback_listener(target()); user && *user != ::geteuid())
+      why.text += "; if it is a local cluster, its owner (user " + std::to_string(*user) +
+                  ") can admit other users with cantle-local up --all-users";
   if (state == State::ready) return lost(why);
   if (can_fall_back()) {
     socket_failure = why.text;
@@ -281,12 +302,25 @@ bool Peer::Core::could_use_certificate() const {
          tls->mode() != io::Tls::Mode::allow;
 }
 
+// A caller that has forgotten its TLS settings must find out before its token crosses the network in clear text.
+bool Peer::Core::exposes_token() const {
+  const auto to = target();
+  return !options.identity.token.empty() && to.kind == io::Address::Kind::tcp && !conn->credentials().tls &&
+         !io::is_loopback(to) && !io::network_policy().trusted;
+}
+
 void Peer::Core::rested() {
   state = State::idle;
   if (options.stay_connected) begin();
 }
 
 void Peer::Core::on_connected(io::Conn&) {
+  // Anybody can take the port of a server that is down.
+  if (const auto to = target(); io::network_policy().owner_only && to.kind == io::Address::Kind::tcp && io::is_loopback(to))
+    if (const auto user = loopback_listener(to); !user || !io::is_self_or_root(*user))
+      return lost(not_sent(to_string(to) + (user ? " belongs to user " + std::to_string(*user) + ", and --owner-only is set"
+                                                 : " has stopped listening")));
+  accepted = true;
   const bool must_greet = !options.identity.cluster.none() || !options.identity.token.empty() ||
                           options.identity.token_only || !options.identity.id.empty();
   // With TLS, only a reply shows that the server has accepted our certificate.
@@ -296,7 +330,7 @@ void Peer::Core::on_connected(io::Conn&) {
   const bool probed = std::exchange(skip_probe, false);
   if (guards_token && !may_receive_token(address.path, conn->credentials().uid))
     return reject_socket("belongs to another user, in a directory that others can write to");
-  say_hello(guards_token && !probed);
+  say_hello((guards_token || exposes_token()) && !probed);
   send_queue();
 }
 
@@ -325,6 +359,11 @@ void Peer::Core::greeted(base::Result<std::string_view> reply) {
   if (!reply) {
     if (reply.error().code == base::Code::unavailable) return fail_and_skip_socket(reply.error());
     if (probing && reply.error().detail == kUnauthenticated) {
+      // Up to release 0.9.0, a server with a shared secret refuses a probe over TCP. It has answered in plaintext.
+      if (target().kind == io::Address::Kind::tcp) {
+        skip_probe = true;
+        return begin(over_tcp);
+      }
       // Up to release 0.8.0, a server with a shared secret answers a probe like this, after checking the cluster.
       if (options.identity.cluster.none()) return reject_socket("does not say which server it belongs to");
       skip_probe = true;
@@ -334,7 +373,7 @@ void Peer::Core::greeted(base::Result<std::string_view> reply) {
     if (!over_tcp && reply.error().detail == kUnauthenticated) return lost(reply.error());
     return failed(reply.error());
   }
-  if (!is_advertised_socket(address)) return set_ready();
+  if (!is_advertised_socket(address)) return probing ? say_hello(false) : set_ready();
   const auto hello = wire::decode<HelloReply>(*reply).value_or(HelloReply{});
   const auto &id = hello.id.value, expected = advertised_id(address);
   // A replpush has the ID of its partd, and is never advertised.
@@ -359,7 +398,7 @@ void Peer::Core::set_ready() {
 
 // A call whose deadline passed in the queue was reported as not having happened: it is not sent any more.
 void Peer::Core::send_queue() {
-  if (!can_send() && is_advertised_socket(address)) return;  // this connection may be replaced
+  if (!can_send() && (probing || is_advertised_socket(address))) return;  // this connection may be replaced
   const auto end = can_send() ? queue.end() : std::ranges::find(queue, false, &Queued::early);
   for (auto it = queue.begin(); it != end; ++it) {
     const auto& item = *it;
@@ -569,6 +608,7 @@ void Peer::Core::set_connected(bool now_connected) {
 
 void Peer::Core::close() {
   closed = true;
+  token_watch.reset();
   waiting.clear();
   drop_queue();
   conn.reset();

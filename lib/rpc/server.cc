@@ -3,6 +3,7 @@
 #include "lib/base/check.h"
 #include "lib/io/tls.h"
 #include "lib/model/messages/methods.h"
+#include "lib/rpc/access/own_token.h"
 #include "lib/rpc/server_core.h"
 #include "lib/wire/codec.h"
 
@@ -20,7 +21,9 @@ constexpr size_t kConnectionBytes = size_t{3} << 10, kTlsConnectionBytes = size_
 Server::Core::Core(io::Loop& l, Identity i, ServerLimits limits_given)
     : loop(l), identity(std::move(i)), limits(limits_given), sweeper(l, [this] { sweep(); }), drain_timer(l, [this] {
         end_drain();
-      }) {}
+      }) {
+  token_watch = watch_own_token(loop, [this] { token_replaced(); });
+}
 
 Server::Core::~Core() {
   if (guard) guard->on_policy_change(nullptr);
@@ -131,6 +134,12 @@ void Server::Core::policy_changed() {
   for (const auto& session : all_sessions()) session->policy_changed();
 }
 
+// With roles, the roles file lists the tokens that are accepted.
+void Server::Core::token_replaced() {
+  if (!update_token(identity) || enforces_roles()) return;
+  for (const auto& session : all_sessions()) session->finish();
+}
+
 std::string Server::Core::access_status() const {
   auto status = guard->status();
   status.denied = counters.denied;
@@ -197,7 +206,11 @@ void Server::handle_notify(std::string method, NotifyHandler handler) {
 }
 void Server::on_gone(std::function<void(uint64_t)> fn) { core_->gone = std::move(fn); }
 void Server::observe(std::function<void(const Answered&)> fn) { core_->observer = std::move(fn); }
-void Server::set_identity(Identity identity) { core_->identity = std::move(identity); }
+void Server::set_identity(Identity identity) {
+  core_->token_replaced();  // one may be pending
+  update_token(identity);
+  core_->identity = std::move(identity);
+}
 bool Server::enforces_roles() const { return core_->enforces_roles(); }
 
 void Server::set_guard(std::shared_ptr<Guard> guard) {

@@ -36,6 +36,7 @@ struct Server::Core {
   ServerLimits limits;
   Counters counters;
   std::shared_ptr<Guard> guard;
+  std::shared_ptr<void> token_watch;
   MethodMap<Handler> handlers;
   MethodMap<NotifyHandler> notify_handlers;
   std::function<void(uint64_t)> gone;
@@ -73,6 +74,7 @@ struct Server::Core {
   void serve_later(std::shared_ptr<Session> session);
   bool enforces_roles() const { return guard && guard->enforcing(); }
   void policy_changed();
+  void token_replaced();
   std::string access_status() const;
   std::vector<std::shared_ptr<Session>> all_sessions() const;  // a copy, because a session that closes removes itself
   void sweep();

@@ -379,7 +379,8 @@ void Session::request(const wire::Frame& frame) {
 base::Result<std::string> Session::greet(std::string_view params) {
   TRY_ASSIGN(const auto said, wire::decode<Hello>(params));
   auto identity = core->identity;
-  const bool probe = caller.local && said.probe.value_or(false);
+  const bool probe = said.probe.value_or(false);
+  if (probe && !caller.local) return wire::encode(HelloReply{});  // shows only that this port takes plaintext
   if (core->enforces_roles() || probe) identity.token.clear();  // the policy lists the valid tokens
   TRY_ASSIGN(auto reply, answer_hello(identity, said));
   if (probe) return wire::encode(reply);  // the caller stays unauthenticated
@@ -389,6 +390,13 @@ base::Result<std::string> Session::greet(std::string_view params) {
     base::Error error(base::Code::denied,
                       "this cluster admits clients by certificate only; a gateway needs roles or a cluster token");
     error.detail = kUnauthenticated;
+    return base::fail(std::move(error));
+  }
+  if (said.exposed.value_or(false) && !core->enforces_roles() && identity.token.empty()) {
+    base::Error error(base::Code::denied,
+                      "other hosts can reach this gateway, but the cluster requires no token; give the servers "
+                      "--roles-file or --token-file, or the gateway --trusted-network");
+    error.detail = kForbidden;
     return base::fail(std::move(error));
   }
   TRY(log_in(said.token));

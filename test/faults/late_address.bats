@@ -8,7 +8,7 @@ setup() {
   spawn holder.log unshare -rn sh -c 'ip link set lo up && touch up && exec sleep 600'
   HOST=$SPAWN_PID
   wait_for 10 test -e up
-  export CANTLE_COORD=file://$PWD/coord CANTLE_CONFIG=/dev/null
+  export CANTLE_COORD=file://$PWD/coord CANTLE_CONFIG=/dev/null CANTLE_TRUSTED_NETWORK=true
   zkctl init
 }
 teardown() { kill_jobs TERM; }

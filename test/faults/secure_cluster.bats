@@ -48,6 +48,7 @@ certify_all() { # CA
 
 secure_up() {
   net_machines c m1 zk1 zk2 zk3 p1 p2 p3 p4 p5
+  unset CANTLE_TRUSTED_NETWORK
   net_names
   net_start zk1 zk2 zk3
   export CANTLE_COORD=zk://zk1.test,zk2.test,zk3.test CANTLE_CLUSTER=cantle CANTLE_CONFIG=$NET_DIR/sock/cantle.conf

@@ -94,6 +94,7 @@ net_address() { if [ -n "${NET_DOMAIN:-}" ]; then echo "$1.$NET_DOMAIN"; else ne
 
 net_machines() { # NAME…: the network and these machines, with nothing running
   NET_DIR=$BATS_TEST_TMPDIR/net
+  export CANTLE_TRUSTED_NETWORK=true # a test with TLS and roles unsets it
   mkdir -p "$NET_DIR/run" "$NET_DIR/sock"
   ip netns add "$NET_PREFIX"
   ip -n "$NET_PREFIX" link add name switch up type bridge

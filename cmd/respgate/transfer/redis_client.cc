@@ -54,6 +54,11 @@ base::Result<std::unique_ptr<RedisClient>> RedisClient::connect(const Endpoint& 
   if (!tls) return base::fail(base::Error(tls.error()).wrap("TLS settings for " + endpoint.url));
   std::unique_ptr<RedisClient> client(new RedisClient(endpoint, timeout));
   client->conn_ = io::Conn::connect(client->loop_, address, *client, *tls);
+  if (!*tls && !endpoint.password.empty()) {
+    // A server that requires TLS must refuse this request, before the password has travelled in clear text.
+    client->send({"ping"});
+    TRY(client->receive());
+  }
   Args greeting{endpoint.password.empty() ? "ping" : "auth"};
   for (const auto& word : {endpoint.user, endpoint.password})
     if (!word.empty()) greeting.push_back(word);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/base/log.h"
+#include "lib/client/gateway/setup.h"
 #include "lib/client/transport/hedge.h"
 #include "lib/io/loop.h"
 #include "lib/model/messages/error_phrases.h"
@@ -46,10 +47,7 @@ void Readiness::shut_down(base::Duration delay, std::function<void()> drain) {
 // Uses the list as last read, because requests do not need the coordination service either.
 void Readiness::update_addresses() {
   if (!std::exchange(refreshing_, true)) discovery_.servers->refresh(lifetime_.guard([this] { refreshing_ = false; }));
-  std::vector<io::Address> known;
-  for (const auto& server : discovery_.servers->all())
-    if (const auto address = server.address(); address && server.active.role == coord::Role::partd)
-      known.push_back(*address);
+  const auto known = partition_servers(discovery_);
   const auto unknown = [&](const io::Address& address) { return std::ranges::count(known, address) == 0; };
   std::erase_if(addresses_, unknown);
   std::erase_if(peers_, [&](const auto& peer) { return unknown(peer.second.address()); });

@@ -1,16 +1,54 @@
 #include "lib/client/gateway/setup.h"
 
 #include <algorithm>
+#include <list>
 
 #include "lib/base/log.h"
 #include "lib/client/cluster/cluster.h"
 #include "lib/client/endpoints/endpoints.h"
+#include "lib/daemon/access/exposure.h"
 #include "lib/daemon/duration.h"
+#include "lib/io/loop.h"
+#include "lib/io/network_policy.h"
+#include "lib/rpc/hello.h"
 
 namespace cantle::gateway {
 
-base::Result<Cluster> find_cluster(io::Loop& loop, const daemon::GlobalFlags& global,
-                                   const std::vector<std::string>& endpoints) {
+namespace {
+
+constexpr base::Duration kOpenClusterCheck = std::chrono::seconds(2);
+
+// If no server answers in time, the gateway starts. A server that requires no token then refuses its callers.
+base::Status refuse_open_cluster(io::Loop& loop, const Discovery& discovery) {
+  const auto deadline = loop.refresh_now() + kOpenClusterCheck;
+  if (discovery.servers != nullptr) {
+    const auto listed = std::make_shared<bool>();
+    discovery.servers->refresh([listed] { *listed = true; });
+    loop.run_until([&] { return *listed; }, deadline);
+  }
+  const rpc::Identity identity{.cluster = discovery.cluster, .role = "client", .token_only = true};
+  std::optional<bool> open;
+  size_t answers = 0;
+  std::list<rpc::Peer> peers;
+  for (const auto& address : partition_servers(discovery))
+    peers.emplace_back(loop, address, rpc::PeerOptions{.identity = identity})
+        .call("hello", wire::encode(rpc::hello_of(identity)), kOpenClusterCheck, [&](const auto& reply) {
+          ++answers;
+          if (const auto hello = reply.and_then(wire::decode<rpc::HelloReply>))
+            open = !hello->anonymous.value_or(false);
+          else if (hello.error().code == base::Code::denied)
+            open = hello.error().detail == rpc::kForbidden;
+        });
+  loop.run_until([&] { return open || answers == peers.size(); }, deadline);
+  if (!open.value_or(false)) return base::ok();
+  return base::fail(base::Code::identity,
+                    std::string("other hosts could use this gateway without credentials, because the cluster requires "
+                                "none; give its servers --roles-file or --token-file") +
+                        daemon::kTrustedNetworkAdvice);
+}
+
+base::Result<Cluster> discover(io::Loop& loop, const daemon::GlobalFlags& global,
+                               const std::vector<std::string>& endpoints) {
   Cluster cluster;
   if (!endpoints.empty()) {
     TRY_ASSIGN(cluster.discovery.endpoints, client::parse_endpoints(endpoints));
@@ -23,6 +61,24 @@ base::Result<Cluster> find_cluster(io::Loop& loop, const daemon::GlobalFlags& gl
   cluster.servers->refresh([] {});
   cluster.discovery = {.servers = cluster.servers.get(), .cluster = format.cluster};
   return cluster;
+}
+
+}  // namespace
+
+base::Result<Cluster> find_cluster(io::Loop& loop, const daemon::GlobalFlags& global,
+                                   const std::vector<std::string>& endpoints) {
+  TRY_ASSIGN(auto cluster, discover(loop, global, endpoints));
+  if (io::network_policy().exposed_gateway) TRY(refuse_open_cluster(loop, cluster.discovery));
+  return cluster;
+}
+
+std::vector<io::Address> partition_servers(const Discovery& discovery) {
+  if (!discovery.endpoints.empty()) return discovery.endpoints;
+  std::vector<io::Address> found;
+  for (const auto& server : discovery.servers->all())
+    if (const auto address = server.address(); address && server.active.role == coord::Role::partd)
+      found.push_back(*address);
+  return found;
 }
 
 base::Result<base::Duration> positive_duration(const std::string& flag, const std::string& text) {

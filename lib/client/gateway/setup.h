@@ -14,9 +14,12 @@ struct Cluster {
   std::unique_ptr<client::CoordServers> servers;
   Discovery discovery;
 };
-// Uses the coordination service if there are no endpoints.
+// Uses the coordination service if there are no endpoints. identity: other hosts can reach the gateway, and the cluster
+// requires no token.
 base::Result<Cluster> find_cluster(io::Loop& loop, const daemon::GlobalFlags& global,
                                    const std::vector<std::string>& endpoints);
+// The endpoints, or the partition servers as last listed.
+std::vector<io::Address> partition_servers(const Discovery& discovery);
 
 base::Result<base::Duration> positive_duration(const std::string& flag, const std::string& text);
 // --drain-delay, limited so that half of --drain-seconds is left for the requests in progress.
