@@ -185,8 +185,13 @@ $(B)/lib/$(LIBRARY): $(call objects,lib/api) $(ALL_ARCHIVES) lib/api/exports.map
 	$(call link,$(LIBRARY_FLAGS))
 programs: $(B)/lib/$(LIBRARY)
 
+# cantle-local loads this into ZooKeeper's JVM, so it is never built with a sanitizer.
+OWNER_ONLY := $(B)/lib/cantle/libcantle-owner-only.so
+$(OWNER_ONLY): cmd/cantle-local/owner_only.cc lib/io/socket_owner.h
+	@mkdir -p $(@D) && $(CXX) -I. -std=c++20 -O2 -Wall -Wextra -fno-exceptions -fPIC -shared -Wl,--as-needed $< -o $@.$$$$ && mv $@.$$$$ $@
+
 # The installed script is one file: each `source` line of main.sh is replaced by the file that it names.
-$(B)/bin/cantle-local: cmd/cantle-local/main.sh $(wildcard cmd/cantle-local/*.sh)
+$(B)/bin/cantle-local: cmd/cantle-local/main.sh $(wildcard cmd/cantle-local/*.sh) | $(OWNER_ONLY)
 	@mkdir -p $(@D) && sed -E 's,^source ".*/(.*)"$$,cat $(<D)/\1,e' $< >$@.new && chmod 755 $@.new && mv $@.new $@
 
 # One test program per folder of test/unit, named after it. It links the programs whose headers or rigs it includes.

@@ -7,7 +7,7 @@ top=$stage/$name doc=$stage/$name/share/doc/cantle
 # The systemd units are left out, because they need a fixed path.
 mkdir -p "$top/lib"
 mv "$stage"/usr/local/{bin,include,share} "$top"
-mv "$stage"/usr/local/lib/{libcantle.so*,pkgconfig} "$top/lib"
+mv "$stage"/usr/local/lib/{cantle,libcantle.so*,pkgconfig} "$top/lib"
 # The run path lets a program find the library without LD_LIBRARY_PATH.
 # shellcheck disable=SC2016  # pkg-config expands these
 sed -i 's|=/usr/local|=${pcfiledir}/../..|; /^Libs:/s/$/ -Wl,-rpath,${libdir}/' "$top/lib/pkgconfig/cantle.pc"

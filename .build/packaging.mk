@@ -22,6 +22,7 @@ install-library:
 install-programs:
 	install -d $(DESTDIR)$(PREFIX)/bin $(DESTDIR)$(PREFIX)/share/man $(DESTDIR)$(SYSCONFDIR)/cantle $(DESTDIR)$(UNITDIR)
 	install -m 755 $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS)) $(DESTDIR)$(PREFIX)/bin
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/lib/cantle $(OWNER_ONLY)
 	for p in man/*.[1-8]; do install -D -m 644 $$p $(DESTDIR)$(PREFIX)/share/man/man$${p##*.}/$${p##*/}; done
 	for u in systemd/*.service systemd/*.target systemd/*.timer; do sed 's|@PREFIX@|$(PREFIX)|g; s|/etc/cantle/|$(SYSCONFDIR)/cantle/|g' $$u >$(DESTDIR)$(UNITDIR)/$${u##*/}; done
 	for g in httpgate respgate; do sed '/^Description=/s/$$/ %i/; s/\.env$$/-%i.env/' $(DESTDIR)$(UNITDIR)/$$g.service >$(DESTDIR)$(UNITDIR)/$$g@.service; done

@@ -80,6 +80,8 @@ host_port() { # HOST NAME
   if [[ $1 == *:* ]]; then echo "[$1]:$(port_of "$2")"; else echo "$1:$(port_of "$2")"; fi
 }
 
+is_loopback() { [[ $1 =~ ^(localhost|::1|127(\.[0-9]+){3})$ ]]; } # HOST
+
 gateway_host() { # where clients on this machine connect
   case $LISTEN in
     0.0.0.0 | ::) echo 127.0.0.1 ;;

@@ -11,6 +11,10 @@ start_one() { # NAME [WRAP [EXTRA…]]
   if [[ $name == *[0-9] ]]; then link_sockets && own+=(--socket "$SOCKETS/$name.sock"); fi
   # shellcheck disable=SC2206  # a command line, split on purpose
   command=($wrap)
+  # Only --no-auth gives a cluster without roles such an address.
+  if [[ $name == *gate ]] && ! is_loopback "$LISTEN" && { $TRUSTED_NETWORK || ! $ROLES; }; then
+    command+=(env CANTLE_TRUSTED_NETWORK=true)
+  fi
   case $name in
     zk*) start_zookeeper "$name" && return ;;
     routegen) command+=("$(program routegen)" watch "${ROUTEGEN_ARGS[@]}") ;;
@@ -53,8 +57,7 @@ start_zookeeper() { # NAME
     echo "4lw.commands.whitelist=srvr"
     echo "maxClientCnxns=0"
     echo "maxSessionTimeout=60000"
-    # This version can otherwise lose writes; see cantle-coordination(7).
-    [ ! -e /usr/share/java/zookeeper-3.9.3.jar ] || echo "forceSnapshotSync=true"
+    echo "forceSnapshotSync=true" # several versions can otherwise lose committed writes; see cantle-coordination(7)
     for peer in $(names zk); do
       [ "$(names zk)" != "$name" ] || break # ZooKeeper logs an ensemble of one as an error
       echo "server.${peer#zk}=127.0.0.1:$(port_of "$peer" 3):$(port_of "$peer" 4)"
@@ -62,11 +65,19 @@ start_zookeeper() { # NAME
   } >"$dir/zoo.cfg"
   command -v java >/dev/null || die 69 "ZooKeeper needs java (Debian: default-jre-headless, libzookeeper-java)"
   [ -f /usr/share/java/zookeeper.jar ] || die 69 "cannot find /usr/share/java/zookeeper.jar (Debian: libzookeeper-java)"
-  # These classes warn in a healthy run: with a stack trace when a client exits, of no connection limit, and of
-  # the standalone mode.
+  local libraries=${SELF%/*}/../lib/cantle
+  local -a java=(java)
+  if ! $ALL_USERS; then
+    [ -f "$libraries/$OWNER_ONLY_LIBRARY" ] ||
+      die 69 "cannot find $libraries/$OWNER_ONLY_LIBRARY, which keeps other users out of ZooKeeper; install it, or add --all-users"
+    # The path is relative because LD_PRELOAD cannot hold a space or a colon.
+    java=(env -C "$libraries" "LD_PRELOAD=./$OWNER_ONLY_LIBRARY ${LD_PRELOAD:-}" "ELECTION_PORT=$(port_of "$name" 4)" java)
+  fi
+  # These classes warn in a healthy run: with a stack trace when a client exits, of no connection limit, of the
+  # standalone mode, and of forced snapshots.
   local log=-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server
-  spawn "$name" java -Xmx128m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dzookeeper.extendedTypesEnabled=true \
-    "$log".{NIOServerCnxn,ServerCnxnFactory,quorum.QuorumPeerMain}=error \
+  spawn "$name" "${java[@]}" -Xmx128m -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dzookeeper.extendedTypesEnabled=true \
+    "$log".{NIOServerCnxn,ServerCnxnFactory,quorum.QuorumPeerMain,quorum.LearnerHandler}=error \
     -Dorg.slf4j.simpleLogger.defaultLogLevel=warn -cp /usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar \
     org.apache.zookeeper.server.quorum.QuorumPeerMain "$dir/zoo.cfg"
 }
@@ -143,6 +154,7 @@ bring_up() {
     start_one "$name"
     wait_ready "$name" || return 1
   done
+  warn_of_open_processes
 }
 
 stop_all() {

@@ -4,6 +4,7 @@
 AUTO=false ROUTEGEN_ARGS=() SPLITTER_ARGS=() TLS_MODE=off TCP_ONLY=false ROLES=false # defaults for a conf file that lacks them
 HTTP=false HTTPGATE_ARGS=() RESP=false RESPGATE_ARGS=() LISTEN=127.0.0.1
 MDSERVER_ARGS=() PARTD_ARGS=() REPLPUSH_ARGS=()
+ALL_USERS=false TRUSTED_NETWORK=false
 CONFIG=/dev/null       # the programs' configuration file; without one they would read the host's
 OWNS_DIRECTORIES=false # true if coord, p1 and the like are known to have been empty at first
 FIRST_SERVERS='' FIRST_MDSERVERS='' # the counts before any `add`
@@ -11,8 +12,8 @@ FIRST_SERVERS='' FIRST_MDSERVERS='' # the counts before any `add`
 save_conf() {
   # -g: it is read back inside a function.
   declare -p COORD CLUSTER MDSERVER_ARGS PARTD_ARGS REPLPUSH_ARGS AUTO ROUTEGEN_ARGS SPLITTER_ARGS TLS_MODE TCP_ONLY ROLES \
-    HTTP HTTPGATE_ARGS RESP RESPGATE_ARGS LISTEN FIRST_SERVERS FIRST_MDSERVERS CONFIG OWNS_DIRECTORIES |
-    sed 's/^declare /declare -g /' >"$RUN/conf.new"
+    HTTP HTTPGATE_ARGS RESP RESPGATE_ARGS LISTEN FIRST_SERVERS FIRST_MDSERVERS CONFIG OWNS_DIRECTORIES \
+    ALL_USERS TRUSTED_NETWORK | sed 's/^declare /declare -g /' >"$RUN/conf.new"
   mv "$RUN/conf.new" "$RUN/conf"
 }
 

@@ -93,7 +93,7 @@ Daemon options:
 
 Connection options:
   --base-port N               Use the ports above this one [default: a free block]
-  --listen HOST               Address of the gateways; beyond loopback it needs a token or --no-auth
+  --listen HOST               Address of the gateways; beyond loopback it needs a token and TLS
   --resp-cluster              Same as --resp
   --tcp-only                  Connect over TCP instead of Unix sockets
 
@@ -102,7 +102,9 @@ Security options:
   --tls-mode MODE             Like --tls, in this mode [off, allow, prefer, require]
   --roles                     Create a roles file and tokens, and enforce them
   --token-file FILE           Like --roles, with your own administrator's token [or set $CANTLE_LOCAL_TOKEN]
-  --no-auth                   Allow --listen without a token
+  --trusted-network           Allow --listen without TLS [or set $CANTLE_TRUSTED_NETWORK]
+  --no-auth                   Allow --listen without a token or TLS
+  --all-users                 Let the other users of this machine connect [or set $CANTLE_LOCAL_ALL_USERS]
 END
 }
 

@@ -26,6 +26,7 @@ readonly SERVERS_MAX=19       # p1 is base+21, so that ZooKeeper can begin at ba
 readonly BLOCK=64             # ports of one cluster, when it picks them itself
 readonly BLOCK_FIRST=10240    # … below the kernel's ephemeral range
 readonly BLOCKS=350
+readonly OWNER_ONLY_LIBRARY=libcantle-owner-only.so # see owner_only.cc
 SELF=$(readlink -f "${BASH_SOURCE[0]}")
 readonly SELF
 

@@ -1,4 +1,4 @@
-# Certificates, roles and tokens.
+# Certificates, roles, tokens, and keeping out the other users of the machine.
 # shellcheck shell=bash disable=SC2034  # other parts of the script read these variables
 
 certificate() { # NAME COMMON_NAME OPENSSL_ARG…: creates DIR/tls/NAME.pem and NAME.key unless they exist
@@ -41,6 +41,46 @@ token_hash() { printf %s "$1" | sha256sum | cut -c -64; }
 
 # TOKEN: replaces the administrator's token. It can be repeated after an interruption.
 set_admin_token() {
-  sed -i "s/$(token_hash "$(<"$DIR/admin.token")")/$(token_hash "$1")/" "$DIR/roles.conf"
+  # Other users can read command lines, and could guess a weak token from its hash.
+  sed -i -f - "$DIR/roles.conf" <<<"s/$(token_hash "$(<"$DIR/admin.token")")/$(token_hash "$1")/"
   printf '%s\n' "$1" >"$DIR/admin.token"
+}
+
+# This script executes run/conf, so whoever prepared the directory, for example in /tmp, could act as this user.
+refuse_foreign_directory() {
+  local path
+  for path in "$DIR" "$RUN"; do
+    [[ ! -e $path || -O $path || $(stat -Lc %u -- "$path") == 0 ]] ||
+      die 77 "$path belongs to another user; change its owner, use another --dir, or add --all-users to trust that user"
+  done
+}
+
+# Takes the cluster's files away from other users, and DIR too unless it holds other files.
+close_directory() {
+  ! $ALL_USERS || return 0
+  local name
+  local -a own=() ignore=()
+  for name in run ports coord tls roles.conf audit.log {server,admin}.token $(names zk) $(names m) $(names p); do
+    case $name in
+      tls) [ "$TLS_MODE" != off ] || continue ;;
+      *.*) $ROLES || continue ;;
+    esac
+    if [ -e "$DIR/$name" ]; then own+=("$DIR/$name") ignore+=(-I "$name"); fi
+  done
+  if [[ -O $DIR && -z $(ls -A "${ignore[@]}" -- "$DIR") ]]; then own+=("$DIR"); fi
+  chmod go= -- "${own[@]}" || die 77 "cannot keep other users out of $DIR; change its owner, or add --all-users"
+}
+
+# Processes of release 0.9.0, or of an earlier --all-users, may still be running.
+warn_of_open_processes() {
+  ! $ALL_USERS || return 0
+  local name pid open=''
+  for name in $(everything); do
+    pid=$(pid_of "$name") || continue
+    case $name in
+      zk*) grep -qsF "$OWNER_ONLY_LIBRARY" "/proc/$pid/maps" ;;
+      *) grep -qszx CANTLE_OWNER_ONLY=true "/proc/$pid/environ" ;;
+    esac || open+=" $name"
+  done
+  [ -z "$open" ] || say "cantle-local: other users can still connect to$open; run cantle-local down, then up"
 }

@@ -185,6 +185,7 @@ verb_add() {
   refuse_existing "$name"
   assign_port "$name"
   mkdir -p "$DIR/$name"
+  close_directory
   if [ "${#own[@]}" -gt 0 ]; then printf '%s\n' "${own[@]}" >"$RUN/$name.args"; fi
   start_one "$name"
   if [ "$kind" = server ]; then

@@ -7,11 +7,13 @@ configure() {
   local verb=$1 servers=3 mdservers=3 given_servers='' given_mdservers='' zookeepers='' base=0 new_coord='' new_cluster=''
   local auto=false http=false resp=false tcp_only=false profile=${CANTLE_LOCAL_PROFILE:-1}
   local new_tls='' roles=false listen='' no_auth=false token=${CANTLE_LOCAL_TOKEN:-} token_file='' config=''
+  local all_users=${CANTLE_LOCAL_ALL_USERS:-} trusted=${CANTLE_TRUSTED_NETWORK:-}
   local -a new_mdserver=() new_partd=() new_replpush=() new_routegen=() new_splitter=() new_httpgate=() new_respgate=()
   KEEP=false
   parse_flags "${@:2}"
   check_flags
   choose_authentication
+  [ "$all_users" = true ] || refuse_foreign_directory
   if has_cluster; then load_conf; else check_new_directory; fi
   check_listen
   if [ "$verb" = run ]; then lock_directory; fi
@@ -30,6 +32,7 @@ configure() {
   if $roles && ! $ROLES; then create_roles; fi
   if [ -n "$token" ]; then set_admin_token "$token"; fi
   save_conf
+  close_directory
   load_conf
   # The caller may believe that this token protects the cluster.
   if [[ -n $IGNORED_TOKEN_FILE && $CONFIG == /dev/null ]] && ! $ROLES; then
@@ -66,13 +69,25 @@ parse_flags() {
       --token-file) token_file=$(value "$@"); [ -n "$token_file" ] || die 64 "--token-file requires a value"; shift 2 ;;
       --config) config=$(value "$@"); [[ -r $config && ! -d $config ]] || die 64 "cannot read --config $config"; shift 2 ;;
       --no-auth) no_auth=true && shift ;;
+      --all-users) all_users=true && shift ;;
+      --trusted-network) trusted=true && shift ;;
       --keep) KEEP=true && shift ;;
       *) die 64 "$verb: unknown argument '$1'; see cantle-local $verb --help" ;;
     esac
   done
 }
 
+boolean() { # VARIABLE VALUE: prints true or false, or nothing if the value is empty
+  case ${2,,} in
+    1 | true | yes | on) echo true ;;
+    0 | false | no | off) echo false ;;
+    ?*) die 64 "$1 must be true or false, not '$2'" ;;
+  esac
+}
+
 check_flags() {
+  all_users=$(boolean CANTLE_LOCAL_ALL_USERS "$all_users")
+  trusted=$(boolean CANTLE_TRUSTED_NETWORK "$trusted")
   servers=${given_servers:-$servers} mdservers=${given_mdservers:-$mdservers}
   [[ $servers =~ ^[0-9]+$ && $servers -ge 1 && $servers -le $SERVERS_MAX ]] || die 64 "--servers must be 1 to $SERVERS_MAX"
   [[ $mdservers =~ ^[0-9]+$ && $mdservers -ge 1 && $mdservers -le $SERVERS_MAX ]] || die 64 "--mdservers must be 1 to $SERVERS_MAX"
@@ -106,9 +121,13 @@ check_listen() {
   if $no_auth; then
     [ -n "$listen" ] || die 64 "--no-auth applies only to --listen"
     if $roles || $ROLES; then die 64 "this cluster requires a token because it has roles; omit --no-auth"; fi
-  elif ! $roles && ! $ROLES && ! [[ ${listen:-localhost} =~ ^(localhost|::1|127(\.[0-9]+){3})$ ]]; then
+  elif ! $roles && ! $ROLES && ! is_loopback "${listen:-localhost}"; then
     die 5 "--listen $listen lets other hosts read and write all data; require a token with --roles, --token-file FILE" \
       "or CANTLE_LOCAL_TOKEN, or add --no-auth"
+  elif { $roles || $ROLES; } && ! is_loopback "${listen:-$LISTEN}" && ! ${trusted:-$TRUSTED_NETWORK} &&
+    [[ ${new_tls:-$TLS_MODE} != require && "${new_httpgate[*]}${new_respgate[*]}${HTTPGATE_ARGS[*]}${RESPGATE_ARGS[*]}" != *-cert* ]]; then
+    die 5 "--listen ${listen:-$LISTEN} would send tokens and records in clear text; add --tls, or --trusted-network" \
+      "if only trusted hosts can read the traffic"
   fi
   if [ -n "$listen" ] && ! { $http || $resp || $HTTP || $RESP; }; then
     die 64 "--listen applies only to the gateways; add --http or --resp"
@@ -134,6 +153,10 @@ check_against_cluster() {
   if [ -n "$token" ] && $ROLES && [ "$token" != "$(<"$DIR/admin.token")" ] && ! all_gone $(everything); then
     die 4 "the cluster is running; run cantle-local down before changing its token"
   fi
+  # shellcheck disable=SC2046
+  if [ "$ALL_USERS/$all_users" = false/true ] && ! all_gone $(everything); then
+    die 4 "the cluster is running; run cantle-local down before adding --all-users"
+  fi
   if [ "${listen:-$LISTEN}" != "$LISTEN" ] && ! all_gone httpgate respgate; then
     die 4 "the gateways are listening on $LISTEN; stop them before changing --listen"
   fi
@@ -153,6 +176,7 @@ apply_flags() {
   if $tcp_only; then TCP_ONLY=true; fi
   if [ -n "$config" ]; then CONFIG=$(realpath -s -- "$config"); fi
   TLS_MODE=${new_tls:-$TLS_MODE} LISTEN=${listen:-$LISTEN}
+  ALL_USERS=${all_users:-$ALL_USERS} TRUSTED_NETWORK=${trusted:-$TRUSTED_NETWORK}
 }
 
 check_setting() { # FLAG GIVEN CURRENT [ALSO_ACCEPTED]

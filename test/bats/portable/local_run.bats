@@ -129,9 +129,12 @@ redis_inside() { "${INSIDE[@]}" redis-cli --no-auth-warning -h 192.0.2.1 -p $((B
   private_network
   run -5 local_inside up --resp --listen 0.0.0.0
   assert_output --partial --no-auth
+  run -5 local_inside up --resp --listen 0.0.0.0 --roles
+  assert_output --partial --trusted-network
   assert_not_exists "$CLUSTER_DIR"
 
-  CANTLE_LOCAL_TOKEN=the-first-token-123 local_inside up "${SMALL[@]}" --base-port "$BASE" --resp --http --listen 0.0.0.0
+  CANTLE_LOCAL_TOKEN=the-first-token-123 local_inside up "${SMALL[@]}" --base-port "$BASE" --resp --http --listen 0.0.0.0 \
+    --trusted-network
   run redis_inside set k v
   assert_output --partial NOAUTH
   assert_equal "$(redis_inside -a the-first-token-123 set k v)" OK
@@ -179,7 +182,7 @@ start_container() {
     mount --bind c /mnt/data
     cd /
     exec setpriv --reuid 54321 --regid 54321 --clear-groups env -i PATH=/mnt/bin:/mnt/base "$@"' \
-    "$CANTLE_BIN" cantle-local --dir /mnt/data run "${SMALL[@]}" --resp --listen 0.0.0.0 --roles --base-port 7400
+    "$CANTLE_BIN" cantle-local --dir /mnt/data run "${SMALL[@]}" --resp --listen 0.0.0.0 --roles --trusted-network --base-port 7400
   wait_for 60 grep 'up in' run.log
   INIT=$(tr -d ' ' <"/proc/$SPAWN_PID/task/$SPAWN_PID/children")
 }
@@ -195,7 +198,7 @@ redis_in_container() { REDISCLI_AUTH=$(<c/admin.token) in_container redis-cli -p
   local orphan
   orphan=$(in_container sh -c 'sleep 0.1 & echo $!')
   wait_for 10 in_container test ! -e "/proc/$orphan"
-  run -4 server run
+  run -4 server run --all-users
   assert_output --partial 'another cantle-local run'
   kill -KILL "$INIT"
   wait_for 30 has_exited "$SPAWN_PID"
