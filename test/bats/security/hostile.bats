@@ -7,7 +7,7 @@ load ../../lib/cluster
 setup_file() {
   # AddressSanitizer gradually touches 11 MiB of fake stack per thread, which the memory checks would count as growth.
   export ASAN_OPTIONS=${ASAN_OPTIONS:-}:max_uar_stack_size_log=16
-  cluster_up --servers 1 --mdservers 1
+  cluster_up --servers 1 --mdservers 1 --all-users # otherwise input from a client that has closed may never be parsed
   zkctl table create t --keyspace range --replication push --replicas 1
   partc put t before 1
 }
