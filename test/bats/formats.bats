@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# The format gate, and data from a newer release. test/compat covers the same with real old servers.
+# The format gate, and data from a newer release. recovery/fixtures*.bats use real old data.
 load ../lib/cluster
 
 setup() { export CLUSTER_DIR=$BATS_TEST_TMPDIR/c; }

@@ -1,9 +1,9 @@
 #!/usr/bin/env bats
-# What any release stored opens whole. See test/fixtures/README.md.
+# What a release stored opens whole. See test/fixtures/README.md.
 # bats file_tags=early
 load ../../lib/cluster
 load ../../lib/resp
-load ../../lib/fixtures
+load ../../fixtures/fixtures
 
 setup() { cd "$BATS_TEST_TMPDIR" || return; }
 teardown() { fixture_down; }

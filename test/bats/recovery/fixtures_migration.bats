@@ -1,0 +1,196 @@
+#!/usr/bin/env bats
+# Further checks of the data that releases stored: migrations, old copies, and clusters that still have an old format.
+# bats file_tags=full
+load ../../lib/cluster
+load ../../lib/clock
+load ../../lib/recovery
+load ../../lib/resp
+load ../../fixtures/fixtures
+
+setup() { cd "$BATS_TEST_TMPDIR" || return; }
+teardown() {
+  stop_background
+  fixture_down
+}
+
+# each_release FIRST COMMAND: runs the command in a new directory for that release and each later one.
+each_release() {
+  local file version
+  for file in "$FIXTURES"/*.tar.xz; do
+    version=$(basename "$file" .tar.xz)
+    dpkg --compare-versions "$version" ge "$1" || continue
+    echo "--- release $version"
+    mkdir "$BATS_TEST_TMPDIR/$version"
+    cd "$BATS_TEST_TMPDIR/$version" || return
+    "$2" "$version"
+    fixture_stop
+  done
+}
+
+# count_of NAME SERVER...: the sum of a figure in their status.
+count_of() {
+  local name
+  for name in "${@:2}"; do "$TEST_LIB/rpc.py" "$CLUSTER_DIR/run/$name.sock" status; done |
+    jq -s --arg name "$1" '[.[].counts[] | select(.name == $name).value] | add'
+}
+count_is() { [ "$(count_of "$2" "${@:3}")" = "$1" ]; }
+count_is_positive() { (($(count_of "$@") > 0)); }
+
+# --- the clock -------------------------------------------------------------------------------------------------------
+
+opens_later() {
+  fixture_unpack "$1"
+  with_clock +4100d fixture_up
+  with_clock +4100d check_fixture
+}
+
+@test "every fixture opens after every retention period and certificate has expired" {
+  need_faketime
+  each_release 0.1.0 opens_later
+}
+
+# --- migrations ------------------------------------------------------------------------------------------------------
+
+survives_kills() {
+  local round
+  fixture_unpack "$1"
+  RANDOM=${SEED:-1}
+  for round in 1 2 3 4; do
+    server start m{1..3} p{1..3} r{1..3} --no-wait
+    cluster_env
+    # The first rounds interrupt the replay of the journals, and the others the change of format.
+    if ((round > 2)); then
+      server up
+      background upgrade.log zkctl upgrade
+    fi
+    sleep "$((RANDOM % 150))e-3"
+    server kill p{1..3} m{1..3} r{1..3}
+    stop_background
+  done
+  fixture_up
+  check_upgrade
+  check_tables
+  check_writes
+  check_replicas
+}
+
+@test "every fixture survives kills of all daemons during its recovery and its upgrade" { each_release 0.1.0 survives_kills; }
+
+@test "zkctl upgrade adds checksums to the index of 0.1.0" {
+  fixture_up 0.1.0
+  check_upgrade
+  check_replicas
+  partc get push k107 --direct primary/p1
+  server kill r1 p1
+  partd verify --data-dir primary/p1
+  overwrite primary/p1/index/data.mdb 'push 107 stage' 'push 107 STAGE'
+  run -1 partc get push k107 --direct primary/p1
+  assert_output --partial 'wrong checksum'
+}
+
+@test "records that expired while the cluster was down are deleted without a read" {
+  local table lasting=0
+  fixture_up 0.8.0
+  # Each Redis table has four keys that expire in the year 2100.
+  for table in $(fixture_tables); do
+    if [[ $table == redis* ]]; then n=4; else n=$(grep -c expires_ms "expected/3/$table.jsonl"); fi
+    lasting=$((lasting + n))
+  done
+  zkctl table drop unfinished --accept-loss
+  wait_for 90 count_is "$lasting" records_with_ttl p1
+  wait_for 60 count_is 0 expiry_unindexed_extents p1 p2 p3
+  server stop r1 p1
+  partd verify --data-dir primary/p1
+}
+
+@test "Redis values are unchanged when their table gets a newer redis_format and they are written again" {
+  local table format
+  fixture_up 0.8.0
+  partc put redis1 '%FF%FERESP' reserved
+  run -4 zkctl table set redis1 redis_format 2
+  partc delete redis1 '%FF%FERESP' --stored
+  for format in 2 3 4; do
+    for table in redis1 redis2 redis3; do
+      ((${table#redis} < format)) || continue
+      zkctl table set "$table" redis_format "$format"
+      has_stage 3 "$table"
+    done
+    check_writes
+    for table in redis1 redis2 redis3; do has_stage 3 "$table"; done
+    # One owner record for each collection in pages: the large ones, then also the medium ones.
+    assert_equal "$(partc scan redis1 --prefix '%FF%FERESPo' --json | wc -l)" $((format == 2 ? 4 : 8))
+  done
+}
+
+# --- backups, archives and mirrors -----------------------------------------------------------------------------------
+
+restores_in_new_cluster() {
+  local table
+  fixture_unpack "$1"
+  CLUSTER_DIR=$PWD/new
+  cluster_up --servers 1 --mdservers 1
+  for dir in backups/* backup-all archive; do partc backup --verify "$dir"; done
+  partc restore backup-all --replicas 1 --verify
+  for table in $(fixture_tables); do has_stage 2 "$table"; done
+}
+
+@test "every set of backups restores whole in a new cluster" { each_release 0.5.0 restores_in_new_cluster; }
+
+continues_copies() {
+  fixture_up "$1"
+  check_replicas
+  partc backup push-hash backups/push-hash
+  restores 3 push-hash backups/push-hash
+  restores 1 push-hash backups/push-hash --backup 1
+  [ -d archive ] || return 0
+  partc archive archive push quorum --once
+  restores 2 quorum archive --table quorum --at "$(<expected/2/instant)"
+  restores 3 quorum archive --table quorum
+  zkctl table drop unfinished --accept-loss
+  partc backup --all backup-all --keep 0s
+  assert_not_exists backup-all/000001.segment
+  restores 3 quorum-hash backup-all --table quorum-hash
+}
+
+@test "old backups and archives continue, and are pruned" { each_release 0.4.0 continues_copies; }
+
+changes_roles() {
+  fixture_up "$1"
+  standby_up
+  mirror switchover mirror
+  on_standby has_stage 3 quorum-hash
+  on_standby partc put quorum promoted value
+  run -75 partc put quorum demoted value
+
+  mirror failback detached --json | jq -e '.lost_records == 1'
+  assert_equal "$(partc scan detached -o name | xargs)" 'mirrored new'
+
+  mirror failover switched
+  partc put switched new value
+  assert_equal "$(partc scan switched --json | jq -r '.key, .expires_ms != null' | xargs)" 'mirrored false new true'
+}
+
+@test "old mirrors switch over, fail back, and fail over with the table's options" { each_release 0.5.0 changes_roles; }
+
+# --- clusters that still have an old format --------------------------------------------------------------------------
+
+@test "at format 1, TTLs and watches ask for zkctl upgrade" {
+  fixture_up 0.1.0
+  run -1 partc put push expiring value --ttl 1h
+  assert_output --partial 'zkctl upgrade'
+  run ! partc watch push --until-synced
+  assert_output --partial upgrade
+  check_upgrade
+  wait_for 30 partc put push expiring value --ttl 1h
+}
+
+@test "a gateway reads several keys through a coordinator until format 9" {
+  reads() { [ "$(URL=$RESP_URL cli mget counter stage3 | xargs)" = '6 v' ]; }
+  reads_directly() { reads && count_is_positive txn_get_keys p1 p2 p3; }
+  fixture_up 0.8.0
+  resp_up --table redis3-slots --timeout 60s
+  reads
+  count_is 0 txn_get_keys p1 p2 p3
+  check_upgrade
+  wait_for 60 reads_directly
+}
