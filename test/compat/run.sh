@@ -1,6 +1,6 @@
 #!/bin/bash
-# Tests upgrades from every release to the programs in CANTLE_BIN. Arguments go to Bats.
-# The releases are built from git under build/compat, unless COMPAT_BIN (0.1.0) or COMPAT_0N0_BIN (0.N.0) names
+# Tests upgrades from the releases in releases.bash to the programs in CANTLE_BIN. Arguments go to Bats.
+# The releases are built from git under build/compat, unless COMPAT_0N0_BIN (for 0.N.0) names
 # the bin directory of a build. With --print-040, only prints the directory of 0.4.0.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -53,20 +53,20 @@ if [ "${1:-}" = --print-040 ]; then
   echo "$COMPAT_040_BIN"
   exit
 fi
-use_release COMPAT_BIN "$RELEASE" quick
 use_release COMPAT_040_BIN "$RELEASE_040" quick
 use_release COMPAT_050_BIN "$RELEASE_050" quick
 use_release COMPAT_060_BIN "$RELEASE_060" quick
 use_release COMPAT_070_BIN "$RELEASE_070" quick
-use_release COMPAT_080_BIN "$RELEASE_080" quick
+use_release COMPAT_090_BIN "$LAST_RELEASE" quick
 CANTLE_BIN=$(realpath "${CANTLE_BIN:-build/release/bin}")
-export COMPAT_BIN COMPAT_040_BIN COMPAT_050_BIN COMPAT_060_BIN COMPAT_070_BIN COMPAT_080_BIN CANTLE_BIN
+export COMPAT_040_BIN COMPAT_050_BIN COMPAT_060_BIN COMPAT_070_BIN COMPAT_090_BIN CANTLE_BIN
 status=0
 for file in test/compat/*.bats; do
-  OLD_VERSION=0.5.0 OLD_COMMIT=$RELEASE_050 OLD_BIN=$COMPAT_050_BIN test/lib/release/bats_file.sh "$@" "$file" || status=$?
+  OLD_PROFILE=1 OLD_VERSION=0.5.0 OLD_COMMIT=$RELEASE_050 OLD_BIN=$COMPAT_050_BIN \
+    test/lib/release/bats_file.sh "$@" "$file" || status=$?
 done
 file=test/compat/upgrade_recent.bats
 OLD_VERSION=0.6.0 OLD_COMMIT=$RELEASE_060 OLD_BIN=$COMPAT_060_BIN test/lib/release/bats_file.sh "$@" $file || status=$?
 OLD_VERSION=0.7.0 OLD_COMMIT=$RELEASE_070 OLD_BIN=$COMPAT_070_BIN test/lib/release/bats_file.sh "$@" $file || status=$?
-OLD_VERSION=0.8.0 OLD_COMMIT=$RELEASE_080 OLD_BIN=$COMPAT_080_BIN test/lib/release/bats_file.sh "$@" $file || status=$?
+OLD_PROFILE=none test/lib/release/bats_file.sh "$@" test/compat/upgrade.bats || status=$?
 exit "$status"

@@ -1,166 +1,188 @@
 #!/usr/bin/env bats
-# A rolling upgrade from the previous release. The tests are consecutive stages on one cluster; run.sh starts them.
+# A rolling upgrade from the last release, and its rollback. The tests are consecutive stages on one cluster.
+# run.sh runs this file once for each OLD_PROFILE.
 load ../lib/cluster
+load ../lib/recovery
+load ../lib/resp
 
-old() { "$COMPAT_BIN/$1" "${@:2}"; }
+OLD_BIN=$COMPAT_090_BIN
+old() { "$OLD_BIN/$1" "${@:2}"; }
+new() { "$CANTLE_BIN/$1" "${@:2}"; }
+standby() { CANTLE_COORD=$STANDBY "$@"; }
 
 setup_file() {
-  export BATS_NO_PARALLELIZE_WITHIN_FILE=true
-  export CLUSTER_DIR=$BATS_FILE_TMPDIR/c INPUT=$BATS_FILE_TMPDIR/input.tsv
-  old cantle-local --dir "$CLUSTER_DIR" up --servers 4 --coord "${COORD:-file}"
+  export BATS_NO_PARALLELIZE_WITHIN_FILE=true CLUSTER_DIR=$BATS_FILE_TMPDIR/standby
+  cd "$BATS_FILE_TMPDIR" || return
+  if [ "$OLD_PROFILE" != none ]; then local -x CANTLE_LOCAL_PROFILE=$OLD_PROFILE; fi
+  old cantle-local --dir "$CLUSTER_DIR" up --servers 1 --mdservers 1
   cluster_env
-  records "$INPUT" 3000 200
+  export STANDBY=$CANTLE_COORD CLUSTER_DIR=$PWD/c
+  old cantle-local --dir "$CLUSTER_DIR" up --servers 4 --coord "${COORD:-file}" --partd-arg --runs-from-mib=0 \
+    --respgate-arg --timeout=60s
+  cluster_env
+  json_records input 1000
   for kind in push quorum; do
-    for table in "$kind" "busy-$kind"; do old zkctl table create "$table" --replication "$kind" --servers p1,p2,p3; done
-    old partc load "$kind" "$INPUT" --format tsv
+    old zkctl table create "$kind" --replication "$kind" --servers p1,p2,p3
+    old partc load "$kind" input --format tsv --ttl 1d
     old splitter split "$kind" 1
   done
+  old zkctl table create copied --replication quorum
+  standby old partc mirror run mirror copied --from "$CANTLE_COORD" --once
+  cli rpush list {1..3000}
 }
-teardown_file() { cluster_down; }
-setup() { WRITERS=(); }
+teardown_file() {
+  CLUSTER_DIR=$BATS_FILE_TMPDIR/standby cluster_down
+  cluster_down
+}
+setup() { cd "$BATS_FILE_TMPDIR" || return; }
 teardown() {
-  for pid in "${WRITERS[@]}"; do { kill -KILL "$pid" && wait "$pid"; } 2>/dev/null || true; done
+  stop_background
   cluster_diagnose
 }
 
-# intact [old]: the old servers cannot compare their records, so the new partc must not ask for that.
-intact() {
-  local quick=--quick
-  [ $# = 0 ] || quick=
-  for kind in push quorum; do "$@" partc verify "$kind" ${quick:+"$quick"} --against "$INPUT" --format tsv --timeout 60s; done
+# start_load NAME: clients of both releases write the new tables NAME-push and NAME-quorum.
+start_load() {
+  local kind bin n=0
+  LOAD=$1
+  for kind in push quorum; do
+    old zkctl table create "$LOAD-$kind" --replication "$kind" --servers p1,p2,p3
+    for bin in "$OLD_BIN" "$CANTLE_BIN"; do
+      n=$((n + 1))
+      background "$LOAD.$n.log" "$bin/partc" bench mixed "$LOAD-$kind" --connections 2 --rate 100 --records 1000 \
+        --seed "$n" --duration 3600s --keep-going --history "$LOAD-$kind.$n.history"
+      wait_for 60 test -s "$LOAD-$kind.$n.history"
+    done
+  done
 }
-refused_by() {
-  run -4 zkctl table create h --keyspace hash
-  assert_output --partial "not supported by $1;"
-}
-acked() { grep -c '"outcome":"ok"' "$BATS_TEST_TMPDIR/$1.history" || true; }
-acked_over() { [ "$(acked "$1")" -gt "$2" ]; }
+acked() { grep -c '"outcome":"ok"' "$1" || true; }
+acked_over() { (($(acked "$1") > $2)); }
 load_continues() {
-  for kind in push quorum; do wait_for 60 acked_over "$kind" "$(($(acked "$kind") + 20))"; done
+  local history
+  for history in "$LOAD"-*.history; do wait_for 60 acked_over "$history" $(($(acked "$history") + 20)); done
 }
-upgrade() { # stop|kill NAME
-  server "$1" "$2"
-  server start "$2"
-  load_continues
-}
-
-@test "new tools work with old servers and name them when a feature is too new" {
-  intact
-  zkctl fsck
-  refused_by "m1, m2, m3, p1, p2, p3, p4"
-  run -4 zkctl table set push split_bytes 1000000
-  run -4 zkctl upgrade
-  run -4 zkctl table set push ttl 1h
-  run -1 partc put push expiring v --ttl 1h
-  assert_output --partial "does not support TTLs"
-  run ! partc watch push --until-synced
-  assert_output --partial upgrade
-  run ! partc --endpoints "unix:$CLUSTER_DIR/run/p1.sock" count push --timeout 2s
-  assert_output --partial upgrade
-}
-
-@test "processes are upgraded one at a time under load, and nothing acknowledged is lost" {
+# finish_load RELEASE: that release's partc finds every acknowledged write.
+finish_load() {
+  local kind
+  kill -INT "${STARTED[@]}"
+  wait "${STARTED[@]}" || true
   for kind in push quorum; do
-    spawn "$BATS_TEST_TMPDIR/$kind.log" "$COMPAT_BIN/partc" bench mixed "busy-$kind" --connections 4 --rate 200 \
-      --records 1000 --duration 3600s --keep-going --history "$BATS_TEST_TMPDIR/$kind.history"
-    WRITERS+=("$SPAWN_PID")
+    "$1" partc verify "$LOAD-$kind" --timeout 60s
+    "$TEST_LIB/acked.py" <("$1" partc scan "$LOAD-$kind" --json) "$LOAD-$kind".*.history
   done
-  load_continues
-  upgrade stop m1
-  upgrade kill p1
-  upgrade stop r2
-  upgrade stop p4
-  # A restarted partd learns the version of its replpush from the first request.
-  wait_for 30 refused_by "m2, m3, p1 (its replpush), p2, p3, p4 (its replpush)"
-  # Old and new servers must compute the same METADATA and exchange replicas.
-  for kind in push quorum; do splitter split "busy-$kind" 1 --timeout 60s; done
-  zkctl node replace p3 p4 --timeout 120s
-  # An upgraded replpush bootstraps an old partd, and later verifies its own replica against it.
-  zkctl node replace p2 p3 --table push --timeout 120s
-  wait_for 60 grep -q dropped "$CLUSTER_DIR/run/p2.log"
-  zkctl node replace p3 p2 --table push --timeout 120s
-  for name in m2 r1 p2 p3 r4 m3; do upgrade stop "$name"; done
-  refused_by "p3 (its replpush)"
-  upgrade kill r3
-  kill -INT "${WRITERS[@]}"
-  wait "${WRITERS[@]}" || true
-  WRITERS=()
-  for kind in push quorum; do
-    verified "busy-$kind"
-    "$BATS_TEST_DIRNAME/../lib/acked.py" <(partc scan "busy-$kind" --json) "$BATS_TEST_TMPDIR/$kind.history"
-  done
-  "$CANTLE_BIN/../test/lincheck" "$BATS_TEST_TMPDIR/quorum.history"
-  intact
+  "$CANTLE_BIN/../test/lincheck" "$LOAD"-quorum.*.history
 }
 
-@test "old tools work with new servers" {
+# replace RELEASE stop|kill NAME...: restarts each process in turn with that release's program.
+replace() {
+  local name
+  for name in "${@:3}"; do
+    server "$2" "$name"
+    "$1" cantle-local --dir "$CLUSTER_DIR" start "$name"
+    load_continues
+    both_write "$name"
+  done
+}
+
+# both_write KEY: each release reads the other's transactions, and the Redis gateway takes writes.
+both_write() {
+  local pair value=$SRANDOM
+  for pair in old/new new/old; do
+    printf '{"put": {"table": "%s", "key": "'"$1"'", "value": "'"$pair$value"'"}}\n' copied resp |
+      "${pair%/*}" partc txn --timeout 60s
+    assert_equal "$("${pair#*/}" partc get copied "$1" --timeout 60s)" "$pair$value"
+    assert_equal "$(cli get "$1")" "$pair$value"
+  done
+  assert_equal "$(cli rpush list "$value") $(cli rpop list)" "3001 $value"
+}
+
+# works RELEASE: its tools find the loaded records, and continue the backups, archive and mirror of the other release.
+works() {
+  local kind dir copy
+  for kind in push quorum; do "$1" partc verify "$kind" --against input --format tsv --timeout 60s; done
+  cli lrange list 0 -1 | cmp - <(seq 3000)
+  "$1" partc put copied "k$SRANDOM" v
+  "$1" partc backup copied backup
+  "$1" partc archive archive copied --once
+  for dir in backup archive; do
+    copy=copy$SRANDOM
+    "$1" partc restore "$dir" --as "$copy"
+    assert_equal "$(contents "$copy")" "$(contents copied)"
+  done
+  standby "$1" partc mirror run mirror --once
+  assert_equal "$(standby contents copied)" "$(contents copied)"
+  wait_for 60 "$1" zkctl status -x
+  wait_for 60 "$1" zkctl fsck
+}
+
+@test "profile $OLD_PROFILE: new tools work with old servers" {
+  works old
+  works new
+}
+
+@test "profile $OLD_PROFILE: processes are upgraded one at a time under load, and nothing acknowledged is lost" {
+  cantle-local --dir standby stop r1 p1 m1
+  cantle-local --dir standby start m1 p1 r1
+  start_load upgrade
+  replace new stop m1 r2 p4
+  replace new kill p1
+  # Old and new servers must compute the same partition maps and exchange replicas.
   for kind in push quorum; do
-    old zkctl table create "later-$kind" --replication "$kind" --servers p1,p2,p4
-    old partc put "later-$kind" key value
-    assert_equal "$(partc get "later-$kind" key)" value
-    old splitter merge "$kind" key:k0000000 key:k0002999 --timeout 60s
+    splitter split "upgrade-$kind" 1 --timeout 60s
+    zkctl node replace p3 p4 --table "upgrade-$kind" --timeout 120s
+  done
+  replace new stop respgate m2 r1 p2 r4 m3
+  for kind in push quorum; do old zkctl node replace p4 p3 --table "upgrade-$kind" --timeout 120s; done
+  replace new kill p3 r3
+  finish_load new
+  works new
+}
+
+@test "profile $OLD_PROFILE: old tools work with new servers" {
+  for kind in push quorum; do
+    old splitter merge "$kind" key:k0000000 key:k0000999 --timeout 60s
     old splitter split "$kind" key:k0000000 --timeout 60s
   done
-  old zkctl node replace p4 p3 --timeout 120s
-  intact old
   old replpush list --socket "$CLUSTER_DIR/run/r1.sock"
-  wait_for 60 old zkctl status
-  wait_for 60 old zkctl fsck
+  works old
 }
 
-@test "a server can be downgraded until a new feature is used" {
-  server stop r1 p1 m1
-  old cantle-local start m1 p1 r1
-  intact
-  refused_by "m1, p1"
-  server stop r1 p1 m1
-  server start m1 p1 r1
+@test "profile $OLD_PROFILE: the cluster rolls back under load, with the tables that new tools created" {
+  zkctl table create new-range
+  zkctl table create new-redis --redis
+  for table in new-range new-redis; do partc load "$table" input --format tsv; done
+  start_load rollback
+  replace old kill p1 m1
+  replace old stop r1 r2 p2 m2 respgate r3 p3 m3 r4 p4
+  finish_load old
+  cantle-local --dir standby stop r1 p1 m1
+  old cantle-local --dir standby start m1 p1 r1
+  for table in new-range new-redis; do old partc verify "$table" --against input --format tsv --deep --timeout 60s; done
+  works old
 }
 
-@test "old tools refuse a hash table and keep working with the other tables" {
-  zkctl table create h --keyspace hash --buckets 4
-  partc put h key new
-  run ! old partc put h key old --timeout 2s
-  assert_output --partial "format 2"
-  assert_equal "$(partc dump h --format tsv)" $'key\tnew'
-  intact old
-}
-
-@test "old servers cannot take part once a new feature is used" {
-  for id in m1 p1; do wait_for 20 grep -qx "cantle-id 2" "$CLUSTER_DIR/$id/id"; done
-  server stop r1 p1 m1
-  for pair in mdserver:m1 partd:p1 replpush:p1; do
-    run -78 timeout 30 "$COMPAT_BIN/${pair%:*}" run --id "${pair#*:}" --data-dir "$CLUSTER_DIR/${pair#*:}" \
-      --listen 127.0.0.1:0 --socket "$CLUSTER_DIR/run/x.sock"
-  done
-  server start m1 p1 r1
-  intact
-  mkdir "$BATS_TEST_TMPDIR/p9"
-  spawn "$BATS_TEST_TMPDIR/p9.log" "$COMPAT_BIN/partd" run --id p9 --data-dir "$BATS_TEST_TMPDIR/p9" \
-    --listen 127.0.0.1:0 --socket "$CLUSTER_DIR/run/x.sock"
-  WRITERS=("$SPAWN_PID")
-  wait_for 30 grep -q "server-outdated server=p9" "$CLUSTER_DIR/run/m2.log"
-  wait_for 30 bash -c 'zkctl cat nodes/info/p9 | grep -q drain'
-  run -2 zkctl fsck
-  assert_output --partial "does not support cluster format 2"
-  run -4 zkctl table create h2 --keyspace hash
-  assert_output --partial "not supported by p9;"
-}
-
-@test "zkctl upgrade adds checksums to the indexes that the old release wrote" {
-  zkctl node dead p9 --mark-only --force
+@test "profile $OLD_PROFILE: a second upgrade ends with zkctl upgrade and a switchover" {
+  server down
+  server start m{1..3} p{1..4} r{1..4} respgate
+  start_load final
   zkctl upgrade --timeout 120s
-  intact
-  intact old
-  partc get push k0000001 --direct "$CLUSTER_DIR/p1"
-  run ! old partc get push k0000001 --direct "$CLUSTER_DIR/p1"
-  server kill r1 p1
-  [ ! -e "$CLUSTER_DIR/p1/index.bad" ]
-  partd verify --data-dir "$CLUSTER_DIR/p1"
-  index=$CLUSTER_DIR/p1/index/data.mdb
-  grep -aob k0000001 "$index" | while IFS=: read -r at _; do
-    printf j | dd of="$index" bs=1 seek="$at" conv=notrunc status=none
+  load_continues
+  finish_load new
+  works new
+  partc mirror switchover mirror
+  standby partc put copied promoted v
+  run -75 partc put copied demoted v
+}
+
+@test "profile $OLD_PROFILE: a program built against libcantle $LAST_VERSION runs with either library" {
+  git -C "$BATS_TEST_DIRNAME/../.." archive "$LAST_RELEASE" lib/api/cantle test/library/api_test.cc | tar -x
+  g++ -std=c++20 -Ilib/api test/library/api_test.cc "$OLD_BIN/../lib/libcantle.so.0" -lgtest_main -lgtest -o api_test
+  server stop respgate
+  for bin in "$CANTLE_BIN" "$OLD_BIN"; do
+    drop_tables
+    zkctl table create orders --replication quorum
+    zkctl table create pushed --replication push
+    zkctl table create places --replication quorum --keyspace space:2
+    zkctl table create ledger --replication quorum --keyspace hash --buckets 2
+    LD_LIBRARY_PATH=$bin/../lib ENDPOINTS=$(zkctl cat nodes/active/p1 | sed -n 's/^tcp: //p') ./api_test --gtest_filter='Api.*'
   done
-  run -1 partc get push k0000001 --direct "$CLUSTER_DIR/p1"
-  assert_output --partial "wrong checksum"
 }
