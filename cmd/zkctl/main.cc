@@ -114,7 +114,8 @@ void add_table_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   create->add_flag("--redis", f.create.redis, "Create a table for respgate, with the newest Redis format");
   create
       ->add_option("--replicas", f.create.replicas,
-                   "Replicas per partition (default: 3, or fewer until the cluster has three servers)")
+                   "Replicas per partition; the default is lower until the cluster has three servers")
+      ->capture_default_str()
       ->check(cli::Range(1, 9));
   create->add_option("--servers", f.create.servers,
                      "Partition servers, such as p1,p2,p3; default: unused servers first, in distinct racks");

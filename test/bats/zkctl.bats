@@ -108,7 +108,7 @@ setup() {
   assert_output --partial "3 servers are needed, but only 0 can take a replica"
   run -3 zkctl table create t --replicas 1 --servers p1
   assert_output --partial "p1"
-  run -64 zkctl table create t --replicas 2 --servers p1
+  run -64 zkctl table create t --replicas 3 --servers p1
   run -3 zkctl table show t
   run -3 zkctl table drop t --accept-loss
   run -0 zkctl table list -o name
