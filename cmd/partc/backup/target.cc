@@ -7,6 +7,7 @@
 #include "lib/client/groups.h"
 #include "lib/coord/format_survey.h"
 #include "lib/model/map/redis_format.h"
+#include "lib/model/map/table_config.h"
 #include "lib/model/map/table_options.h"
 #include "lib/redis/presence.h"
 #include "lib/route/goals.h"
@@ -52,6 +53,10 @@ model::ops::CreateTable define_table(const std::string& name, const model::Metad
   create.replication = source.replication;
   if (!flags.replication.empty())
     create.replication = flags.replication == "quorum" ? model::Replication::quorum : model::Replication::push;
+  // New push tables have this option. On a quorum table it would weaken the reads, which are linearizable without it.
+  if (create.replication != source.replication && create.replication == model::Replication::quorum &&
+      model::option(source, "read_level") == "majority")
+    create.options.erase("read_level");
   std::erase_if(create.options, [&](const auto& option) {
     return !model::option_conflict(create.replication, option.first, option.second).empty();
   });

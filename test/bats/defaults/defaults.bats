@@ -32,6 +32,10 @@ range_mib() { sed -n 's/^range_mib: //p' "$1"/*.manifest; }
   assert_output --partial 'pass --replication push'
   run -64 zkctl table create wrong --redis --keyspace range
 
+  partc backup pushed converted
+  partc restore converted --as converted --replication quorum
+  assert_equal "$(table pushed .options.read_level) $(table converted .options.read_level)" '"majority" null'
+
   partc backup plain ranges
   assert_equal "$(range_mib ranges)" 128
   partc backup plain whole --backup-range-mib 0
