@@ -6,7 +6,7 @@
   local file failed=''
   cd "$BATS_TEST_TMPDIR"
   git -C "$BATS_TEST_DIRNAME/../.." archive "$LAST_RELEASE" | tar -x
-  # A step of cantle-upgrade(7): --at refuses a time that the archive does not cover.
+  # A step of cantle-upgrade(7). That release's test uses a push table, which has no exact instant for --at.
   sed -i 's/ --at now / --at-or-before now /' README.md
   for file in manual ttl txn clients/python gateways/httpgate gateways/respgate portable/testing recovery/procedures \
     security/tls; do

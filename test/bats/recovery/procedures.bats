@@ -116,7 +116,9 @@ apply_fix() {
 }
 
 @test "the README's backup commands run, and backups below a full one can be removed" {
-  up --mdservers 1
+  cluster_up --mdservers 1
+  zkctl table create orders
+  partc put orders old balance=1000
   sed -n '/^## Backup/,/^## /s/^    //p' "$BATS_TEST_DIRNAME/../../../README.md" >example.sh
   bash -eu example.sh
   assert_equal "$(keys orders_copy)" old
