@@ -13,7 +13,7 @@ teardown() {
 }
 
 @test "status reports a map with two of three copies, and a server with --map-copies joins it" {
-  cluster_up --servers 1 --mdservers 3 --mdserver-arg --map-copies=0
+  CANTLE_MAP_COPIES=0 cluster_up --servers 1 --mdservers 3
   zkctl table create t --replication quorum --replicas 1 --metadata-servers m1,m3
   run -2 zkctl status -x
   assert_output --partial 'only two copies left'
