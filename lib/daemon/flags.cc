@@ -97,7 +97,7 @@ base::Result<std::string> need_coord(const GlobalFlags& flags) {
   if (coord::zk::is_zookeeper_url(flags.coord) || flags.coord.starts_with("file://")) return flags.coord;
   if (!flags.coord.empty())
     return base::fail(base::Code::usage,
-                      "coordination service '" + flags.coord + "' must be zk[s]://h1:p,h2:p[/chroot] or file:///dir");
+                      "coordination service '" + flags.coord + "' must be zk://h1:p,h2:p[/chroot], zks://... or file:///dir");
   return base::fail(base::Code::usage,
                     "no coordination service: set --coord URL, CANTLE_COORD, or `coord = \"…\"` in " + flags.config);
 }
