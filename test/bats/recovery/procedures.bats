@@ -87,7 +87,7 @@ apply_fix() {
   wait_for 60 grep -q 'marked-dead server=p2' watch.log
   zkctl table set fewer replicas 2 --no-wait
   server add server
-  for name in p1 p4; do wait_for 60 partc get orders old --direct c/$name; done
+  for name in p1 p4; do wait_for 60 partc get orders old --direct c/$name --index-only; done
   for table in orders fewer; do
     run partc get $table new --level majority --timeout 2s
     assert_output --regexp 'CATCHING_UP|NO_QUORUM|UNAVAILABLE'
