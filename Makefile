@@ -279,7 +279,7 @@ test-conformance: deps ## the coordination backends, ZooKeeper among them
 test-bats: deps ## the binaries as an operator meets them
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@test/run.sh $(B) bats:'!timed' faults:'!slow,!timed' timed
-test-compat: deps ## rolling upgrades from every release
+test-compat: deps ## a rolling upgrade from the last release, and its rollback
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@CANTLE_BIN=$(B)/bin test/compat/run.sh
 test-drill: deps ## random operator actions on two real sites (SEEDS=30, DRILL_JOBS=n at a time)

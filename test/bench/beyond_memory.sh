@@ -83,7 +83,7 @@ measure_cold() {
 # Two clusters take turns, and each is driven by today's partc.
 measure_small() {
   local old round side workload
-  old=$("$here/../compat/run.sh" --print-040)
+  old=$("$here/../compat/run.sh" --print-bin)
   "$old/cantle-local" --dir "$work/other" up --servers 3 --mdservers 1 >/dev/null
   eval "$("$old/cantle-local" --dir "$work/other" env)"
   PATH=$old:$PATH fill t 100000 >/dev/null
@@ -98,7 +98,7 @@ measure_small() {
           jq '.operations_per_second | round' >>"$work/$side.$workload"
       done
     done
-    report "small table: ${workload}s / release 0.4.0" "$(median "$work/new.$workload")" "$(median "$work/old.$workload")" min 0.9
+    report "small table: ${workload}s / the last release" "$(median "$work/new.$workload")" "$(median "$work/old.$workload")" min 0.9
   done
   "$old/cantle-local" --dir "$work/other" down --purge >/dev/null
   down

@@ -5,7 +5,6 @@ load ../lib/cluster
 load ../lib/recovery
 load ../lib/resp
 
-OLD_BIN=$COMPAT_090_BIN
 old() { "$OLD_BIN/$1" "${@:2}"; }
 new() { "$CANTLE_BIN/$1" "${@:2}"; }
 standby() { CANTLE_COORD=$STANDBY "$@"; }

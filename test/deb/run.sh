@@ -41,10 +41,10 @@ prepare_image() {
 }
 
 package_090() {
-  local tree=build/compat/$RELEASE_090-deb
+  local tree=build/compat/$LAST_RELEASE-deb
   if ! compgen -G "$tree/build/release/deb/cantle_*.deb" >/dev/null; then
     mkdir -p "$tree"
-    git archive "$RELEASE_090" | tar -x -C "$tree"
+    git archive "$LAST_RELEASE" | tar -x -C "$tree"
     env -u MAKEFLAGS make -C "$tree" deb DEB_COMPRESS='-Zgzip -z1' >&2
   fi
   echo "$tree"/build/release/deb/cantle_*.deb
