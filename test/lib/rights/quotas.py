@@ -37,10 +37,11 @@ def snapshots(*partds):
 def watches(*partds):
     request = {"table": "plain", "positions": [{}]}
     for partd in partds:
-        result = Client(partd, "greedy").ok("watch", request)["results"][0]
-        if not result.get(b"error"):
+        # The server without a replica may not know the table yet.
+        error, reply = Client(partd, "greedy").call("watch", request)
+        if not error and not reply[b"results"][0].get(b"error"):
             break
-    request.update(positions=[result[b"position"]], padding="x" * (1 << 20))
+    request.update(positions=[reply[b"results"][0][b"position"]], padding="x" * (1 << 20))
     greedy = Client(partd, "greedy")
     for _ in range(64):
         greedy.send("watch", {**request, "wait_ms": 60000})
