@@ -63,7 +63,7 @@ base::Status find_few_replicas(Tool& tool, Overview& o) {
   for (const auto& map : maps) {
     if (route::primary_of(*map, maps) != nullptr) continue;
     TRY_ASSIGN(const auto record, client::read_replica_choice(*session, tool.at(), map->name));
-    const bool older = map->replicas < kReplicasDefault && record.created_zxid < *grown_at;
+    const bool older = map->replicas < kReplicasDefault && record.created_zxid <= *grown_at;
     if (record.choice == ReplicaChoice::automatic || (record.choice == ReplicaChoice::unknown && older))
       o.problems.push_back(few_replicas(*map, fewest_copies(*map), record.choice));
   }

@@ -116,8 +116,9 @@ base::Status write_tree(coord::SyncSession& session, const coord::Layout& at, co
   TRY(add_removals(session, at.root(), marker, ops));
   for (const auto& path : at.skeleton())
     if (path != at.root()) ops.emplace_back(OpCreate{path, ""});
-  add_server_nodes(at, plan, ops);
+  // Tables come first: it is unknown whether a low replica count was chosen, and status reports it for older tables.
   for (const auto& table : plan.tables) add_table_nodes(at, table, ops);
+  add_server_nodes(at, plan, ops);
   for (auto next = ops.begin(); next != ops.end();) {
     Ops batch{coord::OpCheck{marker, version}};
     while (next != ops.end() && batch.size() < kOpsPerTransaction) batch.push_back(std::move(*next++));

@@ -113,6 +113,20 @@ range_mib() { sed -n 's/^range_mib: //p' "$1"/*.manifest; }
   assert_equal "$(partc get auto k)" v
 }
 
+# bats test_tags=full
+@test "a low replica count is still reported after a rebuild" {
+  reported() { zkctl status --json | jq -r '[.findings[] | select(.kind == "few-replicas").table] | join(" ")'; }
+  COORD='file' cluster_up --servers 1 --mdservers 1
+  zkctl table create small
+  server add server
+  server add server
+  server down
+  rm -r "$CLUSTER_DIR/coord"
+  zkctl rebuild "$CLUSTER_DIR"/{m1,p1,p2,p3}
+  server up
+  assert_equal "$(reported)" small
+}
+
 @test "a metadata server joins a map that has too few" {
   cluster_up --servers 1 --mdservers 2
   zkctl table create t --metadata-servers m1
