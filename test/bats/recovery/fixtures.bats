@@ -14,5 +14,9 @@ opens() {
 }
 
 @test "the data of 0.1.0 opens whole and takes writes" { opens 0.1.0; }
+@test "the data of 0.4.0 opens whole and takes writes" { opens 0.4.0; }
+@test "the data of 0.5.0 opens whole and takes writes" { opens 0.5.0; }
+@test "the data of 0.6.0 opens whole and takes writes" { opens 0.6.0; }
+@test "the data of 0.7.0 opens whole and takes writes" { opens 0.7.0; }
 @test "the data of 0.8.0 opens whole and takes writes" { opens 0.8.0; }
 @test "the data of 0.9.0 opens whole and takes writes" { opens 0.9.0; }
