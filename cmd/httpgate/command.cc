@@ -5,6 +5,7 @@
 #include <set>
 
 #include "lib/base/bytes.h"
+#include "lib/base/integer.h"
 #include "lib/base/printable.h"
 #include "lib/client/json/fields.h"
 #include "lib/daemon/duration.h"
@@ -36,9 +37,7 @@ base::Result<std::string> percent_decode(std::string_view text) {
 
 template <class Integer>
 base::Result<Integer> parse_integer(std::string_view text) {
-  Integer value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error == std::errc() && end == text.data() + text.size()) return value;
+  if (const auto value = base::parse_integer<Integer>(text)) return *value;
   return base::fail(Code::invalid, base::excerpt(text) + " is not " +
                                        (std::is_signed_v<Integer> ? "a" : "an unsigned") + " 64-bit integer");
 }

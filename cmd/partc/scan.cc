@@ -13,12 +13,12 @@
 #include "cmd/partc/ttl.h"
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
+#include "lib/base/text.h"
 #include "lib/client/await.h"
 #include "lib/client/bulk.h"
 #include "lib/client/scan_release.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/output_stream.h"
-#include "lib/daemon/text_input.h"
 #include "lib/io/loop.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/expiry.h"
@@ -187,10 +187,10 @@ base::Status check_stanza(const model::ScanRecord& record) {
   for (std::string_view rest = record.value; !rest.empty();) {
     const auto line = rest.substr(0, rest.find('\n'));
     rest.remove_prefix(std::min(line.size() + 1, rest.size()));
-    has_blank_line = has_blank_line || daemon::trim_blanks(line).empty();
+    has_blank_line = has_blank_line || base::trim_blanks(line).empty();
     const size_t colon = line.find(':');
     has_key = has_key || (colon != std::string_view::npos && line.find_first_of(" \t#") != 0 &&
-                          daemon::trim_blanks(line.substr(colon + 1)) == record.key);
+                          base::trim_blanks(line.substr(colon + 1)) == record.key);
   }
   if (has_key && !has_blank_line) return base::ok();
   return base::fail(base::Code::invalid, "key " + base::escape(record.key) +

@@ -5,6 +5,7 @@
 #include <csignal>
 
 #include "lib/base/bytes.h"
+#include "lib/base/text.h"
 #include "lib/client/watch/watch.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/output_stream.h"
@@ -36,7 +37,7 @@ base::Result<model::WatchOptions> watch_options(const WatchFlags& flags) {
   if (flags.from.starts_with('@')) {
     TRY_ASSIGN(options.from, daemon::read_text(flags.from.substr(1), proto::watch::kCursorTextMax));
     std::erase(options.from, '\n');
-    options.from = std::string(daemon::trim_blanks(options.from));
+    options.from = std::string(base::trim_blanks(options.from));
   }
   // Starting from now instead would hide a gap.
   if (flags.has_from && options.from.empty())

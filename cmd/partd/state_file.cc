@@ -1,9 +1,9 @@
 #include "cmd/partd/state_file.h"
 
-#include <charconv>
 #include <sstream>
 
 #include "lib/base/bytes.h"
+#include "lib/base/integer.h"
 #include "lib/base/log.h"
 #include "lib/base/testing.h"
 
@@ -42,10 +42,8 @@ base::Status repair_from_spare(store::Disk& disk, std::string& text) {
 }
 
 base::Result<uint64_t> parse_count(const std::string& text) {
-  uint64_t n = 0;
-  if (std::from_chars(text.data(), text.data() + text.size(), n).ec != std::errc())
-    return base::fail(base::Code::identity, "not a number: " + text);
-  return n;
+  if (const auto n = base::leading_integer<uint64_t>(text)) return *n;
+  return base::fail(base::Code::identity, "not a number: " + text);
 }
 
 base::Status parse_line(StateFile& file, const std::string& line) {

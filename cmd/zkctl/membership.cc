@@ -1,12 +1,12 @@
 #include "cmd/zkctl/membership.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdio>
 #include <set>
 
 #include "cmd/zkctl/group.h"
 #include "cmd/zkctl/hosts/liveness.h"
+#include "lib/base/integer.h"
 #include "lib/base/printable.h"
 #include "lib/client/rebalancer.h"
 #include "lib/client/replica_choice.h"
@@ -43,9 +43,7 @@ base::Result<route::Sizes> measure_sizes(Tool& tool) {
 }
 
 base::Result<uint32_t> positive_number(const std::string& what, const std::string& text, uint32_t most) {
-  uint32_t n = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), n);
-  if (error == std::errc{} && end == text.data() + text.size() && n >= 1 && n <= most) return n;
+  if (const auto n = base::parse_integer<uint32_t>(text).value_or(0); n >= 1 && n <= most) return n;
   return fail(Code::usage,
               what + " must be a number from 1 to " + std::to_string(most) + ", not '" + base::printable(text) + "'");
 }

@@ -5,10 +5,10 @@
 #include <cerrno>
 #include <csignal>
 
+#include "lib/base/text.h"
 #include "lib/client/cluster/listing.h"
 #include "lib/client/hosts/server_hosts.h"
 #include "lib/daemon/descriptor.h"
-#include "lib/daemon/text_input.h"
 #include "lib/model/messages/methods.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
@@ -212,15 +212,8 @@ void Tool::pause(base::Duration time) {
 
 std::vector<std::string> split_list(const std::string& text) {
   std::vector<std::string> words;
-  std::string word;
-  for (const char c : text + ",") {
-    if (c != ',') {
-      word += c;
-      continue;
-    }
-    if (const auto trimmed = daemon::trim_blanks(word); !trimmed.empty()) words.emplace_back(trimmed);
-    word.clear();
-  }
+  for (const auto word : base::split(text, ','))
+    if (const auto trimmed = base::trim_blanks(word); !trimmed.empty()) words.emplace_back(trimmed);
   return words;
 }
 

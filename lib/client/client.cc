@@ -1,9 +1,9 @@
 #include "lib/client/client.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "lib/base/bytes.h"
+#include "lib/base/integer.h"
 #include "lib/client/flow.h"
 #include "lib/client/refusals.h"
 #include "lib/client/transport/connections.h"
@@ -204,9 +204,8 @@ class GetFlow final : public Flow {
       return done_(base::fail(error.code, error.text));
     }
     // That it was not there is something that was seen, too.
-    uint64_t lsn = 0;
-    const auto* end = error.detail.data() + error.detail.size();
-    if (error.code == Code::not_found && std::from_chars(error.detail.data(), end, lsn).ec == std::errc()) read_at(lsn);
+    const auto lsn = base::leading_integer<uint64_t>(error.detail);
+    if (error.code == Code::not_found && lsn) read_at(*lsn);
     done_(base::fail(with_refused_key(error, request_.key)));
   }
 

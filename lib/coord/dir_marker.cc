@@ -2,6 +2,8 @@
 
 #include <sstream>
 
+#include "lib/base/text.h"
+
 namespace cantle::coord {
 namespace {
 
@@ -13,8 +15,7 @@ std::string server_words(const std::set<model::ServerId>& servers) {
 
 std::set<model::ServerId> parse_server_words(const std::string& text) {
   std::set<model::ServerId> servers;
-  std::istringstream in(text);
-  for (std::string name; in >> name;) servers.insert({name});
+  for (const auto name : base::split_nonempty(text, ' ')) servers.insert({std::string(name)});
   return servers;
 }
 

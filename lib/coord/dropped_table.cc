@@ -1,7 +1,6 @@
 #include "lib/coord/dropped_table.h"
 
-#include <algorithm>
-
+#include "lib/base/text.h"
 #include "lib/coord/layout.h"
 #include "lib/model/map/table_config.h"
 #include "lib/model/timeline.h"
@@ -10,15 +9,6 @@ namespace cantle::coord {
 namespace {
 
 constexpr size_t kReplicaTagDigits = 10;
-
-std::vector<std::string> split_at(std::string_view text, char separator) {
-  std::vector<std::string> parts;
-  while (!text.empty()) {
-    parts.emplace_back(text.substr(0, text.find(separator)));
-    text.remove_prefix(std::min(parts.back().size() + 1, text.size()));
-  }
-  return parts;
-}
 
 }  // namespace
 
@@ -67,8 +57,11 @@ base::Result<DroppedTable> parse_dropped_table(std::string_view text) {
   for (const auto& rule : model::option_rules())
     if (const auto* value = lines.find("option." + std::string(rule.name)))
       definition.options[std::string(rule.name)] = *value;
-  for (const auto& partition : split_at(lines.get("assignments"), ' '))
-    table.partitions.push_back(split_at(partition, ','));
+  const auto assignments = lines.get("assignments");
+  for (const auto partition : base::split_nonempty(assignments, ' ')) {
+    const auto tags = base::split_nonempty(partition, ',');
+    table.partitions.emplace_back(tags.begin(), tags.end());
+  }
   return table;
 }
 

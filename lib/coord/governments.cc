@@ -1,9 +1,9 @@
 #include "lib/coord/governments.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
+#include "lib/base/integer.h"
 #include "lib/base/log.h"
 
 namespace cantle::coord {
@@ -344,10 +344,7 @@ void Governments::arm(const std::string& d) {
 
 namespace {
 std::optional<uint64_t> number_of(std::string_view ring) {
-  const auto digits = ring.substr(std::min(ring.size(), ring.rfind('-') + 1));
-  uint64_t n = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), n);
-  return error == std::errc{} && end == digits.data() + digits.size() ? std::optional(n) : std::nullopt;
+  return base::parse_integer<uint64_t>(ring.substr(std::min(ring.size(), ring.rfind('-') + 1)));
 }
 }  // namespace
 

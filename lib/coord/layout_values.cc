@@ -1,10 +1,11 @@
 #include <algorithm>
-#include <charconv>
 #include <limits>
 #include <sstream>
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
+#include "lib/base/integer.h"
+#include "lib/base/text.h"
 #include "lib/coord/layout.h"
 
 namespace cantle::coord {
@@ -14,18 +15,9 @@ using base::fail;
 
 namespace {
 
-std::string_view trim(std::string_view s) {
-  while (!s.empty() && (s.front() == ' ' || s.front() == '\t')) s.remove_prefix(1);
-  while (!s.empty() && (s.back() == ' ' || s.back() == '\t' || s.back() == '\r')) s.remove_suffix(1);
-  return s;
-}
-
 base::Result<uint64_t> parse_number(std::string_view key, std::string_view text) {
-  uint64_t n = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), n);
-  if (error != std::errc{} || end != text.data() + text.size())
-    return fail(Code::invalid, std::string(key) + ": not a number: " + std::string(text));
-  return n;
+  if (const auto n = base::parse_integer<uint64_t>(text)) return *n;
+  return fail(Code::invalid, std::string(key) + ": not a number: " + std::string(text));
 }
 
 template <class T>
@@ -49,14 +41,14 @@ Lines Lines::parse(std::string_view text) {
   Lines lines;
   while (!text.empty()) {
     const auto end = text.find('\n');
-    const auto line = trim(text.substr(0, end));
+    const auto line = base::trim_blanks(text.substr(0, end));
     text.remove_prefix(end == text.npos ? text.size() : end + 1);
     if (line.empty()) continue;
     const auto colon = line.find(':');
     if (colon == line.npos)
       lines.lines_.emplace_back("", std::string(line));
     else
-      lines.lines_.emplace_back(std::string(trim(line.substr(0, colon))), std::string(trim(line.substr(colon + 1))));
+      lines.lines_.emplace_back(base::trim_blanks(line.substr(0, colon)), base::trim_blanks(line.substr(colon + 1)));
   }
   return lines;
 }
@@ -411,7 +403,7 @@ base::Result<model::Voter> parse_voter(std::string_view text) {
 
 base::Result<std::vector<model::ServerId>> parse_servers(std::string_view text) {
   std::vector<model::ServerId> out;
-  for (auto rest = trim(text); !rest.empty(); rest = trim(rest)) {
+  for (auto rest = base::trim_blanks(text); !rest.empty(); rest = base::trim_blanks(rest)) {
     const auto end = std::min(rest.find(' '), rest.size());
     model::ServerId server{std::string(rest.substr(0, end))};
     TRY(model::validate_server_id(server.name));
@@ -444,7 +436,7 @@ base::Result<model::Government> parse_government(std::string_view text) {
   TRY_ASSIGN(g.epoch.value, lines.need_number("epoch"));
   if (g.epoch.value == 0) return fail(Code::invalid, "epoch: must be at least 1");
   TRY_ASSIGN(const auto voters, lines.need("voters"));
-  for (auto rest = trim(voters); !rest.empty(); rest = trim(rest)) {
+  for (auto rest = base::trim_blanks(voters); !rest.empty(); rest = base::trim_blanks(rest)) {
     const auto end = std::min(rest.find(' '), rest.size());
     TRY_ASSIGN(auto voter, parse_voter(rest.substr(0, end)));
     if (model::find_voter(g.voters, voter.assignment) != nullptr)

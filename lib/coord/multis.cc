@@ -1,8 +1,9 @@
 #include "lib/coord/multis.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
+
+#include "lib/base/integer.h"
 
 namespace cantle::coord {
 
@@ -21,9 +22,9 @@ size_t bytes_of(const Multis::Change& change) {
 // Which change of the piece the refused op belongs to; none: it is not known, or it is the ring.
 template <class Piece>
 std::optional<size_t> culprit(const Piece& piece, const std::string& detail) {
-  size_t op = 0;
-  const auto [end, error] = std::from_chars(detail.data(), detail.data() + detail.size(), op);
-  if (error != std::errc{} || end != detail.data() + detail.size()) return std::nullopt;
+  const auto refused = base::parse_integer<size_t>(detail);
+  if (!refused) return std::nullopt;
+  size_t op = *refused;
   for (size_t i = 0; i < piece.size(); ++i) {
     if (op < piece[i].ops.size()) return i;
     op -= piece[i].ops.size();

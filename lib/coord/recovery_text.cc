@@ -1,8 +1,9 @@
 #include "lib/coord/recovery_text.h"
 
 #include <algorithm>
-#include <charconv>
 
+#include "lib/base/integer.h"
+#include "lib/base/text.h"
 #include "lib/coord/layout.h"
 
 namespace cantle::coord {
@@ -18,30 +19,8 @@ namespace {
 
 template <class Int>
 base::Result<Int> number(std::string_view what, std::string_view text, int radix = 10) {
-  Int value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, radix);
-  if (text.empty() || error != std::errc{} || end != text.data() + text.size())
-    return fail(Code::invalid, std::string(what) + ": not a number: " + std::string(text.substr(0, 40)));
-  return value;
-}
-
-// Views into the text, which must stay.
-std::vector<std::string_view> split(std::string&& text, char at) = delete;
-std::vector<std::string_view> split(std::string_view text, char at) {
-  std::vector<std::string_view> parts;
-  for (size_t from = 0;;) {
-    const auto end = text.find(at, from);
-    parts.push_back(text.substr(from, end - from));
-    if (end == text.npos) return parts;
-    from = end + 1;
-  }
-}
-
-std::vector<std::string_view> words(std::string&& text) = delete;
-std::vector<std::string_view> words(std::string_view text) {
-  auto parts = split(text, ' ');
-  std::erase_if(parts, [](std::string_view word) { return word.empty(); });
-  return parts;
+  if (const auto value = base::parse_integer<Int>(text, radix)) return *value;
+  return fail(Code::invalid, std::string(what) + ": not a number: " + std::string(text.substr(0, 40)));
 }
 
 template <class Id>
@@ -73,7 +52,7 @@ std::string point_text(const LogPoint& p) {
   return to_string(p.epoch) + "-" + to_string(p.lsn) + "-" + crc;
 }
 base::Result<LogPoint> parse_point(std::string_view what, std::string_view text) {
-  const auto parts = split(text, '-');
+  const auto parts = base::split(text, '-');
   if (parts.size() != 3) return fail(Code::invalid, std::string(what) + ": invalid log position: " + std::string(text));
   LogPoint p;
   TRY_ASSIGN(p.epoch.value, number<uint64_t>(what, parts[0]));
@@ -172,8 +151,8 @@ base::Result<CopyReport> parse_report(std::string_view text) {
   if (whole != "yes" && whole != "no") return fail(Code::invalid, "whole: must be yes or no");
   r.whole = whole == "yes";
   TRY_ASSIGN(const auto epochs, lines.need("epochs"));
-  for (const auto word : words(epochs)) {
-    const auto parts = split(word, '/');
+  for (const auto word : base::split_nonempty(epochs, ' ')) {
+    const auto parts = base::split(word, '/');
     if (parts.size() != 2) return fail(Code::invalid, "epochs: invalid entry: " + std::string(word));
     model::EpochStart e;
     TRY_ASSIGN(e.epoch.value, number<uint64_t>("epochs", parts[0]));
@@ -238,8 +217,8 @@ namespace {
 
 // server/slot/assignment/end/commit/promise
 base::Status parse_stay(std::string_view text, RecoveryPlan& plan) {
-  for (const auto word : words(text)) {
-    const auto parts = split(word, '/');
+  for (const auto word : base::split_nonempty(text, ' ')) {
+    const auto parts = base::split(word, '/');
     if (parts.size() != 6) return fail(Code::invalid, "stay: invalid entry: " + std::string(word.substr(0, 80)));
     model::Voter v;
     CopyReport c;
@@ -290,7 +269,7 @@ base::Result<RecoveryPlan> parse_recovery_plan(std::string_view text) {
   TRY_ASSIGN(const auto stay, lines.need("stay"));
   TRY(parse_stay(stay, plan));
   const auto gone = lines.get("gone");
-  for (const auto word : words(gone)) {
+  for (const auto word : base::split_nonempty(gone, ' ')) {
     TRY_ASSIGN(auto name, server(word));
     plan.gone.push_back(std::move(name));
   }
@@ -323,8 +302,8 @@ base::Result<model::Recovered> parse_recovered(std::string_view text) {
   TRY(need_id(lines, "plan", &r.plan));
   TRY(need(lines, "epoch", &r.epoch.value));
   TRY_ASSIGN(const auto voters, lines.need("voters"));
-  for (const auto word : words(voters)) {
-    const auto parts = split(word, '/');
+  for (const auto word : base::split_nonempty(voters, ' ')) {
+    const auto parts = base::split(word, '/');
     if (parts.size() != 3) return fail(Code::invalid, "voters: invalid entry: " + std::string(word.substr(0, 80)));
     model::Voter v;
     TRY_ASSIGN(v.slot, number<uint32_t>("voters", parts[0]));

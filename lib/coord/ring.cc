@@ -1,8 +1,7 @@
 #include "lib/coord/ring.h"
 
-#include <array>
-#include <charconv>
-
+#include "lib/base/integer.h"
+#include "lib/base/text.h"
 #include "lib/coord/layout.h"
 
 namespace cantle::coord {
@@ -17,26 +16,13 @@ constexpr size_t kVoteWords = 8;
 
 template <class T>
 base::Result<T> number(std::string_view text) {
-  T n = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), n);
-  if (error != std::errc{} || end != text.data() + text.size())
-    return fail(Code::invalid, "notification: not a number: " + std::string(text));
-  return n;
-}
-
-base::Result<std::array<std::string_view, kVoteWords>> words_of(std::string_view line) {
-  std::array<std::string_view, kVoteWords> words;
-  for (size_t i = 0; i < kVoteWords; ++i) {
-    const auto end = i + 1 == kVoteWords ? line.size() : line.find(' ');
-    if (end == line.npos) return fail(Code::invalid, "notification: incomplete vote");
-    words[i] = line.substr(0, end);
-    line.remove_prefix(std::min(line.size(), end + 1));
-  }
-  return words;
+  if (const auto n = base::parse_integer<T>(text)) return *n;
+  return fail(Code::invalid, "notification: not a number: " + std::string(text));
 }
 
 base::Result<std::pair<model::Region, model::Vote>> parse_line(std::string_view line) {
-  TRY_ASSIGN(const auto word, words_of(line));
+  const auto word = base::split(line, ' ');
+  if (word.size() != kVoteWords) return fail(Code::invalid, "notification: incomplete vote");
   model::Region region;
   model::Vote v;
   TRY_ASSIGN(region.value, number<uint32_t>(word[0]));

@@ -15,6 +15,7 @@
 
 #include "lib/base/check.h"
 #include "lib/base/printable.h"
+#include "lib/base/text.h"
 #include "lib/daemon/decompress.h"
 
 namespace cantle::daemon {
@@ -363,18 +364,13 @@ base::Status read_lines(const std::string& path, size_t line_bytes_max,
       if (line.size() > line_bytes_max)
         return at_line({Code::too_large, "the line exceeds the limit of " + std::to_string(line_bytes_max) + " bytes"});
       if (line.size() == rest.size()) break;
-      if (const auto status = trim_blanks(line).empty() ? base::ok() : each(line); !status)
+      if (const auto status = base::trim_blanks(line).empty() ? base::ok() : each(line); !status)
         return at_line(status.error());
       rest.remove_prefix(line.size() + 1);
     }
     pending.erase(0, pending.size() - rest.size());
   }
   return base::ok();
-}
-
-std::string_view trim_blanks(std::string_view text) {
-  const size_t first = text.find_first_not_of(" \t\r");
-  return first == kNowhere ? text.substr(text.size()) : text.substr(first, text.find_last_not_of(" \t\r") - first + 1);
 }
 
 }  // namespace cantle::daemon

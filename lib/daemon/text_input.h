@@ -61,7 +61,4 @@ base::Result<std::string> read_text(const std::string& path, size_t bytes_max);
 base::Status read_lines(const std::string& path, size_t line_bytes_max,
                         const std::function<base::Status(std::string_view)>& each);
 
-// Removes leading and trailing spaces, tabs and carriage returns.
-std::string_view trim_blanks(std::string_view text);
-
 }  // namespace cantle::daemon

@@ -2,8 +2,9 @@
 
 #include <arpa/inet.h>
 
-#include <charconv>
 #include <optional>
+
+#include "lib/base/integer.h"
 
 namespace cantle::io {
 namespace {
@@ -68,10 +69,9 @@ base::Result<Address> parse_address(std::string_view text) {
   address.host = host.empty() ? "0.0.0.0" : std::string(host);
   if (!is_numeric_host(address.host) && !is_host_name(text.substr(0, colon)))
     return bad("the host is neither an IP address nor a valid host name");
-  const auto port = text.substr(colon + 1);
-  const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), address.port);
-  if (port.empty() || error != std::errc{} || end != port.data() + port.size())
-    return bad("the port must be a number below 65536");
+  const auto port = base::parse_integer<uint16_t>(text.substr(colon + 1));
+  if (!port) return bad("the port must be a number below 65536");
+  address.port = *port;
   return address;
 }
 

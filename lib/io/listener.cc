@@ -17,6 +17,7 @@
 #include <utility>
 
 #include "lib/base/check.h"
+#include "lib/base/fd.h"
 #include "lib/base/log.h"
 #include "lib/io/log_gate.h"
 #include "lib/io/loop.h"
@@ -30,22 +31,6 @@ namespace cantle::io {
 namespace {
 
 constexpr base::Duration kAcceptRecheck = std::chrono::milliseconds(5);
-
-class Fd {
- public:
-  explicit Fd(int fd = -1) : fd_(fd) {}
-  ~Fd() { reset(); }
-  Fd(const Fd&) = delete;
-  Fd& operator=(const Fd&) = delete;
-  int get() const { return fd_; }
-  void reset(int fd = -1) {
-    if (fd_ >= 0) ::close(fd_);
-    fd_ = fd;
-  }
-
- private:
-  int fd_;
-};
 
 struct SocketAddress {
   sockaddr_storage storage{};
@@ -103,7 +88,7 @@ base::Status remove_stale_socket(const Address& address) {
   if (lstat(address.path.c_str(), &st) != 0)
     return errno == ENOENT ? base::ok() : base::fail(listen_error(address, "stat", errno));
   if (!S_ISSOCK(st.st_mode)) return base::fail(base::Code::conflict, address.path + " exists and is not a socket");
-  const Fd probe(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  const base::Fd probe(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
   if (probe.get() < 0) return base::fail(listen_error(address, "socket", errno));
   auto to = socket_address(address);
   if (connect(probe.get(), to.get(), to.size) == 0 || errno == EAGAIN || errno == EINPROGRESS)
@@ -141,7 +126,7 @@ struct Listener::Core {
   std::function<bool()> room, may_accept;
   std::shared_ptr<Tls> tls = loop.tls();
   Timer pause;
-  Fd fd, reserve, lock;
+  base::Fd fd, reserve, lock;
   Poll* poll = nullptr;
   Address address;
   dev_t socket_dev = 0;  // of the socket file that we made

@@ -1,11 +1,12 @@
 // The table option that marks a table as incomplete while a restore or undrop fills it, and lets that command resume.
 #pragma once
 
-#include <charconv>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+
+#include "lib/base/integer.h"
 
 namespace cantle::model {
 
@@ -25,10 +26,10 @@ inline std::string to_string(const RestoreMarker& m) {
 
 inline std::optional<RestoreMarker> parse_restore_marker(std::string_view text) {
   RestoreMarker marker;
-  const char *at = text.data(), *end = at + text.size();
+  auto rest = text;
   for (auto* number : {&marker.time_ms, &marker.source, &marker.records}) {
-    at = std::from_chars(at, end, *number).ptr;
-    if (at != end) at++;
+    *number = base::take_integer<uint64_t>(rest).value_or(0);
+    if (!rest.empty()) rest.remove_prefix(1);
   }
   return to_string(marker) == text ? std::optional(marker) : std::nullopt;
 }

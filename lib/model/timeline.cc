@@ -1,9 +1,9 @@
 #include "lib/model/timeline.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "lib/base/bytes.h"
+#include "lib/base/integer.h"
 #include "lib/model/map/apply_parts.h"
 #include "lib/model/map/operation.h"
 #include "lib/model/map/table_config.h"
@@ -32,8 +32,7 @@ void store_reserved_entry(Metadata& map, Timeline timeline, bool closed) {
 
 // 0 if the text is not a timeline.
 Timeline parse_timeline(std::string_view text) {
-  Timeline timeline;
-  std::from_chars(text.data(), text.data() + text.size(), timeline.value);
+  const Timeline timeline{base::leading_integer<uint64_t>(text).value_or(0)};
   return to_string(timeline) == text && timeline_rank(first_epoch(timeline)) != 0 ? timeline : Timeline{};
 }
 

@@ -1,7 +1,7 @@
 // The changes a table's agent proposes: performs what proto::MetadataCommit decides.
 #include <algorithm>
-#include <charconv>
 
+#include "lib/base/integer.h"
 #include "lib/base/log.h"
 #include "lib/meta/config_ops.h"
 #include "cmd/mdserver/meta/table_agent.h"
@@ -257,8 +257,7 @@ void TableAgent::swap_multi(const ChangePtr& change, model::TableConfig to, int3
         // Not TableConfig, but a region node that is there, or is not, against expectation: nothing happened.
         const bool region = (error.code == base::Code::exists || error.code == base::Code::not_found) &&
                             error.detail != "0" && !error.detail.empty();
-        size_t failed = 0;
-        std::from_chars(error.detail.data(), error.detail.data() + error.detail.size(), failed);
+        const size_t failed = base::leading_integer<size_t>(error.detail).value_or(0);
         if (failed >= checks_from && (error.code == base::Code::conflict || error.code == base::Code::not_found))
           return feed(change, Swapped{now(), proto::SwapResult::refused});
         if (region && tries > 0) return regions_refused(change, to, version, tries - 1);

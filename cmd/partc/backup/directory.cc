@@ -1,10 +1,10 @@
 #include "cmd/partc/backup/directory.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "cmd/partc/backup/ranges/range_reader.h"
 #include "cmd/partc/backup/segment.h"
+#include "lib/base/integer.h"
 
 namespace cantle::backup {
 
@@ -13,11 +13,9 @@ constexpr std::string_view kManifestSuffix = ".manifest", kDataSuffix = ".zst", 
 static std::map<uint64_t, std::set<std::string>> range_files_in(const storage::Names& names) {
   std::map<uint64_t, std::set<std::string>> files;
   for (const auto& name : names) {
-    const char* end = name.data() + name.size();
-    uint32_t number = 0;
-    uint64_t id = 0;
-    if (const char* dash = std::from_chars(name.data(), end, number).ptr; dash != end)
-      std::from_chars(dash + 1, end, id);
+    std::string_view rest = name;
+    const auto number = base::take_integer<uint32_t>(rest).value_or(0);
+    const auto id = rest.empty() ? 0 : base::leading_integer<uint64_t>(rest.substr(1)).value_or(0);
     if (number != 0 && (name == range_file_name({number, id}) || name == numbered_name(number, kProgressSuffix)))
       files[number].insert(name);
   }

@@ -1,10 +1,10 @@
 #include "cmd/partc/backup/files.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "cmd/partc/storage/location.h"
 #include "cmd/partc/tool.h"
+#include "lib/base/integer.h"
 #include "lib/daemon/duration.h"
 
 namespace cantle::backup {
@@ -33,8 +33,7 @@ std::string range_file_name(const RangeFile& file) {
 std::set<uint64_t> numbers_in(const storage::Names& names, std::string_view suffix) {
   std::set<uint64_t> numbers;
   for (const auto& name : names) {
-    uint32_t number = 0;
-    std::from_chars(name.data(), name.data() + name.size(), number);
+    const auto number = base::leading_integer<uint32_t>(name).value_or(0);
     if (number != 0 && name == numbered_name(number, suffix)) numbers.insert(number);
   }
   return numbers;

@@ -1,9 +1,9 @@
 #include "cmd/partc/backup/manifest.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "lib/base/bytes.h"
+#include "lib/base/integer.h"
 #include "lib/base/printable.h"
 #include "lib/coord/layout.h"
 #include "lib/model/map/operation.h"
@@ -83,9 +83,9 @@ std::string_view take_until(std::string_view& text, char separator) {
 
 template <class Number>
 bool take_number(std::string_view& text, char separator, Number& number) {
-  const auto word = take_until(text, separator);
-  const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), number);
-  return error == std::errc() && end == word.data() + word.size();
+  const auto parsed = base::parse_integer<Number>(take_until(text, separator));
+  if (parsed) number = *parsed;
+  return parsed.has_value();
 }
 
 bool take_key(std::string_view& text, std::string& key) {

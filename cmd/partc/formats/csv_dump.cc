@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
+#include "lib/base/text.h"
 #include "lib/base/utf8.h"
 #include "lib/client/json/json.h"
 #include "lib/daemon/json.h"
-#include "lib/daemon/text_input.h"
 
 namespace cantle::client {
 namespace {
@@ -45,7 +45,7 @@ std::string read_cell(std::string_view cell) {
 bool fits_text_cell(std::string_view bytes) {
   const auto control = [](unsigned char c) { return c < ' ' && c != '\t' && c != '\n'; };
   return base::is_utf8(bytes) && std::none_of(bytes.begin(), bytes.end(), control) &&
-         (bytes.empty() || !daemon::trim_blanks(bytes).empty());
+         (bytes.empty() || !base::trim_blanks(bytes).empty());
 }
 
 base::Result<std::string> read_bytes(const std::string& name, std::string_view text, std::string_view encoded) {

@@ -6,10 +6,10 @@
 #include "cmd/partc/formats/input_point.h"
 #include "lib/base/check.h"
 #include "lib/base/printable.h"
+#include "lib/base/text.h"
 #include "lib/base/utf8.h"
 #include "lib/client/json/json.h"
 #include "lib/daemon/json.h"
-#include "lib/daemon/text_input.h"
 #include "lib/model/expiry.h"
 #include "lib/model/far_expiry.h"
 #include "lib/model/series.h"
@@ -45,7 +45,7 @@ base::Result<uint64_t> parse_expiry(std::string_view text) {
 }
 
 base::Result<std::optional<uint64_t>> parse_ttl_field(std::string_view name, std::string_view text) {
-  std::string duration(daemon::trim_blanks(text));
+  std::string duration(base::trim_blanks(text));
   if (duration.empty()) return std::nullopt;
   if (duration == "-1") return 0;  // as Redis reports a permanent key
   const bool bare = duration.find_first_not_of("0123456789.") == std::string::npos;

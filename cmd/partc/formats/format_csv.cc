@@ -4,15 +4,15 @@
 #include <strings.h>
 
 #include <algorithm>
-#include <charconv>
 #include <set>
 
 #include "cmd/partc/formats/csv_dump.h"
 #include "cmd/partc/formats/format_row.h"
 #include "cmd/partc/formats/input_point.h"
+#include "lib/base/integer.h"
 #include "lib/base/printable.h"
+#include "lib/base/text.h"
 #include "lib/base/utf8.h"
-#include "lib/daemon/text_input.h"
 
 namespace cantle::client {
 namespace {
@@ -41,9 +41,7 @@ size_t row_width(const Cells& cells) {
 
 // 0 unless `name` is a column number.
 size_t column_number(std::string_view name) {
-  size_t number = 0;
-  const auto [end, error] = std::from_chars(name.begin(), name.end(), number);
-  return error == std::errc{} && end == name.end() && !name.starts_with('0') ? number : 0;
+  return name.starts_with('0') ? 0 : base::parse_integer<size_t>(name).value_or(0);
 }
 
 bool is_numeric_cell(const std::string& cell) {
@@ -51,7 +49,7 @@ bool is_numeric_cell(const std::string& cell) {
 }
 
 bool names_a_total(std::string_view cell) {
-  const std::string word(daemon::trim_blanks(cell.substr(0, cell.find(':'))));
+  const std::string word(base::trim_blanks(cell.substr(0, cell.find(':'))));
   constexpr const char* kWords[] = {"total", "totals", "grand total", "sum"};
   return std::any_of(std::begin(kWords), std::end(kWords), [&](auto w) { return ::strcasecmp(word.c_str(), w) == 0; });
 }
@@ -127,7 +125,7 @@ class CsvParser final : public Parser {
     const auto complete = c.splitter->add_line(text);
     if (complete && !*complete) return;
     for (size_t i = 0; complete && i < c.splitter->size(); ++i)
-      c.cells.emplace_back(daemon::trim_blanks((*c.splitter)[i]));
+      c.cells.emplace_back(base::trim_blanks((*c.splitter)[i]));
     c.splitter.reset();
   }
 
@@ -295,7 +293,7 @@ class CsvParser final : public Parser {
 
   void take_row(const RowSplitter& row) {
     size_t filled = row.size();
-    while (filled > 0 && daemon::trim_blanks(row[filled - 1]).empty()) --filled;
+    while (filled > 0 && base::trim_blanks(row[filled - 1]).empty()) --filled;
     if (filled == 0) return;
     if (repeats_header(row)) return warn(begins_, "skipped a repeat of the header, and any later ones");
     if (width_unknown() && !pairs_) add_numbered_columns(row.size());

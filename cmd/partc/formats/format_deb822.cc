@@ -1,7 +1,7 @@
 #include <strings.h>
 
 #include "cmd/partc/formats/format.h"
-#include "lib/daemon/text_input.h"
+#include "lib/base/text.h"
 
 namespace cantle::client {
 namespace {
@@ -19,7 +19,7 @@ class Deb822Parser final : public Parser {
 
  private:
   void line(std::string_view text, bool ended) override {
-    if (daemon::trim_blanks(text).empty()) return end_stanza();
+    if (base::trim_blanks(text).empty()) return end_stanza();
     if (bytes_ == 0) begins_ = line_number();
     // An overlong stanza is remembered only as such: it will be rejected, whatever else it says.
     if (bytes_ <= model::kValueMax) stanza_.append(text).append(ended ? "\n" : "");
@@ -41,7 +41,7 @@ class Deb822Parser final : public Parser {
         second_key_ = line_number();
         repeated_ = i;
       }
-      parts_[i] = daemon::trim_blanks(text.substr(colon + 1));
+      parts_[i] = base::trim_blanks(text.substr(colon + 1));
     }
   }
 

@@ -10,7 +10,7 @@
 #include "cmd/partc/formats/scan_row.h"
 #include "cmd/partc/formats/tsv_header.h"
 #include "lib/base/printable.h"
-#include "lib/daemon/text_input.h"
+#include "lib/base/text.h"
 
 namespace cantle::client {
 namespace {
@@ -20,8 +20,8 @@ constexpr size_t kSampleBytes = size_t{1} << 20;
 
 // Looks past the bracket, so that TSV keys such as "{user}:1" and "[a,b]" are not taken for JSON.
 std::optional<Format> json_format(std::string_view line, bool complete) {
-  line = daemon::trim_blanks(line);
-  const auto rest = daemon::trim_blanks(line.substr(1));
+  line = base::trim_blanks(line);
+  const auto rest = base::trim_blanks(line.substr(1));
   if (line.front() == '[' && (rest.empty() || rest == "]" || rest.front() == '{')) return Format::json;
   if (line.front() != '{' || !(rest.empty() || rest == "}" || rest.front() == '"')) return std::nullopt;
   const bool continues = complete && (line.back() == '{' || line.back() == '[' || line.back() == ',');
@@ -119,7 +119,7 @@ class DetectingParser final : public Parser {
 
  private:
   void line(std::string_view text, bool ended) override {
-    if (daemon::trim_blanks(text).empty()) return;
+    if (base::trim_blanks(text).empty()) return;
     lines_.emplace_back(text);
     if (lines_.size() == 1) {
       first_line_ = line_number();
@@ -135,7 +135,7 @@ class DetectingParser final : public Parser {
   void end() override {
     if (inner_) return;
     if (json_) {
-      const bool array = daemon::trim_blanks(lines_.front()).starts_with('[');
+      const bool array = base::trim_blanks(lines_.front()).starts_with('[');
       return choose(known_export(lines_, array, options()).value_or(*json_));
     }
     if (lines_.empty() && (has_row_options() || options().short_rows)) return choose(Format::csv);
@@ -174,7 +174,7 @@ class DetectingParser final : public Parser {
 
   bool header_is_further_down() const {
     const bool title =
-        daemon::trim_blanks(lines_.front()).find('\t') == std::string_view::npos && !lines_.front().starts_with('\t');
+        base::trim_blanks(lines_.front()).find('\t') == std::string_view::npos && !lines_.front().starts_with('\t');
     return title || starts_with_tsv_header({lines_.begin() + 1, lines_.end()});
   }
 

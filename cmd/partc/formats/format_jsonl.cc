@@ -5,9 +5,9 @@
 #include "cmd/partc/formats/format.h"
 #include "cmd/partc/formats/json_record.h"
 #include "lib/base/printable.h"
+#include "lib/base/text.h"
 #include "lib/base/utf8.h"
 #include "lib/client/json/json.h"
-#include "lib/daemon/text_input.h"
 
 namespace cantle::client {
 namespace {
@@ -36,7 +36,7 @@ class JsonlParser final : public JsonObjectsParser {
 
  private:
   void line(std::string_view text, bool) override {
-    const auto content = daemon::trim_blanks(text);
+    const auto content = base::trim_blanks(text);
     if (content.empty() || (skips_records() && base::is_utf8(text))) return;
     if (content.starts_with('[') || content == "{")
       return reject_format("expected one JSON object per line; use --format json for arrays and indented JSON");

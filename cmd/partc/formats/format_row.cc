@@ -1,7 +1,7 @@
 #include "cmd/partc/formats/format_row.h"
 
 #include "lib/base/check.h"
-#include "lib/daemon/text_input.h"
+#include "lib/base/text.h"
 
 namespace cantle::client {
 
@@ -74,7 +74,7 @@ base::Status RowSplitter::split_quoted(std::string_view text) {
 base::Status RowSplitter::split_unquoted(std::string_view line) {
   while (true) {
     const size_t end = line.find(delimiter_);
-    const auto field = padded_ ? daemon::trim_blanks(line.substr(0, end)) : line.substr(0, end);
+    const auto field = padded_ ? base::trim_blanks(line.substr(0, end)) : line.substr(0, end);
     if (escapes_ != Escapes::backslash)
       text_ += field;
     else if (!unescape_tsv(field, &text_))

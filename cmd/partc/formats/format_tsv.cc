@@ -6,8 +6,8 @@
 #include "cmd/partc/formats/format_row.h"
 #include "cmd/partc/formats/scan_row.h"
 #include "lib/base/printable.h"
+#include "lib/base/text.h"
 #include "lib/base/utf8.h"
-#include "lib/daemon/text_input.h"
 
 namespace cantle::client {
 
@@ -42,7 +42,7 @@ class TsvParser final : public Parser {
  private:
   void line(std::string_view text, bool) override {
     const bool header = first_ && options().header.value_or(false);
-    const bool omits_value = options().short_rows && !header && !daemon::trim_blanks(text).empty() &&
+    const bool omits_value = options().short_rows && !header && !base::trim_blanks(text).empty() &&
                              std::ranges::count(text, '\t') == (options().dimensions == 0 ? 0 : 1);
     if (omits_value) return take_row(std::string(text) + '\t');
     take_row(text);
@@ -51,7 +51,7 @@ class TsvParser final : public Parser {
   void take_row(std::string_view text) {
     const size_t tab = text.find('\t');
     // Spaces before a tab are a key.
-    if ((tab == 0 || tab == std::string_view::npos) && daemon::trim_blanks(text).empty()) return;
+    if ((tab == 0 || tab == std::string_view::npos) && base::trim_blanks(text).empty()) return;
     const bool first = std::exchange(first_, false);
     if (first)
       scanned_ = !options().header.value_or(false) && options().escapes != Escapes::none &&

@@ -6,8 +6,8 @@
 
 #include "cmd/partc/formats/json_record.h"
 #include "lib/base/printable.h"
+#include "lib/base/text.h"
 #include "lib/client/json/json.h"
-#include "lib/daemon/text_input.h"
 #include "lib/model/space/point.h"
 
 namespace cantle::client {
@@ -85,7 +85,7 @@ base::Result<std::string> whole_point(std::string_view text, size_t dimensions) 
 }
 
 base::Result<std::string> with_decimal_point(std::string_view field, bool decimal_comma) {
-  std::string text(daemon::trim_blanks(field));
+  std::string text(base::trim_blanks(field));
   const size_t comma = text.find(',');
   if (comma == std::string::npos) return text;
   const auto refuse = [&](const char* problem) {
@@ -114,7 +114,7 @@ base::Status DecimalSeparators::add(const std::vector<std::string_view>& coordin
     saw_point_ = saw_point_ || (point && !comma);
   }
   for (const auto text : coordinates)
-    if (saw_comma_ && may_separate_thousands(daemon::trim_blanks(text), '.'))
+    if (saw_comma_ && may_separate_thousands(base::trim_blanks(text), '.'))
       return base::fail(base::Code::invalid, "coordinate " + base::excerpt(text) +
                                                  " may have a thousands separator, because the file has decimal "
                                                  "commas; remove it, or write a comma");
@@ -124,7 +124,7 @@ base::Status DecimalSeparators::add(const std::vector<std::string_view>& coordin
 base::Result<std::string> input_point(const std::vector<std::string_view>& fields, size_t dimensions,
                                       bool decimal_comma) {
   if (fields.size() == 1) {
-    const auto text = daemon::trim_blanks(fields.front());
+    const auto text = base::trim_blanks(fields.front());
     if (text.find_first_of("[{(") != std::string_view::npos) return whole_point(text, dimensions);
     if (dimensions > 1) return std::string(text);
   }

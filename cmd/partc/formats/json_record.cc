@@ -1,12 +1,12 @@
 #include "cmd/partc/formats/json_record.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <vector>
 
 #include "cmd/partc/formats/input_point.h"
 #include "lib/base/bytes.h"
+#include "lib/base/integer.h"
 #include "lib/base/printable.h"
 #include "lib/base/utf8.h"
 #include "lib/client/json/errors.h"
@@ -67,8 +67,7 @@ base::Result<std::optional<JsonMember>> find_path(JsonMembers& members, std::str
     TRY_ASSIGN(const auto* outer, find_field(members, path.substr(0, dot)));
     if (!outer || outer->kind != Kind::nested) continue;
     const auto rest = path.substr(std::min(path.find_first_not_of('.', dot), path.size()));
-    size_t index = 0;
-    std::from_chars(rest.data(), rest.data() + rest.size(), index);
+    const size_t index = base::leading_integer<size_t>(rest).value_or(0);
     TRY_ASSIGN(auto inner, outer->json.starts_with('[') ? parse_json_array(outer->json, index, 1)
                                                         : parse_input_object(outer->json));
     TRY_ASSIGN(auto found, find_path(inner, path.substr(dot + 1)));

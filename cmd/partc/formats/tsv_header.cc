@@ -5,7 +5,7 @@
 #include <cctype>
 #include <string_view>
 
-#include "lib/daemon/text_input.h"
+#include "lib/base/text.h"
 
 namespace cantle::client {
 namespace {
@@ -14,7 +14,7 @@ using TwoCells = std::array<std::string_view, 2>;
 
 TwoCells two_cells(std::string_view line) {
   const size_t tab = std::min(line.find('\t'), line.size());
-  return {daemon::trim_blanks(line.substr(0, tab)), daemon::trim_blanks(line.substr(tab))};
+  return {base::trim_blanks(line.substr(0, tab)), base::trim_blanks(line.substr(tab))};
 }
 
 bool has_digit(std::string_view text) { return text.find_first_of("0123456789") != std::string_view::npos; }

@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <cstdlib>
 #include <filesystem>
 #include <map>
@@ -16,6 +15,7 @@
 #include "cmd/partc/storage/rclone_log.h"
 #include "cmd/partc/storage/rclone_process.h"
 #include "lib/base/backoff.h"
+#include "lib/base/integer.h"
 #include "lib/io/loop.h"
 
 namespace cantle::storage {
@@ -167,9 +167,7 @@ class RemoteStorage final : public Storage, public std::enable_shared_from_this<
     if (!text) return base::fail(std::move(text).error().wrap("cannot list " + path()));
     Sizes sizes;
     for_each_entry(*text, [&](std::string_view digits, std::string_view name) {
-      uint64_t size = kUnknownSize;  // rclone prints -1
-      std::from_chars(digits.data(), digits.data() + digits.size(), size);
-      sizes.emplace(name, size);
+      sizes.emplace(name, base::leading_integer<uint64_t>(digits).value_or(kUnknownSize));  // rclone prints -1
     });
     return sizes;
   }

@@ -1,8 +1,9 @@
 #include "cmd/respgate/commands/arguments.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
+
+#include "lib/base/integer.h"
 
 namespace cantle::respgate {
 
@@ -178,10 +179,8 @@ base::Result<MultiPop> blocking_pop_args(const Args& args, bool from_front) {
 }
 
 base::Result<uint64_t> cursor_arg(std::string_view arg) {
-  uint64_t cursor = 0;
-  const auto [end, error] = std::from_chars(arg.data(), arg.data() + arg.size(), cursor);
-  if (error != std::errc() || end != arg.data() + arg.size()) return refuse("invalid cursor");
-  return cursor;
+  if (const auto cursor = base::parse_integer<uint64_t>(arg)) return *cursor;
+  return refuse("invalid cursor");
 }
 
 base::Result<ScanOptions> scan_options(const Args& args, size_t first) {

@@ -3,10 +3,11 @@
 #include <array>
 #include <cctype>
 #include <cerrno>
-#include <charconv>
 #include <cmath>
 #include <cstdio>
 #include <cstdlib>
+
+#include "lib/base/integer.h"
 
 namespace cantle::respgate {
 
@@ -29,11 +30,8 @@ std::optional<T> parse_float(const std::string& text, T (*convert)(const char*, 
 }  // namespace
 
 std::optional<int64_t> parse_integer(std::string_view text) {
-  int64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
   if (text.starts_with("-0") || (text.size() > 1 && text[0] == '0')) return std::nullopt;
-  return value;
+  return base::parse_integer<int64_t>(text);
 }
 
 std::optional<double> parse_double(const std::string& text) { return parse_float<double>(text, std::strtod); }

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 #include <utility>
 
 #include "cmd/respgate/protocol/numbers.h"
+#include "lib/base/integer.h"
 
 namespace cantle::respgate {
 
@@ -21,11 +21,10 @@ bool is_blank(char c) { return std::isspace(static_cast<unsigned char>(c)) != 0;
 
 // Consumes what follows a backslash in double quotes.
 char take_escape(std::string_view& text) {
-  unsigned char byte = 0;
-  const char* digits = text.data() + 1;
-  if (text.size() >= 3 && text[0] == 'x' && std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2) {
+  const bool hex = text.size() >= 3 && text[0] == 'x';
+  if (const auto byte = base::parse_integer<unsigned char>(hex ? text.substr(1, 2) : "", 16)) {
     text.remove_prefix(3);
-    return static_cast<char>(byte);
+    return static_cast<char>(*byte);
   }
   const char c = text[0];
   text.remove_prefix(1);

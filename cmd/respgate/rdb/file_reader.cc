@@ -1,11 +1,11 @@
 #include "cmd/respgate/rdb/file_reader.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "cmd/respgate/protocol/numbers.h"
 #include "cmd/respgate/rdb/aof.h"
 #include "cmd/respgate/rdb/decoder.h"
+#include "lib/base/integer.h"
 #include "lib/base/printable.h"
 
 namespace cantle::respgate::rdb {
@@ -58,9 +58,8 @@ base::Status FileReader::read_header() {
   while (header.size() < kHeaderBytes && !in_.at_end()) header += in_.bytes(1);
   TRY(in_.status());
   const size_t magic = header.starts_with("REDIS") ? 5 : header.starts_with("VALKEY") ? 6 : 0;
-  const char* end = header.c_str() + header.size();
-  if (magic == 0 || header.size() < kHeaderBytes || std::from_chars(header.c_str() + magic, end, version_).ptr != end ||
-      version_ == 0)
+  version_ = base::parse_integer<decltype(version_)>(header.substr(magic)).value_or(0);
+  if (magic == 0 || header.size() < kHeaderBytes || version_ == 0)
     return base::fail(
         base::Code::invalid,
         "not an RDB file: " + (header.empty() ? "it is empty" : "it starts with " + base::excerpt(header)) +

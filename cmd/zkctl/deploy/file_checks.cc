@@ -9,10 +9,10 @@
 #include "cmd/zkctl/setup/instances.h"
 #include "cmd/zkctl/tool.h"
 #include "lib/base/printable.h"
+#include "lib/base/text.h"
 #include "lib/coord/zookeeper/zk_hosts.h"
 #include "lib/daemon/access/access_control.h"
 #include "lib/daemon/config_syntax.h"
-#include "lib/daemon/text_input.h"
 #include "lib/io/address.h"
 #include "lib/io/tls.h"
 
@@ -80,7 +80,7 @@ base::Status check_file_text(const std::string& file, const std::string& text, N
   size_t number = 0;
   for (const auto line : absl::StrSplit(text, '\n')) {
     const std::pair<std::string, std::string> parts = absl::StrSplit(line, absl::MaxSplits('=', 1));
-    const std::string name(daemon::trim_blanks(parts.first)), value(daemon::trim_blanks(parts.second));
+    const std::string name(base::trim_blanks(parts.first)), value(base::trim_blanks(parts.second));
     ++number;
     if (file == "zoo.cfg") TRY(at_line(number, check_property(name, value)));
     if (!file.ends_with(".env") || !name.starts_with("CANTLE_") || value.ends_with('\\')) continue;

@@ -12,11 +12,11 @@
 #include "cmd/zkctl/setup/ensemble.h"
 #include "cmd/zkctl/setup/rotation.h"
 #include "lib/base/printable.h"
+#include "lib/base/text.h"
 #include "lib/coord/layout.h"
 #include "lib/coord/zookeeper/zk_hosts.h"
 #include "lib/daemon/config_syntax.h"
 #include "lib/daemon/sockets.h"
-#include "lib/daemon/text_input.h"
 #include "lib/io/address.h"
 
 namespace cantle::zkctl::setup {
@@ -100,7 +100,7 @@ void add_metrics(std::string& config, const Host& host, const std::vector<std::s
 base::Result<Host> parse_host(const std::string& argument) {
   const size_t equals = argument.find('=');
   Host host{argument.substr(0, equals), equals == std::string::npos ? "" : argument.substr(equals + 1)};
-  for (auto* part : {&host.address, &host.rack}) *part = std::string(daemon::trim_blanks(*part));
+  for (auto* part : {&host.address, &host.rack}) *part = std::string(base::trim_blanks(*part));
   if (host.address.find_first_of(" \t\n") != std::string::npos ||
       host.rack.find('=', host.rack.find(' ')) != std::string::npos)
     return bad_plan(base::excerpt(argument) + " is not one host; separate hosts with commas, or remove the quotes");

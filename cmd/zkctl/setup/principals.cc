@@ -9,8 +9,8 @@
 #include "cmd/zkctl/setup/host_files.h"
 #include "lib/base/bytes.h"
 #include "lib/base/printable.h"
+#include "lib/base/text.h"
 #include "lib/daemon/config_syntax.h"
-#include "lib/daemon/text_input.h"
 #include "lib/model/access/policy.h"
 
 namespace cantle::zkctl::setup {
@@ -70,7 +70,7 @@ base::Result<std::string> without_settings(const std::string& roles, const std::
   bool removing = false;  // a list can continue on further lines
   for (const auto part : absl::StrSplit(roles, '\n')) {
     const auto line = std::string(part) + "\n";
-    const auto words = daemon::trim_blanks({part.data(), part.size()});
+    const auto words = base::trim_blanks({part.data(), part.size()});
     if (starts.contains(++number) || words.starts_with('[')) removing = removed.contains(number);
     if (words.starts_with('['))
       header = "\n" + line;

@@ -1,9 +1,9 @@
 #include "lib/coord/zookeeper/zk_hosts.h"
 
 #include <algorithm>
-#include <charconv>
 #include <list>
 
+#include "lib/base/integer.h"
 #include "lib/base/lifetime.h"
 #include "lib/coord/path.h"
 #include "lib/io/loop.h"
@@ -28,10 +28,8 @@ base::Result<std::pair<std::string, std::string>> parse_server(std::string_view 
     host = text.substr(0, colon);
     if (colon != text.npos) port = text.substr(colon + 1);
   }
-  unsigned n = 0;
-  const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), n);
-  if (error != std::errc{} || end != port.data() + port.size() || n == 0 || n > 65535)
-    return fail(Code::invalid, "zk://: bad port in " + std::string(text));
+  const auto n = base::parse_integer<uint16_t>(port).value_or(0);
+  if (n == 0) return fail(Code::invalid, "zk://: bad port in " + std::string(text));
   if (host.empty()) return fail(Code::invalid, "zk://: no host in \"" + std::string(text) + "\"");
   return std::pair(host, port);
 }

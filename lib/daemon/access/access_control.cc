@@ -5,6 +5,7 @@
 
 #include <cerrno>
 
+#include "lib/base/text.h"
 #include "lib/daemon/access/audit_log.h"
 #include "lib/daemon/access/roles_file.h"
 #include "lib/daemon/text_input.h"
@@ -78,7 +79,7 @@ base::Result<std::vector<std::string>> read_coord_auth(const GlobalFlags& flags)
   std::vector<std::string> credentials;
   if (flags.coord_auth_file.empty()) return credentials;
   const auto read = read_lines(flags.coord_auth_file, kCredentialBytesMax, [&](std::string_view line) -> base::Status {
-    line = trim_blanks(line);
+    line = base::trim_blanks(line);
     if (line.starts_with('#')) return base::ok();
     const auto colon = line.find(':');
     if (colon == 0 || colon >= line.size() - 1) return base::fail(base::Code::invalid, "expected user:password");

@@ -3,9 +3,8 @@
 #include <pwd.h>
 #include <strings.h>
 
-#include <charconv>
-
 #include "lib/base/bytes.h"
+#include "lib/base/integer.h"
 #include "lib/base/printable.h"
 #include "lib/daemon/config_syntax.h"
 #include "lib/daemon/text_input.h"
@@ -81,9 +80,7 @@ class PolicyBuilder {
   }
 
   base::Result<uint32_t> uid_of(const std::string& user) const {
-    uint32_t uid = 0;
-    const auto [end, error] = std::from_chars(user.data(), user.data() + user.size(), uid);
-    if (error == std::errc{} && end == user.data() + user.size()) return uid;
+    if (const auto uid = base::parse_integer<uint32_t>(user)) return *uid;
     if (const auto found = lookup_(user)) return *found;
     return bad_roles("no user " + base::excerpt(user) + " on this host");
   }

@@ -1,10 +1,10 @@
 #include "lib/model/map/partition_name.h"
 
-#include <charconv>
 #include <utility>
 #include <vector>
 
 #include "lib/base/bytes.h"
+#include "lib/base/integer.h"
 #include "lib/base/printable.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/space/point.h"
@@ -111,9 +111,8 @@ base::Result<NamedPartition> read_key_shorthand(const Metadata& map, const std::
 
 std::optional<Region> parse_region_number(std::string_view word) {
   if (word.starts_with('#')) word.remove_prefix(1);
-  Region region;
-  const auto [end, error] = std::from_chars(word.begin(), word.end(), region.value);
-  return error == std::errc{} && end == word.end() ? std::optional(region) : std::nullopt;
+  const auto number = base::parse_integer<uint32_t>(word);
+  return number ? std::optional(Region{*number}) : std::nullopt;
 }
 
 base::Result<NamedPartition> resolve_partition_name(const Metadata& map, const std::string& word,

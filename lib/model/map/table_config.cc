@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <set>
 
 #include "lib/base/bytes.h"
+#include "lib/base/integer.h"
 #include "lib/model/timeline.h"
 
 namespace cantle::model {
@@ -18,11 +18,8 @@ constexpr std::array<std::string_view, 10> kKeyspaceNames = {"range",   "hash", 
                                                              "space:4", "space:5", "space:6", "space:7", "space:8"};
 
 base::Result<uint64_t> parse_number(std::string_view text) {
-  uint64_t n = 0;
-  const auto r = std::from_chars(text.data(), text.data() + text.size(), n);
-  if (r.ec != std::errc{} || r.ptr != text.data() + text.size() || text.empty())
-    return base::fail(base::Code::invalid, "not a number: " + std::string(text));
-  return n;
+  if (const auto n = base::parse_integer<uint64_t>(text)) return *n;
+  return base::fail(base::Code::invalid, "not a number: " + std::string(text));
 }
 
 base::Status parse_servers(std::string_view text, std::vector<ServerId>* out) {

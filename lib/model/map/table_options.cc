@@ -2,10 +2,11 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <set>
 
 #include "lib/base/bytes.h"
+#include "lib/base/integer.h"
+#include "lib/base/text.h"
 #include "lib/model/expiry.h"
 #include "lib/model/map/compression.h"
 #include "lib/model/map/hash_slots.h"
@@ -33,14 +34,8 @@ base::Status validate_group(std::string_view name) {
 }
 
 std::vector<std::string> split_racks(std::string_view list) {
-  std::vector<std::string> racks(1);
-  for (const char c : list) {
-    if (c == ',')
-      racks.emplace_back();
-    else
-      racks.back() += c;
-  }
-  return racks;
+  const auto racks = base::split(list, ',');
+  return {racks.begin(), racks.end()};
 }
 
 base::Status validate_rack_list(std::string_view list) {
@@ -159,10 +154,10 @@ constexpr TableOption kTableOptions[] = {
 // clang-format on
 
 std::optional<uint64_t> parse_scaled(std::string_view text) {
-  uint64_t number = 0;
-  const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (parsed.ec != std::errc{}) return std::nullopt;
-  const auto suffix = text.substr(parsed.ptr - text.data());
+  auto suffix = text;
+  const auto parsed = base::take_integer<uint64_t>(suffix);
+  if (!parsed) return std::nullopt;
+  const uint64_t number = *parsed;
   if (suffix.empty()) return number;
   const auto unit = std::string_view("KMGT").find(suffix.front());
   if (unit == std::string_view::npos || (suffix.size() > 1 && suffix.substr(1) != "iB")) return std::nullopt;

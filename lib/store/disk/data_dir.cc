@@ -1,10 +1,10 @@
 #include "lib/store/disk/data_dir.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdio>
 
 #include "lib/base/bytes.h"
+#include "lib/base/integer.h"
 #include "lib/base/log.h"
 #include "lib/base/newer_format.h"
 #include "lib/base/testing.h"
@@ -49,11 +49,8 @@ base::Result<std::string_view> take(std::string_view& text, std::string_view nam
 
 template <class Int>
 base::Result<Int> number(std::string_view text) {
-  Int n = 0;
-  const auto [end, err] = std::from_chars(text.data(), text.data() + text.size(), n);
-  if (err != std::errc() || end != text.data() + text.size())
-    return fail(Code::identity, "id file: not a number: " + std::string(text));
-  return n;
+  if (const auto n = base::parse_integer<Int>(text)) return *n;
+  return fail(Code::identity, "id file: not a number: " + std::string(text));
 }
 
 bool intact(std::string_view text) {

@@ -21,6 +21,7 @@
 #include <sstream>
 
 #include "lib/base/check.h"
+#include "lib/base/fd.h"
 #include "lib/base/file_blocks.h"
 #include "lib/store/disk/disk.h"
 
@@ -35,21 +36,6 @@ using base::ok;
 constexpr mode_t kFileMode = 0640, kDirMode = 0750;
 constexpr size_t kDirectAlign = 4096, kDirectRead = size_t{2} << 20;
 constexpr size_t kWriteOut = size_t{256} << 10;  // of a large write, handed to the device at a time
-
-class Fd {
- public:
-  explicit Fd(int fd) : fd_(fd) {}
-  Fd(const Fd&) = delete;
-  Fd& operator=(const Fd&) = delete;
-  ~Fd() {
-    if (fd_ >= 0) ::close(fd_);
-  }
-  int get() const { return fd_; }
-  int release() { return std::exchange(fd_, -1); }
-
- private:
-  int fd_;
-};
 
 class RealFile final : public File {
  public:
@@ -114,9 +100,8 @@ class RealFile final : public File {
     return ok();
   }
   base::Status reserve(uint64_t size) override {
-    if (::fallocate(fd_.get(), 0, 0, static_cast<off_t>(size)) == 0) return ok();
-    if (errno == EOPNOTSUPP || errno == ENOSYS) return File::reserve(size);
-    return fail(errno_error("reserving " + path_, errno));
+    const int error = ::posix_fallocate(fd_.get(), 0, static_cast<off_t>(size));
+    return error == 0 ? ok() : fail(errno_error("reserving " + path_, error));
   }
   void drop_cache() override { ::posix_fadvise(fd_.get(), 0, 0, POSIX_FADV_DONTNEED); }
   // readahead(2) would return before the pages have been read.
@@ -174,7 +159,7 @@ class RealFile final : public File {
   struct Free {
     void operator()(char* p) const { std::free(p); }
   };
-  Fd fd_;
+  base::Fd fd_;
   std::string path_;
   bool direct_;
   std::unique_ptr<char, Free> block_;
@@ -202,7 +187,7 @@ class RealLock final : public FileLock {
   explicit RealLock(int fd) : fd_(fd) {}
 
  private:
-  Fd fd_;
+  base::Fd fd_;
 };
 
 }  // namespace
@@ -253,7 +238,7 @@ base::Status RealDisk::make_dir(std::string_view path) {
 }
 
 base::Status RealDisk::sync_dir(std::string_view path) {
-  const Fd fd(::open(full(path).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  const base::Fd fd(::open(full(path).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (fd.get() < 0) return fail(errno_error("opening " + full(path), errno));
   if (::fsync(fd.get()) != 0) return fail(errno_error("syncing " + full(path), errno));
   return ok();
@@ -262,7 +247,7 @@ base::Status RealDisk::sync_dir(std::string_view path) {
 base::Result<std::vector<std::string>> RealDisk::list(std::string_view path) {
   std::vector<std::string> names;
   // ThreadSanitizer misses the open in opendir() and libuv's close, and would report a reused descriptor as a race.
-  Fd fd(::open(full(path).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  base::Fd fd(::open(full(path).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   DIR* dir = fd.get() < 0 ? nullptr : ::fdopendir(fd.get());
   if (dir == nullptr && errno == ENOENT) return names;
   if (dir == nullptr) return fail(errno_error("listing " + full(path), errno));
@@ -291,7 +276,7 @@ base::Result<Space> RealDisk::space() {
 
 base::Result<std::unique_ptr<Mapping>> RealDisk::map(std::string_view path, size_t size, bool create) {
   const auto name = full(path);
-  const Fd fd(::open(name.c_str(), O_RDWR | O_CLOEXEC | (create ? O_CREAT : 0), kFileMode));
+  const base::Fd fd(::open(name.c_str(), O_RDWR | O_CLOEXEC | (create ? O_CREAT : 0), kFileMode));
   if (fd.get() < 0 && errno == ENOENT) return fail(Code::not_found, name + ": no such file");
   if (fd.get() < 0) return fail(errno_error("opening " + name, errno));
   struct stat st {};
@@ -331,7 +316,7 @@ std::string holder_of(int fd) {
 
 base::Result<std::unique_ptr<FileLock>> RealDisk::lock(std::string_view path) {
   const auto name = full(path);
-  Fd fd(::open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, kFileMode));
+  base::Fd fd(::open(name.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, kFileMode));
   if (fd.get() < 0) return fail(errno_error("opening " + name, errno));
   if (::flock(fd.get(), LOCK_EX | LOCK_NB) != 0) {
     if (errno == EWOULDBLOCK)

@@ -4,10 +4,11 @@
 #include <signal.h>
 #include <unistd.h>
 
-#include <charconv>
 #include <cstdint>
 #include <cstring>
 #include <filesystem>
+
+#include "lib/base/integer.h"
 
 namespace cantle::store {
 namespace {
@@ -28,10 +29,9 @@ void write_suspect(const char* path, std::string_view why) {
 
 // `line` is from /proc/self/maps: "7f00-7f80 r--s 00000000 fe:01 77   /path".
 bool maps_index_at(std::string_view line, uintptr_t address) {
-  const char* last = line.data() + line.size();
-  uintptr_t begin = 0, end = 0;
-  const char* dash = std::from_chars(line.data(), last, begin, 16).ptr;
-  if (dash != last) std::from_chars(dash + 1, last, end, 16);
+  const auto begin = base::take_integer<uintptr_t>(line, 16).value_or(0);
+  if (!line.empty()) line.remove_prefix(1);
+  const auto end = base::take_integer<uintptr_t>(line, 16).value_or(0);
   return begin <= address && address < end && line.ends_with(g_data_path);
 }
 
