@@ -337,13 +337,14 @@ $(if $(NEW_FILES),,$(error linting needs a git clone))
 endif
 # $(call on,COMMAND,PATTERNS): runs the command on the new files that match, if there are any.
 on = $(if $(filter $(2),$(NEW_FILES)),$(1) $(filter $(2),$(NEW_FILES)))
-lint: lint-deps ## check new files with clang-format, clang-tidy, shellcheck, flake8, mypy and g++; man pages; layering
+lint: lint-deps ## check new files with clang-format, clang-tidy, shellcheck, flake8, mypy and g++; man pages; layering; unused code
 	@$(call on,clang-format --dry-run -Werror,%.h %.cc)
 	@$(call on,shellcheck -x,%.sh %.bash %.bats)
 	@$(call on,flake8 --max-line-length 120,%.py)
-	@$(call on,mypy --strict --cache-dir build/mypy,cmd/%.py lib/%.py etc/%.py .build/%.py)
+	@$(call on,mypy --strict --cache-dir build/mypy,cmd/%.py lib/%.py etc/%.py .build/%.py test/lint/unused.py)
 	@mandoc -T lint -W warning man/*.[1-8]
 	@test/lint/layers.sh
+	@test/lint/unused.py
 	@$(call on,test/lint/error_wording.sh,cmd/%.h cmd/%.cc lib/%.h lib/%.cc)
 	@test/lint/ignored_failures.py $$(git ls-files 'test/*.bats' 'test/lib/*.bash')
 	@test/lint/version.sh $(VERSION)
