@@ -24,7 +24,7 @@ base::Status prepare_input(Tool& tool, const CommonFlags& flags, InputFlags* inp
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto map, tool.map(flags.table, timeout));
   input->far_expiry = model::redis_format(map->options) != model::RedisFormat::plain;
-  // Without a default TTL the records are permanent anyway, and older servers would refuse an expiry time.
+  // Without a default TTL the records are permanent anyway.
   input->exports_are_permanent = !flags.ttl && model::default_ttl_ms(*map) != 0;
   input->warn = [&tool](const std::string& text) { tool.report(base::Code::invalid, "warning: " + text); };
   return base::ok();

@@ -25,7 +25,7 @@ struct InputFlags {
   bool exports_are_permanent = false;
   std::function<void(const std::string&)> warn{};
   bool far_expiry = false;
-  bool short_rows = false;  // this flag and those below are last, so that released positional initializers work
+  bool short_rows = false;
   std::vector<std::string> key_fields{};
   std::string key_separator = "/";
 };

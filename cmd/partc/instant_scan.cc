@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "cmd/partc/tool.h"
+#include "lib/base/check.h"
 #include "lib/client/await.h"
 #include "lib/daemon/output_stream.h"
 
@@ -18,7 +19,7 @@ base::Result<std::unique_ptr<InstantScan>> InstantScan::open(client::Client& cli
   };
   TRY_ASSIGN(auto opened,
              client::await<std::shared_ptr<client::InstantScan>>(client.loop(), timeout + kLastMarkAttempt, begin));
-  if (!opened) return nullptr;
+  CHECK(opened != nullptr);
   if (opened->standby())
     warn("warning: table " + map->name +
          " is a standby, so the scan can hold part of a transaction; scan the primary for a consistent result");

@@ -10,7 +10,7 @@ namespace cantle::partc {
 
 class InstantScan {
  public:
-  // Null if a server is too old.
+  // `request` must be a consistent, linearizable scan of a quorum table.
   static base::Result<std::unique_ptr<InstantScan>> open(client::Client& client, const client::MapPtr& map,
                                                          const model::ScanRequest& request, base::Duration timeout);
   InstantScan(io::Loop& loop, std::shared_ptr<client::InstantScan> scan, base::Duration timeout);

@@ -79,8 +79,7 @@ base::Status Job::finish(Tool& tool, base::Status result) {
   set_problem(result ? "" : result.error().text);
   for (uint64_t retries = 0;; ++retries) {
     auto delivered = deliver(tool);
-    // Servers from before job reports answer INVALID. Backups must keep working while those are upgraded.
-    if (delivered || !result || delivered.error().code == base::Code::invalid) return result;
+    if (delivered || !result) return result;
     TRY(check());
     if (retries == kLastReportRetries) return delivered;
     tool.loop().run_for(kLastReportPauses.after(retries), [] { return false; });

@@ -134,12 +134,9 @@ base::Result<std::unique_ptr<InstantScan>> open_instant(Tool& tool, client::Clie
                                                         const model::ScanRequest& request, base::Duration timeout) {
   TRY_ASSIGN(const auto map, tool.map(request.table, timeout));
   if (map->replication != model::Replication::quorum) return nullptr;
-  const bool from_leaders = model::is_linearizable(request.level);
-  auto scan = from_leaders ? InstantScan::open(client, map, request, timeout) : nullptr;
-  if (scan && !*scan && map->partitions.size() > 1)
-    warn(std::string("warning: each partition is read at its own instant; ") +
-         (from_leaders ? "upgrade all servers" : "use --level linearizable"));
-  return scan;
+  if (model::is_linearizable(request.level)) return InstantScan::open(client, map, request, timeout);
+  if (map->partitions.size() > 1) warn("warning: each partition is read at its own instant; use --level linearizable");
+  return nullptr;
 }
 
 // Calls `each` for every record until it says no or `limit` records were given (0: all).

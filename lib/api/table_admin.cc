@@ -8,7 +8,6 @@
 #include "lib/io/loop.h"
 #include "lib/model/map/table_config.h"
 #include "lib/model/map/table_match.h"
-#include "lib/model/messages/unknown_method.h"
 #include "lib/rpc/typed.h"
 
 namespace cantle::api {
@@ -112,7 +111,6 @@ class TableChange : public std::enable_shared_from_this<TableChange> {
     if (!servers.empty())
       std::rotate(servers.begin(), servers.begin() + static_cast<ptrdiff_t>(first_server_ % servers.size()),
                   servers.end());
-    too_old_ = 0;
     client::Hedge hedge{.servers = servers.size(), .deadline = deadline_};
     hedge.ask = [this, servers, cached](size_t i, base::Duration left, client::Hedge::Done done) {
       client_.call(servers[i], kRpc.table_find, rpc::encode_message(model::TableFindRequest{table_, cached}),
@@ -132,20 +130,13 @@ class TableChange : public std::enable_shared_from_this<TableChange> {
     } else if (reply.error().code == Code::denied) {
       fail(reply.error());
     } else {
-      if (model::is_unknown_method(reply.error()))
-        ++too_old_;
-      else
-        lookup_error_ = server.name + ": " + reply.error().text;
+      lookup_error_ = server.name + ": " + reply.error().text;
       return false;
     }
     return true;
   }
 
   void not_answered(bool cached) {
-    if (too_old_ != 0 && too_old_ >= live_servers().size())
-      return fail({Code::invalid,
-                   "the servers are too old to create or drop tables for a client; upgrade them, or use zkctl table "
-                   "create and zkctl table drop"});
     if (!cached && accepts_cached() && client_.loop().now() < deadline_) return find(true);
     retry({Code::unavailable, "cannot look up table " + table_ + ": " + lookup_error_});
   }
@@ -180,7 +171,7 @@ class TableChange : public std::enable_shared_from_this<TableChange> {
   const base::Instant deadline_;
   client::Done<base::Nothing> done_;
   base::Duration pause_ = kFirstPause;
-  size_t first_server_ = 0, too_old_ = 0, faults_ = 0;
+  size_t first_server_ = 0, faults_ = 0;
   std::string lookup_error_ = "no partition server is reachable";
   bool may_have_changed_ = false;
 };

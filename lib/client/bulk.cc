@@ -12,7 +12,6 @@
 #include "lib/model/default_levels.h"
 #include "lib/model/map/redis_guard.h"
 #include "lib/model/messages/methods.h"
-#include "lib/model/messages/unknown_method.h"
 #include "lib/model/prefix.h"
 #include "lib/wire/codec.h"
 
@@ -126,7 +125,7 @@ class RangeWalk : public std::enable_shared_from_this<RangeWalk> {
   uint64_t total_ = 0;
 };
 
-// Asks one partition server after another, because any of them may be down, starting or too old.
+// Asks one partition server after another, because any of them may be down or starting.
 class TableSearch : public std::enable_shared_from_this<TableSearch> {
  public:
   TableSearch(Client& client, base::Duration timeout, Done<std::vector<model::ListedTable>> done)
@@ -171,7 +170,6 @@ class TableSearch : public std::enable_shared_from_this<TableSearch> {
     }
     last_ = reply.error();
     if (last_.code == Code::outcome_unknown) last_.code = Code::unavailable;  // the request changes nothing
-    if (model::is_unknown_method(last_)) last_.text = "the server cannot list the tables; upgrade all servers";
     return false;
   }
 

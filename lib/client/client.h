@@ -72,7 +72,6 @@ struct ClientOptions {
   rpc::Identity identity;
   RetryOptions retry;
   base::Duration attempt = std::chrono::seconds(2);  // time limit of the first attempt; grows after timeouts
-  bool always_coordinate = false;                    // txn() uses neither direct reads nor batches
 };
 
 // A write's identity (lib/model/series.h), chosen by the caller so that another process can retry the write. Quorum
@@ -170,7 +169,7 @@ class Client {
   // not an error. Retries apply it at most once. unavailable: nothing was applied, for example because of lock
   // conflicts until the deadline. A transaction without writes never fails with outcome_unknown.
   // A large transaction (lib/model/messages/large_txn.h) is sent in pieces, and its default timeout is at least
-  // kLargeTxnTimeout. Before cluster format 7, it fails with the error of model::check_txn().
+  // kLargeTxnTimeout.
   // Gets go straight to the leaders, and plain writes to one partition go as a batch, where that is equivalent.
   void txn(std::vector<model::TxnOp> ops, const TxnOptions& options, Done<model::TxnReply> done);
   // One page; go on with its cursor until that is empty.

@@ -1,8 +1,8 @@
 // Client::txn: sends a transaction to the leader of its first key, which coordinates it.
 //
-// Once a reply has shown that the cluster format allows it, reads go through DirectReads, and plain writes to one
-// partition are sent as a batch. If the batch is refused or its outcome is unknown, the next attempt is a transaction
-// with the same sequence number, which the partition or its successors recognize.
+// After a client's first transaction, reads go through DirectReads, and plain writes to one partition are sent as a
+// batch. If the batch is refused or its outcome is unknown, the next attempt is a transaction with the same sequence
+// number, which the partition or its successors recognize.
 
 #include <algorithm>
 #include <chrono>
@@ -19,16 +19,11 @@
 #include "lib/client/txn/logic/contention.h"
 #include "lib/client/txn/logic/piece_plan.h"
 #include "lib/client/txn/logic/txn_batch.h"
-#include "lib/coord/format_survey.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/map/table_config.h"
-#include "lib/model/messages/error_phrases.h"
 #include "lib/model/messages/methods.h"
-#include "lib/model/messages/txn_get.h"
-#include "lib/model/messages/unknown_method.h"
 #include "lib/model/series.h"
 #include "lib/wire/codec.h"
-#include "lib/wire/request_peek.h"
 
 namespace cantle::client {
 
@@ -187,9 +182,7 @@ class TxnFlow : public NumberedFlow {
   base::Status succeeded(std::string_view result) override {
     auto reply = batch_ ? decode_batch_reply(result) : wire::decode<model::TxnReply>(result);
     if (!reply) return base::fail(base::Code::outcome_unknown, "unreadable reply: " + reply.error().text);
-    if (!client_.direct_reads_ && !client_.options_.always_coordinate &&
-        wire::peek_uint(result, model::kTxnFormatField) >= model::kDirectTxnFormat)
-      client_.direct_reads_ = std::make_shared<DirectReads>(client_);
+    if (!client_.direct_reads_) client_.direct_reads_ = std::make_shared<DirectReads>(client_);
     return replied(std::move(*reply));
   }
 
@@ -213,21 +206,13 @@ class TxnFlow : public NumberedFlow {
     return base::ok();
   }
 
-  // A server of release 0.5.0 returns no results and ignores `head`.
+  // The reply to a repeated transaction may lack its results.
   void complete_results(model::TxnReply& reply) const {
     reply.results_lost.reset();
     if (reply.values.size() != gets_ || (reply.results ? reply.results->size() : 0) != increments_) {
       reply.results_lost = true;
       reply.results.reset();
-      return reply.values.clear();
-    }
-    auto next = reply.values.begin();
-    for (const auto& op : request_.ops) {
-      if (op.op != model::TxnOpKind::get) continue;
-      auto& state = *next++;
-      if (!op.head || !state.found || state.length) continue;
-      state.length = state.value.size();
-      state.value.resize(std::min<size_t>(state.value.size(), *op.head));
+      reply.values.clear();
     }
   }
 
@@ -238,15 +223,6 @@ class TxnFlow : public NumberedFlow {
       return start_over();
     end_number();
     auto reported = error;
-    if (model::is_unknown_method(error)) {
-      reported.text = "the server does not support transactions; upgrade all servers, then run zkctl upgrade";
-      reported.detail = coord::kFormatRefused;
-    } else if (const char* feature =
-                   model::phrase::is_old_txn_refusal(error) ? model::extended_txn_feature(request_.ops) : nullptr) {
-      reported.text +=
-          std::string(" (") + feature + " needs cluster format 6; upgrade all servers, then run zkctl upgrade)";
-      reported.detail = coord::kFormatRefused;
-    }
     if (error.code == base::Code::outcome_unknown && !writes_) reported.code = base::Code::unavailable;
     report(std::move(reported));
   }
@@ -338,10 +314,6 @@ class LargeTxnFlow final : public TxnFlow {
     end_number();
     auto reported = error;
     if (plan_) plan_->restore_order(reported);
-    // With roles, a release that lacks the method denies it.
-    if (model::is_unknown_method(error) || error.detail == coord::kFormatRefused ||
-        (error.code == base::Code::denied && model::phrase::has(error.text, model::phrase::kNoRole)))
-      if (const auto fits = model::check_txn(request_.ops); !fits) reported = fits.error();
     report(std::move(reported));
   }
 

@@ -10,7 +10,6 @@
 #include "lib/model/fence.h"
 #include "lib/model/messages/mark_lapse.h"
 #include "lib/model/messages/methods.h"
-#include "lib/model/messages/unknown_method.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {
@@ -101,9 +100,7 @@ base::Result<model::Mark> Marker::conclude(base::Result<model::Mark> mark, base:
   // A caller whose lapse was too short keeps its turn.
   const bool waits = !mark && (mark.error().code == base::Code::overloaded || lapse_ms_ > tried_ms);
   refused_since_ = waits ? std::optional(since) : std::nullopt;
-  // With roles, a release that lacks the method denies it.
-  if (!mark && time_only && (model::is_unknown_method(mark.error()) || mark.error().code == base::Code::denied))
-    return model::Mark{client_.loop().wall_ms()};
+  if (!mark && time_only && mark.error().code == base::Code::denied) return model::Mark{client_.loop().wall_ms()};
   if (mark || !is_transient(mark.error())) return mark;
   return base::fail(base::Code::unavailable, "cannot find a consistent instant: " + mark.error().text);
 }

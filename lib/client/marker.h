@@ -22,8 +22,7 @@ class Marker {
  public:
   explicit Marker(Client& client) : client_(client) {}
 
-  // model::is_unknown_method(): a server is too old. Without tables, the mark has only the cluster's time, or this
-  // host's if the server is too old.
+  // Without tables, the mark has only the cluster's time, or this host's if the caller's roles do not allow marks.
   base::Result<model::Mark> attempt(model::MarkRequest request);
   // The same without running the loop. This object must live until `done`, which may be called from inside the call.
   void attempt_async(model::MarkRequest request, const Done<model::Mark>& done);

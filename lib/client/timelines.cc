@@ -11,24 +11,13 @@
 
 namespace cantle::client {
 
-base::Result<uint32_t> Timelines::format() {
-  md_.loop().refresh_now();
-  TRY(coord_.sync(md_.layout().root()));
-  TRY_ASSIGN(const auto node, coord_.get(md_.layout().format()));
-  TRY_ASSIGN(const auto cluster, coord::parse_format(node.value));
-  return cluster.format;
-}
-
-base::Result<bool> Timelines::supported() {
-  TRY_ASSIGN(const auto number, format());
-  return number >= model::kTimelineFormat;
-}
-
 model::Timeline Timelines::next(model::Timeline above) {
   return model::next_timeline(above, md_.loop().wall_ms(), md_.loop().random().u64());
 }
 
 base::Result<std::optional<model::Timeline>> Timelines::last_dropped(const std::string& name) {
+  md_.loop().refresh_now();
+  TRY(coord_.sync(md_.layout().root()));
   std::optional<model::Timeline> last;
   TRY_ASSIGN(const auto uuids, coord_.children_or_none(md_.layout().dropped()));
   for (const auto& uuid : uuids) {
@@ -48,16 +37,13 @@ base::Result<std::optional<model::Timeline>> Timelines::last_dropped(const std::
 }
 
 base::Status Timelines::prepare_new(model::ops::CreateTable& create) {
-  TRY_ASSIGN(const bool enabled, supported());
-  if (!enabled || create.options.contains(model::kTimelineSetting)) return base::ok();
+  if (create.options.contains(model::kTimelineSetting)) return base::ok();
   TRY_ASSIGN(const auto last, last_dropped(create.name));
   if (last) create.options[model::kTimelineSetting] = to_string(next(*last));
   return base::ok();
 }
 
 base::Status Timelines::prepare_copy(model::ops::CreateTable& create, model::Timeline source) {
-  TRY_ASSIGN(const bool enabled, supported());
-  if (!enabled) return base::ok();
   TRY_ASSIGN(const auto last, last_dropped(create.name));
   const auto timeline = next(std::max(source, last.value_or(source)));
   for (const auto& setting : {model::start_timeline(timeline), model::set_closed(true)})
@@ -89,9 +75,8 @@ base::Result<MapPtr> Timelines::start(const model::Metadata& table, model::Timel
 }
 
 base::Result<MapPtr> Timelines::start_at(const model::Metadata& table, model::Timeline timeline) {
-  TRY_ASSIGN(const bool enabled, supported());
   TRY_ASSIGN(auto map, current(table));
-  if (!enabled || !is_after(first_epoch(timeline), timeline_of(*map))) return map;
+  if (!is_after(first_epoch(timeline), timeline_of(*map))) return map;
   return commit(table, model::start_timeline(timeline));
 }
 
@@ -112,9 +97,8 @@ base::Result<uint64_t> Timelines::renew_fence(Client& client, const MapPtr& tabl
                         "another process has just opened or fenced table " + table->name + "; retry");
   if (starts_closed(*table)) return request.fence;
   // Close the map of a table that was fenced before format 6. A promotion would have started a timeline first.
-  TRY_ASSIGN(const bool in_map, supported());
   TRY_ASSIGN(const auto map, current(*table));
-  if (!in_map || timeline_of(*map) != model::Timeline{}) return request.fence;
+  if (timeline_of(*map) != model::Timeline{}) return request.fence;
   const auto closed = Rebalancer(coord_, md_).commit(map->name, {model::set_closed(true)}, map->txnid);
   if (!closed && closed.error().code != base::Code::conflict) return base::fail(closed.error());
   return request.fence;
@@ -127,23 +111,21 @@ base::Status Timelines::open(Client& client, const std::vector<MapPtr>& tables) 
 
 // The map is closed for quorum tables too, because a forced recovery can lose the fence in a log.
 base::Result<uint64_t> Timelines::set_access(Client& client, const std::vector<MapPtr>& tables, bool closed) {
-  TRY_ASSIGN(const auto number, format());
-  const bool in_map = number >= model::kTimelineFormat;
   std::vector<MapPtr> logged;
   for (const auto& table : tables) {
     TRY_ASSIGN(auto map, current(*table));
-    if (in_map && starts_closed(*map) != closed) {
+    if (starts_closed(*map) != closed) {
       TRY_ASSIGN(map, commit(*table, model::set_closed(closed)));
     }
     if (map->replication == model::Replication::quorum) {
-      if (number >= model::kFenceFormat) logged.push_back(std::move(map));
+      logged.push_back(std::move(map));
       continue;
     }
     // A server waits for the map that a write names.
     TRY(wait_for<MapPtr>(md_.loop(), timeout_ + kMapTimeout,
                          [&](const auto& done) { client.with_map(map->name, map->txnseq, done); }));
   }
-  if (logged.empty()) return model::initial_fence(in_map);
+  if (logged.empty()) return model::initial_fence(true);
   TRY_ASSIGN(const auto mark, Marker(client).fence(logged, closed, timeout_));
   return mark.ranges.front().fence;
 }

@@ -1,7 +1,6 @@
 // Timelines: starts timelines (lib/model/timeline.h), and closes tables to other writers while a tool fills them.
 //
-// Below cluster format 6, no timeline is started and no table is created closed. Every call runs the event loop, so
-// none may be made from a callback.
+// Every call runs the event loop, so none may be made from a callback.
 #pragma once
 
 #include <vector>
@@ -23,8 +22,6 @@ class Timelines {
   Timelines(coord::SyncSession& coord, MdClient& md, base::Duration timeout)
       : coord_(coord), md_(md), timeout_(timeout) {}
 
-  base::Result<bool> supported();
-
   // If a dropped table had the same name, starts the table on a later timeline.
   base::Status prepare_new(model::ops::CreateTable& create);
   // Starts the table closed, on a timeline later than `source` and those of dropped tables with the same name.
@@ -35,8 +32,7 @@ class Timelines {
   // Does nothing if the table has reached the rank of `timeline`.
   base::Result<MapPtr> start_at(const model::Metadata& table, model::Timeline timeline);
 
-  // Returns the fence for BatchWriter, or 0 if the cluster format cannot close these tables. Below format 6, they must
-  // have the same replication mode.
+  // Returns the fence for BatchWriter.
   base::Result<uint64_t> close(Client& client, const std::vector<MapPtr>& tables);
   // Replaces the fence of a quorum table that is closed in `observed`. If the table was opened since, it stays open and
   // the call fails.
@@ -45,7 +41,6 @@ class Timelines {
   base::Status open(Client& client, const std::vector<MapPtr>& tables);
 
  private:
-  base::Result<uint32_t> format();
   model::Timeline next(model::Timeline above);
   base::Result<std::optional<model::Timeline>> last_dropped(const std::string& name);
   base::Result<MapPtr> current(const model::Metadata& table);

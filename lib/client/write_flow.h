@@ -4,11 +4,9 @@
 #include <utility>
 
 #include "lib/client/numbered_flow.h"
-#include "lib/coord/format_survey.h"
 #include "lib/io/loop.h"
 #include "lib/model/expiry.h"
 #include "lib/model/map/table_config.h"
-#include "lib/model/messages/unknown_method.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {
@@ -77,14 +75,7 @@ class WriteFlow : public NumberedFlow {
   }
   void failed(const base::Error& error) override {
     end_number();
-    auto reported = error;
-    if (model::is_unknown_method(error) && method().ends_with(model::kTtlMethodSuffix)) {
-      reported.text = "the server does not support TTLs; upgrade all servers, then run zkctl upgrade";
-      reported.detail = coord::kFormatRefused;
-    } else if (model::is_unknown_method(error)) {
-      reported.text = "the server does not support the method " + std::string(method()) + "; upgrade all servers";
-    }
-    done_(base::fail(std::move(reported)));
+    done_(base::fail(error));
   }
 
   std::optional<size_t> dimensions_;

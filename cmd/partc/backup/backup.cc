@@ -246,10 +246,8 @@ class BackupRun {
     if (std::ranges::any_of(backups_, [](const auto& b) { return b.second->manifest().has_ranges(); }))
       capture_->limit_staging();
     auto meter = table_meter("copied", backups_.size());
-    bool read_failed = false;
     const auto read = [&](const client::MapPtr& map) {
       auto status = read_table(map);
-      read_failed = !status;
       if (meter && status) meter->step();
       return status;
     };
@@ -262,8 +260,6 @@ class BackupRun {
     mark_ = capture_->mark();
     staging_max_ = capture_->staging_max();
     capture_.reset();
-    // Marks need new servers, and watches an upgraded cluster.
-    if (!cut && cut.error().code == base::Code::invalid && !read_failed) return read_without_mark();
     if (!cut) return cut;
     const auto& omitted = cut->segment.omitted;
     for (const auto& [name, reason] : omitted)
@@ -272,14 +268,6 @@ class BackupRun {
     std::erase_if(backups_, [&](const auto& b) { return !listed.contains(b.first) || omitted.contains(b.first); });
     for (const auto& [name, backup] : backups_) backup->set_options(listed.at(name).options);
     return cut;
-  }
-
-  base::Result<Cut> read_without_mark() {
-    for (const auto& [name, backup] : backups_)
-      if (!backup->scanned()) TRY(backup->scan(tool_));
-    tool_.report(base::Code::invalid,
-                 "warning: each partition was read at its own instant; upgrade all servers, then run zkctl upgrade");
-    return Cut{{.time_ms = tool_.loop().wall_ms()}, {}, tool_.loop().refresh_now()};
   }
 
   // Records which backups belong together.

@@ -27,7 +27,7 @@ class Capture {
       : client_(client), directory_(std::move(scratch_directory)) {}
 
   // For a backup: passes each of `tables` (empty: all) to `read`, also those that appear meanwhile, and returns the cut
-  // that brings the quorum tables to one instant. invalid: the servers are too old for marks.
+  // that brings the quorum tables to one instant.
   using ReadTable = std::function<base::Status(const client::MapPtr&)>;
   base::Result<Cut> read_all(partc::Tool& tool, std::vector<std::string> tables, base::Duration timeout,
                              const ReadTable& read);

@@ -8,7 +8,6 @@
 #include "lib/client/rebalancer.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
-#include "lib/model/messages/error_phrases.h"
 #include "lib/model/timeline.h"
 
 namespace cantle::backup {
@@ -18,10 +17,6 @@ using base::Code;
 constexpr base::Duration kDiscoverEvery = std::chrono::seconds(5), kPollEvery = std::chrono::milliseconds(100);
 constexpr base::Duration kRestartPauseMin = std::chrono::seconds(1), kRestartPauseMax = std::chrono::seconds(30);
 constexpr base::Duration kNewTableWait = std::chrono::minutes(1);
-
-static bool went_back(const base::Error& error) {
-  return model::is_timeline_change(error) || model::phrase::is_old_timeline_change(error);
-}
 
 Follower::Follower(partc::Tool& source, client::Client& client, Destination& destination, partc::Job& job,
                    Options options)
@@ -90,7 +85,8 @@ base::Status Follower::copy_tables() {
 base::Status Follower::copy(const client::MapPtr& map) {
   if (capture_.included(map->name) == nullptr) {
     const auto lost = lost_.find(map->table);
-    TRY_ASSIGN(const auto reason, destination_.refusal(map, lost != lost_.end() && went_back(lost->second)));
+    TRY_ASSIGN(const auto reason,
+               destination_.refusal(map, lost != lost_.end() && model::is_timeline_change(lost->second)));
     if (!reason.empty()) {
       capture_.omit(map->table, reason);
       return base::ok();

@@ -16,8 +16,7 @@ namespace cantle::backup {
 
 class SnapshotScan {
  public:
-  // `server` is the one that `pages` asks, or empty if the client chooses. A request that is not consistent ends after
-  // one page.
+  // `server` is the one that `pages` asks, or empty if the client chooses.
   SnapshotScan(io::Loop& loop, client::ReadAhead& pages, PageSpool& spool, const model::KeyMapping& mapping,
                model::ServerId server, model::ScanRequest request, base::Duration timeout);
   SnapshotScan(const SnapshotScan&) = delete;

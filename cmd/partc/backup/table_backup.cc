@@ -141,15 +141,10 @@ base::Status TableBackup::scan(partc::Tool& tool) {
   client::Rebalancer cluster(tool.coordination(), tool.metadata());
   TableReader table(*client, cluster, map_, options_.level, options_.timeout, folder_->scratch_directory());
   TRY(ranges_ ? ranges_->scan(tool, map_, table) : write_data_file(table));
-  manifest_.consistent = table.consistent();
   for (const auto& server : table.skipped_servers())
     tool.report(base::Code::unavailable,
                 "warning: server " + server.name +
                     " could not be read; writes that reached no other replica are not in the backup");
-  if (!table.consistent())
-    tool.report(base::Code::invalid,
-                "warning: a server is too old for snapshots of push tables; a batch written during the backup may be "
-                "incomplete");
   return base::ok();
 }
 

@@ -33,7 +33,6 @@ class TableBackup {
   TableBackup& operator=(const TableBackup&) = delete;
 
   base::Status scan(partc::Tool& tool);
-  bool scanned() const { return ranges_ ? ranges_->scanned() : upload_ != nullptr; }
   // Applies the changes from before the scan up to a later instant, whose watch cursor is `cursor`.
   base::Status roll_forward(const ChangeSet& changes, uint64_t instant_ms, bool standby,
                             const std::string& cursor = "");

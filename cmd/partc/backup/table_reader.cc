@@ -55,11 +55,11 @@ base::Status TableReader::attempt(const RecordSink& sink) {
   request.table = map_->name;
   request.txnseq = map_->txnseq;
   request.hop = false;
-  request.backup = request.consistent = consistent_;
+  request.backup = request.consistent = true;
   if (!position_.empty()) request.cursor = model::encode_cursor({false, position_, {}});
   std::list<SnapshotScan> scans;
-  if (quorum || !consistent_) {
-    request.level = quorum ? model::Level::linearizable : level_;
+  if (quorum) {
+    request.level = model::Level::linearizable;
     scans.emplace_back(client_.loop(), reader_of({}), spool_, model::key_mapping(*map_), model::ServerId{}, request,
                        timeout_);
   } else {
@@ -172,8 +172,6 @@ base::Result<std::vector<model::ServerId>> TableReader::choose_servers() {
 base::Status TableReader::advance(SnapshotScan& scan) {
   auto status = scan.next();
   if (status || scan.server().name.empty()) return status;
-  // Older servers reject consistent scans of push tables.
-  if (status.error().code == base::Code::invalid) consistent_ = false;
   if (status.error().txnseq <= map_->txnseq.value) failures_[scan.server()]++;
   return base::fail(std::move(status).error().wrap("server " + scan.server().name));
 }

@@ -41,8 +41,6 @@ class TableReader {
   // them.
   base::Status read_partition(const RecordSink& sink, const std::function<void()>& undo);
 
-  // False if a server was too old to provide a snapshot.
-  bool consistent() const { return consistent_; }
   const std::set<model::ServerId>& skipped_servers() const { return skipped_; }
 
  private:
@@ -63,7 +61,7 @@ class TableReader {
   base::Duration timeout_;
   PageSpool spool_;
   std::string position_;
-  bool done_ = false, consistent_ = true;
+  bool done_ = false;
   std::map<model::ServerId, int> failures_;  // consecutive
   std::set<model::ServerId> skipped_;
   // Reader N reads replica N of each partition in map_. Without an index, the client chooses the server.

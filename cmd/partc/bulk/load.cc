@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "lib/base/bytes.h"
-#include "lib/coord/format_survey.h"
 #include "lib/io/loop.h"
 #include "lib/model/key_mapping.h"
 
@@ -160,7 +159,7 @@ void Loader::ended(WriteQueue::Group&& group, base::Instant sent, const base::Re
 }
 
 void Loader::refused(WriteQueue::Group&& group, const base::Error& error) {
-  if (!fault_of_the_record(error.code) || error.detail == coord::kFormatRefused) {
+  if (!fault_of_the_record(error.code)) {
     const auto& first = group.writes.front();
     if (!failed_)
       failed_ = base::Error(error).wrap("line " + std::to_string(first.line) + ", key " + base::escape(first.key));

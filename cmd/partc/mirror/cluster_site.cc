@@ -30,10 +30,6 @@ base::Result<std::unique_ptr<ClusterSite>> ClusterSite::connect(partc::Tool& mai
     return base::fail(base::Code::identity, "cluster " + describe(site) +
                                                 " is not the one that this mirror was started with; correct the "
                                                 "address, or start a new mirror in another directory");
-  if (format.format < model::kFenceFormat)
-    return base::fail(base::Code::invalid, "a mirror needs cluster format " + std::to_string(model::kFenceFormat) +
-                                               "; upgrade all servers of " + describe(site) +
-                                               ", then run zkctl upgrade");
   self->uuid_ = format.cluster;
   if (!site.tls_ca.empty()) main.loop().set_tls_for(self->uuid_.view(), main.loop().tls_for(site.coord));
   TRY_ASSIGN(self->client_, self->tool_.client());

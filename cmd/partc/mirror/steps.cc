@@ -258,17 +258,12 @@ base::Status Steps::write_reverse(bool complete) {
   auto& standby = *sites_[state.standby()];
   TRY_ASSIGN(const auto maps, standby.find(coverage_of(standby_->last()).promotable, times_.timeout));
   TRY_ASSIGN(const auto mark, standby_->verify(standby_->last()));
-  TRY_ASSIGN(const bool has_timelines, standby.timelines(times_.timeout).supported());
-  if (!has_timelines)
-    tool_.report(Code::invalid, "warning: versions and lock tokens can go backwards until zkctl upgrade has run in " +
-                                    describe(state.sites[state.standby()]));
   backup::Cut reverse{{.number = 1, .time_ms = mark.time_ms, .cluster = standby.uuid()}, {}};
   for (const auto& map : maps) {
     const auto& source = *standby_->last().find(map->name);
     auto cursor = proto::marks::cursor_at(mark, map->table);
-    if (has_timelines)
-      cursor.timeline = model::next_timeline(std::max(cursor.timeline, model::Timeline{source.timeline}), mark.time_ms,
-                                             tool_.loop().random().u64());
+    cursor.timeline = model::next_timeline(std::max(cursor.timeline, model::Timeline{source.timeline}), mark.time_ms,
+                                           tool_.loop().random().u64());
     reverse.segment.tables.push_back({.name = map->name,
                                       .uuid = map->table,
                                       .options = source.options,
@@ -350,27 +345,17 @@ base::Result<std::vector<client::MapPtr>> Steps::tables_to_fence(ClusterSite& ol
 base::Status Steps::fence_old_primary(base::Duration timeout) {
   TRY_ASSIGN(auto* old, site(directory_.state().standby()));
   TRY_ASSIGN(const auto maps, tables_to_fence(*old, timeout));
-  TRY_ASSIGN(const bool in_map, old->timelines(timeout).supported());
   auto state = directory_.state();
   // A mark needs every leader, whereas closing a map needs none.
   if (state.old_primary_fenced &&
-      (!in_map || std::ranges::all_of(maps, [](const auto& map) { return model::starts_closed(*map); }))) {
-    const auto mark = old->mark(maps, timeout);
-    if (!mark && in_map) return base::fail(mark.error());
-    if (mark && std::ranges::all_of(mark->ranges, model::is_closed, &model::MarkRange::fence)) return base::ok();
+      std::ranges::all_of(maps, [](const auto& map) { return model::starts_closed(*map); })) {
+    TRY_ASSIGN(const auto mark, old->mark(maps, timeout));
+    if (std::ranges::all_of(mark.ranges, model::is_closed, &model::MarkRange::fence)) return base::ok();
   }
   const auto closed = old->close(maps, timeout);
   state.old_primary_fenced = closed.has_value();
   TRY(directory_.save(std::move(state)));
-  if (closed) return base::ok();
-  // Format 5 can still fence each table that has all its leaders.
-  if (!in_map && maps.size() > 1) {
-    for (const auto& map : maps) {
-      TRY(directory_.poll());
-      (void)old->close({map}, kIsolateEvery);
-    }
-  }
-  return base::fail(closed.error());
+  return closed ? base::ok() : base::fail(closed.error());
 }
 
 base::Status Steps::isolate() {

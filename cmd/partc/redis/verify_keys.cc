@@ -27,7 +27,6 @@ base::Result<DamagedKeys> verify_redis_keys(const client::RedisTable& table, con
   request.level = model::Level::linearizable;
   request.consistent = true;
   TRY_ASSIGN(auto scan, InstantScan::open(table.client, map, request, table.timeout));
-  if (!scan) return base::fail(base::Code::invalid, "a server is too old to be read at one instant; upgrade it");
   if (scan->standby()) return base::fail(base::Code::read_only, "the table is a standby; verify the primary");
   KeyAudit audit(*map);
   RecordCounter counter(progress, "checked");

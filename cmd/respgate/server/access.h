@@ -9,7 +9,7 @@ namespace cantle::respgate {
 // How long a command such as INFO waits for the servers before it reports what it last knew.
 inline base::Duration report_timeout(const Table& table) { return table.timeout() / 5; }
 
-// Does not retry. Servers of release 0.5.0 answer invalid or denied.
+// Does not retry.
 void read_access(const Table& table, const client::Done<model::TableAccess>& done);
 
 }  // namespace cantle::respgate

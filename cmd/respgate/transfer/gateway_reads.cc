@@ -67,7 +67,7 @@ base::Result<std::unique_ptr<RedisClient>> connect_gateway(const daemon::GlobalF
   client->send({"dumppart"});
   TRY_ASSIGN(const auto probe, client->receive());
   if (is_error(probe, "ERR unknown command"))
-    return base::fail(base::Code::usage, flags.gateway + " is not a respgate, or is too old; check --gateway");
+    return base::fail(base::Code::usage, flags.gateway + " is not a respgate; check --gateway");
   return client;
 }
 

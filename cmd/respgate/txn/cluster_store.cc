@@ -180,16 +180,15 @@ base::Status ClusterStore::write(std::vector<model::BatchOp> ops) {
 
 // The stamp of a scan carries the time by which the leader expires records. Until a starting server has confirmed its
 // clock, that is far too early. So a time that contradicts the gateway's clock needs a second source: a mark of no
-// tables. Below cluster format 6 there is no stamp, and the mark alone counts.
+// tables.
 base::Result<base::WallMs> ClusterStore::read_server_time(const std::string& key) {
   while (true) {
     const auto began = now();
     const auto agree = [&](base::WallMs a, base::WallMs b) {
       return std::chrono::milliseconds(std::max(a, b) - std::min(a, b)) <= kClockTolerance + (now() - began);
     };
-    const auto page = scan(clock_scan(mapping(), key));
-    if (!page && page.error().code != Code::invalid) return base::fail(page.error());
-    const auto stamp = model::decode_stamp(page ? page->stamp.value_or("") : "");
+    TRY_ASSIGN(const auto page, scan(clock_scan(mapping(), key)));
+    const auto stamp = model::decode_stamp(page.stamp.value_or(""));
     const auto stamped = stamp ? stamp->expired_by : 0;
     if (stamped != 0 && agree(stamped, wall_ms())) return stamped;
     TRY_ASSIGN(const auto left, time_left());

@@ -183,10 +183,6 @@ const model::TxnValue* ReadSet::peek(const std::string& key) const {
 base::Result<model::ScanReply> ReadSet::scan(model::ScanRequest request) {
   request.with_stamp = true;
   TRY_ASSIGN(auto page, reserver.scan(std::move(request)));
-  if (!page.stamp)
-    return base::fail(
-        base::Code::invalid,
-        "a scan in MULTI or a script needs cluster format 6; upgrade all servers, then run zkctl upgrade");
   ranges_.push_back({.op = model::TxnOpKind::unchanged, .table = store_.table(), .stamp = page.stamp});
   return page;
 }

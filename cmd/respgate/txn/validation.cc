@@ -30,9 +30,6 @@ base::Result<bool> stamp_absent_keys(Store& store, std::span<model::TxnOp> check
   for (size_t i = 0; i < absent.size(); ++i) {
     const auto& state = reply.values[i];
     if (state.found) return false;
-    if (!state.stamp)
-      return base::fail(base::Code::too_large,
-                        "reading this many keys needs cluster format 6; upgrade all servers, then run zkctl upgrade");
     *absent[i] = client::check_of_read(store.table(), absent[i]->key, state);
   }
   return true;

@@ -27,11 +27,10 @@ base::Result<std::vector<FillCounts>> TableFill::run(std::vector<FillSource> sou
   for (auto& source : sources) tables_.push_back({std::move(source)});
   TRY(inspect());
   for (const auto& table : tables_) TRY(check(table));
-  if (!marks_tables_ || format_ < model::kTimelineFormat)
-    report_(base::Code::invalid, std::string("warning: without ") +
-                                     (format_ < model::kTimelineFormat ? "cluster format 6" : "the operator role") +
-                                     ", other writers may not be refused and earlier versions may match again; keep "
-                                     "clients away until the command succeeds");
+  if (!marks_tables_)
+    report_(base::Code::invalid,
+            "warning: without the operator role, other writers may not be refused and earlier versions may match "
+            "again; keep clients away until the command succeeds");
   if (auto status = change_all(); !status) {
     std::string names;
     for (const auto& table : tables_)
@@ -100,15 +99,12 @@ base::Status TableFill::require_same_timeline(Table& table) {
 
 base::Status TableFill::inspect() {
   md_.loop().refresh_now();
-  TRY_ASSIGN(const auto node, coord_.get(md_.layout().format()));
-  TRY_ASSIGN(const auto cluster, coord::parse_format(node.value));
-  format_ = cluster.format;
   auto as_operator = require_roles(client_, {.is_operator = true}, timeout_);
   if (!as_operator && as_operator.error().code != base::Code::denied) return as_operator;
   RolesNeeded roles{.is_operator = as_operator.has_value()};
   for (const auto& table : tables_) roles.writes.push_back(table.source.table);
   TRY(require_roles(client_, roles, timeout_));
-  marks_tables_ = roles.is_operator && format_ >= model::kRestoringFormat;
+  marks_tables_ = roles.is_operator;
 
   for (auto& table : tables_) TRY(refresh(table));
   const auto stages = fill::stages_of(observed());
@@ -173,11 +169,10 @@ base::Status TableFill::create(Table& table) {
   settings.name = table.source.table;
   TRY(timelines_.prepare_copy(settings, table.source.timeline));
   auto marker = table.source.identity;
-  marker.records = settings.options.contains(model::kClosedSetting) ? 0 : fill::kClaimed;
+  marker.records = 0;
   FillCreation creation{std::move(settings.options)};
   // As an option of CREATE_TABLE, the marker would raise the table's format permanently.
-  if (marks_tables_)
-    creation.operations.emplace_back(model::ops::SetOption{model::kRestoringOption, to_string(marker)});
+  creation.operations.emplace_back(model::ops::SetOption{model::kRestoringOption, to_string(marker)});
   TRY(table.source.create(creation));
   TRY_ASSIGN(table.map, Rebalancer(coord_, md_).map(table.source.table));
   table.timeline = model::timeline_of(*table.map);

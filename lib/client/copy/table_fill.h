@@ -4,7 +4,7 @@
 //   * Nothing changes until the roles and preconditions of all tables have been checked.
 //   * No table is opened until all are complete, and none is written after it may have been opened.
 //   * A run with the same sources finishes an interrupted one; see logic/fill_stage.h.
-// An old cluster format or a caller without the operator role weakens these, with a warning. Calls run the event loop.
+// A caller without the operator role weakens these, with a warning. Calls run the event loop.
 #pragma once
 
 #include <functional>
@@ -105,8 +105,7 @@ class TableFill {
   Report report_;
   Timelines timelines_{coord_, md_, timeout_};
   std::vector<Table> tables_;
-  uint32_t format_ = 0;
-  bool marks_tables_ = false;  // the cluster format and the caller's roles allow it
+  bool marks_tables_ = false;  // the caller has the operator role
   base::WallMs started_ms_ = 0;
   base::Instant started_{};
 };

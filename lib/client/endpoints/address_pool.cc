@@ -84,7 +84,7 @@ bool AddressPool::settles(Search& search, const io::Address& address, const base
     const auto name = to_string(address);
     search.failures += "; " + (error.text.find(name) == std::string::npos ? name + ": " : "") + error.text;
   }
-  // A server without the method knows nothing about the request, so its error counts only if all servers give it.
+  // A server of another role knows nothing about the request, so its error counts only if all servers give it.
   if (model::is_unknown_method(error)) {
     if (++search.unsupported == search.addresses.size()) search.refusal = error;
   } else if (!base::is_server_retryable(error.code)) {

@@ -108,9 +108,7 @@ void Endpoints::list(const model::ServersRequest& request, Done<model::ServersRe
       {kRpc.servers, wire::encode(request), kMapTimeout, accept, [reply, done = std::move(done)](base::Status status) {
          if (status) return done(std::move(*reply));
          if (model::is_unknown_method(status.error()))
-           status.error().text =
-               "the endpoints cannot list the servers; use the addresses of partd servers, and upgrade them if they "
-               "run an older release";
+           status.error().text = "the endpoints cannot list the servers; use the addresses of partd servers";
          done(base::fail(status.error()));
        }});
 }

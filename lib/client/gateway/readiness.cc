@@ -9,7 +9,6 @@
 #include "lib/io/loop.h"
 #include "lib/model/messages/error_phrases.h"
 #include "lib/model/messages/methods.h"
-#include "lib/model/messages/unknown_method.h"
 #include "lib/rpc/advertised_socket.h"
 #include "lib/wire/codec.h"
 
@@ -21,9 +20,9 @@ constexpr base::Duration kReadinessTimeout = std::chrono::milliseconds(1500);
 constexpr base::Duration kReadinessReconnect = std::chrono::milliseconds(500);
 constexpr base::Duration kRecentCheck = std::chrono::minutes(1);
 
-// A server of an older release, or one that requires the cluster token, can show only that it is running.
+// A server that requires the cluster token can show only that it is running.
 bool shows_usable_server(const client::Hedge::Reply& reply) {
-  if (reply || model::is_unknown_method(reply.error())) return true;
+  if (reply) return true;
   const auto& error = reply.error();
   return error.detail == rpc::kUnauthenticated && !model::phrase::has(error.text, model::phrase::kCertificateOnly);
 }

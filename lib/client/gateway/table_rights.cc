@@ -7,7 +7,6 @@
 #include "lib/client/transport/hedge.h"
 #include "lib/io/loop.h"
 #include "lib/model/messages/methods.h"
-#include "lib/model/messages/unknown_method.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::gateway {
@@ -50,10 +49,9 @@ base::Status TableRights::allows(Need need) const {
   return base::fail(std::move(error));
 }
 
-// An older server does not report the role, but of the callers that it answers, only an operator can lack it.
 bool TableRights::confirmed() const {
   return witness_ && witness_->connected() && checked_ && client_.loop().now() - *checked_ < kRightsAgeMax &&
-         access_.may_read.value_or(!access_.is_operator);
+         access_.may_read == true;
 }
 
 void TableRights::start_check() {
@@ -81,7 +79,8 @@ void TableRights::start_check() {
     if (i == candidates_.size())
       candidates_.push_back(
           std::make_shared<rpc::Peer>(client_.loop(), addresses[i], rpc::PeerOptions{.identity = identity_}));
-    ask(*candidates_[i], time_left, done);
+    candidates_[i]->request(kRpc.table_access, wire::encode(model::TableAccessRequest{table_}),
+                            {.timeout = time_left, .read_only = true}, done);
   };
   hedge.settles = std::bind_front(&TableRights::settles, this);
   hedge.exhausted = [this] {
@@ -90,27 +89,6 @@ void TableRights::start_check() {
     finish(nullptr);
   };
   client::run_hedged(client_.connections().timers(), std::move(hedge));
-}
-
-// Servers of release 0.5.0 lack table.access, and may deny it for that reason. `route` needs the same roles, but does
-// not tell a reader from an operator.
-void TableRights::ask(rpc::Peer& peer, base::Duration timeout, const rpc::Peer::Done& done) const {
-  const auto on_reply = [this, &peer, deadline = client_.loop().now() + timeout,
-                         done](const client::Hedge::Reply& reply) {
-    if (reply || !peer.connected() ||
-        (reply.error().code != base::Code::denied && !model::is_unknown_method(reply.error())))
-      return done(reply);
-    model::RouteRequest request;
-    request.table = table_;
-    request.key = table_;  // any key keeps the reply small
-    const auto time_left = std::max<base::Duration>(deadline - client_.loop().now(), std::chrono::milliseconds(1));
-    peer.call(kRpc.route, wire::encode(request), time_left, [done](const client::Hedge::Reply& route) {
-      const auto assumed = wire::encode(model::TableAccess{.is_operator = true});
-      done(route ? client::Hedge::Reply(assumed) : route);
-    });
-  };
-  peer.request(kRpc.table_access, wire::encode(model::TableAccessRequest{table_}),
-               {.timeout = timeout, .read_only = true}, on_reply);
 }
 
 bool TableRights::settles(size_t candidate, const base::Result<std::string_view>& reply) {

@@ -43,7 +43,6 @@ class TableRights {
 
  private:
   void start_check();
-  void ask(rpc::Peer& peer, base::Duration timeout, const rpc::Peer::Done& done) const;
   bool settles(size_t candidate, const base::Result<std::string_view>& reply);
   void finish(std::shared_ptr<rpc::Peer> accepting);
 

@@ -46,8 +46,7 @@ WriteVersion::Fields PushFlow::version_fields() {
   sent_at_ = client_.loop().now();
   const auto fields = version_.next_attempt(sent_at_, order.clock(), newest_seen(), order.queue().followed(place_),
                                             client_.loop().random());
-  // Older servers give no guarantee, so waiting for their replies would only slow down the writes to a busy key.
-  if (version_.fixed() || (fields.before_ms == 0U && order.clock().old_server())) leave_queue();
+  if (version_.fixed()) leave_queue();
   return fields;
 }
 

@@ -11,7 +11,6 @@
 #include "lib/io/loop.h"
 #include "lib/model/fence.h"
 #include "lib/model/messages/methods.h"
-#include "lib/model/messages/unknown_method.h"
 #include "lib/model/scan_filter.h"
 #include "lib/wire/codec.h"
 
@@ -26,7 +25,7 @@ bool wants_instant(const model::Metadata& map, const model::ScanRequest& request
   return request.consistent && map.replication == model::Replication::quorum && model::is_linearizable(request.level);
 }
 
-// Takes the mark of a scan. It has no ranges if a server is too old.
+// Takes the mark of a scan.
 class ScanMarker : public std::enable_shared_from_this<ScanMarker> {
  public:
   using Marked = std::function<void(const MapPtr&, const base::Result<model::Mark>&)>;
@@ -48,7 +47,6 @@ class ScanMarker : public std::enable_shared_from_this<ScanMarker> {
 
  private:
   void answered(const base::Result<model::Mark>& mark) {
-    if (!mark && model::is_unknown_method(mark.error())) return done_(map_, model::Mark{});
     if (mark || client_.loop().now() >= deadline_) return done_(map_, mark);
     // The table may have been created again since its map was cached.
     client_.maps().fetch(map_->name, map_, {}, kMapTimeout,
@@ -161,7 +159,7 @@ void InstantScan::open(Client& client, const MapPtr& map, const model::ScanReque
   if (!wants_instant(*map, request)) return done(nullptr);
   const auto marked = [&client, memory, done](const MapPtr& table, const base::Result<model::Mark>& mark) {
     if (!mark) return done(base::fail(mark.error()));
-    done(mark->ranges.empty() ? nullptr : std::make_shared<InstantScan>(client, table, *mark, memory));
+    done(std::make_shared<InstantScan>(client, table, *mark, memory));
   };
   std::make_shared<ScanMarker>(client, map, request, timeout, marked)->attempt();
 }
@@ -199,7 +197,6 @@ void scan_page(Client& client, const MapPtr& map, model::ScanRequest request, ba
     return scan_full_page(client, std::move(request), timeout, done);
   const auto marked = [&client, request, timeout, done](const MapPtr& table, const base::Result<model::Mark>& mark) {
     if (!mark) return done(base::fail(mark.error()));
-    if (mark->ranges.empty()) return client.scan(request, timeout, done);
     read_instant_page(client, table, {request.cursor, client.loop().wall_ms(), snapshots_of(*mark)}, request, timeout,
                       done);
   };

@@ -16,8 +16,8 @@ namespace cantle::client {
 
 class InstantScan {
  public:
-  // Null unless the request is a consistent, linearizable scan of a quorum table whose servers can take marks. `done`
-  // may be called from inside the call. `memory` limits the read-ahead.
+  // Null unless the request is a consistent, linearizable scan of a quorum table. `done` may be called from
+  // inside the call. `memory` limits the read-ahead.
   static void open(Client& client, const MapPtr& map, const model::ScanRequest& request, base::Duration timeout,
                    size_t memory, const Done<std::shared_ptr<InstantScan>>& done);
   InstantScan(Client& client, MapPtr map, const model::Mark& mark, size_t memory);

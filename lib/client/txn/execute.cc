@@ -86,10 +86,6 @@ class ReadOnlyTxn : public std::enable_shared_from_this<ReadOnlyTxn> {
     auto value = values.begin();
     for (const auto& op : txn_.ops) {
       if (op.op != model::TxnOpKind::get) continue;
-      if (!value->found && !value->stamp)
-        return base::fail(
-            base::Code::invalid,
-            "the stamp of an absent key needs cluster format 6; upgrade all servers, then run zkctl upgrade");
       stamp.checks.push_back(check_of_read(op.table, op.key, *value++));
     }
     if (stamp.checks.empty()) return base::fail(base::Code::invalid, "a stamp needs at least one get or scan");

@@ -55,10 +55,6 @@ void check_in_pieces(std::vector<model::TxnOp> checks, const SendPiece& send, co
     for (auto& check : checks) {
       if (!checks_absence(check)) continue;
       if (state->found) return done(model::TxnReply{});
-      if (!state->stamp)
-        return done(
-            base::fail(base::Code::too_large,
-                       "reading this many keys needs cluster format 6; upgrade all servers, then run zkctl upgrade"));
       check = check_of_read(check.table, check.key, *state++);
     }
     read_in_pieces(std::move(checks), send, done);

@@ -6,7 +6,6 @@
 #include "lib/base/retryable.h"
 #include "lib/client/txn/read_pieces.h"
 #include "lib/client/txn/renewer.h"
-#include "lib/coord/format_survey.h"
 #include "lib/io/loop.h"
 #include "lib/model/map/table_config.h"
 
@@ -108,12 +107,6 @@ void TxnReads::scan_pages(const model::ScanRequest& request, const std::shared_p
 }
 
 base::Status TxnReads::add_page(const model::ScanRequest& request, model::ScanReply page, TxnScanResult& result) {
-  if (!page.stamp) {
-    base::Error error(base::Code::invalid,
-                      "a scan in a transaction needs cluster format 6; upgrade all servers, then run zkctl upgrade");
-    error.detail = coord::kFormatRefused;
-    return base::fail(error);
-  }
   result.map = client_.map_in_hand(request.table);
   if (!result.map) return base::fail(base::Code::no_such_table, "table " + request.table + " was dropped");
   result.dimensions = model::dimensions(result.map->keyspace);

@@ -39,7 +39,7 @@ class Watch {
   // The next event, if one is buffered. An error is final:
   //   feed_lost      the changes after the cursor are gone, or the cursor belongs to another table or timeline
   //   no_such_table  the table does not exist or was dropped
-  //   invalid        a bad cursor or prefix, or a cluster that is not upgraded
+  //   invalid        a bad cursor or prefix
   //   denied
   //   unavailable    WatchOptions::timeout has passed; resume from cursor()
   base::Result<std::optional<model::WatchEvent>> next();

@@ -5,7 +5,6 @@
 
 #include "lib/model/key_mapping.h"
 #include "lib/model/messages/large_txn.h"
-#include "lib/model/messages/unknown_method.h"
 #include "lib/model/record.h"
 #include "lib/model/space/point.h"
 #include "lib/proto/watch/witness.h"
@@ -235,9 +234,6 @@ void Watcher::on_reply(const model::ServerId& from, base::Result<model::WatchRep
     error_ = with_advice(model::timeline_change().wrap("table " + table_));
     return;
   }
-  if (!reply && model::is_unknown_method(reply.error()))
-    reply.error().text =
-        "server " + from.name + " does not support watches; upgrade all servers, then run zkctl upgrade";
   poll.reply = std::move(reply);
   poll.received = now;
   poll.interruptible = false;

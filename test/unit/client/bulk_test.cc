@@ -86,20 +86,6 @@ TEST_F(BulkTest, a_divided_batch_returns_the_versions_in_the_order_of_its_operat
   EXPECT_EQ(reply.value().versions, (std::vector{version(8), version(9), version(9), version(10), version(10)}));
 }
 
-// FakeCluster has only the methods of the first release.
-TEST_F(BulkTest, an_older_server_refuses_the_new_requests) {
-  cluster.maps = {quorum_map_of(1, {""})};
-  const auto upgrade = [](const auto& result) {
-    return !result && result.error().text.ends_with("upgrade all servers");
-  };
-  EXPECT_TRUE(upgrade(put({.keep_ttl = true})));
-  EXPECT_TRUE(upgrade(await<model::WriteReply>(loop, 20s, [&](auto done) { client.touch("t", "k", {}, {}, done); })));
-  EXPECT_TRUE(upgrade(await<Removed>(loop, 20s, [&](auto done) { client.remove_existing("t", "k", {}, done); })));
-  EXPECT_TRUE(
-      upgrade(await<std::vector<model::ListedTable>>(loop, 20s, [&](auto done) { list_tables(client, {}, done); })));
-  EXPECT_TRUE(cluster.records.empty());
-}
-
 TEST_F(BulkTest, a_write_follows_a_recreated_table_with_the_same_kind_of_keys) {
   ASSERT_TRUE(put());
   recreate(model::Keyspace::range);

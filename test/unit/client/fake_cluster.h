@@ -68,6 +68,16 @@ struct AnyRequest {
   CANTLE_FIELDS(key, txnseq, client, series, series_low, age_ms, table, table_uuid)
 };
 
+struct ReplyWithClock {
+  model::WriteReply reply;
+  std::optional<uint64_t> clock_ms;
+  template <class Visitor>
+  void each_field(Visitor&& visitor) const {
+    reply.each_field(visitor);
+    visitor("clock_ms", clock_ms);
+  }
+};
+
 class FakeCluster : public Servers, public MapSource {
  public:
   explicit FakeCluster(io::Loop& loop) : loop_(loop) {
@@ -108,6 +118,7 @@ class FakeCluster : public Servers, public MapSource {
   // Called behind that: an error is answered instead.
   std::function<std::optional<base::Error>(const std::string& server)> lost;
   bool silent = false;
+  std::optional<uint64_t> clock_ms;  // in the replies to writes
   size_t reply_after = 0;  // successful replies wait until this many requests have arrived
   // --- what it sees
   std::map<std::string, std::string> records;
@@ -242,7 +253,7 @@ class FakeCluster : public Servers, public MapSource {
     } else {
       return scan(*wire::decode<model::ScanRequest>(call.params));
     }
-    return wire::encode(reply);
+    return wire::encode(ReplyWithClock{reply, clock_ms});
   }
 
   std::string scan(const model::ScanRequest& request) {

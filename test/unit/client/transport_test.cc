@@ -181,21 +181,21 @@ TEST_F(TransportTest, a_slow_server_is_used_only_as_the_last_resort) {
 }
 
 TEST_F(TransportTest, a_write_follows_a_pending_one_to_the_same_key_when_verdicts_change) {
-  // The client learns that the servers report no clock. Otherwise the second write would wait for the first.
-  put("a", 1);
-  ASSERT_TRUE(finish());
-  cluster.log.clear();
+  cluster.clock_ms = 1'700'000'000'000;
   cluster.verdict("p2").slow = cluster.verdict("p3").slow = true;
-  cluster.silent = true;
-  put("a", 1);
-  ASSERT_TRUE(loop.run_for(20s, [&] { return cluster.log.size() == 1; }));
+  cluster.after = [&](const std::string&) { cluster.silent = true; };
+  // A write waits behind the batch, so the batch gets a fixed version and later writes need not wait for its reply.
+  put("c", 1);
+  write({{.key = "a", .value = "batch"}, {.key = "c", .value = "batch"}});
+  put("c", 2);
+  ASSERT_TRUE(loop.run_for(20s, [&] { return cluster.log.size() == 3; }));
   cluster.verdict("p1").slow = true;
   cluster.verdict("p2").slow = false;
   put("a", 2);
   put("b", 1);
-  ASSERT_TRUE(loop.run_for(20s, [&] { return cluster.log.size() >= 3; }));
+  ASSERT_TRUE(loop.run_for(20s, [&] { return cluster.log.size() >= 5; }));
   std::ranges::sort(cluster.log);
-  EXPECT_EQ(cluster.log, (std::vector<std::string>{"p1 put a", "p1 put a", "p2 put b"}));
+  EXPECT_EQ(cluster.log, (std::vector<std::string>{"p1 batch ", "p1 put a", "p1 put c", "p1 put c", "p2 put b"}));
 }
 
 TEST_F(TransportTest, pages_that_were_read_ahead_obey_a_lowered_limit) {

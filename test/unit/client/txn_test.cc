@@ -64,16 +64,6 @@ class ClientTxnTest : public testing::Test {
   std::vector<model::TxnRequest> requests;
 };
 
-TEST_F(ClientTxnTest, a_server_without_large_transactions_keeps_its_limits) {
-  std::vector<model::TxnOp> ops(model::kTxnKeysMax + 1, {Kind::put, "t"});
-  for (auto& op : ops) op.key = std::to_string(&op - ops.data());
-  const auto reply = txn(ops);
-  ASSERT_FALSE(reply);
-  EXPECT_EQ(reply.error().code, base::Code::too_large);
-  EXPECT_EQ(reply.error().text, "the transaction has 10001 keys; the limit is 10000; divide it");
-  EXPECT_TRUE(requests.empty());
-}
-
 TEST_F(ClientTxnTest, nothing_is_sent_beyond_the_limits_of_a_large_transaction) {
   const auto refusal = [&](size_t count, const model::TxnOp& op) {
     const auto reply = txn(std::vector(count, op));
@@ -141,13 +131,6 @@ TEST_F(ClientTxnTest, a_recreated_second_table_is_refreshed) {
   cluster.other_maps["u"] = table_map(3, 1, {""});
   ASSERT_TRUE(txn(two(Kind::put)));
   EXPECT_EQ(requests.back().ops[1].table_uuid, cluster.other_maps["u"]->table);
-}
-
-TEST_F(ClientTxnTest, an_old_server_is_reported) {
-  cluster.before = [](const std::string&, std::string_view) {
-    return base::Error(base::Code::invalid, "unknown method 'txn'");
-  };
-  EXPECT_TRUE(txn(two(Kind::put)).error().text.starts_with("the server does not support transactions"));
 }
 
 TEST_F(ClientTxnTest, the_next_session_read_of_each_affected_partition_is_linearizable) {

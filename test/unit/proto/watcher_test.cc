@@ -113,13 +113,6 @@ TEST_F(WatcherTest, a_resumed_watch_syncs_only_after_the_locks_from_before_its_s
   }
 }
 
-TEST_F(WatcherTest, an_old_server_is_named_with_the_remedy) {
-  watcher.on_reply({"p2"}, base::fail(base::Code::invalid, "unknown method 'watch'"), now);
-  const auto event = watcher.next();
-  ASSERT_FALSE(event);
-  EXPECT_EQ(event.error().text, "server p2 does not support watches; upgrade all servers, then run zkctl upgrade");
-}
-
 TEST_F(WatcherTest, a_reply_for_other_keys_is_an_error) {
   answer({{"p1"}, polls.at(1).request}, 5);
   const auto event = watcher.next();

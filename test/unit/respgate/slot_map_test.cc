@@ -120,16 +120,6 @@ TEST(RespSlotMap, the_primaries_of_an_old_map_cover_each_slot_once_while_any_hos
     }
 }
 
-TEST(RespSlotMap, a_live_gateway_of_the_last_release_turns_placement_and_replicas_off) {
-  auto site = three_hosts(1).without("a");
-  auto plain = site;
-  plain.roster.placement = {};
-  for (auto& member : plain.roster.members) member.cluster_replica_port = 0;
-  site.roster.members[1].id = 0;
-  const auto map = site.map(), expected = plain.map();
-  for (uint16_t slot = 0; slot < kAllSlots; ++slot) ASSERT_EQ(map.owner(slot).name, expected.owner(slot).name);
-}
-
 // Each gateway reads the shared state at its own times, sometimes late, while slots move and hosts fail.
 TEST(RespSlotMap, redirections_end_whatever_each_gateway_knows) {
   base::SeededRandom random(1);

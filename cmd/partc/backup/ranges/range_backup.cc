@@ -139,7 +139,6 @@ base::Status RangeBackup::scan(partc::Tool& tool, const client::MapPtr& map, Tab
   TRY(map->replication == model::Replication::quorum ? scan_quorum(tool, map, table, meter)
                                                      : scan_push(tool, map, table, meter));
   count_ranges(manifest_);
-  scanned_ = options_.staging().has_value();
   return base::ok();
 }
 
@@ -159,21 +158,20 @@ void RangeBackup::report_damage(partc::Tool& tool) {
 base::Status RangeBackup::scan_quorum(partc::Tool& tool, const client::MapPtr& map, TableReader& table, Meter& meter) {
   TRY_ASSIGN(auto* client, tool.client());
   tool.loop().refresh_now();
-  const auto mark = partc::mark_table(tool, *client, map, options_.timeout);
-  if (!mark && mark.error().code != base::Code::invalid) return base::fail(mark.error());
+  TRY_ASSIGN(const auto mark, partc::mark_table(tool, *client, map, options_.timeout));
   TRY_ASSIGN(const auto repair_stamp, read_repair_stamp(tool, map->name, options_.timeout));
   if (std::exchange(manifest_.repair_stamp, repair_stamp) != repair_stamp) manifest_.positions.clear();
-  const auto now = proto::marks::cursor_at(mark.value_or(model::Mark{}), map->table);
+  const auto now = proto::marks::cursor_at(mark, map->table);
   const auto before = proto::watch::parse_cursor(manifest_.positions);
-  auto changed = mark && before ? changed_keys(*before, now) : KeyIntervals(1);
-  if (mark && before && !changed.empty()) {
-    TRY_ASSIGN(const auto changes, changes_until(*client, map, *mark));
+  auto changed = before ? changed_keys(*before, now) : KeyIntervals(1);
+  if (before && !changed.empty()) {
+    TRY_ASSIGN(const auto changes, changes_until(*client, map, mark));
     if (changes) {
       TRY(checked(apply(*changes, true)));
       changed.clear();
     }
   }
-  const auto positions = mark ? proto::watch::format_cursor(now) : "";
+  const auto positions = proto::watch::format_cursor(now);
   if (changed.empty()) manifest_.positions = positions;
   changed = subtract(changed, manifest_.unread);
   TRY(read_unread(table, meter));
@@ -235,8 +233,8 @@ base::Status RangeBackup::read_unread(TableReader& table, Meter& meter) {
   const auto wanted = manifest_.unread;
   const auto set_unread = [&](KeyIntervals keys) {
     manifest_.unread = std::move(keys);
-    // The next backup must not rely on records that lack a replica or a snapshot.
-    if (!table.consistent() || !table.skipped_servers().empty()) manifest_.positions.clear();
+    // The next backup must not rely on records that lack a replica.
+    if (!table.skipped_servers().empty()) manifest_.positions.clear();
   };
   RangeWriter writer(folder_, manifest_, range_bytes(), [&](const std::string& key) -> base::Status {
     set_unread(keys_from(wanted, key));

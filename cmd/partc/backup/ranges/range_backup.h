@@ -37,7 +37,6 @@ class RangeBackup {
   // Afterwards, each key has a value that it had during this call, unless staging has failed. Then it either returns
   // that error, or leaves changed keys to replay().
   base::Status scan(partc::Tool& tool, const client::MapPtr& map, TableReader& table);
-  bool scanned() const { return scanned_; }
   // Applies the changes from before scan() up to a mark. `positions` is the mark's cursor, or empty.
   base::Status roll_forward(const ChangeSet& changes, const std::string& positions);
   // Instead of roll_forward(): reads the changes up to `mark` from the journals. feed_lost: they are gone.
@@ -64,7 +63,7 @@ class RangeBackup {
   Options options_;
   size_t unsaved_ranges_ = 0;
   std::vector<base::Error> damage_;  // of the ranges that open() has dropped
-  bool resumed_ = false, scanned_ = false, found_damage_ = false;
+  bool resumed_ = false, found_damage_ = false;
 };
 
 }  // namespace cantle::backup

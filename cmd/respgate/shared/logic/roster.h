@@ -2,7 +2,7 @@
 // the placement that the gateways' slots follow.
 //
 // Unlike the Directory, it keeps a gateway that is down, because clients expect a node to return under the same
-// identity. It is a record of its own, because gateways of 0.8.0 drop the fields that they do not know.
+// identity.
 #pragma once
 
 #include "cmd/respgate/shared/logic/directory.h"
@@ -16,7 +16,7 @@ constexpr const char* kRosterRecord = "gateway:roster";  // the prefix makes it 
 struct Member {
   std::string host{};
   uint16_t port = 0, cluster_port = 0, sentinel_port = 0, replica_port = 0, cluster_replica_port = 0;
-  uint64_t id = 0;                     // of the process that last wrote this entry; gateways of 0.8.0 write none
+  uint64_t id = 0;                     // of the process that last wrote this entry
   std::vector<std::string> servers{};  // its local partition servers
   CANTLE_FIELDS(host, port, cluster_port, sentinel_port, replica_port, cluster_replica_port, id, servers)
   friend bool operator==(const Member&, const Member&) = default;

@@ -52,10 +52,7 @@ std::vector<size_t> replica_ring(const std::vector<const Member*>& members) {
 
 SlotMap::SlotMap(const Gateways& live, const Roster& roster, const SlotMap& previous, base::Instant now) {
   const auto members = cluster_members(live, roster);
-  const bool all_current = std::ranges::none_of(members, [&](const Member* member) {
-    return member->is_live(live) && std::ranges::count(live, member->id, &Gateway::id) == 0;
-  });
-  add_nodes(live, members, all_current);
+  add_nodes(live, members);
   std::vector<const Member*> served;
   std::vector<uint16_t> served_shards;
   for (size_t shard = 0; shard < members.size(); ++shard) {
@@ -63,12 +60,12 @@ SlotMap::SlotMap(const Gateways& live, const Roster& roster, const SlotMap& prev
     served.push_back(members[shard]);
     served_shards.push_back(static_cast<uint16_t>(shard));
   }
-  if (!served.empty()) shards_ = slot_owners(served, all_current ? roster.placement : Placement());
+  if (!served.empty()) shards_ = slot_owners(served, roster.placement);
   for (auto& shard : shards_) shard = served_shards[shard];
   note_changes(previous, now);
 }
 
-void SlotMap::add_nodes(const Gateways& live, const std::vector<const Member*>& members, bool paired) {
+void SlotMap::add_nodes(const Gateways& live, const std::vector<const Member*>& members) {
   const auto add = [&](const Member& member, uint16_t port, size_t shard) {
     nodes_.push_back(
         {node_name(member.host, port), member.host, port, static_cast<uint16_t>(shard), member.is_live(live)});
@@ -78,7 +75,7 @@ void SlotMap::add_nodes(const Gateways& live, const std::vector<const Member*>& 
   const auto ring = replica_ring(members);
   for (size_t i = 0; i < ring.size(); ++i) {
     const auto& member = *members[ring[i]];
-    const size_t shard = ring[paired ? (i + ring.size() - 1) % ring.size() : i];
+    const size_t shard = ring[(i + ring.size() - 1) % ring.size()];
     const auto replica = add(member, member.cluster_replica_port, shard);
     if (nodes_[replica].live && !nodes_[shard].live) primaries_[shard] = replica;
   }

@@ -4,8 +4,7 @@
 // shard, and is that shard's primary while the other gateway is down. A restart therefore moves no slot between shards,
 // and an address keeps its shard. Clients rely on that when they send SCAN or FLUSHALL to the primaries of an old map.
 //
-// A shard without a live node has no slots. While a gateway of 0.8.0 is live, all gateways must agree with its map, so
-// they ignore the placement, and a replica is in its own gateway's shard.
+// A shard without a live node has no slots.
 #pragma once
 
 #include "cmd/respgate/shared/logic/roster.h"
@@ -56,7 +55,7 @@ class SlotMap {
   const Node* redirect(uint16_t slot, const Client& client, base::Instant confirmed_at, base::Instant now) const;
 
  private:
-  void add_nodes(const Gateways& live, const std::vector<const Member*>& members, bool paired);
+  void add_nodes(const Gateways& live, const std::vector<const Member*>& members);
   void note_changes(const SlotMap& previous, base::Instant now);
 
   std::vector<Node> nodes_;

@@ -20,13 +20,12 @@ class VersionClock {
   static constexpr base::Duration kReadingLifetime = std::chrono::seconds(2);
 
   struct Reply {
-    std::optional<base::WallMs> clock_ms;  // absent: the server is release 0.8.0 or older
-    bool late = false;                     // the write had missed its window
+    std::optional<base::WallMs> clock_ms;
+    bool late = false;  // the write had missed its window
     base::Duration took{};
   };
 
   void replied(base::Instant now, const Reply& reply) {
-    old_server_ = !reply.clock_ms;
     slow_ = reply.took >= kStampWindow && (reply.late || slow_);
     if (!reply.clock_ms) return;
     if (reading_ && now - reading_->at < kReadingLifetime / 2 && *reply.clock_ms < time(now)) return;
@@ -40,8 +39,6 @@ class VersionClock {
   }
   // Writes take longer to arrive than their window lasts, for example on a slow link.
   bool slow() const { return slow_; }
-  // The last reply came from a server that does not report its clock.
-  bool old_server() const { return old_server_; }
 
  private:
   struct Reading {
@@ -49,7 +46,7 @@ class VersionClock {
     base::WallMs ms = 0;
   };
   std::optional<Reading> reading_;
-  bool slow_ = false, old_server_ = false;
+  bool slow_ = false;
 };
 
 }  // namespace cantle::client

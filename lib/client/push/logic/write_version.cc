@@ -11,7 +11,7 @@ WriteVersion::Fields WriteVersion::next_attempt(base::Instant now, const Version
   if (fixed_) return {.version = fixed_};
   timestamp_.reset();
   const auto time = clock.time(now);
-  // This window has always passed, so the server only reports its clock. An older server accepts the write.
+  // This window has always passed, so the server only reports its clock.
   if (!time) return {.after = newest, .before_ms = 0};
   const auto timestamp = model::next_timestamp(*time, newest.value_or(model::Version{}));
   if (followed || clock.slow() || late_attempts_ >= kLateAttemptsMax) {
