@@ -8,7 +8,7 @@
 #include "cmd/mdserver/table_metrics.h"
 #include "lib/base/log.h"
 #include "lib/base/version.h"
-#include "lib/coord/task/task_session.h"
+#include "lib/coord/task/served_format.h"
 #include "lib/model/series.h"
 #include "lib/store/disk/lane_monitor.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
@@ -74,6 +74,7 @@ base::Status Daemon::open_disk() {
 base::Status Daemon::open_identity(const model::ClusterUuid& cluster) {
   TRY_ASSIGN(dir_, store::DataDir::open(disk_, {model::ServerId{config_.own.id}, cluster}));
   cluster_ = cluster;
+  TRY(dir_->raise_format(model::kFormatServed));
   TRY(disk_.make_dir("meta"));
   auto instance = disk_.read_whole("meta/instance", 64);
   if (!instance && instance.error().code == Code::not_found) {
@@ -114,7 +115,8 @@ base::Status Daemon::run(std::function<base::Status()> reload) {
                           .healthy = healthy,
                           .drain_limit = std::chrono::seconds(config_.own.drain_seconds)});
   const auto known = store::DataDir::read(disk_);
-  if (known && may_open_store_) {
+  if (known) cluster_ = known->cluster;
+  if (known && may_open_store_ && known->format >= model::kFormatServed) {
     // Later starts know their cluster, and go on though the coordination service is away.
     TRY(begin(known->cluster));
   } else if (!known && known.error().code != Code::not_found) {
@@ -126,20 +128,12 @@ base::Status Daemon::run(std::function<base::Status()> reload) {
   return life_->run();
 }
 
-// Retries until it has read the format, and the store may be opened.
+// Retries until the cluster has a format that this build serves, and the store may be opened.
 base::Result<coord::Format> Daemon::read_format(io::Task& task) {
+  const coord::ClusterToJoin cluster{config_.cluster, config_.coord, config_.own.data_dir,
+                                     cluster_.none() ? std::nullopt : std::optional(cluster_)};
   for (;;) {
-    const auto node = coord::TaskSession(task, *session_).get(layout_.format());
-    if (!node && node.error().code == Code::not_found)
-      return base::fail(Code::identity,
-                        "no cluster " + config_.cluster + " at " + config_.coord +
-                            "; create it with zkctl init, or use zkctl rebuild if its coordination data was lost");
-    if (!node) {
-      task.sleep(timers_, kFormatRetry);
-      continue;
-    }
-    TRY_ASSIGN(auto format, coord::parse_format(node->value));
-    TRY(coord::check_can_join(format));
+    TRY_ASSIGN(auto format, coord::await_served_format(task, *session_, timers_, cluster, waiting_));
     if (may_open_store_) return format;
     const auto allowed = task.await<base::Status>(
         [&](auto done) { check_new_store(*session_, layout_, {config_.own.id}, config_.own.data_dir, done); });
@@ -153,11 +147,6 @@ void Daemon::format_read(const coord::Format& format) {
   if (!dir_) {
     if (auto begun = begin(format.cluster); !begun) return fail(std::move(begun).error());
   }
-  if (format.cluster != cluster_)
-    return fail(base::Error(Code::identity, "the data directory " + config_.own.data_dir + " belongs to cluster " +
-                                                to_string(cluster_) + ", but " + config_.cluster + " at " +
-                                                config_.coord + " is " + to_string(format.cluster) +
-                                                "; if the coordination data was lost, use zkctl rebuild"));
   format_checked_ = true;
   world_->format_gate().start([this](const coord::Format& current) {
     if (auto supported = coord::check_can_join(current); !supported) return fail(std::move(supported).error());
@@ -298,6 +287,7 @@ void Daemon::chores() {
 }
 
 std::string Daemon::status_line() const {
+  if (!waiting_.empty()) return waiting_;
   if (!service_) return "waiting for the coordination service at " + config_.coord;
   size_t current = 0, regressed = 0;
   const auto tables = service_->status();

@@ -2,7 +2,8 @@
 //
 // Start: the id file says who this is; the cluster's uuid must be the one in /<cluster>/format (exit status 78
 // otherwise). At the very first start the coordination service is waited for; later ones go on without it, and
-// answer lookups for those who take what is stale.
+// answer lookups for those who take what is stale. A directory below model::kFormatServed is opened only once the
+// cluster has that format.
 #pragma once
 
 #include <memory>
@@ -63,6 +64,7 @@ class Daemon {
   std::unique_ptr<store::DataDir> dir_;
   std::string instance_;
   model::ClusterUuid cluster_;
+  std::string waiting_;  // why the cluster format cannot be raised
   bool format_checked_ = false;
   bool may_open_store_ = false;  // it exists, or no table depends on it
 

@@ -304,6 +304,9 @@ base::Result<int> restore(const Offline& what) {
   io::Loop loop;
   store::RealDisk disk(what.data_dir);
   TRY_ASSIGN(const auto known, store::DataDir::read(disk));
+  if (known.format < model::kFormatServed)
+    return base::fail(Code::identity, what.data_dir + " has format " + std::to_string(known.format) +
+                                          "; start this release's partd once to upgrade it, then stop it and restore");
   TRY_ASSIGN(const auto dir, store::DataDir::open(disk, {known.server, known.cluster}));  // refused while a server runs
   store::ThreadExecutor executor([&](auto fn) { loop.post(std::move(fn)); },
                                  [&](auto fn) { loop.defer(std::move(fn)); });

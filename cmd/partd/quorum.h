@@ -120,9 +120,6 @@ class Quorum {
   // Under a lease, now; nothing: no replica of that partition takes part here.
   std::optional<bool> leads(const model::PartitionId& partition) const;
   uint64_t expired() const { return writes_.expired(); }
-  std::optional<int64_t> clock_offset(const model::ServerId& peer) {
-    return elections_.beacons().clock_offset_ms(peer);
-  }
   bool idle() const { return tables_.idle(); }
 
   // Blocks in memory that its leaders may have to send again.

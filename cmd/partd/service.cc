@@ -1,11 +1,12 @@
 #include "cmd/partd/service.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "cmd/partd/health/published_versions.h"
 #include "cmd/partd/serving.h"
 #include "cmd/partd/stale/directory_guard.h"
-#include "lib/coord/format_survey.h"
+#include "lib/coord/task/served_format.h"
 #include "lib/host/system_host.h"
 #include "lib/model/messages/method.h"
 
@@ -70,7 +71,7 @@ base::Status Service::open() {
 void Service::start(std::function<void()> on_ready, std::function<void(base::Error)> on_fail) {
   on_ready_ = std::move(on_ready);
   run_.on_fail(std::move(on_fail));
-  // Callers would take "unknown method" to mean an older release.
+  // Callers would take "unknown method" for a permanent error.
   for (const auto& method : model::all_methods())
     if (method.served_by(model::kOnPartd) && !method.served_by(model::kAtStartup) && !method.traits().notification)
       server_.handle(method, [](const rpc::Call&, const rpc::Responder& responder) {
@@ -90,36 +91,18 @@ void Service::on_coord(coord::Event event) {
 }
 
 void Service::check_cluster() {
-  if (checking_cluster_ || membership_) return;
-  checking_cluster_ = true;
-  session_->get(layout_.format(), nullptr, [this](base::Result<coord::Node> node) {
-    checking_cluster_ = false;
-    if (!node && node.error().code == Code::not_found)
-      return run_.fail(
-          {Code::identity, "no cluster '" + config_.cluster + "' at " + config_.coord +
-                               "; create it with zkctl init, or use zkctl rebuild if its coordination data was lost"});
-    if (!node)
-      return timers_.after(kRetryEvery, [this] {
-        if (session_->connected()) check_cluster();
+  if (std::exchange(checking_cluster_, true)) return;
+  const coord::ClusterToJoin cluster{config_.cluster, config_.coord, config_.own.data_dir,
+                                     storage_.has_dir() ? std::optional(storage_.identity().cluster) : std::nullopt};
+  tasks_.run<coord::Format>(
+      [this, cluster](io::Task& task) { return coord::await_served_format(task, *session_, timers_, cluster, waiting_); },
+      [this](const base::Result<coord::Format>& format) {
+        const auto opened = format ? storage_.open_in(format->cluster, format->format) : base::fail(format.error());
+        opened ? cluster_known(format->cluster) : run_.fail(opened.error());
       });
-    auto format = coord::parse_format(node->value);
-    if (!format) return run_.fail({Code::identity, format.error().text});
-    if (auto supported = coord::check_can_join(*format); !supported) return run_.fail(supported.error());
-    cluster_known(format->cluster);
-    // Otherwise a new server would refuse features that the cluster has, until it has read the format again.
-    if (run_.failed() || !storage_.first_start()) return;
-    if (auto raised = storage_.raise_format(format->format); !raised) run_.fail(raised.error());
-  });
 }
 
 void Service::cluster_known(const model::ClusterUuid& cluster) {
-  if (!storage_.has_dir()) {
-    if (auto opened = storage_.open_dir(cluster); !opened) return run_.fail(opened.error());
-  } else if (cluster != storage_.identity().cluster) {
-    return run_.fail({Code::identity, "the data directory belongs to cluster " +
-                                          to_string(storage_.identity().cluster) + ", and '" + config_.cluster +
-                                          "' at " + config_.coord + " is " + to_string(cluster)});
-  }
   auto identity = identity_of(config_);
   identity.cluster = cluster;
   server_.set_identity(identity);
@@ -200,6 +183,7 @@ void Service::drain(std::function<void()> done) {
 }
 
 std::string Service::status_line() const {
+  if (!waiting_.empty()) return waiting_;
   if (!engine()) return "waiting for the coordination service";
   if (guard_ && !guard_->waiting().empty()) return "stale data directory: " + guard_->waiting();
   if (!serving_) return "store open, waiting for the coordination service";

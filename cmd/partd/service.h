@@ -28,6 +28,7 @@
 #include "cmd/partd/push/feed.h"
 #include "cmd/partd/quorum.h"
 #include "cmd/partd/storage.h"
+#include "lib/io/task.h"
 
 namespace cantle::partd {
 
@@ -92,6 +93,8 @@ class Service {
   base::Instant store_tick_at_;
   std::function<void()> on_ready_;
   bool checking_cluster_ = false;
+  std::string waiting_;  // why the cluster format cannot be raised
+  io::Tasks tasks_;
 };
 
 }  // namespace cantle::partd

@@ -106,7 +106,7 @@ class Serving {
   TombstoneCollector collector_{loop_, storage_, peers_.links(), tables_, push_, repair_};
   Expiry expiry_{loop_, peers_.links(), tables_, push_, quorum_};
   ExpirySweeper expiry_sweeper_{loop_, engine_, tables_, quorum_, expiry_};
-  Writes writes_{loop_, tables_, parked_, push_, quorum_, guard_, storage_};
+  Writes writes_{loop_, tables_, parked_, push_, quorum_, guard_};
   Transactions transactions_{loop_, storage_, maps_, tables_, parked_, quorum_, growth_check()};
   Gets gets_{loop_,    engine_,  peers_,  tables_, parked_, budget_,
              *values_, machine_, quorum_, repair_, expiry_, config_.report_tombstones};

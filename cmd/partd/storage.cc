@@ -6,8 +6,6 @@
 #include "lib/base/log.h"
 #include "lib/model/map/compression.h"
 #include "lib/model/map/table_config.h"
-#include "lib/store/index/checked_index.h"
-#include "lib/store/index/runs/run_list.h"
 
 namespace cantle::partd {
 
@@ -48,7 +46,18 @@ base::Status Storage::open_dir(const model::ClusterUuid& cluster) {
   TRY(host_.claim_index(dir_->identity()));
   TRY_ASSIGN(state_, StateFile::load(host_.disk(), host_.random()));
   saved_children_ = state_.children;
-  if (dir_->identity().number.value == 0) return base::ok();
+  return recover();
+}
+
+base::Status Storage::open_in(const model::ClusterUuid& cluster, uint32_t format) {
+  if (!dir_) TRY(open_dir(cluster));
+  TRY(raise_format(format));
+  return recover();
+}
+
+// The engine writes data that older builds cannot read, so the id file must lock them out first.
+base::Status Storage::recover() {
+  if (engine_ || identity().number.value == 0 || identity().format < model::kFormatServed) return base::ok();
   TRY(open_store());
   if (engine_->report().clean) return base::ok();
   // This process may end before it has published where the previous one stopped.
@@ -108,15 +117,6 @@ base::Status Storage::set_number(model::ServerNumber number) {
                                           ", nodes/info/" + id.server.name + " says " + to_string(number));
   TRY(dir_->set_number(number));
   return open_store();
-}
-
-base::Status Storage::raise_format(uint32_t format) {
-  TRY(dir_->raise_format(format));
-  if (engine_ && format >= store::kEpochPruningClusterFormat) engine_->enable_epoch_pruning();
-  if (engine_ && format >= store::kChecksumClusterFormat) engine_->enable_checksums();
-  if (engine_ && format >= store::kRunsClusterFormat) engine_->enable_runs();
-  if (engine_ && format >= model::kCompressionFormat) engine_->enable_compression();
-  return base::ok();
 }
 
 void Storage::apply_compression_option(const model::Metadata& map) {

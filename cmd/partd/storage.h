@@ -25,10 +25,13 @@ class Storage {
   Storage(host::Host& host, const Config& config, RunState& run, ReadOnlyChanged read_only_changed)
       : host_(host), config_(config), run_(run), read_only_changed_(std::move(read_only_changed)) {}
 
+  // Also opens the engine, unless the directory is new or below model::kFormatServed.
   base::Status open_dir(const model::ClusterUuid& cluster);
+  // Records the cluster's format, and opens the directory and the engine if they had to wait for it.
+  base::Status open_in(const model::ClusterUuid& cluster, uint32_t format);
   // Records the server number at the first start and opens the engine. identity: the directory has another number.
   base::Status set_number(model::ServerNumber number);
-  base::Status raise_format(uint32_t format);
+  base::Status raise_format(uint32_t format) { return dir_->raise_format(format); }
   void apply_compression_option(const model::Metadata& map);
   // Reopens the engine under an incarnation above `used`, if necessary. Only before the server starts serving.
   void raise_incarnation(model::Incarnation used, std::function<void()> done);
@@ -57,6 +60,7 @@ class Storage {
   bool saving_child(const model::PartitionId& child) const;
 
  private:
+  base::Status recover();
   base::Status open_store();
   store::EngineConfig engine_config() const;
   std::unique_ptr<TimedExecutor> make_executor();

@@ -11,7 +11,7 @@
 
 namespace cantle::zkctl {
 
-// The replies to `fence.list`. Older servers answer INVALID.
+// The replies to `fence.list`.
 using FenceLists = std::map<model::ServerId, base::Result<model::FencedTables>>;
 
 // True if any partition is fenced.

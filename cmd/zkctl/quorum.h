@@ -11,7 +11,7 @@ namespace cantle::zkctl {
 base::Result<proto::RecoveryView> read_logs(Tool& tool, const model::Metadata& map, const model::Partition& partition);
 // Writes the plan's leader record. conflict: the record has changed since the plan was made.
 base::Status apply_recovery_plan(Tool& tool, const model::RecoveryPlan& plan, model::Timeline timeline);
-// Must precede any step that can lose writes. `highest` is the highest epoch of the plans. Returns 0 below format 6.
+// Must precede any step that can lose writes. `highest` is the highest epoch of the plans.
 base::Result<model::Timeline> start_recovery_timeline(Tool& tool, const model::Metadata& map, model::Epoch highest);
 
 }  // namespace cantle::zkctl

@@ -135,18 +135,15 @@ class StorageCommand {
 
 base::Status raise_cluster_format(Tool& tool) {
   TRY_ASSIGN(auto* session, tool.coord());
-  const auto read = std::make_shared<std::optional<base::Result<coord::FormatSurvey>>>();
-  coord::read_format_survey(session->session(), tool.at(), [read](const auto& result) { read->emplace(result); });
-  if (!session->wait(kStorageCallTimeout, [&] { return read->has_value(); }))
+  TRY_ASSIGN(const auto cluster, tool.cluster());
+  TRY(coord::check_can_join(cluster));
+  if (cluster.format == model::kFormatMax) return base::ok();
+  const auto raised = std::make_shared<std::optional<base::Status>>();
+  coord::raise_format(session->session(), tool.at(), model::kFormatMax, coord::check_format,
+                      [raised](base::Status status) { raised->emplace(std::move(status)); });
+  if (!session->wait(kStorageCallTimeout, [&] { return raised->has_value(); }))
     return fail(Code::unavailable, "the coordination service does not answer");
-  TRY_ASSIGN(const auto survey, **read);
-  TRY(coord::check_can_join(survey.cluster));
-  if (survey.cluster.format == model::kFormatMax) return base::ok();
-  TRY(coord::check_format(survey, model::kFormatMax));
-  const auto text = coord::format_text(coord::updated_format(survey, model::kFormatMax));
-  if (const auto set = session->set(tool.at().format(), text, survey.cluster_version); !set)
-    return fail(Code::unavailable, "updating the cluster format: " + set.error().text);
-  return base::ok();
+  return **raised;
 }
 
 }  // namespace
@@ -260,7 +257,7 @@ void add_storage_verbs(cli::App& app, Verbs& verbs, StorageFlags& f) {
   compact->add_option("id", f.server, "Partition server; default: all, one at a time");
   compact->footer("example: zkctl node compact p1");
   auto* raise =
-      verbs.add(&app, "upgrade", "Raise the cluster format and add index checksums; cannot be undone", f, upgrade);
+      verbs.add(&app, "upgrade", "Raise the cluster format and wait for migrations; cannot be undone", f, upgrade);
   raise->footer("example: zkctl upgrade --timeout 1h");
   for (auto* sub : {size, list, purge, compact, raise}) add_timeout(sub, f.timeout);
 }

@@ -134,7 +134,6 @@ void name_transactions(Tool& tool, const DrainSurvey& survey) {
 base::Result<base::Instant> require_finished_transactions(Tool& tool, const std::string& table, base::Duration timeout,
                                                           bool force) {
   constexpr base::Instant kForever{base::Duration::max()};
-  if (const auto cluster = tool.cluster(); cluster && cluster->format < model::kTxnFormat) return kForever;
   const auto began = tool.loop().refresh_now();
   for (bool all_servers = false;;) {
     TRY_ASSIGN(auto map, tool.map(table, timeout));
@@ -144,7 +143,7 @@ base::Result<base::Instant> require_finished_transactions(Tool& tool, const std:
     if (!survey && survey.error().code == base::Code::denied)
       return base::fail(base::Code::denied,
                         "table " + table + " was not dropped, because a server refused to drain its transactions (" +
-                            survey.error().text + "); upgrade all servers, or run zkctl table drop as an operator");
+                            survey.error().text + "); run zkctl table drop as an operator");
     if (!survey) return base::fail(survey.error());
     if (is_drained(*survey)) return asked + model::kTxnDrainTime;
     const auto now = tool.loop().refresh_now();

@@ -15,8 +15,7 @@ namespace cantle::zkctl {
 // warning that names the transactions, and returns Instant{}.
 base::Result<base::Instant> finish_transactions(Tool& tool, const std::string& table, base::Duration timeout,
                                                 bool force);
-// The same, but fails if a server denies the drain. partd's identity may drop a table, but servers of release 0.8.0 and
-// older do not let it drain one.
+// The same, but fails if a server denies the drain.
 base::Result<base::Instant> require_finished_transactions(Tool& tool, const std::string& table, base::Duration timeout,
                                                           bool force);
 // finish_transactions() with `force`.

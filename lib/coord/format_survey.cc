@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 
+#include "lib/base/log.h"
 #include "lib/base/newer_format.h"
 
 namespace cantle::coord {
@@ -113,6 +114,26 @@ std::string describe_outdated(const model::ServerId& id, const FormatSurvey::Ser
   return server.version->format_max < format ? id.name : id.name + " (its replpush)";
 }
 
+// Lists the servers that `counts` selects and that lack `format`. Empty if there are none.
+std::string outdated_servers(const FormatSurvey& survey, uint32_t format, bool (*counts)(const FormatSurvey::Server&)) {
+  std::string names;
+  size_t outdated = 0;
+  for (const auto& [id, server] : survey.servers)
+    if (counts(server) && supported_format(survey.cluster, id, server) < format && ++outdated <= kServersNamedMax)
+      names += (names.empty() ? "" : ", ") + describe_outdated(id, server, format);
+  if (outdated > kServersNamedMax) names += " and " + std::to_string(outdated - kServersNamedMax) + " more";
+  return names;
+}
+
+bool is_not_dead(const FormatSurvey::Server& server) { return !server.info || !server.info->dead; }
+bool is_running(const FormatSurvey::Server& server) { return server.version.has_value(); }
+
+base::Status refuse_format(std::string text) {
+  base::Error error(base::Code::condition_failed, std::move(text));
+  error.detail = kFormatRefused;
+  return base::fail(std::move(error));
+}
+
 }  // namespace
 
 void read_format_survey(Session& session, const Layout& layout, Done<FormatSurvey> done) {
@@ -125,25 +146,22 @@ void read_format_survey(Session& session, const Layout& layout, DirectoryCache& 
 }
 
 base::Status check_format(const FormatSurvey& survey, uint32_t format) {
-  std::string names, starting;
-  size_t outdated = 0;
-  for (const auto& [id, server] : survey.servers) {
-    if (server.info && server.info->dead) continue;
-    if (server.version && server.version->replpush_format_max == 0U) starting = id.name;
-    if (supported_format(survey.cluster, id, server) < format && ++outdated <= kServersNamedMax)
-      names += (names.empty() ? "" : ", ") + describe_outdated(id, server, format);
-  }
-  if (outdated > kServersNamedMax) names += " and " + std::to_string(outdated - kServersNamedMax) + " more";
-  if (outdated > 0) {
-    base::Error error(base::Code::condition_failed,
-                      "this change needs cluster format " + std::to_string(format) + ", which is not supported by " +
-                          names + "; upgrade and start these servers, or mark lost ones with zkctl node dead");
-    error.detail = kFormatRefused;
-    return base::fail(std::move(error));
-  }
-  if (!starting.empty() && survey.cluster.format < format)
-    return base::fail(base::Code::unavailable, "the replpush of " + starting + " has not reported its format yet");
+  if (const auto names = outdated_servers(survey, format, is_not_dead); !names.empty())
+    return refuse_format("this change needs cluster format " + std::to_string(format) + ", which is not supported by " +
+                         names + "; upgrade and start these servers, or mark lost ones with zkctl node dead");
+  if (survey.cluster.format >= format) return base::ok();
+  for (const auto& [id, server] : survey.servers)
+    if (is_not_dead(server) && server.version && server.version->replpush_format_max == 0U)
+      return base::fail(base::Code::unavailable, "the replpush of " + id.name + " has not reported its format yet");
   return base::ok();
+}
+
+base::Status check_running_servers(const FormatSurvey& survey, uint32_t format) {
+  const auto names = outdated_servers(survey, format, is_running);
+  if (names.empty()) return base::ok();
+  return refuse_format("this release needs cluster format " + std::to_string(format) + ", which is not supported by " +
+                       names + "; stop these servers, and upgrade them before they start again. " +
+                       "A server that has crashed counts as running until its session expires");
 }
 
 Format updated_format(const FormatSurvey& survey, uint32_t format) {
@@ -154,6 +172,32 @@ Format updated_format(const FormatSurvey& survey, uint32_t format) {
     if (const auto supported = supported_format(survey.cluster, id, server); supported > next.format)
       next.upgraded[id] = supported;
   return next;
+}
+
+void write_format(Session& session, const Layout& layout, const FormatSurvey& survey, uint32_t format,
+                  std::function<void(base::Status)> done) {
+  const auto next = updated_format(survey, format);
+  if (next == survey.cluster) return done(base::ok());
+  session.set(layout.format(), format_text(next), survey.cluster_version,
+              [from = survey.cluster.format, format, done = std::move(done)](const base::Result<Stat>& set) {
+                if (!set)
+                  return done(base::fail(base::Code::unavailable, "updating the cluster format: " + set.error().text));
+                if (format > from)
+                  base::log(base::Level::notice, "format-raised", {{"format", format}, {"from", from}});
+                done(base::ok());
+              });
+}
+
+void raise_format(Session& session, const Layout& layout, uint32_t format, FormatCheck check,
+                  std::function<void(base::Status)> done) {
+  read_format_survey(
+      session, layout,
+      [&session, layout, format, check, done = std::move(done)](const base::Result<FormatSurvey>& survey) {
+        if (!survey) return done(base::fail(survey.error()));
+        auto supported = check(*survey, format);
+        if (!supported || survey->cluster.format >= format) return done(std::move(supported));
+        write_format(session, layout, *survey, format, done);
+      });
 }
 
 base::Status check_can_join(const Format& cluster) {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 
@@ -39,8 +40,20 @@ void read_format_survey(Session& session, const Layout& layout, DirectoryCache& 
 //   unavailable        a partd has just started and has not heard from its replpush; retry
 base::Status check_format(const FormatSurvey& survey, uint32_t format);
 
+// The same for the servers that are running, whether or not they are marked dead. It does not wait for a replpush's
+// report, which needs a serving partd; partd refuses an outdated replpush.
+base::Status check_running_servers(const FormatSurvey& survey, uint32_t format);
+
 // The new content of /format, with the cluster format raised to `format` if it is lower.
 Format updated_format(const FormatSurvey& survey, uint32_t format);
+
+// Stores updated_format(), unless it changes nothing. unavailable: the write failed, or /format has changed; retry.
+void write_format(Session& session, const Layout& layout, const FormatSurvey& survey, uint32_t format,
+                  std::function<void(base::Status)> done);
+// Raises the cluster format to `format` if it is lower. Fails as `check` does, even if the cluster has that format.
+using FormatCheck = base::Status (*)(const FormatSurvey&, uint32_t format);
+void raise_format(Session& session, const Layout& layout, uint32_t format, FormatCheck check,
+                  std::function<void(base::Status)> done);
 
 // For a starting server. identity: the cluster uses a format that this build does not support.
 base::Status check_can_join(const Format& cluster);

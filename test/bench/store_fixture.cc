@@ -23,7 +23,7 @@ StoreUnderTest::StoreUnderTest(std::string dir) : dir_(std::move(dir)) {
   CHECK(disk_->make_dir(""));
   factory_ = std::make_unique<store::LmdbIndexFactory>(dir_ + "/index");
   base::SeededRandom random(1);
-  identity_.format = store::kChecksumClusterFormat;
+  config.runs_from = UINT64_MAX;  // these benchmarks measure the tree
   identity_.server.name = "bench";
   identity_.cluster = model::ClusterUuid::draw(random);
   tenure_ = {model::PartitionId::draw(random), model::AssignmentId::draw(random)};

@@ -101,7 +101,6 @@ class JournalWorld {
 
   base::Status open() {
     TRY_ASSIGN(life_->dir, store::DataDir::open(life_->disk, {{"p1"}, cluster_}));
-    if (config_.runs_from == 0) TRY(life_->dir->raise_format(store::kRunsClusterFormat));
     TRY_ASSIGN(life_->page, store::LivePage::create(life_->disk, life_->dir->identity().incarnation));
     TRY_ASSIGN(life_->engine,
                store::Engine::open({life_->disk, life_->indexes, life_->executor, process_, life_->page.get()}, config_,

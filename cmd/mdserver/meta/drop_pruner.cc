@@ -49,7 +49,7 @@ void DropPruner::ask_servers(const RoundPtr& round) {
   round->unanswered = nodes.partds.size();
   for (const auto& server : nodes.partds)
     host_.storage_usage(server, lifetime_.guard([this, round](const base::Result<model::StorageUsage>& usage) {
-      if (!usage || usage->format < kDropPruningFormat) return;
+      if (!usage) return;
       for (const auto& held : usage->tables) round->unused.erase(to_string(held.table));
       for (const auto& held : usage->trash) round->unused.erase(to_string(held.table));
       if (--round->unanswered == 0) read_records(round);

@@ -4,7 +4,7 @@
 //   * A record is removed only if, in two consecutive rounds, every server was up and no partd had replicas or trash of
 //     the table. Servers that missed the drop need the record, and so does zkctl table undrop.
 //   * The value of /dropped is at least the timeline of every removed record, so a table that reuses a name still
-//     starts a later timeline. Older tools ignore that value, so pruning needs kDropPruningFormat.
+//     starts a later timeline.
 //
 // Threads: the loop's. Ownership: the host outlives it.
 #pragma once
@@ -20,7 +20,6 @@
 
 namespace cantle::meta {
 
-constexpr uint32_t kDropPruningFormat = 7;
 constexpr size_t kDropRecordsKept = 64;  // besides those in use; for mirrors and backups that have not seen the drop
 constexpr base::Duration kPruneDropsEvery = std::chrono::seconds(15);
 

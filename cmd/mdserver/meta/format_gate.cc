@@ -17,14 +17,7 @@ void FormatGate::start(std::function<void(const coord::Format&)> on_format) {
 }
 
 void FormatGate::require(uint32_t format, Done done) {
-  auto surveyed =
-      lifetime_.guard([this, format, done = std::move(done)](const base::Result<coord::FormatSurvey>& survey) {
-        if (!survey) return done(base::fail(survey.error()));
-        auto supported = coord::check_format(*survey, format);
-        if (!supported || survey->cluster.format >= format) return done(std::move(supported));
-        record(*survey, format, done);
-      });
-  coord::read_format_survey(session_, layout_, std::move(surveyed));
+  coord::raise_format(session_, layout_, format, coord::check_format, lifetime_.guard(std::move(done)));
 }
 
 void FormatGate::poll() {
@@ -43,26 +36,12 @@ void FormatGate::refresh() {
     reading_ = false;
     if (survey) {
       on_format_(survey->cluster);
-      record(*survey, survey->cluster.format, [](const base::Status&) {});
+      coord::write_format(session_, layout_, *survey, survey->cluster.format, [](const base::Status&) {});
       fence_outdated(*survey);
     }
     if (read_again_) refresh();
   });
   coord::read_format_survey(session_, layout_, versions_, infos_, surveyed);
-}
-
-void FormatGate::record(const coord::FormatSurvey& survey, uint32_t format, Done done) {
-  const auto next = coord::updated_format(survey, format);
-  if (next == survey.cluster) return done(base::ok());
-  const bool raises = next.format > survey.cluster.format;
-  session_.set(layout_.format(), coord::format_text(next), survey.cluster_version,
-               [raises, format, done = std::move(done)](const base::Result<coord::Stat>& set) {
-                 // Whatever became of this write, the caller's change has not started and can be retried.
-                 if (!set)
-                   return done(base::fail(base::Code::unavailable, "updating the cluster format: " + set.error().text));
-                 if (raises) base::log(base::Level::notice, "format-raised", {{"format", format}});
-                 done(base::ok());
-               });
 }
 
 void FormatGate::fence_outdated(const coord::FormatSurvey& survey) {

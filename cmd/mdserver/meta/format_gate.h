@@ -34,7 +34,6 @@ class FormatGate {
  private:
   void poll();
   void refresh();
-  void record(const coord::FormatSurvey& survey, uint32_t format, Done done);
   void fence_outdated(const coord::FormatSurvey& survey);
 
   coord::Session& session_;

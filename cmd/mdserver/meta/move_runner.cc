@@ -65,22 +65,8 @@ void MoveRunner::read_nodes() {
       if (info.dead) round_->dead.insert(server);
       round_->racks[server] = info.rack;
     }
-    read_format();
+    read_tasks();
   });
-}
-
-void MoveRunner::read_format() {
-  const auto& map = *round_->world.map;
-  const auto shrinks = [](const model::Partition& p) { return !p.moves.empty() && p.moves.front().removes(); };
-  if (map.replication != model::Replication::push ||
-      std::none_of(map.partitions.begin(), map.partitions.end(), shrinks))
-    return read_tasks();
-  host_.session().get(host_.layout().format(), nullptr, in_round([this](const coord::Node& node) {
-                        const auto format = coord::parse_format(node.value);
-                        if (!format) return retry(format.error());
-                        round_->world.cluster_format = format->format;
-                        read_tasks();
-                      }));
 }
 
 void MoveRunner::read_tasks() {

@@ -36,7 +36,6 @@ class MoveRunner {
   template <class Fn>
   auto in_round(Fn fn);
   void read_nodes();
-  void read_format();
   void read_tasks();
   void skip_driven(const std::vector<std::string>& tasks);
   void read_progress();

@@ -324,7 +324,7 @@ void RequestGate::update_pacing() {
 void RequestGate::ask_peers() {
   const auto now = loop_.now();
   if (!queue_.loading(now) && !moves_.active()) return;
-  if (now < ask_peers_at_ || storage_.identity().format < model::kLimitsFormat) return;
+  if (now < ask_peers_at_) return;
   const auto partners = tables_.partners();
   const auto period = std::max(kActivityPeriod, kActivityPerPeer * std::ssize(partners));
   ask_peers_at_ = now + period;

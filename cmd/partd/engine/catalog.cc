@@ -76,7 +76,7 @@ base::Status Catalog::create_meta(bool rebuilding) {
   meta.rebuilding = rebuilding;
   TRY_ASSIGN(auto txn, index_->begin());
   TRY(write_meta(*txn, meta));
-  if (env_.identity.format >= kChecksumClusterFormat) TRY(txn->add_checksums(UINT32_MAX));
+  TRY(txn->add_checksums(UINT32_MAX));
   return txn->commit();
 }
 

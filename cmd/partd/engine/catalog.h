@@ -92,7 +92,6 @@ class Catalog {
   bool had_series_ = false;        // when the index was opened
   TxnEntries txn_entries_{*this};
   CompressionPolicy<model::TableUuid> compression_{
-      env_.identity.format >= model::kCompressionFormat,
       {env_.config.uncompressed_tables.begin(), env_.config.uncompressed_tables.end()}};
   ExpiryRanges expiries_;
 };

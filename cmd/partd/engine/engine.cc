@@ -166,7 +166,6 @@ uint64_t Engine::log_time_ms(const model::PartitionId& partition) const {
 std::optional<QuorumLog> Engine::quorum_log(const model::PartitionId& partition) const {
   return impl_->quorum.quorum_state(partition);
 }
-void Engine::enable_epoch_pruning() { impl_->tails.enable_epoch_pruning(); }
 model::Lsn Engine::oldest_epoch_start(const model::PartitionId& partition) const {
   const auto log = impl_->catalog.quorum_log_of(partition);
   return log ? (*log)->quorum()->history().epochs().oldest() : model::Lsn{};
@@ -347,9 +346,6 @@ void Engine::retain_log(const model::PartitionId& partition, uint64_t snapshot) 
 }
 void Engine::drain(Done done) { impl_->applier.drain(std::move(done)); }
 
-void Engine::enable_checksums() { impl_->integrity.enable_checksums(); }
-void Engine::enable_runs() { impl_->applier.enable_runs(); }
-void Engine::enable_compression() { impl_->catalog.compression().enabled = true; }
 void Engine::set_uncompressed(std::set<model::TableUuid> tables) {
   impl_->catalog.compression().exempt = std::move(tables);
 }

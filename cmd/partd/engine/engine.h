@@ -107,6 +107,7 @@ struct EngineConfig {
   uint64_t retention_bytes = 0;                            // 0: a tenth of the disk, 64 GiB at most
   uint64_t reserve_bytes = 0;  // 0: a twentieth of the disk, 256 MiB at most; below: read-only
   base::Duration trash_time = std::chrono::hours(24);
+  uint32_t checksum_rows = 5000;  // rows of an old index that get checksums in one tick
   uint32_t free_records = 2000;  // records freed in one background transaction
   // Payloads of quorum tables' blocks that are not committed yet, in memory; past it they are read again from the
   // journal when they commit.
@@ -122,9 +123,6 @@ struct EngineConfig {
   uint64_t block_index_bytes = uint64_t{8} << 20;
   uint32_t epochs_kept = 256;  // applied epochs in a quorum log's list; at least 1
 };
-
-// Older servers would match a pruned epoch list at LSN 0, and fault the follower.
-constexpr uint32_t kEpochPruningClusterFormat = 7;
 
 constexpr size_t kSnapshotsMax = 4;                                 // of quorum tables' copies, open at once
 constexpr base::Duration kSnapshotIdle = std::chrono::seconds(10);  // no part of it was asked for
@@ -353,8 +351,6 @@ class Engine {
   // not_found: no such block; faulted: it is committed.
   base::Status truncate(const model::PartitionId& partition, const model::LogPoint& keep, Done done);
   std::optional<QuorumLog> quorum_log(const model::PartitionId& partition) const;
-  // Allows pruning epoch lists, as opening a directory of kEpochPruningClusterFormat does. Raise its format first.
-  void enable_epoch_pruning();
   // Earlier blocks cannot be read, even if the journal has them. 0 if the log is empty or missing.
   model::Lsn oldest_epoch_start(const model::PartitionId& partition) const;
   // Its `visible` alone, for every read; zero: no such copy.
@@ -502,12 +498,6 @@ class Engine {
   Size size(const model::PartitionId& partition) const;
 
   // --- index damage (lib/store/index/checked_index.h) ---------------------------------------------
-  // Starts adding checksums in the background, as opening a directory of format 3 does. Raise its format first.
-  void enable_checksums();
-  // Allows sorted runs (lib/store/index/runs/run_index.h), as opening a directory of format 5 does. Raise its format first.
-  void enable_runs();
-  // Allows compressed values, as opening a directory of format 7 does. Raise its format first.
-  void enable_compression();
   // Replaces the set of tables whose new values are stored uncompressed.
   void set_uncompressed(std::set<model::TableUuid> tables);
   // The key ranges of live replicas in which reads fail with is_record_damage(). A range is listed by the time the read

@@ -627,7 +627,7 @@ base::Status Replay::settle() {
     if (!row) continue;  // its divide or merge is still to be applied: a parent's row says it
     row->whole = log->row().whole;
     // An incomplete log may have a record without the tombstone that deleted it.
-    if (rebuild_ && !row->whole && !log->quorum() && e_.env.identity.format >= model::kHorizonFormat) {
+    if (rebuild_ && !row->whole && !log->quorum()) {
       row->tombstone_state().unverified = true;
       log->update_metadata([](TenureRow& live) { live.tombstone_state().unverified = true; });
     }

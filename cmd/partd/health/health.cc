@@ -7,7 +7,6 @@
 
 #include "cmd/partd/health/published_versions.h"
 #include "lib/base/log.h"
-#include "lib/model/messages/unknown_method.h"
 #include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
@@ -80,9 +79,7 @@ void Health::follow_published_versions() {
 
 void Health::probe(const model::ServerId& peer) {
   const auto done = lifetime_.guard([this, peer](const base::Result<model::HealthReply>& reply) {
-    if (!reply && model::is_unknown_method(reply.error()))
-      monitor_.answered(now(), peer, reply_of_old_release(peer));
-    else if (reply)
+    if (reply)
       monitor_.answered(now(), peer, *reply);
     else
       monitor_.failed(peer);
@@ -91,17 +88,6 @@ void Health::probe(const model::ServerId& peer) {
   });
   const model::HealthProbe request{parts_.peers.self(), monitor_.speed().wants_comparison(parts_.loop.now())};
   rpc::call(parts_.peers.links(), peer, kRpc.health, request, proto::health::kProbeTimeout, done);
-}
-
-// Such a server shows its clock only to those that share a partition with it.
-model::HealthReply Health::reply_of_old_release(const model::ServerId& peer) const {
-  model::HealthReply reply;
-  const auto at = now();
-  if (const auto offset = parts_.quorum.clock_offset(peer))
-    reply.wall_ms = at.wall + *offset;
-  else if (const auto push_offset = parts_.push.machine().clock_offset(peer))
-    reply.wall_ms = monitor_.clock().version_limit(at) + *push_offset;
-  return reply;
 }
 
 void Health::publish() {

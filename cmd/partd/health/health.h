@@ -42,7 +42,6 @@ class Health {
   proto::health::Now now() const { return {parts_.loop.refresh_now(), parts_.loop.wall_ms()}; }
   void serve_probe(const model::HealthProbe& request, const rpc::Reply<model::HealthReply>& responder);
   void probe(const model::ServerId& peer);
-  model::HealthReply reply_of_old_release(const model::ServerId& peer) const;
   void follow_published_versions();
   void measure_pause();
   void publish();

@@ -101,9 +101,6 @@ base::Status Marks::take(const rpc::Call& call, const rpc::Responder& responder)
 base::Status Marks::check_fence(const model::MarkRequest& request, bool wanted) const {
   if (wanted != (request.fence != 0))
     return base::fail(Code::invalid, "the field 'fence' is required by the method fence, and not allowed in mark");
-  if (wanted && storage_.identity().format < model::kFenceFormat)
-    return base::fail(Code::invalid, "a standby needs cluster format " + std::to_string(model::kFenceFormat) +
-                                         " in both clusters; upgrade all servers, then run zkctl upgrade");
   return base::ok();
 }
 

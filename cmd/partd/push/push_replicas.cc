@@ -26,7 +26,7 @@ void PushReplicas::perform(push::Create& e) {
   };
   store::TenureSpec spec{{partition, e.copy.assignment}, e.copy.table, e.copy.region, e.copy.interval};
   spec.expects_snapshot = e.expects_snapshot;
-  spec.unverified = e.expects_snapshot && storage_.identity().format >= model::kHorizonFormat;
+  spec.unverified = e.expects_snapshot;
   const auto begun = storage_.engine().create(spec, done);
   if (begun) return;
   if (begun.error().code == Code::exists) return input_(push::Created{partition, base::ok()});

@@ -133,10 +133,7 @@ void Admin::serve_hash(const rpc::Call& call, rpc::Responder responder) {
         state->failed = true;
         return state->responder.fail(at.error());
       }
-      auto sum = at->hash.records;
-      // Replicas collect tombstones at different times. Older servers, which include them, never run at that
-      // format.
-      if (storage_.identity().format < model::kHorizonFormat) sum += at->hash.tombstones;
+      const auto sum = at->hash.records;  // without tombstones, which replicas collect at different times
       std::string raw;
       base::put_u64_be(raw, sum.high);
       base::put_u64_be(raw, sum.low);

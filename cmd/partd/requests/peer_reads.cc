@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <memory>
 
-#include "lib/model/messages/unknown_method.h"
 #include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
@@ -13,8 +12,6 @@ using base::Code;
 
 void PeerReads::read(const model::ServerId& to, const model::Envelope& envelope, std::string_view key,
                      base::Duration timeout, Done done) {
-  if (const auto it = unbatched_until_.find(to); it != unbatched_until_.end() && loop_.now() < it->second)
-    return read_one(to, {envelope, std::string(key)}, timeout, std::move(done));
   if (open_.empty()) loop_.defer(lifetime_.guard([this] { flush(); }));
   auto& batch = open_[{to, timeout}];
   auto& groups = batch.message.groups;
@@ -54,12 +51,6 @@ void PeerReads::send(const model::ServerId& to, base::Duration timeout, Batch ba
 void PeerReads::answered(const model::ServerId& to, base::Instant deadline, Batch& batch,
                          const base::Result<std::string_view>& answer) {
   auto reply = answer.and_then(wire::decode<model::PushReadBatchReply>);
-  // An older server that enforces roles may deny a method for which it has no rule.
-  if (!reply && (model::is_unknown_method(reply.error()) || reply.error().code == Code::denied)) {
-    unbatched_until_[to] = loop_.now() + kBatchRetry;
-    reply = model::PushReadBatchReply{};
-    reply->results.resize(batch.keys);
-  }
   if (reply && reply->results.size() != batch.keys)
     reply = base::fail(Code::malformed, to.name + " answered push.reads with the wrong number of results");
   const auto left = std::max<base::Duration>(deadline - loop_.now(), std::chrono::milliseconds(1));

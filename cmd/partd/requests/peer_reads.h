@@ -1,7 +1,6 @@
 // PeerReads: reads keys from the other replicas of push tables, with one request per server and loop iteration.
 //
-// Reads with different timeouts go in separate requests. A server that does not know push.reads gets one push.read per
-// key, and is tried again after kBatchRetry.
+// Reads with different timeouts go in separate requests.
 #pragma once
 
 #include <functional>
@@ -17,8 +16,6 @@
 #include "lib/model/messages/push_read_batch.h"
 
 namespace cantle::partd {
-
-constexpr base::Duration kBatchRetry = std::chrono::seconds(30);
 
 class PeerReads {
  public:
@@ -44,7 +41,6 @@ class PeerReads {
   io::Loop& loop_;
   Links& links_;
   std::map<std::pair<model::ServerId, base::Duration>, Batch> open_;
-  std::map<model::ServerId, base::Instant> unbatched_until_;
   base::Lifetime lifetime_;
 };
 

@@ -1,10 +1,8 @@
 #include "cmd/partd/requests/writes.h"
 
-#include "cmd/partd/requests/format_check.h"
 #include "cmd/partd/requests/redis_checks.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/expiry.h"
-#include "lib/model/far_expiry.h"
 #include "lib/model/fence.h"
 #include "lib/model/messages/method.h"
 #include "lib/model/space/point.h"
@@ -36,9 +34,7 @@ base::Status Writes::check_expiry(const wire::WriteRequest& request) const {
   if (request.version && model::is_expiry_version(*request.version))
     return base::fail(Code::invalid,
                       "version " + to_string(*request.version) + " cannot have a TTL; write without a version");
-  if (std::ranges::any_of(request.ops, [](const auto& op) { return model::is_far_expiry(op.expires_ms.value_or(0)); }))
-    return require_format(storage_.identity().format, model::kFarExpiryFormat, model::kFarExpiryFeature);
-  return require_format(storage_.identity().format, model::kTtlFormat, "a TTL");
+  return base::ok();
 }
 
 void Writes::write(wire::WriteRequest& request, std::string_view method, DecodeWrite decode, rpc::Responder responder,

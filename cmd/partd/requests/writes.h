@@ -9,8 +9,8 @@ namespace cantle::partd {
 class Writes {
  public:
   Writes(io::Loop& loop, const Tables& tables, ParkedRequests& parked, PushHost& push, Quorum& quorum,
-         const HorizonGuard& guard, const Storage& storage)
-      : loop_(loop), tables_(tables), parked_(parked), push_(push), quorum_(quorum), guard_(guard), storage_(storage) {}
+         const HorizonGuard& guard)
+      : loop_(loop), tables_(tables), parked_(parked), push_(push), quorum_(quorum), guard_(guard) {}
 
   void add_handlers(rpc::Server& server);
   uint64_t count() const { return count_; }
@@ -28,7 +28,6 @@ class Writes {
   PushHost& push_;
   Quorum& quorum_;
   const HorizonGuard& guard_;
-  const Storage& storage_;
   uint64_t count_ = 0;
 };
 

@@ -45,12 +45,6 @@ store::Engine::Done Rebuilder::begin() {
 }
 
 void Rebuilder::list() {
-  session_.get(layout_.format(), nullptr, [this, done = begin()](const base::Result<coord::Node>& node) {
-    const auto cluster = node ? coord::parse_format(node->value) : base::fail(node.error());
-    if (!cluster) return done(base::fail(cluster.error()));
-    cluster_format_ = cluster->format;
-    done(base::ok());
-  });
   peers_.servers().refresh([done = begin()] { done(base::ok()); });
   session_.children(layout_.distributions(), nullptr, [this, done = begin()](const base::Result<coord::Children>& all) {
     if (!all) return done(base::fail(all.error()));
@@ -122,7 +116,6 @@ void Rebuilder::record_rollbacks() {
 
 // After a conflict, another server has just started a timeline.
 void Rebuilder::start_timelines() {
-  if (cluster_format_ < model::kTimelineFormat) return;
   for (const auto& map : rolled_back_) {
     client::ChangeSpec spec;
     spec.table = map->name;
@@ -158,8 +151,7 @@ void Rebuilder::discard() {
 
 void Rebuilder::create() {
   for (auto& spec : plan_.create) {
-    spec.unverified =
-        spec.mode == store::LogMode::push && !spec.whole && storage_.identity().format >= model::kHorizonFormat;
+    spec.unverified = spec.mode == store::LogMode::push && !spec.whole;
     const auto done = begin();
     if (const auto begun = storage_.engine().create(spec, done); !begun) done(begun);
   }

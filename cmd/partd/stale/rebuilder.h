@@ -55,7 +55,6 @@ class Rebuilder {
   IntactReplicas intact_;
   RebuildPlan plan_;
   std::vector<client::MdClient::MapPtr> rolled_back_;
-  uint32_t cluster_format_ = 0;  // the directory's format may be older
   Outcome outcome_;
   base::Lifetime lifetime_;
 };

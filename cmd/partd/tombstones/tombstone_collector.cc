@@ -22,8 +22,6 @@ constexpr base::Duration kSyncTimeout = std::chrono::seconds(2);
 // Above this density, tombstones are collected early. It bounds both their share of a scan and the rows that
 // collection reads for each of them.
 constexpr uint64_t kRecordsPerTombstone = 8;
-// From this cluster format on, every server's repair checks for tombstones that were erased meanwhile.
-constexpr uint32_t kEarlyCollectionFormat = 7;
 // Queue libraries watch absent keys all the time, so a longer hold would turn off early collection for them.
 constexpr base::Duration kRedisStampHold = std::chrono::minutes(10);
 
@@ -55,7 +53,7 @@ void TombstoneCollector::report(model::StatusReply& reply) const {
 }
 
 std::optional<TombstoneCollector::Replica> TombstoneCollector::eligible(const model::PartitionId& partition) const {
-  if (stopped_ || storage_.identity().format < model::kHorizonFormat) return std::nullopt;
+  if (stopped_) return std::nullopt;
   const auto tenure = engine_.find(partition);
   const auto map = tenure && tenure->whole ? tables_.by_uuid(tenure->table) : nullptr;
   const auto* p = map && !map->dropped ? map->find(partition) : nullptr;
@@ -63,8 +61,7 @@ std::optional<TombstoneCollector::Replica> TombstoneCollector::eligible(const mo
   const std::chrono::seconds grace(model::number_option(*map, "tombstone_grace"));
   if (grace.count() == 0) return std::nullopt;
   Replica replica{partition, p->min_txnseq, p->interval, tenure->mode == store::LogMode::quorum, {}, grace};
-  replica.may_collect_early = replica.quorum && storage_.identity().format >= kEarlyCollectionFormat &&
-                              !map->options.contains("tombstone_grace");
+  replica.may_collect_early = replica.quorum && !map->options.contains("tombstone_grace");
   if (replica.quorum) return replica;
   if (p->state != model::PartitionState::active || !p->moves.empty() || push_.machine().heal(partition) != 0)
     return std::nullopt;

@@ -20,7 +20,7 @@ class TombstoneCollector {
  public:
   TombstoneCollector(io::Loop& loop, const Storage& storage, Links& links, const Tables& tables, PushHost& push,
                      Repair& repair)
-      : loop_(loop), storage_(storage), links_(links), tables_(tables), push_(push), repair_(repair) {}
+      : loop_(loop), links_(links), tables_(tables), push_(push), repair_(repair), engine_(storage.engine()) {}
 
   // Without `early_grace`, tombstones always last for their table's grace period.
   void start(rpc::Server& server, std::function<base::Duration()> page_pause,
@@ -65,14 +65,13 @@ class TombstoneCollector {
   base::Result<model::HorizonSyncReply> serve_sync(std::string_view params);
 
   io::Loop& loop_;
-  const Storage& storage_;
   Links& links_;
   const Tables& tables_;
   PushHost& push_;
   Repair& repair_;
   std::function<base::Duration()> page_pause_;
   std::optional<base::Duration> early_grace_;
-  store::Engine& engine_ = storage_.engine();
+  store::Engine& engine_;
   std::vector<model::PartitionId> with_tombstones_, with_many_;  // sorted
   std::map<model::PartitionId, JobPtr> jobs_;
   std::deque<std::pair<JobPtr, proto::tombstones::Scan>> scans_;  // one per job at most; the first is in progress

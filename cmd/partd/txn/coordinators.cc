@@ -5,12 +5,10 @@
 #include <span>
 #include <utility>
 
-#include "cmd/partd/requests/format_check.h"
 #include "cmd/partd/requests/redis_checks.h"
 #include "cmd/partd/txn/chunk_sender.h"
 #include "lib/base/backoff.h"
 #include "lib/model/expiry.h"
-#include "lib/model/far_expiry.h"
 #include "lib/model/messages/methods.h"
 #include "lib/model/messages/txn_get.h"
 #include "lib/model/space/point.h"
@@ -33,7 +31,7 @@ bool takes_reservation(const model::TxnRequest& request) {
   return request.reservation && request.reservation->hold_ms != 0;
 }
 
-base::Status check_request(const model::TxnRequest& request, uint32_t format) {
+base::Status check_request(const model::TxnRequest& request) {
   TRY(model::check_txn(request.ops));
   TRY(wire::check_series(request.client.value_or(0), request.series.value_or(0), request.series_low.value_or(0)));
   if (request.reservation) TRY(proto::quorum::check_reservation(*request.reservation));
@@ -42,29 +40,15 @@ base::Status check_request(const model::TxnRequest& request, uint32_t format) {
   const auto is_get = [](const model::TxnOp& op) { return op.op == model::TxnOpKind::get; };
   if (request.partial == true && (request.reservation || !std::ranges::all_of(request.ops, is_get)))
     return base::fail(Code::invalid, "a partial read takes only gets, and no reservation");
-  if (std::ranges::any_of(request.ops, [](const auto& op) { return model::is_far_expiry(op.expires_ms.value_or(0)); }))
-    TRY(require_format(format, model::kFarExpiryFormat, model::kFarExpiryFeature));
-  if (std::ranges::any_of(request.ops, [](const auto& op) { return model::is_check(op.op) && op.expires_ms; }))
-    TRY(require_format(format, model::kExpiryCheckFormat, "a check of an expiry time"));
-  if (format >= model::kTxnExtendedFormat) return base::ok();
-  if (const auto* feature = model::extended_txn_feature(request.ops))
-    return require_format(format, model::kTxnExtendedFormat, feature);
-  return require_format(format, model::kTxnFormat, "a transaction");
+  return base::ok();
 }
 
-base::Status check_piece(const model::TxnRequest& request, uint32_t format) {
-  TRY(require_format(format, model::kLargeTxnFormat, "a large transaction"));
+base::Status check_piece(const model::TxnRequest& request) {
   if (request.piece->upload.none() || request.piece->index >= request.piece->count)
     return base::fail(Code::invalid, "a piece needs an upload ID, and an index below its count");
   if (takes_reservation(request) || request.partial == true)
     return base::fail(Code::invalid, "a large transaction takes neither partial nor a reservation's hold_ms");
-  return check_request(request, format);
-}
-
-// An older participant would return no stamp and could not end a reservation.
-void drop_extended_fields(model::TxnRequest& request) {
-  request.reservation.reset();
-  for (auto& op : request.ops) op.with_stamp.reset();
+  return check_request(request);
 }
 
 base::Status bind_table(const model::Metadata& map, std::span<model::TxnOp> ops) {
@@ -116,7 +100,7 @@ bool may_last_long(const base::Error& error) {
          (error.code == Code::not_leader && error.detail.empty());
 }
 
-// Tells the client that it may use txn.get and batches.
+// Clients of 0.9.0 use txn.get and batches only once they have seen the format.
 struct ReplyWithFormat {
   const model::TxnReply& reply;
   std::optional<uint32_t> format;
@@ -263,8 +247,7 @@ void Coordinators::receive(std::string_view params, const rpc::Responder& respon
   if (txn->piece.has_value() != is_piece)
     return responder.fail(
         {Code::invalid, "the field 'piece' is required by the method txn.add, and not allowed in txn"});
-  if (const auto valid = (is_piece ? check_piece : check_request)(*txn, parts_.identity.format); !valid)
-    return responder.fail(valid.error());
+  if (const auto valid = (is_piece ? check_piece : check_request)(*txn); !valid) return responder.fail(valid.error());
   if (waited != kWaitedForAll && waits_for_map(*txn, params, responder, waited)) return;
   const auto guarded = check_redis_txn(*txn, params, parts_.tables);
   if (!guarded) return responder.fail(guarded.error());
@@ -286,7 +269,6 @@ void Coordinators::receive(std::string_view params, const rpc::Responder& respon
   request->deadline = parts_.loop.now() + timeout_of(*txn) * 9 / 10;
   const auto now_ms = parts_.quorum.hooks.expiry_time();
   request->started_ms = now_ms - std::min<uint64_t>({now_ms, txn->age_ms.value_or(0), model::kSeriesAgeMaxMs});
-  if (parts_.identity.format < model::kTxnExtendedFormat) drop_extended_fields(*txn);
   if (txn->reservation) request->started_ms = proto::quorum::priority_of(*txn->reservation, now_ms).started_ms;
   request->txn = std::move(*txn);
   begin_attempt(request);
@@ -377,10 +359,9 @@ void Coordinators::begin_attempt(const RequestPtr& request) {
   const auto ttl_from = ttl_base(upload ? upload->with_ttl : txn.ops, parts_.quorum.hooks);
   if (!ttl_from) return retry(request, ttl_from.error());
   // A reserving read needs no locks to get through.
-  const proto::txn::Coordinator::Options options{
-      txn.client.value_or(0) != 0 && txn.age_ms.value_or(0) > 0, takes_reservation(txn) ? 0 : request->conflicts,
-      parts_.identity.format >= model::kTxnExtendedFormat && !txn.reservation, txn.partial == true,
-      upload && proto::txn::is_guard(txn.ops)};
+  const proto::txn::Coordinator::Options options{txn.client.value_or(0) != 0 && txn.age_ms.value_or(0) > 0,
+                                                 takes_reservation(txn) ? 0 : request->conflicts, !txn.reservation,
+                                                 txn.partial == true, upload && proto::txn::is_guard(txn.ops)};
   const auto part_limit = part_time_limit(txn, request->params.size(), r->machine->commit_allowance(parts_.loop.now()));
   auto machine = upload ? proto::txn::Coordinator(upload->kinds, txn.ops.size(), upload->range_checks, options)
                         : proto::txn::Coordinator(txn.ops, std::move(*parts), options);
@@ -489,7 +470,7 @@ void Coordinators::stop_queueing(Attempt& attempt) {
 
 void Coordinators::send(const AttemptPtr& attempt, const std::vector<proto::txn::Send>& sends) {
   if (attempt->request->upload && sends.front().part != 0) return send_chunks(attempt, sends.front());
-  if (sends.front().step == Step::read && sends.size() > 1 && parts_.identity.format >= proto::txn::kOneRoundReadFormat)
+  if (sends.front().step == Step::read && sends.size() > 1)
     attempt->recall_positions(sends.size(), seen_, parts_.quorum);
   std::vector<PartCall> calls;
   for (const auto& each : sends) {
@@ -594,9 +575,7 @@ void Coordinators::retry(const RequestPtr& request, const base::Error& reason) {
 void Coordinators::answer(const Request& request, const base::Result<model::TxnReply>& reply) {
   if (!reply) return request.responder.fail(reply.error());
   if (!reply->repeat) (reply->committed ? committed_ : failed_checks_)++;
-  ReplyWithFormat answered{*reply, std::nullopt};
-  if (parts_.identity.format >= model::kDirectTxnFormat) answered.format = parts_.identity.format;
-  request.responder.ok(wire::encode(answered));
+  request.responder.ok(wire::encode(ReplyWithFormat{*reply, parts_.identity.format}));
 }
 
 }  // namespace cantle::partd::txn

@@ -79,10 +79,8 @@ void PeerCalls::call(std::string_view method, model::TxnPartRequest request, bas
 
 void PeerCalls::call_all(std::string_view method, std::vector<PartCall> parts, base::Duration timeout) {
   const auto deadline = loop_.now() + timeout;
-  const bool batching = identity_.format >= model::kTxnExtendedFormat;
   std::vector<Batch> batches;
-  for (auto& part : parts)
-    route(std::make_shared<Call>(method, std::move(part), deadline), batching ? &batches : nullptr);
+  for (auto& part : parts) route(std::make_shared<Call>(method, std::move(part), deadline), &batches);
   for (auto& batch : batches)
     batch.calls.size() == 1 ? route(batch.calls.front(), nullptr) : send_batch(std::move(batch));
 }
@@ -289,7 +287,6 @@ void PeerCalls::retry_guard(const std::shared_ptr<SpanRound>& round) {
 
 // One try is enough, because every wait for a lock has a deadline.
 void PeerCalls::ask_to_yield(const model::TxnEntry& lock) {
-  if (identity_.format < model::kTxnExtendedFormat) return;
   loop_.defer(lifetime_.guard([this, attempt = lock.attempt, home = lock.home] {
     call(kStatus, {.table = home.table, .table_uuid = home.table_uuid, .attempt = attempt, .home = home, .yield = true},
          kPeerCallMost, nullptr);

@@ -1,8 +1,8 @@
 // PeerCalls: sends a transaction's requests to the leaders of its partitions.
 //
-// A request for a partition that this server leads is not encoded. From cluster format 6 on, the requests of one step
-// for the same table and leader share a message. If the leader is unknown or unreachable, a request goes through
-// another replica, or waits for a leader like a client's request.
+// A request for a partition that this server leads is not encoded. The requests of one step for the same table and
+// leader share a message. If the leader is unknown or unreachable, a request goes through another replica, or waits for
+// a leader like a client's request.
 #pragma once
 
 #include <functional>
@@ -25,9 +25,8 @@ struct PartCall {
 
 class PeerCalls {
  public:
-  PeerCalls(io::Loop& loop, const store::Identity& identity, const QuorumRequests& quorum, MapTracker& maps,
-            PartServer& server)
-      : loop_(loop), identity_(identity), quorum_(quorum), maps_(maps), server_(server) {}
+  PeerCalls(io::Loop& loop, const QuorumRequests& quorum, MapTracker& maps, PartServer& server)
+      : loop_(loop), quorum_(quorum), maps_(maps), server_(server) {}
 
   // `method` is one of the constants. The requests may differ only in their tables and the fields of model::TxnPart.
   void call_all(std::string_view method, std::vector<PartCall> parts, base::Duration timeout);
@@ -58,7 +57,6 @@ class PeerCalls {
   void check_dropped(const model::TxnPartRequest& request, PartDone done);
 
   io::Loop& loop_;
-  const store::Identity& identity_;
   QuorumRequests quorum_;
   MapTracker& maps_;
   PartServer& server_;

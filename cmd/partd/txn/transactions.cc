@@ -38,7 +38,7 @@ Transactions::Transactions(io::Loop& loop, Storage& storage, MapTracker& maps, c
       large_locks_(loop, quorum.links(), engine_.txn_entries(), storage.identity().server,
                    storage.config().memory.large_locks),
       server_(loop, engine_, quorum_, parked, participant_, attempts_),
-      calls_(loop, storage.identity(), quorum_, maps, server_),
+      calls_(loop, quorum_, maps, server_),
       coordinators_({loop, storage.identity(), tables, parked, quorum_, participant_, calls_, resolver_, attempts_,
                      check_growth, std::min(txn::kUploadsBytesMax, storage.config().memory.uploads),
                      storage.config().memory.large_locks}) {

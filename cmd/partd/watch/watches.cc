@@ -116,25 +116,12 @@ struct Watches::Impl : Parts {
   size_t turn_bytes = 0;
   uint64_t poll_count = 0, event_count = 0, checked_generation = 0;
   base::Instant check_at{};
-  bool upgraded = false, stopped = false;
+  bool stopped = false;
   base::Lifetime lifetime;
 };
 
 void Watches::Impl::handle(const rpc::Call& call, const rpc::Responder& responder) {
-  if (upgraded || storage.identity().format >= model::kWatchFormat) {
-    if (const auto accepted = accept(call.caller, call.params, responder); !accepted) responder.fail(accepted.error());
-    return;
-  }
-  // The data directory follows the cluster's format with a delay.
-  session.get(layout.format(), nullptr, lifetime.guard([this, responder](const base::Result<coord::Node>& node) {
-    const auto cluster = node ? coord::parse_format(node->value) : base::fail(node.error());
-    if (cluster && cluster->format < model::kWatchFormat)
-      return responder.fail({Code::invalid, "watches need cluster format " + std::to_string(model::kWatchFormat) +
-                                                ", but the cluster has format " + std::to_string(cluster->format) +
-                                                "; upgrade all servers, then run zkctl upgrade"});
-    upgraded = upgraded || cluster.has_value();
-    responder.fail({Code::unavailable, "the server is checking the cluster format; retry"});
-  }));
+  if (const auto accepted = accept(call.caller, call.params, responder); !accepted) responder.fail(accepted.error());
 }
 
 base::Status Watches::Impl::accept(const rpc::Caller& caller, std::string_view params,

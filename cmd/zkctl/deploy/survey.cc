@@ -147,8 +147,11 @@ base::Result<ClusterState> read_cluster(const Remote& remote, const setup::Plan&
   const auto format = remote.query({"cat", "/" + name + "/format"});
   if (!format && format.error().code == base::Code::not_found) return cluster;
   if (!format) return base::fail(format.error());
-  for (const auto& line : *format)
-    if (line[0].starts_with("cluster: ")) cluster.uuid = line[0].substr(line[0].find(' ') + 1);
+  std::string text;
+  for (const auto& line : *format) text += line[0] + "\n";
+  TRY_ASSIGN(const auto parsed, coord::parse_format(text));
+  cluster.uuid = to_string(parsed.cluster);
+  cluster.format = parsed.format;
   TRY(read_record(remote, cluster));
   TRY(read_servers(remote, cluster));
   TRY(read_tables(remote, cluster));

@@ -55,7 +55,7 @@ void find_blocked_links(Tool& tool, Overview& o, base::Duration timeout) {
   }
   poll.wait();
   for (const auto& [id, reply] : replies) {
-    if (!reply) continue;  // older releases lack the method
+    if (!reply) continue;
     for (const auto& [address, error] : reply->errors) {
       if (!targets.contains(address)) continue;
       const auto from = o.server_hosts.of(id);

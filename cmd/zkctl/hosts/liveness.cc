@@ -23,7 +23,7 @@ base::Result<std::vector<model::ServerId>> silent_servers(Tool& tool, const std:
       poll.ask(node, kRpc.access_status, "", replies);
   poll.wait();
   std::vector<model::ServerId> silent;
-  for (const auto& [id, reply] : replies)  // a refusal is an answer too, as is an old server's "unknown method"
+  for (const auto& [id, reply] : replies)  // a refusal is an answer too
     if (!reply && reply.error().code != base::Code::denied && reply.error().code != base::Code::invalid)
       silent.push_back(id);
   return silent;

@@ -37,10 +37,6 @@ void warn_about_copies(zkctl::Tool& tool) {
   }
   print_copy_warning(
       "check any standby or archive that runs without --job for newer data; see LOST MAJORITY in cantle-operations(7)");
-  if (const auto cluster = tool.cluster(); cluster && cluster->format < model::kTimelineFormat)
-    print_copy_warning(
-        "cluster format " + std::to_string(cluster->format) +
-        " has no timelines: stop all mirrors before you recover, and expect lock tokens to go backwards");
 }
 
 }  // namespace cantle::recovery

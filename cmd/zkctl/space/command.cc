@@ -19,7 +19,6 @@
 #include "lib/daemon/json.h"
 #include "lib/daemon/output.h"
 #include "lib/model/messages/methods.h"
-#include "lib/model/messages/unknown_method.h"
 
 namespace cantle::zkctl::space {
 namespace {
@@ -75,8 +74,8 @@ Reports gather_reports(Tool& tool, const Nodes& nodes, const std::string& only, 
   cluster.map = map_cache(tool, timeout);
   for (const auto& [id, status] : statuses) {
     const auto& usage = usages.at(id);
-    if (status && (usage || model::is_unknown_method(usage.error())))
-      reports.at(id) = make_report(*status, usage ? &*usage : nullptr, cluster);
+    if (status && usage)
+      reports.at(id) = make_report(*status, *usage, cluster);
     else
       reports.at(id) = base::fail(status ? usage.error() : status.error());
   }

@@ -51,9 +51,7 @@ class HoldFinder {
 
  private:
   void check_journal() {
-    const std::string reason = usage_.space                                     ? usage_.space->journal_hold
-                               : status_count(status_, "journal_segments") > 1U ? "retention"
-                                                                                : "";
+    const auto& reason = space_.journal_hold;
     if (reason == "retention")
       check_retention();
     else if (reason == "checkpoint")
@@ -69,9 +67,7 @@ class HoldFinder {
   }
 
   void check_retention() {
-    const auto& space = usage_.space;
-    const std::string limits =
-        space ? period_text(space->retention_ms) + " or " + bytes_text(space->retention_bytes) : "the retention limits";
+    const auto limits = period_text(space_.retention_ms) + " or " + bytes_text(space_.retention_bytes);
     add({"journal", "retention", "quorum logs and unreplicated push writes are kept up to " + limits,
          "lower partd's --retention-hours or --retention-mib; watches, archives and mirrors can then lag less"});
     check_clock("journal");
@@ -95,8 +91,6 @@ class HoldFinder {
     const auto hold = [&](const char* reason, const std::string& text, const char* fix) {
       add({"tombstones", reason, text, fix}, table.name);
     };
-    if (usage_.format < model::kHorizonFormat)
-      return hold("format", "the cluster format is too old to collect them", "run zkctl upgrade");
     const auto map = cluster_.map(table.name);
     if (!map) return hold("unknown", "the partition map could not be read", "run zkctl status, or raise --timeout");
     const uint64_t grace_s = model::number_option(*map, "tombstone_grace");
@@ -148,7 +142,7 @@ class HoldFinder {
   }
 
   void check_clock(const char* space) {
-    if (usage_.space && !usage_.space->clock_confirmed)
+    if (!space_.clock_confirmed)
       add({space, "clock", "nothing expires until other servers confirm this server's clock",
            "correct the clock, or start the other servers"});
   }
@@ -163,16 +157,11 @@ class HoldFinder {
 
   void check_free_pages(uint64_t bytes) {
     const auto compact = "run zkctl node compact " + name();
-    if (usage_.space) {
-      for (const uint64_t pid : usage_.space->long_readers) {
+      for (const uint64_t pid : space_.long_readers) {
         const auto reader = pid == 0 ? "a scan, backup or replica copy" : "process " + std::to_string(pid);
         add({"free-pages", "reader", reader + " holds an old index snapshot, so pages cannot be reused",
              "let it finish or stop it, then " + compact});
       }
-    } else {
-      for (const auto& problem : status_.problems)
-        if (problem.kind == "stale-reader") add({"free-pages", "reader", problem.text, problem.fix});
-    }
     if (bytes >= kNotableFreeBytes)
       add({"free-pages", "reuse", "the index keeps free pages for later writes",
            usage_.compacting ? "wait for the running compaction" : compact});
@@ -188,37 +177,28 @@ class HoldFinder {
 
   const model::StatusReply& status_;
   const model::StorageUsage& usage_;
+  const model::SpaceReport space_ = usage_.space.value_or(model::SpaceReport{});
   const ClusterFacts& cluster_;
   std::vector<Hold> holds_;
 };
 
 }  // namespace
 
-Report make_report(const model::StatusReply& status, const model::StorageUsage* usage, const ClusterFacts& cluster) {
+Report make_report(const model::StatusReply& status, const model::StorageUsage& usage, const ClusterFacts& cluster) {
   Report r;
-  const auto file = status_count(status, "index_bytes"), free = status_count(status, "index_free_bytes");
-  const Figure allocated = usage != nullptr ? usage->index_disk_bytes : file;
-  if (usage != nullptr && usage->space) {
-    r.free_page_bytes = usage->space->free_page_bytes;
-    r.journal_bytes = usage->space->journal_bytes;
-  } else {
-    if (file && free) r.free_page_bytes = model::allocated_free_bytes(*file, *allocated, *free);
-    r.journal_bytes = status_count(status, "journal_bytes");
-  }
-  if (allocated) r.index_bytes = *allocated - std::min(*allocated, r.free_page_bytes.value_or(0));
+  const auto space = usage.space.value_or(model::SpaceReport{});
+  r.free_page_bytes = space.free_page_bytes;
+  r.journal_bytes = space.journal_bytes;
+  r.index_bytes = usage.index_disk_bytes - std::min(usage.index_disk_bytes, space.free_page_bytes);
   r.disk_free_bytes = status_count(status, "disk_free_bytes");
-  if (usage == nullptr) {
-    r.holds = HoldFinder(status, {}, cluster).find(0);  // such a server cannot compact
-    return r;
-  }
-  r.trash_file_bytes = sum_of(usage->files, &model::TrashFiles::bytes);
-  r.records = sum_of(usage->tables, &model::TableUsage::records);
-  r.live_logical_bytes = sum_of(usage->tables, &model::TableUsage::bytes);
-  r.tombstones = sum_of(usage->tables, &model::TableUsage::tombstones);
-  r.trash_logical_bytes = sum_of(usage->trash, &model::TableUsage::bytes);
-  r.exact = std::ranges::all_of(usage->tables, &model::TableUsage::exact) &&
-            std::ranges::all_of(usage->trash, &model::TableUsage::exact);
-  r.holds = HoldFinder(status, *usage, cluster).find(r.free_page_bytes.value_or(0));
+  r.trash_file_bytes = sum_of(usage.files, &model::TrashFiles::bytes);
+  r.records = sum_of(usage.tables, &model::TableUsage::records);
+  r.live_logical_bytes = sum_of(usage.tables, &model::TableUsage::bytes);
+  r.tombstones = sum_of(usage.tables, &model::TableUsage::tombstones);
+  r.trash_logical_bytes = sum_of(usage.trash, &model::TableUsage::bytes);
+  r.exact = std::ranges::all_of(usage.tables, &model::TableUsage::exact) &&
+            std::ranges::all_of(usage.trash, &model::TableUsage::exact);
+  r.holds = HoldFinder(status, usage, cluster).find(space.free_page_bytes);
   return r;
 }
 

@@ -36,7 +36,6 @@ struct Report {
   std::vector<Hold> holds;
 };
 
-// `usage` is null for a server that is too old to report it.
-Report make_report(const model::StatusReply& status, const model::StorageUsage* usage, const ClusterFacts& cluster);
+Report make_report(const model::StatusReply& status, const model::StorageUsage& usage, const ClusterFacts& cluster);
 
 }  // namespace cantle::zkctl::space

@@ -101,8 +101,7 @@ base::Status require_free_name(Tool& tool, const std::string& name) {
 
 base::Result<Unfinished> find_unfinished(Tool& tool, Copier& copier, const model::Metadata& dropped,
                                          const std::vector<Range>& ranges) {
-  TRY_ASSIGN(const auto cluster, tool.cluster());
-  if (dropped.replication != model::Replication::quorum || cluster.format < model::kTxnFormat) return Unfinished{};
+  if (dropped.replication != model::Replication::quorum) return Unfinished{};
   std::vector<TrashedEntry> entries;
   bool all_listed = true;
   for (const auto& range : ranges) {

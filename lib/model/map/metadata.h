@@ -21,7 +21,7 @@ namespace cantle::model {
 
 constexpr size_t kChangeIdsMax = 256;  // change ids kept in a file
 constexpr uint32_t kFormatMin = 1, kFormatMax = 9;
-constexpr uint32_t kFormatSafeRemoval = 7;  // a push table's survivors exchange records before a dead slot is removed
+constexpr uint32_t kFormatServed = 9;  // daemons raise an older cluster to this format before they serve
 
 struct Metadata {
   uint32_t format = kFormatMin;  // raised by the first operation that needs a newer one

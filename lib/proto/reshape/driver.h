@@ -52,7 +52,6 @@ struct World {
   std::set<model::ServerId> live;                     // partition servers under nodes/active
   // Of a quorum table's partition that the driver's attempt is about, read after the map: no older than it.
   std::map<model::PartitionId, GovernmentSeen> governments = {};
-  uint32_t cluster_format = model::kFormatMax;  // matters only while a push partition is losing a slot
 };
 
 namespace driver {

@@ -123,7 +123,7 @@ MoveStep move_step(const World& world, const model::Partition& partition, const 
   if (quorum) return keep_survivor(world, partition, move, voter_change_step(world, partition, move, changing));
   if (move.removes() && !move.from_dead && changing.state == model::AssignmentState::leaving)
     return driver::Waiting{"the removed replica is sending its records to the others", {changing.server}};
-  if (world.cluster_format >= model::kFormatSafeRemoval && model::survivor_handover(partition) != nullptr) {
+  if (model::survivor_handover(partition) != nullptr) {
     driver::Waiting waiting{"the remaining replicas are exchanging their records", {}};
     for (const auto& a : partition.assignments)
       if (a.id != move.from) waiting.for_whom.push_back(a.server);

@@ -20,7 +20,6 @@
 
 namespace cantle::store {
 
-constexpr uint32_t kChecksumClusterFormat = 3;
 constexpr size_t kDamagedRangesMax = 1024;  // more condemn the index
 
 // The damage state of one snapshot or write transaction, for a layer that keeps rows of Db::records elsewhere.

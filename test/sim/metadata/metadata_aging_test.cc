@@ -66,21 +66,17 @@ class MetadataAging : public testing::Test {
 };
 
 TEST_F(MetadataAging, drop_records_stay_while_a_server_needs_them) {
-  for (const auto& name : children_of(w.coord().tree(), w.layout().active()))
-    w.cluster().usages[{name}].format = meta::kDropPruningFormat;
+  for (const auto& name : children_of(w.coord().tree(), w.layout().active())) w.cluster().usages[{name}] = {};
   const auto tables = add_drop_records(1000);
   auto& usage = w.cluster().usages[{"p1"}];
-  usage.format = meta::kDropPruningFormat - 1;
   usage.tables.emplace_back().table = tables[0];
   usage.trash.emplace_back().table = tables[1];
-  EXPECT_EQ(records_after_pruning(), 1000U) << "the format is too old";
   add_partd({"p8"}, false);
-  usage.format++;
   EXPECT_EQ(records_after_pruning(), 1000U) << "p8 is down";
   add_partd({"p8"}, true);
   EXPECT_EQ(records_after_pruning(), 1000U) << "p8 does not answer";
 
-  w.cluster().usages[{"p8"}].format = usage.format;
+  w.cluster().usages[{"p8"}] = {};
   EXPECT_EQ(records_after_pruning(), meta::kDropRecordsKept + 2);
   for (const auto& kept : {tables[0], tables[1], tables.back()})
     EXPECT_NE(w.coord().value(w.layout().dropped(kept)), nullptr);

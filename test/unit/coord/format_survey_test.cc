@@ -24,6 +24,20 @@ TEST(FormatSurvey, a_refusal_names_every_outdated_server_that_is_not_dead) {
   EXPECT_TRUE(check_format(survey, 2));
 }
 
+TEST(FormatSurvey, only_running_servers_delay_a_start) {
+  FormatSurvey survey;
+  survey.servers = {{{"m1"}, running_server(8)},
+                    {{"p1"}, running_server(9, 0)},
+                    {{"p2"}, running_server(9, 8)},
+                    {{"p3"}, {std::nullopt, NodeInfo{}}}};
+  survey.servers[{"m1"}].info->dead = true;
+  const auto refused = check_running_servers(survey, 9);
+  ASSERT_FALSE(refused);
+  EXPECT_NE(refused.error().text.find("by m1, p2 (its replpush); stop"), std::string::npos);
+  for (const char* id : {"m1", "p2"}) survey.servers[{id}].version.reset();
+  EXPECT_TRUE(check_running_servers(survey, 9));
+}
+
 TEST(FormatSurvey, a_replpush_that_has_not_attached_yet_is_waited_for) {
   FormatSurvey survey;
   survey.servers[{"p1"}] = running_server(2, 0);

@@ -212,7 +212,7 @@ TEST(MoveBatch, no_replica_is_removed_if_the_rest_has_no_live_majority) {
   EXPECT_EQ(w.round(), 0U);
 }
 
-TEST(MoveBatch, survivors_finish_the_removal_of_a_push_replica_that_dies_unless_the_format_is_old) {
+TEST(MoveBatch, survivors_finish_the_removal_of_a_push_replica_that_dies) {
   GoalWorld w(1);
   w.aim({1, 2});
   w.converge();
@@ -221,10 +221,6 @@ TEST(MoveBatch, survivors_finish_the_removal_of_a_push_replica_that_dies_unless_
   w.converge();
   ASSERT_EQ(w.only().moves.size(), 1U);
   EXPECT_TRUE(w.only().moves.front().from_dead);
-  MoveView old{w.world(), w.dead};
-  old.world.cluster_format = model::kFormatSafeRemoval - 1;
-  for (const auto& op : next_move_batch(old, w.random)) w.must(op);
-  EXPECT_FALSE(has_moves(*w.map));
 }
 
 TEST(MoveBatch, a_filled_target_that_is_down_does_not_replace_its_source) {

@@ -14,11 +14,9 @@ class NodeSpace : public ::testing::Test {
  protected:
   NodeSpace() {
     status.server = {"p1"};
-    status.counts = {{"index_bytes", 100}, {"index_free_bytes", 60}, {"journal_bytes", 7}, {"journal_segments", 1}};
     status.tables.emplace_back().name = "t";
     status.tables[0].partitions.emplace_back();
     usage.tables.emplace_back();
-    usage.format = model::kHorizonFormat;
     usage.space.emplace();
     cluster.map = [this](const std::string&) {
       maps_read++;
@@ -27,7 +25,7 @@ class NodeSpace : public ::testing::Test {
   }
   std::string reasons() const {
     std::string all;
-    for (const auto& hold : make_report(status, &usage, cluster).holds)
+    for (const auto& hold : make_report(status, usage, cluster).holds)
       all += (all.empty() ? "" : " ") + hold.space + ":" + hold.reason;
     return all;
   }
@@ -44,19 +42,6 @@ TEST_F(NodeSpace, reads_no_map_without_tombstones_or_lag) {
   usage.space->journal_hold = "retention";
   EXPECT_EQ(reasons(), "journal:retention");
   EXPECT_EQ(maps_read, 0);
-}
-
-TEST_F(NodeSpace, uses_the_status_of_older_servers) {
-  usage.space.reset();
-  usage.index_disk_bytes = 50;  // the other half of the file is holes
-  auto report = make_report(status, &usage, cluster);
-  EXPECT_EQ(report.index_bytes, 40U);
-  EXPECT_EQ(report.free_page_bytes, 10U);
-  EXPECT_EQ(report.journal_bytes, 7U);
-  report = make_report(status, nullptr, cluster);
-  EXPECT_EQ(report.index_bytes, 40U);
-  EXPECT_EQ(report.free_page_bytes, 60U);
-  EXPECT_FALSE(report.records.has_value());
 }
 
 TEST_F(NodeSpace, blames_lag_only_for_push_replicas_that_hold_the_journal) {
@@ -81,8 +66,6 @@ TEST_F(NodeSpace, explains_tombstones) {
   EXPECT_EQ(reasons(), "tombstones:disabled");
   map.reset();
   EXPECT_EQ(reasons(), "tombstones:unknown");
-  usage.format--;
-  EXPECT_EQ(reasons(), "tombstones:format");
 }
 
 TEST_F(NodeSpace, explains_trash_and_lists_each_reader_once) {

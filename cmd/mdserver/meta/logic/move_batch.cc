@@ -105,7 +105,6 @@ class MoveBatch {
       // A dead replica of a push table cannot hand over its records.
       if (move.removes() && map_.replication == model::Replication::push &&
           from->state == model::AssignmentState::leaving) {
-        if (view_.world.cluster_format < model::kFormatSafeRemoval) return model::ops::FinalizeMove{p.id, move.attempt};
         // The removal starts again with `from_dead`, which tells the remaining replicas to take over.
         if (!move.from_dead) return model::ops::CancelMove{p.id, move.attempt};
       }

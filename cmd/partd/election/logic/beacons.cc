@@ -60,7 +60,6 @@ Beacons::Peer* Beacons::meet(const ServerId& server, Incarnation life) {
   anew.life = life;
   if (peer.life.value != 0) anew.told_from = stamp_ + 1;  // to one that was not known all was said
   anew.promised_before = std::max(peer.promised_before, peer.promised_until);
-  anew.clock_offset_ms = peer.clock_offset_ms;
   peer = std::move(anew);
   news_ = true;
   return &peer;
@@ -131,9 +130,6 @@ void Beacons::answered(const Now& now, const model::QuorumBeaconReply& reply) {
   }
   peer->refused = std::move(refused);
   const auto sent = std::find_if(sent_.begin(), sent_.end(), [&](const Sent& s) { return s.stamp == reply.stamp; });
-  // A late answer would make the peer's clock look slow.
-  if (sent != sent_.end() && now.at - sent->at < std::chrono::seconds(1))
-    peer->clock_offset_ms = static_cast<int64_t>(reply.wall_ms) - static_cast<int64_t>(now.wall);
   if (sent != sent_.end()) {
     const auto from = sent->at;
     peer->granted_until = std::max(peer->granted_until, from + kPromise - drift(kPromise));
@@ -303,11 +299,6 @@ Epoch Beacons::refused_at(const PartitionId& partition) const {
     if (it != peer.refused.end()) highest = std::max(highest, it->second.promised);
   }
   return highest;
-}
-
-std::optional<int64_t> Beacons::clock_offset_ms(const ServerId& server) const {
-  const Peer* peer = find(server);
-  return peer == nullptr ? std::nullopt : peer->clock_offset_ms;
 }
 
 bool Beacons::take_news() { return std::exchange(news_, false); }

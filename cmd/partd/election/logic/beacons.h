@@ -134,7 +134,6 @@ class Beacons {
   // The highest epoch for which a peer's last answer refused the partition; 0: none does.
   model::Epoch refused_at(const model::PartitionId& partition) const;
   base::Instant gap_at() const { return gap_at_; }  // the last long gap ended then
-  std::optional<int64_t> clock_offset_ms(const model::ServerId& peer) const;
   // True once after something that an election acts upon at once: a new life, a release, a refusal.
   bool take_news();
 
@@ -151,7 +150,6 @@ class Beacons {
     base::Instant granted_until, answered_at;
     std::unordered_map<model::PartitionId, model::Epoch> accepted_us;
     std::unordered_map<model::PartitionId, Refusal> refused;
-    std::optional<int64_t> clock_offset_ms;
     // what this server grants it
     uint64_t heard_stamp = 0;
     base::Instant heard_at, promised_until, promised_before;  // before: to earlier lives

@@ -74,7 +74,7 @@ uint32_t Applier::slice_parts() const {
 
 // On a full disk, a write must free the row that it replaces at once, which a write to a run does not.
 RunUse Applier::run_use() const {
-  if (!runs_enabled_ || health_.wants_space() || health_.index_full()) return RunUse::none;
+  if (health_.wants_space() || health_.index_full()) return RunUse::none;
   if (env_.config.runs_from == 0) return RunUse::all;
   return health_.index_space().file_bytes >= env_.config.runs_from ? RunUse::scattered : RunUse::none;
 }
@@ -85,7 +85,7 @@ void Applier::begin_job() {
   constexpr base::Duration kPackFor = std::chrono::minutes(1);
   const auto now = env_.clock.now();
   if (health_.wants_space() || health_.index_full()) pack_tombstones_until_ = now + kPackFor;
-  memtable_.begin_job(run_use(), runs_enabled_ && now < pack_tombstones_until_);
+  memtable_.begin_job(run_use(), now < pack_tombstones_until_);
 }
 
 void Applier::seal() {

@@ -40,7 +40,6 @@ class Applier {
   void drain(Done done, bool or_full = false);
   bool has_unapplied(const model::PartitionId& partition) const;
   void check_drains();
-  void enable_runs() { runs_enabled_ = true; }
 
   bool job_running() const { return job_running_; }
   uint64_t applied_records() const { return applied_records_; }
@@ -70,7 +69,6 @@ class Applier {
   Readers& readers_;
   QuorumTails& tails_;
 
-  bool runs_enabled_ = env_.identity.format >= kRunsClusterFormat;
   base::Instant pack_tombstones_until_{};
   base::Instant apply_began_{}, apply_ended_{};
   base::Duration apply_took_{}, step_took_{};

@@ -72,7 +72,7 @@ struct ApplyLimits {
 class ApplyJob {
  public:
   ApplyJob(std::shared_ptr<Index> index, std::shared_ptr<Half> half, Pending pending, Identity identity,
-           model::Version highest, ApplyLimits limits, CompressionPolicy<model::ExtentId> compression = {});
+           model::Version highest, ApplyLimits limits, CompressionPolicy<model::ExtentId> compression);
   // One transaction. no_space: nothing happened, step() again later. True: that was the last.
   base::Result<bool> step() { return step(1); }
   // The same with the limits of a slice divided by `parts`.

@@ -9,10 +9,9 @@ namespace cantle::store {
 
 template <class Id>
 struct CompressionPolicy {
-  bool enabled = false;  // by the cluster format
   std::set<Id> exempt{};
 
-  Compression of(const Id& id) const { return enabled && !exempt.contains(id) ? Compression::zstd : Compression::none; }
+  Compression of(const Id& id) const { return exempt.contains(id) ? Compression::none : Compression::zstd; }
 };
 
 }  // namespace cantle::store

@@ -7,8 +7,6 @@
 namespace cantle::store {
 namespace {
 
-constexpr uint32_t kMigrateRows = 5000;  // per tick
-
 // Nobody would ever repair these ranges, and a future extent could fall into one.
 template <class Extents>
 std::vector<model::Interval> without_owner(std::vector<model::Interval> damaged, const Extents& extents) {
@@ -74,11 +72,11 @@ void IndexIntegrity::tick() {
       for (const auto& keys : without_owner(damaged, extents)) TRY(txn.lift_quarantine(keys));
       return txn.quarantine_damage();
     });
-  if (!enabled_ || state.checksummed || health_.read_only()) return;
+  if (state.checksummed || health_.read_only()) return;
   busy_ = true;
   const auto extents = std::make_shared<std::map<model::ExtentId, ExtentRow>>();
-  auto migrate = [extents](WriteTxn& txn) -> base::Status {
-    TRY(txn.add_checksums(kMigrateRows));
+  auto migrate = [extents, rows_max = env_.config.checksum_rows](WriteTxn& txn) -> base::Status {
+    TRY(txn.add_checksums(rows_max));
     TRY_ASSIGN(const auto rows, read_extents(txn));  // the last step resets their sums
     *extents = {rows.begin(), rows.end()};
     return base::ok();

@@ -15,7 +15,6 @@ class IndexIntegrity {
       : env_(env), catalog_(catalog), health_(health), index_writer_(index_writer), readers_(readers) {}
 
   void tick();
-  void enable_checksums() { enabled_ = true; }
   std::vector<Engine::Damage> damaged() const;
   base::Status replace(const model::PartitionId& partition, const model::Interval& interval, std::string records,
                        Done done);
@@ -29,7 +28,6 @@ class IndexIntegrity {
   IndexWriter& index_writer_;
   Readers& readers_;
 
-  bool enabled_ = env_.identity.format >= kChecksumClusterFormat;
   bool busy_ = false;
 };
 

@@ -106,7 +106,7 @@ void Memtable::begin_job(RunUse runs, bool pack_tombstones) {
   if (pending_.from.sequence == 0) pending_.from = pending_.upto;
   auto half = overlay_.seal();
   const auto& tables = catalog_.compression();
-  CompressionPolicy<model::ExtentId> compression{tables.enabled};
+  CompressionPolicy<model::ExtentId> compression;
   if (!tables.exempt.empty())
     for (const auto& [partition, log] : catalog_.live())
       if (tables.exempt.contains(log->row().table))

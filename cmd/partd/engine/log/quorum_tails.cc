@@ -145,7 +145,7 @@ void QuorumTails::gather_rows() {
     if (!log->indexed() &&
         std::none_of(memtable_.pending().reshapes.begin(), memtable_.pending().reshapes.end(), makes))
       continue;
-    if (prunes_epochs_) log->quorum()->prune_epochs(log->row().applied.lsn, env_.config.epochs_kept);
+    log->quorum()->prune_epochs(log->row().applied.lsn, env_.config.epochs_kept);
     memtable_.note_row(partition, quorum_row(*log));
     log->quorum()->row_queued();
   }

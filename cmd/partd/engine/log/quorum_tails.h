@@ -38,7 +38,6 @@ class QuorumTails {
   QuorumRow quorum_row(const Log& log) const;
   void gather_rows();  // of quorum logs, for the half that is about to be applied
   bool rows_due() const;
-  void enable_epoch_pruning() { prunes_epochs_ = true; }
 
   uint64_t tail_held() const { return tail_held_; }
 
@@ -56,7 +55,6 @@ class QuorumTails {
   LogTrash& log_trash_;
 
   uint64_t tail_held_ = 0;  // payload bytes
-  bool prunes_epochs_ = env_.identity.format >= kEpochPruningClusterFormat;
 };
 
 }  // namespace cantle::store

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "lib/model/messages/mark_lapse.h"
-#include "lib/model/messages/unknown_method.h"
 #include "lib/model/txn_failure.h"
 
 namespace cantle::proto::marks {
@@ -34,8 +33,7 @@ std::vector<Taker::Send> Taker::on_reply(const Send& send, base::Result<model::M
   if (!reply) {
     needed_lapse_ms_ = std::max(needed_lapse_ms_, model::needed_lapse_ms(reply.error()));
     if (reply.error().detail == model::kStuckLock) return fail(reply.error());
-    if (!error_ || !model::is_unknown_method(*error_)) error_ = reply.error();
-    if (!model::is_unknown_method(*error_)) error_ = std::move(reply).error().wrap("server " + send.to.name);
+    error_ = std::move(reply).error().wrap("server " + send.to.name);
     // In the first round, the server may turn out to lead nothing.
     if (step_ != MarkStep::quiet) return fail(*error_);
     // A leader has refused. If the others went on, they would be resting when it is ready again.

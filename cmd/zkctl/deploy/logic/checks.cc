@@ -176,6 +176,21 @@ void check_coordination(const State& state, Words& problems) {
         "no metadata server has survived; see Recover from the loss of all hosts in cantle-install(7)");
 }
 
+// A server of 1.0.0 or later waits until no older one runs, and then raises the format for good. A rolling restart would
+// wait for the first host forever, or end the chance to roll back without notice.
+void check_format(const State& state, Words& problems) {
+  const auto is_old = [&](const HostState& host) { return state.lacks_tls(host); };
+  const auto runs_old_server = [](const HostState& host) {
+    return host.facts.has("lacks", "zookeeper-tls") && std::ranges::any_of(host.facts.all("running"), is_server);
+  };
+  if (state.cluster.format >= model::kFormatServed || std::ranges::all_of(state.hosts, is_old)) return;
+  if (state.cluster.live.empty() && std::ranges::none_of(state.hosts, runs_old_server)) return;
+  problems.push_back("the cluster has format " + std::to_string(state.cluster.format) +
+                     ", but a rolling upgrade needs release 0.9.0 and format " + std::to_string(model::kFormatServed) +
+                     "; run systemctl stop cantle.target on every host and deploy again or, to stay online, first "
+                     "deploy the package of 0.9.0 and run zkctl upgrade");
+}
+
 std::string revision_problem(const State& state) {
   const auto own = state.revisions.current();
   for (const auto& [place, revision] : state.deployed_revisions()) {
@@ -196,6 +211,7 @@ Words find_problems(const State& state) {
   // Any other problem could follow from this one.
   if (auto problem = revision_problem(state); !problem.empty()) return {problem};
   Words problems;
+  check_format(state, problems);
   for (const auto& host : state.hosts)
     for (const auto& problem : host_problems(state, host)) problems.push_back(host.address + ": " + problem);
   if (!state.leaving.empty() && !state.needs_rebuild()) check_removals(state, problems);

@@ -10,6 +10,7 @@
 
 #include "cmd/zkctl/deploy/logic/revisions.h"
 #include "cmd/zkctl/deploy/logic/tls_stages.h"
+#include "lib/model/map/metadata.h"
 
 namespace cantle::deploy {
 
@@ -83,6 +84,7 @@ struct TableState {
 struct ClusterState {
   std::string unreachable{};  // why the coordination service could not be read
   std::string uuid{};         // empty: there is no cluster
+  uint32_t format = model::kFormatServed;
   // Server IDs. A retired server is marked dead and, if it is a partition server, drained.
   std::set<std::string> known{}, live{}, retired{};
   std::set<size_t> ensemble{};          // the numbers of ZooKeeper's members

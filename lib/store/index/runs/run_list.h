@@ -14,7 +14,6 @@
 
 namespace cantle::store {
 
-constexpr uint32_t kRunsClusterFormat = 5;
 constexpr size_t kSortedRunsMax = 48;             // with this many, flushes write to the tree
 constexpr std::string_view kRunListKey = "runs";  // in Db::meta
 

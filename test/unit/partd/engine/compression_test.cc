@@ -25,8 +25,11 @@ std::string padded_noise(size_t size, size_t noise) {
 
 class CompressingStore : public Store {
  public:
-  explicit CompressingStore(uint32_t format = model::kCompressionFormat, bool runs = false) {
-    identity.format = format;
+  explicit CompressingStore(bool runs = false, bool old_index = false) {
+    if (old_index) {
+      EXPECT_TRUE(make_old_index());
+    }
+    config.uncompressed_tables = {};
     config.segment_bytes = 256 << 10;
     if (runs) config.runs_from = 0;
     EXPECT_TRUE(open() && create(1, 1));
@@ -62,7 +65,8 @@ TEST(Compression, applies_to_medium_values_that_shrink_by_a_quarter) {
 
 TEST(Compression, reads_hashes_and_snapshots_use_the_original_bytes) {
   for (const bool runs : {false, true}) {
-    CompressingStore s(model::kCompressionFormat, runs), plain(model::kCompressionFormat - 1);
+    CompressingStore s(runs), plain;
+    plain.engine->set_uncompressed({Store::kTable});
     base::SeededRandom random(1);
     for (int i = 0; i < 80; i++) {
       const size_t size = 1 + random.below(i % 2 == 0 ? 5000 : 35000);
@@ -98,10 +102,8 @@ TEST(Compression, a_direct_get_keeps_the_previous_small_value_valid) {
   EXPECT_EQ(first.value, std::string(2000, 'a'));
 }
 
-TEST(Compression, waits_for_the_cluster_format_and_raises_the_index_format) {
-  CompressingStore s(model::kCompressionFormat - 1);
-  EXPECT_FALSE(s.compresses());
-  s.engine->enable_compression();
+TEST(Compression, the_first_compressed_value_raises_the_index_format) {
+  CompressingStore s;
   EXPECT_FALSE(s.compresses(padded_noise(2000, 2000)));
   EXPECT_EQ(s.index_format(), 2U);
   EXPECT_TRUE(s.compresses());
@@ -111,10 +113,8 @@ TEST(Compression, waits_for_the_cluster_format_and_raises_the_index_format) {
 }
 
 TEST(Compression, waits_for_the_migration_to_checksums) {
-  CompressingStore s(1);
-  s.engine->enable_compression();
+  CompressingStore s(/*runs=*/false, /*old_index=*/true);
   ASSERT_FALSE(s.compresses());
-  s.engine->enable_checksums();
   s.settle();
   EXPECT_TRUE(s.compresses());
 }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "lib/store/disk/live_page.h"
+#include "cmd/partd/engine/catalog.h"
 #include "cmd/partd/engine/engine.h"
 #include "lib/store/index/mem_index.h"
 #include "lib/wire/block.h"
@@ -88,6 +89,7 @@ class Gate final : public Executor {
 
 class Store {
  public:
+  static inline const model::TableUuid kTable = id_of<model::TableUuid>(7);
   MemDisk disk;
   MemIndexFiles files;
   MemIndexFactory factory{files};
@@ -102,7 +104,7 @@ class Store {
   uint64_t ms = 1000;
 
   Store() {
-    identity.format = 3;
+    config.uncompressed_tables = {&kTable, 1};  // so that the size of a value in the index is known
     config.segment_bytes = 64 << 10;
     config.overlay_bytes = 256 << 10;
     config.reserve_bytes = 1 << 20;
@@ -124,6 +126,17 @@ class Store {
     engine->on_fatal([this](const base::Error& e) { fatal.push_back(e.text); });
     return base::ok();
   }
+  // Call before the first open(). The index stays without checksums, as in release 0.1.0, until the engine ticks.
+  base::Status make_old_index() {
+    MetaRow meta;
+    meta.server = identity.server.name;
+    meta.cluster = identity.cluster;
+    meta.applied = kBeginning;
+    TRY_ASSIGN(const auto index, factory.open());
+    TRY_ASSIGN(const auto txn, index->begin());
+    TRY(write_meta(*txn, meta));
+    return txn->commit();
+  }
   void run() { lanes->run_all(); }
   void pass(base::Duration d) {
     clock.at = clock.at + d;
@@ -135,7 +148,7 @@ class Store {
   }
   base::Status create(uint8_t p, uint8_t a, model::Interval interval = {}) {
     base::Status got = base::fail(base::Code::cancelled, "no answer");
-    TRY(engine->create({tenure(p, a), id_of<model::TableUuid>(7), {p}, interval},
+    TRY(engine->create({tenure(p, a), kTable, {p}, interval},
                        [&](const base::Status& s) { got = s; }));
     run();
     return got;

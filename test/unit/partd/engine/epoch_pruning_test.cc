@@ -32,11 +32,8 @@ class EpochPruning : public testing::Test {
   QuorumStore s;
 };
 
-TEST_F(EpochPruning, waits_for_the_cluster_format) {
-  add_epochs(9);
-  EXPECT_EQ(s.log().epochs.size(), 9U);
-  s.engine->enable_epoch_pruning();
-  add_epochs(1);
+TEST_F(EpochPruning, keeps_the_newest_epochs_across_a_power_loss) {
+  add_epochs(10);
   const auto epochs = s.log().epochs;
   EXPECT_EQ(epochs.size(), 3U);
   s.lose_power();
@@ -44,7 +41,6 @@ TEST_F(EpochPruning, waits_for_the_cluster_format) {
 }
 
 TEST_F(EpochPruning, keeps_the_epochs_that_a_truncation_exposes) {
-  s.engine->enable_epoch_pruning();
   add_epochs(5);
   add_epochs(1, false);
   const auto committed = s.log().end;
@@ -56,7 +52,6 @@ TEST_F(EpochPruning, keeps_the_epochs_that_a_truncation_exposes) {
 }
 
 TEST_F(EpochPruning, followers_and_watches_cannot_read_pruned_epochs) {
-  s.engine->enable_epoch_pruning();
   add_epochs(10);
   ASSERT_EQ(s.engine->oldest_epoch_start(partition(1)).value, 15U);
   EXPECT_TRUE(s.read_log(15));

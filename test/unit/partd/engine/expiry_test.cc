@@ -215,7 +215,7 @@ TEST(StoredExpiryModel, searches_match_the_records_through_crashes_splits_merges
     SCOPED_TRACE(seed);
     std::mt19937_64 random(seed);
     ExpiryStore s;
-    s.identity.format = 7;
+    s.config.uncompressed_tables = {};
     s.config.runs_from = seed % 2 == 0 ? 0 : UINT64_MAX;
     s.config.slice_records = 16;
     ASSERT_TRUE(s.open());

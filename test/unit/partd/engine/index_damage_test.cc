@@ -28,15 +28,18 @@ void flush(Store& s) {
   for (int i = 0; i < 4; i++) s.pass(std::chrono::milliseconds(1100));
 }
 
+void flush_without_tick(Store& s) { s.hash(1); }
+
 // Two replicas with the same records, next to each other in the index.
-Records populate(Store& s) {
+Records populate(Store& s, void (*apply)(Store&) = flush) {
   EXPECT_TRUE(s.open() && s.create(1, 1) && s.create(2, 2));
   Records records;
   std::vector<model::Record> block;
   for (uint64_t i = 0; i < 12; i += 2)
     block.push_back(records[key_of(i)] = put(key_of(i), std::string(i == 4 ? 9000 : 3, 'v'), 1 + i));
   EXPECT_TRUE(s.append(1, block) && s.append(2, block));
-  flush(s);
+  s.run();
+  apply(s);
   return records;
 }
 
@@ -153,8 +156,8 @@ TEST(IndexDamage, a_deduplication_row_with_a_damaged_key_stops_the_store) {
 
 TEST(IndexDamage, migration_survives_writes_and_a_crash_after_every_step) {
   Store s;
-  s.identity.format = 1;
-  auto records = populate(s);
+  ASSERT_TRUE(s.make_old_index());
+  auto records = populate(s, flush_without_tick);
   uint64_t steps = 0;
   for (; !s.engine->index().health().checksummed; steps++) {
     for (const bool commit : {false, true}) {
@@ -163,7 +166,8 @@ TEST(IndexDamage, migration_survives_writes_and_a_crash_after_every_step) {
     }
     const auto record = records[key_of(steps * 5 % 13)] = put(key_of(steps * 5 % 13), "new", 100 + steps);
     ASSERT_TRUE(s.append(1, {record}) && s.append(2, {record}));
-    flush(s);
+    s.run();
+    flush_without_tick(s);
     ASSERT_TRUE(s.open());
     ASSERT_FALSE(s.engine->report().index_rebuilt);
     ASSERT_EQ(failed_reads(s, 1, records) + failed_reads(s, 2, records), 0);
@@ -171,12 +175,11 @@ TEST(IndexDamage, migration_survives_writes_and_a_crash_after_every_step) {
   EXPECT_GT(steps, 5U);
 }
 
-TEST(IndexDamage, checksums_are_added_only_after_they_are_enabled) {
+TEST(IndexDamage, an_old_index_gets_checksums_in_the_background) {
   Store s;
-  s.identity.format = 2;
-  const auto records = populate(s);
+  ASSERT_TRUE(s.make_old_index());
+  const auto records = populate(s, flush_without_tick);
   EXPECT_FALSE(s.engine->index().health().checksummed);
-  s.engine->enable_checksums();
   flush(s);
   EXPECT_TRUE(s.engine->index().health().checksummed);
   EXPECT_EQ(failed_reads(s, 1, records), 0);

@@ -267,8 +267,7 @@ TEST(SortedRuns, merges_keep_runs_few_and_rewrite_a_row_once_per_sevenfold_growt
 // A store whose index is large enough for runs, with 2,000 records in partition 1.
 class RunStore : public Store {
  public:
-  explicit RunStore(uint32_t format) {
-    identity.format = format;
+  RunStore() {
     config.segment_bytes = 1 << 20;
     config.overlay_bytes = 8 << 20;
     config.runs_from = 1;
@@ -291,7 +290,7 @@ class RunStore : public Store {
 };
 
 TEST(SortedRuns, only_large_scattered_flushes_go_to_runs) {
-  RunStore s(kRunsClusterFormat);
+  RunStore s;
   s.load(2000, 4000, 1, 600);
   s.load(0, 4000, 20);
   EXPECT_EQ(s.flushed(), 0U);
@@ -303,7 +302,7 @@ TEST(SortedRuns, only_large_scattered_flushes_go_to_runs) {
 }
 
 TEST(SortedRuns, a_small_flush_of_scattered_expiries_goes_to_a_run) {
-  RunStore s(kRunsClusterFormat);
+  RunStore s;
   s.load(2000, 4000, 1, 600);
   std::vector<model::Record> expiries;
   for (int n = 0; n < 4000; n += 40) expiries.emplace_back(del("k" + std::to_string(100000 + n), s.ms)).expires_ms = 1;
@@ -314,7 +313,7 @@ TEST(SortedRuns, a_small_flush_of_scattered_expiries_goes_to_a_run) {
 }
 
 TEST(SortedRuns, on_a_full_disk_tombstones_replace_only_older_rows_and_go_to_a_run) {
-  RunStore s(kRunsClusterFormat);
+  RunStore s;
   s.config.reserve_bytes = UINT64_MAX / 2;
   ASSERT_TRUE(s.open());
   s.pass(std::chrono::seconds(2));
@@ -328,18 +327,8 @@ TEST(SortedRuns, on_a_full_disk_tombstones_replace_only_older_rows_and_go_to_a_r
   EXPECT_EQ(s.engine->index().runs()->runs.at(0).shadows, 0U);
 }
 
-TEST(SortedRuns, runs_wait_for_the_cluster_format) {
-  RunStore s(kRunsClusterFormat - 1);
-  s.load(0, 2000, 1);
-  EXPECT_EQ(s.engine->status().runs, 0U);
-  s.load(0, 2000, 1, 600);
-  s.engine->enable_runs();
-  s.load(0, 2000, 1);
-  EXPECT_EQ(s.engine->status().runs, 1U);
-}
-
 TEST(SortedRuns, a_cold_get_does_not_use_a_row_that_was_replaced_while_it_waited) {
-  RunStore s(kRunsClusterFormat);
+  RunStore s;
   s.load(0, 2000, 1);
   s.files.cold = true;
   for (const bool replaced : {false, true}) {
@@ -358,7 +347,7 @@ TEST(SortedRuns, a_cold_get_does_not_use_a_row_that_was_replaced_while_it_waited
 }
 
 TEST(SortedRuns, merges_wait_for_an_old_snapshot) {
-  RunStore s(kRunsClusterFormat);
+  RunStore s;
   const auto reader = s.engine->index().reader();
   ASSERT_TRUE(reader->renew());
   for (int i = 0; i < 40; i++) s.load(0, 1, 1);
@@ -372,7 +361,7 @@ TEST(SortedRuns, merges_wait_for_an_old_snapshot) {
 }
 
 TEST(SortedRuns, status_reports_runs_that_pile_up_until_they_are_merged) {
-  RunStore s(kRunsClusterFormat);
+  RunStore s;
   s.config.runs_from = 0;
   ASSERT_TRUE(s.open());
   // Merges start at ticks, and these flushes have none.
@@ -397,7 +386,7 @@ TEST(SortedRuns, status_reports_runs_that_pile_up_until_they_are_merged) {
 }
 
 TEST(SortedRuns, cold_gets_that_wait_for_a_read_thread_are_all_answered) {
-  RunStore s(kRunsClusterFormat);
+  RunStore s;
   s.load(0, 1500, 1);
   s.files.cold = true;
   s.gate.shut.insert(Lane::read);
@@ -416,7 +405,7 @@ TEST(SortedRuns, cold_gets_that_wait_for_a_read_thread_are_all_answered) {
 }
 
 TEST(SortedRuns, merges_free_the_rows_that_runs_replace) {
-  RunStore s(kRunsClusterFormat);
+  RunStore s;
   s.load(0, 2000, 1);
   s.settle();
   EXPECT_EQ(s.engine->status().runs, 1U);

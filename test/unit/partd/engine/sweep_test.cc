@@ -7,7 +7,6 @@ namespace {
 class Sweeping : public testing::Test, public Store {
  protected:
   void SetUp() override {
-    identity.format = model::kHorizonFormat;
     ASSERT_TRUE(open());
     ASSERT_TRUE(create(1, 1));
   }
@@ -54,7 +53,6 @@ TEST_F(Sweeping, erased_rows_leave_the_counts_and_the_cache_and_do_not_return_af
 }
 
 TEST_F(Sweeping, records_between_many_erased_rows_stay_intact_in_the_tree_and_in_runs) {
-  identity.format = kRunsClusterFormat;
   for (const uint64_t runs_from : {UINT64_MAX, uint64_t{0}}) {
     config.runs_from = runs_from;
     ASSERT_TRUE(open());
