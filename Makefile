@@ -179,7 +179,7 @@ $(B)/bin/respgate $(B)/test/unit_respgate $(B)/test/sim $(B)/test/drill: private
 
 # The client library. Raise the number in its name when a change to lib/api/cantle breaks compiled programs.
 # It is never unloaded, because the thread of a closed client may still be running.
-LIBRARY := libcantle.so.0
+LIBRARY := libcantle.so.1
 LIBRARY_FLAGS := -shared -Wl,-soname,$(LIBRARY),--version-script,lib/api/exports.map,--gc-sections,-z,nodelete $(if $(SAN),,-z defs)
 $(B)/lib/$(LIBRARY): $(call objects,lib/api) $(ALL_ARCHIVES) lib/api/exports.map
 	$(call link,$(LIBRARY_FLAGS))

@@ -16,8 +16,9 @@
  * Cancellation: freeing a future discards its result. The request goes on, so a write may still be applied.
  * Fork: in the child, requests on inherited handles fail with CANTLE_CANCELLED. Free them and open a new client.
  *
- * In options, zero selects the default, and NULL selects all defaults. Times are in milliseconds. A later release may
- * add fields to the end of cantle_result; the other structures do not change.
+ * In options, zero selects the default, and NULL selects all defaults. Times are in milliseconds.
+ * Later releases may add fields to the end of cantle_result and of the five options structures; the others do not
+ * change. So set `size` in options to the sizeof of the structure. 0 means the layout of release 1.0, which ends there.
  */
 #ifndef CANTLE_H
 #define CANTLE_H
@@ -60,7 +61,7 @@ enum {
   CANTLE_CONFLICT = 100 /* run the transaction again */
 };
 
-/* The release of the library, such as "0.9.0". */
+/* The release of the library, such as "1.0.0". */
 const char* cantle_version(void);
 
 /* --- Records and results --- */
@@ -166,6 +167,7 @@ typedef struct cantle_client_options {
   int64_t timeout_ms;   /* for each request, including retries; default: 10 seconds */
   uint64_t max_pending; /* further requests fail with CANTLE_OVERLOADED; default: 4096 */
   bool stored;          /* return encoded Redis values as they are stored; see cantle-redis-format(5) */
+  size_t size;
 } cantle_client_options;
 
 /* Connects on first use. If the options are invalid, every request reports that. */
@@ -191,6 +193,7 @@ typedef struct cantle_table_options {
   uint32_t replicas;
   uint32_t buckets;
   int64_t timeout_ms;
+  size_t size;
 } cantle_table_options;
 
 /* Also succeeds if the table exists, unless its keyspace or replication differs from one that is given. */
@@ -226,6 +229,7 @@ typedef struct cantle_options {
   cantle_bytes expected; /* the value or version for `expect` */
   bool keep_ttl;         /* put: an existing record keeps its expiry time */
   bool dry_run;          /* delete_prefix: only count */
+  size_t size;
 } cantle_options;
 
 typedef int32_t cantle_op_kind;
@@ -354,6 +358,7 @@ typedef struct cantle_watch_options {
   cantle_bytes cursor; /* resume here; default: start now */
   bool initial;        /* without a cursor: start with the current contents */
   int64_t timeout_ms;  /* fail when a partition has been unreachable for this long; default: 30 seconds */
+  size_t size;
 } cantle_watch_options;
 
 cantle_watch* cantle_watch_open(cantle_client* client, const char* table, const cantle_watch_options* options);
@@ -370,6 +375,7 @@ typedef struct cantle_lock_options {
   int64_t ttl_ms;     /* a dead holder keeps the lock this long; 1 second to 24 hours; default: 15 seconds */
   const char* owner;  /* stored in the record; default: the host name and process ID */
   int64_t timeout_ms; /* for acquiring and releasing while the cluster does not answer */
+  size_t size;
 } cantle_lock_options;
 
 /* A handle acquires its lock once. The client then renews it in the background. */

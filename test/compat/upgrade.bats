@@ -172,16 +172,17 @@ works() {
   run -75 partc put copied demoted v
 }
 
-@test "profile $OLD_PROFILE: a program built against libcantle $LAST_VERSION runs with either library" {
+@test "profile $OLD_PROFILE: a C++ program written for libcantle $LAST_VERSION links and runs with either library" {
   git -C "$BATS_TEST_DIRNAME/../.." archive "$LAST_RELEASE" lib/api/cantle test/library/api_test.cc | tar -x
-  g++ -std=c++20 -Ilib/api test/library/api_test.cc "$OLD_BIN/../lib/libcantle.so.0" -lgtest_main -lgtest -o api_test
+  g++ -std=c++20 -Ilib/api -c test/library/api_test.cc
   server stop respgate
-  for bin in "$CANTLE_BIN" "$OLD_BIN"; do
+  for library in "$CANTLE_BIN/../lib/libcantle.so.1" "$OLD_BIN/../lib/libcantle.so.0"; do
+    g++ api_test.o "$library" -lgtest_main -lgtest -o api_test
     drop_tables
     zkctl table create orders --replication quorum
     zkctl table create pushed --replication push
     zkctl table create places --replication quorum --keyspace space:2
     zkctl table create ledger --replication quorum --keyspace hash --buckets 2
-    LD_LIBRARY_PATH=$bin/../lib ENDPOINTS=$(zkctl cat nodes/active/p1 | sed -n 's/^tcp: //p') ./api_test --gtest_filter='Api.*'
+    LD_LIBRARY_PATH=${library%/*} ENDPOINTS=$(zkctl cat nodes/active/p1 | sed -n 's/^tcp: //p') ./api_test --gtest_filter='Api.*'
   done
 }

@@ -12,7 +12,7 @@ eventually() { timeout 90 bash -c "until $1; do sleep 0.2; done"; }
 override() { printf '%s\n' '[Service]' "${@:2}" | install -D -m 644 /dev/stdin "/etc/systemd/system/$1.d/override.conf"; }
 
 apt-get -qq install --no-install-recommends ./*.deb openssl rclone
-ldconfig -p | grep libcantle.so.0
+ldconfig -p | grep libcantle.so.1
 [ "$(ldd -r /usr/lib/*/libcantle.so /usr/bin/{partd,respgate,zkctl} | grep -cE 'not found|undefined')" = 0 ]
 python3 -c 'import cantle, ssl'
 echo "ok: the packages install"
@@ -92,7 +92,7 @@ pid=$(property partd@p1 MainPID)
 dpkg -i cantle_*.deb
 [ "$(property partd@p1 MainPID)" = "$pid" ]
 systemctl start partc-backup@daily.timer
-dpkg --purge cantle libcantle-dev libcantle0 python3-cantle
+dpkg --purge cantle libcantle-dev libcantle1 python3-cantle
 [ ! -e /usr/lib/python3/dist-packages/cantle ]
 [ "$(property partc-backup@daily.timer ActiveState)" = inactive ]
 eventually '! pgrep -u cantle'

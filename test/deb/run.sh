@@ -67,7 +67,7 @@ run_test() {
     options+=(--bind-ro "$trixie-hosts:/image-trixie")
   fi
   mkdir "$root/test"
-  cp "$packages"/{cantle,libcantle0,libcantle-dev,python3-cantle}_*.deb "$here"/*.{sh,py,service} "$here/../lib/example_config.sh" "$root/test"
+  cp "$packages"/{cantle,libcantle1,libcantle-dev,python3-cantle}_*.deb "$here"/*.{sh,py,service} "$here/../lib/example_config.sh" "$root/test"
   [ "$1" != upgrade ] || cp "${DEB_090:-$(package_090)}" "$root/test/old.deb"
   [ "$1" != guest ] ||
     in_root "$root" sh -c 'apt-get -qq update &&

@@ -90,7 +90,7 @@ TEST_F(CInterface, every_function_refuses_a_null_or_failed_client) {
 
 TEST_F(CInterface, null_handles_and_pointers_are_errors) {
   const cantle_bytes null_data{nullptr, 3};
-  const cantle_table_options null_options{nullptr, nullptr, nullptr, 2, 0, 0, 0};
+  const cantle_table_options null_options{nullptr, nullptr, nullptr, 2, 0, 0, 0, 0};
   const cantle_range no_table{};
   for (auto* future :
        {static_cast<cantle_future*>(nullptr), cantle_close(nullptr), cantle_txn_read(nullptr, nullptr, 0),
@@ -122,6 +122,55 @@ TEST_F(CInterface, an_option_is_never_ignored) {
     change(options);
     EXPECT_EQ(code_of(cantle_get(client, "orders", key, &options)), CANTLE_INVALID);
   }
+}
+
+// Calls `request` as a program would that was compiled with one more field in `Options`.
+template <class Options, class Request>
+void check_option_sizes(const Options& options, const Request& request) {
+  struct {
+    Options known;
+    uint64_t added;
+  } later{options, 0};
+  const auto with_size = [&](size_t size) {
+    later.known.size = size;
+    return request(&later.known);
+  };
+  for (const size_t size : {size_t{0}, sizeof options, sizeof later}) EXPECT_EQ(with_size(size), CANTLE_OK) << size;
+  for (const size_t size : {size_t{1}, sizeof options - 1, size_t{4097}, SIZE_MAX})
+    EXPECT_EQ(with_size(size), CANTLE_INVALID) << size;
+  later.added = uint64_t{1} << 63;
+  EXPECT_EQ(with_size(sizeof later), CANTLE_INVALID);
+  for (const size_t size : {size_t{0}, sizeof options}) EXPECT_EQ(with_size(size), CANTLE_OK) << size;
+}
+
+TEST_F(CInterface, options_of_a_later_release_are_accepted_unless_they_set_an_unknown_field) {
+  cantle_client_options client_options{};
+  client_options.endpoints = getenv("ENDPOINTS");
+  check_option_sizes(client_options, [](const auto* options) {
+    auto* opened = cantle_open(options);
+    const auto code = cantle_open_error(opened, nullptr);
+    code_of(cantle_close(opened));
+    cantle_client_free(opened);
+    return code;
+  });
+  check_option_sizes(cantle_table_options{},
+                     [&](const auto* options) { return code_of(cantle_create_table(client, "orders", options)); });
+  check_option_sizes(cantle_options{}, [&](const auto* options) {
+    return code_of(cantle_put(client, "orders", cantle_text_key("c/sized"), value, options));
+  });
+  check_option_sizes(cantle_watch_options{}, [&](const auto* options) {
+    auto* watch = cantle_watch_open(client, "orders", options);
+    const auto code = code_of(cantle_watch_next(watch, 0));
+    cantle_watch_free(watch);
+    return code;
+  });
+  check_option_sizes(cantle_lock_options{}, [&](const auto* options) {
+    auto* lock = cantle_lock_new(client, "orders", cantle_text_key("c/sized-lock"), options);
+    const auto code = code_of(cantle_lock_acquire(lock, CANTLE_FOREVER));
+    code_of(cantle_lock_release(lock));
+    cantle_lock_free(lock);
+    return code;
+  });
 }
 
 TEST_F(CInterface, a_refused_operation_prevents_the_commit) {

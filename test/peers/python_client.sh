@@ -10,7 +10,7 @@ source "$(dirname "$0")/../bench/lib.bash"
 source "$here/../bench/etcd.bash"
 here=$(realpath "$here")
 export PYTHONPATH=$here/../../lib/api/python PYTHONDONTWRITEBYTECODE=1
-CANTLE_LIBRARY=$(dirname "$(command -v partd)")/../lib/libcantle.so.0
+CANTLE_LIBRARY=$(dirname "$(command -v partd)")/../lib/libcantle.so.1
 export CANTLE_LIBRARY
 read -ra thread_counts <<<"${THREADS:-1 8}"
 

@@ -33,7 +33,7 @@ def import_cantle() -> None:
     shared = {path.name.partition(".")[0] for path in added - private}
     assert shared <= {"libssl", "libcrypto", "libstdc++", "libgcc_s", "libzstd"}, f"from the system: {shared}"
     assert any(path.name.startswith("libxxhash") for path in private), private
-    for soname in "libcantle.so.0", "libuv.so.1", "libisal.so.2", "libmurmurhash.so.2":
+    for soname in "libcantle.so.1", "libuv.so.1", "libisal.so.2", "libmurmurhash.so.2":
         assert not is_loaded(soname), f"other modules would get the wheel's {soname}"
 
 

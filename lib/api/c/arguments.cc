@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "lib/base/version.h"
 #include "lib/model/messages/large_txn.h"
 #include "lib/model/space/point.h"
 
@@ -74,6 +75,17 @@ TxnOp op_with_key(const cantle_op& op) {
 }  // namespace
 
 void refuse(const std::string& problem, ErrorCode code) { throw Exception({code, problem}); }
+
+size_t options_bytes(const void* options, size_t size, size_t first_size, size_t known_size) {
+  constexpr size_t kSizeMax = 4096;  // a larger size is more likely to be uninitialized than real
+  if (size == 0) return first_size;
+  if (size < first_size || size > kSizeMax)
+    refuse("the size field of the options is " + std::to_string(size) + "; set it to the sizeof of the structure");
+  if (std::string_view(static_cast<const char*>(options), size).find_first_not_of('\0', known_size) !=
+      std::string::npos)
+    refuse("the options set a field that libcantle " CANTLE_VERSION " does not have; upgrade the library");
+  return std::min(size, known_size);
+}
 
 void check_array(const void* items, size_t count, std::string_view what) {
   check_size(items, count, model::kLargeTxnOpsMax, what, "items");

@@ -3,6 +3,8 @@
 // These functions throw Exception, which new_future() turns into the request's result. `what` names the argument.
 #pragma once
 
+#include <cstddef>
+#include <cstring>
 #include <span>
 #include <string>
 #include <string_view>
@@ -21,9 +23,18 @@ T& required(T* pointer, std::string_view what) {
   return *pointer;
 }
 
+// Checks the `size` field of an options structure, and returns how many bytes to copy. `first_size` is the structure's
+// size in release 1.0, and `known_size` its size in this one.
+size_t options_bytes(const void* options, size_t size, size_t first_size, size_t known_size);
+
+// The caller may have been compiled for another release, so its structure may be shorter or longer than ours.
+// Add new fields after `size`, and leave no padding: an older library requires all of those bytes to be zero.
 template <class Options>
 Options or_defaults(const Options* options) {
-  return options != nullptr ? *options : Options{};
+  constexpr size_t kFirstSize = offsetof(Options, size) + sizeof(size_t);
+  Options copy{};
+  if (options != nullptr) std::memcpy(&copy, options, options_bytes(options, options->size, kFirstSize, sizeof copy));
+  return copy;
 }
 
 void check_array(const void* items, size_t count, std::string_view what);

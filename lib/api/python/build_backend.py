@@ -97,7 +97,7 @@ def build_wheel(wheel_directory: str, config_settings: object = None, metadata_d
     run(TOP / ".build/deps.sh", "--check", "build", "bundle")
     # The caller's environment may set these variables for another purpose.
     run("make", "-C", TOP, "library", "DEBUG=", "SAN=", "TESTING=")
-    return write_wheel(TOP / "build/release/lib/libcantle.so.0", Path(wheel_directory)).name
+    return write_wheel(TOP / "build/release/lib/libcantle.so.1", Path(wheel_directory)).name
 
 
 class UnsupportedOperation(Exception):
@@ -111,7 +111,7 @@ def build_sdist(sdist_directory: str, config_settings: object = None) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description="Write the Python package to a directory.")
     parser.add_argument("directory", type=Path)
-    parser.add_argument("--wheel", type=Path, metavar="LIBRARY", help="write a wheel that includes this libcantle.so.0")
+    parser.add_argument("--wheel", type=Path, metavar="LIBRARY", help="write a wheel that includes this libcantle.so.1")
     arguments = parser.parse_args()
     if arguments.wheel:
         print(write_wheel(arguments.wheel, arguments.directory).resolve())

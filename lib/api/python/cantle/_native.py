@@ -26,19 +26,22 @@ class Key(Structure):
     _fields_ = [("name", c_char_p), ("size", c_size_t), ("point", POINTER(c_double)), ("dimensions", c_size_t)]
 
 
+# The options leave their size at 0, which means the layout of release 1.0.
 class ClientOptions(Structure):
     _fields_ = [("endpoints", c_char_p), ("token", c_char_p), ("tls_ca", c_char_p), ("tls_cert", c_char_p),
-                ("tls_key", c_char_p), ("timeout_ms", c_int64), ("max_pending", c_uint64), ("stored", c_bool)]
+                ("tls_key", c_char_p), ("timeout_ms", c_int64), ("max_pending", c_uint64), ("stored", c_bool),
+                ("size", c_size_t)]
 
 
 class TableOptions(Structure):
     _fields_ = [("keyspace", c_char_p), ("replication", c_char_p), ("options", POINTER(c_char_p)),
-                ("option_count", c_size_t), ("replicas", c_uint32), ("buckets", c_uint32), ("timeout_ms", c_int64)]
+                ("option_count", c_size_t), ("replicas", c_uint32), ("buckets", c_uint32), ("timeout_ms", c_int64),
+                ("size", c_size_t)]
 
 
 class Options(Structure):
     _fields_ = [("timeout_ms", c_int64), ("ttl_ms", c_int64), ("level", c_int32), ("expect", c_int32),
-                ("expected", Bytes), ("keep_ttl", c_bool), ("dry_run", c_bool)]
+                ("expected", Bytes), ("keep_ttl", c_bool), ("dry_run", c_bool), ("size", c_size_t)]
 
 
 class Op(Structure):
@@ -58,11 +61,12 @@ class Request(Structure):
 
 
 class WatchOptions(Structure):
-    _fields_ = [("prefix", Bytes), ("cursor", Bytes), ("initial", c_bool), ("timeout_ms", c_int64)]
+    _fields_ = [("prefix", Bytes), ("cursor", Bytes), ("initial", c_bool), ("timeout_ms", c_int64),
+                ("size", c_size_t)]
 
 
 class LockOptions(Structure):
-    _fields_ = [("ttl_ms", c_int64), ("owner", c_char_p), ("timeout_ms", c_int64)]
+    _fields_ = [("ttl_ms", c_int64), ("owner", c_char_p), ("timeout_ms", c_int64), ("size", c_size_t)]
 
 
 # cantle_record. Unpacking a whole array is several times faster than reading a Structure field by field.
@@ -88,8 +92,8 @@ class Result(Structure):
 
 
 def _library_path() -> str:
-    bundled = os.path.join(os.path.dirname(__file__), "lib", "libcantle.so.0")
-    return os.environ.get("CANTLE_LIBRARY") or (bundled if os.path.exists(bundled) else "libcantle.so.0")
+    bundled = os.path.join(os.path.dirname(__file__), "lib", "libcantle.so.1")
+    return os.environ.get("CANTLE_LIBRARY") or (bundled if os.path.exists(bundled) else "libcantle.so.1")
 
 
 try:
@@ -98,7 +102,7 @@ try:
     _holding["cantle_open"]
 except (OSError, AttributeError) as error:
     raise ImportError(f"cannot load the cantle library: {error}; install the wheel or python3-cantle, or set "
-                      "CANTLE_LIBRARY to the path of libcantle.so.0 from release 0.9.0 or later") from None
+                      "CANTLE_LIBRARY to the path of libcantle.so.1") from None
 
 
 def _function(name: str, result: Any, *arguments: Any, blocks: bool = False) -> Any:
