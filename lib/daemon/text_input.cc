@@ -10,10 +10,10 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <optional>
 #include <utility>
 
 #include "lib/base/check.h"
+#include "lib/base/fd.h"
 #include "lib/base/printable.h"
 #include "lib/base/text.h"
 #include "lib/daemon/decompress.h"
@@ -28,6 +28,7 @@ constexpr size_t kReadBytes = size_t{64} << 10;
 constexpr size_t kEncodingSample = 4096;
 constexpr size_t kLineEndingSample = size_t{64} << 10;
 constexpr auto kNowhere = std::string::npos;
+constexpr std::string_view kGzipMagic = "\x1f\x8b\x08", kZstdMagic = "\x28\xb5\x2f\xfd";
 
 // One decoding step. It pulls bytes from the previous step and can look ahead in them.
 class DecodeStage {
@@ -61,101 +62,82 @@ class DecodeStage {
   TextInput::Source source_;
 };
 
-class Gunzip : public DecodeStage {
+// Calls zlib and libzstd directly, because the general readers lose data or delay it: libarchive does not verify gzip's
+// checksum, Boost.Iostreams accepts a truncated zstd file, and gzip -dc holds back the lines of a slow pipe.
+class Decompress : public DecodeStage {
  public:
   using DecodeStage::DecodeStage;
-  ~Gunzip() {
-    if (gzip_.value_or(false)) inflateEnd(&stream_);
-  }
+  ~Decompress() { inflateEnd(&gzip_); }
 
   base::Result<std::string> read() {
-    if (!gzip_) {
-      TRY(pull_line(3));
-      gzip_ = pending_.starts_with("\x1f\x8b\x08");
-      if (*gzip_) CHECK(inflateInit2(&stream_, MAX_WBITS + 16) == Z_OK);
-    }
-    if (!*gzip_) return pass_through();
+    if (!std::exchange(started_, true)) TRY(start());
+    if (!zstd_ && gzip_.state == nullptr) return pass_through();
     while (true) {
-      TRY_ASSIGN(auto out, inflate_some());
+      std::string out(kReadBytes, '\0');
+      TRY_ASSIGN(const size_t size, zstd_ ? unzstd(out) : gunzip(out));
+      out.erase(size);  // resize() causes a false overflow warning in g++ 12
       if (!out.empty()) return out;
       if (!pending_.empty()) continue;
       TRY(pull());
-      if (ended_ && stream_.total_in > 0) return base::fail(Code::invalid, "the gzip data is truncated");
+      if (ended_ && in_frame_)
+        return base::fail(Code::invalid, zstd_ ? "the zstd data is truncated" : "the gzip data is truncated");
       if (ended_) return out;
     }
   }
 
  private:
-  base::Result<std::string> inflate_some() {
+  base::Status start() {
+    TRY(pull_line(4));
+    if (pending_.starts_with(kGzipMagic)) CHECK(inflateInit2(&gzip_, MAX_WBITS + 16) == Z_OK);
+    // pzstd starts with a skippable frame.
+    if (pending_.starts_with(kZstdMagic) || pending_.starts_with("\x50\x2a\x4d\x18")) {
+      zstd_.reset(ZSTD_createDCtx());
+      CHECK(zstd_ != nullptr);
+    }
+    return base::ok();
+  }
+
+  // These two consume some pending bytes, and return how much of `out` they filled.
+  base::Result<size_t> gunzip(std::string& out) {
     // Tape and block devices pad the last member with zeros.
-    if (stream_.total_in == 0) pending_.erase(0, pending_.find_first_not_of('\0'));
-    std::string out(kReadBytes, '\0');
-    stream_.next_in = reinterpret_cast<Bytef*>(pending_.data());
-    stream_.avail_in = static_cast<uInt>(pending_.size());
-    stream_.next_out = reinterpret_cast<Bytef*>(out.data());
-    stream_.avail_out = static_cast<uInt>(out.size());
-    const int status = inflate(&stream_, Z_NO_FLUSH);
+    if (!in_frame_) pending_.erase(0, pending_.find_first_not_of('\0'));
+    gzip_.next_in = reinterpret_cast<Bytef*>(pending_.data());
+    gzip_.avail_in = static_cast<uInt>(pending_.size());
+    gzip_.next_out = reinterpret_cast<Bytef*>(out.data());
+    gzip_.avail_out = static_cast<uInt>(out.size());
+    const int status = inflate(&gzip_, Z_NO_FLUSH);
     if (status != Z_OK && status != Z_STREAM_END && status != Z_BUF_ERROR)
       return base::fail(Code::invalid,
-                        std::string("the gzip data is corrupt: ") + (stream_.msg ? stream_.msg : zError(status)));
-    pending_.erase(0, pending_.size() - stream_.avail_in);
-    out.erase(out.size() - stream_.avail_out);           // resize() causes a false overflow warning in g++ 12
-    if (status == Z_STREAM_END) inflateReset(&stream_);  // another gzip member may follow
-    return out;
+                        std::string("the gzip data is corrupt: ") + (gzip_.msg ? gzip_.msg : zError(status)));
+    pending_.erase(0, pending_.size() - gzip_.avail_in);
+    if (status == Z_STREAM_END) inflateReset(&gzip_);  // another member may follow
+    in_frame_ = gzip_.total_in > 0;
+    return out.size() - gzip_.avail_out;
   }
 
-  std::optional<bool> gzip_;
-  z_stream stream_{};
-};
-
-class Unzstd : public DecodeStage {
- public:
-  using DecodeStage::DecodeStage;
-
-  base::Result<std::string> read() {
-    if (!std::exchange(started_, true)) {
-      TRY(pull_line(4));
-      // pzstd starts with a skippable frame.
-      if (pending_.starts_with("\x28\xb5\x2f\xfd") || pending_.starts_with("\x50\x2a\x4d\x18")) {
-        context_.reset(ZSTD_createDCtx());
-        CHECK(context_ != nullptr);
-      }
-    }
-    if (!context_) return pass_through();
-    while (true) {
-      TRY_ASSIGN(auto out, decompress_some());
-      if (!out.empty()) return out;
-      if (!pending_.empty()) continue;
-      TRY(pull());
-      if (ended_ && in_frame_) return base::fail(Code::invalid, "the zstd data is truncated");
-      if (ended_) return out;
-    }
-  }
-
- private:
-  base::Result<std::string> decompress_some() {
-    if (pending_.empty() && !in_frame_) return std::string();
-    std::string out(kReadBytes, '\0');
+  base::Result<size_t> unzstd(std::string& out) {
+    if (pending_.empty() && !in_frame_) return size_t{0};
     ZSTD_inBuffer from{pending_.data(), pending_.size(), 0};
     ZSTD_outBuffer to{out.data(), out.size(), 0};
-    const size_t left = ZSTD_decompressStream(context_.get(), &to, &from);
+    const size_t left = ZSTD_decompressStream(zstd_.get(), &to, &from);
     if (ZSTD_isError(left) != 0)
       return base::fail(Code::invalid, std::string("the zstd data is corrupt or needs over 128 MiB of memory: ") +
                                            ZSTD_getErrorName(left));
-    in_frame_ = left != 0;
     pending_.erase(0, from.pos);
-    out.resize(to.pos);
-    return out;
+    in_frame_ = left != 0;
+    return to.pos;
   }
 
-  std::unique_ptr<ZSTD_DCtx, size_t (*)(ZSTD_DCtx*)> context_{nullptr, ZSTD_freeDCtx};
+  z_stream gzip_{};
+  std::unique_ptr<ZSTD_DCtx, size_t (*)(ZSTD_DCtx*)> zstd_{nullptr, ZSTD_freeDCtx};
   bool started_ = false, in_frame_ = false;
 };
 
 base::Status refuse_binary_formats(std::string_view head) {
   static constexpr std::pair<std::string_view, const char*> kSignatures[] = {
       {"\3757zXZ\0"sv, "xz data; pipe it through xzcat"},
-      {"\x28\xb5\x2f\xfd", "zstd data inside another compressed format; decompress the outer one"},
+      {kGzipMagic, "gzip data that was compressed again; decompress it once first"},
+      {kZstdMagic, "zstd data that was compressed again; decompress it once first"},
       {"\x04\x22\x4d\x18", "lz4 data; pipe it through lz4cat"},
       {"BZh91AY&SY", "bzip2 data; pipe it through bzcat"},
       {"PK\x03\x04", "a ZIP archive or a spreadsheet; extract it or export it as CSV"},
@@ -169,6 +151,7 @@ base::Status refuse_binary_formats(std::string_view head) {
 
 // Recognizes UTF-16 without a byte order mark by its first line: mostly ASCII, with no control characters and no
 // single-byte tab. Binary keys in a TSV dump fail these conditions. `low` is the offset of a code unit's low byte.
+// libmagic needs the mark, and RapidJSON's test of the first four bytes would silently convert such keys.
 bool looks_like_utf16(std::string_view head, size_t low) {
   size_t units = 0, ascii = 0;
   for (size_t i = 0; i < head.size(); i += 2) {
@@ -272,26 +255,23 @@ class NormalizeLines : public DecodeStage {
 class ReadDescriptor {
  public:
   ReadDescriptor(int fd, TextInput::BeforeRead before_read) : fd_(fd), before_read_(std::move(before_read)) {}
-  ~ReadDescriptor() { ::close(fd_); }
-  ReadDescriptor(const ReadDescriptor&) = delete;
-  ReadDescriptor& operator=(const ReadDescriptor&) = delete;
 
   base::Result<std::string> read() {
     std::string bytes(kReadBytes, '\0');
     while (true) {
-      if (before_read_) TRY(before_read_(fd_));
-      if (const auto n = ::read(fd_, bytes.data(), bytes.size()); n >= 0) {
+      if (before_read_) TRY(before_read_(fd_.get()));
+      if (const auto n = ::read(fd_.get(), bytes.data(), bytes.size()); n >= 0) {
         bytes.resize(static_cast<size_t>(n));
         return bytes;
       }
       if (errno != EINTR && errno != EAGAIN) return base::fail(base::errno_error("cannot read", errno));
-      pollfd readable{fd_, POLLIN, 0};
+      pollfd readable{fd_.get(), POLLIN, 0};
       if (!before_read_) ::poll(&readable, 1, -1);
     }
   }
 
  private:
-  int fd_;
+  base::Fd fd_;
   TextInput::BeforeRead before_read_;
 };
 
@@ -302,9 +282,7 @@ TextInput::Source make_stage(Arguments... arguments) {
 
 }  // namespace
 
-TextInput::Source decompressed(TextInput::Source source) {
-  return make_stage<Gunzip>(make_stage<Unzstd>(std::move(source)));
-}
+TextInput::Source decompressed(TextInput::Source source) { return make_stage<Decompress>(std::move(source)); }
 
 TextInput::TextInput(Source source, const std::string& encoding) {
   text_ = [source = std::move(source), count = bytes_read_] {

@@ -127,9 +127,14 @@ TEST(Input, damaged_and_foreign_files_are_named) {
   for (size_t n = 3; n < gzip.size(); ++n) EXPECT_TRUE(ends_in(load(gzip.substr(0, n)), "error", "truncated"));
   EXPECT_TRUE(ends_in(load(gzip + "junk"), "error", "corrupt"));
   EXPECT_TRUE(ends_in(load(gzip + "\0\0junk"s), "error", "corrupt"));
+  auto wrong_checksum = gzip;
+  wrong_checksum[gzip.size() - 8] ^= 1;
+  EXPECT_TRUE(ends_in(load(wrong_checksum), "error", "corrupt"));
   const auto zstd = zstd_frame("a\t1\nb\t2\n");
   for (size_t n = 4; n < zstd.size(); ++n) EXPECT_TRUE(ends_in(load(zstd.substr(0, n)), "error", "truncated"));
   EXPECT_TRUE(ends_in(load(zstd + "junk junk junk"), "error", "corrupt"));
+  for (const auto& twice : {gzipped(gzip), gzipped(zstd), zstd_frame(gzip), zstd_frame(zstd)})
+    EXPECT_TRUE(ends_in(load(twice), "error", "compressed again"));
   EXPECT_TRUE(ends_in(load("\xff\xfe" + widened("a\t1\n", 0, 1) + "b"), "error: line 2", "UTF-16"));
   EXPECT_TRUE(ends_in(load("PK\3\4\t.."), "error", "export it as CSV"));
   EXPECT_TRUE(ends_in(load("some prose\n"), "error: line 1", "--format"));
@@ -137,6 +142,15 @@ TEST(Input, damaged_and_foreign_files_are_named) {
   EXPECT_TRUE(ends_in(load("{\"id\":\"K\xf6ln\"}\n", kById), "error: line 1", "--encoding"));
   EXPECT_EQ(load("K\xf6ln\t\x80\n", {.key_field = "", .encoding = "windows-1252"}), Lines{"Köln=€"});
   EXPECT_TRUE(ends_in(load("a\t1\n", {.key_field = "", .encoding = "none"}), "error", "unknown encoding"));
+}
+
+TEST(Input, a_line_is_returned_before_more_input_is_requested) {
+  for (const auto& first : {"a\t1\n"s, gzipped("a\t1\n"), zstd_frame("a\t1\n"), widened("a\t1\n", 0, 1)}) {
+    int reads = 0;
+    daemon::TextInput input([&]() -> base::Result<std::string> { return ++reads == 1 ? first : ""; });
+    EXPECT_EQ(input.read().value_or("error"), "a\t1\n");
+    EXPECT_EQ(reads, 1) << testing::PrintToString(first);
+  }
 }
 
 TEST(Input, binary_tsv_dumps_are_not_mistaken_for_utf16) {

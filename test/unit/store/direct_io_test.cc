@@ -46,10 +46,9 @@ class DirectIoTest : public ::testing::TestWithParam<bool> {
     for (size_t i = 0; i < count; i++) values[i] = {map + (first + i) * page + kOffset, bytes};
     std::string buffer;
     std::shared_ptr<ReadRing> ring;
-    if (GetParam())
-      io.fetch(map, values, buffer, &ring);
-    else
-      io.fetch(map, values, buffer);
+    // While another reader holds the thread's ring, a fetch uses Linux AIO.
+    const auto held = GetParam() ? nullptr : ReadRing::acquire(page, kDirectPagesMax);
+    io.fetch(map, values, buffer, ring);
     size_t copied = 0;
     for (size_t i = 0; i < count; i++) {
       const size_t at = (first + i) * page + kOffset;
@@ -107,7 +106,7 @@ TEST_P(DirectIoTest, a_fetch_does_not_overwrite_the_copies_of_another_reader) {
   std::string_view held(map, page);
   std::string buffer;
   std::shared_ptr<ReadRing> ring;
-  io.fetch(map, {&held, 1}, buffer, &ring);
+  io.fetch(map, {&held, 1}, buffer, ring);
   ASSERT_NE(held.data(), map);
   EXPECT_EQ(copies(io, 1, 8), 8U);
   EXPECT_EQ(held, content.substr(0, page));

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <libaio.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -48,19 +47,11 @@ DirectIo::DirectIo(const std::string& path, size_t page_bytes, uint64_t cache_by
     : fd_(::open(path.c_str(), O_RDONLY | O_DIRECT | O_CLOEXEC)),
       page_bytes_(page_bytes),
       misses_max_(std::clamp<uint64_t>(cache_bytes / page_bytes, 1, kMissesRememberedMax)) {
-  if (fd_ < 0) report_unavailable("open", errno);
-}
-
-DirectIo::~DirectIo() {
-  if (fd_ >= 0) ::close(fd_);
-}
-
-bool DirectIo::fetch(const char* map, std::span<std::string_view> values, std::string& buffer) {
-  return fetch(map, values, buffer, nullptr);
+  if (fd_.get() < 0) report_unavailable("open", errno);
 }
 
 bool DirectIo::fetch(const char* map, std::span<std::string_view> values, std::string& buffer,
-                     std::shared_ptr<ReadRing>* ring) {
+                     std::shared_ptr<ReadRing>& ring) {
   std::vector<uint64_t> pages;
   std::vector<std::string_view*> copied;
   pages.reserve(values.size());
@@ -78,11 +69,9 @@ bool DirectIo::fetch(const char* map, std::span<std::string_view> values, std::s
     copied.push_back(&value);
   }
   if (pages.empty()) return any;
-  if (ring != nullptr) {
-    ring->reset();
-    *ring = ReadRing::acquire(page_bytes_, kDirectPagesMax);
-  }
-  const char* page = ring != nullptr && *ring ? (*ring)->read(fd_, pages) : read(pages, buffer);
+  ring.reset();
+  ring = ReadRing::acquire(page_bytes_, kDirectPagesMax);
+  const char* page = ring ? ring->read(fd_.get(), pages) : read(pages, buffer);
   if (page == nullptr) return true;  // the read through the map meets the same error, and reports it
   for (auto* value : copied) {
     *value = {page + (value->data() - map) % page_bytes_, value->size()};
@@ -104,7 +93,7 @@ bool DirectIo::seems_resident(const char* address) {
 }
 
 bool DirectIo::admit(uint64_t page) {
-  if (fd_ < 0 || aio_context() == nullptr) return true;
+  if (fd_.get() < 0 || aio_context() == nullptr) return true;
   const std::lock_guard lock(mutex_);
   if (misses_ == 0) missed_.assign(std::max(kMissBitsMin, 8 * misses_max_), false);
   auto missed = missed_[page % missed_.size()];
@@ -121,7 +110,8 @@ const char* DirectIo::read(std::span<const uint64_t> pages, std::string& storage
   std::array<iocb*, kDirectPagesMax> pointers{};
   for (size_t i = 0; i < pages.size(); i++) {
     pointers[i] = &requests[i];
-    io_prep_pread(pointers[i], fd_, buffer + i * page_bytes_, page_bytes_, static_cast<off_t>(pages[i] * page_bytes_));
+    io_prep_pread(pointers[i], fd_.get(), buffer + i * page_bytes_, page_bytes_,
+                  static_cast<off_t>(pages[i] * page_bytes_));
   }
   int running = io_submit(aio_context(), std::ssize(pages), pointers.data());
   bool intact = running == std::ssize(pages);

@@ -16,6 +16,7 @@
 #include <string_view>
 #include <vector>
 
+#include "lib/base/fd.h"
 #include "lib/store/index/lmdb/read_ring.h"
 
 namespace cantle::store {
@@ -26,15 +27,11 @@ class DirectIo {
  public:
   // Misses are forgotten whenever they add up to `cache_bytes`.
   DirectIo(const std::string& path, size_t page_bytes, uint64_t cache_bytes);
-  ~DirectIo();
-  DirectIo(const DirectIo&) = delete;
-  DirectIo& operator=(const DirectIo&) = delete;
 
   // `values` lie in the file's memory map, which starts at `map`. Those that are not in memory are either prefetched,
-  // or read in parallel and replaced with copies in `buffer`. True if there were any.
-  bool fetch(const char* map, std::span<std::string_view> values, std::string& buffer);
-  // Cheaper. The copies may be in `ring` instead, which the caller should release once it no longer needs them.
-  bool fetch(const char* map, std::span<std::string_view> values, std::string& buffer, std::shared_ptr<ReadRing>* ring);
+  // or read in parallel and replaced with copies. True if there were any. The copies are in `ring`, which the caller
+  // should release once it no longer needs them, or in `buffer` if the thread's ring is not available.
+  bool fetch(const char* map, std::span<std::string_view> values, std::string& buffer, std::shared_ptr<ReadRing>& ring);
 
  private:
   bool seems_resident(const char* address);
@@ -43,7 +40,7 @@ class DirectIo {
   // Uses Linux AIO. Returns the pages one after another, or null if any read failed.
   const char* read(std::span<const uint64_t> pages, std::string& storage) const;
 
-  int fd_;
+  base::Fd fd_;
   size_t page_bytes_;
   uint64_t misses_max_;
   std::atomic<int> miss_score_{0};  // rises while few of the checked pages are in memory

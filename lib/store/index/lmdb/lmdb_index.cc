@@ -347,7 +347,7 @@ class LmdbReader final : public Reader {
   }
   void fetch_values(std::span<std::string_view> values) override {
     if (env_->map != nullptr && !values.empty())
-      env_->note_probe(env_->direct->fetch(env_->map, values, copies_, &ring_));
+      env_->note_probe(env_->direct->fetch(env_->map, values, copies_, ring_));
   }
 
  private:

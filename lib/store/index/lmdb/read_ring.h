@@ -1,6 +1,7 @@
 // ReadRing: parallel page reads through io_uring, into a buffer that stays registered with the kernel.
 //
-// Compared with Linux AIO, this saves pinning each page and one system call for each batch.
+// Compared with Linux AIO, this saves pinning each page and one system call for each batch. Uncached gets are
+// CPU-bound, so that is worth keeping both.
 //
 // Threads: only the thread that acquired a ring may read with it; any may release it.
 #pragma once
