@@ -18,7 +18,6 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   cluster_up --servers 1 --mdservers 1
   zkctl table create t --replicas 1
   partc put t first 1
-  zkctl upgrade
   server stop r1 p1
   server start p1
   for what in frame block root index id; do
@@ -69,10 +68,7 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
 
 @test "a server that was never seen upgraded blocks new features until it is marked dead" {
   cluster_up --servers 3 --mdservers 1
-  edit_format '/^format:/d'
-  server stop r1 p1
-  set_format id p1 1
-  server start p1 r1
+  edit_format '/^format:/d' # in place of a future format; no server may start from here on, or it would raise it
   zkctl table create t --replicas 1 --servers p1 --replication push "${FIXED_LAYOUT[@]}"
   wait_for 20 format_has "p2=9 p3=9"
   server stop r2 p2 r3 p3
@@ -98,8 +94,7 @@ edit_format() { zkctl set format "$(zkctl cat format | sed "$1")" --force; }
   zkctl table create h --replication push "${FIXED_LAYOUT[@]}" --keyspace hash --replicas 1
   format_has "^format: 2"
   assert_equal "$(zkctl table show t --json | jq .format) $(zkctl table show h --json | jq .format)" "1 2"
-  assert_equal "$(head -n 1 "$CLUSTER_DIR/p1/id")" "cantle-id 2"
-  server start p2 r2
+  zkctl node dead p2 --mark-only
   zkctl upgrade
-  wait_for 20 grep -qx "cantle-id 9" "$CLUSTER_DIR/p1/id"
+  format_has "^format: 9"
 }

@@ -287,27 +287,6 @@ assert_absent() { run -3 partc get "$@"; }
   assert_equal "$(jq -r '.records | map(.value) | join(" ")' <<<"$output")" "-$count $count $count"
 }
 
-# bats test_tags=full
-@test "transactions are refused until zkctl upgrade has raised the cluster format" {
-  local name
-  for name in $(env | grep -oP '^CANTLE_(TLS|TOKEN|ROLES)\w*'); do unset "$name"; done
-  (
-    export CLUSTER_DIR=$PWD/old
-    trap 'cluster_down && free_journals' EXIT
-    cluster_up --servers 1 --mdservers 1
-    zkctl table create q "${FIXED_LAYOUT[@]}"
-    zkctl set format "$(zkctl cat format | sed 's/^format:.*/format: 4/')" --force
-    server stop p1
-    "$BATS_TEST_DIRNAME/../lib/set_format.py" id "$CLUSTER_DIR/p1" 4
-    server start p1
-    run -1 txn "$(op incr q k)"
-    assert_output --partial 'run zkctl upgrade'
-    zkctl upgrade
-    txn "$(op incr q k)"
-    assert_equal "$(partc get q k)" 1
-  )
-}
-
 @test "--keep-space stores the JSON values of an array as they are written" {
   echo '[{"put": {"table": "a", "key": "spaced", "value": {"n": 1}}}]' >array
   partc txn array --keep-space

@@ -391,17 +391,10 @@ lost_cursors_fail() {
 }
 
 # bats test_tags=full
-@test "any MessagePack client can watch, once the cluster is upgraded" {
+@test "any MessagePack client can watch" {
   single
   rpc() { "$BATS_TEST_DIRNAME/../lib/rpc.py" "$CLUSTER_DIR/run/p1.sock" watch '{"table": "t", "positions": ['"$1"']}'; }
-  create t quorum "${FIXED_LAYOUT[@]}" # the default options need a newer format
-  server stop r1 p1
-  zkctl set format "$(zkctl cat format | sed 's/^format: .*/format: 3/')" --force
-  "$BATS_TEST_DIRNAME/../lib/set_format.py" id "$CLUSTER_DIR/p1" 3
-  server start p1
-  run -1 catch_up t
-  assert_output --partial 'then run zkctl upgrade'
-  zkctl upgrade
+  create t quorum "${FIXED_LAYOUT[@]}"
   catch_up t
   started() { rpc '{}' | jq -ec '.results[0].position | select(.lsn)' >position; }
   wait_for 30 started

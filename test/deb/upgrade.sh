@@ -1,6 +1,6 @@
 #!/bin/bash
 # Runs inside the container that run.sh boots: upgrades a site that release 0.9.0 has deployed, and rolls it back, while
-# a client writes. db3 has Debian 13.
+# a client writes. Then upgrades it from an older cluster format. db3 has Debian 13.
 set -euxo pipefail
 cd /test
 # shellcheck source=test/deb/hosts.sh
@@ -47,4 +47,14 @@ zkctl deploy site --plaintext-zookeeper
 dpkg -i old.deb
 zkctl deploy site --package old.deb
 loses_no_write "the site returns to release 0.9.0"
+
+# As if zkctl upgrade had not been run since 0.8.0.
+zkctl set format "$(zkctl cat format | sed 's/^format: 9/format: 8/')" --force
+dpkg -i cantle_*.deb
+exits 4 zkctl deploy site --package cantle_*.deb
+grep 'run systemctl stop cantle.target on every host' out
+for host in db1 db2 db3; do on $host systemctl stop cantle.target; done
+zkctl deploy site --package cantle_*.deb
+zkctl cat format | grep -x 'format: 9'
+loses_no_write "a site with an older format upgrades once its servers are stopped"
 touch passed

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# TTLs under wrong clocks, failover and an old cluster format.
+# TTLs under wrong clocks and failover.
 # bats file_tags=full
 load ../lib/cluster
 load ../lib/clock
@@ -74,26 +74,4 @@ restart_with_clock() {
   server start p2 p3 r1 r2 r3 --no-wait
   verified t
   assert_equal "$(partc dump t --direct "$CLUSTER_DIR/p1" | jq -r '.key + "=" + .value')" renewed=new
-}
-
-@test "a TTL is refused until zkctl upgrade has raised the cluster format" {
-  local name
-  # The default table options would raise the format again.
-  cluster_down --purge
-  cluster_up --servers 3 --mdservers 1
-  zkctl table create q --replication quorum "${FIXED_LAYOUT[@]}"
-  zkctl table create t --replication push "${FIXED_LAYOUT[@]}"
-  zkctl set format "$(zkctl cat format | sed 's/^format:.*/format: 3/')" --force
-  server stop p1 p2 p3
-  for name in p1 p2 p3; do "$BATS_TEST_DIRNAME/../lib/set_format.py" id "$CLUSTER_DIR/$name" 3; done
-  server start p1 p2 p3
-  run -1 partc cas q k v --expect-absent --ttl 1h
-  assert_output --partial "run zkctl upgrade"
-  records in.tsv 100
-  run -1 partc load t in.tsv --ttl 1h
-  assert_equal "${#lines[@]}" 1
-  assert_equal "$(partc count t)" 0
-  zkctl upgrade
-  partc cas q k v --expect-absent --ttl 1h
-  partc load t in.tsv --ttl 1h
 }

@@ -157,11 +157,11 @@ class HoldFinder {
 
   void check_free_pages(uint64_t bytes) {
     const auto compact = "run zkctl node compact " + name();
-      for (const uint64_t pid : space_.long_readers) {
-        const auto reader = pid == 0 ? "a scan, backup or replica copy" : "process " + std::to_string(pid);
-        add({"free-pages", "reader", reader + " holds an old index snapshot, so pages cannot be reused",
-             "let it finish or stop it, then " + compact});
-      }
+    for (const uint64_t pid : space_.long_readers) {
+      const auto reader = pid == 0 ? "a scan, backup or replica copy" : "process " + std::to_string(pid);
+      add({"free-pages", "reader", reader + " holds an old index snapshot, so pages cannot be reused",
+           "let it finish or stop it, then " + compact});
+    }
     if (bytes >= kNotableFreeBytes)
       add({"free-pages", "reuse", "the index keeps free pages for later writes",
            usage_.compacting ? "wait for the running compaction" : compact});

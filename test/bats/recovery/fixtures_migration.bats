@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Further checks of the data that releases stored: migrations, old copies, and clusters that still have an old format.
+# Further checks of the data that releases stored: migrations and old copies.
 # bats file_tags=full
 load ../../lib/cluster
 load ../../lib/clock
@@ -11,20 +11,6 @@ setup() { cd "$BATS_TEST_TMPDIR" || return; }
 teardown() {
   stop_background
   fixture_down
-}
-
-# each_release FIRST COMMAND: runs the command in a new directory for that release and each later one.
-each_release() {
-  local file version
-  for file in "$FIXTURES"/*.tar.xz; do
-    version=$(basename "$file" .tar.xz)
-    dpkg --compare-versions "$version" ge "$1" || continue
-    echo "--- release $version"
-    mkdir "$BATS_TEST_TMPDIR/$version"
-    cd "$BATS_TEST_TMPDIR/$version" || return
-    "$2" "$version"
-    fixture_stop
-  done
 }
 
 # count_of NAME SERVER...: the sum of a figure in their status.
@@ -58,25 +44,22 @@ survives_kills() {
   for round in 1 2 3 4; do
     server start m{1..3} p{1..3} r{1..3} --no-wait
     cluster_env
-    # The first rounds interrupt the replay of the journals, and the others the change of format.
-    if ((round > 2)); then
-      server up
-      background upgrade.log zkctl upgrade
-    fi
+    # The first rounds interrupt the start, and the others the background work on the indexes.
+    if ((round > 2)); then server up; fi
     sleep "$((RANDOM % 150))e-3"
     server kill p{1..3} m{1..3} r{1..3}
-    stop_background
   done
   fixture_up
-  check_upgrade
+  check_format
   check_tables
   check_writes
+  check_upgrade
   check_replicas
 }
 
 @test "every fixture survives kills of all daemons during its recovery and its upgrade" { each_release 0.1.0 survives_kills; }
 
-@test "zkctl upgrade adds checksums to the index of 0.1.0" {
+@test "the index of 0.1.0 gets checksums" {
   fixture_up 0.1.0
   check_upgrade
   check_replicas
@@ -86,6 +69,18 @@ survives_kills() {
   overwrite primary/p1/index/data.mdb 'push 107 stage' 'push 107 STAGE'
   run -1 partc get push k107 --direct primary/p1
   assert_output --partial 'wrong checksum'
+}
+
+# Overwriting the damaged record would leave the stored hash wrong, unless the migration has computed it again.
+@test "adding checksums corrects a content hash that undetected damage has left wrong" {
+  fixture_unpack 0.1.0
+  overwrite primary/p1/index/data.mdb 'push 107 stage' 'push 107 STAGE'
+  server start m{1..3} r{1..3} --no-wait
+  server start p{1..3} -- --scrub-rate-kib=0
+  fixture_up
+  check_upgrade
+  partc put push k107 new --level all
+  verified push --quick
 }
 
 @test "records that expired while the cluster was down are deleted without a read" {
@@ -172,25 +167,21 @@ changes_roles() {
 
 @test "old mirrors switch over, fail back, and fail over with the table's options" { each_release 0.5.0 changes_roles; }
 
-# --- clusters that still have an old format --------------------------------------------------------------------------
+# --- features of later formats ----------------------------------------------------------------------------------------
 
-@test "at format 1, TTLs and watches ask for zkctl upgrade" {
+@test "a cluster of 0.1.0 takes TTLs, watches and transactions as soon as it has started" {
   fixture_up 0.1.0
-  run -1 partc put push expiring value --ttl 1h
-  assert_output --partial 'zkctl upgrade'
-  run ! partc watch push --until-synced
-  assert_output --partial upgrade
-  check_upgrade
-  wait_for 30 partc put push expiring value --ttl 1h
+  partc put push expiring value --ttl 1h
+  partc watch push --until-synced
+  partc txn --timeout 60s <<<'[{"incr": {"table": "quorum", "key": "n"}}, {"get": {"table": "quorum", "key": "n"}}]'
+  assert_equal "$(partc get quorum n)" 1
 }
 
-@test "a gateway reads several keys through a coordinator until format 9" {
-  reads() { [ "$(URL=$RESP_URL cli mget counter stage3 | xargs)" = '6 v' ]; }
-  reads_directly() { reads && count_is_positive txn_get_keys p1 p2 p3; }
+@test "a gateway reads several keys of a 0.8.0 table without a coordinator" {
+  reads_directly() {
+    [ "$(URL=$RESP_URL cli mget counter stage3 | xargs)" = '6 v' ] && count_is_positive txn_get_keys p1 p2 p3
+  }
   fixture_up 0.8.0
   resp_up --table redis3-slots --timeout 60s
-  reads
-  count_is 0 txn_get_keys p1 p2 p3
-  check_upgrade
   wait_for 60 reads_directly
 }

@@ -28,7 +28,11 @@ register_p9() {
   printf '%s\n' 'software: old' 'protocol_min: 1' 'protocol_max: 1' 'format_min: 1' "format_max: $1" |
     zkctl set nodes/version/p9 - --create --force
 }
-stored_data() { zkctl cat format && head -qn 1 primary/{m,p}?/id && cksum primary/{m?/meta,p?/index}/data.mdb primary/p?/journal/{root,*.seg}; }
+stored_data() {
+  zkctl cat format
+  head -qn 1 primary/{m,p}?/id
+  cksum primary/{m?/meta,p?/index}/data.mdb primary/p?/journal/{root,*.seg}
+}
 
 waits_for_an_old_server() {
   local name before

@@ -314,26 +314,6 @@ holds_nothing() { rpc "$1" status | jq -e '[.tables[].partitions[]] == []'; }
 }
 
 # bats test_tags=full
-@test "zkctl upgrade corrects a content hash that undetected damage has left wrong" {
-  cluster_up --servers 3 --mdservers 1 --partd-arg --scrub-rate-kib=0
-  zkctl set format "$(zkctl cat format | sed '/^format:/d')" --force
-  server stop p1 p2 p3
-  for name in p1 p2 p3; do
-    "$BATS_TEST_DIRNAME/../../lib/set_format.py" id "$CLUSTER_DIR/$name" 1
-    rm -r "$CLUSTER_DIR/$name/index" # the new one has no checksums
-  done
-  server start p1 p2 p3
-  zkctl table create t --keyspace range --replication push "${FIXED_LAYOUT[@]}"
-  partc put t account balance=1000 --level all
-  verified t
-  corrupt p1
-  partc put t account balance=2000 --level all
-  run -2 partc verify t --timeout 2s
-  zkctl upgrade
-  verified t
-}
-
-# bats test_tags=full
 @test "status shows a damaged parent that blocks a child replica, and its fix saves the records" {
   up_without_scrubber
   cd "$BATS_TEST_TMPDIR"

@@ -85,7 +85,6 @@ status_has() { { zkctl status || true; } | grep -q -- "$1"; }
 @test "no read path returns a damaged record" {
   one_server
   partc put keep other 1
-  zkctl upgrade
   server stop r1 p1
   corrupt_index p1 balance=1000 balance=9000
   run -2 partd verify --data-dir "$CLUSTER_DIR/p1"

@@ -68,6 +68,33 @@ TEST(Deploy, zookeeper_moves_to_tls_only_while_every_host_can_follow) {
   expect_one_problem(state, "db2: releases before 1.0.0 cannot reach ZooKeeper with TLS");
 }
 
+TEST(Deploy, an_old_format_needs_all_servers_stopped_unless_the_package_is_old_too) {
+  auto state = running_site();
+  state.tls_stage = 0;
+  state.cluster.format = model::kFormatServed - 1;
+  state.package_hash = "new";
+  state.package_architecture = "amd64";
+  for (auto& host : state.hosts) {
+    host.facts.values["lacks"] = {"zookeeper-tls"};
+    host.facts.values["architecture"] = {"amd64"};
+  }
+  state.package_lacks_tls = true;
+  EXPECT_EQ(find_problems(state), Words{});
+  state.package_lacks_tls = false;
+  expect_one_problem(state, "the cluster has format 8, but a rolling upgrade needs release 0.9.0");
+  state.cluster.live.clear();
+  expect_one_problem(state, "the cluster has format 8");
+
+  for (auto& host : state.hosts)
+    for (const char* kind : {"running", "active"}) host.facts.values[kind] = {kZooKeeperUnit};
+  EXPECT_EQ(find_problems(state), Words{});
+  auto steps = steps_of(state);
+  ASSERT_GT(steps.size(), 3U);
+  steps.erase(std::ranges::find_if(steps, [](const auto& s) { return s.find("partd@") != std::string::npos; }),
+              steps.end());
+  EXPECT_EQ(std::ranges::count_if(steps, [](const auto& s) { return s.ends_with("install-package"); }), 3);
+}
+
 TEST(Deploy, zookeeper_restarts_for_new_certificates_even_if_it_refuses_this_machine) {
   auto state = running_site();
   state.hosts[1].facts.values["certificates"] = {"old"};

@@ -176,8 +176,8 @@ void check_coordination(const State& state, Words& problems) {
         "no metadata server has survived; see Recover from the loss of all hosts in cantle-install(7)");
 }
 
-// A server of 1.0.0 or later waits until no older one runs, and then raises the format for good. A rolling restart would
-// wait for the first host forever, or end the chance to roll back without notice.
+// A server of 1.0.0 or later waits until no older one runs, and then raises the format for good. A rolling restart
+// would wait for the first host forever, or end the chance to roll back without notice.
 void check_format(const State& state, Words& problems) {
   const auto is_old = [&](const HostState& host) { return state.lacks_tls(host); };
   const auto runs_old_server = [](const HostState& host) {
