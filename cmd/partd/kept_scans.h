@@ -42,7 +42,6 @@ class KeptScans {
   base::Result<Kept*> find(uint64_t number, const std::string& table, base::Instant now);
   void let_go(uint64_t number) { kept_.erase(number); }
   void expire(base::Instant now, uint64_t index_bytes);
-  void clear() { kept_.clear(); }
   size_t count() const { return kept_.size(); }
   bool empty() const { return kept_.empty(); }
 

@@ -153,9 +153,4 @@ size_t TargetLinks::window(const model::ServerId& to) const {
   return it->second.transfer->window();
 }
 
-void TargetLinks::retry(const model::ServerId& to) {
-  auto it = links_.find(to);
-  if (it != links_.end() && it->second.peer) it->second.peer->connect();
-}
-
 }  // namespace cantle::replpush

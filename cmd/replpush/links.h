@@ -37,7 +37,6 @@ class PartdLink {
   ~PartdLink();
 
   void call(std::string_view method, std::string params, base::Duration timeout, rpc::Peer::Done done);
-  void set_cluster(const model::ClusterUuid& cluster) { config_.identity.cluster = cluster; }
 
  private:
   void look_up();
@@ -65,8 +64,6 @@ class TargetLinks {
   void call(const model::ServerId& to, std::string_view method, std::string_view params, base::Duration timeout,
             rpc::Peer::Done done, rpc::Peer::Tail tail = nullptr);
   size_t window(const model::ServerId& to) const;  // bytes that should be in flight
-  // The server lives (again): ends the backoff of its connection.
-  void retry(const model::ServerId& to);
 
  private:
   struct Link {

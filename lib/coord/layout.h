@@ -77,7 +77,6 @@ class Layout {
   std::string config(std::string_view d) const { return table(d) + "/config"; }
   std::string replication(std::string_view d) const { return table(d) + "/replication"; }
   std::string nameprefixqueue(std::string_view d) const { return table(d) + "/nameprefixqueue"; }
-  std::string nameprefix_prefix(std::string_view d) const { return nameprefixqueue(d) + "/id-"; }
   std::string observed(std::string_view d) const { return table(d) + "/observed"; }
   std::string observed(std::string_view d, const model::ServerId& id) const { return observed(d) + "/" + id.name; }
   std::string bell(std::string_view d) const { return table(d) + "/bell"; }

@@ -256,47 +256,4 @@ void Settler::multi(std::vector<Op> ops, size_t witness, Recognise mine, Done<st
   start(std::move(attempt));
 }
 
-namespace {
-
-// Looks at the children one after the other, youngest first.
-struct Search : std::enable_shared_from_this<Search> {
-  Session& session;
-  std::string parent, value;
-  std::vector<std::string> names;
-  std::function<void(Result<Verdict<std::string>>)> judged;
-
-  Search(Session& s, std::string p, std::string v) : session(s), parent(std::move(p)), value(std::move(v)) {}
-  void next() {
-    if (names.empty()) return judged(Verdict<std::string>());
-    auto path = join_path(parent, names.back());
-    names.pop_back();
-    session.get(path, nullptr, [self = shared_from_this(), path](Result<Node> node) {
-      if (!was_read(node)) return self->judged(fail(node.error()));
-      if (node && node->value == self->value) return self->judged(Verdict<std::string>(Result<std::string>(path)));
-      self->next();
-    });
-  }
-};
-
-}  // namespace
-
-void Settler::append(std::string prefix, std::string value, Done<std::string> done) {
-  auto attempt = std::make_shared<Attempt<std::string>>();
-  attempt->where = std::string(parent_of(prefix));
-  attempt->done = std::move(done);
-  attempt->act = [prefix, value](Session& s, Done<std::string> then) {
-    s.create(prefix, value, CreateMode::persistent_sequential, std::move(then));
-  };
-  attempt->look = [parent = attempt->where, value](Session& s, auto judged) {
-    auto search = std::make_shared<Search>(s, parent, value);
-    search->judged = judged;
-    s.children(parent, nullptr, [search](Result<Children> list) {
-      if (!list) return search->judged(fail(list.error()));
-      search->names = std::move(list->names);
-      search->next();
-    });
-  };
-  start(std::move(attempt));
-}
-
 }  // namespace cantle::coord

@@ -40,16 +40,13 @@ class Settler {
 
   // `version` is a real one: kAnyVersion cannot be settled and is refused as invalid.
   void set(std::string path, std::string value, int32_t version, Recognise mine, Done<Stat> done);
-  // Persistent or ephemeral; an ephemeral is ours only under the session of now. Not sequential: see append().
+  // Persistent or ephemeral; an ephemeral is ours only under the session of now. Not sequential.
   void create(std::string path, std::string value, CreateMode mode, Done<std::string> done);
   void remove(std::string path, int32_t version, Done<base::Nothing> done);
   // All or nothing; `witness` is the index of an OpSet at a real version or of a plain OpCreate, whose
   // znode tells whether it happened. After a lost reply the results are those of the ops themselves;
   // names of sequential znodes are then empty.
   void multi(std::vector<Op> ops, size_t witness, Recognise mine, Done<std::vector<OpResult>> done);
-  // A persistent sequential znode whose value is unique to the attempt: after a lost reply it is looked
-  // for among the children. For logs that are not long (arrivals).
-  void append(std::string prefix, std::string value, Done<std::string> done);
 
  private:
   struct Parts;

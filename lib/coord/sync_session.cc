@@ -94,12 +94,6 @@ base::Status SyncSession::settled_remove(const std::string& path, int32_t versio
   return call<base::Nothing>([&](auto done) { settle.remove(path, version, std::move(done)); });
 }
 
-base::Result<std::string> SyncSession::settled_append(const std::string& prefix, const std::string& value) {
-  LoopTimers timers(loop_);
-  Settler settle(*session_, timers);
-  return call<std::string>([&](auto done) { settle.append(prefix, value, std::move(done)); });
-}
-
 base::Result<std::vector<OpResult>> SyncSession::settled_multi(std::vector<Op> ops, size_t witness) {
   LoopTimers timers(loop_);
   Settler settle(*session_, timers);

@@ -100,13 +100,6 @@ std::map<Region, RegionNode> region_nodes(const Metadata& file) {
   return out;
 }
 
-std::optional<RegionNode> region_node(const Metadata& file, Region region) {
-  if (const auto* p = file.partitions.get(region)) return of_partition(*p);
-  const auto all = region_nodes(file);
-  const auto it = all.find(region);
-  return it != all.end() ? std::optional(it->second) : std::nullopt;
-}
-
 std::map<Region, RegionNode> changed_region_nodes(const Metadata* before, const Metadata& after) {
   static const model::Partitions kNone;
   const auto& old = before != nullptr ? before->partitions : kNone;

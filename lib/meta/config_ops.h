@@ -25,9 +25,7 @@
 
 namespace cantle::meta {
 
-// The region node that `file` implies for this number; nullopt: none.
-std::optional<coord::RegionNode> region_node(const model::Metadata& file, model::Region region);
-// Those of a whole file.
+// The region nodes that `file` implies.
 std::map<model::Region, coord::RegionNode> region_nodes(const model::Metadata& file);
 // Those that differ once `after` follows `before` (null: nothing). A child that is gone is `aborted`. Costs what
 // changed.

@@ -56,7 +56,4 @@ inline Record fence_record(std::string key, uint64_t fence) {
   return record;
 }
 inline uint64_t fence_of(std::string_view value) { return base::get_u64_be(value.data()); }
-// Stored rows and messages omit a fence of 0.
-inline std::optional<uint64_t> fence_field(uint64_t fence) { return fence != 0 ? std::optional(fence) : std::nullopt; }
-
 }  // namespace cantle::model

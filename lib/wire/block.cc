@@ -82,9 +82,6 @@ uint32_t crc_of(const Raw& r) { return base::crc32c({reinterpret_cast<const char
 
 constexpr uint32_t kRecordFields = 7;  // and one more with an expiry time
 
-size_t uint_size(uint64_t v) { return v < 0x80 ? 1 : v <= 0xff ? 2 : v <= 0xffff ? 3 : v <= 0xffffffff ? 5 : 9; }
-size_t bin_size(size_t n) { return (n <= 0xff ? 2 : n <= 0xffff ? 3 : 5) + n; }
-
 // Null, or what is wrong with the next record.
 const char* take_record(std::string_view& in, model::RecordView& r) {
   Reader fields(in);
@@ -219,18 +216,8 @@ void append_record(std::string& payload, const model::RecordView& r) {
   fields.flush();
 }
 
-size_t encoded_size(const model::RecordView& r) {
-  return 2 + bin_size(r.key.size()) + bin_size(r.value.size()) + bin_size(r.version.bytes.size()) +
-         uint_size(r.client) + uint_size(r.series) + uint_size(r.flags) +
-         (r.expires_ms != 0 ? uint_size(r.expires_ms) : 0);
-}
-
 model::RecordView view_of(const model::Record& r) {
   return {r.op, r.key, r.value, r.version, r.client, r.series, r.flags, r.expires_ms};
-}
-
-model::Record own(const model::RecordView& v) {
-  return {v.op, std::string(v.key), std::string(v.value), v.version, v.client, v.series, v.flags, v.expires_ms};
 }
 
 bool RecordReader::next(model::RecordView& out) {
@@ -266,18 +253,6 @@ base::Result<PayloadInfo> check_quorum_records(std::string_view payload, const m
   }
   TRY(in.status());
   return info;
-}
-
-base::Status stamp_records(std::string& payload, model::Epoch epoch, model::Lsn first) {
-  RecordReader in(payload);
-  auto lsn = first;
-  for (model::RecordView r; in.next(r); lsn = lsn.next()) {
-    // The version stands behind the value, with two bytes of its own in front of it.
-    const auto at = static_cast<size_t>(r.value.data() - payload.data()) + r.value.size() + 2;
-    const auto version = model::quorum_version(epoch, lsn);
-    std::memcpy(payload.data() + at, version.bytes.data(), version.bytes.size());
-  }
-  return in.status();
 }
 
 std::string filter_records(std::string_view payload, const model::Interval& interval, uint32_t* count) {

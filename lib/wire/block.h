@@ -51,12 +51,6 @@ base::Status check_payload(const model::BlockHeader& header, std::string_view pa
 // Appends one record. The record must be within its limits (CHECKed): validate input first.
 void append_record(std::string& payload, const model::RecordView& record);
 model::RecordView view_of(const model::Record& record);
-model::Record own(const model::RecordView& view);
-// Bytes that append_record adds.
-size_t encoded_size(const model::RecordView& record);
-
-// Gives each record its version as a quorum table's: `first` and on, in a block of that epoch. malformed: not records.
-base::Status stamp_records(std::string& payload, model::Epoch epoch, model::Lsn first);
 
 class RecordReader {
  public:

@@ -20,7 +20,6 @@ using model::Metadata;
 using model::Partition;
 using model::Partitions;
 
-constexpr uint32_t kInnerRegions = model::kLeafRegions * model::kInnerLeaves;
 
 struct Builder {
   std::vector<Node> fresh;
@@ -193,10 +192,6 @@ EncodedFile encode_next(const MetadataFile* base, std::shared_ptr<const Metadata
   tree->root = builder.add(nodes::encode_root(*metadata, tree->inners));
   tree->root_bytes = builder.fresh.back().bytes;
   return {{std::move(metadata), std::move(tree)}, std::move(builder.fresh)};
-}
-
-MetadataFile encode_file(Metadata metadata) {
-  return encode_next(nullptr, std::make_shared<const Metadata>(std::move(metadata))).file;
 }
 
 base::Result<std::vector<NodeHash>> missing_nodes(const NodeHash& root, const NodeLookup& lookup) {

@@ -72,7 +72,6 @@ struct EncodedFile {
 
 // `base` null: everything is fresh.
 EncodedFile encode_next(const MetadataFile* base, std::shared_ptr<const model::Metadata> metadata);
-MetadataFile encode_file(model::Metadata metadata);
 
 // The bytes of a node, null for one that is not there. What it returns must stay until the next call.
 using NodeLookup = std::function<const std::string*(const NodeHash&)>;

@@ -102,7 +102,6 @@ std::string_view kind_name(Kind kind) {
   return {visitor.kind, static_cast<uint8_t>(offset + 1 - visitor.payload), visitor.value};
 }
 
-Head parse_tagged_head(uint8_t, const char* p, size_t left) { return parse_head(p, left); }
 
 template <class PackHead>
 [[gnu::flatten]] void Writer::write(PackHead pack_head, std::string_view payload) {

@@ -37,7 +37,6 @@ struct Head {
   uint8_t bytes = 0;   // length of the head; 0: more bytes are needed to tell
   uint64_t value = 0;  // boolean, uint; sint as two's complement; real: bits of the double; else length or count
 };
-Head parse_tagged_head(uint8_t tag, const char* p, size_t left);  // 0xc0 … 0xdf
 // `bytes` = 0 for a head that is cut short; Kind::bad for 0xc1.
 Head parse_head(const char* p, size_t left);
 

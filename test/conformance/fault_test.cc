@@ -155,18 +155,6 @@ TEST_P(Faults, a_request_that_never_arrived_is_made_again) {
   EXPECT_TRUE(*removed);
 }
 
-TEST_P(Faults, an_appended_event_whose_reply_was_lost_is_found_and_not_appended_twice) {
-  coord::LoopTimers timers(loop_);
-  coord::Settler settle(through_->session(), timers);
-  direct_->create("/log", "").value();
-  direct_->create("/log/event-", "other", CreateMode::persistent_sequential).value();
-  const auto made = with_lost_reply<std::string>(
-      "create", [&](auto done) { settle.append("/log/event-", "mine", done); },
-      [&] { direct_->create("/log/event-", "another", CreateMode::persistent_sequential).value(); });
-  EXPECT_EQ(made.value(), "/log/event-0000000001");
-  EXPECT_EQ(direct_->children("/log")->size(), 3u);
-}
-
 // R29: cut off for a second, while what it watches changes; and a change between its read and its watch.
 TEST_P(Faults, r29_a_change_during_a_cut_fires_the_watch_after_it) {
   direct_->create("/n", "0").value();

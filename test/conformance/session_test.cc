@@ -255,19 +255,6 @@ TEST_P(Registered, another_data_directory_under_our_id_is_not_fought) {
   EXPECT_FALSE(two.registration.registered());
 }
 
-TEST_P(Registered, appended_events_are_found_whatever_their_order) {
-  const auto a = open();
-  coord::LoopTimers timers(loop_);
-  coord::Settler settle(a->session(), timers);
-  a->create("/log", "").value();
-  std::vector<std::string> made;
-  for (int i = 0; i < 5; i++)
-    settle.append("/log/event-", "value " + std::to_string(i),
-                  [&](base::Result<std::string> r) { made.push_back(r.value()); });
-  EVENTUALLY(made.size() == 5);
-  for (size_t i = 0; i < 5; i++) EXPECT_EQ(made[i], "/log/event-000000000" + std::to_string(i));
-}
-
 const auto kAll = testing::Values(Kind::file, Kind::standalone, Kind::ensemble);
 INSTANTIATE_TEST_SUITE_P(Coord, Sessions, kAll, [](const auto& test) { return name_of(test.param); });
 INSTANTIATE_TEST_SUITE_P(Coord, Registered, kAll, [](const auto& test) { return name_of(test.param); });

@@ -68,9 +68,7 @@ void records(std::string_view payload) {
   for (model::RecordView r; in.next(r); n++) {
     CHECK(!r.key.empty() && r.key.size() <= model::kRoutingKeyMax && r.value.size() <= model::value_max(r.op));
     CHECK(r.key.data() > payload.data() && r.key.data() + r.key.size() <= payload.data() + payload.size());
-    const auto before = again.size();
     wire::append_record(again, r);
-    CHECK(again.size() - before == wire::encoded_size(r));
     outcome(r);
     if (model::is_txn_record(r.op) && !txn_entry(r)) entries_valid = false;
     if (n == 1) middle = r.key;

@@ -12,6 +12,7 @@
 #include "lib/model/map/validate.h"
 #include "lib/wire/metadata_codec.h"
 #include "lib/wire/metadata_nodes.h"
+#include "test/support/encoding.h"
 
 namespace {
 

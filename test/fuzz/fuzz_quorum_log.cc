@@ -32,6 +32,7 @@
 #include "lib/store/journal/journal_format.h"
 #include "lib/store/journal/journal_reader.h"
 #include "lib/wire/block.h"
+#include "test/support/encoding.h"
 #include "test/unit/partd/engine/mem_disk.h"
 
 namespace {

@@ -84,7 +84,7 @@ if grep -rnP '^#include "(?!lib/(base|model|proto|redis|route)/|cmd/.*/logic/)' 
   bad=1
 fi
 # partd's logic folders, and the others that each may include.
-declare -A uses=([quorum]=election [txn]=quorum [repair]=push [expiry]=push [health]=push)
+declare -A uses=([quorum]=election [txn]=quorum [repair]=push [health]=push)
 for path in cmd/partd/*/logic; do
   part=$(cut -d/ -f3 <<<"$path")
   if grep -rnP "^#include \"cmd/partd/(?!($part|${uses[$part]:-})/)" "$path"; then

@@ -63,7 +63,6 @@ class OpRunner {
   std::unique_ptr<proto::DriverBase> driver_;
   std::deque<proto::driver::Input> inputs_;
   bool stepping_ = false;
-  std::string waiting_;
   io::Tasks tasks_;
   base::Lifetime lifetime_;
 };

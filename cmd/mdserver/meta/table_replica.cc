@@ -195,7 +195,6 @@ void TableReplica::perform(const Current& e) {
   recent_.emplace_front(last_.map->txnid, last_.tree);
   if (recent_.size() > kRecentTrees) recent_.pop_back();
   let_go();
-  if (on_current_) on_current_(last_);
 }
 
 void TableReplica::perform(const Seen& e) { host_.files().seen(uuid_, name_, e.txnid, e.txnseq); }

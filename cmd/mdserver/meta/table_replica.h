@@ -52,7 +52,6 @@ class TableReplica {
   void abort(const model::TxnId& txnid);
   // unavailable when `txnid` is not the current file, or did not come in time.
   void load(const model::TxnId& txnid, base::Duration limit, LoadDone done);
-  void on_current(std::function<void(const wire::MetadataFile&)> fn) { on_current_ = std::move(fn); }
   bool idle() const { return tickets_.empty() && loads_.empty() && jobs_.empty(); }
   base::Instant last_used() const { return last_used_; }
 
@@ -104,7 +103,6 @@ class TableReplica {
   uint64_t next_ticket_ = 1;
   std::map<model::TxnId, std::unique_ptr<FetchJob>> jobs_;
   std::vector<LoadWait> loads_;
-  std::function<void(const wire::MetadataFile&)> on_current_;
   base::Instant last_used_;
   base::Lifetime lifetime_;
 };

@@ -57,7 +57,6 @@ class Mover {
   void set_window(const model::ServerId& server, size_t bytes) { shared_.windows[server] = bytes; }
 
   std::vector<StreamStatus> streams(base::Instant now) const;
-  std::vector<StreamId> stream_ids() const;
   std::vector<ProofStatus> proofs() const;
   const Counters& counters() const { return shared_.counters; }
   size_t bytes_under_way() const { return shared_.bytes; }

@@ -63,7 +63,6 @@ class MoverStream {
   const Mark& mark() const { return position_.mark(); }
   bool held() const { return held_; }
   bool measured() const { return end_.goal().has_value(); }
-  bool wants_turn() const { return quota_.queued(); }
   // Everything in the log is confirmed, as of a measurement after the map.
   bool caught_up() const;
   // The target has all that the source had when the partition last changed. Later writes may be missing.

@@ -63,7 +63,6 @@ std::string default_option(std::string_view name);  // "" for one that does not 
 // The value in force.
 std::string option(const Metadata& metadata, std::string_view name);
 uint64_t number_option(const Metadata& metadata, std::string_view name);
-uint32_t option_format(std::string_view name);
 
 // Clients of older formats cannot use a table while one of these three is set.
 constexpr uint32_t kLimitsFormat = 6;

@@ -276,6 +276,4 @@ std::vector<std::string> leader_racks(const Metadata& metadata) {
   return it == metadata.options.end() ? std::vector<std::string>() : split_racks(it->second);
 }
 
-uint32_t option_format(std::string_view name) { return required_format(name, "", FormatScope::change); }
-
 }  // namespace cantle::model

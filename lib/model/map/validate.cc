@@ -15,33 +15,29 @@
 namespace cantle::model {
 namespace {
 
-constexpr std::array kRules = {
-    Rule{"format", "this version supports the file format"},
-    Rule{"name", "the table has a valid name and a UUID"},
-    Rule{"replicas", "the replica count is between 1 and 9"},
-    Rule{"quorum", "a quorum table has 1, 3, 5 or 7 replicas"},
-    Rule{"options", "option names and values are valid"},
-    Rule{"chain", "txnseq grows by one, and each file records its predecessor's ID and hash"},
-    Rule{"limits", "keys, lists and numbers stay below their limits"},
-    Rule{"cover", "the partitions cover the keyspace without gaps or overlaps"},
-    Rule{"ids", "partition, assignment and operation IDs are set and unique"},
-    Rule{"region", "region numbers are unique and below next_region"},
-    Rule{"state", "a partition is splitting if it has a split, merging if it has a merge, otherwise active"},
-    Rule{"txnseq", "no entry is newer than its file"},
-    Rule{"server-twice", "no server appears twice in one partition or child"},
-    Rule{"slot", "each slot has one assignment, or two during a move"},
-    Rule{"split",
-         "the split point is inside the partition, each child has one assignment per slot, and each source is the "
-         "parent's assignment on that server"},
-    Rule{"merge",
-         "a merge joins two adjacent partitions on the same servers, and its target has one assignment per slot whose "
-         "source is the low partition's assignment on that server"},
-    Rule{"move", "a move joins two assignments of one slot with compatible states"},
-    Rule{"goal", "a goal names one distinct server per replica, and needs format 2"},
-    Rule{"ended", "ended partitions are sorted and are not also current partitions"},
-    Rule{kRacksRule, "replicas of a partition are in distinct racks if there are enough racks"},
-};
-
+// The rules, by the name that an error gives:
+//   format        this version supports the file format
+//   name          the table has a valid name and a UUID
+//   replicas      the replica count is between 1 and 9
+//   quorum        a quorum table has 1, 3, 5 or 7 replicas
+//   options       option names and values are valid
+//   chain         txnseq grows by one, and each file records its predecessor's ID and hash
+//   limits        keys, lists and numbers stay below their limits
+//   cover         the partitions cover the keyspace without gaps or overlaps
+//   ids           partition, assignment and operation IDs are set and unique
+//   region        region numbers are unique and below next_region
+//   state         a partition is splitting if it has a split, merging if it has a merge, otherwise active
+//   txnseq        no entry is newer than its file
+//   server-twice  no server appears twice in one partition or child
+//   slot          each slot has one assignment, or two during a move
+//   split         the split point is inside the partition, each child has one assignment per slot, and each source is
+//                 the parent's assignment on that server
+//   merge         a merge joins two adjacent partitions on the same servers, and its target has one assignment per
+//                 slot whose source is the low partition's assignment on that server
+//   move          a move joins two assignments of one slot with compatible states
+//   goal          a goal names one distinct server per replica, and needs format 2
+//   ended         ended partitions are sorted and are not also current partitions
+//   racks         replicas of a partition are in distinct racks if there are enough racks
 tl::unexpected<base::Error> broken(std::string_view rule, std::string text) {
   base::Error error(base::Code::invalid, "rule " + std::string(rule) + ": " + text);
   error.detail = rule;
@@ -378,8 +374,6 @@ base::Status check_cover_at(const Partitions& all, const std::string& key) {
 }
 
 }  // namespace
-
-std::span<const Rule> rules() { return kRules; }
 
 base::Status validate(const Metadata& file) {
   TRY(check_head(file));

@@ -1,12 +1,11 @@
 // validate: invariants 1 to 3 of a METADATA file (design/README.md), each rule with a name.
 //
-// A refusal is Code::invalid, `detail` is the rule's name (kRules) and the text says where. All of it is
+// A refusal is Code::invalid, `detail` is the rule's name (see validate.cc) and the text says where. All of it is
 // checked at every commit; validate_change looks only at what differs from a valid base and finds the
 // same, so that its cost does not grow with the table.
 #pragma once
 
 #include <map>
-#include <span>
 #include <string>
 #include <string_view>
 
@@ -14,11 +13,6 @@
 #include "lib/model/map/metadata.h"
 
 namespace cantle::model {
-
-struct Rule {
-  std::string_view name, says;
-};
-std::span<const Rule> rules();  // for the man page and for tests
 
 base::Status validate(const Metadata& metadata);
 base::Status validate_change(const Metadata& base, const Metadata& next);

@@ -76,7 +76,6 @@ struct LivePage::Impl {
   std::map<LivePair, size_t> slots;  // writer
   std::vector<size_t> free;
   uint64_t durable_before = 0;
-  mutable std::map<LivePair, size_t> seen;  // reader: where a pair was last
   std::vector<uint32_t> taken;              // reader: the version of each slot that take_confirmed() last read
 
   Page& page() const { return *reinterpret_cast<Page*>(mapping->data()); }
@@ -85,7 +84,7 @@ struct LivePage::Impl {
     page().changes.fetch_add(1, std::memory_order_release);
     mapping->wake(word());
   }
-  std::optional<model::LogPoint> read_entry(size_t slot, const LivePair& pair, bool* mine) const;
+  std::optional<model::LogPoint> read_entry(size_t slot, const LivePair& pair) const;
 };
 
 LivePage::LivePage(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
@@ -177,35 +176,18 @@ LiveState LivePage::read() const {
   return state;
 }
 
-std::optional<model::LogPoint> LivePage::Impl::read_entry(size_t slot, const LivePair& pair, bool* mine) const {
+std::optional<model::LogPoint> LivePage::Impl::read_entry(size_t slot, const LivePair& pair) const {
   const Entry& e = page().entry[slot];
   model::LogPoint point;
-  *mine = false;
+  bool mine = false;
   const bool whole = read_locked(e.version, [&] {
-    *mine = e.used.load(kOut) == 1 && load_id(e.own) == pair.own && load_id(e.target) == pair.target;
+    mine = e.used.load(kOut) == 1 && load_id(e.own) == pair.own && load_id(e.target) == pair.target;
     point.epoch = {e.epoch.load(kOut)};
     point.lsn = {e.lsn.load(kOut)};
     point.crc = static_cast<uint32_t>(e.crc.load(kOut));
   });
-  if (!whole || !*mine) return std::nullopt;
+  if (!whole || !mine) return std::nullopt;
   return point;
-}
-
-std::optional<model::LogPoint> LivePage::confirmed(const LivePair& pair) const {
-  bool mine = false;
-  if (const auto it = impl_->seen.find(pair); it != impl_->seen.end()) {
-    if (const auto point = impl_->read_entry(it->second, pair, &mine)) return point;
-    impl_->seen.erase(it);
-  }
-  const size_t entries = std::min<size_t>(impl_->page().entries.load(std::memory_order_acquire), kLiveEntriesMax);
-  for (size_t slot = 0; slot < entries; slot++) {
-    const auto point = impl_->read_entry(slot, pair, &mine);
-    if (mine) {
-      impl_->seen[pair] = slot;
-      return point;
-    }
-  }
-  return std::nullopt;
 }
 
 std::vector<std::pair<LivePair, model::LogPoint>> LivePage::take_confirmed(bool all) {
@@ -219,8 +201,7 @@ std::vector<std::pair<LivePair, model::LogPoint>> LivePage::take_confirmed(bool 
     const uint32_t version = e.version.load(kOut);
     if (std::exchange(taken[slot], version) == version) continue;
     const LivePair pair{load_id(e.own), load_id(e.target)};
-    bool mine = false;
-    if (const auto point = impl_->read_entry(slot, pair, &mine)) out.emplace_back(pair, *point);
+    if (const auto point = impl_->read_entry(slot, pair)) out.emplace_back(pair, *point);
   }
   return out;
 }

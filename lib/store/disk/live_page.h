@@ -11,8 +11,8 @@
 //   auto state = page->read();   page->wait(state.changes, 500);  // returns when something changed
 //
 // Invariants
-//   * read() and confirmed() never return a mix of two writes (a sequence lock each; a writer that died
-//     in the middle is not waited for: read() gives `valid` = false, confirmed() nothing).
+//   * read() and take_confirmed() never return a mix of two writes (a sequence lock each; a writer that died
+//     in the middle is not waited for: read() gives `valid` = false, take_confirmed() nothing).
 //   * The reader takes only what belongs to the incarnation that the id file names. Across a crash one thing is
 //     believed: a sequence that stands there was durable, however old it is; it is written after the sync.
 //
@@ -66,7 +66,6 @@ class LivePage {
 
   // Reader.
   LiveState read() const;
-  std::optional<model::LogPoint> confirmed(const LivePair& pair) const;
   // The entries written since the last call, or all entries. One thread at a time.
   std::vector<std::pair<LivePair, model::LogPoint>> take_confirmed(bool all);
   void wait(uint32_t changes_seen, int timeout_ms) const;

@@ -2,7 +2,7 @@
 // version wins), read, scanned and freed, and the sums and samples kept beside it.
 //
 // `records`: extent (u32 big-endian), routing key → version (20), state, user flags, then the value; a value
-// of more than kInlineMax bytes lies in whole pages of `pieces` (extent, key, u16 number), which LMDB gives
+// too large for a leaf lies in whole pages of `pieces` (extent, key, u16 number), which LMDB gives
 // pages of their own, and only what does not fill a page stays in the row. `samples` has about one key for each
 // kSampleStep bytes, chosen by the key's hash, so that quantiles cost the same whatever the size.
 //
@@ -32,7 +32,6 @@
 
 namespace cantle::store {
 
-constexpr size_t kInlineMax = 1900;  // a node of LMDB that stays in its leaf
 constexpr size_t kSampleStep = size_t{64} << 10;
 constexpr size_t kPageBytes = 4096, kPageHead = 16;  // LMDB's
 

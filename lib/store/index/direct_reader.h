@@ -14,7 +14,7 @@
 //   * The environment is opened once per process, whoever asks (LMDB's rule). An index that was replaced
 //     by a rebuilt one is noticed by refresh() and opened anew; until that one is complete refresh() fails with
 //     unavailable.
-//   * No snapshot of LMDB is held longer than kReaderAgeMax if refresh() or release() is called so often;
+//   * No snapshot of LMDB is held longer than 250 ms if refresh() or release() is called so often;
 //     SnapshotReader holds one only during next().
 //
 // Threads: one at a time; each thread its own DirectReader.

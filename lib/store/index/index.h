@@ -17,7 +17,7 @@
 //   * At most one write transaction at a time; it begins and ends on one thread (LMDB's rule).
 //   * A transaction that was not committed is undone by its destructor. After a failed put only the
 //     destructor may be called.
-//   * No reader keeps a snapshot longer than kReaderAgeMax: long work goes on by key. But for the few of Engine::pin.
+//   * No reader keeps a snapshot longer than 250 ms: long work goes on by key. But for the few of Engine::pin.
 //
 // Errors: no_space: disk or map full, nothing happened, try again when there is room; corrupt: the files
 // are damaged; io_error: final (S61).
@@ -41,7 +41,6 @@ namespace cantle::store {
 
 enum class Db : uint8_t { records, pieces, samples, partitions, series, extents, meta, positions };
 constexpr int kDbs = 8;
-constexpr std::chrono::milliseconds kReaderAgeMax{250};
 
 class Integrity;   // checked_index.h
 class PageSearch;  // page_search.h
@@ -185,8 +184,6 @@ class Index {
   virtual int check_readers() = 0;
   // Who holds a snapshot, of all processes, and how many transactions it is behind (R11).
   virtual std::vector<ReaderInfo> readers() = 0;
-  // Deprecated; does nothing. A PID from the reader table may belong to another PID namespace.
-  virtual bool evict(int /*pid*/) { return false; }
   virtual IndexHealth health() { return {}; }
   // As this process last committed them; null if unknown. Any thread.
   virtual std::shared_ptr<const RunList> runs() { return nullptr; }

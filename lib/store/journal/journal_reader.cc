@@ -425,7 +425,6 @@ base::Result<std::unique_ptr<JournalReader>> JournalReader::open(Disk& disk) {
 }
 
 base::Status JournalReader::advance(const JournalPosition& durable_end) { return impl_->advance(durable_end); }
-JournalPosition JournalReader::seen() const { return impl_->seen; }
 const std::vector<Divided>& JournalReader::divides() const { return impl_->divides; }
 JournalReader::Changes JournalReader::take_changes() { return std::exchange(impl_->changes, {}); }
 uint64_t JournalReader::damaged_places() const { return impl_->damaged; }

@@ -87,7 +87,6 @@ class JournalReader {
   ~JournalReader();
 
   base::Status advance(const JournalPosition& durable_end);
-  JournalPosition seen() const;
   // The oldest segment needed to read these logs from these LSNs on.
   uint64_t first_needed(const std::map<model::PartitionId, model::Lsn>& from) const;
   // Treats earlier segments as retired, if the writer's checkpoints would allow that. Returns the first one kept.

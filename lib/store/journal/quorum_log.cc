@@ -48,17 +48,6 @@ void LogIndex::forget_below(uint64_t segment) {
   std::erase_if(cuts_, gone);
 }
 
-void LogIndex::put_before(LogIndex older) {
-  for (const auto& c : cuts_)
-    while (!older.marks_.empty() && older.marks_.back().first > c.first) older.marks_.pop_back();
-  while (!marks_.empty() && !older.marks_.empty() && older.marks_.back().first >= marks_.front().first)
-    older.marks_.pop_back();
-  older.marks_.insert(older.marks_.end(), marks_.begin(), marks_.end());
-  older.cuts_.insert(older.cuts_.end(), cuts_.begin(), cuts_.end());
-  older.last_ = last_;
-  *this = std::move(older);
-}
-
 std::optional<JournalPosition> LogIndex::find(Lsn lsn) const {
   const auto it = std::upper_bound(marks_.begin(), marks_.end(), lsn, [](Lsn l, const Mark& m) { return l < m.first; });
   if (it == marks_.begin()) return std::nullopt;

@@ -37,8 +37,6 @@ class LogIndex {
   void add(model::Lsn first, const JournalPosition& at);
   void cut(model::Lsn keep, const JournalPosition& at);
   void forget_below(uint64_t segment);  // segments below are gone
-  // What was found later of the part of the log before ours.
-  void put_before(LogIndex older);
 
   // Where to begin to look for the block that holds `lsn`. Nothing: it lies before all that is known.
   std::optional<JournalPosition> find(model::Lsn lsn) const;

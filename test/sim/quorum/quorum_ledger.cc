@@ -3,6 +3,7 @@
 #include "lib/base/check.h"
 #include "lib/model/cut.h"
 #include "lib/wire/block.h"
+#include "test/support/encoding.h"
 
 namespace cantle::sim {
 

@@ -124,7 +124,7 @@ TEST(TableOptions, ReleasedOptionsKeepTheirFormatAndInheritance) {
   for (const auto& [name, expected] : released) {
     const auto* row = find_option(name);
     ASSERT_NE(row, nullptr) << name;
-    auto text = std::to_string(option_format(name));
+    auto text = std::to_string(required_format(name, "", FormatScope::change));
     text += std::array{" change", " servers", " map"}[static_cast<size_t>(row->format.scope)];
     if (is_inherited(name, OptionInheritance::group)) text += " group";
     if (is_inherited(name, OptionInheritance::mirror)) text += " mirror";

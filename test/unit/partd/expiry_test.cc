@@ -2,8 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include "cmd/partd/expiry/logic/clock.h"
-#include "cmd/partd/expiry/logic/pass.h"
 #include "cmd/partd/quorum/logic/quorum_judge.h"
 #include "cmd/partd/quorum/logic/quorum_read.h"
 #include "cmd/partd/repair/logic/page.h"
@@ -13,7 +11,6 @@ namespace cantle::proto::expiry {
 namespace {
 
 constexpr int64_t kNoon = 1'700'000'000'000, kHour = 3'600'000;
-base::Instant at_ms(int64_t ms) { return {std::chrono::milliseconds(ms)}; }
 const model::Version kWritten = model::Version::make(kNoon, 3, {2}, {9});
 
 TEST(Ttl, parses_units_and_refuses_what_would_round_to_never) {
@@ -71,45 +68,6 @@ TEST(Ttl, a_majority_read_reports_a_tombstone_that_only_some_replicas_have) {
     EXPECT_EQ(get.partial_expiry().has_value(), !both);
     EXPECT_EQ(scan.result().partial_expiries.empty(), both);
   }
-}
-
-TEST(ExpiryClock, yields_only_to_a_majority_that_is_far_away) {
-  const auto correction = [](std::vector<int64_t> offsets) {
-    Clock clock;
-    clock.update(at_ms(0), kNoon, std::move(offsets));
-    return static_cast<int64_t>(clock.read(at_ms(0))) - kNoon;
-  };
-  EXPECT_EQ(correction({}), 0);
-  EXPECT_EQ(correction({kHour}), 0);
-  EXPECT_EQ(correction({kHour, 3}), 0);
-  EXPECT_EQ(correction({900, 900}), 0);
-  EXPECT_EQ(correction({-kHour, -kHour - 5}), -kHour);
-}
-
-TEST(ExpiryClock, follows_a_step_only_if_the_peers_made_it_too) {
-  for (const int64_t offset : {-kHour, int64_t{0}}) {
-    Clock clock;
-    clock.update(at_ms(0), kNoon, {0, 0});
-    clock.update(at_ms(10), kNoon + kHour + 10, {0, 0});
-    EXPECT_EQ(clock.read(at_ms(10)), uint64_t{kNoon + 10});
-    clock.update(at_ms(4000), kNoon + kHour + 4000, {offset, offset});
-    EXPECT_EQ(static_cast<int64_t>(clock.read(at_ms(4000))), kNoon + kHour + offset + 4000);
-  }
-}
-
-TEST(ExpiryPass, runs_only_when_a_record_can_have_expired) {
-  Pass pass;
-  EXPECT_FALSE(pass.start(at_ms(0), 99, 1, 100));
-  ASSERT_TRUE(pass.start(at_ms(0), 100, 1, 100));
-  EXPECT_FALSE(pass.start(at_ms(0), 100, 1, 100));
-  EXPECT_EQ(pass.page(100, {{"a", {}, false, 100}, {"b", {}, false, 500}}).size(), 1U);
-  pass.finish(at_ms(0), true);
-  EXPECT_FALSE(Pass(pass).start(at_ms(1), 500, 1, 100));
-  EXPECT_FALSE(Pass(pass).start(at_ms(1000), 499, 1, 100));
-  EXPECT_TRUE(Pass(pass).start(at_ms(1000), 500, 1, 100));
-  ASSERT_TRUE(pass.start(at_ms(1000), 200, 2, 100));
-  pass.finish(at_ms(1000), false);
-  EXPECT_TRUE(pass.start(at_ms(2000), 200, 2, 100));
 }
 
 // The store has one record, which expires at time 100.

@@ -64,24 +64,6 @@ TEST(LogIndex, a_block_that_was_cut_is_not_taken_for_the_one_that_came_after) {
   EXPECT_TRUE(index.lives({8}, 21));
 }
 
-TEST(LogIndex, what_is_learned_later_goes_in_front) {
-  LogIndex older;
-  for (uint64_t i = 0; i < 10; i++) older.add({1 + i}, at(1 + i, 0, 10 + i));
-  older.cut({8}, at(10, 500, 21));
-  LogIndex index;
-  index.cut({6}, at(11, 0, 30));
-  index.add({7}, at(11, 100, 31));
-  index.put_before(older);
-  EXPECT_EQ(index.oldest(), Lsn{1});
-  EXPECT_EQ(index.find({6})->segment, 6U);
-  EXPECT_EQ(index.find({7}), at(11, 100, 31));
-  EXPECT_FALSE(index.lives({7}, 16));
-  EXPECT_FALSE(index.lives({9}, 18));
-  LogIndex empty;
-  empty.put_before(index);
-  EXPECT_EQ(empty.find({7}), at(11, 100, 31));
-}
-
 TEST(EpochTable, has_an_entry_for_each_epoch_that_has_a_block) {
   EpochTable table;
   table.note({1}, {1});

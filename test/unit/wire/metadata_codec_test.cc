@@ -5,6 +5,7 @@
 #include "lib/model/map/validate.h"
 #include "lib/wire/map_sharing.h"
 #include "lib/wire/metadata_nodes.h"
+#include "test/support/encoding.h"
 #include "test/support/random_table.h"
 
 namespace cantle::wire {

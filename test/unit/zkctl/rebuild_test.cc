@@ -2,6 +2,7 @@
 
 #include "cmd/zkctl/rebuild/plan.h"
 #include "cmd/zkctl/rebuild/voters.h"
+#include "test/support/encoding.h"
 
 namespace cantle::rebuild {
 namespace {

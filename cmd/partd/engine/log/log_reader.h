@@ -34,8 +34,6 @@ class LogReader {
   base::Result<std::vector<model::Block>> read_gap(const model::PartitionId& partition, const model::LogGap& missing);
   base::Result<Engine::Behind> read_behind(const model::PartitionId& partition, model::Lsn after, size_t bytes_max);
   void forget_segment(uint64_t segment);
-  // Kept for released callers. BlockIndex knows where recovery started, so this is not needed.
-  void set_scan_start(uint64_t) {}
   void recovered(const JournalPosition& end);
   // Drops the marks that recovery would not rebuild.
   void trim_marks();

@@ -88,8 +88,6 @@ class Log : public std::enable_shared_from_this<Log> {
   model::LogPoint end_, durable_;  // push logs only
 };
 
-inline model::LogPoint durable_of(const Log& log) { return log.durable(); }
-
 // Positions before the index's own from which recovery must read for this replica.
 std::vector<JournalPosition> needs_of(const TenureRow& row);
 

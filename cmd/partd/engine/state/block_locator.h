@@ -4,7 +4,6 @@
 #pragma once
 
 #include <cstdint>
-#include <utility>
 
 #include "lib/store/journal/journal_format.h"
 #include "lib/store/journal/quorum_log.h"
@@ -19,10 +18,6 @@ class BlockLocator {
   void add(const Frame& frame) {
     if (is_log_block(frame.header.kind)) index_.add(frame.header.first, frame.at);
     if (frame.header.kind == model::BlockKind::truncate) index_.cut(frame.header.prev_lsn, frame.at);
-  }
-  void prepend(BlockLocator older) {
-    index_.put_before(std::move(older.index_));
-    complete_ = older.complete_;
   }
   void forget_below(uint64_t segment) { index_.forget_below(segment); }
 

@@ -82,7 +82,6 @@ class QuorumState {
 
   const model::LogPoint& end() const { return end_; }
   model::LogPoint durable() const;  // without blocks that are being truncated
-  std::optional<model::LogPoint> lowest_cut() const { return unsynced_.lowest_truncation(); }
   model::Lsn commit() const { return commit_; }
   uint64_t begins() const { return begins_; }  // earlier journal sequences belong to an older replica
   const std::optional<uint64_t>& fence() const { return fence_; }  // at the visible point

@@ -209,10 +209,6 @@ model::Incarnation PushServer::peer_incarnation(const model::ServerId& server) c
 std::optional<int64_t> PushServer::clock_offset(const model::ServerId& peer) const {
   return impl_->stamper.peers().offset(peer, impl_->ctx.now().at);
 }
-base::Instant PushServer::next_tick() const {
-  return impl_->ctx.now().at + (impl_->writes.requests() > 0 ? push::kTickBusy : push::kTickIdle);
-}
-
 push::ServerStatus PushServer::status() const {
   return {.caught_up = caught_up(),
           .read_only = read_only_reason(),

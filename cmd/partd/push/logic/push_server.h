@@ -160,8 +160,6 @@ class PushServer {
   // Per live copy the lowest LSN of its log that some target may still need: for the journal's retention.
   std::vector<std::pair<model::AssignmentId, model::Lsn>> needed() const;
   std::optional<uint64_t> lag(const model::AssignmentId& own) const;  // see LogTrack::lag(); nothing: not a live copy
-  // When step(Tick) has something to do by itself.
-  base::Instant next_tick() const;
 
  private:
   struct Impl;

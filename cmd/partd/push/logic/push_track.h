@@ -64,7 +64,6 @@ class LogTrack {
   // For monitoring: the log's length from the first block that this server still owes a target. Received blocks are
   // their sender's to deliver, and needed() can trail them by kTrackEntriesMax blocks on a healthy table.
   uint64_t lag() const;
-  size_t entries() const { return entries_.size(); }
   model::Lsn last() const { return last_; }
 
   // The track of a child's log (side low or high), which goes on where this one ends.

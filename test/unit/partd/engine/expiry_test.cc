@@ -3,6 +3,7 @@
 
 #include "lib/store/index/content.h"
 #include "lib/store/index/expiry_index.h"
+#include "test/support/encoding.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
 namespace cantle::store {
@@ -85,7 +86,6 @@ TEST_F(StoredExpiry, is_kept_by_the_memtable_the_journal_the_index_and_the_cache
   base::Hash128 sum;
   for (const size_t bytes : {0U, 10U, 300U, 4040U, 4043U, 20000U}) {
     const auto& record = records.emplace_back(expiring(std::to_string(bytes), bytes, clock.wall_ms() + bytes));
-    EXPECT_EQ(wire::encoded_size(wire::view_of(record)), payload_of({record}).size());
     sum += record_hash(wire::view_of(record));
   }
   const auto check = [&] {

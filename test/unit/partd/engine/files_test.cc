@@ -150,20 +150,25 @@ TEST(LivePage, tells_what_was_written_and_to_whom_it_belongs) {
   EXPECT_EQ(state.incarnation.value, 7U);
   EXPECT_EQ(state.durable, (JournalPosition{2, 512, 40}));
   const LivePair a{assignment(1), assignment(2)}, b{assignment(1), assignment(3)};
+  const auto confirmed = [&](const LivePair& wanted) -> std::optional<model::LogPoint> {
+    for (const auto& [pair, point] : (*reader)->take_confirmed(true))
+      if (pair == wanted) return point;
+    return std::nullopt;
+  };
   ASSERT_TRUE((*writer)->set_confirmed(a, {{1}, {10}, 5}));
   ASSERT_TRUE((*writer)->set_confirmed(b, {{1}, {20}, 6}));
-  EXPECT_EQ((*reader)->confirmed(a)->lsn.value, 10U);
-  EXPECT_EQ((*reader)->confirmed(b)->lsn.value, 20U);
+  EXPECT_EQ(confirmed(a)->lsn.value, 10U);
+  EXPECT_EQ(confirmed(b)->lsn.value, 20U);
   (*writer)->forget(a);
-  EXPECT_FALSE((*reader)->confirmed(a));
+  EXPECT_FALSE(confirmed(a));
   ASSERT_TRUE((*writer)->set_confirmed({assignment(4), assignment(5)}, {{1}, {30}, 6}));
-  EXPECT_FALSE((*reader)->confirmed(a));
-  EXPECT_EQ((*reader)->confirmed(b)->lsn.value, 20U);
+  EXPECT_FALSE(confirmed(a));
+  EXPECT_EQ(confirmed(b)->lsn.value, 20U);
   EXPECT_EQ((*writer)->durable_before(), 0U);
   auto next = LivePage::create(disk, {8});
   EXPECT_EQ((*next)->durable_before(), 40U);
   EXPECT_FALSE((*reader)->read().valid);
-  EXPECT_FALSE((*reader)->confirmed(b));
+  EXPECT_FALSE(confirmed(b));
 }
 
 TEST(LivePage, is_never_seen_half_written_and_wakes_who_waits) {

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <string>
 
+#include "test/support/encoding.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
 namespace cantle::store {

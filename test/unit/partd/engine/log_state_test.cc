@@ -149,16 +149,13 @@ TEST(LogHistory, stops_at_the_applied_point_and_learns_from_repaired_blocks) {
   EXPECT_EQ(history.markers().marks()[0].at, nth_point(2));
 }
 
-TEST(BlockLocator, is_complete_once_the_older_frames_are_added) {
-  BlockLocator locator(false), older;
+TEST(BlockLocator, follows_truncations_and_does_not_know_older_frames) {
+  BlockLocator locator(false);
   locator.add(nth_frame(5));
   locator.add(truncation_to(4));
   EXPECT_FALSE(locator.index().lives({5}, 5));
   EXPECT_FALSE(locator.index().find({1}));
-  older.add(nth_frame(1));
-  locator.prepend(older);
-  EXPECT_TRUE(locator.complete());
-  EXPECT_EQ(locator.index().find({1}), nth_frame(1).at);
+  EXPECT_FALSE(locator.complete());
 }
 
 TEST(TrashQueue, pins_blocks_until_their_file_is_written) {

@@ -6,6 +6,7 @@
 
 #include "lib/model/series.h"
 #include "lib/store/journal/journal_format.h"
+#include "test/support/encoding.h"
 #include "test/unit/partd/engine/engine_fixture.h"
 
 namespace cantle::store {

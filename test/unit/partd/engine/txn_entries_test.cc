@@ -6,6 +6,7 @@
 #include <set>
 
 #include "cmd/partd/engine/index/txn_rows.h"
+#include "test/support/encoding.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
 namespace cantle::store {
