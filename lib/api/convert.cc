@@ -134,12 +134,6 @@ Page make_page(model::ScanReply reply, size_t dimensions) {
   return page;
 }
 
-TxnResult make_txn_result(const std::vector<TxnOp>& ops, model::TxnReply reply) {
-  auto response = make_txn_response(make_txn(ops).value(), {std::move(reply)});
-  TxnResult& result = response;
-  return std::move(result);
-}
-
 TxnResponse make_txn_response(const client::TxnBuilder& txn, client::TxnOutcome outcome) {
   const auto record_of = [&](const model::TxnOp& op, model::TxnValue& state) {
     const auto key = model::split_point_key(txn.dimensions.at(op.table), op.key);

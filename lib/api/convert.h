@@ -12,7 +12,6 @@ Error to_public(const base::Error& error);
 Record make_record(Key key, std::string value, const model::Version& version, uint64_t expires_ms);
 Written make_written(const model::WriteReply& reply);
 Page make_page(model::ScanReply reply, size_t dimensions);
-TxnResult make_txn_result(const std::vector<TxnOp>& ops, model::TxnReply reply);
 TxnResponse make_txn_response(const client::TxnBuilder& txn, client::TxnOutcome outcome);
 std::optional<Record> txn_record(const Key& key, model::TxnValue state);
 

@@ -28,7 +28,7 @@ size_t Transfer::share(size_t window, size_t most, size_t streams) {
 }
 
 Transfer::Ticket Transfer::sent(Instant now, size_t bytes) {
-  if (messages_++ == 0) progress_at_ = now;
+  messages_++;
   in_flight_ += bytes;
   return {now, bytes, delivered_, window_ == limits_.window_min};
 }
@@ -41,7 +41,6 @@ void Transfer::cancel(const Ticket& ticket) {
 
 void Transfer::delivered(Instant now, const Ticket& ticket, size_t bytes) {
   cancel(ticket);
-  progress_at_ = now;
   delivered_ += bytes;
   const auto took = std::max<Duration>(now - ticket.sent, std::chrono::microseconds(1));
   measure(now, ticket, took);
@@ -68,7 +67,5 @@ void Transfer::measure(Instant now, const Ticket& ticket, Duration took) {
   // transfer's queue, and two that adopted each other's would grow without limit.
   if (took < round_trip_ || (ticket.unloaded && took > transfer_target(round_trip_) * 3 / 4)) round_trip_ = took;
 }
-
-Instant Transfer::deadline() const { return messages_ == 0 ? Instant{Duration::max()} : progress_at_ + limits_.stall; }
 
 }  // namespace cantle::base

@@ -2,11 +2,10 @@
 //
 //   while (transfer.has_room()) ticket = transfer.sent(now, transfer.chunk(kBatchMax, streams));
 //   transfer.delivered(now, ticket);   // or cancel(ticket); exactly one of the two for each ticket
-//   if (now >= transfer.deadline()) give_up();
 //
 // The window is what the measured rate delivers in two unloaded round trips plus half a second. That fills a long link
-// or a disk with slow syncs, and keeps the queue before a narrow link short. A transfer may take any time, and fails
-// only if it makes no progress. rpc::Peer::transfer() applies that rule to a single call.
+// or a disk with slow syncs, and keeps the queue before a narrow link short. A transfer may take any time;
+// rpc::Peer::transfer() fails a call only if it makes no progress.
 //
 // A standing queue hides changes of the round trip, so the window occasionally drops to its minimum to measure it.
 #pragma once
@@ -24,7 +23,6 @@ struct TransferLimits {
   size_t window_min = size_t{64} << 10;
   size_t window_first = size_t{256} << 10;
   size_t window_max = size_t{32} << 20;
-  Duration stall = kStallTimeout;
 };
 
 class Transfer {
@@ -48,10 +46,8 @@ class Transfer {
   Ticket sent(Instant now, size_t bytes);
   void delivered(Instant now, const Ticket& ticket) { delivered(now, ticket, ticket.bytes); }
   void delivered(Instant now, const Ticket& ticket, size_t bytes);  // if only the reply shows the size
-  void cancel(const Ticket& ticket);                                // failed or withdrawn; not progress
-  void progressed(Instant now) { progress_at_ = now; }              // part of a message has arrived
+  void cancel(const Ticket& ticket);                                // failed or withdrawn
 
-  Instant deadline() const;  // Duration::max() while nothing is in flight
   size_t window() const { return window_; }
   size_t in_flight() const { return in_flight_; }
   size_t messages() const { return messages_; }  // in flight
@@ -63,7 +59,7 @@ class Transfer {
   size_t window_, in_flight_ = 0, messages_ = 0;
   uint64_t delivered_ = 0;
   Duration round_trip_ = Duration::max();
-  Instant progress_at_{}, measured_at_{};
+  Instant measured_at_{};
   size_t resume_window_ = 0;  // not 0 while the window is reduced to measure the round trip
 };
 

@@ -91,7 +91,5 @@ void print_error(const std::string& program, const base::Error& error, Format fo
 base::Result<std::string> need_coord(const GlobalFlags& flags);
 // The secret in token_file, without the newline; empty when there is none. identity: cannot be read.
 base::Result<std::string> read_token(const GlobalFlags& flags);
-// Ids given as arguments; "-" stands for the lines of stdin.
-base::Result<std::vector<std::string>> expand_dash(const std::vector<std::string>& arguments);
 
 }  // namespace cantle::daemon

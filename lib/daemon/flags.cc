@@ -10,13 +10,11 @@
 #include "lib/daemon/app.h"
 #include "lib/daemon/config.h"
 #include "lib/daemon/help.h"
-#include "lib/daemon/text_input.h"
 
 namespace cantle::daemon {
 namespace {
 
 constexpr size_t kTokenMax = 4096;
-constexpr size_t kArgumentLineMax = size_t{1} << 20;
 
 std::string config_from_environment() {
   const char* path = std::getenv("CANTLE_CONFIG");
@@ -114,21 +112,6 @@ base::Result<std::string> read_token(const GlobalFlags& flags) {
     return base::fail(base::Code::identity,
                       "the token in " + flags.token_file + " must have 1 to " + std::to_string(kTokenMax) + " bytes");
   return token;
-}
-
-base::Result<std::vector<std::string>> expand_dash(const std::vector<std::string>& arguments) {
-  std::vector<std::string> all;
-  for (const auto& argument : arguments) {
-    if (argument != "-") {
-      all.push_back(argument);
-      continue;
-    }
-    TRY(read_lines("-", kArgumentLineMax, [&](std::string_view line) {
-      all.emplace_back(line);
-      return base::ok();
-    }));
-  }
-  return all;
 }
 
 }  // namespace cantle::daemon

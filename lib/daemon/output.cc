@@ -281,9 +281,4 @@ void print_object(Format format, const std::vector<std::pair<std::string, Cell>>
 void print_line(std::string_view line) { write_stdout(std::string(line) + "\n"); }
 void capture_output(std::string* to) { g_capture = to; }
 
-bool colour_allowed(int fd) {
-  const char* no = std::getenv("NO_COLOR");
-  return isatty(fd) == 1 && (no == nullptr || *no == '\0');
-}
-
 }  // namespace cantle::daemon

@@ -83,7 +83,4 @@ void print_line(std::string_view line);
 // For tests: what print_* writes goes to `to` instead; null: stdout again.
 void capture_output(std::string* to);
 
-// Colour is allowed on stderr / stdout: a terminal, and NO_COLOR not set.
-bool colour_allowed(int fd);
-
 }  // namespace cantle::daemon

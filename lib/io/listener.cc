@@ -131,7 +131,7 @@ struct Listener::Core {
   Address address;
   dev_t socket_dev = 0;  // of the socket file that we made
   ino_t socket_ino = 0;
-  uint64_t accepted = 0, refused = 0, starved = 0;
+  uint64_t refused = 0, starved = 0;
   bool owner_only = false;
   LogGate gate;
 
@@ -308,7 +308,6 @@ void Listener::Core::take(int connection) {
                 {{"at", to_string(address)}, {"refused", refused}, {"missed", gate.take_missed()}});
     return;
   }
-  ++accepted;
   accept(std::make_unique<Conn>(loop, address.kind, connection, tls));
 }
 
@@ -380,7 +379,6 @@ void Listener::set_tls(std::shared_ptr<Tls> tls) { core_->tls = std::move(tls); 
 void Listener::set_room(std::function<bool()> room) { core_->room = std::move(room); }
 void Listener::set_may_accept(std::function<bool()> may_accept) { core_->may_accept = std::move(may_accept); }
 Address Listener::address() const { return core_->address; }
-uint64_t Listener::accepted() const { return core_->accepted; }
 uint64_t Listener::refused() const { return core_->refused; }
 uint64_t Listener::starved() const { return core_->starved; }
 

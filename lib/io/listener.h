@@ -55,7 +55,6 @@ class Listener {
   // While this is false, new connections wait in the kernel's backlog.
   void set_may_accept(std::function<bool()> may_accept);
   Address address() const;  // with the port that the kernel chose for port 0
-  uint64_t accepted() const;
   uint64_t refused() const;  // closed for want of room
   uint64_t starved() const;  // times that descriptors or memory ran out
 

@@ -11,7 +11,6 @@
 #include <mutex>
 #include <optional>
 #include <system_error>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -62,7 +61,6 @@ struct Loop::Impl {
   uv_async_t async{};
   base::SystemClock clock;
   base::SystemRandom random;
-  std::thread::id thread = std::this_thread::get_id();
 
   base::Instant now{};
   bool fresh = false;    // `now` was taken in this phase
@@ -81,11 +79,6 @@ struct Loop::Impl {
   std::optional<std::shared_ptr<Tls>> tls;
   std::map<std::string, std::shared_ptr<Tls>, std::less<>> cluster_tls;
 
-  std::optional<Timer> heartbeat;
-  base::Duration gap_threshold{0}, longest_gap{0};
-  base::Instant last_turn{};
-  std::function<void(base::Duration)> on_gap;
-
   void turn(uv_run_mode mode);
   Functions take(Functions& queue) { return std::exchange(queue, std::move(spare)); }
   void run_batch(Functions batch);
@@ -94,7 +87,6 @@ struct Loop::Impl {
   void flush_outputs();
   void settle();  // everything that callbacks left behind, before the loop waits
   void run_next();
-  void note_gap();
   base::Instant refresh() {
     fresh = true;
     return now = std::max(now, clock.now());
@@ -144,15 +136,6 @@ void Loop::Impl::run_next() {
   if (!next.empty()) run_batch(take(next));
 }
 
-void Loop::Impl::note_gap() {
-  if (gap_threshold == base::Duration::zero()) return;
-  const auto at = refresh();
-  const auto gap = at - last_turn;
-  last_turn = at;
-  longest_gap = std::max(longest_gap, gap);
-  if (gap > gap_threshold && on_gap) on_gap(gap);
-}
-
 void Loop::Impl::turn(uv_run_mode mode) {
   CHECK(!turning);
   turning = true;
@@ -181,7 +164,6 @@ Loop::Loop() : impl_(std::make_unique<Impl>()) {
   uv_check_start(&m.check, [](uv_check_t* h) {
     auto& self = *static_cast<Impl*>(h->data);
     ++self.turns;
-    self.note_gap();
     self.run_next();
     self.settle();
     self.fresh = false;
@@ -193,7 +175,6 @@ Loop::Loop() : impl_(std::make_unique<Impl>()) {
 
 Loop::~Loop() {
   auto& m = *impl_;
-  m.heartbeat.reset();
   // What functions captured may own handles: those go first.
   m.deferred.clear();
   m.next.clear();
@@ -215,7 +196,6 @@ Loop::~Loop() {
 }
 
 void Loop::run() {
-  impl_->thread = std::this_thread::get_id();
   while (!impl_->stop) impl_->turn(UV_RUN_DEFAULT);
   impl_->settle();  // from version 1.45, libuv returns right after a timer that stops the loop
   impl_->stop = false;
@@ -227,7 +207,6 @@ void Loop::stop() {
 }
 
 bool Loop::run_until(const std::function<bool()>& done, base::Instant deadline) {
-  impl_->thread = std::this_thread::get_id();
   Timer alarm(*this, [] {});
   impl_->watched = true;
   bool reached = done();
@@ -266,20 +245,7 @@ void Loop::post(std::function<void()> fn) {
 void Loop::defer(std::function<void()> fn) { impl_->deferred.push_back(std::move(fn)); }
 void Loop::next_turn(std::function<void()> fn) { impl_->next.push_back(std::move(fn)); }
 
-void Loop::watch_gaps(base::Duration threshold, std::function<void(base::Duration)> late) {
-  auto& m = *impl_;
-  m.gap_threshold = threshold;
-  m.on_gap = std::move(late);
-  m.last_turn = m.refresh();
-  m.longest_gap = base::Duration::zero();
-  m.heartbeat.emplace(*this, [] {});
-  m.heartbeat->start(threshold / 2, threshold / 2);
-}
-
-base::Duration Loop::longest_gap() const { return impl_->longest_gap; }
-base::Duration Loop::take_longest_gap() { return std::exchange(impl_->longest_gap, base::Duration::zero()); }
 uint64_t Loop::turns() const { return impl_->turns; }
-bool Loop::in_thread() const { return impl_->thread == std::this_thread::get_id(); }
 uv_loop_s* Loop::raw() { return &impl_->loop; }
 char* Loop::read_buffer() { return impl_->read_buffer; }
 

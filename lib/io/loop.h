@@ -68,14 +68,7 @@ class Loop final : public base::Clock {
   void defer(std::function<void()> fn);      // before the loop waits again
   void next_turn(std::function<void()> fn);  // after the loop has looked at every other source once
 
-  // Calls `late(gap)` when two turns were more than `threshold` apart (SIGSTOP, a suspended host, a callback
-  // that blocked); keeps a heartbeat timer of half the threshold for that. One watcher.
-  void watch_gaps(base::Duration threshold, std::function<void(base::Duration gap)> late);
-  base::Duration longest_gap() const;  // since watch_gaps(), or since the last take_longest_gap()
-  base::Duration take_longest_gap();
-
   uint64_t turns() const;  // completed; a watchdog takes it for progress
-  bool in_thread() const;
   uv_loop_s* raw();
 
   // For the TCP connections made or accepted from now on; null: plaintext. Until set, default_tls().

@@ -26,8 +26,8 @@ struct TransferPath {
         flight.emplace_back(free_at + round_trip, ticket);
       }
       const auto [at, oldest] = flight.front();
+      EXPECT_TRUE(at < now + kStallTimeout);
       now = std::max(now, at);
-      EXPECT_TRUE(now < transfer.deadline());
       transfer.delivered(now, oldest);
       bytes += oldest.bytes;
       slowest = std::max(slowest, now - oldest.sent);
@@ -55,14 +55,14 @@ TEST(Transfer, fills_a_link_with_a_short_queue_after_any_change) {
   }
 }
 
-TEST(Transfer, times_out_only_without_progress) {
+TEST(Transfer, delivered_and_cancelled_messages_leave_the_window) {
   Transfer transfer;
   const auto first = transfer.sent(Instant{1s}, 100), second = transfer.sent(Instant{5s}, 100);
-  EXPECT_EQ(transfer.deadline(), Instant{1s} + kStallTimeout);
+  EXPECT_EQ(transfer.in_flight(), 200U);
   transfer.delivered(Instant{9s}, first);
-  EXPECT_EQ(transfer.deadline(), Instant{9s} + kStallTimeout);
+  EXPECT_EQ(transfer.in_flight(), 100U);
   transfer.cancel(second);
-  EXPECT_EQ(transfer.deadline(), Instant{Duration::max()});
+  EXPECT_EQ(transfer.messages(), 0U);
   EXPECT_EQ(transfer.in_flight(), 0U);
 }
 

@@ -139,6 +139,7 @@ TEST(Loop, next_turn_lets_the_others_have_theirs) {
 
 TEST(Loop, posts_from_other_threads_arrive_in_order_and_once) {
   Loop loop;
+  const auto loop_thread = std::this_thread::get_id();
   constexpr int kThreads = 4, kEach = 20000;
   std::vector<int> last(kThreads, -1);
   int total = 0;
@@ -147,7 +148,7 @@ TEST(Loop, posts_from_other_threads_arrive_in_order_and_once) {
     threads.emplace_back([&, t] {
       for (int i = 0; i < kEach; ++i)
         loop.post([&, t, i] {
-          EXPECT_TRUE(loop.in_thread());
+          EXPECT_EQ(std::this_thread::get_id(), loop_thread);
           EXPECT_EQ(last[static_cast<size_t>(t)], i - 1);
           last[static_cast<size_t>(t)] = i;
           ++total;
@@ -171,21 +172,6 @@ TEST(Loop, now_stands_still_within_a_phase_and_never_goes_back) {
     done = true;
   });
   ASSERT_TRUE(loop.run_for(5s, [&] { return done; }));
-}
-
-TEST(Loop, a_callback_that_blocks_is_noticed_as_a_gap) {
-  Loop loop;
-  base::Duration noticed{};
-  loop.watch_gaps(40ms, [&](base::Duration gap) { noticed = gap; });
-  loop.run_for(100ms, [] { return false; });
-  const auto usual = loop.take_longest_gap();
-  loop.defer([&] {
-    const auto until = loop.refresh_now() + 120ms;
-    while (loop.refresh_now() < until) {
-    }
-  });
-  ASSERT_TRUE(loop.run_for(5s, [&] { return noticed > usual && noticed >= 120ms; }));
-  EXPECT_GE(loop.longest_gap(), 120ms);
 }
 
 TEST(Loop, signals_arrive_on_the_loop) {
