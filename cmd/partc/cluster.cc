@@ -35,16 +35,6 @@ std::string_view name_of(model::PartitionState state) {
   return "unknown";
 }
 
-std::string_view name_of(model::AssignmentState state) {
-  switch (state) {
-    case model::AssignmentState::proposed: return "proposed";
-    case model::AssignmentState::initializing: return "initializing";
-    case model::AssignmentState::available: return "available";
-    case model::AssignmentState::leaving: return "leaving";
-  }
-  return "unknown";
-}
-
 std::string servers_text(const model::Partition& p) {
   std::string text;
   for (const auto& a : p.assignments) {

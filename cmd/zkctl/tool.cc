@@ -241,16 +241,6 @@ base::Result<std::string> read_value(const std::string& word) {
 
 std::string_view name_of(model::PartitionState state) { return coord::region_state_name(coord::region_state(state)); }
 
-std::string_view name_of(model::AssignmentState state) {
-  switch (state) {
-    case model::AssignmentState::proposed: return "proposed";
-    case model::AssignmentState::initializing: return "initializing";
-    case model::AssignmentState::available: return "available";
-    case model::AssignmentState::leaving: return "leaving";
-  }
-  return "?";
-}
-
 std::string join(const std::vector<ServerId>& ids, std::string_view separator) {
   std::string text;
   for (const auto& id : ids) text.append(text.empty() ? "" : separator).append(id.name);

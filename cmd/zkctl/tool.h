@@ -105,7 +105,6 @@ std::vector<std::string> split_list(const std::string& text);  // "a,b , c"
 base::Result<std::vector<model::ServerId>> parse_servers(const std::string& list);
 base::Result<std::string> read_value(const std::string& word);  // "-": stdin
 std::string_view name_of(model::PartitionState state);
-std::string_view name_of(model::AssignmentState state);
 std::string join(const std::vector<model::ServerId>& ids, std::string_view separator = ",");
 // Values of the children of a directory, by name; those that vanish meanwhile are left out.
 base::Result<std::map<std::string, std::string>> values_under(coord::SyncSession& coord, const std::string& directory);

@@ -26,12 +26,7 @@ base::Status no_tenure() { return base::fail(Code::not_found, "no such replica o
 base::Status give(WriteTxn& txn, const TenureRow& row, const TenureId& from, const TenureId& to) {
   for (const auto& part : row.parts) {
     TRY_ASSIGN(auto extent, read_extent(txn, part.extent));
-    for (auto& piece : extent.pieces)
-      if (part.interval.contains(piece.interval) && piece.partition == from.partition &&
-          piece.assignment == from.assignment) {
-        piece.partition = to.partition;
-        piece.assignment = to.assignment;
-      }
+    reassign_pieces(extent, part.interval, from, to);
     TRY(write_extent(txn, part.extent, extent));
   }
   return ok();

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "lib/base/bytes.h"
@@ -48,6 +49,15 @@ enum class AssignmentState : uint8_t {
 };
 constexpr bool answers_reads(AssignmentState s) {
   return s == AssignmentState::available || s == AssignmentState::leaving;
+}
+constexpr std::string_view name_of(AssignmentState state) {
+  switch (state) {
+    case AssignmentState::proposed: return "proposed";
+    case AssignmentState::initializing: return "initializing";
+    case AssignmentState::available: return "available";
+    case AssignmentState::leaving: return "leaving";
+  }
+  return "unknown";
 }
 
 struct Assignment {

@@ -66,12 +66,7 @@ base::Status give_pieces(WriteTxn& txn, const TenureRow& parent, const TenureRow
     TRY_ASSIGN(auto extent, read_extent(txn, part.extent));
     cut_piece(extent, part.interval.begin);
     if (!part.interval.end.empty()) cut_piece(extent, part.interval.end);
-    for (auto& piece : extent.pieces)
-      if (part.interval.contains(piece.interval) && piece.partition == parent.partition &&
-          piece.assignment == parent.assignment) {
-        piece.partition = row.partition;
-        piece.assignment = row.assignment;
-      }
+    reassign_pieces(extent, part.interval, {parent.partition, parent.assignment}, {row.partition, row.assignment});
     TRY(write_extent(txn, part.extent, extent));
   }
   return base::ok();

@@ -82,12 +82,8 @@ TenureRow ended_row(const TenureRow& parent, const MergeParent& end, const Merge
 base::Status give_pieces(WriteTxn& txn, const TenureRow& parent, const TenureRow& target) {
   for (const auto& part : parent.parts) {
     TRY_ASSIGN(auto extent, read_extent(txn, part.extent));
-    for (auto& piece : extent.pieces)
-      if (part.interval.contains(piece.interval) && piece.partition == parent.partition &&
-          piece.assignment == parent.assignment) {
-        piece.partition = target.partition;
-        piece.assignment = target.assignment;
-      }
+    reassign_pieces(extent, part.interval, {parent.partition, parent.assignment},
+                    {target.partition, target.assignment});
     join_pieces(extent, {target.partition, target.assignment});
     TRY(write_extent(txn, part.extent, extent));
   }

@@ -301,6 +301,14 @@ void cut_piece(ExtentRow& row, std::string_view point) {
   }
 }
 
+void reassign_pieces(ExtentRow& row, const model::Interval& interval, const TenureId& from, const TenureId& to) {
+  for (auto& piece : row.pieces)
+    if (interval.contains(piece.interval) && piece.partition == from.partition && piece.assignment == from.assignment) {
+      piece.partition = to.partition;
+      piece.assignment = to.assignment;
+    }
+}
+
 void join_pieces(ExtentRow& row, const TenureId& owner) {
   const auto owns = [&](const Piece& p) { return p.partition == owner.partition && p.assignment == owner.assignment; };
   for (size_t i = 0; i + 1 < row.pieces.size();) {

@@ -224,6 +224,8 @@ base::Status free_extent(WriteTxn& txn, model::ExtentId extent);
 
 // Cuts the piece that holds `point` in two at `point`, so that it becomes a boundary. Counts of both are then unknown.
 void cut_piece(ExtentRow& row, std::string_view point);
+// Gives the pieces inside `interval` that `from` owns to `to`.
+void reassign_pieces(ExtentRow& row, const model::Interval& interval, const TenureId& from, const TenureId& to);
 // Neighbours of one owner become one piece. Its counts are known if both's were.
 void join_pieces(ExtentRow& row, const TenureId& owner);
 

@@ -6,15 +6,9 @@ namespace cantle::proto::push {
 
 namespace {
 
-const char* replica_role_name(const Replica& r) {
+std::string replica_role_name(const Replica& r) {
   if (r.role() != Role::serving) return r.role() == Role::child ? "child" : r.role() == Role::old ? "old" : "unknown";
-  switch (r.state()) {
-    case model::AssignmentState::proposed: return "proposed";
-    case model::AssignmentState::initializing: return "initializing";
-    case model::AssignmentState::available: return "available";
-    case model::AssignmentState::leaving: return "leaving";
-  }
-  return "unknown";
+  return std::string(name_of(r.state()));
 }
 
 const char* replica_activity(const Replica& r) {

@@ -22,16 +22,6 @@ std::string place(const Held& held) {
   return "partition " + to_string(held.partition) + " assignment " + to_string(held.assignment);
 }
 
-std::string_view word(model::AssignmentState state) {
-  switch (state) {
-    case model::AssignmentState::proposed: return "proposed";
-    case model::AssignmentState::initializing: return "initializing";
-    case model::AssignmentState::available: return "available";
-    case model::AssignmentState::leaving: return "leaving";
-  }
-  return "unknown";
-}
-
 // Region numbers only grow, so partitions with higher numbers over the same keys are the replica's descendants. A map
 // that is older than the replica has an ancestor there instead.
 bool superseded(const model::Metadata& map, const Held& held) {
@@ -878,7 +868,7 @@ std::vector<CopyStatus> QuorumTables::copies(std::string_view table) const {
       s.table = t->second.name;
       const auto* p = t->second.map ? t->second.map->find(c.held.partition) : nullptr;
       const auto* a = p == nullptr ? nullptr : model::find_assignment(*p, c.held.assignment);
-      if (a != nullptr) s.role = word(a->state);
+      if (a != nullptr) s.role = name_of(a->state);
     }
     if (c.held.aside) s.role = "kept";
     s.state = c.dropping ? "dropping" : c.creating ? "creating" : c.begun ? "serving" : "kept";
