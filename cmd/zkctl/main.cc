@@ -111,7 +111,7 @@ void add_table_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
       ->add_option("--replication", f.create.replication,
                    "quorum (a leader per partition; 1, 3, 5 or 7 replicas) or push")
       ->capture_default_str();
-  create->add_flag("--redis", f.create.redis, "Create a table for respgate, with the newest Redis format");
+  create->add_flag("--redis", f.create.redis, "Create a table for respgate, with redis_format 4");
   create
       ->add_option("--replicas", f.create.replicas,
                    "Replicas per partition; the default is lower until the cluster has three servers")

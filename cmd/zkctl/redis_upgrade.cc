@@ -6,10 +6,8 @@
 #include "lib/client/await.h"
 #include "lib/client/copy/roles.h"
 #include "lib/client/metadata/md_maps.h"
-#include "lib/coord/format_survey.h"
 #include "lib/model/map/operation.h"
 #include "lib/model/map/redis_format.h"
-#include "lib/model/map/table_options.h"
 
 namespace cantle::zkctl {
 namespace {
@@ -58,30 +56,18 @@ base::Status require_no_reserved_key(client::Client& client, const std::string& 
     if (!page.records.empty())
       return base::fail(base::Code::conflict,
                         "key '" + base::escape(page.records.front().key) + "' of table " + table +
-                            " has the prefix that redis_format 2 reserves; rename or delete such keys or, if they "
-                            "come from a dump, load it into a table created with --option redis_format=2");
+                            " has the prefix that redis_format 4 reserves; rename or delete such keys or, if they "
+                            "come from a dump, load it into a table created with --redis");
     request.cursor = page.cursor;
   } while (!request.cursor.empty());
   return base::ok();
 }
 
-// A later refusal would leave the table marked as upgrading.
-base::Status require_cluster_format(Tool& tool, uint32_t format, base::Duration timeout) {
-  TRY_ASSIGN(auto* session, tool.coord());
-  const auto read = [&](const auto& done) { coord::read_format_survey(session->session(), tool.at(), done); };
-  TRY_ASSIGN(const auto survey, client::await<coord::FormatSurvey>(tool.loop(), timeout, read));
-  return coord::check_format(survey, format);
-}
-
 }  // namespace
 
-base::Status prepare_redis_upgrade(Tool& tool, const std::string& table, const std::string& value,
-                                   base::Duration timeout) {
+base::Status prepare_redis_upgrade(Tool& tool, const std::string& table, base::Duration timeout) {
   TRY_ASSIGN(const auto before, tool.map(table, timeout));
   if (model::redis_format(before->options) == model::RedisFormat::paged) return base::ok();
-  if (value != model::kRedisPagedValue)
-    TRY(require_cluster_format(
-        tool, model::required_format(model::kRedisFormatOption, value, model::FormatScope::change), timeout));
   TRY_ASSIGN(auto* md, tool.md());
   TRY_ASSIGN(auto* servers, tool.servers());
   client::MdMaps maps(*md);
@@ -96,7 +82,7 @@ base::Status prepare_redis_upgrade(Tool& tool, const std::string& table, const s
   };
   auto ready = check();
   if (!ready && !set_redis_format(tool, table, model::kRedisPlainValue, timeout))
-    ready.error().text += "; older programs cannot use the table until zkctl table set " + table + " redis_format 1";
+    ready.error().text += "; the table is still marked as upgrading; run zkctl table set " + table + " redis_format 1";
   return ready;
 }
 

@@ -1,4 +1,4 @@
-// The first step of `zkctl table set NAME redis_format 2|3|4`. See cantle-upgrade(7).
+// The first step of `zkctl table set NAME redis_format 4`.
 #pragma once
 
 #include <string>
@@ -9,10 +9,6 @@ namespace cantle::zkctl {
 
 // Marks the table as upgrading, waits until all its servers refuse older gateways, and checks that no key has the
 // reserved prefix. If that fails, it removes the mark.
-base::Status prepare_redis_upgrade(Tool& tool, const std::string& table, const std::string& value,
-                                   base::Duration timeout);
-inline base::Status prepare_redis_upgrade(Tool& tool, const std::string& table, base::Duration timeout) {
-  return prepare_redis_upgrade(tool, table, "2", timeout);
-}
+base::Status prepare_redis_upgrade(Tool& tool, const std::string& table, base::Duration timeout);
 
 }  // namespace cantle::zkctl

@@ -73,7 +73,8 @@ base::Result<std::string> stored_value(const std::string& option, const std::str
     TRY(daemon::require_unit(option, value));
   if (row->values.kind == Kind::ttl && !model::validate_option(option, value))
     if (const auto ms = model::parse_ttl(value)) return with_single_unit(*ms);
-  if (row->values.kind != Kind::seconds || model::validate_option(option, value)) return value;
+  if (row->values.kind != Kind::seconds || model::validate_option(option, value))
+    return model::with_current_redis_format(option, value);
   const auto time = daemon::parse_duration(value);
   if (!time || *time % std::chrono::seconds(1) != base::Duration::zero())
     return fail(Code::invalid, "option " + option + " must be a whole number of seconds, such as 90, 5m or 2d, not " +
@@ -671,14 +672,13 @@ base::Result<int> table_set(Tool& tool, const TableSetFlags& flags) {
     TRY(undrop::accept_incomplete(tool, flags.name, timeout));
   const bool redis = flags.option == model::kRedisFormatOption;
   if (redis && model::is_paged_redis_format(flags.value))
-    TRY(prepare_redis_upgrade(tool, flags.name, flags.value, timeout));
+    TRY(prepare_redis_upgrade(tool, flags.name, timeout));
   TRY_ASSIGN(auto spec, option_change(tool, flags.name, op));
   TRY_ASSIGN(const auto reply, tool.change(std::move(spec), timeout));
   if (op.value && !(redis && op.value == model::kRedisPlainValue)) {  // that value unsets the option
     const auto& row = *model::find_option(flags.option);
     warn_of_old_clients(row.format);
     if (op.value == row.extras.newer_value) warn_of_old_clients(row.extras.newer_format);
-    if (op.value == row.extras.newest_value) warn_of_old_clients(row.extras.newest_format);
   }
   daemon::print_object(tool.format(), {{"table", flags.name},
                                        {"option", flags.option},

@@ -89,7 +89,7 @@ END
 
 @test "connect_stored reads encoded Redis values" {
   orders_up 1
-  zkctl table create resp --replication quorum --keyspace hash --buckets 1 --replicas 1 --option redis_format=3
+  zkctl table create resp --replication quorum --keyspace hash --buckets 1 --replicas 1 --option redis_format=4
   resp_up --table resp
   URL=$RESP_URL cli set long "$(printf %039999d 0)"
   URL=$RESP_URL cli append long 7

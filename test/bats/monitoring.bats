@@ -122,7 +122,7 @@ alerts_of() {
   export CANTLE_METRICS_LISTEN=127.0.0.1:0
   cluster_up --servers 2 --mdservers 1
   zkctl table create q --replicas 1 --servers p1
-  zkctl table create far --replicas 1 --servers p2 --keyspace hash --option redis_format=3
+  zkctl table create far --replicas 1 --servers p2 --keyspace hash --option redis_format=4
   start gate httpgate run --listen 127.0.0.1:0
   start resp respgate run --listen 127.0.0.1:0 --table far --timeout 1s
   http=http://$(address gate listening)/v1 redis=redis://$(address resp listening)

@@ -156,7 +156,7 @@ interrupt() { # SIGNAL
 }
 
 @test "delete also finds percent signs in keys with encoded Redis values" {
-  zkctl table create cache --replicas 1 --replication quorum --keyspace hash --buckets 1 --option redis_format=3
+  zkctl table create cache --replicas 1 --replication quorum --keyspace hash --buckets 1 --option redis_format=4
   partc load cache <<<'{"key": "a%20b", "value_b64": "//5SRVNQc3g="}'
   run -64 partc delete cache - <<<a%20b
 }

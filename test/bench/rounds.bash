@@ -89,12 +89,8 @@ measure_redis() {
 
 # up_resp BUCKETS [FLAGS OF UP]: a cluster with a gateway. Only the number of buckets differs from the default table.
 up_resp() {
-  local format=()
-  if grep -q redis_format "$(command -v cantle-local)"; then format=(--option redis_format=2); fi # not in 0.5.0
-  if grep -q 'format=3' "$(command -v cantle-local)"; then format=(--option redis_format=3); fi
-  if [[ $(zkctl table create --help) = *--redis* ]]; then format=(--redis); fi # the profile's format
   up --tcp-only
-  zkctl table create resp --keyspace hash --buckets "$1" --replication quorum "${format[@]}" >/dev/null
+  zkctl table create resp --redis --buckets "$1" >/dev/null
   cluster up --resp "${@:2}" >"$work/log" 2>&1 || { cat "$work/log" >&2 && exit 1; }
   eval "$(cluster env)"
 }

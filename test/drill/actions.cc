@@ -76,7 +76,7 @@ void create_table(Drill& d, Site site, const std::string& table) {
   if (d.random.chance(0.3)) line += " --replicas 1";
   const bool hashed = d.random.chance(0.3) || table == kRedisTable, scales_out = d.random.chance(0.5);
   if (hashed) line += " --keyspace hash --buckets 2";
-  if (table == kRedisTable) line += " --option redis_format=3";
+  if (table == kRedisTable) line += " --option redis_format=4";
   if (!scales_out) line += " --option placement=spread --option split_bytes_max=0";
   if (hashed) line += scales_out ? " --hash slots" : " --hash murmur3";
   d.shell.perform({site, line});
@@ -809,7 +809,7 @@ std::optional<WriteIds> load_into_scratch(Drill& d, const std::string& file) {
   const bool mirrored = d.shell.stop_service("mirror"), archived = d.shell.stop_service(archive_job(site));
   const auto table = "scratch" + std::to_string(d.shell.commands());
   d.shell.run({site, "zkctl table create " + table +
-                         " --if-not-exists --replication quorum --keyspace hash --buckets 2 --option redis_format=3"});
+                         " --if-not-exists --replication quorum --keyspace hash --buckets 2 --option redis_format=4"});
   d.shell.perform({site, "partc load " + table + " " + file});
   auto writes = d.read_collections(table);
   d.shell.run({site, "zkctl table drop " + table + " --accept-loss"}, {0, kExitNotThere});

@@ -8,7 +8,7 @@ setup() {
   export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
   cd "$BATS_TEST_TMPDIR" || return
   cluster_up --servers 3 --mdservers 1
-  wait_for 30 zkctl table create resp --keyspace hash --buckets 2 --replication quorum --replicas 3 --option redis_format=2
+  wait_for 30 zkctl table create resp --keyspace hash --buckets 2 --replication quorum --replicas 3 --option redis_format=4
   server up --resp --respgate-arg --timeout=200s
   cluster_env
 }

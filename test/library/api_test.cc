@@ -408,7 +408,7 @@ TEST_F(Api, watches_resume_and_show_expiry) {
 
 TEST_F(Api, encoded_redis_strings_are_refused) {
   shell(
-      "zkctl table create redis --replication quorum --keyspace hash --buckets 1 --replicas 1 --option redis_format=3");
+      "zkctl table create redis --replication quorum --keyspace hash --buckets 1 --replicas 1 --option redis_format=4");
   auto watch = client.watch("redis", {});
   next_events(watch, 0);
   // The record of a string that starts with the reserved prefix.

@@ -58,9 +58,9 @@ class PageStore : public PageSource {
 
   // Saves the value and decodes it again. Returns its record, which is empty if there is none.
   std::string commit(Value& value, bool staged = false) {
-    const auto bound = unsaved_totals(value, limits);
+    const auto bound = unsaved_totals(value, kRecordMax);
     written = {};
-    const auto saved = save_value(value, target(staged), limits);
+    const auto saved = save_value(value, target(staged), kRecordMax);
     auto record = saved.record.value_or("");
     CHECK(record.size() <= kRecordMax && written.records < bound.records &&
           written.bytes + record.size() <= bound.bytes);
@@ -88,7 +88,6 @@ class PageStore : public PageSource {
     return keys;
   }
 
-  SaveLimits limits{kRecordMax};
   base::SeededRandom random;
   const model::KeyMapping* mapping = &model::identity_mapping();
   std::map<std::string, std::string> records;

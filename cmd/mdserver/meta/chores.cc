@@ -6,6 +6,7 @@
 #include "lib/coord/queue_reset.h"
 #include "lib/coord/task/task_session.h"
 #include "lib/meta/config_ops.h"
+#include "lib/model/map/redis_format.h"
 
 namespace cantle::meta {
 
@@ -63,6 +64,11 @@ void Chores::tick(TableAgent& agent, TableAgent* group_primary) {
     table.next_sweep = now() + kSweepEndedEvery;
     if (!map->ended.empty())
       run_alone(table, table.sweeping, [this, &agent](io::Task& task) { return sweep_ended(task, agent); });
+    if (model::redis_format(map->options) == model::RedisFormat::paged && !model::has_redis_field_ttls(map->options))
+      run_alone(table, table.converting, [this, &agent, map](io::Task& task) {
+        return commit(task, agent, {model::ops::SetOption{model::kRedisFormatOption, model::kRedisPagedValue}},
+                      map->txnid);
+      });
   }
   if (agent.config() != nullptr && agent.config()->regions_behind)
     run_alone(table, table.reconciling, [this, &agent, map](io::Task& task) { return reconcile(task, agent, *map); });
@@ -159,9 +165,14 @@ base::Status Chores::sweep_ended(io::Task& task, TableAgent& agent) {
     if (all && !model::being_filled(*file->map, e.interval) && ops.size() < model::kOperationsMax)
       ops.push_back(model::ops::SweepEnded{e.id, e.attempt});
   }
-  if (ops.empty()) return base::ok();
+  return ops.empty() ? base::ok() : commit(task, agent, ops, {});
+}
+
+base::Status Chores::commit(io::Task& task, TableAgent& agent, const std::vector<model::Operation>& ops,
+                            const model::TxnId& only_on) {
   model::MdChange request;
   request.table = agent.name();
+  request.base = only_on;
   request.change = model::ChangeId::draw(host_.random());
   request.ops = wire::encode_operations(ops);
   TRY(task.await<base::Result<model::MdChangeReply>>([&](auto done) { agent.change(request, done); }));

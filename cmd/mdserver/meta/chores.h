@@ -4,6 +4,7 @@
 //   * gives a secondary table the layout of its distribution group (group_runner.h)
 //   * drives splits and merges whose task nobody has held for kUndrivenFor (reshape.md, "Driver")
 //   * SWEEP_ENDED once every server that held the parent has observed its end
+//   * sets a redis_format of 2 or 3 to 4
 //   * brings region nodes up to METADATA where TableConfig says `regions_behind`
 //   * removes nodes of regions that ended or were aborted a day ago, or sooner beyond kEndedRegionsMax
 //   * removes rings of the bell that everybody has heard
@@ -74,7 +75,7 @@ class Chores {
     model::TxnId driven;                 // the map last searched for operations
     model::TxnId regions_checked;        // the map that last scheduled a sweep of the regions
     base::Instant next_drive, next_sweep, next_regions, next_rings, next_removal;
-    bool sweeping = false, reconciling = false, removing = false, listing = false, hearing = false;
+    bool sweeping = false, converting = false, reconciling = false, removing = false, listing = false, hearing = false;
     std::map<model::Region, base::Instant> unused_since;  // regions that METADATA does not know
     std::string heard;                                    // the last ring there was at the look before
     io::Tasks tasks;                                      // cancelled by forget()
@@ -87,6 +88,9 @@ class Chores {
   // Runs `chore` unless `busy`, which is set until the chore ends. A later tick repeats one that fails.
   static void run_alone(Table& table, bool& busy, io::Tasks::Body<base::Nothing> chore);
   base::Status sweep_ended(io::Task& task, TableAgent& agent);
+  // Unless `only_on` is none, the change fails if that map is no longer current.
+  base::Status commit(io::Task& task, TableAgent& agent, const std::vector<model::Operation>& ops,
+                      const model::TxnId& only_on);
   base::Status reconcile(io::Task& task, TableAgent& agent, const model::Metadata& map);
   void sweep_regions(TableAgent& agent, Table& table, std::shared_ptr<const model::Metadata> map);
   void sweep_rings(TableAgent& agent, Table& table);

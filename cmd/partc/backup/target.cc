@@ -5,7 +5,6 @@
 #include "cmd/partc/bulk/pages.h"
 #include "lib/client/await.h"
 #include "lib/client/groups.h"
-#include "lib/coord/format_survey.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/model/map/table_config.h"
 #include "lib/model/map/table_options.h"
@@ -48,7 +47,8 @@ model::ops::CreateTable define_table(const std::string& name, const model::Metad
   model::ops::CreateTable create;
   create.name = name;
   create.keyspace = source.keyspace;
-  create.options = source.options;
+  for (const auto& [option, value] : source.options)
+    create.options[option] = model::with_current_redis_format(option, value);
   create.replicas = flags.replicas != 0 ? flags.replicas : source.replicas;
   create.replication = source.replication;
   if (!flags.replication.empty())
@@ -145,12 +145,8 @@ base::Status check_existing_table(partc::Tool& tool, const std::string& name, co
                                               std::string(to_string(manifest.table.keyspace)) +
                                               "; drop it, or pass --as NAME");
   TRY(require_empty(*client, name, timeout));
-  if (model::has_redis_field_ttls(manifest.table.options) && !model::has_redis_field_ttls(map->options))
-    return base::fail(base::Code::exists, "table " + name +
-                                              " exists, but lacks the backup's redis_format; drop it, or run " +
-                                              model::redis_field_ttls_command(name));
   if (model::redis_format(manifest.table.options) == model::RedisFormat::paged &&
-      model::redis_format(map->options) != model::RedisFormat::paged)
+      !model::has_redis_field_ttls(map->options))
     return base::fail(base::Code::exists, "table " + name +
                                               " exists, but lacks the backup's redis_format; drop it, or run " +
                                               model::redis_upgrade_command(name));
@@ -186,15 +182,7 @@ base::Status prepare_target(partc::Tool& tool, const std::string& name, const Ma
   for (const auto& warning : plan.warnings) tool.report(warning.code, "warning: " + warning.text);
   if (plan.operations.empty()) return base::ok();
   client::Rebalancer cluster(tool.coordination(), tool.metadata());
-  auto created = cluster.commit(name, plan.operations);
-  auto& options = std::get<model::ops::CreateTable>(plan.operations.front()).options;
-  if (!created && created.error().detail == coord::kFormatRefused && model::has_redis_small_writes(options) &&
-      !model::has_redis_field_ttls(options)) {
-    tool.report(created.error().code, "warning: table " + name + " gets redis_format 2: " + created.error().text);
-    options[model::kRedisFormatOption] = model::kRedisPagedValue;
-    created = cluster.commit(name, std::move(plan.operations));
-  }
-  TRY(created);
+  TRY(cluster.commit(name, std::move(plan.operations)));
   return base::ok();
 }
 

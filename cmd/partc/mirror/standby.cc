@@ -8,7 +8,6 @@
 #include "cmd/partc/mirror/table_sync.h"
 #include "lib/client/copy/batch_writer.h"
 #include "lib/client/rebalancer.h"
-#include "lib/coord/format_survey.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/model/map/table_options.h"
 #include "lib/model/restore_marker.h"
@@ -325,12 +324,15 @@ base::Status Standby::write(const std::string& table, const Changes& changes) {
   return writer.finish();
 }
 
+static bool has_pages(const std::map<std::string, std::string>& options) {
+  return model::redis_format(options) == model::RedisFormat::paged;
+}
+
 base::Status Standby::apply(const backup::SegmentTable& entry, const Changes& changes) {
-  // The standby's older gateways must be locked out before a hash with field TTLs arrives.
-  auto applied =
-      model::has_redis_field_ttls(entry.options) && !model::has_redis_field_ttls(targets_.at(entry.name).map->options)
-          ? copy_options(entry)
-          : base::ok();
+  // The standby needs its redis_format before records of that format arrive.
+  auto applied = has_pages(entry.options) && !model::has_redis_field_ttls(targets_.at(entry.name).map->options)
+                     ? copy_options(entry)
+                     : base::ok();
   if (applied) applied = write(entry.name, changes);
   if (applied) applied = copy_options(entry);
   // A table that was opened or dropped meanwhile explains the refusal, and must not end the mirror of the others.
@@ -340,10 +342,8 @@ base::Status Standby::apply(const backup::SegmentTable& entry, const Changes& ch
 
 static std::vector<model::Operation> option_changes(const model::Metadata& map,
                                                     std::map<std::string, std::string> wanted) {
-  // Formats 2 and 3 cannot be unset, and format 4 cannot be changed. Each also reads the data of the earlier ones.
-  if (model::has_redis_field_ttls(map.options) || (model::redis_format(map.options) == model::RedisFormat::paged &&
-                                                   model::redis_format(wanted) != model::RedisFormat::paged))
-    wanted[model::kRedisFormatOption] = model::option(map, model::kRedisFormatOption);
+  // Format 4 cannot be unset, and it also reads the data of the earlier ones.
+  if (has_pages(map.options) || has_pages(wanted)) wanted[model::kRedisFormatOption] = model::kRedisPagedValue;
   std::vector<model::Operation> operations;
   for (const auto& [name, value] : wanted)
     if (!is_site_option(name) && model::option(map, name) != value)
@@ -357,20 +357,10 @@ static std::vector<model::Operation> option_changes(const model::Metadata& map,
 base::Status Standby::copy_options(const backup::SegmentTable& entry) {
   if (last_.cluster.none()) return base::ok();  // release 0.5 did not always store the options
   auto& map = targets_.at(entry.name).map;
-  auto wanted = entry.options;
-  auto operations = option_changes(*map, wanted);
+  auto operations = option_changes(*map, entry.options);
   if (operations.empty()) return base::ok();
   client::Rebalancer cluster(site_.tool().coordination(), site_.tool().metadata());
-  auto changed = cluster.commit(entry.name, std::move(operations));
-  // Format 2 reads the same data as 3, and serves until the standby's servers are upgraded.
-  if (!changed && changed.error().detail == coord::kFormatRefused && model::has_redis_small_writes(wanted) &&
-      !model::has_redis_field_ttls(wanted)) {
-    wanted[model::kRedisFormatOption] = model::kRedisPagedValue;
-    operations = option_changes(*map, wanted);
-    if (operations.empty()) return base::ok();
-    changed = cluster.commit(entry.name, std::move(operations));
-  }
-  TRY(changed);
+  TRY(cluster.commit(entry.name, std::move(operations)));
   TRY_ASSIGN(map, cluster.map(entry.name));
   return base::ok();
 }

@@ -83,7 +83,7 @@ base::Status LoadGuard::check_field_ttls(std::vector<client::Entry>& entries) {
       return base::fail(base::Code::conflict, "line " + std::to_string(entry.line) + " has Redis key " +
                                                   respgate::describe_stored(entry.key, entry.value) +
                                                   ", whose fields have TTLs; first run " +
-                                                  model::redis_field_ttls_command(table_.name));
+                                                  model::redis_upgrade_command(table_.name));
     has_field_ttls_ = true;
   }
   return base::ok();

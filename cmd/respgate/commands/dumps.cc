@@ -130,7 +130,7 @@ base::Status append_part(View& view, const std::string& key, Value& value, std::
   }));
   const auto expires = [](const rdb::Item& item) { return std::holds_alternative<rdb::ExpiringField>(item); };
   if (std::ranges::any_of(items, expires) && !view.require_field_ttls(key))
-    return base::fail(base::Code::invalid, field_ttls_advice(view.workspace.store.table()));
+    return base::fail(base::Code::invalid, upgrade_advice("a field TTL", view.workspace.store.table()));
   for (size_t i = 0; i < items.size(); ++i) {
     prefetch_items(value, batch_at(items, i));
     TRY(append_item(view, value, items[i]));

@@ -298,9 +298,9 @@ Prerequisite before_slowlog(const Caller&, const Args&) { return in_parallel<ref
 // An idle session would otherwise never learn of an upgrade.
 const char* reported_version(const Caller& caller) {
   const auto map = caller.table ? caller.table->client().map_in_hand(caller.table->name()) : nullptr;
-  const bool has_field_ttls = map && model::has_redis_field_ttls(map->options);
-  if (map && !has_field_ttls) caller.table->client().refresh_in_background(map->name);
-  return redis_version(has_field_ttls).text;
+  const bool is_paged = map && caller.table->upgraded();
+  if (map && !is_paged) caller.table->client().refresh_in_background(map->name);
+  return redis_version(is_paged).text;
 }
 
 bool wants_info_section(const Args& args, std::string_view lower_case_name) {

@@ -47,7 +47,7 @@ base::Status StringValue::write(uint64_t offset, std::string_view bytes) {
     entry_ = view_->entry(*key_);
   }
   auto* flat = std::get_if<std::string>(&entry_->value);
-  const size_t flat_max = view_->workspace.store.small_writes() ? kSmallStringMax : model::kValueMax;
+  const size_t flat_max = view_->workspace.store.is_paged() ? kSmallStringMax : model::kValueMax;
   if (flat != nullptr && std::max<uint64_t>(end, flat->size()) <= flat_max) {
     if (end > flat->size()) {
       view_->charge(end - flat->size());

@@ -15,9 +15,6 @@ namespace cantle::respgate {
 
 struct PageTarget;
 
-// A collection up to this size is stored as one record, in the flat format.
-constexpr size_t kFlatBytesMax = size_t{16} << 10;
-
 class Collection {
  public:
   Collection(Collection&&) = default;

@@ -13,7 +13,7 @@ namespace {
 
 constexpr size_t kMemberHashBytes = sizeof(uint32_t);
 constexpr uint64_t kScanWholeMax = 512;         // the largest collection that Redis returns in one step by default
-constexpr uint64_t kScanWholeBytes = 24 << 10;  // of pages; covers every collection that redis_format 2 stores flat
+constexpr uint64_t kScanWholeBytes = 24 << 10;  // of pages; covers a flat collection of up to 16 KiB
 
 }  // namespace
 

@@ -58,18 +58,17 @@ std::vector<PageItem> split_flat(std::string_view body, bool pairs) {
   return items;
 }
 
-std::optional<size_t> flat_collection_size(const Value& value, bool small_writes) {
-  const size_t most = small_writes ? 2 * kSmallFlatBytesMax : kFlatBytesMax;
+std::optional<size_t> flat_collection_size(const Value& value) {
   size_t bytes = kValueHeader, largest = 0;
   const bool fits = visit_flat(value, [&](std::string_view element) {
     bytes += sized_bytes(element);
     largest = std::max(largest, element.size());
-    return bytes <= most;
+    return bytes <= 2 * kFlatBytesMax;
   });
   // The lower limit for trees keeps a value from changing its form with every write.
-  const size_t limit = tree_of(value) != 0 ? kSmallFlatBytesMax / 2 : kSmallFlatBytesMax;
+  const size_t limit = tree_of(value) != 0 ? kFlatBytesMax / 2 : kFlatBytesMax;
   // Pages save little if one element takes most of the space, as in the hash of a job.
-  if (!fits || (small_writes && bytes > limit && bytes - largest > limit / 2)) return std::nullopt;
+  if (!fits || (bytes > limit && bytes - largest > limit / 2)) return std::nullopt;
   return bytes;
 }
 
@@ -90,20 +89,20 @@ std::string save_head(Value& value, const PageTarget& target) {
 }
 
 // The size of the record, if a present value is to be stored flat.
-std::optional<size_t> flat_size(const Value& value, SaveLimits limits) {
+std::optional<size_t> flat_size(const Value& value, size_t record_max) {
   size_t bytes = kValueHeader;
   if (const auto* text = std::get_if<std::string>(&value)) {
     bytes = text->size() + (is_tagged(*text) ? kValueHeader : 0);
   } else if (const auto* chunked = std::get_if<LongString>(&value)) {
-    if (chunked->has_stored_pages() || (limits.small_writes && chunked->size() > kSmallStringMax)) return std::nullopt;
+    if (chunked->has_stored_pages() || chunked->size() > kSmallStringMax) return std::nullopt;
     bytes += chunked->size();
   } else {
     const auto* collection = value_as<const Collection>(value);
     CHECK(collection != nullptr);
     if (!has_flat_form(value) || collection->has_stored_pages()) return std::nullopt;
-    return flat_collection_size(value, limits.small_writes);
+    return flat_collection_size(value);
   }
-  if (bytes > limits.record_max) return std::nullopt;
+  if (bytes > record_max) return std::nullopt;
   return bytes;
 }
 
@@ -217,8 +216,8 @@ std::string encode_value(const Value& value) {
   return record;
 }
 
-SavedValue save_value(Value& value, const PageTarget& target, SaveLimits limits) {
-  const bool present = is_present(value), needs_head = present && !flat_size(value, limits);
+SavedValue save_value(Value& value, const PageTarget& target, size_t record_max) {
+  const bool present = is_present(value), needs_head = present && !flat_size(value, record_max);
   if (const auto* text = std::get_if<std::string>(&value); text != nullptr && needs_head) value = LongString(*text);
   SavedValue saved;
   if (present && !needs_head) saved.record = encode_value(value);
@@ -232,9 +231,9 @@ SavedValue save_value(Value& value, const PageTarget& target, SaveLimits limits)
   return saved;
 }
 
-PageTotals unsaved_totals(const Value& value, SaveLimits limits) {
+PageTotals unsaved_totals(const Value& value, size_t record_max) {
   if (!is_present(value)) return {1, 0};
-  if (const auto bytes = flat_size(value, limits)) return {1, *bytes};
+  if (const auto bytes = flat_size(value, record_max)) return {1, *bytes};
   PageTotals totals;
   if (const auto* collection = value_as<const Collection>(value)) {
     collection->add_unsaved(totals);

@@ -40,14 +40,9 @@ Value decode_value(std::string_view record, PageSource& source);
 // The flat encoding, whatever its size. The value must be present, and not a stream or a hash with field TTLs.
 std::string encode_value(const Value& value);
 
-// The sizes up to which values are stored flat with small writes. Readers accept any size in either form.
-constexpr size_t kSmallFlatBytesMax = size_t{4} << 10;  // a collection
-constexpr size_t kSmallStringMax = size_t{32} << 10;    // a partially written string
-
-struct SaveLimits {
-  size_t record_max = 0;      // 32 KiB or more
-  bool small_writes = false;  // redis_format 3
-};
+// The sizes up to which values are stored flat. Readers accept any size in either form.
+constexpr size_t kFlatBytesMax = size_t{4} << 10;     // a collection
+constexpr size_t kSmallStringMax = size_t{32} << 10;  // a partially written string
 
 struct SavedValue {
   std::optional<std::string> record{};  // nothing: delete the key
@@ -57,17 +52,9 @@ struct SavedValue {
 };
 // Encodes the value as a record, and passes the changed pages to `target` one by one. Afterwards the value holds only
 // its roots in memory and reads the new pages from the source. Repeated staged saves therefore build a value of any
-// size in bounded memory.
-SavedValue save_value(Value& value, const PageTarget& target, SaveLimits limits);
+// size in bounded memory. `record_max` is 32 KiB or more.
+SavedValue save_value(Value& value, const PageTarget& target, size_t record_max);
 // What save_value() would produce, including the record but not its key or the owner record.
-PageTotals unsaved_totals(const Value& value, SaveLimits limits);
-
-// The same without small writes.
-inline SavedValue save_value(Value& value, const PageTarget& target, size_t record_max) {
-  return save_value(value, target, SaveLimits{record_max});
-}
-inline PageTotals unsaved_totals(const Value& value, size_t record_max) {
-  return unsaved_totals(value, SaveLimits{record_max});
-}
+PageTotals unsaved_totals(const Value& value, size_t record_max);
 
 }  // namespace cantle::respgate

@@ -81,10 +81,11 @@ uint64_t View::expire_fields(const std::string& key, uint64_t limit) {
 base::Result<int64_t> View::require_field_ttls(const std::string& key) {
   auto& store = workspace.store;
   // After an upgrade, any request makes the client fetch the new map.
-  if (!store.field_ttls()) workspace.require(store.transact({get_op(store.table(), {internal_key(""), false})}, {}));
+  if (!store.may_store_field_ttls())
+    workspace.require(store.transact({get_op(store.table(), {internal_key(""), false})}, {}));
   workspace.check_format();
-  if (store.field_ttls()) return workspace.field_time(workspace.locate(db, key));
-  return base::fail(base::Code::invalid, "ERR " + field_ttls_advice(store.table()));
+  if (store.may_store_field_ttls()) return workspace.field_time(workspace.locate(db, key));
+  return base::fail(base::Code::invalid, "ERR " + upgrade_advice("a field TTL", store.table()));
 }
 
 std::string_view View::type_of(const std::string& key) {

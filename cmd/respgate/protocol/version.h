@@ -8,8 +8,8 @@ struct RedisVersion {
   int number;
 };
 
-constexpr RedisVersion redis_version(bool has_field_ttls) {
-  return has_field_ttls ? RedisVersion{"7.4.0", 0x070400} : RedisVersion{"7.0.15", 0x07000f};
+constexpr RedisVersion redis_version(bool is_paged) {
+  return is_paged ? RedisVersion{"7.4.0", 0x070400} : RedisVersion{"7.0.15", 0x07000f};
 }
 
 }  // namespace cantle::respgate

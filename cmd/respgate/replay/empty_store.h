@@ -29,7 +29,6 @@ class EmptyStore final : public Store {
 
   const std::string& table() const override { return table_; }
   model::RedisFormat format() const override { return model::RedisFormat::paged; }
-  bool field_ttls() const override { return true; }
   const model::KeyMapping& mapping() const override {
     model::Metadata map;
     map.keyspace = model::Keyspace::hash;

@@ -37,13 +37,13 @@ class LuaImage {
 class LuaImages {
  public:
   // Null if the script is too large or all images are in use. The image is in use while the pointer exists.
-  // An image holds the Redis version, which depends on `field_ttls`.
-  std::shared_ptr<LuaImage> acquire(const Script& script, bool is_library, bool field_ttls = false);
+  // An image holds the Redis version, which depends on `is_paged`.
+  std::shared_ptr<LuaImage> acquire(const Script& script, bool is_library, bool is_paged = false);
 
  private:
   struct Cached {
     std::string digest;
-    bool is_library, field_ttls;
+    bool is_library, is_paged;
     std::shared_ptr<LuaImage> image;
   };
   std::list<Cached> images_;  // most recently used first

@@ -112,7 +112,7 @@ void RedisApi::define(const char* name) {
 
 void RedisApi::push_table(Use use) {
   lua_createtable(lua_, 0, 32);
-  const auto version = redis_version(view_.workspace.store.field_ttls());
+  const auto version = redis_version(view_.workspace.store.is_paged());
   push_text(lua_, version.text);
   lua_setfield(lua_, -2, "REDIS_VERSION");
   set_constants(lua_, {{"REDIS_VERSION_NUM", version.number}});
@@ -169,7 +169,7 @@ Outcome RedisApi::command() {
   if (is_select) return select(args);
   if (select_refused_ && found->uses_data()) return no_database_error();
   // As in Redis 7.2, a blocking command then acts as if it had timed out.
-  const bool may_block = found->has(Command::blocking) && view_.workspace.store.field_ttls();
+  const bool may_block = found->has(Command::blocking) && view_.workspace.store.is_paged();
   if (!std::holds_alternative<DataHandler>(found->handler) || found->has(Command::script) ||
       (found->has(Command::no_script) && !may_block))
     return refuse("This Redis command is not allowed from script");

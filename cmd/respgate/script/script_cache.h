@@ -10,16 +10,11 @@
 #include <string>
 #include <unordered_map>
 
-#include "cmd/respgate/protocol/version.h"
 #include "cmd/respgate/script/lua_image.h"
 #include "cmd/respgate/script/script.h"
 #include "cmd/respgate/script/script_ref.h"
 
 namespace cantle::respgate {
-
-// As reported for a table without field TTLs.
-constexpr const char* kRedisVersion = redis_version(false).text;
-constexpr int kRedisVersionNumber = redis_version(false).number;
 
 class ScriptLru {
  public:

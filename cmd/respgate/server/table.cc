@@ -30,8 +30,7 @@ void Table::verify_until(base::Instant deadline, client::Done<base::Nothing> don
       return done(base::ok());
     if (map) self.client().refresh_in_background(self.name_);
     done(base::fail(Code::invalid, "table " + self.name_ + (map ? " is not a quorum hash table" : " does not exist") +
-                                       "; create it with zkctl table create " + self.name_ +
-                                       " --replication quorum --keyspace hash --option redis_format=3"));
+                                       "; create it with zkctl table create " + self.name_ + " --redis"));
   });
 }
 

@@ -37,7 +37,8 @@ base::Result<std::string> find_obstacle(rdb::RecordReader& file, bool may_expire
   if (record.text.size() > kKeyNameMax) return "its name exceeds 64 KiB";
   if (string_bytes > rdb::kStringBytesMax) return "the string exceeds 512 MiB";
   if (field_ttls && !may_expire_fields)
-    return "hash fields with TTLs need a table with redis_format 4; see cantle-upgrade(7), or remove the TTLs with "
+    return "hash fields with TTLs need a table with redis_format 4; set it with zkctl table set, or remove the TTLs "
+           "with "
            "HPERSIST";
   return largest > kItemBytesMax ? "an element exceeds 15 MiB" : "";
 }

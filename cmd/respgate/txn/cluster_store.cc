@@ -72,8 +72,7 @@ ClusterStore::~ClusterStore() {
 model::RedisFormat ClusterStore::format() const {
   return map_ ? model::redis_format(map_->options) : model::RedisFormat::plain;
 }
-bool ClusterStore::small_writes() const { return map_ && model::has_redis_small_writes(map_->options); }
-bool ClusterStore::field_ttls() const { return map_ && model::has_redis_field_ttls(map_->options); }
+bool ClusterStore::may_store_field_ttls() const { return map_ && model::has_redis_field_ttls(map_->options); }
 const model::KeyMapping& ClusterStore::mapping() const {
   return map_ ? model::key_mapping(*map_) : model::identity_mapping();
 }
@@ -85,7 +84,7 @@ model::PartitionId ClusterStore::partition_of(const std::string& key) const {
 // a caller without the reader role, but the running time of its script would already have revealed the values.
 ValuePredictor* ClusterStore::predictor() {
   if (fiber_.cancelled() || (table_.rights() != nullptr && !table_.rights()->confirmed())) return nullptr;
-  return small_writes() && resources_.damage.is_current(now()) ? &resources_.predictor : nullptr;
+  return is_paged() && resources_.damage.is_current(now()) ? &resources_.predictor : nullptr;
 }
 void ClusterStore::note_garbage(const Garbage& garbage) {
   if (!fiber_.cancelled() && resources_.on_garbage) resources_.on_garbage(garbage);

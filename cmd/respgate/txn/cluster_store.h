@@ -46,8 +46,7 @@ class ClusterStore final : public Store {
 
   const std::string& table() const override { return table_.name(); }
   model::RedisFormat format() const override;
-  bool small_writes() const override;
-  bool field_ttls() const override;
+  bool may_store_field_ttls() const override;
   const model::KeyMapping& mapping() const override;
   model::PartitionId partition_of(const std::string& key) const override;
   PageCache& page_cache() override { return resources_.page_cache; }

@@ -112,7 +112,7 @@ class CommitBuilder {
 
   void suspect(TreeId tree, uint64_t ttl_ms = 0) { run_.garbage.push_back(garbage_of(store_.mapping(), tree, ttl_ms)); }
 
-  SaveLimits limits_after(const std::string& header) const { return {model::kValueMax - header.size(), small_writes_}; }
+  static size_t record_max_after(const std::string& header) { return model::kValueMax - header.size(); }
 
   void add_ops(CommitSize& size, std::span<const model::TxnOp> ops) const {
     for (const auto& op : ops) {
@@ -136,30 +136,27 @@ class CommitBuilder {
 
   Staging choose_staging(size_t written) {
     auto size = size_of_ops(std::span(ops_).subspan(written));
-    size_t flat_bytes = 0, page_bytes = 0;
+    size_t page_bytes = 0;
     for (const auto& [key, slot] : run_.slots) {
       if (!slot.written) continue;
       const auto header = header_of(key, slot);
-      const auto totals = unsaved_totals(slot.entry.value, limits_after(header));
+      const auto totals = unsaved_totals(slot.entry.value, record_max_after(header));
       const bool paged = totals.records > 1 || tree_of(slot.entry.value) != 0;
       size.add(1, key.size(), header.size() + totals.bytes);
       if (paged) size.add(totals.records, kPageKeyBytesMax, key.size());  // with the owner record
-      (paged ? page_bytes : flat_bytes) += totals.bytes;
+      if (paged) page_bytes += totals.bytes;
       run_.check_time();
     }
-    // Either the cluster is known to accept large transactions, or no staging can avoid one.
-    may_be_large_ = small_writes_ || written > model::kTxnKeysMax || flat_bytes > model::kBatchBytesMax;
     if (run_.reads.has_ranges()) return Staging::none;  // staged pages would invalidate the run's own scans
     if (run_.reads.table_full()) return Staging::none;  // only a commit may exceed max_bytes
     if (size.fits() && size.bytes <= store_.staging_bytes()) return Staging::none;
-    const bool carried =
-        may_be_large_ && size.fits_large() && page_bytes <= kCarriedPagesFactor * store_.staging_bytes();
+    const bool carried = size.fits_large() && page_bytes <= kCarriedPagesFactor * store_.staging_bytes();
     return carried ? Staging::new_pages : Staging::all_pages;
   }
 
-  bool is_staged(const Value& value, SaveLimits limits) const {
+  bool is_staged(const Value& value, size_t record_max) const {
     if (staging_ != Staging::new_pages) return staging_ == Staging::all_pages;
-    return unsaved_totals(value, limits).bytes > store_.staging_bytes() / kStagedChangeDivisor;
+    return unsaved_totals(value, record_max).bytes > store_.staging_bytes() / kStagedChangeDivisor;
   }
 
   model::TxnOp write_of(const std::string& key, Workspace::Slot& slot) {
@@ -197,8 +194,8 @@ class CommitBuilder {
   std::optional<std::string> save_paged(const std::string& key, Workspace::Slot& slot) {
     refuse_damaged(slot.entry.value);
     const auto header = header_of(key, slot);
-    const auto limits = limits_after(header);
-    const bool staged = is_staged(slot.entry.value, limits);
+    const auto record_max = record_max_after(header);
+    const bool staged = is_staged(slot.entry.value, record_max);
     PageTarget target{run_, store_.random(), store_.mapping(), key, staging_ == Staging::all_pages};
     target.begin = [&](TreeId tree, bool created) {
       if (staged) check_owner(tree, created, key);
@@ -214,7 +211,7 @@ class CommitBuilder {
       put_page(std::move(page), std::move(record), staged);
     };
     const auto old_tree = tree_of(slot.entry.value);
-    auto saved = save_value(slot.entry.value, target, limits);
+    auto saved = save_value(slot.entry.value, target, record_max);
     if (saved.freed.size() > kFreedPagesMax) run_.left_garbage = true;
     if (old_tree != 0 && !saved.freed.empty()) shrunk_.push_back(old_tree);
     std::ranges::move(saved.freed, std::back_inserter(freed_));
@@ -269,7 +266,7 @@ class CommitBuilder {
   // Deletes never turn an ordinary commit into a large one. False: some records are left to the sweeper.
   bool delete_garbage(std::span<const DisplacedTree> displaced) {
     auto size = size_of_ops(ops_);
-    const bool large = may_be_large_ && !size.fits();
+    const bool large = !size.fits();
     const auto append = [&](std::vector<model::TxnOp> more) {
       add_ops(size, more);
       if (large ? !size.fits_large() || ops_.size() + more.size() > model::kLargeTxnOpsMax : !size.fits()) return false;
@@ -282,8 +279,6 @@ class CommitBuilder {
 
   Workspace& run_;
   Store& store_;
-  const bool small_writes_ = store_.small_writes();
-  bool may_be_large_ = false;
   Staging staging_ = Staging::none;
   std::vector<model::TxnOp> ops_;
   std::vector<std::string> freed_;

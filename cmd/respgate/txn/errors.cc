@@ -37,13 +37,8 @@ base::Error resp_error(const base::Error& error, bool wrote) {
 }
 
 std::string upgrade_advice(std::string_view feature, std::string_view table) {
-  return std::string(feature) + " cannot be used until the table is upgraded; upgrade all gateways, then run: " +
-         model::redis_upgrade_command(table);
-}
-
-std::string field_ttls_advice(std::string_view table) {
-  return "TTLs of hash fields need a newer table format; upgrade all servers, gateways and tools, then run: " +
-         model::redis_field_ttls_command(table);
+  return std::string(feature) +
+         " cannot be used until the table is upgraded; run: " + model::redis_upgrade_command(table);
 }
 
 }  // namespace cantle::respgate

@@ -17,6 +17,5 @@ base::Error resp_error(const base::Error& error, bool wrote);
 bool is_try_again(const base::Error& error);
 bool is_standby(const base::Error& error);
 std::string upgrade_advice(std::string_view feature, std::string_view table);
-std::string field_ttls_advice(std::string_view table);
 
 }  // namespace cantle::respgate

@@ -112,7 +112,7 @@ Schedule::Visit next_visit(std::string key, const FieldTtlHeader& hash, int64_t 
 // Reading the schedule is cheaper than reading many keys, and normally shows that none has expired.
 std::set<std::string> ended_hashes(Workspace& run, std::span<const std::string> keys) {
   std::set<std::string> ended;
-  if (keys.empty() || !run.store.field_ttls() || schedule_state(run).empty()) return ended;
+  if (keys.empty() || schedule_state(run).empty()) return ended;
   if ((keys.size() > kScheduleShards || run.schedule_due) && !is_schedule_due(run)) return ended;
   read_summaries(run, keys, [&](const std::string& key, std::string_view record) {
     if (run.has_ended(key, record)) ended.insert(key);

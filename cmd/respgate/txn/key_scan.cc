@@ -60,7 +60,7 @@ std::vector<ScannedKey> KeyScan::next_page() {
   }
   // Small requests would make little progress among the pages of large collections.
   if (2 * keys.size() < page.records.size() && request_.limit < kSparsePageRecords) request_.limit *= 4;
-  if (!options_.with_ended && run_.store.field_ttls()) remove_ended(keys);
+  if (!options_.with_ended && run_.store.is_paged()) remove_ended(keys);
   if (run_.write_uses > 0) add_written(begin, keys);
   if (options_.slots != nullptr)
     std::erase_if(keys, [this](const auto& key) { return !options_.slots->owns(key.name); });

@@ -30,9 +30,9 @@ class Store {
   virtual ~Store() = default;
 
   virtual const std::string& table() const = 0;
-  virtual model::RedisFormat format() const = 0;       // as of the last reply
-  virtual bool small_writes() const { return false; }  // whether the table has redis_format 3 or 4
-  virtual bool field_ttls() const { return false; }    // whether it has redis_format 4
+  virtual model::RedisFormat format() const = 0;  // as of the last reply
+  bool is_paged() const { return format() == model::RedisFormat::paged; }
+  virtual bool may_store_field_ttls() const { return is_paged(); }  // see model::has_redis_field_ttls()
   virtual const model::KeyMapping& mapping() const = 0;
   virtual model::PartitionId partition_of(const std::string& /*key*/) const { return {}; }
   virtual PageCache& page_cache() = 0;

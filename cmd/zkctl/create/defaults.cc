@@ -14,24 +14,14 @@ namespace {
 
 constexpr const char* kSplitBytesMaxDefault = "16G";
 
-// Creating a table does not raise the cluster's format for this, because gateways of 0.8.0 may still be in use.
-base::Result<std::string> default_redis_format(Tool& tool) {
-  TRY_ASSIGN(auto* session, tool.coord());
-  TRY_ASSIGN(const auto stored, session->get(tool.at().format()));
-  TRY_ASSIGN(const auto cluster, coord::parse_format(stored.value));
-  return cluster.format >= model::kRedisFieldTtlsClusterFormat ? model::kRedisFieldTtlsValue
-                                                               : model::kRedisSmallWritesValue;
-}
-
-base::Status add_redis_defaults(Tool& tool, TableCreateFlags& flags) {
+base::Status add_redis_defaults(TableCreateFlags& flags) {
   if ((flags.has_keyspace && flags.keyspace != "hash") || (flags.has_replication && flags.replication != "quorum"))
     return base::fail(base::Code::usage, "--redis creates a quorum hash table; omit --keyspace and --replication");
   flags.keyspace = "hash";
   flags.replication = "quorum";
   flags.has_keyspace = flags.has_replication = true;
-  TRY_ASSIGN(const auto format, default_redis_format(tool));
   // A later --option overrides this one.
-  flags.options.insert(flags.options.begin(), std::string(model::kRedisFormatOption) + "=" + format);
+  flags.options.insert(flags.options.begin(), std::string(model::kRedisFormatOption) + "=" + model::kRedisPagedValue);
   return base::ok();
 }
 
@@ -48,7 +38,7 @@ base::Result<uint32_t> fitting_replicas(Tool& tool, const TableCreateFlags& flag
 }  // namespace
 
 base::Result<TableCreateFlags> with_table_defaults(Tool& tool, TableCreateFlags flags) {
-  if (flags.redis) TRY(add_redis_defaults(tool, flags));
+  if (flags.redis) TRY(add_redis_defaults(flags));
   if (!flags.has_replicas) {
     TRY_ASSIGN(flags.replicas, fitting_replicas(tool, flags));
   }

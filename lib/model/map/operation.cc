@@ -46,17 +46,14 @@ static base::Status check_option_applies(Replication replication, std::string_vi
 static base::Status apply_redis_format(Metadata& file, const std::string& value) {
   if (file.replication != Replication::quorum || file.keyspace != Keyspace::hash)
     return refused("options", "redis_format needs a quorum table with a hash keyspace");
-  if (has_redis_field_ttls(file.options) && value != kRedisFieldTtlsValue)
-    return refused("options", "redis_format 4 cannot be changed or unset: stored data depends on it");
-  if (redis_format(file.options) == RedisFormat::paged && !is_paged_redis_format(value))
-    return refused("options",
-                   "redis_format cannot be changed or unset, except to 2, 3 or 4: stored data depends on it");
+  if (has_redis_field_ttls(file.options) ? value != kRedisPagedValue
+                                         : redis_format(file.options) == RedisFormat::paged && !is_paged_redis_format(value))
+    return refused("options", "redis_format cannot be changed or unset: stored data depends on it");
   if (value == kRedisPlainValue)
     file.options.erase(kRedisFormatOption);
   else
     file.options[kRedisFormatOption] = value;
   if (is_paged_redis_format(value)) file.format = std::max(file.format, kRedisClusterFormat);
-  if (value == kRedisFieldTtlsValue) file.format = std::max(file.format, kRedisFieldTtlsClusterFormat);
   const auto before = file.partitions;
   for (auto partition : before) {
     partition.min_txnseq = file.txnseq;

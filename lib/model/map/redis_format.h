@@ -1,7 +1,7 @@
 // The table option that selects how respgate stores data. See cantle-redis-format(5).
 //
-// Setting it raises the min_txnseq of every partition, so a server refuses requests that name an earlier map. Older
-// gateways cannot decode the new map and stop. Current ones have it before they get another reply.
+// Setting it raises the min_txnseq of every partition, so a server refuses requests that name an earlier map. Gateways
+// therefore have the new map before they get another reply.
 #pragma once
 
 #include <cstdint>
@@ -14,32 +14,30 @@ namespace cantle::model {
 constexpr const char* kRedisFormatOption = "redis_format";
 constexpr const char* kRedisPlainValue = "1";
 constexpr const char* kRedisUpgradingValue = "upgrading";
-constexpr const char* kRedisPagedValue = "2";
-// The encodings of format 2, with pages for smaller values. A table can switch between the two at any time.
-constexpr const char* kRedisSmallWritesValue = "3";
-// Format 3 with TTLs on hash fields. It is permanent, and the map records its cluster format, so that programs that
-// would misread such a hash cannot use the table.
-constexpr const char* kRedisFieldTtlsValue = "4";
-constexpr uint32_t kRedisClusterFormat = 6, kRedisSmallWritesClusterFormat = 7, kRedisFieldTtlsClusterFormat = 9;
+constexpr const char* kRedisPagedValue = "4";
+// The cluster formats that a map records for any paged value, and for kRedisPagedValue.
+constexpr uint32_t kRedisClusterFormat = 6, kRedisFieldTtlsClusterFormat = 9;
 
 enum class RedisFormat : uint8_t {
   plain,      // one record per key
   upgrading,  // gateways create no reserved keys or trees, but may find those of a gateway with a newer map
-  paged,      // 2, 3 or 4; permanent
+  paged,      // permanent
 };
 
+// Stored maps and backups can have the values 2 and 3. Their data is valid in format 4.
 inline bool is_paged_redis_format(std::string_view value) {
-  return value == kRedisPagedValue || value == kRedisSmallWritesValue || value == kRedisFieldTtlsValue;
+  return value == "2" || value == "3" || value == kRedisPagedValue;
 }
 
-inline bool has_redis_small_writes(const std::map<std::string, std::string>& options) {
-  const auto found = options.find(kRedisFormatOption);
-  return found != options.end() && (found->second == kRedisSmallWritesValue || found->second == kRedisFieldTtlsValue);
+// The value to store for a table option: a redis_format of 2 or 3 becomes 4.
+inline std::string with_current_redis_format(std::string_view option, const std::string& value) {
+  return option == kRedisFormatOption && is_paged_redis_format(value) ? kRedisPagedValue : value;
 }
 
+// Until mdserver has changed a stored 2 or 3 to 4, gateways that would misread field TTLs can still use the table.
 inline bool has_redis_field_ttls(const std::map<std::string, std::string>& options) {
   const auto found = options.find(kRedisFormatOption);
-  return found != options.end() && found->second == kRedisFieldTtlsValue;
+  return found != options.end() && found->second == kRedisPagedValue;
 }
 
 inline RedisFormat redis_format(const std::map<std::string, std::string>& options) {
@@ -49,10 +47,6 @@ inline RedisFormat redis_format(const std::map<std::string, std::string>& option
 }
 
 inline std::string redis_upgrade_command(std::string_view table) {
-  return "zkctl table set " + std::string(table) + " redis_format 2";
-}
-
-inline std::string redis_field_ttls_command(std::string_view table) {
   return "zkctl table set " + std::string(table) + " redis_format 4";
 }
 

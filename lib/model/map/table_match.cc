@@ -4,6 +4,7 @@
 
 #include "lib/base/printable.h"
 #include "lib/model/expiry.h"
+#include "lib/model/map/redis_format.h"
 #include "lib/model/map/table_config.h"
 #include "lib/model/map/table_options.h"
 
@@ -19,7 +20,7 @@ base::Result<std::string> canonical_value(const std::string& name, const std::st
   if (kind == Kind::ttl || (kind == Kind::seconds && !valid))
     if (const auto ms = parse_ttl(value)) return std::to_string(*ms);
   TRY(valid);
-  if (kind != Kind::number && kind != Kind::seconds) return value;
+  if (kind != Kind::number && kind != Kind::seconds) return with_current_redis_format(name, value);
   Metadata holder;
   holder.options[name] = value;
   return std::to_string(number_option(holder, name) * (kind == Kind::seconds ? 1000 : 1));

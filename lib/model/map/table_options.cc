@@ -70,8 +70,7 @@ constexpr std::string_view kPipelines[] = {"chain", "star"};
 constexpr std::string_view kReadLevels[] = {"one", "majority"};
 constexpr std::string_view kHashFunctions[] = {"murmur3", "xxhash", kSlotsHash};
 constexpr std::string_view kPlacements[] = {"spread", "ring", kCopysetsValue};
-constexpr std::string_view kRedisFormats[] = {kRedisPlainValue, kRedisUpgradingValue, kRedisPagedValue,
-                                              kRedisSmallWritesValue, kRedisFieldTtlsValue};
+constexpr std::string_view kRedisFormats[] = {kRedisPlainValue, kRedisUpgradingValue, "2", "3", kRedisPagedValue};
 constexpr std::string_view kCompressions[] = {kCompressionZstd, kCompressionNone};
 
 constexpr OptionValues choice_of(std::span<const std::string_view> choices) {
@@ -145,9 +144,8 @@ constexpr TableOption kTableOptions[] = {
     // Applying a paged format also records kRedisClusterFormat in the map.
     {kRedisFormatOption, kRedisPlainValue, choice_of(kRedisFormats), on_change(kRedisClusterFormat), kPerTable,
      "storage format of respgate",
-     {.newer_value = kRedisSmallWritesValue, .newer_format = on_servers(kRedisSmallWritesClusterFormat),
-      .shown_with = kRedisFormatOption, .newest_value = kRedisFieldTtlsValue,
-      .newest_format = {kRedisFieldTtlsClusterFormat, FormatScope::map}}},
+     {.newer_value = kRedisPagedValue, .newer_format = in_map(kRedisFieldTtlsClusterFormat),
+      .shown_with = kRedisFormatOption}},
     {kRestoringOption, "", text_with(validate_restore_marker), on_change(kRestoringFormat), kNotRestored,
      "set by partc restore while the table is incomplete", {.shown_with = kRestoringOption}},
 };
@@ -207,8 +205,7 @@ uint32_t required_format(std::string_view name, std::string_view value, FormatSc
   if (row == nullptr) return kFormatMin;
   const auto number = [&](const OptionFormat& format) { return format.scope >= scope ? format.number : kFormatMin; };
   const auto& extras = row->extras;
-  return std::max({number(row->format), value == extras.newer_value ? number(extras.newer_format) : kFormatMin,
-                   value == extras.newest_value ? number(extras.newest_format) : kFormatMin});
+  return std::max(number(row->format), value == extras.newer_value ? number(extras.newer_format) : kFormatMin);
 }
 
 bool is_inherited(std::string_view name, OptionInheritance::Heir heir) {

@@ -59,9 +59,7 @@ struct TableOption {
     // Why a table with this replication cannot have the value. Empty if it can.
     std::string_view (*conflict)(Replication replication, std::string_view value) = nullptr;
     bool needs_hash_keyspace = false;
-    std::string_view shown_with{};    // zkctl table show lists the option only if this one is set
-    std::string_view newest_value{};  // a value that needs a later format than `newer_value`
-    OptionFormat newest_format{kFormatMin, FormatScope::change};
+    std::string_view shown_with{};  // zkctl table show lists the option only if this one is set
   };
 
   std::string_view name;

@@ -22,7 +22,7 @@ range_mib() { sed -n 's/^range_mib: //p' "$1"/*.manifest; }
   zkctl table create cache --redis
   assert_equal "$(table cache '[.keyspace, .options.redis_format, .options.hash]')" '["hash","4","slots"]'
   zkctl table create own --redis --option redis_format=2 --hash xxhash "${FIXED_LAYOUT[@]}"
-  assert_equal "$(table own '.options | [.redis_format, .hash, .placement]')" '["2","xxhash",null]'
+  assert_equal "$(table own '.options | [.redis_format, .hash, .placement]')" '["4","xxhash",null]'
   zkctl table create pushed --replication push
   assert_equal "$(table pushed '[.replication, .replicas]')" '["push",1]'
 

@@ -139,7 +139,7 @@ as() { printf '%s\n' "auth $(<"$1")" "${@:2}" | tls_cli | grep .; }
 
   # A writer cannot close the table against the sweeper.
   partc backup resp backup
-  zkctl table create copy --replication quorum --keyspace hash --replicas 1 --option redis_format=2
+  zkctl table create copy --replication quorum --keyspace hash --replicas 1 --option redis_format=4
   run -77 partc restore backup --as copy --token-file writer.token
   assert_output --partial operator
 

@@ -99,22 +99,20 @@ survives_kills() {
 }
 
 @test "Redis values are unchanged when their table gets a newer redis_format and they are written again" {
-  local table format
+  local table
   fixture_up 0.8.0
   partc put redis1 '%FF%FERESP' reserved
-  run -4 zkctl table set redis1 redis_format 2
+  run -4 zkctl table set redis1 redis_format 4
   partc delete redis1 '%FF%FERESP' --stored
-  for format in 2 3 4; do
-    for table in redis1 redis2 redis3; do
-      ((${table#redis} < format)) || continue
-      zkctl table set "$table" redis_format "$format"
-      has_stage 3 "$table"
-    done
-    check_writes
-    for table in redis1 redis2 redis3; do has_stage 3 "$table"; done
-    # One owner record for each collection in pages: the large ones, then also the medium ones.
-    assert_equal "$(partc scan redis1 --prefix '%FF%FERESPo' --json | wc -l)" $((format == 2 ? 4 : 8))
+  zkctl table set redis1 redis_format 4
+  for table in redis1 redis2 redis3; do
+    wait_for 60 has_definition "$table" redis_format=4
+    has_stage 3 "$table"
   done
+  check_writes
+  for table in redis1 redis2 redis3; do has_stage 3 "$table"; done
+  # One owner record for each collection in pages: the large and the medium ones.
+  assert_equal "$(partc scan redis1 --prefix '%FF%FERESPo' --json | wc -l)" 8
 }
 
 # --- backups, archives and mirrors -----------------------------------------------------------------------------------

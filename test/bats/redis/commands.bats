@@ -28,7 +28,7 @@ teardown() {
 # [HASH=murmur3] differential MODE SEEDS COMMANDS [FLAG...]
 # It uses a new table, because the pages of earlier runs would slow down its scans.
 differential() {
-  local table=$1_$3 format=(--option redis_format=2)
+  local table=$1_$3 format=(--option redis_format=4)
   [ "$1" != plain ] || format=()
   zkctl table create "$table" --replication quorum --keyspace hash --buckets 4 --replicas 1 "${format[@]}" \
     --hash "${HASH:-murmur3}"

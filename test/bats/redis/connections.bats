@@ -63,8 +63,8 @@ start_listeners() {
   resp_up --table old --timeout 120s
   URL=$RESP_URL
   run cli <<<$'set k 0\nselect 1\nflushdb\nselect 0\npublish c m\nblpop q 0.01\nget k'
-  assert_output --regexp 'redis_format 2.*no database.*redis_format 2.*0$'
-  zkctl table set old redis_format 2
+  assert_output --regexp 'redis_format 4.*no database.*redis_format 4.*0$'
+  zkctl table set old redis_format 4
   cli -e select 1
   start_listeners
   zkctl table drop old --accept-loss
@@ -75,7 +75,7 @@ start_listeners() {
 # bats test_tags=full
 @test "far expiry times survive dumps and backups of a Redis table, and other tables refuse them" {
   local far=9223372036854775807 format
-  zkctl table create far --replication quorum --replicas 1 --keyspace hash --buckets 1 --option redis_format=2
+  zkctl table create far --replication quorum --replicas 1 --keyspace hash --buckets 1 --option redis_format=4
   zkctl table create near --replication quorum --replicas 1
   resp_up --table far --timeout 120s
   URL=$RESP_URL
@@ -97,7 +97,7 @@ start_listeners() {
 # bats test_tags=full
 @test "a standby's gateway is a read-only replica, and a switchover sends blocked workers away" {
   local east=$CANTLE_COORD east_url west_url
-  zkctl table create jobs --replication quorum --replicas 1 --keyspace hash --buckets 2 --option redis_format=2
+  zkctl table create jobs --replication quorum --replicas 1 --keyspace hash --buckets 2 --option redis_format=4
   resp_up --table jobs --timeout 120s
   east_url=$RESP_URL URL=$RESP_URL
   STARTED+=("$RESP_PID")
@@ -123,7 +123,7 @@ start_listeners() {
 @test "waiters and subscribers survive failovers, an outage and splits" {
   export CLUSTER_DIR=$PWD/own
   cluster_up --servers 3 --mdservers 1
-  wait_for 30 zkctl table create resp --keyspace hash --buckets 1 --replication quorum --replicas 3 --option redis_format=2
+  wait_for 30 zkctl table create resp --keyspace hash --buckets 1 --replication quorum --replicas 3 --option redis_format=4
   server up --resp --respgate-arg --timeout=200s
   cluster_env
   local tool="cantle-local --dir $CLUSTER_DIR"

@@ -41,7 +41,7 @@ valkey_up() {
 valkey() { redis-cli -e -s valkey.sock "$@"; }
 
 @test "a table moves to format 4 online, and untouched fields expire with events and invalidations" {
-  create online 3
+  create online 1
   serve online
   cli hset h kept 1 short 2
   has_version 7.0.15
@@ -52,7 +52,8 @@ valkey() { redis-cli -e -s valkey.sock "$@"; }
   assert_equal "$(cli hexpire h 100 fields 1 short)" 1
   has_version 7.4.0
   assert_equal "$(cli eval 'return redis.REDIS_VERSION' 0)" 7.4.0
-  run -1 zkctl table set online redis_format 3
+  zkctl table set online redis_format 3 --json | jq -e '.value == "4"'
+  run -1 zkctl table set online redis_format 1
   assert_output --partial 'cannot be changed'
   resp_python resp/field_expiry.py "$URL"
 }
@@ -87,10 +88,8 @@ valkey() { redis-cli -e -s valkey.sock "$@"; }
   partc backup source backup
   partc dump source dump.jsonl
 
-  create older 3
+  create older 1
   run ! partc restore backup --as older
-  assert_output --partial 'zkctl table set older redis_format 4'
-  run ! partc load older dump.jsonl
   assert_output --partial 'zkctl table set older redis_format 4'
 
   partc restore backup --as restored

@@ -25,7 +25,7 @@ serve() {
   export URL=$RESP_URL
 }
 long_string_in() {
-  create "$1" --option redis_format=3
+  create "$1" --option redis_format=4
   serve "$1"
   cli set long "$(printf %039999d 0)"
   cli append long 7
@@ -149,11 +149,11 @@ address() { zkctl cat nodes/active/p1 | sed -n 's/^tcp: //p'; }
 
 # bats test_tags=full
 @test "after random native, HTTP and Redis operations, a cold gateway reads what was acknowledged" {
-  create resp --option redis_format=3
+  create resp --option redis_format=4
   serve resp
   resp_python resp/interfaces.py run "$URL" model "${SEED:-1}" "${ROUNDS:-1}" "$CANTLE_HTTP" "$(address)"
   partc verify resp --deep
-  create loaded --option redis_format=3
+  create loaded --option redis_format=4
   partc dump resp dump.jsonl
   partc load loaded dump.jsonl
   partc backup resp backup

@@ -54,7 +54,7 @@ kill_gateway() {
 
 @test "no accepted job is lost or in two lists, across kills of servers and gateways, splits and a switchover" {
   local n
-  wait_for 30 zkctl table create resp --replication quorum --keyspace hash --option redis_format=2
+  wait_for 30 zkctl table create resp --replication quorum --keyspace hash --option redis_format=4
   west background mirror.log partc mirror run mirror --from "$EAST"
   wait_for 60 mirrored
   for n in 0 1 2 3; do start_gateway "$n"; done
@@ -95,7 +95,7 @@ kill_gateway() {
 }
 
 @test "after a switchover, a missing page is damage only on the new primary" {
-  wait_for 30 zkctl table create resp --replication quorum --keyspace hash --option redis_format=2
+  wait_for 30 zkctl table create resp --replication quorum --keyspace hash --option redis_format=4
   west partc mirror run mirror --from "$EAST" --once
   start_gateway 0
   start_gateway 1

@@ -58,7 +58,7 @@ check() { resp_python resp/pipelines.py "$1" "$RESP_PID" "${@:2}"; }
 
 # bats test_tags=full
 @test "pipelines of refused writes do not starve another client of the same key" {
-  zkctl table create full --keyspace hash --replication quorum --replicas 1 --servers p1 --option redis_format=2
+  zkctl table create full --keyspace hash --replication quorum --replicas 1 --servers p1 --option redis_format=4
   wait_for 60 partc scan full
   resp_up --table full --timeout 120s
   URL=$RESP_URL cli -e rpush queue first second third fourth fifth

@@ -15,7 +15,7 @@ teardown() {
 }
 
 create() {
-  zkctl table create "$1" --replication quorum --keyspace hash --hash slots --option redis_format=3 "${@:2}"
+  zkctl table create "$1" --replication quorum --keyspace hash --hash slots --option redis_format=4 "${@:2}"
   wait_for 60 partc scan "$1"
 }
 partition_of() { partc route "$1" "$2" --json | jq -r .partition; }

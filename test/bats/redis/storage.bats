@@ -38,13 +38,13 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
   fill list
   has plain p 0
   run cli xadd stream 1-1 f v
-  assert_output --partial 'zkctl table set plain redis_format 2'
+  assert_output --partial 'zkctl table set plain redis_format 4'
   cli set $'\xff\xfeRESPx' v
-  run -4 zkctl table set plain redis_format 2
-  assert_output --partial 'has the prefix that redis_format 2 reserves'
+  run -4 zkctl table set plain redis_format 4
+  assert_output --partial 'has the prefix that redis_format 4 reserves'
   assert_equal "$(cli getdel $'\xff\xfeRESPx')" v
 
-  zkctl table set plain redis_format 2
+  zkctl table set plain redis_format 4
   assert_equal "$(cli xadd stream 1-1 f v)" 1-1
   cli rpush list last
   cli rpop list
@@ -56,7 +56,7 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
 }
 
 @test "the sweeper frees deleted, overwritten and expired collections, and keeps renamed ones" {
-  create swept --option redis_format=2
+  create swept --option redis_format=4
   serve swept
   fill first
   local pages
@@ -73,7 +73,7 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
 
 @test "with --full-sweep-interval, a sweep frees what its gateway has listed, and the slow search frees the rest" {
   for hash in slots murmur3; do
-    create "$hash" --option redis_format=3 --hash "$hash"
+    create "$hash" --option redis_format=4 --hash "$hash"
     FULL_SWEEP='' serve "$hash" # the default of 7 days
     fill '{a}kept'
     pages=$(reserved "$hash" p)
@@ -93,7 +93,7 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
 
 # bats test_tags=full
 @test "deleting or expiring a collection makes room in a table at max_bytes without a scheduled sweep" {
-  create limited --option redis_format=3 --option max_bytes=100K
+  create limited --option redis_format=4 --option max_bytes=100K
   INTERVAL=1h serve limited
   partc put limited %FF%FERESPnsweeper 'another gateway'
   fill list
@@ -110,7 +110,7 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
 @test "deleting the queue that filled a server makes it writable" {
   cantle-local --dir small up --servers 1 --mdservers 1 --partd-arg=--index-map-mib=32
   eval "$(cantle-local --dir small env)"
-  create queue --option redis_format=3 --option compression=none
+  create queue --option redis_format=4 --option compression=none
   INTERVAL=1h serve queue --timeout 3s
   refused() { cli eval "for i = 1, 1000 do redis.call('rpush', 'list', ('x'):rep(1000)) end" 0 | grep 'no space'; }
   full() { refused && refused; }
@@ -122,7 +122,7 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
 
 # bats test_tags=full
 @test "a restore carries the format, and a prefix brings whole collections" {
-  create saved --option redis_format=2
+  create saved --option redis_format=4
   serve saved
   fill wanted
   local pages
@@ -131,7 +131,7 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
   partc backup saved backup
   create unprepared
   run ! partc restore backup --as unprepared
-  assert_output --partial 'zkctl table set unprepared redis_format 2'
+  assert_output --partial 'zkctl table set unprepared redis_format 4'
 
   partc restore backup --as part --prefix want
   serve part
@@ -150,7 +150,7 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
   standby=$(eval "$(cantle-local --dir standby env)" && echo "$CANTLE_COORD")
   mirror() { partc mirror run state mirrored --once --from "$CANTLE_COORD" --coord "$standby"; }
   mirror
-  zkctl table set mirrored redis_format 2
+  zkctl table set mirrored redis_format 4
   fill list
   mirror
   serve mirrored --coord "$standby"
@@ -160,7 +160,7 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
 
 # bats test_tags=full
 @test "the sweeper frees garbage in a deep tree that writers keep changing" {
-  create busy --option redis_format=2
+  create busy --option redis_format=4
   serve busy
   seq -f 'zadd deep 0 %0600.0f' 300 | cli >/dev/null
   # A page of this tree that no commit has linked, as a crashed writer leaves it.
@@ -180,7 +180,7 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
 
 # bats test_tags=full
 @test "pops drain a table that has reached max_bytes" {
-  create queues --option redis_format=2
+  create queues --option redis_format=4
   serve queues
   fill list
   cli zadd small 1 a 2 b
@@ -195,7 +195,7 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
 
 # bats test_tags=full
 @test "a Celery worker starts and drains a table that has reached max_bytes" {
-  create tasks --option redis_format=3
+  create tasks --option redis_format=4
   serve tasks
   export REDIS_URL=$RESP_URL
   local app=(/usr/bin/python3 -B "$TEST_LIB/resp/backlog/celery_jobs.py")
@@ -209,8 +209,8 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
 }
 
 @test "the sweeper keeps loaded pages until their owner and head arrive" {
-  create dumped --option redis_format=2
-  create loaded --option redis_format=2
+  create dumped --option redis_format=4
+  create loaded --option redis_format=4
   serve dumped
   fill list
   run -0 partc dump dumped all.jsonl
@@ -233,7 +233,7 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
 
 # bats test_tags=full
 @test "a load fails if its pause of the sweeper ends early" {
-  create paused --option redis_format=2
+  create paused --option redis_format=4
   input() {
     printf '{"key_b64": "//5SRVNQcA==", "value": "%0999d"}\n' 0
     seq -f '{"key": "k%.0f", "value": "v"}' 50000

@@ -16,7 +16,7 @@ teardown() {
   cluster_diagnose
 }
 
-create() { zkctl table create "$1" --replication quorum --keyspace hash --buckets 4 --replicas 1 --option redis_format=2; }
+create() { zkctl table create "$1" --replication quorum --keyspace hash --buckets 4 --replicas 1 --option redis_format=4; }
 # Starts a gateway with an empty cache.
 serve() {
   resp_down

@@ -31,7 +31,7 @@ advice() { zkctl status --json | jq -er ".advice[] | select(.table == \"$1\") | 
   zkctl table create plain --keyspace hash "${FIXED_LAYOUT[@]}"
   assert_equal "$(option grows placement) $(option grows split_bytes_max) $(option plain placement)" 'copysets 16G null'
   assert_equal "$(buckets grows)" 16
-  zkctl table create redis --replication quorum --keyspace hash --buckets 1 --option redis_format=3
+  zkctl table create redis --replication quorum --keyspace hash --buckets 1 --option redis_format=4
   assert_equal "$(option grows hash) $(option redis hash)" 'murmur3 slots'
   records data 500
   partc load grows data --format tsv

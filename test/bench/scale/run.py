@@ -145,7 +145,7 @@ class Cluster:
         self.env = dict(pair.split("=", 1) for pair in exports.split("\0") if pair)
         options = ["--redis"]
         if flags.released:
-            options = ["--replication", "quorum", "--keyspace", "hash", "--option", "redis_format=3",
+            options = ["--replication", "quorum", "--keyspace", "hash", "--option", "redis_format=4",
                        "--buckets", str(size * 16 // 3), "--hash", "murmur3", "--option", "placement=spread"]
         output("zkctl", "table", "create", "resp", *options, env=self.env)
         self.pids = [int((self.dir / f"run/p{n}.pid").read_text().split()[0]) for n in range(1, size + 1)]

@@ -49,9 +49,10 @@ class RespWorld {
   }
 
   Verdict run() {
-    const char* paged = random_.chance(0.5) ? model::kRedisPagedValue : model::kRedisSmallWritesValue;
+    // Gateways also serve a table that mdserver has not converted yet.
+    const char* paged = random_.chance(0.5) ? model::kRedisPagedValue : "3";
     if (!upgrades_ && random_.chance(0.3)) {
-      paged = model::kRedisFieldTtlsValue;
+      paged = model::kRedisPagedValue;
       workload_.use_field_ttls();
     }
     set_format(upgrades_ ? model::kRedisUpgradingValue : paged);
@@ -92,7 +93,7 @@ class RespWorld {
   }
 
   Verdict run_listeners() {
-    set_format(model::kRedisSmallWritesValue);
+    set_format(model::kRedisPagedValue);
     options_.sweep_interval = {};
     world_.set_up();
     start_gateways();
@@ -292,7 +293,7 @@ class RespWorld {
   }
 
   base::SeededRandom random_;
-  const bool upgrades_;  // the table gets redis_format 2 only during the faults
+  const bool upgrades_;  // the table gets a paged format only during the faults
   const bool large_;     // with trial runs and commits in pieces, which leave time for fewer commands
   const bool by_slot_;
   QuorumWorld world_;

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "lib/model/map/operation.h"
-#include "lib/model/timeline.h"
+#include "lib/model/map/table_match.h"
 #include "test/support/random_table.h"
 
 namespace cantle::model {
@@ -61,16 +61,20 @@ TEST_F(RedisFormatOption, format_2_is_permanent) {
   EXPECT_EQ(redis_format(map_.options), RedisFormat::paged);
 }
 
-TEST_F(RedisFormatOption, format_3_needs_cluster_format_7_and_can_return_only_to_2) {
-  create_.options[kRedisFormatOption] = "3";
-  EXPECT_EQ(format_needed(create_), 7U);
-  EXPECT_EQ(format_needed(ops::SetOption{kRedisFormatOption, "3"}), 7U);
-  ASSERT_TRUE(create());
-  EXPECT_EQ(server_format(map_), 7U);
-  EXPECT_EQ(redis_format(map_.options), RedisFormat::paged);
-  EXPECT_FALSE(set("1"));
-  ASSERT_TRUE(set("2"));
-  EXPECT_EQ(server_format(map_), 6U);
+TEST_F(RedisFormatOption, formats_2_and_3_mean_4_but_store_no_field_ttls) {
+  for (const char* older : {"2", "3"}) {
+    create_.options[kRedisFormatOption] = older;
+    ASSERT_TRUE(create());
+    EXPECT_EQ(redis_format(map_.options), RedisFormat::paged);
+    EXPECT_FALSE(has_redis_field_ttls(map_.options));
+    EXPECT_TRUE(check_same_settings(map_, 0, {"redis_format=4"}));
+    ASSERT_TRUE(set(with_current_redis_format(kRedisFormatOption, older)));
+    EXPECT_TRUE(has_redis_field_ttls(map_.options));
+    EXPECT_TRUE(check_same_settings(map_, 0, {std::string("redis_format=") + older}));
+    EXPECT_FALSE(check_same_settings(map_, 0, {"redis_format=1"}));
+  }
+  EXPECT_EQ(with_current_redis_format(kRedisFormatOption, "1"), "1");
+  EXPECT_EQ(with_current_redis_format("min_partitions", "2"), "2");
 }
 
 TEST_F(RedisFormatOption, format_4_is_permanent_and_locks_out_readers_of_cluster_format_8) {
@@ -79,7 +83,6 @@ TEST_F(RedisFormatOption, format_4_is_permanent_and_locks_out_readers_of_cluster
   EXPECT_EQ(format_needed(ops::SetOption{kRedisFormatOption, "4"}), 9U);
   ASSERT_TRUE(set("4"));
   EXPECT_EQ(map_.format, 9U);
-  EXPECT_TRUE(has_redis_small_writes(map_.options));
   for (const char* older : {"1", "upgrading", "2", "3"}) EXPECT_FALSE(set(older));
 }
 

@@ -46,8 +46,7 @@ TEST_P(EachTableOption, IsDeclaredOnceWithHelpAndAKnownFormat) {
   EXPECT_EQ(std::ranges::count(table_options(), row_.name, &TableOption::name), 1);
   EXPECT_FALSE(row_.help.empty());
   EXPECT_NE(options_help().find("  " + name_ + " "), std::string::npos);
-  EXPECT_LE(std::max({row_.format.number, row_.extras.newer_format.number, row_.extras.newest_format.number}),
-            kFormatMax);
+  EXPECT_LE(std::max(row_.format.number, row_.extras.newer_format.number), kFormatMax);
   EXPECT_TRUE(row_.extras.shown_with.empty() || find_option(row_.extras.shown_with) != nullptr);
   EXPECT_TRUE(row_.extras.newer_value.empty() || validate_option(name_, row_.extras.newer_value));
 }
@@ -64,8 +63,7 @@ TEST_P(EachTableOption, AcceptsOnlyItsValues) {
 TEST_P(EachTableOption, RecordsItsFormatWhereDeclared) {
   for (const auto& value : valid_values(row_)) {
     SCOPED_TRACE(value);
-    auto format = value == row_.extras.newer_value ? row_.extras.newer_format : row_.format;
-    if (value == row_.extras.newest_value) format = row_.extras.newest_format;
+    const auto format = value == row_.extras.newer_value ? row_.extras.newer_format : row_.format;
     const bool needs_push = !option_conflict(Replication::quorum, name_, value).empty();
     const auto create = creation(value, needs_push ? Replication::push : Replication::quorum);
     const auto with_hash = [](uint32_t number) { return std::max(number, 2U); };
@@ -133,7 +131,7 @@ TEST(TableOptions, ReleasedOptionsKeepTheirFormatAndInheritance) {
   }
   EXPECT_EQ(required_format("placement", "copysets", FormatScope::servers), 8U);
   EXPECT_EQ(required_format("hash", "slots", FormatScope::map), 8U);
-  EXPECT_EQ(required_format("redis_format", "3", FormatScope::servers), 7U);
+  EXPECT_EQ(required_format("redis_format", "4", FormatScope::map), 9U);
 }
 
 }  // namespace

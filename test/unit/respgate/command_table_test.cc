@@ -136,7 +136,6 @@ class RespCommandTable : public RespHarness {
 
   void create_keys() {
     store_.records.clear();
-    store_.has_format_4 = true;
     for (const char* request : {"set str 1 ex 99", "rpush list a", "hset hash a 1", "hsetex timed ex 9 fields 1 a 1",
                                 "sadd set a", "zadd zset 1 a", "geoadd geo 1 1 a", "xadd stream 1-1 a 1",
                                 "xgroup create stream group 0", "xreadgroup group group reader streams stream >"})

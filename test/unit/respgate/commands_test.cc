@@ -120,7 +120,7 @@ TEST_F(RespCommands, APlainTableKeepsItsKeysAndNamesTheUpgrade) {
   EXPECT_EQ(show({"get", ""}), "nil");
   for (const auto& args :
        {Args{"set", "", "v"}, {"rpush", "l", std::string(1 << 20, 'x')}, {"move", "a", "1"}, {"swapdb", "0", "1"}})
-    EXPECT_TRUE(show(args).ends_with("zkctl table set t redis_format 2")) << args[0];
+    EXPECT_TRUE(show(args).ends_with("zkctl table set t redis_format 4")) << args[0];
   store_.before_request = [&](const auto&) {
     store_.is_upgraded = true;
     return base::ok();

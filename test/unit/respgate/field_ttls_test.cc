@@ -18,8 +18,6 @@ class FieldTtls : public RespHarness {
  protected:
   using Work = std::function<void(View&)>;
 
-  FieldTtls() { store_.has_format_4 = true; }
-
   std::string say(const std::string& request) { return show(absl::StrSplit(request, ' ')); }
 
   // Runs the unit with keyspace events, and returns those of its commit.

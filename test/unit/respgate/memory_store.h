@@ -19,8 +19,7 @@ class MemoryStore final : public Store {
 
   const std::string& table() const override { return table_; }
   model::RedisFormat format() const override;
-  bool small_writes() const override { return is_upgraded && has_format_3; }
-  bool field_ttls() const override { return has_format_4; }
+  bool may_store_field_ttls() const override { return is_upgraded && has_format_4; }
   bool may_be_standby() override { return standby; }
   const model::KeyMapping& mapping() const override;
   PageCache& page_cache() override { return cache_ ? *cache_ : cache_.emplace(); }
@@ -47,7 +46,8 @@ class MemoryStore final : public Store {
 
   Snapshot records;
   ValuePredictor* values = nullptr;
-  bool is_upgraded = true, has_format_3 = true, has_format_4 = false, standby = false;
+  bool is_upgraded = true, standby = false;
+  bool has_format_4 = true;  // false: the stored option is still 2 or 3
   int64_t time_ms = 1'700'000'000'000;
   int64_t clock_error_ms = 0;                                       // of the gateway
   size_t reads = 0, commits = 0, batches = 0, reserving_reads = 0;  // requests

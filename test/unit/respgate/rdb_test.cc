@@ -105,7 +105,6 @@ TEST_F(Rdb, module_data_is_reported_and_reading_continues) {
 }
 
 TEST_F(Rdb, field_ttls_are_read_in_every_encoding) {
-  store_.has_format_4 = true;
   const int64_t at_ms = store_.time_ms + 5000;
   std::string earliest, absolute, little;
   put_little(earliest, at_ms - 1, 8);

@@ -36,7 +36,8 @@ TEST_F(RespStream, ids_and_idle_times_use_the_servers_clock) {
   run({"xgroup", "createconsumer", "s", "g", "d"});
   store_.clock_error_ms = 3'600'000;
   store_.time_ms += 7;
-  EXPECT_EQ(show({"xinfo", "consumers", "s", "g"}), "[[name, c, pending, 1, idle, 7], [name, d, pending, 0, idle, 7]]");
+  EXPECT_EQ(show({"xinfo", "consumers", "s", "g"}),
+            "[[name, c, pending, 1, idle, 7, inactive, 7], [name, d, pending, 0, idle, 7, inactive, 7]]");
   EXPECT_EQ(show({"xclaim", "s", "g", "d", "8", id, "justid"}), "[]");
   EXPECT_EQ(show({"xautoclaim", "s", "g", "d", "7", "0", "justid"}), "[0-0, [" + id + "], []]");
   store_.time_ms += 2;

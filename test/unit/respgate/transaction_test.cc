@@ -198,7 +198,7 @@ TEST_F(RespTransaction, LargeAndDamagedTreesAreLeftToTheSweeper) {
   EXPECT_FALSE(store_.records.contains("list"));
 }
 
-TEST_F(RespTransaction, OnlyFormat3MakesSmallChangesToMediumValuesSmall) {
+TEST_F(RespTransaction, SmallChangesToMediumValuesAreSmall) {
   Args counters{"hset", "hash"};
   for (int i = 0; i < 1000; ++i) counters.push_back(std::to_string(1'000'000'000 + i));
   const auto written = [this](const Args& args) {
@@ -207,16 +207,13 @@ TEST_F(RespTransaction, OnlyFormat3MakesSmallChangesToMediumValuesSmall) {
     for (const auto& op : store_.last_commit) bytes += op.value.size();
     return bytes;
   };
-  for (const bool small : {false, true}) {
-    store_.has_format_3 = small;
-    run(counters);
-    EXPECT_EQ(written({"hincrby", "hash", counters[2], "1"}) < 3000, small);
-    EXPECT_EQ(run({"hscan", "hash", "0"}).items.at(1).items.size(), 1000U);
-    EXPECT_EQ(written({"set", "bits", std::string(1'000'000, 'b')}), 1'000'000U);
-    run({"setbit", "bits", "7", "1"});
-    EXPECT_EQ(written({"setbit", "bits", "15", "1"}) < 20'000, small);
-    EXPECT_EQ(show({"getrange", "bits", "0", "2"}), "ccb");
-  }
+  run(counters);
+  EXPECT_LT(written({"hincrby", "hash", counters[2], "1"}), 3000U);
+  EXPECT_EQ(run({"hscan", "hash", "0"}).items.at(1).items.size(), 1000U);
+  EXPECT_EQ(written({"set", "bits", std::string(1'000'000, 'b')}), 1'000'000U);
+  run({"setbit", "bits", "7", "1"});
+  EXPECT_LT(written({"setbit", "bits", "15", "1"}), 20'000U);
+  EXPECT_EQ(show({"getrange", "bits", "0", "2"}), "ccb");
 }
 
 TEST_F(RespTransaction, ALargeCommitRewritesPagesInPlaceAndCarriesSmallTrees) {
@@ -233,9 +230,6 @@ TEST_F(RespTransaction, ALargeCommitRewritesPagesInPlaceAndCarriesSmallTrees) {
   EXPECT_EQ(show({"hget", "h", "7"}), std::string(1000, 'b'));
   fill("i % 300", "c");
   EXPECT_EQ(store_.batches, 0U);
-  store_.has_format_3 = false;
-  EXPECT_GT(fill("'h'", "d"), 700);
-  EXPECT_TRUE(model::check_txn(store_.last_commit));
 }
 
 TEST_F(RespTransaction, APipelineReadsItsPagesTogether) {

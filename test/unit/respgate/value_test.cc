@@ -80,8 +80,9 @@ TEST_F(StoredValue, reads_the_documented_head_and_page_format) {
 
 TEST_F(StoredValue, a_list_moves_into_pages_and_back) {
   value_ = List();
-  for (int i = 0; i < 163; ++i) as<List>().push_back(std::string(99, 'e'));
+  for (int i = 0; i < 40; ++i) as<List>().push_back(std::string(99, 'e'));
   EXPECT_EQ(commit(), 'l');
+  for (int i = 40; i < 163; ++i) as<List>().push_back(std::string(99, 'e'));
   as<List>().push_back(std::string(99, 'f'));
   EXPECT_EQ(commit(), 'L');
   as<List>().erase_range(0, 60);
@@ -91,8 +92,7 @@ TEST_F(StoredValue, a_list_moves_into_pages_and_back) {
   EXPECT_EQ(as<List>().at(0), std::string(99, 'f'));
 }
 
-TEST_F(StoredValue, small_writes_lower_the_thresholds) {
-  store_.limits.small_writes = true;
+TEST_F(StoredValue, a_value_near_the_threshold_keeps_its_form) {
   const auto refill = [&](int count) {
     as<List>().erase_range(0, UINT64_MAX);
     for (int i = 0; i < count; ++i) as<List>().push_back(std::string(99, 'e'));
@@ -151,7 +151,8 @@ TEST_F(StoredValue, a_sorted_set_matches_a_map) {
   };
   value_ = SortedSet();
   std::map<std::string, double> scores;
-  std::set<char> formats;
+  as<SortedSet>().set("m", scores["m"]);
+  std::set<char> formats{commit()};
   for (int round = 0; round < 120; ++round) {
     auto& set = as<SortedSet>();
     for (auto n = random_.below(100); n > 0; --n) {
@@ -180,7 +181,7 @@ TEST_F(StoredValue, a_sorted_set_matches_a_map) {
                 static_cast<uint64_t>(std::count_if(actual.begin(), actual.end(), below)));
     }
     if (random_.chance(0.15)) {
-      const uint64_t begin = random_.below(set.size() / 4), end = random_.below(set.size() * 3 / 2);
+      const uint64_t begin = random_.below(set.size() / 4 + 1), end = random_.below(set.size() * 3 / 2 + 1);
       set.erase_range(begin, end);
       for (auto i = begin; i < std::min(end, expected.size()); ++i) scores.erase(expected[i].second);
     }
@@ -233,7 +234,7 @@ TEST_F(StoredValue, building_and_copying_need_bounded_memory) {
     as<List>().push_back(std::to_string(i) + std::string(50, ' '));
     if (i % 500 != 0) continue;
     ASSERT_LT(memory_of(value_), 60000U);
-    store_.erase(save_value(value_, store_.target(true), store_.limits).freed);
+    store_.erase(save_value(value_, store_.target(true), PageStore::kRecordMax).freed);
   }
   commit();
   const auto contents = encode_value(value_);

@@ -11,9 +11,6 @@ constexpr int64_t kXinfoCount = 10;
 
 void add_xinfo(Reply& map, const char* name, Reply value) { map.add_pair(Reply::bulk(name), std::move(value), false); }
 
-// Redis 7.2 added the time of a consumer's last successful read or claim. That is the only time that is stored here.
-bool shows_activity(const Call& call) { return call.view.workspace.store.field_ttls(); }
-
 Reply named_xinfo(const std::string& name) { return Reply::map({Reply::bulk("name"), Reply::bulk(name)}); }
 
 base::Result<const Stream*> xinfo_target(const Call& call) {
@@ -38,7 +35,7 @@ Outcome xinfo_consumers(const Call& call) {
     add_xinfo(row, "pending", Reply::integer(stream->pending_count(group.name, consumer.name)));
     const auto idle = Reply::integer(stream_idle_ms(stream_now_ms(call.view, call.args[2]), consumer.seen_ms));
     add_xinfo(row, "idle", idle);
-    if (shows_activity(call)) add_xinfo(row, "inactive", idle);
+    add_xinfo(row, "inactive", idle);  // only the last successful read or claim is stored
     if (!out.add(std::move(row))) break;
   }
   return out;
@@ -72,7 +69,7 @@ void add_pending_list(Reply& map, const Stream& stream, Stream::Name group, std:
   add_xinfo(map, "pending", std::move(rows));
 }
 
-Reply full_group_info(const Call& call, const Stream& stream, const Stream::Group& group, size_t limit) {
+Reply full_group_info(const Stream& stream, const Stream::Group& group, size_t limit) {
   auto out = named_xinfo(group.name), consumers = Reply::array();
   add_group_position(out, stream, group);
   add_pending_list(out, stream, group.name, {}, limit);
@@ -80,7 +77,7 @@ Reply full_group_info(const Call& call, const Stream& stream, const Stream::Grou
     if (out.oversized() || consumers.oversized()) break;
     auto row = named_xinfo(consumer.name);
     add_xinfo(row, "seen-time", Reply::integer(consumer.seen_ms));
-    if (shows_activity(call)) add_xinfo(row, "active-time", Reply::integer(consumer.seen_ms));
+    add_xinfo(row, "active-time", Reply::integer(consumer.seen_ms));
     add_pending_list(row, stream, group.name, consumer.name, limit);
     consumers.add(std::move(row));
   }
@@ -129,7 +126,7 @@ Outcome xinfo_stream(const Call& call) {
   add_xinfo(out, "entries", stream_range_reply(*stream, {}, count));
   auto groups = Reply::array();
   for (const auto& group : stream->groups())
-    if (out.oversized() || !groups.add(full_group_info(call, *stream, group, count))) break;
+    if (out.oversized() || !groups.add(full_group_info(*stream, group, count))) break;
   add_xinfo(out, "groups", std::move(groups));
   return out;
 }
