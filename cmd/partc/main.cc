@@ -560,11 +560,9 @@ void add_mirror_verbs(Verbs& verbs, mirror::MirrorFlags& f) {
 
 // Global, so that cantle.conf can set it.
 void add_backup_range_option(cli::App& app, AllFlags& f) {
-  constexpr uint32_t kRangeMibDefault = 128;
-  f.backup.range_mib = f.archive.range_mib = kRangeMibDefault;
   app.add_option_function<uint32_t>(
          "--backup-range-mib", [&f](uint32_t mib) { f.backup.range_mib = f.archive.range_mib = mib; },
-         "Write backups as key ranges of this size (default 128); 0: backup format 1")
+         "Write backups as key ranges of this size (default 128)")
       ->check(cli::Range(0U, backup::kRangeMibMax))
       ->group("Backup options");
 }

@@ -101,8 +101,6 @@ put_expired() { partc batch "$1" "${@:2}" <<<'{"key":"gone","value":"7","expires
     partc load $t-loaded expected
     partc dump $t-loaded | diff expected -
   done
-  partc backup push format1 --backup-range-mib 0
-  grep -rq '^requires: ttl' format1
   run -0 partc dump push --format tsv
   assert_output --partial "tsv does not keep expiry times (records with one: 2)"
 }

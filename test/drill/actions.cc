@@ -549,11 +549,10 @@ bool store_instant(Drill& d, bool continuous, const std::string& flags) {
   return true;
 }
 
-// Later backups in the directory keep the format.
 bool back_up(Drill& d) {
-  return store_instant(d, false,
-                       d.pick(std::array{"", " --verify", " --full", " --backup-range-mib 1",
-                                         " --backup-range-mib 1 --verify", " --backup-range-mib 0"}));
+  return store_instant(
+      d, false,
+      d.pick(std::array{"", " --verify", " --full", " --backup-range-mib 1", " --backup-range-mib 1 --verify"}));
 }
 bool archive(Drill& d) { return store_instant(d, true, ""); }
 bool prune(Drill& d) {
@@ -586,19 +585,15 @@ void damage_file(Drill& d, const std::string& directory) {
   std::ofstream(path) << bytes;
 }
 
-// A backup must succeed, except that format 1 may ask for a full one.
-void back_up_beside_damage(Drill& d, const std::string& directory, bool ranges) {
+// A backup must succeed.
+void back_up_beside_damage(Drill& d, const std::string& directory) {
   const Site site = d.archives.at(directory);
-  const std::string flags = ranges ? " --backup-range-mib 1" : " --backup-range-mib 0";
   const auto line = d.pick(std::array<std::string, 4>{"partc backup --all", "partc backup --all --verify",
                                                       "partc backup --all --keep 1s", "partc archive --once"}) +
-                    " " + directory + flags;
+                    " " + directory + " --backup-range-mib 1";
   const auto began = d.now();
   const auto output = d.shell.perform({site, line, true}, {0, daemon::kExitFailed, kExitNotThere});
-  if (output.status != 0) {
-    require(!ranges && output.says("pass --full"), line + " fails: " + output.errors);
-    d.shell.perform({site, line + " --full", true});
-  }
+  require(output.status == 0, line + " fails: " + output.errors);
   count("checked: replaced ranges", output.says("replaces", "damaged range") ? 1 : 0);
   d.check_backup(directory, std::nullopt, began);
 }
@@ -607,14 +602,13 @@ void back_up_beside_damage(Drill& d, const std::string& directory, bool ranges) 
 bool damage_backups(Drill& d) {
   const Site site = draw_site(d);
   if (d.sites[site].tables.empty()) return false;
-  const bool ranges = d.random.chance(0.8);
-  const auto directory = (ranges ? "store/damaged-ranges-" : "store/damaged-chains-") + kSiteNames[site];
+  const auto directory = "store/damaged-" + kSiteNames[site];
   d.archives[directory] = site;
-  back_up_beside_damage(d, directory, ranges);
+  back_up_beside_damage(d, directory);
   for (auto rounds = 1 + d.random.below(2); rounds > 0; rounds--) {
     d.wait_up_to(1s);
     for (auto files = 1 + d.random.below(2); files > 0; files--) damage_file(d, directory);
-    back_up_beside_damage(d, directory, ranges);
+    back_up_beside_damage(d, directory);
   }
   const auto periods = d.shell.run({site, "partc archive --verify " + directory}, {0, kExitFindings}).rows;
   require(!periods.empty(), directory + " has no intact instant");

@@ -40,7 +40,7 @@ class Archiver final : public Destination {
  public:
   // `failure` ended the previous session. It stays the job's problem until an instant is stored.
   Archiver(partc::Tool& tool, Archive& archive, Audit& audit, partc::Job& job, const ArchiveTimes& times,
-           std::optional<uint32_t> range_mib, base::Status failure)
+           uint32_t range_mib, base::Status failure)
       : tool_(tool),
         archive_(archive),
         audit_(audit),
@@ -188,7 +188,7 @@ class Archiver final : public Destination {
   Audit& audit_;
   partc::Job& job_;
   ArchiveTimes times_;
-  std::optional<uint32_t> range_mib_;
+  uint32_t range_mib_;
   base::Status failure_;
   PeriodicTask auditing_, pruning_;
   std::map<std::string, KnownBase> bases_;  // by table
@@ -261,6 +261,7 @@ base::Status archive_session(partc::Tool& tool, const ArchiveFlags& flags, partc
 // Catches typing errors. A table of an existing archive may have been dropped, and the session retries storage errors.
 base::Status check_arguments(partc::Tool& tool, const ArchiveFlags& flags) {
   TRY(archive_times(flags));
+  TRY(check_range_mib(flags.range_mib));
   TRY_ASSIGN(const auto folder, open_storage(tool, flags.directory, flags.timeout));
   auto status = check_tables(tool, flags.tables, "archive");
   if (status) return status;

@@ -31,6 +31,7 @@ base::Result<Retention::Plan> plan_pruning(const Archive& archive, uint64_t keep
 
 // Stores `state` as the ranges of the full backup `manifest`.
 base::Status write_ranges(storage::Storage& folder, Manifest& manifest, const TableState& state) {
+  if (!manifest.has_ranges()) manifest.range_mib = kRangeMibDefault;
   manifest.ranges = {Range{}};
   manifest.depth = 1;
   manifest.puts = manifest.deletes = 0;
@@ -61,22 +62,10 @@ base::Status save_final(const StoragePtr& folder, const TableState& state) {
   manifest.id = model::Id128<Manifest>::draw(random).view();
   manifest.instant_ms = state.instant_ms;
   manifest.consistent = manifest.consistent && state.marked;
-  if (manifest.has_ranges()) {
-    auto written = write_ranges(*folder, manifest, state);
-    if (written) written = directory.verify(manifest, ignore).map_error(not_saved);
-    if (!written) (void)directory.remove_unused_files(manifest.number, {});
-    return written ? directory.commit(manifest) : written;
-  }
-  const auto copy = [&](ChainWriter& writer) {
-    return state.for_each([&](const Record& record) -> base::Status {
-      TRY(writer.add(record));
-      return folder->tick();
-    });
-  };
-  TRY_ASSIGN(const auto upload, directory.write_data(manifest, {}, copy));
-  TRY(upload->commit(manifest.data.bytes));
-  TRY(directory.verify(manifest, ignore).map_error(not_saved));
-  return directory.commit(manifest);
+  auto written = write_ranges(*folder, manifest, state);
+  if (written) written = directory.verify(manifest, ignore).map_error(not_saved);
+  if (!written) (void)directory.remove_unused_files(manifest.number, {});
+  return written ? directory.commit(manifest) : written;
 }
 
 class Pruner {

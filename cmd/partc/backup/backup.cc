@@ -166,26 +166,23 @@ class BackupRun {
     if (!archive_) return base::ok();
     auto& archive = *archive_;
     const auto verify = [&](const std::vector<std::string>& shrinking) {
-      if (flags_.verify && with_ranges_.empty()) return base::ok();
       Audit audit(archive, read_back_);
       // Files that earlier backups wrote may have been damaged since.
-      for (const auto& table : shrinking)
-        if (with_ranges_.contains(table)) audit.forget(table);
+      for (const auto& table : shrinking) audit.forget(table);
       auto status = audit.run();
       for (const auto& [table, checked] : audit.progress())
-        if (!checked.status && with_ranges_.contains(table)) damaged_.insert(table);
+        if (!checked.status) damaged_.insert(table);
       return status;
     };
     const auto notify = [&](const std::string& text) { tool_.report(base::Code::exists, text); };
     return prune(archive, {keep_since(archive.newest_time_ms(), times_.keep), verify, notify});
   }
 
-  // For --keep, format 2 is verified here, because that reads only its new files.
+  // For --keep, a backup is verified here, because that reads only its new files.
   base::Status commit(TableBackup& backup) {
     const auto& m = backup.manifest();
-    const bool verify = flags_.verify || (m.has_ranges() && !flags_.keep.empty());
+    const bool verify = flags_.verify || !flags_.keep.empty();
     if (verify) read_back_[m.table.name] = {.base_id = m.id, .chain = {m.number}};
-    if (m.has_ranges()) with_ranges_.insert(m.table.name);
     return backup.commit(verify);
   }
 
@@ -243,8 +240,7 @@ class BackupRun {
   // Leaves the backups of the tables that exist at the instant. The result lists only the quorum tables.
   base::Result<Cut> read_tables() {
     capture_.emplace(client_, folder_->scratch_directory());
-    if (std::ranges::any_of(backups_, [](const auto& b) { return b.second->manifest().has_ranges(); }))
-      capture_->limit_staging();
+    capture_->limit_staging();
     auto meter = table_meter("copied", backups_.size());
     const auto read = [&](const client::MapPtr& map) {
       auto status = read_table(map);
@@ -306,11 +302,11 @@ class BackupRun {
   std::optional<Archive> archive_;
   TableBackups backups_;
   Audit::Progress read_back_;
-  std::set<std::string> with_ranges_;
   bool has_damaged_keys_ = false;
 };
 
 base::Result<int> take_backup(partc::Tool& tool, const BackupFlags& flags, partc::Job& job) {
+  TRY(check_range_mib(flags.range_mib));
   BackupTimes times;
   TRY_ASSIGN(times.timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(times.keep, flags.keep.empty() ? base::Duration{} : daemon::parse_period("--keep", flags.keep));

@@ -1,7 +1,5 @@
 #include "cmd/partc/backup/chain.h"
 
-#include "lib/base/printable.h"
-
 namespace cantle::backup {
 
 base::Result<ChainReader> ChainReader::open(std::vector<DataReader> files, bool with_deletes) {
@@ -33,39 +31,6 @@ base::Status ChainReader::find_live() {
     TRY(client::skip_key(files_, *file));
   }
   return base::ok();
-}
-
-base::Status ChainWriter::add(const Record& record) {
-  if (record.key <= last_key_)
-    return base::fail(base::Code::corrupt,
-                      "key " + base::excerpt(record.key) + " was read out of order; run partc verify");
-  last_key_ = record.key;
-  records_++;
-  has_ttl_ = has_ttl_ || record.expires_ms != 0;
-  return write_changes(&record);
-}
-
-base::Status ChainWriter::finish(Manifest& manifest) {
-  TRY(write_changes(nullptr));
-  TRY(out_.flush());
-  manifest.records = records_;
-  manifest.has_ttl = has_ttl_;
-  manifest.puts = puts_;
-  manifest.deletes = deletes_;
-  manifest.data = out_.written();
-  return base::ok();
-}
-
-base::Status ChainWriter::write_changes(const Record* record) {
-  const auto write = [this](const Record& change) {
-    (change.value ? puts_ : deletes_)++;
-    return out_.add(change);
-  };
-  for (;;) {
-    TRY_ASSIGN(const auto consumed, client::write_difference(record, previous_.record(), write));
-    if (consumed.found) TRY(previous_.next());
-    if (consumed.wanted || !consumed.found) return base::ok();
-  }
 }
 
 }  // namespace cantle::backup

@@ -1,6 +1,7 @@
 // partc backup, partc archive and partc restore.
 #pragma once
 
+#include "cmd/partc/backup/manifest.h"
 #include "cmd/partc/jobs.h"
 #include "cmd/partc/tool.h"
 
@@ -11,7 +12,7 @@ struct BackupFlags : partc::CommonFlags {
   bool full = false, verify = false, progress = false, all = false;
   std::string keep{};
   partc::JobFlags job{};
-  std::optional<uint32_t> range_mib{};
+  uint32_t range_mib = kRangeMibDefault;
   std::string reread_within = "0s";
 };
 base::Result<int> run_backup(partc::Tool& tool, const BackupFlags& flags);
@@ -22,7 +23,7 @@ struct ArchiveFlags : partc::CommonFlags {
   std::string interval = "10s", backup_every = "24h", keep = "7d";
   bool once = false, list = false, verify = false;
   partc::JobFlags job{};
-  std::optional<uint32_t> range_mib{};
+  uint32_t range_mib = kRangeMibDefault;
   std::string reread_within = "0s";
 };
 base::Result<int> run_archive(partc::Tool& tool, const ArchiveFlags& flags);

@@ -1,7 +1,6 @@
 // The data file of a backup: records in key order, in checksummed zstd blocks. See cantle-backup(5).
 //
-// A reader or writer holds one block in memory. Both can be copied; assigning the copy back returns to that position,
-// which is how a partition is retried.
+// A reader or writer holds one block in memory. A copy of a reader continues from the same position.
 #pragma once
 
 #include <functional>
@@ -36,7 +35,6 @@ class DataWriter {
 
   base::Status add(const Record& record);
   base::Status flush();
-  // After a retry, the file can have leftover bytes past this size.
   const DataSummary& written() const { return written_; }
 
  private:

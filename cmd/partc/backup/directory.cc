@@ -154,19 +154,14 @@ base::Result<std::vector<uint64_t>> Directory::open_chain(const Manifest& last) 
   return numbers;
 }
 
-base::Result<ChainReader> Directory::read(const Manifest& last, std::vector<DataReader> files) const {
-  if (last.has_ranges()) return base::fail(base::Code::invalid, manifest_path(last.number) + " is not of format 1");
-  TRY_ASSIGN(const auto numbers, open_chain(last));
-  for (const auto number : numbers) files.push_back(chain_.at(number).data);
-  return ChainReader::open(std::move(files));
-}
-
 base::Status Directory::for_each(const Manifest& last, std::vector<DataReader> changes, const RecordSink& sink) const {
   if (last.has_ranges()) {
     TRY_ASSIGN(auto later, ChainReader::open(std::move(changes), true));
     return read_ranges(*folder_, last, std::move(later), sink);
   }
-  TRY_ASSIGN(auto chain, read(last, std::move(changes)));
+  TRY_ASSIGN(const auto numbers, open_chain(last));
+  for (const auto number : numbers) changes.push_back(chain_.at(number).data);
+  TRY_ASSIGN(auto chain, ChainReader::open(std::move(changes)));
   return chain.for_each(sink);
 }
 
@@ -182,21 +177,10 @@ base::Status Directory::verify(const Manifest& last, const RecordSink& sink) con
                                              " records, but the data files hold " + std::to_string(records));
 }
 
-base::Result<std::unique_ptr<storage::Upload>> Directory::write_data(Manifest& next, ChainReader previous,
-                                                                     const Fill& fill) {
-  TRY_ASSIGN(auto upload, folder_->put(numbered_name(next.number, kDataSuffix)));
-  ChainWriter writer(std::move(previous), DataWriter(upload->writer()));
-  TRY(fill(writer));
-  TRY(writer.finish(next));
-  return upload;
-}
-
 base::Status Directory::commit(const Manifest& next) {
   TRY(store(numbered_name(next.number, kManifestSuffix), next));
-  return next.has_ranges() ? remove_unused_files(next.number, next.ranges) : base::ok();
+  return remove_unused_files(next.number, next.ranges);
 }
-
-base::Status Directory::remove_data(uint64_t number) { return folder_->remove({numbered_name(number, kDataSuffix)}); }
 
 // An incremental backup builds on the one before it. A backup with a damaged manifest counts as incremental.
 base::Result<std::vector<uint64_t>> Directory::unused_below(uint64_t number) const {

@@ -39,23 +39,17 @@ class Directory {
   // opened, so they are downloaded once and survive pruning. A backup of format 2 needs no other manifest, and its
   // files are only checked to exist and to have the right size.
   base::Result<std::vector<uint64_t>> open_chain(const Manifest& last) const;
-  // For format 1. `files` has later changes, newest first.
-  base::Result<ChainReader> read(const Manifest& last, std::vector<DataReader> files = {}) const;
   // Passes the records to `sink`, after applying `changes`, which is newest first.
   base::Status for_each(const Manifest& last, std::vector<DataReader> changes, const RecordSink& sink) const;
   // Reads and checks every byte that a restore would use, and passes the records to `sink`.
   base::Status verify(const Manifest& last, const RecordSink& sink) const;
 
-  // Writes the data file of `next` and sets its counts. The caller commits the upload, and then the manifest.
-  using Fill = std::function<base::Status(ChainWriter&)>;
-  base::Result<std::unique_ptr<storage::Upload>> write_data(Manifest& next, ChainReader previous, const Fill& fill);
   base::Status commit(const Manifest& next);
-  base::Status remove_data(uint64_t number);
   // The backups below `number` that no other backup builds on, newest first.
   base::Result<std::vector<uint64_t>> unused_below(uint64_t number) const;
   base::Status remove(const std::vector<uint64_t>& numbers);
 
-  // For format 2. A backup takes the number of an interrupted one, and with it the duty to remove its files.
+  // A backup takes the number of an interrupted one, and with it the duty to remove its files.
   uint64_t next_range_number() const;
   // What the interrupted backup has saved, if that and all its files exist.
   base::Result<std::optional<Manifest>> progress() const;

@@ -11,10 +11,10 @@
 
 namespace cantle::backup {
 
-constexpr uint32_t kBackupFormat = 1;
+constexpr uint32_t kBackupFormat = 1;  // one data file for each backup; partc reads it, but no longer writes it
 constexpr size_t kManifestBytesMax = size_t{25} << 20;  // fits the most boundaries, all escaped
 // Format 2 stores key ranges in separate files, which the backups of a chain share.
-constexpr uint32_t kRangeBackupFormat = 2, kRangeMibMax = 4096;
+constexpr uint32_t kRangeBackupFormat = 2, kRangeMibDefault = 128, kRangeMibMax = 4096;
 constexpr size_t kRangeManifestBytesMax = size_t{256} << 20, kRangeFilesMax = 32;
 
 struct DataSummary {
@@ -49,7 +49,7 @@ struct Manifest {
   DataSummary data;
   model::Metadata table;                // only the name, UUID, keyspace, replication, replicas and options
   std::vector<std::string> boundaries;  // routing keys between the partitions, ascending
-  bool has_ttl = false;                 // some record has an expiry time
+  bool has_ttl = false;                 // of format 1: some record has an expiry time
   uint64_t instant_ms = 0;              // the records are the table's at this time; 0: each partition has its own
   model::ClusterUuid cluster{};         // none in backups of older releases
   uint64_t timeline = 0;

@@ -33,7 +33,6 @@ class Meter {
     if (line_.due(base::SystemClock().now()) || ::isatty(STDERR_FILENO) != 0) show();
     daemon::set_interrupt_progress(text());
   }
-  void rewind(uint64_t records) { records_ = records; }
 
  private:
   void show() { line_.show(text()); }

@@ -17,9 +17,9 @@ class TableBackup {
     bool versions = false;  // store the versions of a push table's records
     model::Level level = model::Level::unspecified;
     base::Duration timeout{};
-    std::optional<uint32_t> range_mib{};  // 0: format 1; unset: as the previous backup
-    bool read_base = false;               // read all files of the base, even if their checksums or age would do
-    // If not 0, format 2 checks only the earlier files that were not checked for this long, and a share of the others.
+    uint32_t range_mib = kRangeMibDefault;
+    bool read_base = false;  // read all files of the base, even if their checksums or age would do
+    // If not 0, it checks only the earlier files that were not checked for this long, and a share of the others.
     base::Duration reread_within{};
     std::function<base::Status()> staging = base::ok;  // see RangeBackup
   };
@@ -28,7 +28,6 @@ class TableBackup {
   static base::Result<std::unique_ptr<TableBackup>> open(client::MapPtr map, const StoragePtr& folder,
                                                          const Options& options);
   TableBackup(client::MapPtr map, StoragePtr folder, Directory directory, const Options& options);
-  ~TableBackup();
   TableBackup(const TableBackup&) = delete;
   TableBackup& operator=(const TableBackup&) = delete;
 
@@ -36,7 +35,7 @@ class TableBackup {
   // Applies the changes from before the scan up to a later instant, whose watch cursor is `cursor`.
   base::Status roll_forward(const ChangeSet& changes, uint64_t instant_ms, bool standby,
                             const std::string& cursor = "");
-  // For format 2, before roll_forward(), if staging has failed: applies the changes up to `mark` from the journals.
+  // Before roll_forward(), if staging has failed: applies the changes up to `mark` from the journals.
   base::Status replay(partc::Tool& tool, const model::Mark& mark, uint64_t batch_bytes);
   void set_options(const std::map<std::string, std::string>& options) { manifest_.table.options = options; }
   // With `verify`, reads the stored data back first.
@@ -44,19 +43,14 @@ class TableBackup {
 
   const Manifest& manifest() const { return manifest_; }
   const partc::DamagedKeys& damaged_keys() const { return damaged_keys_; }  // found by commit()
-  // True if it has failed because of a damaged file of format 2. Another backup with `read_base` replaces that.
-  bool found_damage() const { return ranges_ && ranges_->found_damage(); }
+  // True if it has failed because of a damaged file. Another backup with `read_base` replaces that.
+  bool found_damage() const { return ranges_->found_damage(); }
   // Of the newest earlier backup; 0 if unknown.
   uint64_t previous_instant_ms() const { return previous_instant_ms_; }
 
  private:
   base::Status choose_base();
-  base::Status write_data_file(TableReader& table);
-  base::Status commit_ranges(bool verify);
-  bool stores_versions() const { return options_.versions && map_->replication == model::Replication::push; }
   base::Status check_owner(const Manifest& earlier) const;
-  // `files` on top of the base, if there is one.
-  base::Result<ChainReader> read_base(std::vector<DataReader> files) const;
 
   client::MapPtr map_;
   StoragePtr folder_;
@@ -66,16 +60,15 @@ class TableBackup {
   std::optional<Manifest> base_;
   std::optional<base::Error> base_damage_;  // why this backup is a full one
   uint64_t previous_instant_ms_ = 0;
-  std::unique_ptr<storage::Upload> upload_;  // format 1
-  std::unique_ptr<RangeBackup> ranges_;      // format 2
+  std::unique_ptr<RangeBackup> ranges_;
   partc::DamagedKeys damaged_keys_;
-  bool orphan_ = false;  // the data file may be stored, and the manifest is not
 };
 
+// usage: the value of --backup-range-mib is 0.
+base::Status check_range_mib(uint32_t mib);
 // True if the backup is of this table on its current timeline.
 bool is_same_history(const Manifest& manifest, const model::Metadata& map);
-base::Status verify_backup(const Directory& directory, const Manifest& manifest, bool progress);
-// Also checks its Redis keys. Damaged keys do not keep the others from being restored.
+// Reads the whole backup, and checks its Redis keys. Damaged keys do not keep the others from being restored.
 // `intact` is a backup that has passed this check. If it is the base, the ranges that they share may be skipped.
 base::Result<partc::DamagedKeys> audit_backup(const Directory& directory, const Manifest& manifest, bool progress,
                                               const Manifest* intact = nullptr);

@@ -32,12 +32,6 @@ class LocalUpload final : public Upload {
     return injected_fault("stored", path_);
   }
 
-  // Some FUSE file systems cannot read a file that is still being written.
-  base::Result<Object> read_back(uint64_t size) override {
-    TRY(commit(size));
-    return file_object(path_);
-  }
-
  private:
   std::unique_ptr<daemon::OutputFile> file_;
   std::string path_;

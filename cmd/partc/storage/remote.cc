@@ -71,13 +71,9 @@ class RemoteUpload final : public Upload {
 
   WriteAt writer() override { return file_writer(*spool_, name_); }
   base::Status commit(uint64_t size) override {
-    TRY(read_back(size));
-    return send_(size);
-  }
-  base::Result<Object> read_back(uint64_t size) override {
     if (::ftruncate(*spool_, static_cast<off_t>(size)) != 0)
       return base::fail(base::errno_error("cannot write " + name_, errno));
-    return file_object(spool_, name_);
+    return send_(size);
   }
 
  private:

@@ -35,8 +35,6 @@ class Upload {
   virtual WriteAt writer() = 0;
   // Stores the first `size` bytes. After an error, the object may or may not exist.
   virtual base::Status commit(uint64_t size) = 0;
-  // Instead of commit(): returns the bytes in the cheapest way, which may store the object.
-  virtual base::Result<Object> read_back(uint64_t size) = 0;
 };
 
 class Storage;

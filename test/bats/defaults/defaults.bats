@@ -38,8 +38,10 @@ range_mib() { sed -n 's/^range_mib: //p' "$1"/*.manifest; }
 
   partc backup plain ranges
   assert_equal "$(range_mib ranges)" 128
-  partc backup plain whole --backup-range-mib 0
-  assert_equal "$(range_mib whole)" ''
+  run -64 partc backup plain whole --backup-range-mib 0
+  assert_output --partial 'delete the setting'
+  run -64 partc archive whole --once --backup-range-mib 0
+  assert_not_exists whole
 
   assert_equal "$(setting partd memory-mib)" 'auto default'
   assert_equal "$(setting respgate full-sweep-interval)" '7d default'

@@ -108,26 +108,20 @@ backup_reports() { assert_equal "$(partc backup "$T" dir --json "${@:2}" | jq -r
 # bats test_tags=full
 @test "a damaged backup of format 1 is refused before anything is written" {
   local damage
-  export CANTLE_BACKUP_RANGE_MIB=0
-  fill --replication push
-  partc backup "$T" good
-  partc backup "$T" other
-  partc put "$T" k v
-  partc backup "$T" good
+  tar -xf "$BATS_TEST_DIRNAME/../../fixtures/0.9.0.tar.xz" --wildcards '*backups/*'
+  mv backups/quorum-space good
+  partc backup --verify good
   for damage in 'truncate -s -1 000001.zst' 'echo >>000002.zst' 'rm 000001.zst' 'rm 000001.manifest' \
-    'printf damage | dd of=000001.zst bs=1 seek=90 conv=notrunc' 'sed -i "s/replicas: 3/replicas: 1/" 000002.manifest' \
-    'cp ../other/* .' 'cp 000001.zst 000002.zst' 'cp 000001.manifest 000002.manifest'; do
+    'printf damage | dd of=000001.zst bs=1 seek=90 conv=notrunc' 'sed -i "s/^replicas: /replicas: 1/" 000002.manifest' \
+    'cp ../backups/push-hash/000001.* .' 'cp 000001.zst 000002.zst' 'cp 000001.manifest 000002.manifest'; do
     rm -rf dir
     cp -r good dir
     (cd dir && eval "$damage")
     run ! partc restore dir --as never
     assert_output --partial dir/00000
     run -2 partc backup --verify dir
-    run ! partc backup "$T" dir
-    assert_output --partial "pass --full"
   done
   run -3 zkctl table show never
-  backup_reports 'full 301 301 0' --full --verify
 }
 
 # bats test_tags=full

@@ -249,20 +249,18 @@ overflow_at_upload() {
 # bats test_tags=full
 @test "damage is found by a check, and replaced before the last other backup is pruned" {
   four_partitions quorum
-  partc backup --all dir --verify --backup-range-mib 0
-  partc backup --all dir --verify --backup-range-mib 1 --json | jq -e '.kind == "full"'
+  partc backup --all dir --verify
+  partc backup --all dir --verify --full --backup-range-mib 1 --json | jq -e '.kind == "full"'
   damage "$(find dir/t -name '000002-*' | head -n 1)"
   run -2 partc backup --verify dir
   run -0 partc backup --all dir --verify --keep 0s
   assert_output --partial 'is damaged'
-  assert_not_exists dir/t/000001.zst
+  assert_not_exists dir/t/000001.manifest
   restores dir
   partc backup --all dir --full --keep 0s
   run -0 find dir/t -name '0*' ! -name '000004*'
   assert_output ''
   restores dir
-  partc backup --all dir --backup-range-mib 0 --json | jq -e '.kind == "full"'
-  assert_file_exists dir/t/000005.zst
 }
 
 @test "a backup replaces missing, truncated and changed files of earlier ones" {
@@ -324,12 +322,12 @@ overflow_at_upload() {
 # bats test_tags=full
 @test "damage that only the check before pruning finds is replaced" {
   fill quorum 4000 10000 --replicas 1
-  partc backup --all dir --backup-range-mib 0
-  partc backup --all dir --backup-range-mib 4 --verify
+  partc backup --all dir
+  partc backup --all dir --full --backup-range-mib 4 --verify
   damage "dir/t/000002-$(awk '/^ranges:/ { split($10, f, "[,-]"); print f[4] }' dir/t/000002.manifest).zst"
   run -0 partc backup --all dir --keep 0s --reread-within 7d
   assert_output --regexp 'cannot prune.*starting again'
-  assert_not_exists dir/t/000001.zst
+  assert_not_exists dir/t/000001.manifest
   restores dir
 }
 

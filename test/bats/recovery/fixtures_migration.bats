@@ -132,7 +132,8 @@ restores_in_new_cluster() {
 continues_copies() {
   fixture_up "$1"
   check_replicas
-  partc backup push-hash backups/push-hash
+  partc backup push-hash backups/push-hash --json | jq -e '.kind == "full"'
+  grep -x 'cantle-backup: 2' backups/push-hash/000003.manifest
   restores 3 push-hash backups/push-hash
   restores 1 push-hash backups/push-hash --backup 1
   [ -d archive ] || return 0

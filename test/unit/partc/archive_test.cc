@@ -34,9 +34,11 @@ class TestArchive {
     archive = std::make_unique<Archive>(Archive::open_for_writing(storage::open_local(path), cluster_).value());
   }
 
+  // Writes backup format 1, which old archives have. Pruning saves final states in format 2.
   void back_up(const std::string& name, bool new_timeline, bool full = true) {
     auto& table = tables[name];
-    auto directory = Directory::open_for_writing(archive->folder()->folder(name)).value();
+    const auto folder = archive->folder()->folder(name);
+    auto directory = Directory::open_for_writing(folder).value();
     if (table.uuid.none()) table.uuid = model::TableUuid::draw(random_);
     Manifest manifest;
     manifest.number = directory.highest_number() + 1;
@@ -46,8 +48,12 @@ class TestArchive {
     manifest.timeline = table.timeline += new_timeline ? 1 : 0;
     manifest.base = full || new_timeline ? 0 : table.backup;
     manifest.base_id = table.base_id;
-    const auto upload = directory.write_data(manifest, {}, [](ChainWriter& out) { return out.add({"k", "0"}); });
-    CHECK(upload.value()->commit(manifest.data.bytes) && directory.commit(manifest));
+    const auto upload = folder->put(numbered_name(manifest.number, ".zst")).value();
+    DataWriter data(upload->writer());
+    CHECK(data.add({"k", "0"}) && data.flush());
+    manifest.records = manifest.puts = 1;
+    manifest.data = data.written();
+    CHECK(upload->commit(manifest.data.bytes) && directory.commit(manifest));
     table.backup = manifest.number;
     table.base_id = manifest.id;
     table.since = archive->newest() + 1;
@@ -165,6 +171,7 @@ TEST(Prune, keeps_an_earlier_state_of_a_dropped_table_if_its_last_is_damaged) {
   ASSERT_TRUE(world.prune_at(3));
   EXPECT_EQ(world.archive->oldest(), 3U);
   EXPECT_TRUE(world.restores("t", 1));
+  EXPECT_TRUE(world.archive->open_final({"t", 1}).value().manifest.has_ranges());
 }
 
 // Table "gone" ends at instant 2, and "t" has a new base in each of five instants.

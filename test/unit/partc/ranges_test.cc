@@ -75,7 +75,6 @@ class CountingStorage final : public storage::Storage {
       all_[name_] = bytes_.substr(0, size);
       return base::ok();
     }
-    base::Result<storage::Object> read_back(uint64_t) override { return base::fail(base::Code::invalid, "not used"); }
 
    private:
     Contents& all_;

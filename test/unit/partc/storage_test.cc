@@ -68,7 +68,6 @@ class NameStorage final : public Storage {
       return [](uint64_t, std::string_view) { return base::ok(); };
     }
     base::Status commit(uint64_t) override { return base::ok(); }
-    base::Result<Object> read_back(uint64_t) override { return Object{}; }
   };
 };
 
