@@ -9,7 +9,6 @@
 
 namespace cantle::model {
 
-constexpr uint32_t kFarExpiryFormat = 7;  // older releases cannot restore or mirror such records
 constexpr uint64_t kFarExpiresMaxMs = INT64_MAX;
 constexpr const char* kFarExpiryFeature = "an expiry time after the year 9999";
 

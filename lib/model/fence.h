@@ -17,8 +17,6 @@
 
 namespace cantle::model {
 
-constexpr uint32_t kFenceFormat = 5;
-
 constexpr bool is_closed(uint64_t fence) { return fence % 2 == 1; }
 constexpr uint64_t initial_fence(bool closed) { return closed ? 1 : 0; }
 constexpr uint64_t effective_fence(uint64_t logged, bool starts_closed) {

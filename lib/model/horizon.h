@@ -14,7 +14,7 @@
 
 namespace cantle::model {
 
-constexpr uint32_t kHorizonFormat = 3;  // tombstones are collected from this data directory format on
+constexpr uint32_t kHorizonFormat = 3;  // hashes of older data directories include tombstones
 
 struct Horizon {
   struct Range {

@@ -272,7 +272,7 @@ class Recovery {
     return zkctl::start_recovery_timeline(tool_, map, highest);
   }
 
-  // For older clients and cluster formats, whose push cursors have no timeline.
+  // For the push cursors of older releases, which have no timeline.
   base::Status end_push_watches(const model::Metadata& map) {
     TRY_ASSIGN(auto* session, tool_.coord());
     const auto add = [table = map.table, now_ms = tool_.loop().wall_ms()](coord::WatchHistory& history) {

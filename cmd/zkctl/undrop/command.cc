@@ -99,19 +99,11 @@ base::Status require_free_name(Tool& tool, const std::string& name) {
   return fail(Code::exists, "table " + name + " already exists; choose another name with --as");
 }
 
-base::Result<Unfinished> find_unfinished(Tool& tool, Copier& copier, const model::Metadata& dropped,
+base::Result<Unfinished> find_unfinished(Copier& copier, const model::Metadata& dropped,
                                          const std::vector<Range>& ranges) {
   if (dropped.replication != model::Replication::quorum) return Unfinished{};
   std::vector<TrashedEntry> entries;
-  bool all_listed = true;
-  for (const auto& range : ranges) {
-    TRY_ASSIGN(const bool listed, copier.read_entries(range, entries));
-    all_listed = all_listed && listed;
-  }
-  if (!all_listed)
-    print_warning(
-        "some servers are too old to list the transactions that were unfinished at the drop; their writes may be "
-        "missing");
+  for (const auto& range : ranges) TRY(copier.read_entries(range, entries));
   return resolve_entries(dropped.table, entries);
 }
 
@@ -209,7 +201,7 @@ base::Result<int> table_undrop(Tool& tool, const UndropFlags& flags) {
   const auto copy = [&](client::Client& client, client::TableFill& fill) -> base::Status {
     TRY(client::require_roles(client, {.reads = {dropped.name}}, timeout));
     Copier copier(tool, client, dropped, timeout);
-    TRY_ASSIGN(const auto unfinished, find_unfinished(tool, copier, dropped, ranges));
+    TRY_ASSIGN(const auto unfinished, find_unfinished(copier, dropped, ranges));
     TRY(check_unfinished(tool, unfinished, dropped, flags.accept_loss));
     auto source = describe_source(tool, dropped, create, flags.accept_loss);
     source.read = [&](const client::RecordSink& sink) { return read_records(copier, ranges, unfinished, sink); };

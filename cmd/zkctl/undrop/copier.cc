@@ -74,12 +74,12 @@ base::Result<Copier::Page> Copier::read_page(Range& range) {
   return page;
 }
 
-base::Result<bool> Copier::entries_of(const Source& source, const model::Interval& interval,
-                                      std::vector<TrashedEntry>& entries) {
+base::Status Copier::entries_of(const Source& source, const model::Interval& interval,
+                                std::vector<TrashedEntry>& entries) {
   std::string after;
   do {
     TRY_ASSIGN(const auto reply, read(source, {.interval = interval, .txns = true, .after = after}));
-    if (!reply.txns) return false;
+    if (!reply.txns) return base::fail(base::Code::malformed, "a server sent records in place of transactions");
     for (const auto& row : reply.records) {
       TRY_ASSIGN(auto entry, model::decode_txn_entry(
                                  {model::Op::txn_put, row.key, row.value, row.version, 0, 0, 0, row.expires_ms}));
@@ -87,16 +87,16 @@ base::Result<bool> Copier::entries_of(const Source& source, const model::Interva
     }
     after = reply.next;
   } while (!after.empty());
-  return true;
+  return base::ok();
 }
 
 // The sources of a quorum range are at the same log position, so any one is enough.
-base::Result<bool> Copier::read_entries(const Range& range, std::vector<TrashedEntry>& entries) {
-  base::Result<bool> listed = true;
+base::Status Copier::read_entries(const Range& range, std::vector<TrashedEntry>& entries) {
+  base::Status listed = base::ok();
   const auto before = entries.size();
   for (const auto& source : range.sources) {
     listed = entries_of(source, range.interval, entries);
-    if (listed && *listed) break;
+    if (listed) break;
     entries.resize(before);
   }
   return listed;

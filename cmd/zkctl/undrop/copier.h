@@ -19,15 +19,14 @@ class Copier {
   Copier(Tool& tool, client::Client& client, const model::Metadata& dropped, base::Duration timeout)
       : tool_(tool), client_(client), dropped_(dropped), timeout_(timeout) {}
 
-  // Adds the range's locks and decisions. False: its servers are too old to list them.
-  base::Result<bool> read_entries(const Range& range, std::vector<TrashedEntry>& entries);
+  // Adds the range's locks and decisions.
+  base::Status read_entries(const Range& range, std::vector<TrashedEntry>& entries);
   // Passes the live records to `sink`.
   base::Status copy(Range range, const client::RecordSink& sink);
 
  private:
   base::Result<model::TrashReadReply> read(const Source& source, model::TrashReadRequest request);
-  base::Result<bool> entries_of(const Source& source, const model::Interval& interval,
-                                std::vector<TrashedEntry>& entries);
+  base::Status entries_of(const Source& source, const model::Interval& interval, std::vector<TrashedEntry>& entries);
   struct Page {
     std::vector<model::TrashReadReply> replies{};
     std::string next{};  // empty: the range is complete

@@ -4,8 +4,6 @@
 
 #include <string_view>
 
-#include "lib/base/result.h"
-
 namespace cantle::model::phrase {
 
 // From servers.
@@ -23,16 +21,5 @@ constexpr std::string_view kLibraryExists = "already exists";
 constexpr std::string_view kNoSuchKey = "ERR no such key";
 
 constexpr bool has(std::string_view text, std::string_view phrase) { return text.find(phrase) != text.npos; }
-
-// Servers of release 0.5.0 send no detail with a change of timeline.
-inline bool is_old_timeline_change(const base::Error& error) {
-  return has(error.text, "a recovery discarded") || has(error.text, "rolled back");
-}
-
-// How release 0.5.0 refuses a transaction that check_txn() accepts today.
-inline bool is_old_txn_refusal(const base::Error& error) {
-  return error.code == base::Code::malformed || has(error.text, "unknown operation") ||
-         has(error.text, "both gets and writes") || has(error.text, "keys; the limit is 1000;");
-}
 
 }  // namespace cantle::model::phrase

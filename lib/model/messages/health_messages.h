@@ -30,8 +30,8 @@ struct HealthReply {
   uint64_t versions_until_ms = 0;  // push versions are ahead of that time until then
   bool coordinated = false;        // connected to the coordination service
   ServerVerdict verdict{};
-  uint64_t run = 0;                    // the random ID of the process
-  std::optional<SpeedReport> speed{};  // absent in older releases
+  uint64_t run = 0;  // the random ID of the process
+  std::optional<SpeedReport> speed{};
   CANTLE_FIELDS(wall_ms, cluster_ms, versions_until_ms, coordinated, verdict, run, speed)
 };
 

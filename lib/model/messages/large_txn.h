@@ -15,7 +15,6 @@
 
 namespace cantle::model {
 
-constexpr uint32_t kLargeTxnFormat = 7;
 constexpr std::string_view kTxnAdd = "txn.add";
 constexpr size_t kLargeTxnKeysMax = 1000000;  // distinct keys, and ranges
 constexpr size_t kLargeTxnOpsMax = 2000000;

@@ -48,9 +48,9 @@ struct StorageUsage {
   uint64_t index_disk_bytes = 0;
   bool checksummed = false;
   bool freeing = false, compacting = false;
-  std::string compact_error;           // of the last compaction
-  uint32_t format = 0;                 // of the data directory
-  std::optional<SpaceReport> space{};  // older servers omit it
+  std::string compact_error;  // of the last compaction
+  uint32_t format = 0;        // of the data directory
+  std::optional<SpaceReport> space{};
   CANTLE_FIELDS(tables, trash, files, index_disk_bytes, checksummed, freeing, compacting, compact_error, format, space)
 };
 

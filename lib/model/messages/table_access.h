@@ -16,8 +16,8 @@ struct TableAccessRequest {
 struct TableAccess {
   bool is_operator = false;      // the caller has that role, or roles are not enforced
   std::optional<bool> closed{};  // to ordinary writers (lib/model/fence.h); absent if this server cannot tell
-  std::optional<bool> may_read{}, may_write{};  // the table's records; absent before release 0.8.0
-  std::string principal{};                      // empty without roles, and before release 0.8.0
+  std::optional<bool> may_read{}, may_write{};  // the table's records
+  std::string principal{};                      // empty without roles
   CANTLE_FIELDS(is_operator, closed, may_read, may_write, principal)
 };
 

@@ -55,7 +55,7 @@ struct TrashedRecord {
 struct TrashReadReply {
   std::vector<TrashedRecord> records{};
   std::string next{};  // where the following page begins; empty: the interval is complete
-  bool txns = false;   // the values are those of txn_put records; an older server ignores the request's field
+  bool txns = false;   // the values are those of txn_put records
   CANTLE_FIELDS(records, next, txns)
 };
 

@@ -14,9 +14,7 @@
 
 namespace cantle::model {
 
-// From this cluster format on, every server has txn.get and knows the field kTxnBatchField.
-constexpr uint32_t kDirectTxnFormat = 9;
-constexpr const char* kTxnFormatField = "format";  // in the reply to `txn`: the cluster format, from then on
+constexpr const char* kTxnFormatField = "format";  // in the reply to `txn`: the cluster format
 // In `batch`, 1: it stands for a transaction. It is not paced as a bulk load, and gets CONFLICT instead of waiting for
 // a lock or a reservation, because only a coordinator can keep a write of several keys from starving.
 constexpr const char* kTxnBatchField = "transaction";

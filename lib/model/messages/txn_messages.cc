@@ -164,21 +164,6 @@ base::Status check_txn(const std::vector<TxnOp>& ops) {
   return base::ok();
 }
 
-const char* extended_txn_feature(const std::vector<TxnOp>& ops) {
-  bool writes = false, gets = false;
-  for (const auto& op : ops) {
-    if (op.op == TxnOpKind::compare) return "a numeric check";
-    if (op.op == TxnOpKind::unchanged) return "a scan or the check 'unchanged' in a transaction";
-    writes = writes || is_write(op.op);
-    gets = gets || op.op == TxnOpKind::get;
-  }
-  if (writes && gets) return "a transaction with both gets and writes";
-  if (ops.size() > kTxnBasicOpsMax ||
-      (ops.size() > kTxnBasicKeysMax && distinct_txn_keys(ops).size() > kTxnBasicKeysMax))
-    return "a transaction with more than 1000 keys or 4000 operations";
-  return nullptr;
-}
-
 const TxnOp& txn_home(const std::vector<TxnOp>& ops) {
   const auto keyed = std::ranges::find_if_not(ops, is_range_check);
   return keyed == ops.end() ? ops.front() : *keyed;

@@ -13,14 +13,11 @@
 
 namespace cantle::model {
 
-constexpr uint32_t kTxnFormat = 5;
-constexpr uint32_t kTxnExtendedFormat = 6;                         // see extended_txn_feature()
-constexpr uint32_t kExpiryCheckFormat = 7;                         // a check with expires_ms
-constexpr size_t kTxnKeysMax = 10000;                              // distinct keys, and ranges
-constexpr size_t kTxnOpsMax = 40000;                               // operations
-constexpr size_t kTxnBasicKeysMax = 1000, kTxnBasicOpsMax = 4000;  // before kTxnExtendedFormat
-constexpr size_t kTxnBytesMax = size_t{2} << 20;                   // keys and values in the request
-constexpr size_t kTxnReadBytesMax = size_t{4} << 20;               // values in the reply
+constexpr size_t kTxnKeysMax = 10000;                 // distinct keys, and ranges
+constexpr size_t kTxnOpsMax = 40000;                  // operations
+constexpr size_t kTxnBasicKeysMax = 1000;             // this many checks always fit in one transaction
+constexpr size_t kTxnBytesMax = size_t{2} << 20;      // keys and values in the request
+constexpr size_t kTxnReadBytesMax = size_t{4} << 20;  // values in the reply
 
 enum class TxnOpKind : uint8_t {
   check = 1,
@@ -76,8 +73,7 @@ struct TxnRequest {
   uint32_t deadline_ms = 0;
   std::optional<uint64_t> client{}, series{}, series_low{}, age_ms{};  // as in PutRequest; ignored without writes
   std::optional<Reservation> reservation{};  // with hold_ms, only in a transaction without writes
-  // An older server ignores these four.
-  std::optional<bool> fail_fast{};  // return UNAVAILABLE and NO_QUORUM instead of retrying
+  std::optional<bool> fail_fast{};           // return UNAVAILABLE and NO_QUORUM instead of retrying
   std::optional<bool> partial{};    // gets only: skip the keys that are being written instead of waiting or retrying
   std::optional<bool> drain{};      // it helps to empty its tables, so it may exceed their max_bytes by a margin
   std::optional<bool> renew{};      // the reservation's hold_ms counts from now, even if it is already held
@@ -92,8 +88,8 @@ struct TxnValue {
   std::string value{};
   Version version{};
   std::optional<uint64_t> expires_ms{};  // Unix time; absent: never
-  std::optional<uint64_t> length{};      // with `head`, if found. An older server omits it and returns the whole value
-  std::optional<std::string> stamp{};    // with_stamp, from kTxnExtendedFormat on
+  std::optional<uint64_t> length{};      // with `head`, if found
+  std::optional<std::string> stamp{};    // with_stamp
   std::optional<bool> skipped{};         // true: a partial read has no result for the key
   CANTLE_FIELDS(found, value, version, expires_ms, length, stamp, skipped)
   friend bool operator==(const TxnValue&, const TxnValue&) = default;
@@ -116,8 +112,6 @@ struct TxnReply {
 
 // invalid or too_large, naming the operation: the list breaks a limit or a rule above.
 base::Status check_txn(const std::vector<TxnOp>& ops);
-// Names what in a valid transaction needs kTxnExtendedFormat; null if nothing does.
-const char* extended_txn_feature(const std::vector<TxnOp>& ops);
 // The first operation with a key, or else the first one.
 const TxnOp& txn_home(const std::vector<TxnOp>& ops);
 // The routing key whose partition evaluates a valid operation.

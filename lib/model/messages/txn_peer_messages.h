@@ -57,11 +57,11 @@ struct TxnPartRequest {
   std::optional<uint64_t> read_bytes{};      // of the values that other partitions have returned
   bool partial = false;                      // txn.read: skip the keys that have a write lock
   std::optional<TxnPosition> since{};        // txn.read: only report whether the partition is still in this state
-  // The rest needs kTxnExtendedFormat. cmd/partd/txn/logic/evaluate.h explains queueing.
+  // cmd/partd/txn/logic/evaluate.h explains queueing.
   bool queues = false;                          // txn.prepare: also wait for older transactions
   bool yield = false;                           // txn.status and txn.read: only make the attempt stop queueing
   std::optional<std::vector<TxnPart>> parts{};  // makes this a batch, which is answered with a TxnBatchReply
-  bool large = false;                           // txn.prepare: return the locks as a span. Needs kLargeTxnFormat
+  bool large = false;                           // txn.prepare: return the locks as a span
   bool renew = false;    // txn.read: extend the reservation; with `release`, instead of ending it
   bool guarded = false;  // txn.prepare and txn.read: refuse to read encoded Redis values
   CANTLE_FIELDS(table, table_uuid, txnseq, hop, deadline_ms, attempt, ops, started_ms, holds_locks, stamps_only, home,

@@ -5,10 +5,9 @@
 
 namespace cantle::model {
 
-// There is no separate error code, and the first release used another text.
+// There is no separate error code.
 inline bool is_unknown_method(const base::Error& error) {
-  return error.code == base::Code::invalid &&
-         (error.text.starts_with("unknown method") || error.text.starts_with("no method '"));
+  return error.code == base::Code::invalid && error.text.starts_with("unknown method");
 }
 
 }  // namespace cantle::model

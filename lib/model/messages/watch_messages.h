@@ -13,7 +13,6 @@
 
 namespace cantle::model {
 
-constexpr uint32_t kWatchFormat = 4;
 constexpr uint32_t kWatchWaitMaxMs = 60000;
 
 // How much of a server's journal a watch may have seen.

@@ -11,9 +11,6 @@
 
 namespace cantle::proto::txn {
 
-// Older participants return a position even if they hid an expired record, which no stamp would show.
-constexpr uint32_t kOneRoundReadFormat = 7;
-
 // Whether keys that were read at `position` with these stamps have not changed since `seen`.
 bool is_unchanged_since(const model::TxnPosition& seen, const model::TxnPosition& position,
                         std::span<const model::Version> stamps);
