@@ -4,6 +4,7 @@
 #include <rapidjson/stringbuffer.h>
 #include <rapidjson/writer.h>
 
+#include <charconv>
 #include <cmath>
 #include <cstdio>
 
@@ -62,15 +63,7 @@ Json& Json::text(std::string_view v) {
 Json& Json::real(double v) {
   if (!std::isfinite(v)) return null();  // JSON has no word for these
   char buffer[32];
-  std::snprintf(buffer, sizeof buffer, "%.17g", v);
-  double back = 0;
-  // The shortest form that reads back the same.
-  for (int digits = 1; digits < 17; ++digits) {
-    char shorter[32];
-    std::snprintf(shorter, sizeof shorter, "%.*g", digits, v);
-    if (std::sscanf(shorter, "%lf", &back) == 1 && back == v) return raw(shorter);
-  }
-  return raw(buffer);
+  return raw({buffer, std::to_chars(buffer, buffer + sizeof buffer, v).ptr});
 }
 
 Json& Json::raw(std::string_view json) {

@@ -54,6 +54,8 @@ TEST(Json, numbers_read_back_the_same) {
   Json j;
   j.array().number(UINT64_MAX).number(INT64_MIN).real(0.1).real(1e300).real(3).real(std::nan("")).end();
   EXPECT_EQ(j.str(), "[18446744073709551615,-9223372036854775808,0.1,1e+300,3,null]");
+  EXPECT_EQ(Json().array().real(100).real(0.1 + 0.2).real(-2.2250738585072014e-308).end().str(),
+            "[100,0.30000000000000004,-2.2250738585072014e-308]");
 }
 
 TEST(Json, utf8_is_checked_strictly) {
