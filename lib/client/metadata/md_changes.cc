@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "lib/client/metadata/md_client_core.h"
+#include "lib/coord/format_survey.h"
 #include "lib/coord/layout.h"
 #include "lib/model/messages/methods.h"
 
@@ -25,6 +26,16 @@ struct Attempt : std::enable_shared_from_this<Attempt> {
   MdBackoff backoff;
   std::set<model::ServerId> unsure;  // asked, and no answer came
   base::Error last{Code::unavailable, "no metadata server responded"};
+
+  // The metadata server gates only the formats that a map records, and one of the previous release refuses a newer
+  // change without naming the cause. Any other outcome of this check is left to the server.
+  void check_format_and_begin(MdClient::Core& c, uint32_t format) {
+    coord::read_format_survey(c.session, c.layout, [self = shared_from_this(), format](const auto& survey) {
+      const auto supported = survey ? coord::check_format(*survey, format) : base::ok();
+      if (!supported && supported.error().detail == coord::kFormatRefused) return self->refused(supported.error());
+      self->begin();
+    });
+  }
 
   void begin() {
     const auto c = core.lock();
@@ -164,6 +175,11 @@ void MdClient::change(ChangeSpec spec, base::Duration timeout, Done<model::MdCha
       !spec.operations.empty() && std::holds_alternative<model::ops::CreateTable>(spec.operations.front());
   attempt->deadline = core_->now() + timeout;
   attempt->done = std::move(done);
+  uint32_t needed = model::kFormatMin;
+  for (const auto& op : spec.operations) needed = std::max(needed, model::format_needed(op));
+  const auto current = attempt->creates ? nullptr : map_in_hand(spec.table);
+  if (needed > std::max(model::kFormatServed, current ? current->format : 0) && core_->session.connected())
+    return attempt->check_format_and_begin(*core_, needed);
   attempt->begin();
 }
 
