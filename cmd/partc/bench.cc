@@ -117,8 +117,6 @@ struct Result {
   uint64_t repeats = 0;       // those among them whose answer is that to an attempt before
   Instant begun, ended;
   client::Histogram latency;
-  base::Duration longest_gap{0};
-  Instant longest_gap_end;
   std::map<std::string, uint64_t> errors;
 };
 

@@ -64,7 +64,6 @@ class Attempts {
   }
 
   base::Instant deadline() const { return deadline_; }
-  uint32_t failures() const { return failures_; }
   bool maybe_happened() const { return maybe_happened_; }
   // To send with the next attempt of a write.
   const std::optional<model::Version>& version() const { return version_; }

@@ -5,7 +5,6 @@
 
 namespace cantle::respgate {
 
-// It does not call internal_key(), because the released libclient.a links without this module.
 inline bool is_presence_key(std::string_view stored) {
   if (!stored.starts_with(kReservedPrefix)) return false;
   stored.remove_prefix(kReservedPrefix.size());

@@ -37,7 +37,7 @@ base::WallMs Row::time(const std::string& name) const { return backup::parse_tim
 
 std::set<std::string> Row::list(const std::string& name) const {
   std::set<std::string> texts;
-  const auto elements = client::parse_json_array((*this)[name]).value();
+  const auto elements = client::parse_json_array((*this)[name], 0, SIZE_MAX).value();
   for (const auto& element : elements) texts.insert(member_text(element));
   return texts;
 }

@@ -25,8 +25,8 @@ void examine(const http::Request& request) {
     CHECK(command->sequence.has_value() == request.header("cantle-series").has_value());
   if (const auto txn = client::parse_txn_json(request.body, "")) {
     CHECK(txn->places.size() == txn->ops.size());
-    CHECK(txn->ops.empty() ||
-          client::parse_json_object(client::txn_result_json(*txn, {.failed = 0, .current = model::TxnValue()})));
+    CHECK(txn->ops.empty() || client::parse_json_object(client::txn_outcome_json(
+                                  *txn, {.reply = {.failed = 0, .current = model::TxnValue()}})));
   }
   for (const size_t dimensions : {0, 2}) {
     if (const auto keys = httpgate::parse_keys(request.body, dimensions, 4)) CHECK(keys->size() <= 4);

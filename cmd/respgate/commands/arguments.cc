@@ -44,11 +44,6 @@ bool take_match(std::string_view& pattern, char c) {
 
 }  // namespace
 
-tl::unexpected<base::Error> subcommand_error(const Args& args) {
-  return refuse("unknown subcommand '" + args[1].substr(0, 128) + "' or wrong number of arguments for '" +
-                lower(args[0]) + "'; respgate(8) lists the supported subcommands");
-}
-
 std::string lower(std::string_view text) {
   std::string out(text);
   std::ranges::transform(out, out.begin(), lower_char);

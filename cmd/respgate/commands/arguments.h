@@ -15,8 +15,6 @@ inline auto arity_error(std::string_view name) {
   return refuse("wrong number of arguments for '" + std::string(name) + "' command");
 }
 inline Reply reply_of(Outcome outcome) { return outcome ? std::move(*outcome) : Reply::error(outcome.error().text); }
-// For a command with subcommands.
-tl::unexpected<base::Error> subcommand_error(const Args& args);
 
 std::string lower(std::string_view text);
 bool is_word(std::string_view arg, std::string_view lower_case_word);

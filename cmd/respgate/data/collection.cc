@@ -51,10 +51,6 @@ void Collection::add_unsaved(PageTotals& totals) const {
   for (const auto& tree : trees_) tree.add_unsaved(totals);
 }
 
-TreeTop Collection::top_of_head(std::string_view body) {
-  return top_of_record(std::string(kValueTag).append(1, kHeadLetters.back()).append(body));
-}
-
 std::string Collection::save_head(const PageTarget& target, size_t roots) {
   for (auto& tree : trees_) tree.split_root();
   if (std::all_of(trees_.begin(), trees_.end(), [](const Tree& tree) { return tree.root().is_leaf(); })) {

@@ -26,7 +26,6 @@ class Collection {
 
   // The rest serves value.h.
   [[nodiscard]] bool open_head(std::string_view body, PageSource& source);
-  static TreeTop top_of_head(std::string_view body);
   void copy_from(const Collection& other);
   bool has_stored_pages() const;
   void add_unsaved(PageTotals& totals) const;

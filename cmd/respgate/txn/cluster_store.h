@@ -29,7 +29,8 @@ struct TxnResources {
   struct ClockSample {
     base::Instant sent{}, received{};
     base::WallMs server_ms = 0;  // 0: unknown
-  } clock{};
+  };
+  ClockSample clock{};
   base::Instant clock_retry_at{};  // for callers that can do without a new sample
   bool clock_wrong = false;
   DamageWatch damage{};

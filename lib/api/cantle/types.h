@@ -88,7 +88,7 @@ struct Expect {
 struct Written {
   Version version;
   std::optional<Time> expires;
-  bool expiry_known = true;  // false with a server before 0.5.0, or if the record changed again during a retry
+  bool expiry_known = true;  // false if the record changed again during a retry
 };
 
 struct Counter : Written {

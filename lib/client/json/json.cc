@@ -149,10 +149,6 @@ base::Result<std::vector<JsonMember>> parse_json_object(std::string_view text, s
   return parse_members(text, '{', members_max);
 }
 
-base::Result<std::vector<JsonMember>> parse_json_array(std::string_view text) {
-  return parse_members(text, '[', SIZE_MAX);
-}
-
 base::Result<std::vector<JsonMember>> parse_json_array(std::string_view text, size_t first, size_t count) {
   return parse_members(text, '[', count, first);
 }

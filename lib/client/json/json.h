@@ -22,7 +22,6 @@ constexpr int kJsonDepthMax = 64;
 base::Result<std::vector<JsonMember>> parse_json_object(std::string_view text);
 base::Result<std::vector<JsonMember>> parse_json_object(std::string_view text, size_t members_max);
 // The elements of an array, each named by its index.
-base::Result<std::vector<JsonMember>> parse_json_array(std::string_view text);
 // Checks the whole array, but keeps only up to `count` elements from index `first`.
 base::Result<std::vector<JsonMember>> parse_json_array(std::string_view text, size_t first, size_t count);
 

@@ -295,10 +295,6 @@ base::Error failed_check_error(const TxnInput& input, const model::TxnReply& rep
   return {base::Code::condition_failed, text + "; nothing was applied"};
 }
 
-std::string txn_result_json(const TxnInput& input, const model::TxnReply& reply) {
-  return txn_outcome_json(input, {reply});
-}
-
 std::string txn_outcome_json(const TxnInput& input, const TxnOutcome& outcome) {
   const auto& reply = outcome.reply;
   daemon::Json json;

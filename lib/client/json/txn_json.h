@@ -25,7 +25,6 @@ base::Result<TxnInput> parse_large_txn_json(std::string_view text, std::string_v
 base::Error failed_check_error(const TxnInput& input, const model::TxnReply& reply);
 
 // One JSON object. If a check failed, it also has the fields of an error.
-std::string txn_result_json(const TxnInput& input, const model::TxnReply& reply);
 std::string txn_outcome_json(const TxnInput& input, const TxnOutcome& outcome);
 
 // The operation that checks that a lock is still held. `key` includes its point, and `value` is Lock::value().

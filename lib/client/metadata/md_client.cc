@@ -305,13 +305,6 @@ void MdClient::discover(model::MdDiscover request, base::Duration timeout, Done<
                                          std::move(done));
 }
 
-void MdClient::outcome(const std::string& table, model::ChangeId change, model::TxnSeq since, base::Duration timeout,
-                       Done<model::MdOutcomeReply> done) {
-  core_->ask_for<model::MdOutcomeReply>(table, kRpc.md_outcome,
-                                        wire::encode(model::MdOutcome{table, change, since, false}),
-                                        core_->now() + timeout, std::move(done));
-}
-
 void MdClient::join(const std::string& table, const model::ServerId& server, base::Duration timeout,
                     Done<model::MdMembersReply> done) {
   core_->call_for<model::MdMembersReply>(server, kRpc.md_join, wire::encode(model::MdJoin{table}), timeout,

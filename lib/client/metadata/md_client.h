@@ -78,9 +78,6 @@ class MdClient {
   void discover(model::MdDiscover request, base::Duration timeout, Done<model::MdDiscoverReply> done);
 
   void change(ChangeSpec spec, base::Duration timeout, Done<model::MdChangeReply> done);
-  // What became of a change of which `since` was the requester's txnseq.
-  void outcome(const std::string& table, model::ChangeId change, model::TxnSeq since, base::Duration timeout,
-               Done<model::MdOutcomeReply> done);
 
   // join is asked of the server that shall join, leave of any server of the table.
   void join(const std::string& table, const model::ServerId& server, base::Duration timeout,

@@ -95,11 +95,11 @@ TEST(TxnJson, accepts_integers_with_a_zero_fraction) {
 TEST(TxnJson, reports_a_failed_check_with_or_without_its_details) {
   const auto input = parse_txn_json(R"([{"check": {"table": "t", "key": "k", "present": true}}])", "");
   ASSERT_TRUE(input);
-  EXPECT_EQ(txn_result_json(*input, {.failed = 0, .current = model::TxnValue()}),
+  EXPECT_EQ(txn_outcome_json(*input, {.reply = {.failed = 0, .current = model::TxnValue()}}),
             R"({"committed":false,"repeat":false,"code":"CONDITION_FAILED","error":"element 1: the check of table t, )"
             R"(key k failed: the key does not exist; nothing was applied","failed":0,)"
             R"("current":{"table":"t","key":"k","found":false}})");
-  EXPECT_EQ(txn_result_json(*input, {.repeat = true}),
+  EXPECT_EQ(txn_outcome_json(*input, {.reply = {.repeat = true}}),
             R"({"committed":false,"repeat":true,"code":"CONDITION_FAILED",)"
             R"("error":"a check failed in an earlier attempt of this request; nothing was applied"})");
 }
@@ -135,7 +135,7 @@ TEST(TxnJson, a_stamp_is_one_operation_and_cannot_be_truncated) {
   ASSERT_TRUE(input) << input.error().text;
   EXPECT_EQ(input->contention, stamp.contention);
   EXPECT_EQ(input->ops.at(1).expect.value_or(model::Expect()).version, state.version);
-  EXPECT_TRUE(txn_result_json(*input, {.failed = 1}).ends_with(R"("failed":0})"));
+  EXPECT_TRUE(txn_outcome_json(*input, {.reply = {.failed = 1}}).ends_with(R"("failed":0})"));
   for (size_t size = 0; size < bytes.size(); ++size) EXPECT_FALSE(decode_read_stamp(bytes.substr(0, size)));
 }
 

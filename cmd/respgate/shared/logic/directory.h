@@ -23,7 +23,6 @@ struct Gateway {
   std::string lease_record() const { return "gateway:" + std::to_string(id); }
   // Client IDs are unique across gateways, and exact as doubles.
   uint64_t first_client_id() const { return (id >> 44) << 32; }
-  bool has_client(uint64_t client) const { return client >> 32 == id >> 44; }
 };
 using Gateways = std::vector<Gateway>;
 
