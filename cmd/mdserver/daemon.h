@@ -60,7 +60,6 @@ class Daemon {
   std::unique_ptr<coord::Session> session_;
   coord::Layout layout_;
   store::RealDisk disk_;
-  std::unique_ptr<store::FileLock> lock_;
   std::unique_ptr<store::DataDir> dir_;
   std::string instance_;
   model::ClusterUuid cluster_;

@@ -54,7 +54,6 @@ struct Config {
   Timing timing{};
   std::optional<store::EngineConfig> engine{};                       // replaces the settings derived from the flags
   std::function<void(const proto::push::Effect&)> on_push_effect{};  // called before each effect is performed
-  bool report_tombstones = true;  // a get of a push table puts the version of the delete in the detail of NOT_FOUND
 
   // main() sets these from --memory-mib or the cgroup's limit.
   proto::admission::MemoryPlan memory{};

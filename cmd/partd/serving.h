@@ -108,8 +108,7 @@ class Serving {
   ExpirySweeper expiry_sweeper_{loop_, engine_, tables_, quorum_, expiry_};
   Writes writes_{loop_, tables_, parked_, push_, quorum_, guard_};
   Transactions transactions_{loop_, storage_, maps_, tables_, parked_, quorum_, growth_check()};
-  Gets gets_{loop_,    engine_,  peers_,  tables_, parked_, budget_,
-             *values_, machine_, quorum_, repair_, expiry_, config_.report_tombstones};
+  Gets gets_{loop_, engine_, peers_, tables_, parked_, budget_, *values_, machine_, quorum_, repair_, expiry_};
   Scans scans_{loop_, engine_, peers_, tables_, parked_, budget_, *values_, machine_, quorum_, repair_, expiry_};
   marks::Marks marks_{{loop_, engine_, tables_, quorum_.requests(), transactions_.participant(), scans_.kept()},
                       storage_,

@@ -168,12 +168,6 @@ base::Result<base::Instant> finish_transactions(Tool& tool, const std::string& t
   return until;
 }
 
-base::Instant drain_transactions(Tool& tool, const std::string& table) {
-  const auto until = finish_transactions(tool, table, kDrainWait, true);
-  if (!until) warn_not_drained(table);
-  return until.value_or(base::Instant{});
-}
-
 bool confirm_drained(Tool& tool, const std::string& table, base::Instant drained_until) {
   if (tool.loop().refresh_now() < drained_until) return true;
   if (drained_until != base::Instant{}) warn_not_drained(table);

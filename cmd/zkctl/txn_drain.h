@@ -18,8 +18,6 @@ base::Result<base::Instant> finish_transactions(Tool& tool, const std::string& t
 // The same, but fails if a server denies the drain.
 base::Result<base::Instant> require_finished_transactions(Tool& tool, const std::string& table, base::Duration timeout,
                                                           bool force);
-// finish_transactions() with `force`.
-base::Instant drain_transactions(Tool& tool, const std::string& table);
 
 // Call it after the drop. If `drained_until` has passed, returns false, and warns unless finish_transactions() did.
 bool confirm_drained(Tool& tool, const std::string& table, base::Instant drained_until);

@@ -27,7 +27,6 @@ base::Status Catalog::open_index(RecoveryReport& report) {
     quorum_logs_ = 0;
     index_applied_ = {};
     report.index_rebuilt = true;
-    report.index_reason = first.error().text;
     TRY(env_.indexes.set_aside(first.error().text));
     TRY(attempt());
   }

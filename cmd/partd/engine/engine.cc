@@ -68,15 +68,6 @@ base::Status Engine::set_aside(const TenureId& id, bool whole, Done done) {
 }
 base::Status Engine::drop(const TenureId& id, Done done) { return impl_->tenures.drop(id, std::move(done)); }
 
-base::Status Engine::restore(const TenureId& id, Done done) {
-  const TenureRow* row = impl_->catalog.find_row(id);
-  if (row == nullptr || row->state != RowState::trash) return base::fail(Code::not_found, "not in the trash");
-  if (!impl_->catalog.mark_busy(id.partition))
-    return base::fail(Code::unavailable, "another change to this partition is in progress; retry later");
-  impl_->tenures.change_state(id, RowState::aside, impl_->catalog.unbusy(id.partition, std::move(done)));
-  return base::ok();
-}
-
 void Engine::read_snapshot(const model::PartitionId& partition, const model::SnapshotPlace& place, uint32_t bytes,
                            std::function<void(base::Result<model::QuorumSnapshotPart>)> done) {
   impl_->snapshots.read_snapshot(partition, place, bytes, std::move(done));

@@ -176,7 +176,6 @@ struct RecoveryReport {
   bool clean = false;          // the root said so
   bool first = false;          // an empty directory
   bool index_rebuilt = false;  // the index was damaged, foreign or gone; tenures that are not `whole` need their peers
-  std::string index_reason;
   uint64_t frames = 0, records = 0, bytes = 0;  // replayed
   uint64_t torn_bytes = 0;                      // cut from the tail, zeroed and synced
   std::vector<DamagedPlace> damaged;
@@ -192,7 +191,7 @@ struct EngineStatus {
   bool faulted = false;
   JournalPosition head;  // the first byte not durable
   uint64_t oldest_segment = 0, segments = 0, journal_bytes = 0;
-  uint64_t overlay_bytes = 0, overlay_records = 0, queue_bytes = 0;
+  uint64_t overlay_bytes = 0, overlay_records = 0;
   uint64_t cache_bytes = 0, cache_records = 0, cache_hits = 0, cache_misses = 0;  // of records read before
   uint64_t backlog_bytes = 0;  // of the journal, not in the index yet
   uint64_t appended_blocks = 0, appended_bytes = 0, syncs = 0, applied_records = 0;
@@ -277,8 +276,6 @@ class Engine {
   base::Status set_aside(const TenureId& id, bool whole, Done done);
   // After proof: to the trash, and from there, after the trash time, freed in the background.
   base::Status drop(const TenureId& id, Done done);
-  // Out of the trash again, as aside.  not_found: freed already.
-  base::Status restore(const TenureId& id, Done done);
   // Ends `parent` at its last appended LSN; returns that point. Children take appends at once. Idempotent for one
   // attempt; conflict where the parent was divided by another.
   base::Result<model::LogPoint> divide(const model::PartitionId& parent, const model::AttemptId& attempt,

@@ -44,7 +44,6 @@ base::Status Engine::Impl::open() {
   const bool empty = catalog.index_applied().sequence == 0;
   if (empty && !report.first && !report.index_rebuilt) {
     report.index_rebuilt = true;
-    report.index_reason = "the index is missing";
     base::log(base::Level::error, "index-gone", {});
   }
   if (empty) TRY(catalog.create_meta(report.index_rebuilt));
@@ -138,7 +137,6 @@ EngineStatus Engine::Impl::status() const {
   s.cold_reads = loader.loaded();
   s.cache_hits = cache.hits();
   s.cache_misses = cache.misses();
-  s.queue_bytes = journal.queued_bytes();
   s.backlog_bytes = memtable.backlog();
   s.appended_blocks = queue.appended_blocks();
   s.appended_bytes = queue.appended_bytes();

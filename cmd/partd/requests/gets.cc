@@ -95,7 +95,7 @@ void Gets::get(std::string_view params, rpc::Responder responder, bool parked, b
 // The client orders its next write after the tombstone or expired record, if there is one.
 base::Error Gets::not_found(const model::Version& version) const {
   base::Error error{Code::not_found, "no such key"};
-  if (report_tombstones_ && !version.none()) error.detail = to_string(version);
+  if (!version.none()) error.detail = to_string(version);
   return error;
 }
 

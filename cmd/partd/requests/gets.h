@@ -14,7 +14,7 @@ class Gets {
  public:
   Gets(io::Loop& loop, store::Engine& engine, Peers& peers, const Tables& tables, ParkedRequests& parked,
        ReadBudget& budget, ValueBudget& values, const proto::PushServer& machine, Quorum& quorum, Repair& repair,
-       Expiry& expiry, bool report_tombstones)
+       Expiry& expiry)
       : loop_(loop),
         engine_(engine),
         peers_(peers),
@@ -25,8 +25,7 @@ class Gets {
         machine_(machine),
         quorum_(quorum),
         repair_(repair),
-        expiry_(expiry),
-        report_tombstones_(report_tombstones) {}
+        expiry_(expiry) {}
 
   void add_handlers(rpc::Server& server);
   uint64_t count() const { return count_; }
@@ -55,7 +54,6 @@ class Gets {
   Quorum& quorum_;
   Repair& repair_;
   Expiry& expiry_;
-  const bool report_tombstones_;
   PeerReads peer_reads_{loop_, peers_.links()};
   std::string answer_;  // answers are built here
   uint64_t count_ = 0;

@@ -34,7 +34,6 @@ class QuorumTails {
   base::Status let_in(Log& log);  // what is committed and durable, into the overlay as far as there is room
   void let_in_waiting();
   std::vector<TailBlock> drop_tail(Log& log);  // returns the blocks that can be saved in the trash
-  void confirm_repeated(Log& log) { log.quorum()->answer_duplicates(); }
   QuorumRow quorum_row(const Log& log) const;
   void gather_rows();  // of quorum logs, for the half that is about to be applied
   bool rows_due() const;

@@ -125,9 +125,6 @@ TEST(Divide, a_child_that_is_not_here_leaves_its_part_with_the_parent_until_drop
   ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
   EXPECT_FALSE(s.engine->find(tenure(1, 1)));
   EXPECT_EQ(s.engine->status().trash_tenures, 1U);
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->restore(tenure(1, 1), done); }));
-  EXPECT_TRUE(s.engine->find(tenure(1, 1)));
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
   s.clock.at = s.clock.at + std::chrono::hours(25);
   s.settle();
   EXPECT_EQ(s.engine->status().trash_tenures, 0U);
