@@ -22,6 +22,7 @@ WORD = re.compile(r"(\.|->|::)?\b([A-Za-z_]\w*)( [-+|]?= |[(<])?")
 INCREMENT = re.compile(r"(^ *|\) )(?:\+\+([\w.>-]+)|([\w.>-]+)\+\+);", re.MULTILINE)
 # Assigning to a member of another type can have an effect: it may hold a lock or a thread.
 PLAIN_TYPE = re.compile(r" *(bool|u?int\d*(_t)?|size_t|double|std::string|base::Duration|base::Instant) ")
+CLASS_NAME = re.compile(r"[A-Z]|cantle_")  # other scopes are namespaces
 TYPES = ("class", "struct", "union", "enum", "typedef")
 
 
@@ -98,10 +99,10 @@ def read_symbols(files: list[str], root: Symbol) -> list[Symbol]:
         declared[file, first, name] += 1
         parts = [part for part in scope.split("::") if part and not part.startswith("__anon")]
         if parts and name.lstrip("~") == parts[-1] or name.startswith("operator "):
-            if not parts or not parts[-1][0].isupper():
+            if not parts or not CLASS_NAME.match(parts[-1]):
                 continue
             name, kind = parts.pop(), "class"  # constructors and operators belong to their class
-        classes = "::".join(part for part in parts if part[0].isupper())
+        classes = "::".join(part for part in parts if CLASS_NAME.match(part))
         if kind in ("function", "prototype"):
             kind = "method" if classes else "function"
         key = (file if "__anon" in scope else "", *file.split("/")[:2] * file.startswith("cmd/"), *parts, name)

@@ -7,7 +7,6 @@
 namespace cantle::model::phrase {
 
 // From servers.
-constexpr std::string_view kNoRole = "no role may call";
 constexpr std::string_view kCertificateOnly = "by certificate only";
 constexpr std::string_view kNoSpace = "no space";
 constexpr std::string_view kIndexPrefix = "index: ";
