@@ -6,6 +6,7 @@
 #include <cstring>
 
 #include "lib/base/check.h"
+#include "test/support/append_zeros.h"
 
 namespace cantle::sim {
 
@@ -95,6 +96,8 @@ class SimFile final : public store::File {
     }
     return n;
   }
+
+  Status reserve(uint64_t size) override { return store::append_zeros(*this, size); }
 
   Status sync() override {
     if (!alive() || !process_.effect()) return dead();

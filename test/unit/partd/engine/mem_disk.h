@@ -11,6 +11,7 @@
 #include "lib/base/check.h"
 #include "lib/base/random.h"
 #include "lib/store/disk/disk.h"
+#include "test/support/append_zeros.h"
 
 namespace cantle::store {
 
@@ -147,6 +148,7 @@ class MemDisk final : public Disk {
       node->now.resize(static_cast<size_t>(size), '\0');
       return base::ok();
     }
+    base::Status reserve(uint64_t size) override { return append_zeros(*this, size); }
     void drop_cache() override {}
   };
   struct MemMapping final : Mapping {
