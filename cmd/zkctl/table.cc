@@ -82,15 +82,6 @@ base::Result<std::string> stored_value(const std::string& option, const std::str
   return std::to_string(*time / std::chrono::seconds(1));
 }
 
-void warn_of_old_clients(const model::OptionFormat& format) {
-  if (format.number < model::kLimitsFormat) return;
-  const auto clients = format.number == model::kLimitsFormat
-                           ? "clients of release 0.5.0 and older"
-                           : "clients without cluster format " + std::to_string(format.number);
-  base::log(base::Level::warn, "old-clients",
-            {{"problem", clients + " cannot use the table while this option is set"}});
-}
-
 uint64_t free_bytes(const model::StatusReply& status) {
   for (const auto& count : status.counts)
     if (count.name == "disk_free_bytes") return count.value;
@@ -675,11 +666,6 @@ base::Result<int> table_set(Tool& tool, const TableSetFlags& flags) {
     TRY(prepare_redis_upgrade(tool, flags.name, timeout));
   TRY_ASSIGN(auto spec, option_change(tool, flags.name, op));
   TRY_ASSIGN(const auto reply, tool.change(std::move(spec), timeout));
-  if (op.value && !(redis && op.value == model::kRedisPlainValue)) {  // that value unsets the option
-    const auto& row = *model::find_option(flags.option);
-    warn_of_old_clients(row.format);
-    if (op.value == row.extras.newer_value) warn_of_old_clients(row.extras.newer_format);
-  }
   daemon::print_object(tool.format(), {{"table", flags.name},
                                        {"option", flags.option},
                                        {"value", op.value.value_or(model::default_option(flags.option))},

@@ -55,8 +55,7 @@ advice() { zkctl status --json | jq -er ".advice[] | select(.table == \"$1\") | 
   done
   assert_equal "$(most_peers push quorum)" 5
   for table in push quorum; do
-    run -0 zkctl table set "$table" placement copysets
-    assert_output --partial 'clients without cluster format 8'
+    zkctl table set "$table" placement copysets
     routegen apply --table "$table"
     verified "$table" --against data --format tsv
   done
