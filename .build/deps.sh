@@ -25,8 +25,8 @@ declare -A groups=(
     prometheus nginx haproxy openapi-specification=/usr/share/openapi-specification python3-jsonschema=py:jsonschema
     redis-server redis-tools=redis-cli python3-redis=py:redis python3-django-redis=py:django_redis tmux
     python3-celery=py:celery python3-rq=py:rq python3-yaml=py:yaml python3-pytest=py:pytest
-    util-linux-extra=fincore systemd=systemd-analyze xz-utils=xz'
-  [lint]='mandoc shellcheck clang-format clang-tidy flake8 mypy universal-ctags=ctags-universal'
+    util-linux-extra=fincore systemd=systemd-analyze xz-utils=xz universal-ctags=ctags-universal'
+  [lint]='mandoc shellcheck clang-format clang-tidy flake8 mypy'
   [clang]='clang libclang-rt-dev='
   [bundle]='patchelf'
   [wheel]='python3'

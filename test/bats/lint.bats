@@ -132,3 +132,32 @@ END
   echo 'status.error().text.find("disk full")' >a.cc
   run -1 "$TEST_LIB/../lint/error_wording.sh" a.cc
 }
+
+@test "lint reports code that no program reaches, unless it is listed" {
+  mkdir -p lib cmd test/lint
+  touch test/lint/unused.allow
+  cat >lib/box.h <<'END'
+struct Box {
+  int get() const { return value; }
+  int dead() const { return helper(); }
+  int helper() const { return 1; }
+  int value = 0;
+  int assigned = 0;
+};
+END
+  cat >cmd/main.cc <<'END'
+#include "lib/box.h"
+int main() {
+  Box box;  // dead() in a comment is not a use
+  box.assigned = 1;
+  return box.get();
+}
+END
+  run -1 "$TEST_LIB/../lint/unused.py"
+  assert_equal "$(grep -oP 'Box::\w+' <<<"$output" | xargs)" 'Box::dead Box::helper Box::assigned'
+  echo 'Box::dead Box::assigned' >test/lint/unused.allow
+  "$TEST_LIB/../lint/unused.py"
+  echo 'Box::get' >>test/lint/unused.allow
+  run -1 "$TEST_LIB/../lint/unused.py"
+  assert_output --partial 'Box::get matches no unused code'
+}
