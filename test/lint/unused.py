@@ -3,7 +3,7 @@
 
 The search starts at each main() and at libcantle's installed headers, and follows names. A name in the code refers to
 every declaration of that name that the file includes, so code with a common name, such as size(), can be missed.
-A member that is only assigned counts as unused. unused.allow lists the exceptions.
+A member that is only initialized or assigned counts as unused. unused.allow lists the exceptions.
 """
 import fnmatch
 import functools
@@ -21,7 +21,7 @@ NOT_CODE = re.compile(r'''//.*|/\*(?s:.*?)\*/|R"(\w*)\((?s:.*?)\)\1"|'''
 WORD = re.compile(r"(\.|->|::)?\b([A-Za-z_]\w*)( [-+|]?= |[(<])?")
 INCREMENT = re.compile(r"(^ *|\) )(?:\+\+([\w.>-]+)|([\w.>-]+)\+\+);", re.MULTILINE)
 # Assigning to a member of another type can have an effect: it may hold a lock or a thread.
-PLAIN_TYPE = re.compile(r" *(bool|u?int\d*(_t)?|size_t|double|std::string|base::Duration|base::Instant) ")
+PLAIN_TYPE = re.compile(r" *(const )?(bool|u?int\d*(_t)?|size_t|double|std::string|base::(Duration|Instant)|[\w:]+&) ")
 CLASS_NAME = re.compile(r"[A-Z]|cantle_")  # other scopes are namespaces
 TYPES = ("class", "struct", "union", "enum", "typedef")
 
@@ -76,7 +76,9 @@ def sources(*folders: str) -> list[str]:
 def use_form(before: str, after: str) -> str:
     if "=" in after:
         return "assignment"
-    if after or before == "::":
+    if before == "::":
+        return "qualified"
+    if after:
         return "call"
     return "member" if before else "plain"
 
@@ -136,13 +138,14 @@ def read_symbols(files: list[str], root: Symbol) -> list[Symbol]:
 
 
 def refers_to(user: Symbol, file: str, form: str, symbol: Symbol) -> bool:
-    if form == "assignment" and symbol.plain:
+    if symbol.plain and form in ("assignment", "call"):  # a constructor's initializer looks like a call
         return False
-    if symbol.kind == "method" and form != "call" and (form != "plain" or not user.label.startswith(symbol.scope)):
+    called = form in ("call", "qualified")
+    if symbol.kind == "method" and not called and (form != "plain" or not user.label.startswith(symbol.scope)):
         return False
     if symbol.kind == "member" and form == "plain" and not user.scope and user.kind not in TYPES:
         return False
-    if has_templates(file) and symbol.kind not in TYPES and (symbol.scope or form == "call"):
+    if has_templates(file) and symbol.kind not in TYPES and (symbol.scope or called):
         return True  # a template can use what it does not include
     # A header can declare a type that its source file defines.
     return any(place in included(file) or place[:-2] == file[:-1] for place, _ in symbol.places)

@@ -60,7 +60,7 @@ base::Status Catalog::load_rows() {
       put_other(row);
       continue;
     }
-    add_log(std::make_shared<Log>(row, LogOrigin::recovered));
+    add_log(std::make_shared<Log>(row));
   }
   count_quorum_logs();
   return ok();

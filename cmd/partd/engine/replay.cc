@@ -590,7 +590,7 @@ base::Status Replay::rebuild_rows() {
       continue;
     }
     promised_[old.partition] = old.applied;
-    e_.catalog.add_log(std::make_shared<Log>(std::move(row), LogOrigin::recovered));
+    e_.catalog.add_log(std::make_shared<Log>(std::move(row)));
   }
   TRY(write_meta(*txn, *meta));
   return txn->commit();

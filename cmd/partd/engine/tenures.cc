@@ -116,7 +116,7 @@ void Tenures::create_all() {
         };
         if (!s) return tell(s);
         for (const auto& [row, done] : *all) {
-          catalog_.add_log(std::make_shared<Log>(*row, LogOrigin::created));
+          catalog_.add_log(std::make_shared<Log>(*row));
           catalog_.update_extent(row->parts[0].extent, {{{row->interval, row->partition, row->assignment, "", {}}}});
         }
         catalog_.count_quorum_logs();
@@ -175,7 +175,7 @@ void Tenures::adopt(const TenureId& from, const TenureSpec& spec, Done done) {
           checkpoints_.expect_snapshot({row->partition, row->assignment});
         segments_.forget_needed(from);
         catalog_.reassign_pieces(from, *row);
-        const auto log = std::make_shared<Log>(*row, LogOrigin::created);
+        const auto log = std::make_shared<Log>(*row);
         catalog_.add_log(log);
         // The journal may still hold uncommitted blocks of the old replica.
         if (log->quorum()) queue_.add_truncate(log, log->end(), nullptr);

@@ -110,7 +110,6 @@ class Partitions {
   void push_back(Partition partition) { put(std::move(partition)); }
   void erase(Region region);
 
-  const InnerPtr& inner(size_t n) const { return inners_[n]; }  // null: nothing in it
 
   // Region numbers under which `a` and `b` hold different elements, ascending. Parts that are shared
   // are skipped unseen.

@@ -26,7 +26,6 @@ namespace cantle::proto {
 class MergeDriver final : public DriverBase {
  public:
   explicit MergeDriver(model::AttemptId attempt) : attempt_(attempt) {}
-  const model::AttemptId& attempt() const { return attempt_; }
 
  protected:
   Decision decide(const World& world) override;

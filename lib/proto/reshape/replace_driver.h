@@ -21,7 +21,6 @@ namespace cantle::proto {
 class ReplaceDriver final : public DriverBase {
  public:
   explicit ReplaceDriver(model::AttemptId attempt) : attempt_(attempt) {}
-  const model::AttemptId& attempt() const { return attempt_; }
 
  protected:
   Decision decide(const World& world) override;

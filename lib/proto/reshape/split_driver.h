@@ -27,7 +27,6 @@ namespace cantle::proto {
 class SplitDriver final : public DriverBase {
  public:
   explicit SplitDriver(model::AttemptId attempt) : attempt_(attempt) {}
-  const model::AttemptId& attempt() const { return attempt_; }
 
  protected:
   Decision decide(const World& world) override;

@@ -10,8 +10,8 @@ namespace cantle::store {
 using model::BlockHeader;
 using model::LogPoint;
 
-Log::Log(TenureRow row, LogOrigin origin) : row_(std::move(row)), end_(row_.applied), durable_(row_.applied) {
-  if (row_.quorum) quorum_ = std::make_unique<QuorumState>(row_, origin);
+Log::Log(TenureRow row) : row_(std::move(row)), end_(row_.applied), durable_(row_.applied) {
+  if (row_.quorum) quorum_ = std::make_unique<QuorumState>(row_);
 }
 
 Log::Log(TenureRow row, const Log& parent) : Log(std::move(row), parent, parent) { durable_ = parent.durable_; }

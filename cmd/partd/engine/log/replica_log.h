@@ -22,7 +22,7 @@ constexpr uint64_t kLocalRoom = 512;  // journal bytes reserved for each quorum 
 
 class Log : public std::enable_shared_from_this<Log> {
  public:
-  Log(TenureRow row, LogOrigin origin);
+  explicit Log(TenureRow row);
   Log(TenureRow row, const Log& parent);                // the child of a split
   Log(TenureRow row, const Log& low, const Log& high);  // the target of a merge
 

@@ -12,8 +12,6 @@ namespace cantle::store {
 
 class BlockLocator {
  public:
-  explicit BlockLocator(bool complete = true) : complete_(complete) {}
-
   // Takes the log's frames in journal order.
   void add(const Frame& frame) {
     if (is_log_block(frame.header.kind)) index_.add(frame.header.first, frame.at);
@@ -22,11 +20,9 @@ class BlockLocator {
   void forget_below(uint64_t segment) { index_.forget_below(segment); }
 
   const LogIndex& index() const { return index_; }
-  bool complete() const { return complete_; }  // reaches back to the oldest segment
 
  private:
   LogIndex index_;
-  bool complete_;
 };
 
 }  // namespace cantle::store

@@ -11,11 +11,10 @@ using model::BlockHeader;
 using model::LogPoint;
 using model::Lsn;
 
-QuorumState::QuorumState(const TenureRow& row, LogOrigin origin)
+QuorumState::QuorumState(const TenureRow& row)
     : tail_(row.applied, row.quorum->log_time_ms),
       history_(row),
       promise_(row.quorum->promised, row.quorum->highest),
-      locator_(origin == LogOrigin::created),
       end_(row.applied),
       durable_(row.applied),
       commit_(row.applied.lsn),
@@ -24,8 +23,7 @@ QuorumState::QuorumState(const TenureRow& row, LogOrigin origin)
       fence_(row.quorum->fence),
       needs_snapshot_(row.quorum->lacking) {}
 
-QuorumState::QuorumState(const TenureRow& row, const QuorumState& low, const QuorumState& high)
-    : QuorumState(row, LogOrigin::created) {
+QuorumState::QuorumState(const TenureRow& row, const QuorumState& low, const QuorumState& high) : QuorumState(row) {
   needs_snapshot_ = low.needs_snapshot_ || high.needs_snapshot_;
   last_append_ = std::max(low.last_append_, high.last_append_);
 }

@@ -30,12 +30,9 @@ namespace cantle::store {
 
 struct DivideLog;
 
-// Whether the journal may already hold blocks of a log when its state is built from its row.
-enum class LogOrigin : uint8_t { created, recovered };
-
 class QuorumState {
  public:
-  QuorumState(const TenureRow& row, LogOrigin origin);
+  explicit QuorumState(const TenureRow& row);
   // For the target of a merge. The child of a split passes its parent twice.
   QuorumState(const TenureRow& row, const QuorumState& low, const QuorumState& high);
 

@@ -51,7 +51,6 @@ class Rebuild {
   void stop() { from_.reset(); }
 
   bool busy() const { return from_.has_value(); }
-  const std::optional<model::Hop>& source() const { return from_; }
   const model::Hop& leader() const { return leader_; }  // valid while busy()
   bool installing() const { return installing_; }
   const model::SnapshotPlace& place() const { return place_; }

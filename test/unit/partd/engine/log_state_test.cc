@@ -45,7 +45,7 @@ TenureRow quorum_row_at(uint64_t applied) {
 }
 
 QuorumState state_with(uint64_t appended, uint64_t durable) {
-  QuorumState q(quorum_row_at(0), LogOrigin::created);
+  QuorumState q(quorum_row_at(0));
   for (uint64_t n = 1; n <= appended; n++) q.append(nth_frame(n).header, "abc", {});
   for (uint64_t n = 1; n <= durable; n++) q.block_durable(nth_frame(n), "abc", nullptr);
   return q;
@@ -150,12 +150,11 @@ TEST(LogHistory, stops_at_the_applied_point_and_learns_from_repaired_blocks) {
 }
 
 TEST(BlockLocator, follows_truncations_and_does_not_know_older_frames) {
-  BlockLocator locator(false);
+  BlockLocator locator;
   locator.add(nth_frame(5));
   locator.add(truncation_to(4));
   EXPECT_FALSE(locator.index().lives({5}, 5));
   EXPECT_FALSE(locator.index().find({1}));
-  EXPECT_FALSE(locator.complete());
 }
 
 TEST(TrashQueue, pins_blocks_until_their_file_is_written) {
@@ -207,7 +206,7 @@ TEST(QuorumState, hides_a_truncated_block_when_its_replacement_commits) {
 TEST(QuorumState, uses_the_stored_commit_only_after_replay) {
   auto row = quorum_row_at(0);
   row.quorum->commit = {1};
-  QuorumState q(row, LogOrigin::recovered);
+  QuorumState q(row);
   q.replay_block(nth_frame(1).header, "abc");
   q.block_durable(nth_frame(1), "abc", nullptr);
   EXPECT_FALSE(q.next_visible());
@@ -216,7 +215,7 @@ TEST(QuorumState, uses_the_stored_commit_only_after_replay) {
 }
 
 TEST(ReplicaLog, a_snapshot_keeps_the_promise_and_ignores_flushes_of_the_old_log) {
-  Log log(quorum_row_at(0), LogOrigin::recovered);
+  Log log(quorum_row_at(0));
   log.quorum()->replay_damaged(nth_frame(1));
   log.quorum()->seal({4});
   EXPECT_FALSE(log.intact());
@@ -237,7 +236,7 @@ TEST(ReplicaLog, a_snapshot_keeps_the_promise_and_ignores_flushes_of_the_old_log
 TEST(ReplicaLog, a_merge_target_inherits_what_either_parent_needs) {
   auto row = quorum_row_at(1);
   row.quorum->set_from(nth_frame(2).at);
-  Log low(quorum_row_at(1), LogOrigin::created), high(row, LogOrigin::created);
+  Log low(quorum_row_at(1)), high(row);
   low.quorum()->require_snapshot();
   low.close();
   high.close();
@@ -254,7 +253,7 @@ TEST(ReplicaLogDeathTest, aborts_when_an_invariant_would_break) {
   EXPECT_DEATH(q.advance(), "next_visible");
   q.commit_to({2});
   EXPECT_DEATH(q.truncate(nth_point(1)), "commit_");
-  Log push({}, LogOrigin::created);
+  Log push{TenureRow{}};
   EXPECT_DEATH(push.update_metadata([](TenureRow& row) { row.applied = nth_point(1); }), "fixed");
   push.close();
   EXPECT_DEATH(push.append(nth_frame(1).header), "open");
