@@ -110,7 +110,6 @@ class Partitions {
   void push_back(Partition partition) { put(std::move(partition)); }
   void erase(Region region);
 
-
   // Region numbers under which `a` and `b` hold different elements, ascending. Parts that are shared
   // are skipped unseen.
   static std::vector<Region> changed(const Partitions& a, const Partitions& b);
