@@ -7,6 +7,7 @@
 #include "lib/base/bytes.h"
 #include "lib/base/integer.h"
 #include "lib/base/printable.h"
+#include "lib/base/text.h"
 #include "lib/client/json/fields.h"
 #include "lib/daemon/duration.h"
 #include "lib/model/expiry.h"
@@ -19,13 +20,13 @@ namespace {
 
 bool has_word(std::string_view words, std::string_view word) {
   while (!words.empty())
-    if (take_until(words, ' ') == word) return true;
+    if (base::take_until(words, ' ') == word) return true;
   return false;
 }
 
 bool has_parameter(std::string_view query, std::string_view name) {
   while (!query.empty())
-    if (auto pair = take_until(query, '&'); take_until(pair, '=') == name) return true;
+    if (auto pair = base::take_until(query, '&'); base::take_until(pair, '=') == name) return true;
   return false;
 }
 
@@ -101,9 +102,9 @@ base::Status set_parameter(Command& c, std::string_view name, const std::string&
 base::Status read_query(std::string_view query, const Route& route, Command& command) {
   std::set<std::string_view> seen;
   while (!query.empty()) {
-    auto pair = take_until(query, '&');
+    auto pair = base::take_until(query, '&');
     if (pair.empty()) continue;
-    const auto name = take_until(pair, '=');
+    const auto name = base::take_until(pair, '=');
     if (!has_word(route.parameters, name))
       return base::fail(Code::invalid, "unknown parameter " + base::excerpt(name) + "; " + std::string(route.name) +
                                            " takes: " + std::string(route.parameters));
@@ -214,11 +215,11 @@ bool prefers_one_object(std::string_view accept) {
   std::optional<double> lines;
   bool object_first = false;
   while (!accept.empty()) {
-    auto item = take_until(accept, ',');
-    const auto type = client::trim_json_space(take_until(item, ';'));
+    auto item = base::take_until(accept, ',');
+    const auto type = client::trim_json_space(base::take_until(item, ';'));
     double weight = 1;
     while (!item.empty())
-      if (const auto q = client::trim_json_space(take_until(item, ';')); q.starts_with("q="))
+      if (const auto q = client::trim_json_space(base::take_until(item, ';')); q.starts_with("q="))
         std::from_chars(q.data() + 2, q.data() + q.size(), weight);
     if (type == "*/*" || http::equals_ignoring_case(type, "application/*")) wildcard = weight;
     if (http::equals_ignoring_case(type, "application/json")) object = weight;
@@ -250,7 +251,7 @@ base::Result<Command> parse_command(const http::Request& request) {
   auto path = request.path();
   const bool has_table = path.starts_with(kTables);
   if (has_table) path.remove_prefix(kTables.size());
-  const auto table = has_table ? take_until(path, '/') : "";
+  const auto table = has_table ? base::take_until(path, '/') : "";
   std::string resource(path);
   if (has_parameter(request.query(), "key") && has_word("records incr append touch", resource)) resource += '/';
   TRY_ASSIGN(const auto* route, find_route(request.method, resource, has_table));

@@ -6,6 +6,7 @@
 
 #include "cmd/httpgate/openapi_components.h"
 #include "cmd/httpgate/routes.h"
+#include "lib/base/text.h"
 #include "lib/base/version.h"
 #include "lib/daemon/json.h"
 
@@ -26,7 +27,7 @@ void add_parameters(daemon::Json& json, const Route& route, bool key_in_path) {
   if (op == Operation::get || op == Operation::put || op == Operation::del) names += " If-None-Match";
   if (is_write(op)) names += " Cantle-Client Cantle-Series Cantle-Age-Ms";
   json.key("parameters").array();
-  for (std::string_view rest = names; !rest.empty();) add_reference(json, "parameters", take_until(rest, ' '));
+  for (std::string_view rest = names; !rest.empty();) add_reference(json, "parameters", base::take_until(rest, ' '));
   json.end();
 }
 

@@ -81,11 +81,4 @@ inline constexpr std::array<Route, 19> kRoutes{{
     {"GET", "/v1/ready", Operation::ready, "ready", "", "", "Ready", "Check that the gateway can serve requests"},
 }};
 
-// Removes the text up to and including the next separator, and returns it without the separator.
-inline std::string_view take_until(std::string_view& text, char separator) {
-  const auto word = text.substr(0, text.find(separator));
-  text.remove_prefix(std::min(word.size() + 1, text.size()));
-  return word;
-}
-
 }  // namespace cantle::httpgate

@@ -23,6 +23,7 @@
 #include "lib/model/default_levels.h"
 #include "lib/model/expiry.h"
 #include "lib/model/map/redis_format.h"
+#include "lib/model/prefix.h"
 #include "lib/model/scan_filter.h"
 #include "lib/wire/client_request.h"
 
@@ -44,7 +45,7 @@ base::Result<model::ScanRequest> request_of(const ScanFlags& flags) {
   if (!flags.begin.empty() || !flags.end.empty())
     return base::fail(base::Code::usage, "--prefix cannot be combined with a key range");
   TRY_ASSIGN(request.begin, parse_key(flags.prefix, flags));
-  request.end = client::after_prefix(request.begin);
+  request.end = model::prefix_keys(request.begin).end;
   return request;
 }
 
@@ -182,8 +183,7 @@ base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& 
 base::Status check_stanza(const model::ScanRecord& record) {
   bool has_key = false, has_blank_line = false;
   for (std::string_view rest = record.value; !rest.empty();) {
-    const auto line = rest.substr(0, rest.find('\n'));
-    rest.remove_prefix(std::min(line.size() + 1, rest.size()));
+    const auto line = base::take_until(rest, '\n');
     has_blank_line = has_blank_line || base::trim_blanks(line).empty();
     const size_t colon = line.find(':');
     has_key = has_key || (colon != std::string_view::npos && line.find_first_of(" \t#") != 0 &&
@@ -196,7 +196,7 @@ base::Status check_stanza(const model::ScanRecord& record) {
 }
 
 bool selects_redis_pages(const model::ScanRequest& range) {
-  return range.begin < client::after_prefix(model::kRedisPagePrefix) &&
+  return range.begin < model::prefix_keys(std::string(model::kRedisPagePrefix)).end &&
          (range.end.empty() || range.end > model::kRedisOwnerPrefix);
 }
 

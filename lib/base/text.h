@@ -28,6 +28,14 @@ inline std::vector<std::string_view> split_nonempty(std::string_view text, char 
 }
 void split_nonempty(std::same_as<std::string> auto&& text, char separator) = delete;
 
+// Removes the text up to and including the next separator, and returns it without the separator: "a,b" gives "a" and
+// leaves "b".
+inline std::string_view take_until(std::string_view& text, char separator) {
+  const auto word = text.substr(0, text.find(separator));
+  text.remove_prefix(word.size() < text.size() ? word.size() + 1 : word.size());
+  return word;
+}
+
 // Removes leading and trailing spaces, tabs and carriage returns.
 inline std::string_view trim_blanks(std::string_view text) {
   const size_t first = text.find_first_not_of(" \t\r");

@@ -5,6 +5,7 @@
 #include "lib/base/bytes.h"
 #include "lib/base/integer.h"
 #include "lib/base/printable.h"
+#include "lib/base/text.h"
 #include "lib/coord/layout.h"
 #include "lib/model/map/operation.h"
 #include "lib/model/map/table_config.h"
@@ -43,9 +44,7 @@ base::Result<std::vector<std::string>> list_field(const coord::Lines& lines, con
   const auto* line = lines.find(key);
   for (auto rest = line != nullptr ? std::string_view(*line) : std::string_view(); !rest.empty();) {
     if (words.size() == model::kPartitionsAtCreation) return base::fail(base::Code::invalid, "too many " + key);
-    const auto word = rest.substr(0, rest.find(' '));
-    TRY_ASSIGN(words.emplace_back(), base::unescape(word));
-    rest.remove_prefix(std::min(rest.size(), word.size() + 1));
+    TRY_ASSIGN(words.emplace_back(), base::unescape(base::take_until(rest, ' ')));
   }
   return words;
 }
@@ -74,22 +73,15 @@ base::Status parse_table(const coord::Lines& lines, Manifest& m) {
   return base::ok();
 }
 
-// Removes and returns the text before the first `separator`.
-std::string_view take_until(std::string_view& text, char separator) {
-  const auto word = text.substr(0, text.find(separator));
-  text.remove_prefix(std::min(text.size(), word.size() + 1));
-  return word;
-}
-
 template <class Number>
 bool take_number(std::string_view& text, char separator, Number& number) {
-  const auto parsed = base::parse_integer<Number>(take_until(text, separator));
+  const auto parsed = base::parse_integer<Number>(base::take_until(text, separator));
   if (parsed) number = *parsed;
   return parsed.has_value();
 }
 
 bool take_key(std::string_view& text, std::string& key) {
-  const auto bytes = base::from_hex(take_until(text, ','));
+  const auto bytes = base::from_hex(base::take_until(text, ','));
   key = bytes.value_or("");
   return bytes && key.size() <= model::kRoutingKeyMax;
 }
@@ -97,7 +89,7 @@ bool take_key(std::string_view& text, std::string& key) {
 bool parse_range(std::string_view text, uint64_t number, Range& range) {
   if (!take_key(text, range.begin) || !take_number(text, ',', range.records)) return false;
   while (!text.empty()) {
-    auto word = take_until(text, ',');
+    auto word = base::take_until(text, ',');
     auto& file = range.files.emplace_back();
     if (!take_number(word, '-', file.backup) || !take_number(word, '-', file.id) ||
         !take_number(word, '-', file.data.bytes) || !take_number(word, ',', file.data.crc) || file.backup > number ||
@@ -111,7 +103,7 @@ bool parse_range(std::string_view text, uint64_t number, Range& range) {
 void parse_checksums(std::string_view text, Manifest& m) {
   for (auto& range : m.ranges)
     for (auto& file : range.files)
-      if (const auto word = take_until(text, ' '); word != "-") file.checksum = word;
+      if (const auto word = base::take_until(text, ' '); word != "-") file.checksum = word;
 }
 
 std::string checksums_line(const Manifest& m) {
@@ -136,7 +128,7 @@ base::Status parse_ranges(const coord::Lines& lines, Manifest& m) {
   TRY_ASSIGN(const auto ranges, lines.need("ranges"));
   for (std::string_view rest = ranges; m.ranges.empty() || !rest.empty();) {
     Range range;
-    if (!parse_range(take_until(rest, ' '), m.number, range) ||
+    if (!parse_range(base::take_until(rest, ' '), m.number, range) ||
         (m.ranges.empty() ? !range.begin.empty() : range.begin <= m.ranges.back().begin))
       return base::fail(base::Code::invalid, "range " + std::to_string(m.ranges.size() + 1) + " is invalid");
     m.ranges.push_back(std::move(range));
@@ -149,7 +141,7 @@ base::Status parse_ranges(const coord::Lines& lines, Manifest& m) {
   parse_checksums(lines.get("checksums"), m);
   const auto unread = lines.get("unread");
   for (std::string_view rest = unread; !rest.empty();) {
-    auto word = take_until(rest, ' ');
+    auto word = base::take_until(rest, ' ');
     model::Interval keys;
     if (!take_key(word, keys.begin) || !take_key(word, keys.end) || keys.empty() ||
         (!m.unread.empty() && (m.unread.back().end.empty() || keys.begin < m.unread.back().end)))

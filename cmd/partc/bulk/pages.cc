@@ -35,11 +35,4 @@ base::Status walk(const PageSource& pages, model::ScanRequest request, uint64_t 
   }
 }
 
-std::string after_prefix(std::string_view prefix) {
-  std::string end(prefix);
-  while (!end.empty() && static_cast<unsigned char>(end.back()) == 0xff) end.pop_back();
-  if (!end.empty()) end.back() = static_cast<char>(static_cast<unsigned char>(end.back()) + 1);
-  return end;
-}
-
 }  // namespace cantle::client

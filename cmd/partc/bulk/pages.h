@@ -8,8 +8,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <string>
-#include <string_view>
 
 #include "lib/client/client.h"
 
@@ -22,8 +20,5 @@ PageSource pages_of(Client& client, base::Duration timeout);
 using EachRecord = std::function<base::Result<bool>(const model::ScanRecord&)>;  // false: enough
 // `limit` records at most; 0: all.
 base::Status walk(const PageSource& pages, model::ScanRequest request, uint64_t limit, const EachRecord& each);
-
-// The first key behind all that begin with `prefix`; empty when there is none.
-std::string after_prefix(std::string_view prefix);
 
 }  // namespace cantle::client

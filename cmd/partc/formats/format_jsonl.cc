@@ -62,11 +62,8 @@ class JsonArrayParser final : public JsonObjectsParser {
         map_(format == Format::map),
         open_(map_ ? '{' : '['),
         close_(map_ ? '}' : ']') {
-    for (std::string_view rest = options.records; !rest.empty();) {
-      const auto name = rest.substr(0, rest.find('.'));
-      if (!name.empty()) path_.push_back(std::string(1, '"').append(name).append("\":"));
-      rest.remove_prefix(std::min(name.size() + 1, rest.size()));
-    }
+    for (const auto name : base::split_nonempty(options.records, '.'))
+      path_.push_back(std::string(1, '"').append(name).append("\":"));
   }
 
   void feed(std::string_view bytes) override {

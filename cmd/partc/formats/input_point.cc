@@ -1,5 +1,7 @@
 #include "cmd/partc/formats/input_point.h"
 
+#include <absl/strings/str_join.h>
+
 #include <algorithm>
 #include <cctype>
 #include <sstream>
@@ -22,11 +24,7 @@ tl::unexpected<base::Error> bad_point(std::string_view text, const std::string& 
   return base::fail(base::Code::invalid, "point " + base::excerpt(text) + " " + problem);
 }
 
-std::string comma_separated(const Numbers& numbers) {
-  std::string text;
-  for (size_t i = 0; i < numbers.size(); ++i) text.append(i == 0 ? "" : ",").append(numbers[i]);
-  return text;
-}
+std::string comma_separated(const Numbers& numbers) { return absl::StrJoin(numbers, ","); }
 
 // A table with two dimensions has no place for the altitude of a geometry.
 Numbers without_altitude(Numbers numbers, size_t dimensions) {

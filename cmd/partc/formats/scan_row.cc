@@ -5,6 +5,7 @@
 
 #include "cmd/partc/formats/format.h"
 #include "lib/base/bytes.h"
+#include "lib/base/text.h"
 #include "lib/model/far_expiry.h"
 #include "lib/model/series.h"
 #include "lib/model/version.h"
@@ -21,11 +22,7 @@ std::optional<ScanRow> parse_scan_row(std::string_view line, bool spatial) {
   const size_t version = spatial ? 3 : 2;
   const auto tabs = static_cast<size_t>(std::count(line.begin(), line.end(), '\t'));
   if (tabs != version && tabs != version + 2 && tabs != version + 4) return std::nullopt;
-  std::vector<std::string_view> cells;
-  while (cells.size() <= tabs) {
-    cells.push_back(line.substr(0, line.find('\t')));
-    line.remove_prefix(std::min(cells.back().size() + 1, line.size()));
-  }
+  const auto cells = base::split(line, '\t');
   if (!is_version(cells[version])) return std::nullopt;
   ScanRow row{.key = cells[0], .point = spatial ? cells[1] : std::string_view(), .value = cells[version - 1]};
   if (tabs == version) return row;

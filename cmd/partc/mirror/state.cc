@@ -1,9 +1,12 @@
 #include "cmd/partc/mirror/state.h"
 
+#include <absl/strings/str_join.h>
+
 #include <sstream>
 
 #include "cmd/partc/backup/manifest.h"
 #include "lib/base/bytes.h"
+#include "lib/base/text.h"
 #include "lib/coord/layout.h"
 
 namespace cantle::mirror {
@@ -12,19 +15,12 @@ namespace {
 constexpr uint64_t kStateFormat = 1;
 constexpr std::array<const char*, 2> kSitePrefixes{"first_", "second_"};
 
-std::string join_names(const std::set<std::string>& names) {
-  std::string text;
-  for (const auto& name : names) text += (text.empty() ? "" : " ") + name;
-  return text;
-}
-
 base::Result<std::set<std::string>> split_names(std::string_view text) {
   std::set<std::string> names;
   while (!text.empty()) {
-    const auto name = text.substr(0, text.find(' '));
+    const auto name = base::take_until(text, ' ');
     TRY(model::validate_table_name(name));
     names.emplace(name);
-    text.remove_prefix(std::min(text.size(), name.size() + 1));
   }
   return names;
 }
@@ -45,12 +41,12 @@ std::string state_text(const State& state) {
     lines.add(prefix + "tls_key", base::escape(site.tls_key));
   }
   lines.add("generation", state.roles.generation).add("phase", to_string(state.roles.phase));
-  lines.add("selected", join_names(state.selected)).add("tables", join_names(state.tables));
+  lines.add("selected", absl::StrJoin(state.selected, " ")).add("tables", absl::StrJoin(state.tables, " "));
   lines.add("failback_to", state.roles.failback_to).add("unreported", uint64_t{state.roles.unreported});
   lines.add("old_primary_fenced", uint64_t{state.old_primary_fenced}).add("lost_records", state.lost_records);
   std::set<std::string> unpromoted;
   for (const auto& table : state.unpromoted) unpromoted.insert(to_string(table));
-  lines.add("switched_ms", state.switched_ms).add("unpromoted", join_names(unpromoted));
+  lines.add("switched_ms", state.switched_ms).add("unpromoted", absl::StrJoin(unpromoted, " "));
   return backup::with_checksum(lines.text());
 }
 

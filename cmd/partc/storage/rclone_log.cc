@@ -4,6 +4,7 @@
 #include <array>
 
 #include "lib/base/printable.h"
+#include "lib/base/text.h"
 
 namespace cantle::storage {
 
@@ -14,8 +15,7 @@ std::string rclone_message(std::string_view log) {
   constexpr size_t kTimeBytes = 20;
   std::string text;
   while (!log.empty()) {
-    const auto line = log.substr(0, log.find('\n'));
-    log.remove_prefix(std::min(log.size(), line.size() + 1));
+    const auto line = base::take_until(log, '\n');
     if (line.size() > kTimeBytes && line[4] == '/' && line[7] == '/' && line[13] == ':')
       text = line.substr(kTimeBytes);
     else if (const auto start = line.find_first_not_of(" \t"); start != std::string_view::npos)

@@ -16,6 +16,7 @@
 #include "cmd/partc/storage/rclone_process.h"
 #include "lib/base/backoff.h"
 #include "lib/base/integer.h"
+#include "lib/base/text.h"
 #include "lib/io/loop.h"
 
 namespace cantle::storage {
@@ -100,8 +101,7 @@ RemoteFeatures parse_features(const std::string& json) {
 // Passes each line of a listing to `take`, as the text before the first semicolon and the name after it.
 void for_each_entry(std::string_view listing, const std::function<void(std::string_view, std::string_view)>& take) {
   while (!listing.empty()) {
-    const auto line = listing.substr(0, listing.find('\n'));
-    listing.remove_prefix(std::min(listing.size(), line.size() + 1));
+    const auto line = base::take_until(listing, '\n');
     take(line.substr(0, line.find(';')), line.substr(line.find(';') + 1));
   }
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cmd/respgate/protocol/numbers.h"
+#include "lib/base/text.h"
 
 namespace cantle::respgate {
 
@@ -17,21 +18,16 @@ std::string encode_library_index(const LibraryIndex& index) {
 }
 
 std::optional<LibraryIndex> decode_library_index(std::string_view record) {
-  const auto take = [](std::string_view& text, char separator) {
-    const auto part = text.substr(0, text.find(separator));
-    text.remove_prefix(std::min(text.size(), part.size() + 1));
-    return part;
-  };
   if (!record.empty() && record.back() != '\n') return {};
   LibraryIndex index;
   while (!record.empty()) {
-    auto line = take(record, '\n');
-    const auto name = take(line, ' '), digest = take(line, ' ');
-    const auto bytes = parse_integer(take(line, ' ')).value_or(0);
+    auto line = base::take_until(record, '\n');
+    const auto name = base::take_until(line, ' '), digest = base::take_until(line, ' ');
+    const auto bytes = parse_integer(base::take_until(line, ' ')).value_or(0);
     if (name.empty() || digest.size() != 40 || bytes <= 0 || line.empty()) return {};
     LibraryEntry entry{std::string(digest), static_cast<size_t>(bytes)};
     while (!line.empty())
-      if (entry.functions.emplace_back(take(line, ' ')).empty()) return {};
+      if (entry.functions.emplace_back(base::take_until(line, ' ')).empty()) return {};
     if (!index.emplace(name, std::move(entry)).second) return {};
   }
   return index;
