@@ -8,10 +8,6 @@ namespace cantle::httpgate {
 using base::Code;
 using gateway::positive_duration;
 
-base::Result<std::vector<io::Address>> listen_addresses(const Flags& flags) {
-  return gateway::listen_addresses(flags.listen);
-}
-
 base::Result<io::TlsSettings> https_settings(const Flags& flags) {
   return gateway::listener_tls(flags.global, {"https", flags.https_cert, flags.https_key});
 }
@@ -32,7 +28,7 @@ base::Result<GatewayOptions> gateway_options(const Flags& flags) {
   for (const auto& host : options.hosts)
     if (host != "*" && host.find_first_of(":/*") != std::string::npos)
       return base::fail(Code::usage, "--allow-host " + base::excerpt(host) + ": give a host name without a port, or *");
-  TRY_ASSIGN(const auto addresses, listen_addresses(flags));
+  TRY_ASSIGN(const auto addresses, gateway::listen_addresses(flags.listen));
   for (const auto& address : addresses) options.hosts.push_back(address.host);
   // Over HTTPS, a browser checks the host name against the certificate.
   TRY_ASSIGN(const auto https, https_settings(flags));

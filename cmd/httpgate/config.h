@@ -22,7 +22,6 @@ struct Flags {
   bool ignore_accept = false;
 };
 
-base::Result<std::vector<io::Address>> listen_addresses(const Flags& flags);
 // For the HTTP listeners: --https-cert, or else the certificate and mode of the cluster connections.
 base::Result<io::TlsSettings> https_settings(const Flags& flags);
 base::Result<GatewayOptions> gateway_options(const Flags& flags);

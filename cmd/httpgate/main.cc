@@ -19,7 +19,7 @@ using namespace cantle;
 using namespace cantle::httpgate;
 
 base::Status listen_all(http::Server& server, const Flags& flags, const std::shared_ptr<io::Tls>& https) {
-  TRY_ASSIGN(const auto addresses, listen_addresses(flags));
+  TRY_ASSIGN(const auto addresses, gateway::listen_addresses(flags.listen));
   for (const auto& address : addresses) {
     TRY(server.listen(address, https));
     gateway::log_listener(server.address(), https.get(), "http", "https");

@@ -174,23 +174,19 @@ base::Result<std::string> parse_key(const std::string& text, const CommonFlags& 
   return key;
 }
 
-base::Result<std::string> parse_value(const std::string& text) {
-  if (text == "-") return read_all_of_stdin(model::kValueMax);
-  return text;
-}
-
 namespace {
 
-base::Result<std::string> read_all(int fd, const std::string& what, size_t limit) {
+base::Result<std::string> parse_value(const std::string& text) {
+  if (text != "-") return text;
   std::string all(size_t{64} << 10, '\0');
   size_t used = 0;
   while (true) {
-    const ssize_t n = daemon::read_waiting(fd, all.data() + used, all.size() - used);
-    if (n < 0) return base::fail(base::errno_error("cannot read " + what, errno));
+    const ssize_t n = daemon::read_waiting(STDIN_FILENO, all.data() + used, all.size() - used);
+    if (n < 0) return base::fail(base::errno_error("cannot read stdin", errno));
     if (n == 0) break;
     used += static_cast<size_t>(n);
-    if (used > limit)
-      return base::fail(Code::too_large, what + " exceeds the limit of " + std::to_string(limit) + " bytes");
+    if (used > model::kValueMax)
+      return base::fail(Code::too_large, "stdin exceeds the limit of " + std::to_string(model::kValueMax) + " bytes");
     if (used == all.size()) all.resize(2 * all.size());
   }
   all.resize(used);
@@ -198,8 +194,6 @@ base::Result<std::string> read_all(int fd, const std::string& what, size_t limit
 }
 
 }  // namespace
-
-base::Result<std::string> read_all_of_stdin(size_t limit) { return read_all(STDIN_FILENO, "stdin", limit); }
 
 void Tool::report(base::Code code, const std::string& text) const {
   if (flags_.format != daemon::Format::json) return warn(text);

@@ -80,7 +80,6 @@ base::Result<model::Level> parse_level(const std::string& word);
 // A key from the command line: %XX stands for a byte, unless `hex` or `literal` is set.
 base::Result<std::string> parse_key(const std::string& text, const CommonFlags& flags);
 base::Result<std::string> parse_value(const std::string& text);  // as it is; "-": all of stdin
-base::Result<std::string> read_all_of_stdin(size_t limit);       // too_large: over the limit
 // Reports a problem that does not end the command, as one printable line on stderr.
 void warn(std::string_view text);
 // "12.3 MB", "1.2 s": for people.

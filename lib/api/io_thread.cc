@@ -44,10 +44,6 @@ Result<std::shared_ptr<IoThread>> IoThread::open(const ClientOptions& options) {
   if (options.max_pending == 0) return Error{ErrorCode::invalid, "max_pending must be at least 1"};
   auto addresses = client::parse_endpoints(options.endpoints);
   if (!addresses) return to_public(addresses.error());
-  return start(std::move(*addresses), options);
-}
-
-Result<std::shared_ptr<IoThread>> IoThread::start(std::vector<io::Address> addresses, const ClientOptions& options) {
   const bool secure = !options.tls.ca.empty();
   if (secure && !install_exit_hook())
     return Error{ErrorCode::cancelled, "cannot use TLS: the process is exiting, or OpenSSL cannot be initialized"};
@@ -56,14 +52,9 @@ Result<std::shared_ptr<IoThread>> IoThread::start(std::vector<io::Address> addre
     return io::Tls::load(tls_settings(options));
   }();
   if (!tls) return to_public(tls.error());
-  auto self = launch(std::move(addresses), options, std::move(*tls));
+  auto self = launch(std::move(*addresses), options, std::move(*tls));
   if (self && secure) close_at_exit(self.value());
   return self;
-}
-
-std::shared_ptr<IoThread> IoThread::start(std::vector<io::Address> addresses, const ClientOptions& options,
-                                          std::shared_ptr<io::Tls> tls) {
-  return launch(std::move(addresses), options, std::move(tls)).value();
 }
 
 Result<std::shared_ptr<IoThread>> IoThread::launch(std::vector<io::Address> addresses, const ClientOptions& options,

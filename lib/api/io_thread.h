@@ -29,10 +29,6 @@ class IoThread {
 
   // Checks the options and turns logging off, because stderr belongs to the application.
   static Result<std::shared_ptr<IoThread>> open(const ClientOptions& options);
-  static Result<std::shared_ptr<IoThread>> start(std::vector<io::Address> addresses, const ClientOptions& options);
-  // With TLS settings that are already loaded (null: plaintext). Throws if the thread cannot start.
-  static std::shared_ptr<IoThread> start(std::vector<io::Address> addresses, const ClientOptions& options,
-                                         std::shared_ptr<io::Tls> tls);
   // Waits for the thread, unless called from it.
   void close();
   // Does not wait. `ended`, which may be empty, is called once the thread has nothing left to do.

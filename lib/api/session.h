@@ -53,9 +53,9 @@ class Session {
   void close_watch(uint64_t id) { watches_.erase(id); }
   void close_watches() { watches_.clear(); }
 
-  void lock(uint64_t id, const std::string& table, Key key, const LockOptions& options, const Callback<Grant>& done);
-  // The same, unless `*cancelled` is set while the table's map is being fetched, when locks() does not know `id` yet.
-  void lock_unless(const std::shared_ptr<const std::atomic<bool>>& cancelled, uint64_t id, const std::string& table,
+  // Does nothing if `*cancelled` is set while the table's map is being fetched, when locks() does not know `id` yet.
+  // `cancelled` may be null.
+  void lock(const std::shared_ptr<const std::atomic<bool>>& cancelled, uint64_t id, const std::string& table,
                    Key key, const LockOptions& options, const Callback<Grant>& done);
   LockSet& locks() { return locks_; }
 

@@ -91,8 +91,7 @@ struct FallbackMaps::Race {
 void FallbackMaps::fetch(const std::string& table, MapPtr have, model::TxnSeq at_least, base::Duration timeout,
                          Done<MapPtr> done) {
   const auto race = std::make_shared<Race>(Race{table, std::move(have), at_least, timeout / 2, std::move(done)});
-  if (timers_ != nullptr)
-    timers_->after(first_is_down_ ? base::Duration::zero() : kFallbackDelay, [this, race] { ask_second(race); });
+  timers_.after(first_is_down_ ? base::Duration::zero() : kFallbackDelay, [this, race] { ask_second(race); });
   first_.fetch(table, race->have, at_least, race->timeout, [this, race](base::Result<MapPtr> map) {
     race->first_failed = first_is_down_ = !map && map.error().code == Code::unavailable;
     if (!race->first_failed) return race->finish(std::move(map));

@@ -26,10 +26,9 @@ class RouteMaps final : public MapSource {
 // Asks `first`, and `second` when the first is unavailable or has not learnt of `at_least`.
 class FallbackMaps final : public MapSource {
  public:
-  FallbackMaps(MapSource& first, MapSource& second) : first_(first), second_(second) {}
   // Also asks `second` when the first is slow. `timers` must be destroyed with this object.
   FallbackMaps(MapSource& first, MapSource& second, coord::Timers& timers)
-      : first_(first), second_(second), timers_(&timers) {}
+      : first_(first), second_(second), timers_(timers) {}
   void fetch(const std::string& table, MapPtr have, model::TxnSeq at_least, base::Duration timeout,
              Done<MapPtr> done) override;
 
@@ -39,7 +38,7 @@ class FallbackMaps final : public MapSource {
 
   MapSource& first_;
   MapSource& second_;
-  coord::Timers* timers_ = nullptr;
+  coord::Timers& timers_;
   bool first_is_down_ = false;
 };
 

@@ -9,12 +9,9 @@
 
 namespace cantle::client {
 
-namespace {
-
 // A server drops a snapshot once a page reaches the end of it. No key sorts below "\0", so a reverse page from there
-// is the last one and reads nothing. Servers of every release understand this request.
-void skip_to_scan_end(Client& client, const std::string& table, std::string_view cursor, bool backup,
-                      std::function<void()> done) {
+// is the last one and reads nothing.
+void release_scan(Client& client, const std::string& table, std::string_view cursor, std::function<void()> done, bool backup) {
   if (!done) done = [] {};
   auto position = model::decode_cursor(cursor);
   if (!position || position->kept == 0) return done();
@@ -30,17 +27,6 @@ void skip_to_scan_end(Client& client, const std::string& table, std::string_view
   request.cursor = model::encode_cursor(*position);
   client.call(position->server, kRpc.scan, wire::encode(request), std::chrono::seconds(1),
               [done = std::move(done)](const base::Result<std::string_view>&) { done(); });
-}
-
-}  // namespace
-
-void release_scan(Client& client, const std::string& table, std::string_view cursor, std::function<void()> done) {
-  skip_to_scan_end(client, table, cursor, false, std::move(done));
-}
-
-void release_backup_scan(Client& client, const std::string& table, std::string_view cursor,
-                         std::function<void()> done) {
-  skip_to_scan_end(client, table, cursor, true, std::move(done));
 }
 
 }  // namespace cantle::client

@@ -16,8 +16,6 @@ Server::Server(io::Loop& loop, Options options, Handler handler)
           }) {}
 Server::~Server() = default;
 
-base::Status Server::listen(const io::Address& address) { return listen(address, context_->loop.tls()); }
-
 base::Status Server::listen(const io::Address& address, std::shared_ptr<io::Tls> tls) {
   TRY_ASSIGN(address_, connections_.listen(address, std::move(tls)));
   return base::ok();

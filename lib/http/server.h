@@ -1,7 +1,7 @@
 // Server: an HTTP/1.1 server on the event loop, with limits on connections, sizes and time.
 //
 //   http::Server server(loop, {}, [](const http::ExchangePtr& exchange) { exchange->respond({.body = "{}"}); });
-//   TRY(server.listen(address));
+//   TRY(server.listen(address, loop.tls()));
 //
 // The handler must answer every exchange within a deadline of its own. It can treat HEAD like GET.
 // Threads: the loop's.
@@ -20,7 +20,6 @@ class Server {
   Server(io::Loop& loop, Options options, Handler handler);
   ~Server();
 
-  base::Status listen(const io::Address& address);                                // with the loop's TLS settings
   base::Status listen(const io::Address& address, std::shared_ptr<io::Tls> tls);  // null: plaintext
   io::Address address() const { return address_; }  // of the last listen(), with its actual port
   size_t connections() const { return connections_.size(); }

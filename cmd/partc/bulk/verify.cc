@@ -56,8 +56,9 @@ base::Result<model::HashPartition> held_by(const Hashes& hashes, const model::Pa
 // What it holds can be held against what others hold. One that is being filled, or catches up, has part of it.
 bool comparable(const ReplicaHash& r) { return r.held && r.held->serving && answers_reads(r.assignment.state); }
 
-bool same(const model::HashPartition& a, const model::HashPartition& b, bool tombstones) {
-  return a.hash == b.hash && a.records == b.records && (!tombstones || a.tombstones == b.tombstones);
+// Tombstone counts can differ, because each replica collects its tombstones at its own time.
+bool same(const model::HashPartition& a, const model::HashPartition& b) {
+  return a.hash == b.hash && a.records == b.records;
 }
 
 }  // namespace
@@ -80,7 +81,7 @@ bool PartitionReplicas::agree() const {
   if (of_quorum(replicas.front()) && !led) return false;
   return std::all_of(replicas.begin(), replicas.end(), [&](const ReplicaHash& r) {
     const auto& first = replicas.front().held;
-    return r.held && first && same(*r.held, *first, compare_tombstone_counts);
+    return r.held && first && same(*r.held, *first);
   });
 }
 
@@ -91,7 +92,7 @@ bool PartitionReplicas::differ() const {
     if (has_it_not && r.assignment.state == model::AssignmentState::available) return true;
     if (!comparable(r)) continue;
     if (first && elsewhere(r, *first)) continue;
-    if (first && !same(*r.held, *first->held, compare_tombstone_counts)) return true;
+    if (first && !same(*r.held, *first->held)) return true;
     if (!first) first = &r;
   }
   return false;
@@ -126,8 +127,6 @@ base::Result<std::vector<PartitionReplicas>> compare_replicas(Client& client, co
   for (const auto& partition : map->partitions) {
     PartitionReplicas replicas{
         .id = partition.id, .region = partition.region, .interval = partition.interval, .replicas = {}};
-    // The hashes cover tombstones until replicas start to collect them, each at its own time.
-    replicas.compare_tombstone_counts = false;
     for (const auto& a : partition.assignments)
       replicas.replicas.push_back({.assignment = a, .held = held_by(hashes, partition, a)});
     result.push_back(std::move(replicas));

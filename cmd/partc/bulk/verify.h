@@ -30,7 +30,6 @@ struct PartitionReplicas {
   model::Region region;
   model::Interval interval;
   std::vector<ReplicaHash> replicas;
-  bool compare_tombstone_counts = true;
   // All answered, and their hashes and counts are the same.
   bool agree() const;
   // Two that should hold the same do not, or one that is said to have everything does not hold the partition. A replica

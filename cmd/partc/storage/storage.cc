@@ -8,13 +8,6 @@ Names names_in(const Sizes& sizes) {
   return names;
 }
 
-base::Result<Sizes> Storage::list_sizes() {
-  TRY_ASSIGN(const auto names, list());
-  Sizes sizes;
-  for (const auto& name : names) sizes.emplace(name, kUnknownSize);
-  return sizes;
-}
-
 std::string Storage::path_of(const std::string& name) const {
   return path_ + (path_.ends_with('/') || (remote() && path_.ends_with(':')) ? "" : "/") + name;
 }

@@ -49,7 +49,7 @@ class Storage {
   // Objects and folders, in any order. A folder that does not exist is empty.
   virtual base::Result<Names> list() = 0;
   // The same with the size of each object, without reading it. The size of a folder means nothing.
-  virtual base::Result<Sizes> list_sizes();
+  virtual base::Result<Sizes> list_sizes() = 0;
   // The checksums that the storage can report without sending the objects. Other names are left out.
   virtual base::Result<Checksums> checksums(const Names&) { return Checksums{}; }
   // In any order. A missing object is no error.

@@ -92,7 +92,7 @@ cantle_future* cantle_lock_acquire(cantle_lock* lock, int64_t wait_ms) {
       grant ? state->grant(grant.value()) : state->end.set(grant.error());
       done(grant ? Result<Version>(grant->token) : grant.error());
     };
-    lock->thread->request<api::Grant>(answered, &api::Session::lock_unless,
+    lock->thread->request<api::Grant>(answered, &api::Session::lock,
                                       std::shared_ptr<const std::atomic<bool>>(state, &state->released), lock->id,
                                       state->table, state->key, options);
   });

@@ -47,17 +47,8 @@ class SharedDirectory final : public client::Servers, public client::MapSource {
 
 }  // namespace
 
-Session::Session(io::Loop& loop, const Discovery& discovery, std::string_view token)
-    : identity_{.cluster = discovery.cluster, .token = std::string(token), .role = "client", .token_only = true} {
-  connect(loop, discovery);
-}
-
-Session::Session(io::Loop& loop, const Discovery& discovery, std::string_view token, Own)
-    : identity_{.cluster = discovery.cluster, .token = std::string(token), .role = "client"} {
-  connect(loop, discovery);
-}
-
-void Session::connect(io::Loop& loop, const Discovery& discovery) {
+Session::Session(io::Loop& loop, const Discovery& discovery, std::string_view token, std::optional<Own> own)
+    : identity_{.cluster = discovery.cluster, .token = std::string(token), .role = "client", .token_only = !own} {
   client::ClientOptions options;
   options.identity = identity_;
   if (discovery.endpoints.empty()) {

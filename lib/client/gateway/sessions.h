@@ -25,10 +25,9 @@ class Session {
  public:
   using Lease = std::shared_ptr<const bool>;  // may outlive the session
 
-  Session(io::Loop& loop, const Discovery& discovery, std::string_view token);
-  // Without a token, this one has the rights of the gateway's certificate or Unix user. Never use it for a caller.
+  // Without a token, an Own session has the rights of the gateway's certificate or Unix user. Never use it for a caller.
   struct Own {};
-  Session(io::Loop& loop, const Discovery& discovery, std::string_view token, Own);
+  Session(io::Loop& loop, const Discovery& discovery, std::string_view token, std::optional<Own> own = std::nullopt);
 
   client::Client& client() { return *client_; }
   // For a gateway that serves one table. rights() is null until the first call.
@@ -41,8 +40,6 @@ class Session {
   bool rejected = false;  // a server did not know the token
 
  private:
-  void connect(io::Loop& loop, const Discovery& discovery);
-
   Lease leases_ = std::make_shared<const bool>();
   std::unique_ptr<client::Servers> directory_;  // also the client's MapSource
   std::unique_ptr<client::Client> client_;

@@ -141,10 +141,6 @@ base::Result<std::vector<JsonMember>> parse_members(std::string_view text, char 
 
 }  // namespace
 
-base::Result<std::vector<JsonMember>> parse_json_object(std::string_view text) {
-  return parse_members(text, '{', SIZE_MAX);
-}
-
 base::Result<std::vector<JsonMember>> parse_json_object(std::string_view text, size_t members_max) {
   return parse_members(text, '{', members_max);
 }

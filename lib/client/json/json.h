@@ -19,8 +19,7 @@ struct JsonMember {
 };
 constexpr int kJsonDepthMax = 64;
 // The members of the one object that `text` is, in order; invalid says what is wrong and at which byte.
-base::Result<std::vector<JsonMember>> parse_json_object(std::string_view text);
-base::Result<std::vector<JsonMember>> parse_json_object(std::string_view text, size_t members_max);
+base::Result<std::vector<JsonMember>> parse_json_object(std::string_view text, size_t members_max = SIZE_MAX);
 // The elements of an array, each named by its index.
 // Checks the whole array, but keeps only up to `count` elements from index `first`.
 base::Result<std::vector<JsonMember>> parse_json_array(std::string_view text, size_t first, size_t count);

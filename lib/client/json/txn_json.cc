@@ -263,10 +263,6 @@ base::Result<TxnInput> parse_txn_items(std::string_view text, std::string_view s
 
 }  // namespace
 
-base::Result<TxnInput> parse_txn_json(std::string_view text, std::string_view syntax_hint) {
-  return parse_txn_json(text, syntax_hint, ArraySpace::keep);
-}
-
 base::Result<TxnInput> parse_txn_json(std::string_view text, std::string_view syntax_hint, ArraySpace space) {
   return parse_txn_items(text, syntax_hint, space, false);
 }

@@ -171,9 +171,10 @@ class ReadAhead::Scan : public std::enable_shared_from_this<Scan> {
   void release_abandoned() {
     for (const auto& cursor : schedule().take_abandoned()) {
       releasing_++;
-      release_backup_scan(client_, request_.table, cursor, [weak = weak_from_this()] {
+      const auto released = [weak = weak_from_this()] {
         if (const auto self = weak.lock()) self->releasing_--;
-      });
+      };
+      release_scan(client_, request_.table, cursor, released, /*backup=*/true);
     }
   }
 

@@ -47,7 +47,7 @@ class GatewayNode {
     }
     // Fewer sessions than tokens, so that they are evicted under faults.
     gateway_ = std::make_unique<httpgate::Gateway>(loop_, discovery, httpgate::GatewayOptions{.tokens_max = 2});
-    CHECK(gateway_->server().listen({}));
+    CHECK(gateway_->server().listen({}, nullptr));
     world.network.listen(process, [this](const std::string& from, const std::any& request, Network::Reply reply) {
       auto& link = context_of(loop_).network->shared_link(from, context_of(loop_).process->name());
       const auto socket = std::make_shared<HttpSocket>(loop_, from, link, std::move(reply));

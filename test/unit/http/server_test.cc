@@ -28,7 +28,7 @@ class HttpServer : public testing::Test {
  protected:
   void start(Options options) {
     server = std::make_unique<Server>(loop, std::move(options), [this](const auto& e) { exchanges.push_back(e); });
-    ASSERT_TRUE(server->listen(io::parse_address("127.0.0.1:0").value()));
+    ASSERT_TRUE(server->listen(io::parse_address("127.0.0.1:0").value(), nullptr));
   }
   bool eventually(const std::function<bool()>& done) { return loop.run_for(60s, done); }
   // Streams until `total` bytes are written, as fast as the connection allows.

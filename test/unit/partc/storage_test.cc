@@ -50,6 +50,7 @@ class NameStorage final : public Storage {
     TRY(before());
     return Names(objects.begin(), objects.end());
   }
+  base::Result<Sizes> list_sizes() override { return base::fail(base::Code::invalid, "a lease needs no sizes"); }
   base::Status remove(const Names& names) override {
     TRY(before());
     for (const auto& name : names) objects.erase(name);

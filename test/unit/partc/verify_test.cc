@@ -87,7 +87,7 @@ TEST(PartitionReplicas, agree_when_all_answered_and_hold_the_same) {
   p.replicas = {replica("p1", "h", 3), replica("p2", "h", 3)};
   EXPECT_TRUE(p.agree());
   p.replicas.push_back(replica("p3", "h", 3, 1));
-  EXPECT_FALSE(p.agree());
+  EXPECT_TRUE(p.agree());  // p3 has not collected a tombstone yet
   p.replicas.back() = replica("p3", "other", 3);
   EXPECT_FALSE(p.agree());
   p.replicas.back().held = base::fail(base::Code::unavailable, "down");
