@@ -11,6 +11,19 @@ namespace cantle::partc {
 
 constexpr base::Duration kLastMarkAttempt = std::chrono::seconds(20);  // which may start just before the timeout
 
+SnapshotGuard::SnapshotGuard(io::Loop& loop, Release release) {
+  release_and_wait_ = [&loop, release = std::move(release)] {
+    loop.refresh_now();  // the output may have been slow
+    (void)client::await<base::Nothing>(loop, kSlack, [&](const auto& done) { release([done] { done(base::ok()); }); });
+  };
+  daemon::before_closed_output_exit(release_and_wait_);
+}
+
+SnapshotGuard::~SnapshotGuard() {
+  daemon::before_closed_output_exit(nullptr);
+  release_and_wait_();
+}
+
 base::Result<std::unique_ptr<InstantScan>> InstantScan::open(client::Client& client, const client::MapPtr& map,
                                                              const model::ScanRequest& request,
                                                              base::Duration timeout) {
@@ -27,24 +40,11 @@ base::Result<std::unique_ptr<InstantScan>> InstantScan::open(client::Client& cli
 }
 
 InstantScan::InstantScan(io::Loop& loop, std::shared_ptr<client::InstantScan> scan, base::Duration timeout)
-    : loop_(loop), scan_(std::move(scan)), timeout_(timeout) {
-  daemon::before_closed_output_exit([this] { release(); });
-}
-
-InstantScan::~InstantScan() {
-  daemon::before_closed_output_exit(nullptr);
-  release();
-}
+    : loop_(loop), scan_(std::move(scan)), timeout_(timeout), guard_(loop, std::bind_front(&client::InstantScan::release, scan_.get())) {}
 
 base::Result<model::ScanReply> InstantScan::page(const model::ScanRequest& request) {
   return client::await<model::ScanReply>(loop_, timeout_ + model::kScanKeptIdle,
                                          [&](const auto& done) { scan_->scan(request, timeout_, done); });
-}
-
-void InstantScan::release() {
-  loop_.refresh_now();  // the output may have been slow
-  (void)client::await<base::Nothing>(loop_, kSlack,
-                                     [&](const auto& done) { scan_->release([done] { done(base::ok()); }); });
 }
 
 }  // namespace cantle::partc

@@ -62,20 +62,18 @@ void add_hex(cli::App* sub, CommonFlags& f) {
   sub->add_flag("--literal", f.literal, "Read keys exactly as written (by default %XX is one byte)")->excludes(hex);
   daemon::group_options(*sub, "Key options", "--hex --literal");
 }
+// For an option whose empty value differs from its absence.
+cli::Option* add_optional(cli::App* sub, const char* name, std::optional<std::string>& value, const std::string& says) {
+  return sub->add_option_function<std::string>(name, [&value](const std::string& text) { value = text; }, says);
+}
+
 void add_key_options(cli::App* sub, CommonFlags& f) {
   add_hex(sub, f);
-  sub->add_option_function<std::string>(
-      "--point", [&f](const std::string& text) { f.point = text; },
-      "Coordinates of the key in a spatial table (13.4,52.52)")->group("Key options");
-}
-cli::Option* add_box(cli::App* sub, std::optional<std::string>& box, const char* says) {
-  return sub->add_option_function<std::string>(
-      "--box", [&box](const std::string& text) { box = text; }, says);
+  add_optional(sub, "--point", f.point, "Coordinates of the key in a spatial table (13.4,52.52)")->group("Key options");
 }
 cli::Option* add_ttl(cli::App* sub, CommonFlags& f, const std::string& what) {
-  return sub->add_option_function<std::string>(
-      "--ttl", [&f](const std::string& text) { f.ttl = text; },
-      "Expire " + what + " after this time (30s, 5m, 7d or never; default: the table's ttl)");
+  return add_optional(sub, "--ttl", f.ttl,
+                      "Expire " + what + " after this time (30s, 5m, 7d or never; default: the table's ttl)");
 }
 void add_direct(cli::App* sub, std::string& directory, bool& index_only) {
   auto* direct = sub->add_option("--direct", directory, "Read this local data directory instead of asking a server");
@@ -194,7 +192,7 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   remove->add_flag("--escaped", f.remove.escaped, "Read %XX as one byte even if a key exists exactly as written")
       ->needs(keys)
       ->excludes("--literal", "--hex");
-  add_box(remove, f.remove.box, "Delete all records in this box and print their number")->excludes(keys);
+  add_optional(remove, "--box", f.remove.box, "Delete all records in this box and print their number")->excludes(keys);
   remove
       ->add_flag("--must-exist", f.remove.must_exist,
                  "Report keys that do not exist and exit with status 3 (quorum tables)")
@@ -223,20 +221,15 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
   auto* cas = verbs.add("cas", "Write or delete a record if a condition holds (quorum tables)", f.cas, partc::cas);
   add_table(cas, f.cas);
   cas->add_option("key", f.cas.key, "Key")->required();
-  auto* value = cas->add_option("value", f.cas.value, "New value; - for stdin");
+  auto* value = add_optional(cas, "value", f.cas.value, "New value; - for stdin");
   auto* expect = cas->add_option_group("expect", "Condition");
-  auto* expected = expect->add_option("--expect-value", f.cas.expect_value, "The key has this value");
-  expect->add_option("--expect-version", f.cas.expect_version, "The key has this version, as printed by get --json");
+  add_optional(expect, "--expect-value", f.cas.expect_value, "The key has this value");
+  add_optional(expect, "--expect-version", f.cas.expect_version, "The key has this version, as printed by get --json");
   expect->add_flag("--expect-absent", f.cas.expect_absent, "The key does not exist");
   expect->require_option(1);
   cas->add_flag("--delete", f.cas.remove, "Delete the key instead of writing a value")->excludes(value);
   add_timeout(cas, f.cas, "10s");
   add_key_options(cas, f.cas);
-  cas->callback([&f, value, expected, expect] {
-    f.cas.has_expect_version = expect->count("--expect-version") > 0;
-    f.cas.has_value = value->count() > 0;
-    f.cas.has_expect_value = expected->count() > 0;
-  });
   add_ttl(cas, f.cas, "the record")->excludes("--delete");
   add_keep_ttl(cas, f.cas.keep_ttl)->excludes("--delete");
   cas->footer(
@@ -247,15 +240,10 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
   add_table(touch, f.touch);
   touch->add_option("key", f.touch.key, "Key")->required();
   add_ttl(touch, f.touch, "the record");
-  auto* held = touch->add_option("--expect-value", f.touch.expect_value, "Only if the key has this value");
-  auto* version =
-      touch->add_option("--expect-version", f.touch.expect_version, "Only if the key has this version")->excludes(held);
+  auto* held = add_optional(touch, "--expect-value", f.touch.expect_value, "Only if the key has this value");
+  add_optional(touch, "--expect-version", f.touch.expect_version, "Only if the key has this version")->excludes(held);
   add_timeout(touch, f.touch, "10s");
   add_key_options(touch, f.touch);
-  touch->callback([&f, held, version] {
-    f.touch.has_expect_value = held->count() > 0;
-    f.touch.has_expect_version = version->count() > 0;
-  });
   touch->footer(
       "Exits with status 3 if the key does not exist, or 4 if a condition was given and fails.\n"
       "example: partc touch sessions 7f3a --ttl 30m");
@@ -304,7 +292,7 @@ void add_range(cli::App* sub, ScanFlags& f) {
   add_read_level(sub, f);
   add_timeout(sub, f, "10s");
   add_key_options(sub, f);
-  auto* box = add_box(sub, f.box, "Select only points within these inclusive bounds (5:15,47:55)");
+  auto* box = add_optional(sub, "--box", f.box, "Select only points within these inclusive bounds (5:15,47:55)");
   sub->add_flag("--stats", f.stats, "Report the requests made and the records examined on stderr")->needs(box);
 }
 
@@ -402,7 +390,7 @@ void add_watch_verb(Verbs& verbs, WatchFlags& f) {
   auto* watch = verbs.add("watch", "Print the changes of a table as they are committed", f, partc::watch);
   add_table(watch, f);
   watch->add_option("--prefix", f.prefix, "Select only keys with this prefix");
-  auto* from = watch->add_option("--from", f.from, "Resume from this cursor; @FILE reads it from a file");
+  auto* from = add_optional(watch, "--from", f.from, "Resume from this cursor; @FILE reads it from a file");
   watch->add_flag("--initial", f.initial, "Start with the current contents")->excludes(from);
   watch->add_flag("--until-synced", f.until_synced, "Exit when the watch has caught up");
   watch->add_option("--limit", f.limit, "Exit after this many changes (0: no limit)")->capture_default_str();
@@ -412,7 +400,6 @@ void add_watch_verb(Verbs& verbs, WatchFlags& f) {
   watch->add_option("--timeout", f.timeout, "Fail when a partition has been unreachable for this long")
       ->capture_default_str();
   add_hex(watch, f);
-  watch->callback([&f, from] { f.has_from = from->count() > 0; });
   watch->footer("example: partc watch orders --prefix eu/ --initial --json");
 }
 
@@ -592,10 +579,7 @@ void add_backup_verbs(Verbs& verbs, AllFlags& f) {
   restore->add_option("--as", f.restore.table, "Table name (default: as in the backup)");
   restore->add_option("--backup", f.restore.number, "Backup number (default: the newest)")
       ->check(cli::Range(1, INT32_MAX));
-  restore
-      ->add_option_function<std::string>(
-          "--at", [&f](const std::string& text) { f.restore.at = text; },
-          "Restore the state at this time (2026-03-01T14:05:00Z, '5m ago', now)")
+  add_optional(restore, "--at", f.restore.at, "Restore the state at this time (2026-03-01T14:05:00Z, '5m ago', now)")
       ->excludes("--backup");
   const auto at_or_before = [&f](const std::string& text) {
     f.restore.at = text;
@@ -607,8 +591,7 @@ void add_backup_verbs(Verbs& verbs, AllFlags& f) {
       ->excludes("--backup", "--at");
   restore->add_option("--table", f.restore.tables, "Restore this table of an archive; may be repeated (default: all)")
       ->allow_extra_args(false);
-  restore->add_option_function<std::string>(
-      "--prefix", [&f](const std::string& text) { f.restore.prefix = text; }, "Restore only keys with this prefix");
+  add_optional(restore, "--prefix", f.restore.prefix, "Restore only keys with this prefix");
   add_hex(restore, f.restore);
   restore->add_option("--replicas", f.restore.replicas, "Replica count (default: as in the backup)")
       ->check(cli::Range(1, 9));

@@ -96,39 +96,14 @@ client::PageSource naming(client::PageSource pages) {
   };
 }
 
-// Releases the snapshot of a consistent scan that ends early: at its limit, on an error, or when stdout is closed.
-class SnapshotGuard {
- public:
-  SnapshotGuard(client::Client& client, std::string table) : client_(client), table_(std::move(table)) {
-    daemon::before_closed_output_exit([this] { release(); });
-  }
-  ~SnapshotGuard() {
-    daemon::before_closed_output_exit(nullptr);
-    release();
-  }
-  SnapshotGuard(const SnapshotGuard&) = delete;
-  SnapshotGuard& operator=(const SnapshotGuard&) = delete;
-
-  client::PageSource following(client::PageSource pages) {
-    return [this, pages = std::move(pages)](const model::ScanRequest& request) {
-      auto page = pages(request);
-      if (page) cursor_ = page->cursor;
-      return page;
-    };
-  }
-
- private:
-  void release() {
-    client_.loop().refresh_now();  // the output may have been slow
-    static_cast<void>(client::await<base::Nothing>(client_.loop(), kSlack, [&](const auto& done) {
-      client::release_scan(client_, table_, cursor_, [done] { done(base::ok()); });
-    }));
-  }
-
-  client::Client& client_;
-  const std::string table_;
-  std::string cursor_;
-};
+// Keeps the cursor of the last page in `cursor`.
+client::PageSource following(client::PageSource pages, std::string& cursor) {
+  return [&cursor, pages = std::move(pages)](const model::ScanRequest& request) {
+    auto page = pages(request);
+    if (page) cursor = page->cursor;
+    return page;
+  };
+}
 
 // Null if the scan has to take a snapshot of each partition as it reaches it.
 base::Result<std::unique_ptr<InstantScan>> open_instant(Tool& tool, client::Client& client,
@@ -146,6 +121,7 @@ base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& 
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   client::PageSource pages;
   std::unique_ptr<Direct> direct;
+  std::string cursor;
   std::optional<SnapshotGuard> snapshot;
   std::unique_ptr<InstantScan> instant;
   if (!flags.direct.empty() && flags.consistent)
@@ -163,10 +139,12 @@ base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& 
     if (flags.consistent) {
       TRY_ASSIGN(instant, open_instant(tool, *c, request, timeout));
     }
-    if (instant)
+    if (instant) {
       pages = naming(std::bind_front(&InstantScan::page, instant.get()));
-    else if (flags.consistent)
-      pages = naming(snapshot.emplace(*c, flags.table).following(std::move(pages)));
+    } else if (flags.consistent) {
+      snapshot.emplace(c->loop(), [&, c](const auto& done) { client::release_scan(*c, flags.table, cursor, done); });
+      pages = naming(following(std::move(pages), cursor));
+    }
   }
   if (!flags.after.empty()) {
     TRY_ASSIGN(auto key, parse_key(flags.after, flags));
@@ -231,17 +209,12 @@ void print_count(Tool& tool, const char* name, uint64_t count) {
 
 base::Result<int> scan(Tool& tool, const ScanFlags& flags) {
   TRY_ASSIGN(const auto columns, key_columns(tool, flags));
-  if (flags.keys_only) {
-    RecordPrinter out(tool, columns.header({"version"}), flags.show_ttl);
-    TRY(walk(tool, flags, [&](const model::ScanRecord& r) {
-      out.row(columns.row(r.key, {to_string(r.version)}), r.expires_ms);
-      return base::Result<bool>(!daemon::output_closed());
-    }));
-    return daemon::kExitDone;
-  }
-  RecordPrinter out(tool, columns.header({"value", "version"}), flags.show_ttl);
+  const auto header = flags.keys_only ? columns.header({"version"}) : columns.header({"value", "version"});
+  RecordPrinter out(tool, header, flags.show_ttl);
   TRY(walk(tool, flags, [&](const model::ScanRecord& r) {
-    out.row(columns.row(r.key, {daemon::Bytes{r.value}, to_string(r.version)}), r.expires_ms);
+    out.row(flags.keys_only ? columns.row(r.key, {to_string(r.version)})
+                            : columns.row(r.key, {daemon::Bytes{r.value}, to_string(r.version)}),
+            r.expires_ms);
     return base::Result<bool>(!daemon::output_closed());
   }));
   return daemon::kExitDone;

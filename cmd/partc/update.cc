@@ -56,12 +56,12 @@ void print(const Update& u, const model::WriteReply& reply) {
 base::Result<model::Expect> parse_expect(const CasFlags& flags) {
   model::Expect expect;
   expect.absent = flags.expect_absent;
-  if (flags.has_expect_value) expect.value = flags.expect_value;
-  if (flags.has_expect_version) {
-    const auto raw = base::from_hex(flags.expect_version);
+  expect.value = flags.expect_value;
+  if (flags.expect_version) {
+    const auto raw = base::from_hex(*flags.expect_version);
     const auto version = raw ? model::Version::from_bytes(*raw) : base::fail(raw.error());
     if (!version)
-      return base::fail(Code::usage, "--expect-version '" + flags.expect_version + "': " + version.error().text);
+      return base::fail(Code::usage, "--expect-version '" + *flags.expect_version + "': " + version.error().text);
     expect.version = *version;
   }
   return expect;
@@ -98,11 +98,12 @@ base::Result<int> report(const Update& u, const std::string& table, bool has_con
 }  // namespace
 
 base::Result<int> cas(Tool& tool, const CasFlags& flags) {
-  if (flags.has_value == flags.remove) return base::fail(Code::usage, "cas requires either a value or --delete");
+  if (flags.value.has_value() == flags.remove)
+    return base::fail(Code::usage, "cas requires either a value or --delete");
   TRY_ASSIGN(const auto expect, parse_expect(flags));
   std::optional<std::string> value;
-  if (!flags.remove) {
-    TRY_ASSIGN(value, parse_value(flags.value));
+  if (flags.value) {
+    TRY_ASSIGN(value, parse_value(*flags.value));
   }
   TRY_ASSIGN(const auto u, Update::of(tool, flags, flags.key, flags.keep_ttl));
   if (value) TRY(refuse_tree_record({u.client, flags.table, u.options.timeout}, u.key, *value));

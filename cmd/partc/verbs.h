@@ -41,8 +41,8 @@ base::Result<int> batch(Tool& tool, const BatchFlags& flags);
 
 // --- update.cc: quorum tables only
 struct CasFlags : CommonFlags {
-  std::string key, value, expect_value, expect_version;
-  bool has_value = false, has_expect_value = false, has_expect_version = false;
+  std::string key;
+  std::optional<std::string> value{}, expect_value{}, expect_version{};
   bool expect_absent = false, remove = false, keep_ttl = false;
 };
 base::Result<int> cas(Tool& tool, const CasFlags& flags);

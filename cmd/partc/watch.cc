@@ -31,16 +31,16 @@ void stop_watching(int) {
 }
 
 base::Result<model::WatchOptions> watch_options(const WatchFlags& flags) {
-  model::WatchOptions options{.from = flags.from, .initial = flags.initial};
+  model::WatchOptions options{.from = flags.from.value_or(""), .initial = flags.initial};
   TRY_ASSIGN(options.prefix, parse_key(flags.prefix, flags));
   TRY_ASSIGN(options.timeout, daemon::parse_duration(flags.timeout));
-  if (flags.from.starts_with('@')) {
-    TRY_ASSIGN(options.from, daemon::read_text(flags.from.substr(1), proto::watch::kCursorTextMax));
+  if (options.from.starts_with('@')) {
+    TRY_ASSIGN(options.from, daemon::read_text(options.from.substr(1), proto::watch::kCursorTextMax));
     std::erase(options.from, '\n');
     options.from = std::string(base::trim_blanks(options.from));
   }
   // Starting from now instead would hide a gap.
-  if (flags.has_from && options.from.empty())
+  if (flags.from && options.from.empty())
     return base::fail(base::Code::usage, "the cursor in --from is empty; omit --from to start a new watch");
   return options;
 }

@@ -6,8 +6,9 @@
 namespace cantle::partc {
 
 struct WatchFlags : CommonFlags {
-  std::string prefix, from;
-  bool has_from = false, initial = false, until_synced = false, cursors = false, stored = false;
+  std::string prefix;
+  std::optional<std::string> from{};
+  bool initial = false, until_synced = false, cursors = false, stored = false;
   uint64_t limit = 0;
 };
 base::Result<int> watch(Tool& tool, const WatchFlags& flags);
