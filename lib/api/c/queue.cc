@@ -7,6 +7,7 @@
 #include <deque>
 
 #include "lib/api/c/future.h"
+#include "lib/base/fd.h"
 
 namespace cantle::capi {
 namespace {
@@ -14,19 +15,13 @@ namespace {
 // Invariant: the descriptor is readable exactly while there are tags.
 class TagQueue {
  public:
-  TagQueue() = default;
-  TagQueue(const TagQueue&) = delete;
-  TagQueue& operator=(const TagQueue&) = delete;
-  ~TagQueue() {
-    if (fd_ >= 0) ::close(fd_);
-  }
 
-  int fd() const { return fd_; }
+  int fd() const { return fd_.get(); }
 
   void push(uint64_t tag) {
     const std::lock_guard lock(mutex_);
     tags_.push_back(tag);
-    if (tags_.size() == 1) eventfd_write(fd_, 1);
+    if (tags_.size() == 1) eventfd_write(fd(), 1);
   }
 
   size_t take(uint64_t* out, size_t capacity) {
@@ -34,12 +29,12 @@ class TagQueue {
     const size_t count = std::min(capacity, tags_.size());
     std::copy_n(tags_.begin(), count, out);
     tags_.erase(tags_.begin(), tags_.begin() + static_cast<ptrdiff_t>(count));
-    if (eventfd_t signals = 0; count != 0 && tags_.empty()) eventfd_read(fd_, &signals);
+    if (eventfd_t signals = 0; count != 0 && tags_.empty()) eventfd_read(fd(), &signals);
     return count;
   }
 
  private:
-  const int fd_ = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+  const base::Fd fd_{eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
   std::mutex mutex_;
   std::deque<uint64_t> tags_;
 };

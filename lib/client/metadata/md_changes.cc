@@ -13,19 +13,13 @@ using base::Code;
 
 // The same change id goes to one metadata server after the other. What an earlier one may still be at makes a refusal
 // of a later one uncertain, until that server says that it is not.
-struct Attempt : std::enable_shared_from_this<Attempt> {
-  std::weak_ptr<MdClient::Core> core;
+struct Attempt : MdRounds<Attempt> {
   model::MdChange request;
-  std::string params;
   bool creates = false;
   bool known = true;  // in the first round
-  base::Instant deadline;
   MdClient::Done<model::MdChangeReply> done;
-  std::vector<model::ServerId> list;
   size_t at = 0;
-  MdBackoff backoff;
   std::set<model::ServerId> unsure;  // asked, and no answer came
-  base::Error last{Code::unavailable, "no metadata server responded"};
 
   // The metadata server gates only the formats that a map records, and one of the previous release refuses a newer
   // change without naming the cause. Any other outcome of this check is left to the server.
@@ -136,9 +130,9 @@ struct Attempt : std::enable_shared_from_this<Attempt> {
       unsure.erase(who);
       return refused(error);
     }
-    const auto pause = backoff.next(c.random);
+    const auto pause = next_pause(c.random);
     if (c.now() + pause >= deadline) return out_of_time();
-    c.after(pause, [self = shared_from_this(), error] { self->refused(error); });
+    c.timers.after(pause, [self = shared_from_this(), error] { self->refused(error); });
   }
 
   void out_of_time() {
@@ -147,14 +141,6 @@ struct Attempt : std::enable_shared_from_this<Attempt> {
                       "change " + to_string(request.change) + " may have been committed: " + last.text);
     error.detail = to_string(request.change);
     done(base::fail(std::move(error)));
-  }
-
-  void wait() {
-    const auto c = core.lock();
-    if (!c) return;
-    const auto pause = backoff.next(c->random);
-    if (c->now() + pause >= deadline) return out_of_time();
-    c->after(pause, [self = shared_from_this()] { self->begin(); });
   }
 };
 

@@ -24,8 +24,6 @@ bool worth_asking_another(Code code) {
 
 // --- the core -------------------------------------------------------------------------------------------------
 
-void MdClient::Core::after(base::Duration delay, std::function<void()> fn) { timers.after(delay, std::move(fn)); }
-
 void MdClient::Core::read_config(const std::string& table, base::Instant deadline, Done<model::TableConfig> done) {
   const auto d = coord::distribution(model::Keyspace::range, table);
   const auto path = layout.config(d);
@@ -33,7 +31,7 @@ void MdClient::Core::read_config(const std::string& table, base::Instant deadlin
     const auto self = weak.lock();
     if (!self) return;
     if (self->now() + kMdRetryFirst >= deadline) return then(base::fail(std::move(error)));
-    self->after(kMdRetryFirst, [self_weak = weak, table, deadline, then = std::move(then)] {
+    self->timers.after(kMdRetryFirst, [self_weak = weak, table, deadline, then = std::move(then)] {
       if (const auto s = self_weak.lock()) s->read_config(table, deadline, then);
     });
   };
@@ -149,8 +147,7 @@ void MdClient::Core::members(const std::string& table, bool known, base::Instant
               });
 }
 
-void MdClient::Core::with_peer(const model::ServerId& to, base::Duration,
-                               std::function<void(base::Result<rpc::Peer*>)> done) {
+void MdClient::Core::with_peer(const model::ServerId& to, std::function<void(base::Result<rpc::Peer*>)> done) {
   const auto there = peers.find(to);
   if (there != peers.end() && (preconnected.erase(to) != 0 || there->second->connected()))
     return done(there->second.get());
@@ -175,7 +172,7 @@ void MdClient::Core::query(const model::ServerId& to, std::string method, std::s
     if (!reply && reply.error().code == Code::outcome_unknown) reply.error().code = Code::unavailable;
     done(std::move(reply));
   };
-  with_peer(to, stall,
+  with_peer(to,
             [method = std::move(method), params = std::move(params), stall, received](base::Result<rpc::Peer*> peer) {
               if (!peer) return received(base::fail(std::move(peer).error()));
               (*peer)->request(method, params, {kLargeReplyTimeout, stall, true}, received);
@@ -184,7 +181,7 @@ void MdClient::Core::query(const model::ServerId& to, std::string method, std::s
 
 void MdClient::Core::call(const model::ServerId& to, std::string_view method, std::string_view params,
                           base::Duration timeout, Done<std::string_view> done) {
-  with_peer(to, timeout,
+  with_peer(to,
             [method = std::string(method), params = std::string(params), timeout,
              done = std::move(done)](base::Result<rpc::Peer*> peer) {
               if (!peer) return done(base::fail(std::move(peer).error()));
@@ -195,15 +192,10 @@ void MdClient::Core::call(const model::ServerId& to, std::string_view method, st
 namespace {
 
 // Asks one member after the other, round after round.
-struct Round : std::enable_shared_from_this<Round> {
-  std::weak_ptr<MdClient::Core> core;
+struct Round : MdRounds<Round> {
   std::string table, method, params;
-  base::Instant deadline;
   MdClient::Done<std::string_view> done;
-  std::vector<model::ServerId> list;
   size_t at = 0;
-  MdBackoff backoff;
-  base::Error last{Code::unavailable, "no metadata server responded"};
   bool known = true;  // in the first round
 
   void begin() {
@@ -228,7 +220,7 @@ struct Round : std::enable_shared_from_this<Round> {
     if (at >= list.size()) return wait();
     const auto to = list[at++];
     const auto left = deadline - c->now();
-    if (left <= base::Duration::zero()) return done(base::fail(last));
+    if (left <= base::Duration::zero()) return out_of_time();
     c->call(to, method, params, std::min<base::Duration>(left, kMdAttempt),
             [self = shared_from_this(), to](base::Result<std::string_view> reply) {
               const auto again = self->core.lock();
@@ -244,13 +236,7 @@ struct Round : std::enable_shared_from_this<Round> {
               self->next();
             });
   }
-  void wait() {
-    const auto c = core.lock();
-    if (!c) return;
-    const auto pause = backoff.next(c->random);
-    if (c->now() + pause >= deadline) return done(base::fail(last));
-    c->after(pause, [self = shared_from_this()] { self->begin(); });
-  }
+  void out_of_time() { done(base::fail(last)); }
 };
 
 }  // namespace

@@ -44,8 +44,6 @@ struct MdClient::Core : std::enable_shared_from_this<MdClient::Core> {
   size_t tables_kept = 0;                             // by the last forget_dropped()
 
   base::Instant now() { return loop.now(); }
-  // `fn` later, unless the client is gone by then.
-  void after(base::Duration delay, std::function<void()> fn);
 
   void read_config(const std::string& table, base::Instant deadline, Done<model::TableConfig> done);
   // Removes dropped tables from the caches, each time that these have doubled.
@@ -67,7 +65,7 @@ struct MdClient::Core : std::enable_shared_from_this<MdClient::Core> {
   void call(const model::ServerId& to, std::string_view method, std::string_view params, base::Duration timeout,
             Done<std::string_view> done);
   // The address of a server, looked up anew when it is not known.
-  void with_peer(const model::ServerId& to, base::Duration timeout, std::function<void(base::Result<rpc::Peer*>)> done);
+  void with_peer(const model::ServerId& to, std::function<void(base::Result<rpc::Peer*>)> done);
 
   // A question that any member can answer: asked around until the deadline.
   void ask(const std::string& table, std::string method, std::string params, base::Instant deadline,
@@ -76,31 +74,39 @@ struct MdClient::Core : std::enable_shared_from_this<MdClient::Core> {
   void ask_for(const std::string& table, std::string method, std::string params, base::Instant deadline,
                Done<Reply> done) {
     ask(table, std::move(method), std::move(params), deadline,
-        [done = std::move(done)](base::Result<std::string_view> bytes) {
-          if (!bytes) return done(base::fail(std::move(bytes).error()));
-          done(wire::decode<Reply>(*bytes));
-        });
+        [done = std::move(done)](const auto& bytes) { done(bytes.and_then(wire::decode<Reply>)); });
   }
   template <class Reply>
   void call_for(const model::ServerId& to, std::string_view method, std::string_view params, base::Duration timeout,
                 Done<Reply> done) {
-    call(to, method, params, timeout, [done = std::move(done)](base::Result<std::string_view> bytes) {
-      if (!bytes) return done(base::fail(std::move(bytes).error()));
-      done(wire::decode<Reply>(*bytes));
-    });
+    call(to, method, params, timeout,
+         [done = std::move(done)](const auto& bytes) { done(bytes.and_then(wire::decode<Reply>)); });
   }
 };
 
-// Waits between rounds, doubled and jittered.
-class MdBackoff {
- public:
-  base::Duration next(base::Random& random) {
-    const auto wait = backoff_.next();
-    return wait / 2 + base::Duration(static_cast<int64_t>(random.below(static_cast<uint64_t>(wait.count() / 2 + 1))));
+// A request that goes to the metadata servers in rounds. `Self` has begin(), which starts a round, and out_of_time().
+template <class Self>
+struct MdRounds : std::enable_shared_from_this<Self> {
+  std::weak_ptr<MdClient::Core> core;
+  base::Instant deadline;
+  std::vector<model::ServerId> list;  // of this round
+  base::Error last{base::Code::unavailable, "no metadata server responded"};
+  base::Backoff backoff{kMdRetryFirst, kMdRetryMost};
+
+  // Doubled each time, and jittered.
+  base::Duration next_pause(base::Random& random) {
+    const auto most = backoff.next();
+    return most / 2 + base::Duration(static_cast<int64_t>(random.below(static_cast<uint64_t>(most.count() / 2 + 1))));
   }
 
- private:
-  base::Backoff backoff_{kMdRetryFirst, kMdRetryMost};
+  // Starts the next round after a pause, if there is time for it.
+  void wait() {
+    const auto c = core.lock();
+    if (!c) return;
+    const auto pause = next_pause(c->random);
+    if (c->now() + pause >= deadline) return static_cast<Self*>(this)->out_of_time();
+    c->timers.after(pause, [self = this->shared_from_this()] { self->begin(); });
+  }
 };
 
 // Whether another server may answer better.

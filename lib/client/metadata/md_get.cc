@@ -10,22 +10,17 @@ namespace {
 using base::Code;
 
 // Rounds of: read TableConfig (unless stale_ok and the service is away), md.get, md.fetch for what is missing.
-struct Get : std::enable_shared_from_this<Get> {
-  std::weak_ptr<MdClient::Core> core;
+struct Get : MdRounds<Get> {
   std::string table;
   model::TxnSeq at_least;
-  base::Instant deadline;
   base::Duration stall{};  // once a server is delivering the map, only a lack of progress ends the transfer
   bool stale_ok = false;
   MdClient::Done<MdClient::MapPtr> done;
 
   std::optional<model::TableConfig> config;
-  std::vector<model::ServerId> list;
   std::set<model::ServerId> replied;  // in this round
   model::ServerId source;
   size_t denied = 0;  // servers that refused our credentials in this round
-  MdBackoff backoff;
-  base::Error last{Code::unavailable, "no metadata server responded"};
   model::MdGetReply reply;
   wire::NodeHash root{};
   std::map<wire::NodeHash, std::string> nodes;
@@ -190,13 +185,7 @@ struct Get : std::enable_shared_from_this<Get> {
     done(file.map);
   }
 
-  void wait() {
-    const auto c = core.lock();
-    if (!c) return;
-    const auto pause = backoff.next(c->random);
-    if (c->now() + pause >= deadline) return fail(last);
-    c->after(pause, [self = shared_from_this()] { self->begin(); });
-  }
+  void out_of_time() { done(base::fail(last)); }
 };
 
 }  // namespace

@@ -15,6 +15,15 @@ namespace cantle::client {
 
 // Performs the effects of the state machine.
 class Watch::Driver : public std::enable_shared_from_this<Driver> {
+ // Does nothing once the watch is gone, and keeps the driver alive during the call. It precedes its callers because
+  // its return type is deduced.
+  template <class Function>
+  auto guarded(Function function) {
+    return [weak = weak_from_this(), function = std::move(function)](const auto&... args) {
+      if (const auto alive = weak.lock()) function(args...);
+    };
+  }
+
  public:
   Driver(Client& client, std::string table, const model::WatchOptions& options, std::function<void()> on_ready)
       : client_(client),
@@ -32,21 +41,6 @@ class Watch::Driver : public std::enable_shared_from_this<Driver> {
   }
 
  private:
-  // Does nothing once the watch is gone, and keeps the driver alive during the call.
-  template <class Function>
-  struct Guarded {
-    std::weak_ptr<Driver> driver;
-    Function function;
-    template <class... Args>
-    void operator()(Args&&... args) const {
-      if (const auto alive = driver.lock()) function(std::forward<Args>(args)...);
-    }
-  };
-  template <class Function>
-  Guarded<Function> guarded(Function function) {
-    return {weak_from_this(), std::move(function)};
-  }
-
   void notify() {
     step_soon();
     on_ready_();
