@@ -4,7 +4,6 @@
 #include "lib/client/transport/connections.h"
 #include "lib/daemon/json.h"
 #include "lib/io/loop.h"
-#include "lib/model/key_mapping.h"
 #include "lib/model/messages/limit_messages.h"
 #include "lib/wire/client_request.h"
 

@@ -1,11 +1,9 @@
 // route, tables, status: what there is, and who serves it.
-#include <algorithm>
 #include <cstdio>
 
 #include "cmd/partc/msgpack_json.h"
 #include "cmd/partc/points.h"
 #include "cmd/partc/verbs.h"
-#include "lib/base/bytes.h"
 #include "lib/client/await.h"
 #include "lib/client/bulk.h"
 #include "lib/daemon/duration.h"

@@ -2,7 +2,6 @@
 // how long it was, in microseconds. So that the gaps of one moment (a split) can be set beside those before.
 #pragma once
 
-#include <memory>
 #include <optional>
 #include <string>
 

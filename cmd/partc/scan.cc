@@ -14,7 +14,6 @@
 #include "cmd/partc/verbs.h"
 #include "lib/base/bytes.h"
 #include "lib/base/text.h"
-#include "lib/client/await.h"
 #include "lib/client/bulk.h"
 #include "lib/client/scan_release.h"
 #include "lib/daemon/duration.h"

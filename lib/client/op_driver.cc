@@ -16,7 +16,6 @@
 namespace cantle::client {
 
 using base::Code;
-using base::Error;
 namespace driver = proto::driver;
 
 namespace {

@@ -12,10 +12,8 @@
 
 #include <functional>
 #include <map>
-#include <string>
 #include <vector>
 
-#include "lib/base/lifetime.h"
 #include "lib/base/result.h"
 #include "lib/coord/coord.h"
 #include "lib/coord/directory_cache.h"

@@ -1,7 +1,5 @@
 #include "cmd/partc/backup/target.h"
 
-#include <algorithm>
-
 #include "cmd/partc/bulk/pages.h"
 #include "lib/client/await.h"
 #include "lib/client/groups.h"

@@ -16,7 +16,6 @@
 #pragma once
 
 #include <functional>
-#include <memory>
 #include <string>
 
 #include "cmd/partc/bulk/input_feed.h"

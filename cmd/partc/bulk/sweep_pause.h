@@ -4,9 +4,6 @@
 // parts of a dump. See cantle-redis-format(5).
 #pragma once
 
-#include <functional>
-#include <string>
-
 #include "cmd/partc/bulk/load.h"
 #include "lib/io/timer.h"
 

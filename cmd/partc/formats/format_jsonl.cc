@@ -7,7 +7,6 @@
 #include "lib/base/printable.h"
 #include "lib/base/text.h"
 #include "lib/base/utf8.h"
-#include "lib/client/json/json.h"
 
 namespace cantle::client {
 namespace {

@@ -2,7 +2,6 @@
 
 #include <absl/strings/str_join.h>
 
-#include <algorithm>
 #include <cctype>
 #include <sstream>
 

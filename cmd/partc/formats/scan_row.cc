@@ -1,7 +1,6 @@
 #include "cmd/partc/formats/scan_row.h"
 
 #include <algorithm>
-#include <vector>
 
 #include "cmd/partc/formats/format.h"
 #include "lib/base/bytes.h"

@@ -1,7 +1,5 @@
 #include "cmd/partc/mirror/standby.h"
 
-#include <algorithm>
-
 #include "cmd/partc/backup/logic/omission.h"
 #include "cmd/partc/backup/target.h"
 #include "cmd/partc/mirror/coverage.h"

@@ -1,7 +1,6 @@
 // Reads the pages of one Redis key from a live table.
 #pragma once
 
-#include <functional>
 #include <map>
 
 #include "cmd/partc/bulk/pages.h"

@@ -9,7 +9,6 @@
 #include <functional>
 #include <memory>
 #include <span>
-#include <utility>
 #include <variant>
 
 #include "cmd/respgate/changes/event_list.h"

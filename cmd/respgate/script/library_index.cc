@@ -1,7 +1,5 @@
 #include "cmd/respgate/script/library_index.h"
 
-#include <algorithm>
-
 #include "cmd/respgate/protocol/numbers.h"
 #include "lib/base/text.h"
 

@@ -1,6 +1,5 @@
 #include "cmd/respgate/script/lua_image.h"
 
-#include <algorithm>
 #include <cstddef>
 #include <functional>
 #include <utility>

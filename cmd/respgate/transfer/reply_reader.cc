@@ -1,7 +1,5 @@
 #include "cmd/respgate/transfer/reply_reader.h"
 
-#include <utility>
-
 #include "cmd/respgate/protocol/parser.h"
 
 namespace cantle::respgate::transfer {

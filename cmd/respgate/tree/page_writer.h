@@ -3,7 +3,6 @@
 
 #include <functional>
 #include <string>
-#include <vector>
 
 #include "cmd/respgate/tree/page_source.h"
 #include "lib/base/random.h"

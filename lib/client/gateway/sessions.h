@@ -5,6 +5,8 @@
 //   * There are at most `limit` sessions. A session is destroyed only while it has no lease, or with the pool.
 #pragma once
 
+#include <optional>
+
 #include "lib/base/bytes.h"
 #include "lib/client/client.h"
 

@@ -1,7 +1,5 @@
 #include "cmd/partc/backup/ranges/range_reader.h"
 
-#include <algorithm>
-
 #include "cmd/partc/backup/files.h"
 #include "lib/base/printable.h"
 

@@ -1,5 +1,4 @@
 // XREAD and XREADGROUP.
-#include <algorithm>
 
 #include "cmd/respgate/commands/streams/streams.h"
 

@@ -1,8 +1,5 @@
 #include "lib/client/txn/logic/read_stamp.h"
 
-#include <utility>
-
-#include "lib/base/bytes.h"
 #include "lib/client/scan/logic/token.h"
 #include "lib/model/space/point.h"
 
