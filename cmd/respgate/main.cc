@@ -36,19 +36,13 @@ struct Flags {
   std::vector<std::string> local_servers;
 };
 
-base::Result<base::Duration> duration_flag(const char* name, const std::string& text) {
-  auto duration = daemon::parse_duration(text);
-  if (!duration) return base::fail(std::move(duration).error().wrap(name));
-  return *duration;
-}
-
 base::Result<Options> server_options(const Flags& flags) {
   auto options = flags.options;
   options.buffered_bytes_max = flags.max_buffer_mib << 20;
   TRY_ASSIGN(options.timeout, gateway::positive_duration("--timeout", flags.timeout));
-  TRY_ASSIGN(options.idle_timeout, duration_flag("--idle-timeout", flags.idle_timeout));
-  TRY_ASSIGN(options.full_sweep_interval, duration_flag("--full-sweep-interval", flags.full_sweep_interval));
-  TRY_ASSIGN(options.sweep_interval, duration_flag("--sweep-interval", flags.sweep_interval));
+  TRY_ASSIGN(options.idle_timeout, gateway::duration_flag("--idle-timeout", flags.idle_timeout));
+  TRY_ASSIGN(options.full_sweep_interval, gateway::duration_flag("--full-sweep-interval", flags.full_sweep_interval));
+  TRY_ASSIGN(options.sweep_interval, gateway::duration_flag("--sweep-interval", flags.sweep_interval));
   options.order_by_slot = flags.pipeline_order == "slot";
   for (const auto& name : options.sentinel_names)
     if (!is_service_name(name))

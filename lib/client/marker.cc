@@ -83,9 +83,7 @@ void Marker::send(model::MarkRequest request, const Done<model::Mark>& done) con
   const auto server = any_server(client_);
   if (!server) return done(base::fail(server.error()));
   client_.call(*server, request.fence != 0 ? kRpc.fence : kRpc.mark, wire::encode(request), mark_time_limit(lapse_ms_),
-               [done](const base::Result<std::string_view>& bytes) {
-                 done(bytes ? wire::decode<model::Mark>(*bytes) : base::fail(bytes.error()));
-               });
+               [done](const auto& bytes) { done(bytes.and_then(wire::decode<model::Mark>)); });
 }
 
 base::Result<model::Mark> Marker::conclude(base::Result<model::Mark> mark, base::Instant sent, bool time_only) {

@@ -27,7 +27,6 @@ class Archive {
   static base::Result<std::optional<Archive>> find(const StoragePtr& root);
   // not_found: there is no segment.
   static base::Result<Archive> open(const StoragePtr& root);
-  static base::Result<Archive> open(const std::string& local_path) { return open(storage::open_local(local_path)); }
   // Creates the directory if necessary and locks out other writers. conflict: it belongs to another cluster.
   static base::Result<Archive> open_for_writing(const StoragePtr& root, const model::ClusterUuid& cluster);
 

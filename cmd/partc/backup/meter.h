@@ -13,8 +13,7 @@ namespace cantle::backup {
 class Meter {
  public:
   // `total` is 0 if unknown.
-  Meter(bool asked, std::string phase, uint64_t total) : Meter(asked, std::move(phase), total, "records") {}
-  Meter(bool asked, std::string phase, uint64_t total, std::string unit)
+  Meter(bool asked, std::string phase, uint64_t total, std::string unit = "records")
       : line_(asked), phase_(std::move(phase)), unit_(std::move(unit)), total_(total) {}
   ~Meter() {
     if (line_.on()) show();

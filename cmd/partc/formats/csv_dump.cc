@@ -1,5 +1,7 @@
 #include "cmd/partc/formats/csv_dump.h"
 
+#include <absl/strings/str_join.h>
+
 #include <algorithm>
 
 #include "lib/base/text.h"
@@ -64,9 +66,7 @@ std::string csv_dump_header(bool spatial) {
 }
 
 bool is_csv_dump_header(const std::vector<std::string>& cells, bool spatial) {
-  std::string line;
-  for (const auto& cell : cells) line.append(line.empty() ? "" : ",").append(cell);
-  return cells.size() == (spatial ? 6 : 5) && line + "\n" == csv_dump_header(spatial);
+  return cells.size() == (spatial ? 6 : 5) && absl::StrJoin(cells, ",") + "\n" == csv_dump_header(spatial);
 }
 
 void write_csv_dump_row(std::string_view key, std::string_view point, std::string_view value,

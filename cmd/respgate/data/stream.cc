@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/bytes.h"
+#include "lib/model/prefix.h"
 
 namespace cantle::respgate {
 
@@ -74,9 +75,7 @@ struct StreamRanks {
 
 // `prefix` starts with a letter.
 StreamRanks ranks_with_prefix(const Tree& tree, const std::string& prefix) {
-  auto after = prefix.substr(0, prefix.find_last_not_of('\xff') + 1);
-  after.back() = static_cast<char>(after.back() + 1);
-  return {tree.lower_bound(prefix), tree.lower_bound(after)};
+  return {tree.lower_bound(prefix), tree.lower_bound(model::prefix_keys(prefix).end)};
 }
 
 // Visits the keys without their prefix, and the values.

@@ -1,7 +1,8 @@
 #include "cmd/respgate/rdb/aof.h"
 
+#include <absl/strings/ascii.h>
+
 #include <algorithm>
-#include <cctype>
 #include <map>
 #include <utility>
 
@@ -15,18 +16,13 @@ namespace {
 constexpr uint64_t kLoggedCommandBytesMax = uint64_t{2} << 30;
 constexpr size_t kLogLineBytesMax = 1024;
 
-std::string in_lower_case(std::string text) {
-  for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return text;
-}
-
 // A line is pairs of names and values, quoted like an inline command. Empty if it is malformed.
 std::map<std::string, std::string> manifest_fields(std::string_view line) {
   Parser parser;
   parser.feed(std::string(line) + '\n');
   const auto words = parser.next().value_or(std::nullopt).value_or(Args());
   std::map<std::string, std::string> fields;
-  for (size_t i = 0; i < words.size() && words.size() % 2 == 0; i += 2) fields[in_lower_case(words[i])] = words[i + 1];
+  for (size_t i = 0; i < words.size() && words.size() % 2 == 0; i += 2) fields[absl::AsciiStrToLower(words[i])] = words[i + 1];
   return fields;
 }
 
@@ -36,7 +32,7 @@ bool at_commands(Input& in) { return !in.at_end() && (in.peek() == '*' || in.pee
 
 base::Result<std::optional<Args>> CommandReader::next() {
   while (auto command = read_command()) {
-    const auto& name = command->front() = in_lower_case(std::move(command->front()));
+    const auto& name = command->front() = absl::AsciiStrToLower(command->front());
     const bool delimiter = name == "multi" || name == "exec";
     if (delimiter) in_multi_ = name == "multi";
     if (!in_multi_) complete_ = in_.offset();

@@ -19,9 +19,6 @@ constexpr size_t kUncheckedBytesMax = size_t{1} << 20;
 
 }  // namespace
 
-LuaState::LuaState(size_t& total_memory, uint64_t& instructions, std::function<bool()> may_continue)
-    : LuaState(total_memory, instructions, std::move(may_continue), nullptr) {}
-
 LuaState::LuaState(size_t& total_memory, uint64_t& instructions, std::function<bool()> may_continue,
                    std::shared_ptr<LuaImage> image)
     : total_memory_(total_memory),

@@ -20,10 +20,9 @@ class LuaState {
   enum class Stop : uint8_t { none, owner, instructions, memory, total_memory };
 
   // The counters are shared with other states. `may_continue` is called regularly; it may suspend but must not throw.
-  LuaState(size_t& total_memory, uint64_t& instructions, std::function<bool()> may_continue);
   // Restores the image if it is saved, and otherwise builds the interpreter in it. It may be null.
   LuaState(size_t& total_memory, uint64_t& instructions, std::function<bool()> may_continue,
-           std::shared_ptr<LuaImage> image);
+           std::shared_ptr<LuaImage> image = nullptr);
   ~LuaState();
   LuaState(const LuaState&) = delete;
   LuaState& operator=(const LuaState&) = delete;

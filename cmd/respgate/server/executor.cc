@@ -257,8 +257,7 @@ void Executor::start(UnitJob job, TxnTraits* traits) {
   const auto started = fibers_.start(
       [this, traits, &state = *run](Fiber& fiber) {
         ClusterStore store(state.work.table, fiber, resources, state.work.deadline);
-        TxnTraits unused;
-        state.written = run_transaction(store, std::move(state.work.units), traits != nullptr ? *traits : unused);
+        state.written = run_transaction(store, std::move(state.work.units), traits);
       },
       [this, run] {
         // First, so that blocked clients are served before the writer's next command.

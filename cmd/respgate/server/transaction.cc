@@ -328,13 +328,9 @@ void trim_to_group(std::vector<Unit*>& units) {
   units.erase(std::max(alone, units.begin() + 1), units.end());
 }
 
-std::vector<std::string> run_transaction(Store& store, std::vector<Unit*> units) {
-  TxnTraits traits;
-  return run_transaction(store, std::move(units), traits);
-}
-
-std::vector<std::string> run_transaction(Store& store, std::vector<Unit*> units, TxnTraits& traits) {
-  return Transaction(store, std::move(units), traits).run();
+std::vector<std::string> run_transaction(Store& store, std::vector<Unit*> units, TxnTraits* traits) {
+  TxnTraits unused;
+  return Transaction(store, std::move(units), traits != nullptr ? *traits : unused).run();
 }
 
 }  // namespace cantle::respgate

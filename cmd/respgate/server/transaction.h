@@ -25,7 +25,6 @@ struct TxnTraits {
 // Keeps the leading units that can share a transaction.
 void trim_to_group(std::vector<Unit*>& units);
 // Finishes at least one unit of such a group. Returns the stored keys of the Redis keys that it wrote.
-std::vector<std::string> run_transaction(Store& store, std::vector<Unit*> units);
-std::vector<std::string> run_transaction(Store& store, std::vector<Unit*> units, TxnTraits& traits);
+std::vector<std::string> run_transaction(Store& store, std::vector<Unit*> units, TxnTraits* traits = nullptr);
 
 }  // namespace cantle::respgate

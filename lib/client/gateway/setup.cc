@@ -81,17 +81,19 @@ std::vector<io::Address> partition_servers(const Discovery& discovery) {
   return found;
 }
 
+base::Result<base::Duration> duration_flag(const std::string& flag, const std::string& text) {
+  return daemon::parse_duration(text).map_error([&](base::Error error) { return std::move(error).wrap(flag); });
+}
+
 base::Result<base::Duration> positive_duration(const std::string& flag, const std::string& text) {
-  auto duration = daemon::parse_duration(text);
-  if (!duration) return base::fail(std::move(duration).error().wrap(flag));
-  if (duration->count() == 0) return base::fail(base::Code::usage, flag + " must be greater than 0");
+  TRY_ASSIGN(const auto duration, duration_flag(flag, text));
+  if (duration.count() == 0) return base::fail(base::Code::usage, flag + " must be greater than 0");
   return duration;
 }
 
 base::Result<base::Duration> drain_delay(const std::string& text, uint32_t drain_seconds) {
-  auto delay = daemon::parse_duration(text);
-  if (!delay) return base::fail(std::move(delay).error().wrap("--drain-delay"));
-  return std::min(*delay, base::Duration(std::chrono::seconds(drain_seconds)) / 2);
+  TRY_ASSIGN(const auto delay, duration_flag("--drain-delay", text));
+  return std::min(delay, base::Duration(std::chrono::seconds(drain_seconds)) / 2);
 }
 
 base::Result<std::vector<io::Address>> listen_addresses(const std::vector<std::string>& texts) {

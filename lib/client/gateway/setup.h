@@ -21,6 +21,7 @@ base::Result<Cluster> find_cluster(io::Loop& loop, const daemon::GlobalFlags& gl
 // The endpoints, or the partition servers as last listed.
 std::vector<io::Address> partition_servers(const Discovery& discovery);
 
+base::Result<base::Duration> duration_flag(const std::string& flag, const std::string& text);
 base::Result<base::Duration> positive_duration(const std::string& flag, const std::string& text);
 // --drain-delay, limited so that half of --drain-seconds is left for the requests in progress.
 base::Result<base::Duration> drain_delay(const std::string& text, uint32_t drain_seconds);

@@ -62,7 +62,7 @@ class ArchiveWorld final : ToolWorld {
       TRY(&target == &sets_ ? backup::run_backup(tool, set) : backup::run_archive(tool, archive));
       return base::ok();
     });
-    if (const auto stored = backup::Archive::open(target.path)) {
+    if (const auto stored = backup::Archive::open(storage::open_local(target.path))) {
       for (const auto number : stored->numbers()) target.acknowledged.try_emplace(number, acknowledged);
       if (status) target.acknowledged[stored->newest()] = acknowledged;  // it may have replaced an idle segment
     }
@@ -90,7 +90,7 @@ class ArchiveWorld final : ToolWorld {
   }
 
   base::Status check(const Target& target) {
-    TRY_ASSIGN(const auto archive, backup::Archive::open(target.path));
+    TRY_ASSIGN(const auto archive, backup::Archive::open(storage::open_local(target.path)));
     int64_t transfers = 0;
     for (const auto& [number, acknowledged] : target.acknowledged) {
       TRY_ASSIGN(const auto reader, archive.segment(number));

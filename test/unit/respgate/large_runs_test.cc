@@ -118,7 +118,7 @@ TEST_F(RespLargeRuns, ManyNamedKeysCountAsLargeEvenIfTheFirstReadFails) {
     for (size_t i = 2; i < get.size(); ++i) block.steps.push_back(unit_of({"get", get[i]}).steps[0]);
     for (auto* unit : {&command, &block}) {
       TxnTraits traits;
-      run_transaction(store_, {unit}, traits);
+      run_transaction(store_, {unit}, &traits);
       EXPECT_EQ(unit->reply.kind, Reply::Kind::error);
       EXPECT_EQ(traits.large, many);
       EXPECT_EQ(unit->refused, many);
@@ -159,7 +159,7 @@ TEST_F(RespLargeRuns, AContendedGroupIsHalvedOnlyIfItOutlastsItsReservation) {
     };
     auto first = unit_of({"incr", "a"}), second = unit_of({"incr", "b"});
     TxnTraits traits{.contended = true};
-    run_transaction(store_, {&first, &second}, traits);
+    run_transaction(store_, {&first, &second}, &traits);
     EXPECT_TRUE(traits.conflicted && first.finished);
     EXPECT_EQ(second.finished, !slow);
     EXPECT_EQ(store_.reserving_reads, 4U);
