@@ -40,7 +40,10 @@ base::Result<std::unique_ptr<InstantScan>> InstantScan::open(client::Client& cli
 }
 
 InstantScan::InstantScan(io::Loop& loop, std::shared_ptr<client::InstantScan> scan, base::Duration timeout)
-    : loop_(loop), scan_(std::move(scan)), timeout_(timeout), guard_(loop, std::bind_front(&client::InstantScan::release, scan_.get())) {}
+    : loop_(loop),
+      scan_(std::move(scan)),
+      timeout_(timeout),
+      guard_(loop, std::bind_front(&client::InstantScan::release, scan_.get())) {}
 
 base::Result<model::ScanReply> InstantScan::page(const model::ScanRequest& request) {
   return client::await<model::ScanReply>(loop_, timeout_ + model::kScanKeptIdle,

@@ -116,7 +116,8 @@ void Client::lock_async(std::string table, Key key, const LockOptions& options, 
                               : Result<Lock>(grant.error());
     if (done) done(std::move(lock));
   };
-  impl_->thread->request(std::move(granted), &api::Session::lock, nullptr, id, std::move(table), std::move(key), options);
+  impl_->thread->request(std::move(granted), &api::Session::lock, nullptr, id, std::move(table), std::move(key),
+                         options);
 }
 
 Result<Lock> Client::lock(std::string table, Key key, const LockOptions& options) {

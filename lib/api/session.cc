@@ -328,8 +328,8 @@ void Session::execute(const TxnRequest& request, const TxnOptions& options, cons
       converting(done, [sent](client::TxnOutcome outcome) { return make_txn_response(*sent, std::move(outcome)); }));
 }
 
-void Session::lock(const std::shared_ptr<const std::atomic<bool>>& cancelled, uint64_t id,
-                          const std::string& table, Key key, const LockOptions& options, const Callback<Grant>& done) {
+void Session::lock(const std::shared_ptr<const std::atomic<bool>>& cancelled, uint64_t id, const std::string& table,
+                   Key key, const LockOptions& options, const Callback<Grant>& done) {
   auto send = [=, this, key = std::move(key)](const model::Metadata& map, base::Duration) -> base::Status {
     if (cancelled && *cancelled) return base::fail(base::Code::cancelled, "the lock was released");
     TRY_ASSIGN(auto joined, wire_key(map, key));

@@ -11,7 +11,8 @@ namespace cantle::client {
 
 // A server drops a snapshot once a page reaches the end of it. No key sorts below "\0", so a reverse page from there
 // is the last one and reads nothing.
-void release_scan(Client& client, const std::string& table, std::string_view cursor, std::function<void()> done, bool backup) {
+void release_scan(Client& client, const std::string& table, std::string_view cursor, std::function<void()> done,
+                  bool backup) {
   if (!done) done = [] {};
   auto position = model::decode_cursor(cursor);
   if (!position || position->kept == 0) return done();

@@ -22,7 +22,8 @@ std::map<std::string, std::string> manifest_fields(std::string_view line) {
   parser.feed(std::string(line) + '\n');
   const auto words = parser.next().value_or(std::nullopt).value_or(Args());
   std::map<std::string, std::string> fields;
-  for (size_t i = 0; i < words.size() && words.size() % 2 == 0; i += 2) fields[absl::AsciiStrToLower(words[i])] = words[i + 1];
+  for (size_t i = 0; i < words.size() && words.size() % 2 == 0; i += 2)
+    fields[absl::AsciiStrToLower(words[i])] = words[i + 1];
   return fields;
 }
 

@@ -15,7 +15,6 @@ namespace {
 // Invariant: the descriptor is readable exactly while there are tags.
 class TagQueue {
  public:
-
   int fd() const { return fd_.get(); }
 
   void push(uint64_t tag) {

@@ -27,7 +27,8 @@ class Session {
  public:
   using Lease = std::shared_ptr<const bool>;  // may outlive the session
 
-  // Without a token, an Own session has the rights of the gateway's certificate or Unix user. Never use it for a caller.
+  // Without a token, an Own session has the rights of the gateway's certificate or Unix user. Never use it for a
+  // caller.
   struct Own {};
   Session(io::Loop& loop, const Discovery& discovery, std::string_view token, std::optional<Own> own = std::nullopt);
 

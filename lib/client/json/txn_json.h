@@ -16,7 +16,8 @@ struct TxnInput : TxnBuilder {
 // Whether the elements of an array keep the white space between their tokens. partc load drops it.
 enum class ArraySpace : uint8_t { keep, drop };
 // `text` is as for for_each_json_item(). An error names the first bad line or element.
-base::Result<TxnInput> parse_txn_json(std::string_view text, std::string_view syntax_hint, ArraySpace space = ArraySpace::keep);
+base::Result<TxnInput> parse_txn_json(std::string_view text, std::string_view syntax_hint,
+                                      ArraySpace space = ArraySpace::keep);
 // The same with the limits of a large transaction.
 base::Result<TxnInput> parse_large_txn_json(std::string_view text, std::string_view syntax_hint, ArraySpace space);
 

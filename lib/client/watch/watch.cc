@@ -15,7 +15,7 @@ namespace cantle::client {
 
 // Performs the effects of the state machine.
 class Watch::Driver : public std::enable_shared_from_this<Driver> {
- // Does nothing once the watch is gone, and keeps the driver alive during the call. It precedes its callers because
+  // Does nothing once the watch is gone, and keeps the driver alive during the call. It precedes its callers because
   // its return type is deduced.
   template <class Function>
   auto guarded(Function function) {
