@@ -174,8 +174,6 @@ base::Result<std::string> parse_key(const std::string& text, const CommonFlags& 
   return key;
 }
 
-namespace {
-
 base::Result<std::string> parse_value(const std::string& text) {
   if (text != "-") return text;
   std::string all(size_t{64} << 10, '\0');
@@ -192,8 +190,6 @@ base::Result<std::string> parse_value(const std::string& text) {
   all.resize(used);
   return all;
 }
-
-}  // namespace
 
 void Tool::report(base::Code code, const std::string& text) const {
   if (flags_.format != daemon::Format::json) return warn(text);
