@@ -4,8 +4,8 @@
 FUZZERS := $(patsubst test/fuzz/%.cc,%,$(wildcard test/fuzz/fuzz_*.cc))
 FUZZ_SECONDS ?= 300
 FUZZ_OBJ := build/fuzz/obj
-# The fuzzers link instrumented archives of lib, and of the programs whose headers they include.
-FUZZED := $(MODULES) $(addprefix cmd/,$(call tested,test/fuzz))
+# The fuzzers link instrumented archives of lib, test/support and the programs whose headers they include.
+FUZZED := $(MODULES) test/support $(addprefix cmd/,$(call tested,test/fuzz))
 $(foreach d,$(FUZZED),$(eval $(call archive_rules,$(FUZZ_OBJ)/$(d).a,$(patsubst $(B)/obj/%,$(FUZZ_OBJ)/%,$(call members,$(d))))))
 
 .PRECIOUS: $(FUZZ_OBJ)/%.o

@@ -20,19 +20,19 @@
 #include <string_view>
 #include <vector>
 
+#include "cmd/partd/engine/engine.h"
 #include "lib/base/check.h"
 #include "lib/base/log.h"
 #include "lib/base/random.h"
 #include "lib/model/cut.h"
 #include "lib/store/disk/live_page.h"
-#include "cmd/partd/engine/engine.h"
 #include "lib/store/index/divide.h"
-#include "lib/store/index/mem_index.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/journal/journal_format.h"
 #include "lib/store/journal/journal_reader.h"
 #include "lib/wire/block.h"
 #include "test/support/encoding.h"
+#include "test/support/mem_index.h"
 #include "test/unit/partd/engine/mem_disk.h"
 
 namespace {

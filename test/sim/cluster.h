@@ -12,14 +12,14 @@
 #include <vector>
 
 #include "cmd/partd/config.h"
-#include "lib/model/ids.h"
 #include "cmd/partd/engine/engine.h"
-#include "lib/store/index/mem_index.h"
+#include "lib/model/ids.h"
 #include "test/sim/coord.h"
 #include "test/sim/disk.h"
 #include "test/sim/executor.h"
 #include "test/sim/maps.h"
 #include "test/sim/network.h"
+#include "test/support/mem_index.h"
 
 namespace cantle::sim {
 

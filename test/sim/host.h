@@ -2,11 +2,11 @@
 #pragma once
 
 #include "lib/host/host.h"
-#include "lib/store/index/mem_index.h"
 #include "test/sim/coord.h"
 #include "test/sim/disk.h"
 #include "test/sim/executor.h"
 #include "test/sim/network.h"
+#include "test/support/mem_index.h"
 
 namespace cantle::sim {
 

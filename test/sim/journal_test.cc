@@ -7,16 +7,16 @@
 #include <map>
 #include <memory>
 
+#include "cmd/partd/engine/engine.h"
 #include "lib/store/disk/data_dir.h"
 #include "lib/store/disk/live_page.h"
-#include "cmd/partd/engine/engine.h"
-#include "lib/store/index/mem_index.h"
 #include "lib/store/journal/journal_reader.h"
 #include "lib/wire/block.h"
 #include "test/sim/disk.h"
 #include "test/sim/executor.h"
 #include "test/sim/seeds.h"
 #include "test/sim/sorted_runs.h"
+#include "test/support/mem_index.h"
 
 namespace cantle::sim {
 namespace {

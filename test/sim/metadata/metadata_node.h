@@ -8,13 +8,13 @@
 #include <memory>
 #include <string>
 
-#include "lib/coord/registration.h"
 #include "cmd/mdserver/meta/node_watch.h"
 #include "cmd/mdserver/meta/service.h"
-#include "lib/store/index/mem_index.h"
+#include "lib/coord/registration.h"
 #include "test/sim/coord.h"
 #include "test/sim/executor.h"
 #include "test/sim/network.h"
+#include "test/support/mem_index.h"
 
 namespace cantle::sim {
 

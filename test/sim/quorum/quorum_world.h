@@ -46,13 +46,12 @@
 #include <string>
 #include <vector>
 
+#include "cmd/partd/engine/engine.h"
+#include "cmd/partd/quorum/logic/quorum_leader.h"
 #include "lib/coord/layout.h"
 #include "lib/model/map/metadata.h"
 #include "lib/model/quorum.h"
-#include "cmd/partd/quorum/logic/quorum_leader.h"
 #include "lib/proto/reshape/drivers.h"
-#include "cmd/partd/engine/engine.h"
-#include "lib/store/index/mem_index.h"
 #include "lib/wire/metadata_codec.h"
 #include "test/sim/coord.h"
 #include "test/sim/disk.h"
@@ -62,6 +61,7 @@
 #include "test/sim/quorum/quorum_sessions.h"
 #include "test/sim/seeds.h"
 #include "test/support/linear.h"
+#include "test/support/mem_index.h"
 
 namespace cantle::sim {
 

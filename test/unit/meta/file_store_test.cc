@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "lib/store/index/mem_index.h"
+#include "test/support/mem_index.h"
 #include "test/support/random_table.h"
 
 namespace cantle::meta {

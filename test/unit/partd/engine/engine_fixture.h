@@ -8,11 +8,11 @@
 #include <string>
 #include <vector>
 
-#include "lib/store/disk/live_page.h"
 #include "cmd/partd/engine/catalog.h"
 #include "cmd/partd/engine/engine.h"
-#include "lib/store/index/mem_index.h"
+#include "lib/store/disk/live_page.h"
 #include "lib/wire/block.h"
+#include "test/support/mem_index.h"
 #include "test/unit/partd/engine/mem_disk.h"
 
 namespace cantle::store {

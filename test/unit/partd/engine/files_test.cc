@@ -15,8 +15,8 @@
 #include "lib/store/disk/live_page.h"
 #include "lib/store/disk/root.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
-#include "lib/store/index/mem_index.h"
 #include "lib/store/index/position_store.h"
+#include "test/support/mem_index.h"
 #include "test/unit/partd/engine/engine_fixture.h"
 
 namespace cantle::store {

@@ -1,4 +1,4 @@
-#include "lib/store/index/mem_index.h"
+#include "test/support/mem_index.h"
 
 #include <algorithm>
 
