@@ -226,7 +226,7 @@ base::Result<WriteRequest> decode_one(std::string_view params, model::Op op) {
     if (unknown.empty()) unknown = name;
     return skip_unknown(name, in, status);
   }));
-  if (r.kind != WriteKind::incr) TRY(check_value_given(one, unknown));
+  TRY(check_value_given(one, unknown));
   r.ops.push_back(one);
   TRY(finish(r, status));
   return r;
@@ -318,18 +318,12 @@ bool decode_op(WriteOp& op, Reader& in, std::string_view* unknown, base::Status&
   for (uint32_t i = 0; i < n; i++) {
     FieldName name;
     if (!read_field_name(in, &name)) return false;
-    uint32_t v = 0;
     bool ok = true;
-    if (name == "op") {
-      ok = number(in, &v);
-      op.op = v <= UINT8_MAX ? static_cast<model::Op>(v) : model::Op{};
-    } else if (name == "key") {
+    if (name == "key") {
       ok = in.text(&op.key);
-    } else if (name == "value") {
-      ok = in.text(&op.value);
     } else if (name == "expires_ms") {
       ok = in.nil() || in.uint(&op.expires_ms.emplace());
-    } else {
+    } else if (!value_or_op(op, name, in, &ok)) {
       *unknown = name;
       ok = skip_unknown(name, in, status);
     }

@@ -14,6 +14,8 @@ namespace {
 constexpr uint32_t kRequestElements = 4;  // also of a response
 constexpr uint32_t kNotificationElements = 3;
 
+void put_body(Writer& w, std::string_view encoded) { encoded.empty() ? w.map(0) : w.raw(encoded); }
+
 bool is_text(const Head& head) { return head.kind == Kind::str || head.kind == Kind::bin; }
 
 struct WireError {
@@ -162,10 +164,7 @@ void append_request(std::string& out, uint32_t msgid, std::string_view method, s
   w.uint(msgid);
   w.str(method);
   w.array(1);
-  if (params.empty())
-    w.map(0);
-  else
-    w.raw(params);
+  put_body(w, params);
   w.flush();
 }
 
@@ -175,10 +174,7 @@ void append_notification(std::string& out, std::string_view method, std::string_
   w.uint(static_cast<uint8_t>(Frame::Type::notification));
   w.str(method);
   w.array(1);
-  if (params.empty())
-    w.map(0);
-  else
-    w.raw(params);
+  put_body(w, params);
   w.flush();
 }
 
@@ -188,10 +184,7 @@ void append_result(std::string& out, uint32_t msgid, std::string_view result) {
   w.uint(static_cast<uint8_t>(Frame::Type::response));
   w.uint(msgid);
   w.nil();
-  if (result.empty())
-    w.map(0);
-  else
-    w.raw(result);
+  put_body(w, result);
   w.flush();
 }
 

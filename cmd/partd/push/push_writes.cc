@@ -11,23 +11,15 @@ namespace cantle::partd {
 
 namespace {
 
-std::string encode_push_write(const push::Send& e, std::string_view records, uint32_t count, base::WallMs wall) {
-  std::string out;
-  out.reserve(records.size() + 512);
-  wire::Writer w(out);
-  w.map(5);
-  w.str("envelope");
-  w.raw(wire::encode(e.envelope));
-  w.str("records");
-  w.bin(records);
-  w.str("count");
-  w.uint(count);
-  w.str("wall_ms");
-  w.uint(wall);
-  w.str("settled");
-  w.bin(e.settled.view());
-  return out;
-}
+// model::PushWrite without a copy of the records.
+struct PushWriteView {
+  const model::Envelope& envelope;
+  std::string_view records;
+  uint32_t count;
+  uint64_t wall_ms;
+  const model::Version& settled;
+  CANTLE_FIELDS(envelope, records, count, wall_ms, settled)
+};
 
 }  // namespace
 
@@ -86,7 +78,8 @@ void PushWrites::perform(push::Send& e) {
   CRASH_POINT("partd.before_send");
   if (e.only) records = filtered = wire::filter_records(records, *e.only, &count);
   const auto to = e.envelope.to_assignment;
-  peers_.links().call(e.to, kRpc.push_write, encode_push_write(e, records, count, loop_.wall_ms()), e.timeout,
+  peers_.links().call(e.to, kRpc.push_write,
+                      wire::encode(PushWriteView{e.envelope, records, count, loop_.wall_ms(), e.settled}), e.timeout,
                       [this, batch = e.batch, to](base::Result<std::string_view> answer) {
                         if (!answer) return input_(push::SendAnswered{batch, to, base::fail(answer.error())});
                         input_(push::SendAnswered{batch, to, wire::decode<model::PushWriteReply>(*answer)});

@@ -23,45 +23,32 @@ constexpr uint32_t kRootFormat = 1;
 
 struct Fields {
   Root root;
-  uint64_t head_segment = 0, head_offset = 0, head_sequence = 0;
-  uint64_t applied_segment = 0, applied_offset = 0, applied_sequence = 0;
   template <class V>
-  void visit(V&& v) {
+  void each_field(V&& v) {
     v("generation", root.generation);
     v("server", root.server);
     v("cluster", root.cluster);
     v("incarnation", root.incarnation);
-    v("head_segment", head_segment);
-    v("head_offset", head_offset);
-    v("head_sequence", head_sequence);
-    v("applied_segment", applied_segment);
-    v("applied_offset", applied_offset);
-    v("applied_sequence", applied_sequence);
+    v("head_segment", root.head.segment);
+    v("head_offset", root.head.offset);
+    v("head_sequence", root.head.sequence);
+    v("applied_segment", root.applied.segment);
+    v("applied_offset", root.applied.offset);
+    v("applied_sequence", root.applied.sequence);
     v("oldest_segment", root.oldest_segment);
     v("highest", root.highest);
     v("clean", root.clean);
   }
   template <class V>
-  void each_field(V&& v) {
-    visit(v);
-  }
-  template <class V>
   void each_field(V&& v) const {
-    const_cast<Fields*>(this)->visit(v);
+    const_cast<Fields*>(this)->each_field(v);
   }
 };
 
 }  // namespace
 
 std::string encode_root(const Root& root) {
-  const Fields fields{root,
-                      root.head.segment,
-                      root.head.offset,
-                      root.head.sequence,
-                      root.applied.segment,
-                      root.applied.offset,
-                      root.applied.sequence};
-  const std::string body = wire::encode(fields);
+  const std::string body = wire::encode(Fields{root});
   CHECK(body.size() + kRootHead <= kRootSlot);
   std::string slot(kRootSlot, '\0');
   const auto length = static_cast<uint32_t>(body.size());
@@ -85,10 +72,7 @@ base::Result<Root> decode_root(std::string_view slot) {
   TRY(check_format_field(slot.substr(kRootHead, length), kRootPath, kRootFormat));
   auto fields = wire::decode<Fields>(slot.substr(kRootHead, length));
   if (!fields) return fail(Code::corrupt, "superblock: " + fields.error().text);
-  Root root = std::move(fields->root);
-  root.head = {fields->head_segment, fields->head_offset, fields->head_sequence};
-  root.applied = {fields->applied_segment, fields->applied_offset, fields->applied_sequence};
-  return root;
+  return std::move(fields->root);
 }
 
 base::Result<Roots> Roots::read(Disk& disk) {
