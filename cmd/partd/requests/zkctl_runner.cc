@@ -57,10 +57,6 @@ std::vector<std::string> zkctl_command(const daemon::GlobalFlags& flags) {
   return words;
 }
 
-ZkctlRunner::Running::~Running() {
-  if (stderr_pipe >= 0) ::close(stderr_pipe);
-}
-
 void ZkctlRunner::run(Job job) {
   if (waiting_.size() == kWaitingMax)
     return job.done(base::fail(base::Code::overloaded, "too many table changes are waiting on this server (limit " +
@@ -99,8 +95,8 @@ base::Status ZkctlRunner::start(Running& running) {
   std::array<int, 2> ends{};
   if (::pipe2(ends.data(), O_CLOEXEC) != 0)
     return base::fail(base::Code::unavailable, base::errno_error("cannot create a pipe for zkctl", errno).text);
-  running.stderr_pipe = ends[0];
-  ::fcntl(running.stderr_pipe, F_SETFL, O_NONBLOCK);
+  running.stderr_pipe.reset(ends[0]);
+  ::fcntl(ends[0], F_SETFL, O_NONBLOCK);
   const auto started = running.child.start_isolated(std::move(command), ends[1]);
   ::close(ends[1]);
   if (started) return base::ok();
@@ -114,7 +110,7 @@ std::optional<base::Status> ZkctlRunner::check(Running& running) {
   const auto ended = running.child.poll();
   std::array<char, 4096> buffer{};
   for (size_t total = 0; total < kOutputMax; total += buffer.size()) {
-    const auto size = ::read(running.stderr_pipe, buffer.data(), buffer.size());
+    const auto size = ::read(running.stderr_pipe.get(), buffer.data(), buffer.size());
     if (size <= 0) break;
     running.output.append(buffer.data(), static_cast<size_t>(size));
   }

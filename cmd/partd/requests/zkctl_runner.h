@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/base/fd.h"
 #include "lib/daemon/app.h"
 #include "lib/daemon/process/child.h"
 #include "lib/io/timer.h"
@@ -39,10 +40,9 @@ class ZkctlRunner {
 
  private:
   struct Running {
-    ~Running();
     Job job;
     daemon::Child child;
-    int stderr_pipe = -1;
+    base::Fd stderr_pipe;
     std::string output;  // the last kOutputMax bytes
   };
 

@@ -189,37 +189,20 @@ void ThreadExecutor::run_and_wait(Lane lane, Fn task, Fn done, base::Duration li
 
 void ThreadExecutor::after(base::Duration delay, Fn fn) { impl_->journal.at(Clock::now() + delay, std::move(fn)); }
 
-struct InlineExecutor::Impl {
-  std::deque<Fn> deferred, later;
-  std::deque<Work> tasks;
-};
-
-InlineExecutor::InlineExecutor() : impl_(std::make_unique<Impl>()) {}
-InlineExecutor::~InlineExecutor() = default;
-void InlineExecutor::run(Lane, Fn task, Fn done) { impl_->tasks.push_back({std::move(task), std::move(done)}); }
-void InlineExecutor::defer(Fn fn) { impl_->deferred.push_back(std::move(fn)); }
-
-void InlineExecutor::after(base::Duration, Fn fn) { impl_->later.push_back(std::move(fn)); }
-
 bool InlineExecutor::step() {
-  if (!impl_->deferred.empty()) {
-    const Fn fn = std::move(impl_->deferred.front());
-    impl_->deferred.pop_front();
-    fn();
-    return true;
-  }
-  if (impl_->tasks.empty() && impl_->later.empty()) return false;
-  if (impl_->tasks.empty()) {
-    const Fn fn = std::move(impl_->later.front());
-    impl_->later.pop_front();
-    fn();
-    return true;
-  }
-  const Work work = std::move(impl_->tasks.front());
-  impl_->tasks.pop_front();
-  work.task();
-  if (work.done) work.done();
+  auto& queue = !deferred_.empty() ? deferred_ : !tasks_.empty() ? tasks_ : later_;
+  if (queue.empty()) return false;
+  const Fn fn = std::move(queue.front());
+  queue.pop_front();
+  fn();
   return true;
+}
+
+void InlineExecutor::run(Lane, Fn task, Fn done) {
+  tasks_.emplace_back([task = std::move(task), done = std::move(done)] {
+    task();
+    if (done) done();
+  });
 }
 
 void InlineExecutor::run_all() {

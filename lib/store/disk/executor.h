@@ -15,6 +15,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <utility>
@@ -75,17 +76,14 @@ class ThreadExecutor final : public Executor {
 // and tools.
 class InlineExecutor final : public Executor {
  public:
-  InlineExecutor();
-  ~InlineExecutor() override;
   void run(Lane lane, Fn task, Fn done) override;
-  void defer(Fn fn) override;
-  void after(base::Duration delay, Fn fn) override;
+  void defer(Fn fn) override { deferred_.push_back(std::move(fn)); }
+  void after(base::Duration, Fn fn) override { later_.push_back(std::move(fn)); }
   bool step();     // runs the next deferred function or the next task with its done; false: nothing to do
   void run_all();  // until nothing is left
 
  private:
-  struct Impl;
-  std::unique_ptr<Impl> impl_;
+  std::deque<Fn> deferred_, tasks_, later_;
 };
 
 }  // namespace cantle::store

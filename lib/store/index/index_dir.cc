@@ -124,6 +124,4 @@ base::Status IndexDir::check_owner(const std::string& dir, const Identity& self)
 
 bool IndexDir::has_owner(const std::string& dir) { return !recorded_owner(dir).empty(); }
 
-IndexDir::~IndexDir() { ::close(fd_); }
-
 }  // namespace cantle::store

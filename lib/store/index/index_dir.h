@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 
+#include "lib/base/fd.h"
 #include "lib/base/result.h"
 #include "lib/store/disk/data_dir.h"
 #include "lib/store/disk/disk.h"
@@ -27,13 +28,9 @@ class IndexDir {
   static base::Status check_owner(const std::string& dir, const Identity& self);
   static bool has_owner(const std::string& dir);
 
-  ~IndexDir();
-  IndexDir(const IndexDir&) = delete;
-  IndexDir& operator=(const IndexDir&) = delete;
-
  private:
   explicit IndexDir(int fd) : fd_(fd) {}
-  int fd_;  // the directory itself is locked, which works on a full disk too
+  base::Fd fd_;  // the directory itself is locked, which works on a full disk too
 };
 
 }  // namespace cantle::store

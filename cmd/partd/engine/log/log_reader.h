@@ -27,10 +27,6 @@ class LogReader {
   base::Status walk(const Log& log, model::Lsn from, JournalPosition at, bool payload, const LogWalk::Each& each);
   void stream_log(const model::PartitionId& partition, model::Lsn from, size_t bytes_max, Engine::SeeBlock see,
                   Engine::LocateBlock locate, Done done);
-  void stream_log(const model::PartitionId& partition, model::Lsn from, size_t bytes_max, Engine::SeeBlock see,
-                  Done done) {
-    stream_log(partition, from, bytes_max, std::move(see), nullptr, std::move(done));
-  }
   base::Result<std::vector<model::Block>> read_gap(const model::PartitionId& partition, const model::LogGap& missing);
   base::Result<Engine::Behind> read_behind(const model::PartitionId& partition, model::Lsn after, size_t bytes_max);
   void forget_segment(uint64_t segment);
