@@ -55,9 +55,7 @@ bool Admin::know(const std::string& table, const rpc::Call& call, const rpc::Res
                  void (Admin::*serve)(const rpc::Call&, rpc::Responder)) {
   const auto map = tables_.installed(table);
   if (map && !map->dropped) return true;
-  const auto refuse = [this, responder, table] {
-    responder.fail(parked_.unknown_table(table, {Code::no_such_table, "no table '" + table + "'"}));
-  };
+  const auto refuse = parked_.fail_unknown(table, responder, {Code::no_such_table, "no table '" + table + "'"});
   if (call.caller.connection == 0) return refuse(), false;  // it has waited already
   auto kept = std::make_shared<std::pair<std::string, std::string>>(call.method, call.params);
   parked_.park_unknown(

@@ -39,6 +39,7 @@ void Gets::get(std::string_view params, rpc::Responder responder, bool parked, b
   auto request = wire::decode_get(params);
   if (!request) return responder.fail(request.error());
   count_++;
+  const auto again = [&] { return [this, kept = std::string(params), responder] { get(kept, responder, true); }; };
   const auto map = tables_.installed(request->table);
   if (map && !map->dropped)
     if (const auto same = wire::check_table(request->table_uuid, *map); !same) return responder.fail(same.error());
@@ -47,13 +48,8 @@ void Gets::get(std::string_view params, rpc::Responder responder, bool parked, b
       return responder.fail(s.error());
   if (map && !map->dropped && map->replication == model::Replication::quorum) {
     if (parked || request->txnseq <= map->txnseq) return quorum_.get(std::move(*request), params, std::move(responder));
-    auto kept = std::make_shared<std::string>(params);
-    return parked_.park(
-        std::string(request->table), request->txnseq, loop_.now() + request->deadline(), kept->size(),
-        [this, kept, responder] { get(*kept, responder, true); },
-        [responder] {
-          responder.fail({Code::unavailable, "timed out waiting for the requested partition map version; retry"});
-        });
+    return parked_.park(std::string(request->table), request->txnseq, loop_.now() + request->deadline(), params.size(),
+                        again(), ParkedRequests::fail_late(responder));
   }
   if (!request->has_level && map) request->level = model::default_read_level(*map, model::Level::one);
   if (!model::is_push_level(request->level) && map && !map->dropped)
@@ -73,22 +69,15 @@ void Gets::get(std::string_view params, rpc::Responder responder, bool parked, b
       if (where.error.code == Code::catching_up && request->level != model::Level::one)
         return get_many(*request, where, params, std::move(responder));
       if (where.error.code == Code::no_such_table && !parked) {
-        auto kept = std::make_shared<std::string>(params);
-        return parked_.park_unknown(
-            std::string(request->table), loop_.now() + request->deadline(), kept->size(),
-            [this, kept, responder] { get(*kept, responder, true); },
-            [this, responder, table = std::string(request->table), error = where.error] {
-              responder.fail(parked_.unknown_table(table, error));
-            });
+        const std::string table(request->table);
+        return parked_.park_unknown(table, loop_.now() + request->deadline(), params.size(), again(),
+                                    parked_.fail_unknown(table, responder, where.error));
       }
       return responder.fail(where.error);
     case push::Where::Kind::fetch:
       if (parked) return responder.fail(where.error);
-      auto kept = std::make_shared<std::string>(params);
-      return parked_.park(
-          std::string(request->table), request->txnseq, loop_.now() + request->deadline(), kept->size(),
-          [this, kept, responder] { get(*kept, responder, true); },
-          [responder, error = where.error] { responder.fail(error); });
+      return parked_.park(std::string(request->table), request->txnseq, loop_.now() + request->deadline(),
+                          params.size(), again(), [responder, error = where.error] { responder.fail(error); });
   }
 }
 

@@ -47,6 +47,17 @@ base::Error ParkedRequests::unknown_table(const std::string& table, base::Error 
   return {base::Code::unavailable, "the server has not loaded the table's partition map yet; retry"};
 }
 
+std::function<void()> ParkedRequests::fail_unknown(const std::string& table, const rpc::Responder& responder,
+                                                   const base::Error& missing) const {
+  return [this, table, responder, missing] { responder.fail(unknown_table(table, missing)); };
+}
+
+std::function<void()> ParkedRequests::fail_late(const rpc::Responder& responder) {
+  return [responder] {
+    responder.fail({base::Code::unavailable, "timed out waiting for the requested partition map version; retry"});
+  };
+}
+
 void ParkedRequests::refuse_unlisted() {
   for (auto it = parked_.begin(); it != parked_.end();) {
     const auto table = (it++)->first;

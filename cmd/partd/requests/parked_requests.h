@@ -23,6 +23,10 @@ class ParkedRequests {
                     std::function<void()> give_up);
   // The error for a client whose table has no map here: `missing`, unless the map may still arrive.
   base::Error unknown_table(const std::string& table, base::Error missing) const;
+  // Two choices for `give_up`: fail with unknown_table(), or because the newer map did not arrive in time.
+  std::function<void()> fail_unknown(const std::string& table, const rpc::Responder& responder,
+                                     const base::Error& missing) const;
+  static std::function<void()> fail_late(const rpc::Responder& responder);
   void unpark(const std::string& table);
   void expire_parked();
   // Fails the requests for tables that do not exist.

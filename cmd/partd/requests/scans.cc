@@ -95,6 +95,11 @@ base::Error no_states() {
 
 uint32_t limited(uint32_t asked, uint32_t most) { return asked == 0 ? most : std::min(asked, most); }
 
+base::Duration timeout_of(const model::ScanRequest& r) {
+  return std::chrono::milliseconds(r.deadline_ms == 0 ? model::kDeadlineDefaultMs
+                                                      : std::min(r.deadline_ms, model::kDeadlineMaxMs));
+}
+
 base::Status check_redis_page(std::string_view page) {
   if (page.find(model::kRedisReservedPrefix) == std::string_view::npos) return base::ok();
   TRY_ASSIGN(const auto reply, wire::decode<model::ScanReply>(page));
@@ -229,8 +234,8 @@ void Scans::scan(std::string_view params, rpc::Responder responder, bool parked,
   const auto& r = plan.request = std::move(*request);
   plan.params = params;
   plan.start = std::move(*start);
-  const base::Duration deadline = std::chrono::milliseconds(
-      limited(r.deadline_ms == 0 ? model::kDeadlineDefaultMs : r.deadline_ms, model::kDeadlineMaxMs));
+  const auto deadline = timeout_of(r);
+  const auto again = [&] { return [this, kept = std::string(params), responder] { scan(kept, responder, true); }; };
   if (r.level == model::Level::unspecified && map)
     plan.request.level = model::default_read_level(*map, model::Level::one);
   if ((r.with_stamp == true || r.reservation) && map && !map->dropped) {
@@ -242,8 +247,9 @@ void Scans::scan(std::string_view params, rpc::Responder responder, bool parked,
   if (map && !map->dropped && map->replication == model::Replication::quorum) {
     plan.quorum = true;
     plan.guarded = !r.keys_only && !r.backup.has_value() && model::is_redis_table(*map) && !wire::wants_stored(params);
-    const bool has_map = parked || r.txnseq <= map->txnseq;
-    return scan_quorum(std::move(plan), params, std::move(responder), has_map);
+    if (parked || r.txnseq <= map->txnseq) return scan_quorum(std::move(plan), params, std::move(responder));
+    return parked_.park(r.table, r.txnseq, loop_.now() + deadline, params.size(), again(),
+                        ParkedRequests::fail_late(responder));
   }
   if (r.consistent && map && !map->dropped) {
     if (!plan.backup() || r.level != model::Level::one) return responder.fail(no_states());
@@ -256,22 +262,14 @@ void Scans::scan(std::string_view params, rpc::Responder responder, bool parked,
   if (where.kind == push::Where::Kind::forward)
     return peers_.forward(where.to, kRpc.scan, params, where.txnseq, deadline, std::move(responder));
   const bool ask_others = where.error.code == Code::catching_up && r.level != model::Level::one;
-  if (where.kind == push::Where::Kind::refuse && where.error.code == Code::no_such_table && !parked) {
-    auto kept = std::make_shared<std::string>(params);
-    return parked_.park_unknown(
-        r.table, loop_.now() + deadline, kept->size(), [this, kept, responder] { scan(*kept, responder, true); },
-        [this, responder, table = r.table, error = where.error] {
-          responder.fail(parked_.unknown_table(table, error));
-        });
-  }
+  if (where.kind == push::Where::Kind::refuse && where.error.code == Code::no_such_table && !parked)
+    return parked_.park_unknown(r.table, loop_.now() + deadline, params.size(), again(),
+                                parked_.fail_unknown(r.table, responder, where.error));
   if (where.kind == push::Where::Kind::refuse && !ask_others) return responder.fail(where.error);
   if (where.kind == push::Where::Kind::fetch) {
     if (parked) return responder.fail(where.error);
-    auto kept = std::make_shared<std::string>(params);
-    return parked_.park(
-        r.table, r.txnseq, loop_.now() + deadline, kept->size(),
-        [this, kept, responder] { scan(*kept, responder, true); },
-        [responder, error = where.error] { responder.fail(error); });
+    return parked_.park(r.table, r.txnseq, loop_.now() + deadline, params.size(), again(),
+                        [responder, error = where.error] { responder.fail(error); });
   }
   plan.log = where.log;
   plan.txnseq = where.txnseq;
@@ -298,20 +296,7 @@ void Scans::fit(ScanPlan& plan, const model::Interval& interval) {
   plan.range.box = plan.box;
 }
 
-void Scans::scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder responder, bool has_map) {
-  if (!has_map) {
-    auto kept = std::make_shared<std::string>(params);
-    const auto deadline =
-        loop_.now() + std::chrono::milliseconds(
-                          limited(plan.request.deadline_ms == 0 ? model::kDeadlineDefaultMs : plan.request.deadline_ms,
-                                  model::kDeadlineMaxMs));
-    return parked_.park(
-        plan.request.table, plan.request.txnseq, deadline, kept->size(),
-        [this, kept, responder] { scan(*kept, responder, true); },
-        [responder] {
-          responder.fail({Code::unavailable, "timed out waiting for the requested partition map version; retry"});
-        });
-  }
+void Scans::scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder responder) {
   if (plan.request.consistent)
     if (const auto cursor = model::decode_cursor(plan.request.cursor); cursor && cursor->kept != 0)
       return scan_kept(std::move(plan), *cursor, params, std::move(responder));
@@ -374,10 +359,9 @@ void Scans::scan_anew(ScanPlan plan, rpc::Responder responder) {
 void Scans::scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::string_view params,
                       rpc::Responder responder) {
   if (cursor.server != peers_.self()) {
-    const base::Duration timeout = std::chrono::milliseconds(limited(
-        plan.request.deadline_ms == 0 ? model::kDeadlineDefaultMs : plan.request.deadline_ms, model::kDeadlineMaxMs));
     if (plan.request.hop && peers_.links().up(cursor.server))
-      return peers_.forward(cursor.server, kRpc.scan, params, plan.request.txnseq, timeout, std::move(responder));
+      return peers_.forward(cursor.server, kRpc.scan, params, plan.request.txnseq, timeout_of(plan.request),
+                            std::move(responder));
     return responder.fail(
         {Code::snapshot_too_old, "the scan's snapshot is on server " + cursor.server.name +
                                      (plan.request.hop ? ", which is unreachable; restart the scan" : "")});

@@ -51,12 +51,10 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, DecodeW
     const std::string table(request.table);
     const auto deadline = loop_.now() + request.deadline();
     if (!map || map->dropped)
-      return parked_.park_unknown(table, deadline, params->size(), again, [this, responder, table] {
-        responder.fail(parked_.unknown_table(table, {Code::no_such_table, "no table '" + table + "'"}));
-      });
-    return parked_.park(table, request.txnseq, deadline, params->size(), again, [responder] {
-      responder.fail({Code::unavailable, "timed out waiting for the requested partition map version; retry"});
-    });
+      return parked_.park_unknown(
+          table, deadline, params->size(), again,
+          parked_.fail_unknown(table, responder, {Code::no_such_table, "no table '" + table + "'"}));
+    return parked_.park(table, request.txnseq, deadline, params->size(), again, ParkedRequests::fail_late(responder));
   }
   count_++;
   // Without either TTL, a touch would make the record permanent.

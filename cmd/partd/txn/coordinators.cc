@@ -213,18 +213,17 @@ bool Coordinators::waits_for_map(const model::TxnRequest& request, std::string_v
     const auto& op = request.ops[i];
     if (i > waited && op.table == request.ops[i - 1].table) continue;
     if (const auto map = parts_.tables.installed(op.table); map && !map->dropped) continue;
-    parts_.parked.park_unknown(op.table, deadline, params.size(), again(i + 1), [this, responder, table = op.table] {
-      responder.fail(parts_.parked.unknown_table(table, {Code::no_such_table, "no table '" + table + "'"}));
-    });
+    parts_.parked.park_unknown(
+        op.table, deadline, params.size(), again(i + 1),
+        parts_.parked.fail_unknown(op.table, responder, {Code::no_such_table, "no table '" + op.table + "'"}));
     return true;
   }
   if (request.piece && request.piece->index != 0) return false;
   const auto& first = model::txn_home(request.ops);
   const auto map = parts_.tables.installed(first.table);
   if (!map || request.txnseq <= map->txnseq || first.table_uuid.value_or(map->table) != map->table) return false;
-  parts_.parked.park(first.table, request.txnseq, deadline, params.size(), again(kWaitedForAll), [responder] {
-    responder.fail({Code::unavailable, "timed out waiting for the requested partition map version; retry"});
-  });
+  parts_.parked.park(first.table, request.txnseq, deadline, params.size(), again(kWaitedForAll),
+                     ParkedRequests::fail_late(responder));
   return true;
 }
 
