@@ -1,6 +1,7 @@
 #include "cmd/replpush/service.h"
 
 #include <algorithm>
+#include <sstream>
 #include <utility>
 
 #include "lib/base/log.h"
@@ -108,11 +109,8 @@ Status Service::attach() {
   TRY(source_.open_positions());
   TRY_ASSIGN(const auto holds, source_.read_holds());
   std::set<std::string> held;
-  for (size_t at = 0; at < holds.size();) {
-    const size_t end = holds.find('\n', at);
-    held.insert(holds.substr(at, end - at));
-    at = end == std::string::npos ? holds.size() : end + 1;
-  }
+  std::istringstream lines(holds);
+  for (std::string line; std::getline(lines, line);) held.insert(line);
   mover_.set_holds(std::move(held));
   opened_ = true;
   waits_for_ = "the partition server to answer";

@@ -66,6 +66,7 @@ class Service {
 
   // service_perform.cc
   void feed(mv::Input input);
+  void feed_now(mv::Input input);  // sets its time first
   void perform(mv::LoadMark& e);
   void perform(mv::RecordMark& e);
   void perform(mv::ForgetMark& e);

@@ -7,6 +7,7 @@
 #include "lib/model/messages/client_messages.h"
 #include "lib/model/messages/methods.h"
 #include "lib/model/messages/repair_messages.h"
+#include "lib/rpc/typed.h"
 #include "lib/store/index/range_digest.h"
 #include "lib/wire/codec.h"
 
@@ -39,11 +40,6 @@ struct BlockOut {
   CANTLE_FIELDS(envelope, kind, count, snapshot, through_key, last, delivered, records)
 };
 
-template <class T>
-base::Result<T> as(const base::Result<std::string_view>& r) {
-  if (!r) return base::fail(r.error());
-  return wire::decode<T>(*r);
-}
 base::Status status_of(const base::Result<std::string_view>& r) {
   if (!r) return base::fail(r.error());
   return base::ok();
@@ -66,11 +62,13 @@ void Service::feed(mv::Input input) {
 
 // --- Reading and keeping -------------------------------------------------------------------------------
 
+void Service::feed_now(mv::Input input) {
+  std::visit([this](auto& in) { in.now = loop_.now(); }, input);
+  feed(std::move(input));
+}
+
 void Service::perform(mv::LoadMark& e) {
-  source_.load_mark(std::move(e), [this](mv::MarkLoaded in) {
-    in.now = loop_.now();
-    feed(std::move(in));
-  });
+  source_.load_mark(std::move(e), [this](auto in) { feed_now(std::move(in)); });
 }
 void Service::perform(mv::RecordMark& e) { source_.record_mark(std::move(e)); }
 void Service::perform(mv::ForgetMark& e) { source_.forget_mark(e.key); }
@@ -82,31 +80,23 @@ void Service::perform(mv::Measure& e) {
 void Service::perform(mv::RefreshView&) { refresh_view(); }
 
 void Service::perform(mv::ReadLog& e) {
-  source_.read_log(std::move(e), number_, [this](mv::LogRead in) {
-    in.now = loop_.now();
-    feed(std::move(in));
-  });
+  source_.read_log(std::move(e), number_, [this](auto in) { feed_now(std::move(in)); });
 }
 void Service::perform(mv::OpenSnapshot& e) {
-  source_.open_snapshot(std::move(e), [this](mv::SnapshotOpened in) {
-    in.now = loop_.now();
-    feed(std::move(in));
-  });
+  source_.open_snapshot(std::move(e), [this](auto in) { feed_now(std::move(in)); });
 }
 void Service::perform(mv::ReadSnapshot& e) {
   source_.read_snapshot(e, [this, e](mv::SnapshotRead in) {
     if (!in.chunk && store::is_record_damage(in.chunk.error()))
       request_repair(e.partition, std::max(e.interval.begin, e.after_key), kRepairPages);
-    in.now = loop_.now();
-    feed(std::move(in));
+    feed_now(std::move(in));
   });
 }
 void Service::perform(mv::ReadProof& e) {
   source_.read_proof(e, [this, e](mv::ProofRead in) {
     if (!in.chunk && store::is_record_damage(in.chunk.error()))
       request_repair(e.partition, std::max(e.interval.begin, e.after_key), kRepairPages);
-    in.now = loop_.now();
-    feed(std::move(in));
+    feed_now(std::move(in));
   });
 }
 
@@ -114,7 +104,7 @@ void Service::perform(mv::ReadProof& e) {
 void Service::request_repair(const model::PartitionId& partition, const std::string& from, int pages) {
   partd_.call(kRpc.repair_check, wire::encode(model::RepairCheck{partition, from, model::RepairMode::repair}), kLong,
               [this, partition, pages](const auto& r) {
-                const auto page = as<model::RepairCheckReply>(r);
+                const auto page = rpc::decode_message<model::RepairCheckReply>(r);
                 if (page && pages > 1 && !page->resume.empty() && page->repaired + page->damaged == 0)
                   request_repair(partition, page->resume, pages - 1);
               });
@@ -126,7 +116,7 @@ void Service::perform(mv::SendBegin& e) {
   mover_.set_window(e.to, targets_.window(e.to));
   targets_.call(e.to, kRpc.bulk_begin, wire::encode(e.message), kShort,
                 [this, stream = e.stream, ticket = e.ticket](auto r) {
-                  feed(mv::Began{loop_.now(), stream, ticket, as<model::BulkBeginReply>(r)});
+                  feed(mv::Began{loop_.now(), stream, ticket, rpc::decode_message<model::BulkBeginReply>(r)});
                 });
 }
 void Service::perform(mv::SendBlock& e) {
@@ -137,7 +127,7 @@ void Service::perform(mv::SendBlock& e) {
                          ticket = e.ticket](const base::Result<std::string_view>& r) {
     CRASH_POINT("replpush.block_answered");
     mover_.set_window(to, targets_.window(to));
-    auto reply = as<model::BulkBlockReply>(r);
+    auto reply = rpc::decode_message<model::BulkBlockReply>(r);
     mv::Confirmed in{loop_.now(), stream, ticket, base::ok()};
     if (reply)
       in.delivered = std::move(reply->delivered);
@@ -152,7 +142,7 @@ void Service::perform(mv::SendBlock& e) {
 void Service::digest(const model::ServerId& to, model::Digest message, bool consecutive, Digested done) {
   if (!consecutive || message.entries.size() < store::kRangeEntries)
     return targets_.call(to, kRpc.digest, wire::encode(message), kLong,
-                         [done = std::move(done)](const auto& r) { done(as<model::DigestReply>(r)); });
+                         [done = std::move(done)](const auto& r) { done(rpc::decode_message<model::DigestReply>(r)); });
   model::Digest summary{message.envelope, {}, message.delivered, store::summarize(message.entries)};
   const auto all = std::make_shared<model::Digest>(std::move(message));
   digest(to, std::move(summary), false,
@@ -180,7 +170,7 @@ void Service::perform(mv::SendEnd& e) {
   CRASH_POINT("replpush.before_end");
   targets_.call(e.to, kRpc.bulk_end, wire::encode(e.message), kShort,
                 [this, stream = e.stream, ticket = e.ticket](auto r) {
-                  const auto reply = as<model::BulkEndReply>(r);
+                  const auto reply = rpc::decode_message<model::BulkEndReply>(r);
                   feed(mv::EndTold{loop_.now(), stream, ticket, status_of(r), reply && reply->caught_up});
                 });
 }

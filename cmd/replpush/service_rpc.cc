@@ -36,29 +36,22 @@ model::PushStreamRow row_of(const mv::StreamStatus& s) {
   return row;
 }
 
-template <class Fn>
-void answer(const rpc::Responder& responder, const Fn& fn) {
-  base::Result<std::string> result = fn();
-  if (result)
-    responder.ok(*result);
-  else
-    responder.fail(result.error());
+void answer(const rpc::Responder& responder, const base::Result<std::string>& result) {
+  result ? responder.ok(*result) : responder.fail(result.error());
 }
 
 }  // namespace
 
 void Service::add_methods(rpc::Server& server) {
   server.handle(kRpc.status, [this](const rpc::Call&, rpc::Responder r) { r.ok(status()); });
-  server.handle(kRpc.list,
-                [this](const rpc::Call& call, rpc::Responder r) { answer(r, [&] { return list(call.params); }); });
+  server.handle(kRpc.list, [this](const rpc::Call& call, rpc::Responder r) { answer(r, list(call.params)); });
   const std::pair<std::string, mv::Verb> verbs[] = {{kRpc.hold, mv::Verb::hold},
                                                     {kRpc.release, mv::Verb::release},
                                                     {kRpc.requeue, mv::Verb::requeue},
                                                     {kRpc.wake, mv::Verb::wake}};
   for (const auto& [name, verb] : verbs)
-    server.handle(name, [this, verb = verb](const rpc::Call& call, rpc::Responder r) {
-      answer(r, [&] { return asked(verb, call.params); });
-    });
+    server.handle(
+        name, [this, verb = verb](const rpc::Call& call, rpc::Responder r) { answer(r, asked(verb, call.params)); });
   const auto look = [this](const rpc::Call&) {
     refresh_view();
     moved();

@@ -85,7 +85,8 @@ void Marks::add_handlers(rpc::Server& server) {
 base::Status Marks::take(const rpc::Call& call, const rpc::Responder& responder) {
   TRY_ASSIGN(auto request, wire::decode<model::MarkRequest>(call.params));
   TRY(check_request(request, call.caller));
-  TRY(check_fence(request, call.method == kRpc.fence));
+  if ((call.method == kRpc.fence) != (request.fence != 0))
+    return base::fail(Code::invalid, "the field 'fence' is required by the method fence, and not allowed in mark");
   if (request.tables.empty()) {
     const proto::health::Now now{loop_.now(), loop_.wall_ms()};
     answer(responder, model::Mark{clock_.time(now).value_or(now.wall)});
@@ -95,12 +96,6 @@ base::Status Marks::take(const rpc::Call& call, const rpc::Responder& responder)
   const auto taking = std::make_shared<Taking>(Taking{
       {request.tables, std::move(servers)}, loop_.random().u64(), request, responder, principal_name(call.caller)});
   send(taking, taking->taker.start());
-  return base::ok();
-}
-
-base::Status Marks::check_fence(const model::MarkRequest& request, bool wanted) const {
-  if (wanted != (request.fence != 0))
-    return base::fail(Code::invalid, "the field 'fence' is required by the method fence, and not allowed in mark");
   return base::ok();
 }
 
@@ -132,9 +127,7 @@ void Marks::send(const std::shared_ptr<Taking>& taking, const std::vector<proto:
     else
       peers_.links().call(each.to, kRpc.mark_step, with_principal(wire::encode(request), taking->principal),
                           model::mark_round_limit(taking->request.lapse_ms, each.step) + kStepGrace,
-                          [done](const base::Result<std::string_view>& bytes) {
-                            done(bytes ? wire::decode<model::Mark>(*bytes) : base::fail(bytes.error()));
-                          });
+                          [done](const auto& bytes) { done(rpc::decode_message<model::Mark>(bytes)); });
   }
 }
 

@@ -35,7 +35,6 @@ class Marks {
     std::string principal;
   };
   base::Status take(const rpc::Call& call, const rpc::Responder& responder);
-  base::Status check_fence(const model::MarkRequest& request, bool wanted) const;
   base::Result<std::set<model::ServerId>> servers_of(const model::MarkRequest& request);
   void send(const std::shared_ptr<Taking>& taking, const std::vector<proto::marks::Taker::Send>& sends);
   base::Status step(const rpc::Call& call, const rpc::Responder& responder);

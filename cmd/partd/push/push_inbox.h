@@ -25,7 +25,7 @@ class PushInbox {
 
   push::CallId add(Call call);
   std::string_view records(push::CallId id) const { return calls_.at(id).records; }
-  void erase(push::CallId id) { calls_.erase(id); }
+  void refuse(push::CallId id, const base::Error& error) { calls_.extract(id).mapped().responder.fail(error); }
   std::string bulk_reply(const model::PartitionId& log, model::Lsn lsn) const;
 
   void perform(push::AppendReceived& e);

@@ -4,6 +4,7 @@
 #include "lib/base/testing.h"
 #include "lib/model/expiry.h"
 #include "lib/model/messages/methods.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 
@@ -81,8 +82,7 @@ void PushWrites::perform(push::Send& e) {
   peers_.links().call(e.to, kRpc.push_write,
                       wire::encode(PushWriteView{e.envelope, records, count, loop_.wall_ms(), e.settled}), e.timeout,
                       [this, batch = e.batch, to](base::Result<std::string_view> answer) {
-                        if (!answer) return input_(push::SendAnswered{batch, to, base::fail(answer.error())});
-                        input_(push::SendAnswered{batch, to, wire::decode<model::PushWriteReply>(*answer)});
+                        input_(push::SendAnswered{batch, to, rpc::decode_message<model::PushWriteReply>(answer)});
                       });
 }
 

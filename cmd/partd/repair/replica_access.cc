@@ -7,6 +7,7 @@
 #include "lib/model/expiry.h"
 #include "lib/model/messages/methods.h"
 #include "lib/proto/push/push_plan.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 
@@ -175,9 +176,8 @@ void ReplicaAccess::step(const std::shared_ptr<Running>& running, repair::Input 
     running->bytes += request.size();
     parts_.links.call(replica.peers[ask.peer].server, kRpc.repair_read, request, kPeerTimeout,
                       lifetime_.guard([this, running, peer = ask.peer](const base::Result<std::string_view>& reply) {
-                        if (!reply) return step(running, repair::Answered{peer, base::fail(reply.error())});
-                        running->bytes += reply->size();
-                        step(running, repair::Answered{peer, wire::decode<model::RepairReadReply>(*reply)});
+                        if (reply) running->bytes += reply->size();
+                        step(running, repair::Answered{peer, rpc::decode_message<model::RepairReadReply>(reply)});
                       }));
   }
 }

@@ -6,6 +6,7 @@
 #include "lib/model/messages/methods.h"
 #include "lib/model/messages/push_read_batch.h"
 #include "lib/model/space/box.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 
@@ -92,7 +93,8 @@ void PeerRequests::add_handlers(rpc::Server& server) {
   server.handle(kRpc.bulk_end, std::bind_front(&PeerRequests::serve_bulk_end, this));
   server.handle(kRpc.digest, std::bind_front(&PeerRequests::serve_digest, this));
   server.handle(kRpc.epochs, std::bind_front(&PeerRequests::serve_epochs, this));
-  server.handle_notify(kRpc.beacon, std::bind_front(&PeerRequests::serve_beacon, this));
+  rpc::serve_notification(server, kRpc.beacon,
+                          [this](const auto& beacon) { push_.input(push::BeaconArrived{beacon}); });
 }
 
 template <class Message>
@@ -130,11 +132,7 @@ void PeerRequests::serve_push_write(const rpc::Call& call, rpc::Responder respon
           wire::encode(model::PushWriteReply{engine_.visible(message->envelope.partition), loop_.wall_ms()}));
     const auto id = push_.inbox().add({responder, PushInbox::Call::Kind::write, std::move(message->records), {}});
     auto seen = look_at(push_.inbox().records(id), message->count);
-    if (!seen) {
-      responder.fail(seen.error());
-      push_.inbox().erase(id);
-      return;
-    }
+    if (!seen) return push_.inbox().refuse(id, seen.error());
     received_++;
     push::WriteArrived in;
     in.call = id;
@@ -163,11 +161,7 @@ void PeerRequests::serve_bulk_block(const rpc::Call& call, rpc::Responder respon
     const auto id = push_.inbox().add(
         {responder, PushInbox::Call::Kind::bulk, std::move(message->records), message->envelope.partition});
     auto seen = look_at(push_.inbox().records(id), message->count);
-    if (!seen) {
-      responder.fail(seen.error());
-      push_.inbox().erase(id);
-      return;
-    }
+    if (!seen) return push_.inbox().refuse(id, seen.error());
     push::BulkArrived in;
     in.call = id;
     in.message = message.get();
@@ -352,11 +346,6 @@ void PeerRequests::push_scan(const std::shared_ptr<model::PushScan>& message, co
       page ? responder.ok(wire::encode(*page)) : responder.fail(page.error());
     });
   });
-}
-
-void PeerRequests::serve_beacon(const rpc::Call& call) {
-  const auto beacon = wire::decode<model::Beacon>(call.params);
-  if (beacon) push_.input(push::BeaconArrived{*beacon});
 }
 
 }  // namespace cantle::partd

@@ -41,7 +41,6 @@ class PeerRequests {
   void serve_bulk_end(const rpc::Call& call, rpc::Responder responder);
   void serve_digest(const rpc::Call& call, rpc::Responder responder);
   void serve_epochs(const rpc::Call& call, rpc::Responder responder);
-  void serve_beacon(const rpc::Call& call);
   template <class Message>
   void admitted(std::shared_ptr<Message> message, push::Purpose purpose, rpc::Responder responder,
                 std::function<void(const model::PartitionId&)> act, bool parked = false);

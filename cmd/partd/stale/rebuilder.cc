@@ -7,6 +7,7 @@
 #include "lib/coord/watch_history.h"
 #include "lib/model/messages/methods.h"
 #include "lib/model/timeline.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::partd {
@@ -63,9 +64,8 @@ void Rebuilder::survey() {
     connections_.push_back(std::make_unique<rpc::Peer>(loop_, *address, peers_.options()));
     connections_.back()->call(kRpc.status, {}, kSurveyTimeout,
                               [this, done = begin()](const base::Result<std::string_view>& answer) {
-                                if (answer)
-                                  if (const auto status = wire::decode<model::StatusReply>(*answer))
-                                    intact_.merge(intact_replicas(*status));
+                                if (const auto status = rpc::decode_message<model::StatusReply>(answer))
+                                  intact_.merge(intact_replicas(*status));
                                 done(base::ok());
                               });
   }
