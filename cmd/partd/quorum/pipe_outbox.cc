@@ -18,7 +18,7 @@ PipeOutbox::Peer& PipeOutbox::peer(const model::ServerId& server) {
 wire::PipeBatchWriter* PipeOutbox::batch_for(const model::ServerId& to, size_t bytes, LinkStream stream) {
   auto& p = peer(to);
   if (p.lanes == nullptr) p.lanes = links_.stream_lanes(to);
-  const bool batched = p.understands && p.lanes != nullptr && p.lanes->stays_small(stream.id, bytes);
+  const bool batched = p.lanes != nullptr && p.lanes->stays_small(stream.id, bytes);
   if (!batched || p.batch.size() + bytes > kPipeBatchBytes) send(p);
   if (!batched) return nullptr;
   if (!std::exchange(p.unflushed, true)) {

@@ -25,10 +25,8 @@ class PipeOutbox final : public io::Flushable {
   PipeOutbox(const PipeOutbox&) = delete;
   PipeOutbox& operator=(const PipeOutbox&) = delete;
 
-  void set_understands(const model::ServerId& server, bool batches) { peer(server).understands = batches; }
-  bool understands(const model::ServerId& server) { return peer(server).understands; }
-  // The batch for a message of about this size. Null if the peer or the lane needs a separate message; the batch has
-  // then been sent.
+  // The batch for a message of about this size. Null if the lane needs a separate message; the batch has then been
+  // sent.
   wire::PipeBatchWriter* batch_for(const model::ServerId& to, size_t bytes, LinkStream stream);
   void send_now(const model::ServerId& to) { send(peer(to)); }
   void flush() override;
@@ -37,7 +35,7 @@ class PipeOutbox final : public io::Flushable {
   struct Peer {
     model::ServerId server;
     const proto::StreamLanes* lanes = nullptr;
-    bool understands = false, unflushed = false;
+    bool unflushed = false;
     wire::PipeBatchWriter batch;
   };
   Peer& peer(const model::ServerId& server);

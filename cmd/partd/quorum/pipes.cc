@@ -18,7 +18,6 @@ constexpr size_t kBlockEntryOverhead = 256;  // approximate
 void Pipes::add_handlers(rpc::Server& server) {
   transport_.serve(server, kRpc.pipe_open, [this](Replica& r, const auto& message, rpc::Responder responder) {
     opens_.emplace(++last_id_, std::move(responder));
-    outbox_.set_understands(message.envelope.from, message.batches.value_or(false));
     replicas_.run(r, [&](Out& out) { r.machine->open(loop_.now(), last_id_, message, out); });
   });
   transport_.serve(server, kRpc.pipe_cut, [this](Replica& r, const auto& message, rpc::Responder responder) {
@@ -39,7 +38,6 @@ void Pipes::call_pipe(Replica& r, std::string_view method, const model::Hop& to,
   const auto timeout = proto::quorum::kOpenTimeout + delays.sync_allowance(loop_.now(), to.server) +
                        std::min(delays.link_allowance(loop_.now(), to.server), proto::quorum::kDeadlineMost);
   const auto done = [this, id = r.assignment, to, epoch, generation, answered](const auto& reply) {
-    if (reply) outbox_.set_understands(to.server, reply->batches.value_or(false));
     replicas_.run(id, [&](Replica& at_leader, Out& out) {
       at_leader.machine->opened(loop_.now(), to, epoch, generation, reply, out);
     });
@@ -80,8 +78,6 @@ void Pipes::perform(Replica& r, proto::quorum::SendCut& e) {
 }
 
 bool Pipes::batch_block(const Replica& r, const proto::quorum::SendBlock& e, const Built& block) {
-  for (const auto& hop : e.route)
-    if (!outbox_.understands(hop.server)) return false;
   auto* batch = outbox_.batch_for(e.to.server, kBlockEntryOverhead + block.payload.size(),
                                   Transport::stream_of(r.partition, e.epoch));
   if (batch == nullptr) return false;
@@ -231,7 +227,6 @@ void Pipes::perform(Replica& r, proto::quorum::Forward& e) {
   const auto& block = log_.received(e.call);
   if (serving_batch_) {
     const auto& m = block.message;
-    outbox_.set_understands(e.to.server, true);
     if (auto* batch =
             outbox_.batch_for(e.to.server, kBlockEntryOverhead + block.payload.size(), Transport::stream_of(m)))
       return batch->add_block({r.table, r.partition, m.envelope.from_assignment, e.to.assignment,
