@@ -181,10 +181,6 @@ base::Result<std::vector<model::Block>> Engine::read_log(const model::PartitionI
   return impl_->log_reader.read_log(partition, from, bytes_max);
 }
 void Engine::stream_log(const model::PartitionId& partition, model::Lsn from, size_t bytes_max, SeeBlock see,
-                        Done done) {
-  impl_->log_reader.stream_log(partition, from, bytes_max, std::move(see), nullptr, std::move(done));
-}
-void Engine::stream_log(const model::PartitionId& partition, model::Lsn from, size_t bytes_max, SeeBlock see,
                         LocateBlock locate, Done done) {
   impl_->log_reader.stream_log(partition, from, bytes_max, std::move(see), std::move(locate), std::move(done));
 }

@@ -366,8 +366,7 @@ class Engine {
   // payload as they stand in the journal, checked. Then done(), on the loop, never in this call: ok also if there was
   // none; an error if the first could not be read. unavailable: ask again.
   using SeeBlock = std::function<void(const model::BlockHeader& header, std::string_view bytes)>;
-  void stream_log(const model::PartitionId& partition, model::Lsn from, size_t bytes_max, SeeBlock see, Done done);
-  // The same, but a payload of 64 KiB or more may go to `locate` instead, unread and unchecked, as a place in a file.
+  // With `locate`, a payload of 64 KiB or more may go there instead, unread and unchecked, as a place in a file.
   // The segment can be reused at any time, so the receiver of the bytes must verify them against the header.
   using LocateBlock =
       std::function<void(const model::BlockHeader& header, const std::shared_ptr<File>& file, uint64_t offset)>;

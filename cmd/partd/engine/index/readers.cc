@@ -45,7 +45,6 @@ bool Readers::use_loaded(LoadedRows& rows) {
   base::Footprint::prefetch(rows.packed.data(), rows.packed.size());  // another CPU has written them
   const auto reader = turn_reader();
   if (!reader || !rows.snapshot || rows.snapshot != (*reader)->snapshot_id()) return false;
-  for (const auto& [key, row] : rows.by_key) rows.pack(key, row);
   for (std::string_view rest = loaded_rows_.emplace_back(std::exchange(rows.packed, {})); !rest.empty();) {
     PackedRowHead head{};
     std::memcpy(&head, rest.data(), sizeof head);

@@ -22,10 +22,8 @@ namespace cantle::store {
 
 // Rows of Db::records that a read thread has looked up.
 struct LoadedRows {
-  using ByKey = std::map<std::string, std::optional<std::string>, std::less<>>;
   std::optional<uint64_t> snapshot;
-  ByKey by_key;
-  std::string packed{};  // more rows, without an allocation for each
+  std::string packed{};  // all rows, without an allocation for each
   void pack(std::string_view key, std::optional<std::string_view> row);
 };
 

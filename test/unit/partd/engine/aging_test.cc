@@ -117,7 +117,7 @@ TEST(Resume, a_follower_reads_only_the_journal_since_its_position) {
     EXPECT_TRUE(s.engine->point_at(partition(p), {1}));
     uint64_t at = 1;
     s.engine->stream_log(
-        partition(p), {2}, 1 << 20, [&](const auto& h, std::string_view) { EXPECT_EQ(h.first.value, ++at); },
+        partition(p), {2}, 1 << 20, [&](const auto& h, std::string_view) { EXPECT_EQ(h.first.value, ++at); }, nullptr,
         [](const base::Status& status) { EXPECT_TRUE(status); });
     s.run();
     EXPECT_EQ(at, 31U);

@@ -142,7 +142,7 @@ TEST(QuorumMend, what_was_mended_and_is_not_committed_is_given_to_others) {
               next = h.last().value + 1;
               streamed.emplace_back(all.substr(wire::kBlockHeaderSize));
             },
-            [&](base::Status s) { done = std::move(s); });
+            nullptr, [&](base::Status s) { done = std::move(s); });
         m.here.run();
         ASSERT_TRUE(done && *done) << from;
       }

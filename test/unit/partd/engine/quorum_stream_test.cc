@@ -39,6 +39,7 @@ class Streams : public QuorumStore {
           EXPECT_EQ(all.substr(0, sizeof header), std::string_view(header, sizeof header));
           out->blocks.push_back({h, std::string(all.substr(sizeof header))});
         },
+        nullptr,
         [out](base::Status s) {
           EXPECT_FALSE(out->status);
           out->status = std::move(s);
@@ -153,7 +154,7 @@ TEST(QuorumStream, of_no_log_here_there_is_nothing) {
   Streams s;
   const auto got = std::make_shared<Streamed>();
   s.engine->stream_log(
-      partition(9), {1}, 1, [](const model::BlockHeader&, std::string_view) { FAIL(); },
+      partition(9), {1}, 1, [](const model::BlockHeader&, std::string_view) { FAIL(); }, nullptr,
       [got](base::Status status) { got->status = std::move(status); });
   s.run();
   EXPECT_EQ(got->status->error().code, Code::not_found);

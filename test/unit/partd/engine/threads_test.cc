@@ -345,7 +345,7 @@ TEST(Threads, old_blocks_are_read_while_segments_are_written_retired_and_used_ag
     streaming++;
     d.engine->stream_log(
         partition(1), old->from, size_t{128} << 10,
-        [old](const model::BlockHeader& h, std::string_view) { old->headers.push_back(h); },
+        [old](const model::BlockHeader& h, std::string_view) { old->headers.push_back(h); }, nullptr,
         [&, old](const base::Status& s) {
           streaming--;
           expect_of_log(*old, built);
