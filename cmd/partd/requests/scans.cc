@@ -382,20 +382,24 @@ void Scans::scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::strin
 }
 
 void Scans::scan_page(const ScanPlan& plan, rpc::Responder responder) {
-  engine_.scan_async(
-      *plan.pin, plan.range,
-      lifetime_.guard([this, plan = plan, responder](base::Result<store::Engine::ScanRows> rows) {
-        if (!rows) return read_failed(plan, rows.error(), responder);
-        ScanAnswer answer(plan.request.keys_only, plan.filter, plan.as_of, plan.tombstones);
-        for (const auto& row : rows->rows)
-          answer.add(row.key, row.record.value, row.record.version, row.record.expires_ms, row.record.deleted);
-        if (plan.box) answer.report_examined(rows->end.examined);
-        if (!rows->end.more && !answer.filter().resume()) kept_scans_.let_go(plan.kept);
-        send_page(plan, answer.expired(),
-                  answer.finish(plan.cursor(answer.filter(), rows->end.more, rows->end.resume, rows->end.at),
-                                rows->end.at, plan.txnseq, plan.lag_ms),
-                  responder);
-      }));
+  engine_.scan_async(*plan.pin, plan.range, lifetime_.guard(std::bind_front(&Scans::send_rows, this, plan, responder)));
+}
+
+void Scans::send_rows(const ScanPlan& plan, const rpc::Responder& responder,
+                      const base::Result<store::Engine::ScanRows>& rows) {
+  if (!rows) return read_failed(plan, rows.error(), responder);
+  if (plan.may_answer)
+    if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
+  ScanAnswer answer(plan.request.keys_only, plan.filter, plan.as_of, plan.tombstones);
+  for (const auto& row : rows->rows)
+    answer.add(row.key, row.record.value, row.record.version, row.record.expires_ms, row.record.deleted);
+  const auto& end = rows->end;
+  if (plan.box) answer.report_examined(end.examined);
+  if (plan.pin && !end.more && !answer.filter().resume()) kept_scans_.let_go(plan.kept);
+  send_page(plan, answer.expired(),
+            answer.finish(plan.cursor(answer.filter(), end.more, end.resume, end.at), end.at, plan.txnseq, plan.lag_ms,
+                          plan.stamp(answer.filter(), end)),
+            responder);
 }
 
 void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
@@ -414,20 +418,7 @@ void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
                                    plan.lag_ms, plan.stamp(answer.filter(), *end)),
                      responder);
   }
-  engine_.scan_async(
-      plan.log, plan.range, lifetime_.guard([this, plan = plan, responder](base::Result<store::Engine::ScanRows> rows) {
-        if (!rows) return read_failed(plan, rows.error(), responder);
-        if (plan.may_answer)
-          if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
-        ScanAnswer answer(plan.request.keys_only, plan.filter, plan.as_of, plan.tombstones);
-        if (plan.box) answer.report_examined(rows->end.examined);
-        for (const auto& row : rows->rows)
-          answer.add(row.key, row.record.value, row.record.version, row.record.expires_ms);
-        send_page(plan, answer.expired(),
-                  answer.finish(plan.cursor(answer.filter(), rows->end.more, rows->end.resume, rows->end.at),
-                                rows->end.at, plan.txnseq, plan.lag_ms, plan.stamp(answer.filter(), rows->end)),
-                  responder);
-      }));
+  engine_.scan_async(plan.log, plan.range, lifetime_.guard(std::bind_front(&Scans::send_rows, this, plan, responder)));
 }
 
 void Scans::send_page(const ScanPlan& plan, const Expiry::Rows& expired, std::string page,

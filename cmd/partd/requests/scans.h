@@ -44,6 +44,8 @@ class Scans {
   void scan_anew(ScanPlan plan, rpc::Responder responder);
   void scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::string_view params, rpc::Responder responder);
   void scan_page(const ScanPlan& plan, rpc::Responder responder);
+  void send_rows(const ScanPlan& plan, const rpc::Responder& responder,
+                 const base::Result<store::Engine::ScanRows>& rows);
   void scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder responder);
   // Sends a page once the expired records that it leaves out are deleted.
   void send_page(const ScanPlan& plan, const Expiry::Rows& expired, std::string page, const rpc::Responder& responder);
