@@ -17,7 +17,6 @@
 #include <map>
 #include <memory>
 #include <set>
-#include <string>
 #include <string_view>
 
 #include "cmd/partd/cluster/logic/lanes.h"

@@ -3,8 +3,8 @@
 #include <map>
 #include <set>
 
+#include "cmd/partd/engine/index/txn_rows.h"
 #include "cmd/partd/offline.h"
-#include "lib/base/bytes.h"
 #include "lib/base/newer_format.h"
 #include "lib/coord/recovery_text.h"
 #include "lib/store/disk/data_dir.h"
@@ -14,8 +14,6 @@
 #include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/journal/offline_log.h"
-#include "lib/store/journal/recovery.h"
-#include "cmd/partd/engine/index/txn_rows.h"
 #include "lib/wire/block.h"
 
 namespace cantle::partd {

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <string>
-#include <vector>
 
 #include "cmd/replpush/service.h"
 #include "lib/base/result.h"

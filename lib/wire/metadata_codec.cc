@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <set>
-#include <unordered_map>
 
 #include "lib/base/check.h"
 #include "lib/base/newer_format.h"
@@ -19,7 +18,6 @@ using model::EndedPartition;
 using model::Metadata;
 using model::Partition;
 using model::Partitions;
-
 
 struct Builder {
   std::vector<Node> fresh;

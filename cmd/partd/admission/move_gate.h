@@ -7,8 +7,6 @@
 #include <deque>
 #include <functional>
 #include <map>
-#include <string>
-#include <string_view>
 #include <utility>
 
 #include "cmd/partd/admission/logic/background.h"

@@ -8,7 +8,6 @@
 #include "cmd/partd/health/published_versions.h"
 #include "lib/base/log.h"
 #include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
 
 namespace cantle::partd {
 

@@ -6,7 +6,6 @@
 #include "cmd/partd/requests/principal.h"
 #include "lib/base/printable.h"
 #include "lib/model/access/policy.h"
-#include "lib/model/fence.h"
 #include "lib/model/messages/mark_lapse.h"
 #include "lib/model/messages/table_access.h"
 #include "lib/model/shifted_lsn.h"

@@ -2,7 +2,6 @@
 
 #include "cmd/partd/quorum/logic/quorum_read.h"
 #include "cmd/partd/requests/asking.h"
-#include "lib/base/bytes.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/messages/methods.h"
 #include "lib/model/space/point.h"

@@ -5,7 +5,6 @@
 #include "cmd/partd/requests/index_problems.h"
 #include "lib/model/messages/storage_messages.h"
 #include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
 
 namespace cantle::partd {
 

@@ -8,7 +8,6 @@
 
 #include <map>
 #include <set>
-#include <string>
 #include <vector>
 
 #include "cmd/partd/engine/engine.h"

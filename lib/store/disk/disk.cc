@@ -1,7 +1,5 @@
 #include "lib/store/disk/disk.h"
 
-#include <algorithm>
-
 namespace cantle::store {
 
 base::Result<std::string> File::read(uint64_t offset, size_t size) {

@@ -5,8 +5,6 @@
 #include <map>
 #include <vector>
 
-#include "lib/base/check.h"
-
 namespace cantle::store {
 namespace {
 

@@ -4,7 +4,6 @@
 #include <deque>
 #include <map>
 
-#include "lib/base/check.h"
 #include "lib/store/disk/position.h"
 #include "lib/store/index/content.h"
 #include "lib/store/index/index_dir.h"

@@ -1,7 +1,6 @@
 #include "lib/store/journal/journal.h"
 
 #include <algorithm>
-#include <cstring>
 #include <iterator>
 
 #include "lib/base/check.h"

@@ -1,7 +1,6 @@
 // LogReader: finds and reads the blocks of quorum logs in the journal.
 #pragma once
 
-#include <memory>
 #include <optional>
 #include <vector>
 

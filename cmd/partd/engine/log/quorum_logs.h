@@ -2,7 +2,6 @@
 // QuorumState and queues their frames.
 #pragma once
 
-#include <memory>
 #include <optional>
 #include <vector>
 

@@ -7,7 +7,6 @@
 #pragma once
 
 #include <algorithm>
-#include <utility>
 
 #include "cmd/partd/quorum/logic/quorum_replica.h"
 

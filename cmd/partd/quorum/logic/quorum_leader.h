@@ -29,10 +29,8 @@
 //     until vote() says what came of it, it takes a majority of both sets (S61): either may be the government's.
 #pragma once
 
-#include <algorithm>
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <optional>
 #include <utility>
 #include <vector>

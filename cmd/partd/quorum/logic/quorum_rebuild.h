@@ -23,7 +23,6 @@
 
 #include <algorithm>
 #include <optional>
-#include <string>
 #include <vector>
 
 #include "lib/base/backoff.h"

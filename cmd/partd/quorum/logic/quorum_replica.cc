@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/check.h"
-
 namespace cantle::proto {
 
 using namespace quorum;

@@ -24,10 +24,8 @@
 //     in an earlier life is among that, or counts no more (R16).
 #pragma once
 
-#include <memory>
 #include <optional>
 #include <string>
-#include <variant>
 #include <vector>
 
 #include "cmd/partd/quorum/logic/quorum_cut.h"

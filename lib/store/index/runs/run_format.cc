@@ -1,7 +1,6 @@
 #include "lib/store/index/runs/run_format.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "lib/base/compare.h"
 #include "lib/store/index/row_checksum.h"
