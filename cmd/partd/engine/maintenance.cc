@@ -60,7 +60,7 @@ void Maintenance::background(const WriteCount& writes) {
       if (freeing.size() > env_.config.free_records / kFreeFirstStep) break;
     }
     if (!freeing.empty()) return free_some(std::move(freeing), writes);
-    if (uncounted && !health_.low_space()) return count_some(uncounted->extent, uncounted->interval, nullptr);
+    if (uncounted && !health_.low_space()) return count_some(uncounted->extent, uncounted->interval);
     if (!uncounted) idle_at_ = catalog_.extent_updates();
   }
   if (!deduplication_.series_sweep_due()) return;
@@ -91,7 +91,7 @@ void Maintenance::free_some(std::vector<Part> parts, const WriteCount& writes) {
       });
 }
 
-void Maintenance::count_some(model::ExtentId extent, model::Interval interval, Done done) {
+void Maintenance::count_some(model::ExtentId extent, model::Interval interval) {
   background_busy_ = true;
   auto row = std::make_shared<ExtentRow>();
   index_writer_.index_txn(
@@ -101,10 +101,9 @@ void Maintenance::count_some(model::ExtentId extent, model::Interval interval, D
           if (piece.interval == interval && !piece.freeing()) TRY(count_more(txn, extent, piece, kCountRecords));
         return write_extent(txn, extent, *row);
       },
-      [this, extent, row, done = std::move(done)](const base::Status& s) {
+      [this, extent, row](const base::Status& s) {
         background_busy_ = false;
         if (s) catalog_.update_extent(extent, *row);
-        if (done) done(s);
       });
 }
 

@@ -32,7 +32,7 @@ class Maintenance {
 
  private:
   void free_some(std::vector<Part> parts, const WriteCount& writes);
-  void count_some(model::ExtentId extent, model::Interval interval, Done done);
+  void count_some(model::ExtentId extent, model::Interval interval);
 
   const Environment& env_;
   Catalog& catalog_;

@@ -77,12 +77,6 @@ void RecordCache::prefetch(model::ExtentId extent, std::string_view key, Pass pa
       for (const size_t line : {0, 64, 128}) __builtin_prefetch(reinterpret_cast<const char*>(set.records[i]) + line);
 }
 
-std::optional<Found> RecordCache::find(model::ExtentId extent, std::string_view key) {
-  std::optional<Found> found;
-  if (!lookup(extent, key, found)) count_miss();
-  return found;
-}
-
 bool RecordCache::contains(model::ExtentId extent, std::string_view key) {
   return count_ != 0 && look(extent, key, hash_of(extent, key)) != nullptr;
 }

@@ -7,7 +7,7 @@
 // caller's back (a snapshot being filled in), it is neither asked nor given anything.
 //
 // Use
-//   if (const auto found = cache.find(extent, key)) …      // loop
+//   if (cache.lookup(extent, key, found)) …                // loop
 //   cache.add(extent, key, found);                          // as the index has just said it, tombstones not
 //   cache.erase(extent, key);                               // a newer version goes into the overlay
 //   cache.let_go();                                         // at the end of the turn: views that were given end
@@ -43,12 +43,11 @@ class RecordCache {
   RecordCache(const RecordCache&) = delete;
   RecordCache& operator=(const RecordCache&) = delete;
 
-  // A view that holds until let_go().
-  std::optional<Found> find(model::ExtentId extent, std::string_view key);
   void add(model::ExtentId extent, std::string_view key, const Found& found);
   // Remembers that the index has no row for the key.
   void add_absent(model::ExtentId extent, std::string_view key) { insert(extent, key, {}, true); }
-  // Like find(), but also true for an absent key, which leaves `found` unchanged. The caller counts the misses.
+  // `found` is a view that holds until let_go(). Also true for an absent key, which leaves `found` unchanged. The
+  // caller counts the misses.
   bool lookup(model::ExtentId extent, std::string_view key, std::optional<Found>& found);
   void count_miss() { misses_++; }
   bool contains(model::ExtentId extent, std::string_view key);

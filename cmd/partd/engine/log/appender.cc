@@ -17,10 +17,7 @@ constexpr uint64_t kRoomShare = 16;  // of the overlay is left to clients by tho
 }  // namespace
 
 base::Status Appender::can_append(const Log* log, std::string_view payload) const {
-  return check(log, payload, payload.size());
-}
-
-base::Status Appender::check(const Log* log, std::string_view payload, uint64_t payload_bytes) const {
+  const uint64_t payload_bytes = payload.size();
   if (health_.failed()) return base::fail(Code::faulted, "the store failed: " + health_.failed()->text);
   if (log == nullptr) return base::fail(Code::not_found, "no such partition on this server");
   if (health_.closing() || !log->open()) return base::fail(Code::unavailable, "this replica no longer accepts writes");

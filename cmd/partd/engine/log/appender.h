@@ -30,15 +30,11 @@ class Appender {
         applier_(applier) {}
 
   base::Status can_append(const Log* log, std::string_view payload) const;
-  // The same for any payload of that size.
-  base::Status can_append(const Log* log, uint64_t payload_bytes) const { return check(log, {}, payload_bytes); }
   bool has_room(uint64_t payload_bytes) const;
   base::Result<model::Lsn> append(const model::PartitionId& partition, std::string payload, Engine::Appended done);
   void on_durable(std::vector<JournalBlock> blocks, const std::shared_ptr<File>& file);
 
  private:
-  base::Status check(const Log* log, std::string_view payload, uint64_t payload_bytes) const;
-
   const Environment& env_;
   Catalog& catalog_;
   Journal& journal_;

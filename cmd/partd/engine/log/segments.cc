@@ -17,9 +17,8 @@ void note_frame_time(SegmentInfo& info, uint64_t ms) {
   if (ms != 0 && (info.oldest_ms == 0 || ms < info.oldest_ms)) info.oldest_ms = ms;
 }
 
-}  // namespace
-
-void each_header(Disk& disk, uint64_t segment, uint64_t limit, const std::function<bool(const Frame&)>& see) {
+// The headers of a segment's frames, in order, past what cannot be read. For the background.
+void each_header(Disk& disk, uint64_t segment, uint64_t limit, const std::function<void(const Frame&)>& see) {
   auto file = disk.open(segment_path(segment), OpenMode::read);
   if (!file) return;
   SegmentScanner scanner(**file, segment, 0, limit);
@@ -27,11 +26,13 @@ void each_header(Disk& disk, uint64_t segment, uint64_t limit, const std::functi
   for (;;) {
     const auto frame = next_header(scanner, 0);
     if (!frame || !*frame) break;
-    if (!see(**frame)) return;
+    see(**frame);
     scanner.pass(**frame);
   }
   (*file)->drop_cache();
 }
+
+}  // namespace
 
 void Segments::note_segment(const Frame& frame) {
   if (current_ == nullptr || current_->first != frame.at.segment)
@@ -119,7 +120,6 @@ void Segments::learn(uint64_t number, std::function<void()> done) {
       const auto& h = f.header;
       note_frame_time(*info, h.leader_ms);
       if (is_log_block(h.kind)) info->last[h.partition] = std::max(info->last[h.partition], h.last());
-      return true;
     });
   };
   env_.executor.run(Lane::background, std::move(task),

@@ -27,9 +27,6 @@ struct SegmentInfo {
   }
 };
 
-// The headers of a segment's frames, in order, past what cannot be read, until `see` says no. For the background.
-void each_header(Disk& disk, uint64_t segment, uint64_t limit, const std::function<bool(const Frame&)>& see);
-
 class Segments {
  public:
   Segments(const Environment& env, Catalog& catalog) : env_(env), catalog_(catalog) {}

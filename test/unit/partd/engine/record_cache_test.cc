@@ -14,6 +14,12 @@ namespace {
 
 Found found(std::string_view value, uint64_t n) { return {false, model::quorum_version({1}, {n}), value, 0}; }
 
+std::optional<Found> cached_record(RecordCache& cache, model::ExtentId extent, std::string_view key) {
+  std::optional<Found> record;
+  if (!cache.lookup(extent, key, record)) cache.count_miss();
+  return record;
+}
+
 TEST(RecordCache, has_what_it_was_given_last_or_nothing) {
   for (uint64_t seed = 1; seed <= 20; seed++) {
     base::SeededRandom random(seed);
@@ -32,7 +38,7 @@ TEST(RecordCache, has_what_it_was_given_last_or_nothing) {
           break;
         case 1: cache.add(extent, key, found(value, i)); break;
         default:
-          if (const auto is = cache.find(extent, key)) {
+          if (const auto is = cached_record(cache, extent, key)) {
             hits++;
             ASSERT_EQ(is->value, value) << "seed " << seed;
           }
@@ -55,7 +61,7 @@ TEST(RecordCache, a_view_holds_until_it_is_let_go) {
   RecordCache cache;
   const std::string value(3000, 'v');
   cache.add({1}, "k", found(value, 1));
-  const auto view = cache.find({1}, "k");
+  const auto view = cached_record(cache, {1}, "k");
   ASSERT_TRUE(view);
   EXPECT_TRUE(cache.viewed());
   cache.erase({1}, "k");
@@ -63,7 +69,7 @@ TEST(RecordCache, a_view_holds_until_it_is_let_go) {
   EXPECT_EQ(view->value, value);
   cache.let_go();
   EXPECT_FALSE(cache.viewed());
-  EXPECT_FALSE(cache.find({1}, "k"));
+  EXPECT_FALSE(cached_record(cache, {1}, "k"));
 }
 
 TEST(RecordCache, a_hundred_thousand_small_records_are_nearly_all_kept) {
@@ -82,7 +88,7 @@ TEST(RecordCache, who_reads_everything_once_does_not_push_out_what_is_asked_for)
   uint64_t hits = 0;
   for (uint64_t n = 0; n < 10000; n++) {
     cache.add({1}, "cold" + std::to_string(n), found("cold", n + 1));
-    for (const char* key : {"a", "b", "c", "d"}) hits += cache.find({1}, key) ? 1 : 0;
+    for (const char* key : {"a", "b", "c", "d"}) hits += cached_record(cache, {1}, key) ? 1 : 0;
   }
   EXPECT_GT(hits, 20000U);
 }
