@@ -212,8 +212,7 @@ base::Result<std::vector<TenureRow>> read_tenures(Source& source) {
 base::Result<std::optional<TenureRow>> read_tenure(Source& source, const TenureId& id) {
   TRY_ASSIGN(const auto bytes, source.get(Db::partitions, tenure_key(id)));
   if (!bytes) return std::nullopt;
-  TRY_ASSIGN(auto row, decode_tenure_row(*bytes));
-  return row;
+  return decode_tenure_row(*bytes);
 }
 
 base::Result<std::optional<TenureRow>> read_live(Source& source, const model::PartitionId& partition) {
@@ -245,12 +244,7 @@ base::Status write_extent(WriteTxn& txn, model::ExtentId extent, const ExtentRow
 base::Status leave_parts(WriteTxn& txn, const TenureRow& row, std::map<model::ExtentId, ExtentRow>& changed) {
   for (const auto& part : row.parts) {
     TRY_ASSIGN(auto extent, read_extent(txn, part.extent));
-    for (auto& piece : extent.pieces)
-      if (part.interval.contains(piece.interval) && piece.partition == row.partition &&
-          piece.assignment == row.assignment) {
-        piece.partition = {};
-        piece.assignment = {};
-      }
+    reassign_pieces(extent, part.interval, {row.partition, row.assignment}, {});
     TRY(write_extent(txn, part.extent, extent));
     changed[part.extent] = std::move(extent);
   }
@@ -273,8 +267,7 @@ base::Result<std::vector<std::pair<model::ExtentId, ExtentRow>>> read_extents(So
 base::Result<std::optional<MetaRow>> read_meta(Source& source) {
   TRY_ASSIGN(const auto bytes, source.get(Db::meta, kMetaKey));
   if (!bytes) return std::nullopt;
-  TRY_ASSIGN(auto row, decode_meta_row(*bytes));
-  return row;
+  return decode_meta_row(*bytes);
 }
 
 base::Status write_meta(WriteTxn& txn, const MetaRow& row) { return txn.put(Db::meta, kMetaKey, encode_row(row)); }

@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "lib/base/bytes.h"
+#include "lib/base/integer.h"
 #include "lib/base/newer_format.h"
 
 namespace cantle::store {
@@ -186,12 +187,7 @@ std::string segment_path(uint64_t segment) {
 uint64_t segment_of_name(std::string_view name) {
   constexpr size_t kDigits = 12;
   if (name.size() != kDigits + 4 || name.substr(kDigits) != ".seg") return 0;
-  uint64_t n = 0;
-  for (const char c : name.substr(0, kDigits)) {
-    if (c < '0' || c > '9') return 0;
-    n = n * 10 + static_cast<uint64_t>(c - '0');
-  }
-  return n;
+  return base::parse_integer<uint64_t>(name.substr(0, kDigits)).value_or(0);
 }
 
 }  // namespace cantle::store
