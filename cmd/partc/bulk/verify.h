@@ -1,8 +1,8 @@
 // Verify: do all replicas of a table hold the same, and is it what it should be?
 //
 // compare_replicas asks every assigned server for the content hashes of its partitions (keys, versions and values,
-// tombstones included before format 3). While replpush still brings one up to date they differ; wait_for_replicas asks
-// again until they agree or the time is over.
+// without tombstones). While replpush still brings one up to date they differ; wait_for_replicas asks again until they
+// agree or the time is over.
 //
 // Expected is what a table should hold after an input was loaded: the last record of each key. It keeps a
 // hash of each value, so that an input larger than memory's values can be checked.
