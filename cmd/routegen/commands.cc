@@ -33,15 +33,11 @@ daemon::Bytes first_key(const model::Metadata& map, std::string begin) {
 daemon::Cell names_cell(daemon::Format format, const route::ServerIds& servers) {
   daemon::Json list;
   list.array();
-  std::string text;
-  for (const auto& id : servers) {
-    list.text(id.name);
-    text += (text.empty() ? "" : ",") + id.name;
-  }
-  return format == daemon::Format::json ? daemon::Cell(daemon::JsonValue{list.end().str()}) : text_cell(text);
+  for (const auto& id : servers) list.text(id.name);
+  return format == daemon::Format::json ? daemon::Cell(daemon::JsonValue{list.end().str()}) : text_cell(join(servers));
 }
 
-client::Groups groups(Connection& c) { return {*c.session, *c.md}; }
+client::Groups groups(Connection& c) { return {c.session(), c.clients.md()}; }
 
 // `measure`: replace options.background by the current one.
 base::Result<Proposal> propose(Connection& c, const std::string& table, route::PlanOptions options, bool measure) {
@@ -59,9 +55,9 @@ base::Result<Proposal> propose(Connection& c, const std::string& table, route::P
 }
 
 // Connects, and returns the verified plan in flags.file or a new one for flags.table.
-base::Result<Proposal> open_plan(Connection& c, const daemon::GlobalFlags& global, const Flags& flags) {
+base::Result<Proposal> open_plan(Connection& c, const Flags& flags) {
   if (flags.file.empty()) {
-    TRY(c.open(global));
+    TRY(c.open());
     return propose(c, flags.table, {flags.replicas, flags.repair, flags.leaders}, true);
   }
   if (flags.replicas != 0 || flags.repair || flags.leaders)
@@ -74,7 +70,7 @@ base::Result<Proposal> open_plan(Connection& c, const daemon::GlobalFlags& globa
   if (!text && model::validate_table_name(flags.file)) text.error().text += "; for a table, use --table " + flags.file;
   if (!text) return base::fail(text.error());
   TRY_ASSIGN(const auto header, parse_plan(*text).map_error(in_file));
-  TRY(c.open(global));
+  TRY(c.open());
   TRY_ASSIGN(auto proposal, propose(c, header.table, header.options, false).map_error(in_file));
   TRY(check_current(header, proposal).map_error(in_file));
   return proposal;
@@ -145,7 +141,7 @@ base::Status check_reached(Connection& c, const Proposal& p) {
 
 // The active `routegen watch`; empty if there is none.
 std::string watcher(Connection& c) {
-  const auto node = c.session->get(c.md->layout().task(kWatchTask));
+  const auto node = c.session().get(c.clients.layout().task(kWatchTask));
   const auto task = coord::parse_task(node ? node->value : "");
   return task ? task->driver : "";
 }
@@ -153,7 +149,7 @@ std::string watcher(Connection& c) {
 std::string elected_leader(Connection& c, const model::Metadata& map, model::Region region) {
   if (map.replication != model::Replication::quorum) return "";
   const auto node =
-      c.session->get(c.md->layout().government(coord::distribution(model::Keyspace::range, map.name), region));
+      c.session().get(c.clients.layout().government(coord::distribution(model::Keyspace::range, map.name), region));
   if (const auto government = coord::parse_government(node ? node->value : ""))
     for (const auto& voter : government->voters)
       if (voter.assignment == government->leader) return voter.server.name;
@@ -172,15 +168,15 @@ base::Result<int> print_svg(const model::Metadata& map, const route::TablePlan& 
 }  // namespace
 
 base::Result<int> plan(const daemon::GlobalFlags& global, const Flags& flags) {
-  Connection c;
-  TRY_ASSIGN(const auto proposal, open_plan(c, global, flags));
+  Connection c(global);
+  TRY_ASSIGN(const auto proposal, open_plan(c, flags));
   daemon::print_line(plan_text(proposal, global.format == daemon::Format::json));
   return summarize(proposal, global.format);
 }
 
 base::Result<int> diff(const daemon::GlobalFlags& global, const Flags& flags) {
-  Connection c;
-  TRY_ASSIGN(const auto proposal, open_plan(c, global, table_or_file(flags)));
+  Connection c(global);
+  TRY_ASSIGN(const auto proposal, open_plan(c, table_or_file(flags)));
   (flags.moves ? print_changes : print_loads)(global.format, proposal.plan);
   return summarize(proposal, global.format);
 }
@@ -193,10 +189,10 @@ base::Result<int> apply(const daemon::GlobalFlags& global, const Flags& flags) {
     if (auto valid = model::validate_option(option, value); !valid) return base::fail(Code::usage, valid.error().text);
     operations.emplace_back(model::ops::SetOption{option, value});
   }
-  Connection c;
+  Connection c(global);
   const auto began = c.loop.refresh_now();
   TRY_ASSIGN(const auto deadline, deadline_of(c, flags));
-  TRY_ASSIGN(const auto p, open_plan(c, global, flags));
+  TRY_ASSIGN(const auto p, open_plan(c, flags));
   const int planned = summarize(p, global.format);
   if (flags.dry_run) {
     print_loads(global.format, p.plan);
@@ -219,9 +215,9 @@ base::Result<int> apply(const daemon::GlobalFlags& global, const Flags& flags) {
 }
 
 base::Result<int> cancel(const daemon::GlobalFlags& global, const Flags& flags) {
-  Connection c;
+  Connection c(global);
   TRY_ASSIGN(const auto deadline, deadline_of(c, flags));
-  TRY(c.open(global));
+  TRY(c.open());
   size_t cancelled = 0;
   for (int tries = 1;; ++tries) {
     TRY_ASSIGN(const auto map, groups(c).primary(flags.table));
@@ -241,9 +237,9 @@ base::Result<int> cancel(const daemon::GlobalFlags& global, const Flags& flags) 
 }
 
 base::Result<int> status(const daemon::GlobalFlags& global, const Flags& flags) {
-  Connection c;
+  Connection c(global);
   TRY_ASSIGN(const auto deadline, deadline_of(c, flags));
-  TRY(c.open(global));
+  TRY(c.open());
   const auto read = [&] { return flags.table.empty() ? c.cluster->maps() : groups(c).with(flags.table); };
   TRY_ASSIGN(auto maps, read());
   if (flags.wait) {
@@ -273,8 +269,8 @@ base::Result<int> status(const daemon::GlobalFlags& global, const Flags& flags) 
 }
 
 base::Result<int> table(const daemon::GlobalFlags& global, const Flags& flags) {
-  Connection c;
-  TRY(c.open(global));
+  Connection c(global);
+  TRY(c.open());
   TRY_ASSIGN(const auto map, c.cluster->map(flags.table));
   daemon::Printer out(global.format, {"region", "begin", "servers", "leader", "preferred_leader", "goal"});
   for (const auto& p : map->partitions)
@@ -285,12 +281,12 @@ base::Result<int> table(const daemon::GlobalFlags& global, const Flags& flags) {
 }
 
 base::Result<int> draw(const daemon::GlobalFlags& global, const Flags& flags) {
-  Connection c;
+  Connection c(global);
   if (const auto source = table_or_file(flags); !source.file.empty()) {
-    TRY_ASSIGN(const auto proposal, open_plan(c, global, source));
+    TRY_ASSIGN(const auto proposal, open_plan(c, source));
     return print_svg(*proposal.map, proposal.plan, flags);
   }
-  TRY(c.open(global));
+  TRY(c.open());
   TRY_ASSIGN(const auto map, c.cluster->map(flags.table));
   TRY_ASSIGN(auto servers, c.cluster->servers());
   return print_svg(*map, route::stored_plan(*map, std::move(servers)), flags);

@@ -1,6 +1,7 @@
 // Connection: routegen's event loop and its clients of the coordination service and the metadata servers.
 #pragma once
 
+#include "lib/client/cluster/cluster.h"
 #include "lib/client/rebalancer.h"
 #include "lib/client/sizes.h"
 #include "lib/daemon/app.h"
@@ -11,16 +12,20 @@ namespace cantle::routegen {
 constexpr const char* kWatchTask = "routegen-watch";  // the ephemeral znode of the active `routegen watch`
 
 struct Connection {
-  base::Status open(const daemon::GlobalFlags& flags);
+  explicit Connection(const daemon::GlobalFlags& flags)
+      : clients(loop, flags, {.role = "routegen", .invalid_name = base::Code::usage}) {}
+  base::Status open() {
+    TRY(clients.connect());
+    cluster.emplace(session(), clients.md());
+    return base::ok();
+  }
+  coord::SyncSession& session() { return clients.session(); }
   // Asks the running partition servers.
-  route::Sizes sizes() { return client::read_sizes(loop, *addresses, identity); }
+  route::Sizes sizes() { return client::read_sizes(loop, clients.servers(), clients.identity()); }
   base::Result<route::ClusterLoad> load() { return cluster->load(sizes()); }
 
-  rpc::Identity identity;
   io::Loop loop;
-  std::unique_ptr<coord::SyncSession> session;
-  std::optional<client::CoordServers> addresses;
-  std::optional<client::MdClient> md;
+  client::Cluster clients;
   std::optional<client::Rebalancer> cluster;
 };
 

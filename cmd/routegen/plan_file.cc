@@ -1,5 +1,6 @@
 #include "cmd/routegen/plan_file.h"
 
+#include <absl/strings/str_join.h>
 #include <rapidjson/document.h>
 #include <rapidjson/error/en.h>
 #include <rapidjson/stringbuffer.h>
@@ -55,8 +56,7 @@ std::string canonical(const Value& v, int depth = 0) {
         parts.push_back(compact(m.name) + ":" + canonical(m.value, depth + 1));
     std::sort(parts.begin(), parts.end());
   }
-  std::string text;
-  for (const auto& part : parts) text.append(text.empty() ? "" : ",").append(part);
+  const auto text = absl::StrJoin(parts, ",");
   return v.IsArray() ? "[" + text + "]" : "{" + text + "}";
 }
 

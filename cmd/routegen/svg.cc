@@ -138,8 +138,7 @@ void draw_plane(Canvas& canvas, double top, const model::Metadata& map, const Vi
     if (std::min(t.width, 2 * t.height) > std::min(best.width, 2 * best.height)) best = t;
   }
   for (const auto& [region, t] : largest) {
-    std::string servers;
-    for (const auto& id : model::settled_servers(*t.partition)) servers += (servers.empty() ? "" : ",") + id.name;
+    const auto servers = join(model::settled_servers(*t.partition));
     const auto fits = [width = kCell * t.width](const std::string& text) {
       return 7.5 * static_cast<double>(text.size()) <= width;
     };

@@ -49,7 +49,7 @@ class Watcher {
   const std::string& role() const { return role_; }
 
   void collect(metrics::Scrape& scrape) const {
-    scrape.add("cantle_coordination_connected", c_.session->session().connected());
+    scrape.add("cantle_coordination_connected", c_.session().session().connected());
     scrape.add("cantle_controller_active", role_ == "active");
     scrape.add("cantle_controller_rounds_total", rounds_);
     scrape.add("cantle_controller_failures_total", failures_);
@@ -75,7 +75,7 @@ class Watcher {
     for (const auto& name : names) {
       if (auto map = c_.cluster->map(name)) {
         if ((*map)->replicas < client::kReplicasDefault) {
-          TRY_ASSIGN(const auto record, client::read_replica_choice(*c_.session, c_.md->layout(), name));
+          TRY_ASSIGN(const auto record, client::read_replica_choice(c_.session(), c_.clients.layout(), name));
           if (record.choice == client::ReplicaChoice::automatic) seen.wanted_replicas[name] = client::kReplicasDefault;
         }
         seen.tables.push_back(std::move(*map));
@@ -103,22 +103,22 @@ class Watcher {
 
   // Whether this process is the active one. Takes the task if it is free.
   base::Result<bool> hold_task() {
-    const auto path = c_.md->layout().task(kWatchTask);
-    TRY(c_.session->sync(path));
-    auto stat = c_.session->exists(path);
+    const auto path = c_.clients.layout().task(kWatchTask);
+    TRY(c_.session().sync(path));
+    auto stat = c_.session().exists(path);
     if (!stat && stat.error().code == base::Code::not_found) {
       machine_.reset();
-      const auto made = c_.session->create(path, coord::task_text({client::this_process(), "", "watch"}),
-                                           coord::CreateMode::ephemeral);
+      const auto made = c_.session().create(path, coord::task_text({client::this_process(), "", "watch"}),
+                                            coord::CreateMode::ephemeral);
       if (!made && made.error().code != base::Code::exists) return base::fail(made.error());
-      stat = c_.session->exists(path);
+      stat = c_.session().exists(path);
     }
     if (!stat) return base::fail(stat.error());
-    const bool active = stat->ephemeral_owner == c_.session->session().session_id();
+    const bool active = stat->ephemeral_owner == c_.session().session().session_id();
     // Tells zkctl status to report it if this task has no holder.
     if (active && role_ != "active")
-      TRY(c_.session->set(c_.md->layout().tasks(), coord::Lines().add("expected", kWatchTask).text(),
-                          coord::kAnyVersion));
+      TRY(c_.session().set(c_.clients.layout().tasks(), coord::Lines().add("expected", kWatchTask).text(),
+                           coord::kAnyVersion));
     if (const char* role = active ? "active" : "standby"; role_ != role) {
       role_ = role;
       base::log(base::Level::notice, role_, {{"level", settings_.level}});
@@ -192,8 +192,8 @@ base::Result<int> watch(const daemon::GlobalFlags& global, const WatchFlags& fla
   };
   io::hold_signal(SIGHUP);
   daemon::await_addresses({}, flags.monitoring.listen);
-  Connection c;
-  TRY(c.open(global));
+  Connection c(global);
+  TRY(c.open());
   Watcher watcher(c, settings);
   metrics::Endpoint endpoint(c.loop, "routegen", std::bind_front(&Watcher::collect, &watcher));
   TRY(endpoint.listen(flags.monitoring));

@@ -1,12 +1,10 @@
 #include "cmd/splitter/cluster.h"
 
-#include <algorithm>
 #include <csignal>
 #include <cstdio>
 #include <list>
 #include <utility>
 
-#include "lib/base/bytes.h"
 #include "lib/client/cluster/listing.h"
 #include "lib/model/map/partition_name.h"
 #include "lib/rpc/peer.h"
@@ -86,9 +84,7 @@ base::Result<std::string> Cluster::call(const model::ServerId& server, const cha
   const auto* entry = servers().find(server);
   if (entry == nullptr) return base::fail(Code::unavailable, server.name + " has never registered");
   TRY_ASSIGN(const auto address, entry->address());
-  rpc::PeerOptions options;
-  options.identity = identity();
-  rpc::Peer peer(loop_, address, options);
+  rpc::Peer peer(loop_, address, rpc::PeerOptions{.identity = identity()});
   return rpc::call_sync(loop_, peer, method, params, timeout);
 }
 
@@ -113,6 +109,10 @@ std::vector<std::string> Cluster::call_all(const char* method, const std::string
 }
 
 // --- Names ---------------------------------------------------------------------------------------------
+
+std::string name_of(const model::Partition& p) {
+  return "partition " + to_string(p.id).substr(0, 8) + " (region " + to_string(p.region) + ")";
+}
 
 base::Result<const model::Partition*> find_partition(const model::Metadata& map, const std::string& word) {
   TRY_ASSIGN(const auto named, model::resolve_partition_name(map, word, model::PartitionShorthand::number));

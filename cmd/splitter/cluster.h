@@ -2,7 +2,6 @@
 #pragma once
 
 #include <map>
-#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -70,6 +69,7 @@ class Cluster {
   std::optional<client::Rebalancer> rebalancer_;
 };
 
+std::string name_of(const model::Partition& partition);  // for messages
 // The one partition that a word names: an id or at least four digits of one, a region number, or key:K (%XX for a
 // byte).
 base::Result<const model::Partition*> find_partition(const model::Metadata& map, const std::string& word);

@@ -39,10 +39,7 @@ uint64_t splits_left(const model::Metadata& map, uint64_t target) {
 // Keeps `splitter auto` from merging the new buckets.
 base::Status raise_min_partitions(Cluster& cluster, const model::Metadata& map, uint64_t target) {
   if (model::number_option(map, "min_partitions") >= target) return base::ok();
-  client::ChangeSpec spec;
-  spec.table = map.name;
-  spec.operations = {model::ops::SetOption{"min_partitions", std::to_string(target)}};
-  TRY(commit(cluster, spec, kChangeTimeout));
+  TRY(commit(cluster, {map.name, {model::ops::SetOption{"min_partitions", std::to_string(target)}}}, kChangeTimeout));
   return base::ok();
 }
 

@@ -66,9 +66,7 @@ class Progress {
     auto address = entry->address();
     if (!address) return;
     peer_ = std::make_unique<rpc::Peer>(cluster_.loop(), *address, rpc::PeerOptions{.identity = cluster_.identity()});
-    model::StatusRequest request;
-    request.table = map_->name;
-    peer_->call(kRpc.status, wire::encode(request), std::chrono::seconds(1),
+    peer_->call(kRpc.status, wire::encode(model::StatusRequest{map_->name}), std::chrono::seconds(1),
                 [this, server](base::Result<std::string_view> r) {
                   if (!r) return say(server.name + ": " + r.error().text);
                   auto status = wire::decode<model::StatusReply>(*r);

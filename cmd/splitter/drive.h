@@ -1,7 +1,6 @@
 // Drive: follows one split or merge to its end, driving it unless told only to look, and tells people how it goes.
 #pragma once
 
-#include <optional>
 #include <string>
 
 #include "cmd/splitter/cluster.h"

@@ -17,24 +17,16 @@ namespace {
 constexpr base::Duration kLookAgain = std::chrono::milliseconds(200);
 }  // namespace
 
-std::vector<Move> moves_to(const model::Partition& partition, const std::vector<ServerId>& servers) {
-  std::vector<Move> moves;
-  for (const auto& r : route::replacements(partition, servers)) moves.push_back({r.from, r.to});
-  return moves;
-}
-
 base::Result<std::vector<Move>> ordered_moves(Cluster& cluster, const model::Partition& partition,
                                               const std::vector<ServerId>& servers) {
-  std::vector<Move> moves;
-  if (moves_to(partition, servers).empty()) return moves;
+  if (route::replacements(partition, servers).empty()) return std::vector<Move>();
   TRY_ASSIGN(const auto all, cluster.partition_servers());
   route::FailureDomains domains;
   for (const auto& server : all) {
     domains.hosts[server.id] = server.host;
     domains.racks[server.id] = server.rack;
   }
-  for (const auto& r : route::safe_replacements(partition, servers, domains)) moves.push_back({r.from, r.to});
-  return moves;
+  return route::safe_replacements(partition, servers, domains);
 }
 
 std::string to_string(const std::vector<Move>& moves) {
@@ -85,10 +77,7 @@ base::Result<Driven> move_replicas(Cluster& cluster, const std::string& table, c
     }
     const auto& move = moves.front();
     const auto replace = model::draw_replace(*p, *model::find_assignment(*p, move.from), move.to, false, random);
-    client::ChangeSpec spec;
-    spec.table = table;
-    spec.operations = {replace};
-    const auto begun = commit(cluster, spec, kChangeTimeout);
+    const auto begun = commit(cluster, {table, {replace}}, kChangeTimeout);
     if (!begun)
       return base::fail(
           base::Error(begun.error()).wrap("moving a replica from " + move.from.name + " to " + move.to.name));

@@ -6,17 +6,13 @@
 
 #include "cmd/splitter/drive.h"
 #include "cmd/splitter/point.h"
-#include "lib/model/map/metadata.h"
+#include "lib/route/place.h"
 
 namespace cantle::splitter {
 
-struct Move {
-  model::ServerId from, to;
-};
-// What has to be replaced so that the partition stands on those servers, as many as it has replicas: in the slot of
-// each where that can be, else anywhere.
-std::vector<Move> moves_to(const model::Partition& partition, const std::vector<model::ServerId>& servers);
-// The same, paired and ordered so that the replicas stay on different hosts and in different racks after each move.
+using Move = route::Replacement;
+// The moves that put the partition on `servers`, paired and ordered so that the replicas stay on different hosts and in
+// different racks after each move.
 base::Result<std::vector<Move>> ordered_moves(Cluster& cluster, const model::Partition& partition,
                                               const std::vector<model::ServerId>& servers);
 std::string to_string(const std::vector<Move>& moves);  // "p1 -> p4, p2 -> p5"

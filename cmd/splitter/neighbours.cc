@@ -13,10 +13,6 @@ using model::Partition;
 
 namespace {
 
-std::string name_of(const Partition& p) {
-  return "partition " + to_string(p.id).substr(0, 8) + " (region " + to_string(p.region) + ")";
-}
-
 base::Status check_still(const Partition& p) {
   if (p.merge)
     return base::fail(Code::conflict, name_of(p) + " is already being merged, attempt " + to_string(p.merge->attempt) +

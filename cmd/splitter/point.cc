@@ -1,7 +1,6 @@
 #include "cmd/splitter/point.h"
 
 #include <algorithm>
-#include <set>
 #include <utility>
 
 #include "cmd/splitter/group.h"
@@ -28,10 +27,6 @@ namespace {
 
 constexpr base::Duration kSampleTimeout = std::chrono::seconds(30);
 constexpr uint32_t kQuantiles = 15;  // asked for; the one nearest the middle that will do is taken
-
-std::string name_of(const model::Partition& p) {
-  return "partition " + to_string(p.id).substr(0, 8) + " (region " + to_string(p.region) + ")";
-}
 
 struct Sample {
   std::vector<std::pair<std::string, uint64_t>> points;  // key, bytes below it
@@ -303,8 +298,8 @@ base::Result<SplitMade> make_plan(Cluster& cluster, const SplitFlags& flags) {
   auto as_push = *map;
   as_push.replication = model::Replication::push;
   TRY(check_servers(cluster, as_push, *parent, plan.split));
-  if (!moves_to(*parent, low).empty()) made.low = low;
-  if (!moves_to(*parent, high).empty()) made.high = high;
+  if (!route::replacements(*parent, low).empty()) made.low = low;
+  if (!route::replacements(*parent, high).empty()) made.high = high;
   const auto here = [&](const auto& wanted) { return wanted.empty() ? wanted : in_place(*parent, wanted); };
   plan.split = model::draw_split(*parent, plan.split.point, here(low), here(high), random);
   return made;

@@ -3,12 +3,10 @@
 #include <algorithm>
 #include <cstdio>
 #include <iostream>
-#include <iterator>
 
 #include "cmd/splitter/drive.h"
 #include "cmd/splitter/group.h"
 #include "cmd/splitter/moves.h"
-#include "lib/base/bytes.h"
 #include "lib/client/json/plan_file.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/exit.h"
@@ -32,15 +30,10 @@ constexpr base::Duration kChangeTimeoutMin = std::chrono::milliseconds(100);
 
 using Members = std::vector<std::pair<std::string, Cell>>;
 
-std::string servers_text(const std::vector<model::ServerId>& servers) {
-  std::string text;
-  for (const auto& s : servers) text += (text.empty() ? "" : ",") + s.name;
-  return text;
-}
 std::string servers_text(const model::ops::NewChild& child) {
   std::vector<model::ServerId> servers;
   for (const auto& a : child.assignments) servers.push_back(a.server);
-  return servers_text(servers);
+  return join(servers);
 }
 
 Members about(const client::SplitPlan& plan) {
@@ -64,7 +57,7 @@ Members about(const MergePlan& plan) {
           {"target", to_string(plan.merge.target.id)},
           {"begin", daemon::Bytes{plan.interval.begin}},
           {"end", daemon::Bytes{plan.interval.end}},
-          {"servers", servers_text(plan.servers)},
+          {"servers", join(plan.servers)},
           {"moves", plan.moves.empty() ? Cell(daemon::Missing{}) : Cell(to_string(plan.moves))},
           {"base_txnid", to_string(plan.base)},
           {"base_txnseq", plan.base_txnseq.value}};
@@ -76,19 +69,15 @@ struct Planned {
   model::AttemptId attempt;
   proto::OpKind kind = proto::OpKind::split;
   model::Operation operation;
-  std::optional<model::TxnId> base;  // only on exactly this map
+  model::TxnId base;  // if set, only on exactly this map
   Members about;
 };
 Planned planned(const client::SplitPlan& plan, bool strict) {
-  return {plan.table,
-          plan.split.attempt,
-          proto::OpKind::split,
-          plan.split,
-          strict ? std::optional(plan.base) : std::nullopt,
+  return {plan.table, plan.split.attempt, proto::OpKind::split, plan.split, strict ? plan.base : model::TxnId{},
           about(plan)};
 }
 Planned planned(const MergePlan& plan) {
-  return {plan.table, plan.merge.attempt, proto::OpKind::merge, plan.merge, std::nullopt, about(plan)};
+  return {plan.table, plan.merge.attempt, proto::OpKind::merge, plan.merge, {}, about(plan)};
 }
 
 void say(const char* format, const std::string& a, const std::string& b = {}) {
@@ -116,16 +105,12 @@ base::Result<int> report(const daemon::GlobalFlags& global, Members members, con
 
 base::Result<int> begin(Cluster& cluster, const FollowFlags& flags, const Planned& plan) {
   const std::string attempt = to_string(plan.attempt);
-  client::ChangeSpec spec;
-  spec.table = plan.table;
-  spec.operations = {plan.operation};
-  if (plan.base) spec.base = *plan.base;
   base::Duration limit = kChangeTimeout;
   if (!flags.timeout.empty()) {
     TRY_ASSIGN(const auto wanted, daemon::parse_duration(flags.timeout));
     limit = std::clamp<base::Duration>(wanted, kChangeTimeoutMin, kChangeTimeout);
   }
-  auto committed = commit(cluster, spec, limit);
+  auto committed = commit(cluster, {plan.table, {plan.operation}, plan.base}, limit);
   if (!committed && committed.error().code == Code::outcome_unknown)
     committed.error().text += "; the operation may have started; check with splitter wait " + attempt;
   if (!committed)
@@ -143,12 +128,11 @@ base::Result<int> begin(Cluster& cluster, const FollowFlags& flags, const Planne
   return report(cluster.flags(), plan.about, all, attempt, std::string(proto::op_name(plan.kind)));
 }
 
-// Replicas that are to be moved before a merge or after a split, which is `what`. Nothing: they were.
-base::Result<std::optional<int>> moved(Cluster& cluster, const std::string& table, const model::PartitionId& partition,
-                                       const std::vector<model::ServerId>& servers, const FollowFlags& flags,
-                                       const char* what) {
+// Replicas that are to be moved before a merge or after a split, which is `what`.
+base::Status moved(Cluster& cluster, const std::string& table, const model::PartitionId& partition,
+                   const std::vector<model::ServerId>& servers, const FollowFlags& flags, const char* what) {
   TRY_ASSIGN(const auto driven, move_replicas(cluster, table, partition, servers, flags));
-  if (driven.end == DriveEnd::done) return std::nullopt;
+  if (driven.end == DriveEnd::done) return base::ok();
   if (driven.end == DriveEnd::failed || driven.end == DriveEnd::aborted)
     return base::fail(Code::unavailable, "a replica was not moved: " + driven.reason);
   return base::fail(Code::cancelled, std::string("the move continues in the background; ") + what +
@@ -197,34 +181,24 @@ struct Going {
   std::string phase, waits_for;
 };
 
-std::string names_of(const std::vector<model::ServerId>& servers) {
-  std::string text;
-  for (const auto& s : servers) text += (text.empty() ? "" : ",") + s.name;
-  return text;
-}
-
 // Of a quorum table: whose cut it waits for.
 Going where_cuts_stand(const model::Partition& p, const model::AttemptId& attempt, const proto::World& world) {
   if (p.split && p.split->phase == model::SplitPhase::barrier) return {"begun", ""};
   bool cut = true;
-  for (const auto* each : proto::partitions_of(*world.map, attempt)) {
-    const auto seen = world.governments.find(each->id);
-    const auto* government = seen != world.governments.end() ? &seen->second.government : nullptr;
-    if (government != nullptr && government->cut && government->cut->attempt == attempt) continue;
-    cut = false;
-  }
+  for (const auto* each : proto::partitions_of(*world.map, attempt))
+    if (world.cut_of(each->id, attempt) == nullptr) cut = false;
   const auto driver = proto::make_driver(p.merge ? proto::OpKind::merge : proto::OpKind::split, attempt);
   const auto look = std::get<proto::driver::Look>(driver->step(proto::driver::Begin{}).front());
   driver->step(proto::driver::Looked{{}, look.number, world});
-  return {cut ? "cut" : "cutting", names_of(driver->waiting().for_whom)};
+  return {cut ? "cut" : "cutting", join(driver->waiting().for_whom)};
 }
 
 Going where_it_stands(const model::Partition& p, const proto::World& world) {
   Going out;
-  if (p.merge) return {"barrier", names_of(merge_barrier_waits_for(*p.merge, world))};
+  if (p.merge) return {"barrier", join(merge_barrier_waits_for(*p.merge, world))};
   if (p.split->phase == model::SplitPhase::barrier) {
     out.phase = "barrier";
-    out.waits_for = names_of(split_barrier_waits_for(p, world));
+    out.waits_for = join(split_barrier_waits_for(p, world));
     return out;
   }
   out.phase = "filling";
@@ -236,7 +210,7 @@ Going where_it_stands(const model::Partition& p, const proto::World& world) {
           std::find(unready.begin(), unready.end(), a.server) == unready.end())
         unready.push_back(a.server);
   }
-  out.waits_for = names_of(unready);
+  out.waits_for = join(unready);
   return out;
 }
 
@@ -291,7 +265,7 @@ base::Result<int> split(const daemon::GlobalFlags& global, SplitFlags flags) {
   auto plan = planned(made.plan, false);
   if (!made.coordinates.empty()) plan.about.emplace_back("coordinates", made.coordinates);
   for (const auto& [name, servers] : {std::pair("low_moved_to", made.low), std::pair("high_moved_to", made.high)})
-    if (!servers.empty()) plan.about.emplace_back(name, servers_text(servers));
+    if (!servers.empty()) plan.about.emplace_back(name, join(servers));
   if (flags.dry_run) {
     daemon::print_object(global.format, plan.about);
     return daemon::kExitDone;
@@ -302,10 +276,8 @@ base::Result<int> split(const daemon::GlobalFlags& global, SplitFlags flags) {
   for (const auto& [child, servers] :
        {std::pair(made.plan.split.low.id, made.low), std::pair(made.plan.split.high.id, made.high)}) {
     if (exit != daemon::kExitDone || servers.empty()) continue;
-    TRY_ASSIGN(const auto stopped,
-               moved(cluster, made.plan.table, child, servers, flags,
-                     "the split is done, but the remaining replicas were not moved (use zkctl node replace)"));
-    if (stopped) return *stopped;
+    TRY(moved(cluster, made.plan.table, child, servers, flags,
+              "the split is done, but the remaining replicas were not moved (use zkctl node replace)"));
   }
   if (!made.low.empty() || !made.high.empty())
     TRY(await_group(cluster, plan.table, plan.attempt, {DriveEnd::done, "", 0}, flags.timeout, flags.progress));
@@ -325,9 +297,8 @@ base::Result<int> merge(const daemon::GlobalFlags& global, MergeFlags flags) {
     if (flags.no_wait)
       return base::fail(Code::usage,
                         "cannot use --no-wait: splitter must move replicas first: " + to_string(made.moves));
-    TRY_ASSIGN(const auto exit, moved(cluster, made.table, made.moved, made.servers, flags,
-                                      "the merge has not started: run the same command again to continue"));
-    if (exit) return *exit;
+    TRY(moved(cluster, made.table, made.moved, made.servers, flags,
+              "the merge has not started: run the same command again to continue"));
     TRY_ASSIGN(made, make_merge(cluster, flags));
     if (!made.moves.empty())
       return base::fail(Code::conflict, "another operation moved the replicas; retry to make the remaining moves: " +

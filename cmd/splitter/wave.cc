@@ -11,10 +11,7 @@ namespace cantle::splitter {
 std::vector<base::Status> run_wave(Cluster& cluster, const std::string& table,
                                    const std::vector<model::Operation>& operations, base::Duration limit) {
   if (operations.empty()) return {};
-  client::ChangeSpec spec;
-  spec.table = table;
-  spec.operations = operations;
-  const auto started = commit(cluster, spec, kChangeTimeout);
+  const auto started = commit(cluster, {table, operations}, kChangeTimeout);
   std::vector<base::Status> results(operations.size(), started ? base::fail(base::Code::cancelled, "still in progress")
                                                                : base::fail(started.error()));
   if (!started) return results;

@@ -22,8 +22,7 @@ void warn_drop_unconfirmed(const std::string& server, const std::string& table) 
 void await_drop(Tool& tool, const std::string& table, const model::TableUuid& uuid, model::TxnSeq dropped_at) {
   auto pending = tool.nodes();
   if (!pending) return warn_drop_unconfirmed("the cluster", table);
-  std::erase_if(*pending,
-                [](const auto& n) { return !n.second.live() || n.second.active->role != coord::Role::partd; });
+  std::erase_if(*pending, [](const auto& n) { return !n.second.live_partd(); });
   const auto is_served = [&](const model::StatusTable& t) {
     return t.uuid == uuid && t.txnseq < dropped_at && !t.partitions.empty();
   };

@@ -1,4 +1,6 @@
 // explain: in words, what state something is in, what it waits for, and for whom.
+#include <absl/strings/str_join.h>
+
 #include <algorithm>
 
 #include "cmd/zkctl/explain_fields.h"
@@ -134,7 +136,7 @@ void tell_assignment(Story& story, const model::Metadata& map, const model::Part
   };
   const auto it = nodes.find(a.server);
   const auto said = partds.find(a.server);
-  if (it != nodes.end() && it->second.info && it->second.info->dead && !it->second.live())
+  if (it != nodes.end() && it->second.dead() && !it->second.live())
     away("is marked dead");
   else if (it == nodes.end() || !it->second.live())
     away("is down: not registered in the coordination service");
@@ -298,7 +300,7 @@ base::Result<std::optional<int>> tell_former(Tool& tool, const model::PartitionI
   TRY_ASSIGN(auto* session, tool.coord());
   TRY_ASSIGN(const auto tables, tool.tables());
   for (const auto& t : tables) {
-    TRY_ASSIGN(const auto regions, values_under(*session, tool.at().regions(t.distribution)));
+    TRY_ASSIGN(const auto regions, client::read_children(*session, tool.at().regions(t.distribution)));
     for (const auto& [name, text] : regions) {
       const auto node = coord::parse_region(text);
       if (!node || node->partition != id) continue;
@@ -327,10 +329,8 @@ base::Result<int> tell_ended(Tool& tool, const model::Metadata& map, const model
                            : "Its children are " + to_string(e.low) + " and " + to_string(e.high) + ".");
   std::vector<ServerId> waits;
   TRY_ASSIGN(const auto world, world_of(tool, map.name, std::chrono::seconds(5)));
-  for (const auto& a : e.parent_assignments) {
-    const auto it = world.observed.find(a.server);
-    if (it == world.observed.end() || it->second < e.at) waits.push_back(a.server);
-  }
+  for (const auto& a : e.parent_assignments)
+    if (!world.has_observed(a.server, e.at)) waits.push_back(a.server);
   if (!waits.empty())
     story.say("It stays in the partition map for " + join(waits, ", ") + ", which may still have to " +
               (e.was_merged() ? "merge" : "split") + " a replica.");
@@ -363,21 +363,16 @@ void tell_waiting(Tool& tool, Story& story, const model::StatusReply& status, ba
   }
   story.say("It is not ready: it is catching up with the live replicas" +
             (from.empty() ? "" : ", on " + join(from, ", ")) + ".");
-  std::string text;
-  for (const auto& t : trouble) text += (text.empty() ? "" : "; ") + t;
-  if (!text.empty()) story.say("It cannot catch up: " + text + ". Start replpush there.");
+  if (!trouble.empty()) story.say("It cannot catch up: " + absl::StrJoin(trouble, "; ") + ". Start replpush there.");
 }
 
 base::Result<int> tell_server(Tool& tool, const NodeEntry& node, base::Duration timeout) {
   Story story("server", node.id.name);
-  const bool partd = (node.active ? node.active->role
-                      : node.info ? node.info->role
-                                  : coord::Role::partd) == coord::Role::partd;
+  const bool partd = is_partd(node);
   story.fields().member("role", partd ? "partd" : "mdserver").member("live", node.live());
   std::string line = node.id.name + " is a " + (partd ? "partition" : "metadata") + " server";
   if (!node.live()) {
-    story.say(line + (node.info && node.info->dead ? ", marked dead."
-                                                   : ". It is down: not registered in the coordination service."));
+    story.say(line + (node.dead() ? ", marked dead." : ". It is down: not registered in the coordination service."));
     return story.print(tool.format());
   }
   story.say(line + ", registered with incarnation " + to_string(node.active->incarnation) + ".");

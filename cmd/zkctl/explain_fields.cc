@@ -12,15 +12,6 @@ void add_or_null(daemon::Json& json, std::string_view name, const std::string& t
   text.empty() ? json.key(name).null() : json.member(name, text);
 }
 
-const model::StatusPartition* reported_replica(const Partds& partds, const model::Assignment& assignment) {
-  const auto status = partds.find(assignment.server);
-  if (status == partds.end() || !status->second) return nullptr;
-  for (const auto& table : status->second->tables)
-    for (const auto& replica : table.partitions)
-      if (replica.assignment == assignment.id) return &replica;
-  return nullptr;
-}
-
 // Log entries that `replica` has not acknowledged. The leader also knows this for a follower that is down.
 std::optional<uint64_t> lag_behind(const model::StatusPartition* leader, const model::Assignment& replica) {
   if (leader == nullptr || !leader->quorum) return std::nullopt;
@@ -45,7 +36,7 @@ void add_partition_fields(Tool& tool, daemon::Json& json, const model::Metadata&
                           const Nodes& nodes, const Partds& partds, bool fenced) {
   const auto reach = reach_of(tool, map, partition, nodes, partds);
   const auto* leading = model::find_assignment(partition, reach.leader);
-  const auto* leader = leading != nullptr ? reported_replica(partds, *leading) : nullptr;
+  const auto* leader = leading != nullptr ? copy_of(partds, partition, *leading) : nullptr;
   json.member("table", map.name).member("partition", to_string(partition.id)).member("region", partition.region.value);
   json.bytes("begin", partition.interval.begin).bytes("end", partition.interval.end);
   json.member("state", name_of(partition.state));
@@ -60,7 +51,7 @@ void add_partition_fields(Tool& tool, daemon::Json& json, const model::Metadata&
     const auto lag = lag_behind(leader, assignment);
     add_or_null(json, "lag", lag);
     if (lag) max_lag = std::max(max_lag.value_or(0), *lag);
-    if (const auto* replica = reported_replica(partds, assignment)) {
+    if (const auto* replica = copy_of(partds, partition, assignment)) {
       add_replica_fields(json, *replica);
       if (replica->quorum) epoch = std::max<uint64_t>(epoch.value_or(0), replica->quorum->epoch.value);
     }

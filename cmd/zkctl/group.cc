@@ -62,9 +62,7 @@ base::Status adopt_layout(Tool& tool, const TableCreateFlags& flags, const route
 }
 
 base::Result<client::ChangeSpec> option_change(Tool& tool, const std::string& table, const model::ops::SetOption& op) {
-  client::ChangeSpec spec;
-  spec.table = table;
-  spec.operations = {op};
+  client::ChangeSpec spec{table, {op}};
   if (route::is_layout_option(op.name)) {
     TRY_ASSIGN(const auto tables, tool.tables());
     spec.table = layout_owner(tables, table);

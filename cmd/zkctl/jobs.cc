@@ -4,7 +4,6 @@
 
 #include "lib/base/printable.h"
 #include "lib/coord/job_node.h"
-#include "lib/io/loop.h"
 #include "lib/model/restore_marker.h"
 
 namespace cantle::zkctl {

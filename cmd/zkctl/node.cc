@@ -17,14 +17,10 @@ using model::ServerId;
 
 namespace {
 
-coord::Role role_of(const NodeEntry& node) {
-  return node.active ? node.active->role : node.info ? node.info->role : coord::Role::partd;
-}
-
 std::string_view state_of(const NodeEntry& node) {
-  if (node.live() && !node.info && role_of(node) == coord::Role::partd) return "removed";
+  if (node.live() && !node.info && node.role() == coord::Role::partd) return "removed";
   if (node.live()) return node.active->readonly ? "readonly" : "live";
-  return node.info && node.info->dead ? "dead" : "down";
+  return node.dead() ? "dead" : "down";
 }
 
 std::string flags_of(const NodeEntry& node) {
@@ -61,7 +57,7 @@ base::Result<int> node_list(Tool& tool, const NoFlags&) {
   for (const auto& [id, n] : nodes) {
     const auto info = n.info.value_or(coord::NodeInfo{});
     const auto active = n.active.value_or(coord::Active{});
-    out.row({id.name, coord::role_name(role_of(n)), state_of(n), info.rack, or_missing(n.info.has_value(), info.weight),
+    out.row({id.name, coord::role_name(n.role()), state_of(n), info.rack, or_missing(n.info.has_value(), info.weight),
              flags_of(n), or_missing(info.number.value != 0, info.number.value),
              or_missing(n.live(), active.incarnation.value),
              or_missing(n.version.has_value(), n.version.value_or(coord::NodeVersion{}).software), active.tcp,
@@ -90,15 +86,12 @@ std::vector<Holding> holdings(const std::vector<MapPtr>& maps, const ServerId& s
 
 base::Result<int> node_show(Tool& tool, const NodeFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
-  TRY_ASSIGN(const auto nodes, tool.nodes());
-  const auto it = nodes.find(ServerId{flags.id});
-  if (it == nodes.end()) return fail(Code::not_found, "unknown server " + flags.id + "; see zkctl node list");
-  const auto& n = it->second;
+  TRY_ASSIGN(const auto n, tool.node(flags.id));
   TRY_ASSIGN(const auto maps, tool.maps(timeout));
   const auto held = holdings(maps, n.id);
   if (tool.format() == daemon::Format::json) {
     daemon::Json j;
-    j.object().member("id", flags.id).member("role", coord::role_name(role_of(n))).member("state", state_of(n));
+    j.object().member("id", flags.id).member("role", coord::role_name(n.role())).member("state", state_of(n));
     if (n.active)
       j.member("tcp", n.active->tcp)
           .member("unix", n.active->unix_socket)
@@ -130,7 +123,7 @@ base::Result<int> node_show(Tool& tool, const NodeFlags& flags) {
   const auto info = n.info.value_or(coord::NodeInfo{});
   const auto active = n.active.value_or(coord::Active{});
   daemon::print_object(tool.format(), {{"id", flags.id},
-                                       {"role", coord::role_name(role_of(n))},
+                                       {"role", coord::role_name(n.role())},
                                        {"state", state_of(n)},
                                        {"tcp", active.tcp},
                                        {"unix", active.unix_socket},
@@ -153,7 +146,7 @@ base::Result<int> arrivals(Tool& tool, const NoFlags&) {
   TRY(tool.cluster());
   TRY_ASSIGN(auto* session, tool.coord());
   TRY(session->sync("/"));
-  TRY_ASSIGN(const auto events, values_under(*session, tool.at().arrivals()));
+  TRY_ASSIGN(const auto events, client::read_children(*session, tool.at().arrivals()));
   const bool json = tool.format() == daemon::Format::json;  // for programs: milliseconds, as everywhere
   daemon::Printer out(tool.format(),
                       {"number", "event", "server", "rack", "weight", json ? "at_ms" : "at", "instance"});
@@ -185,7 +178,7 @@ base::Result<int> md_list(Tool& tool, const NoFlags&) {
                     }));
   };
   for (const auto& [id, n] : nodes)
-    if (role_of(n) == coord::Role::mdserver) ask(id);
+    if (n.role() == coord::Role::mdserver) ask(id);
   for (const auto& t : tables)
     if (t.config)
       for (const auto& id : t.config->metadata_servers) ask(id);

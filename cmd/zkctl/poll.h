@@ -31,10 +31,8 @@ class Poll {
       result = base::fail(connected_ ? address.error() : connected_.error());
       return;
     }
-    rpc::PeerOptions options;
-    options.identity = tool_.identity();
     ++pending_;
-    peers_.emplace_back(tool_.loop(), *address, options)
+    peers_.emplace_back(tool_.loop(), *address, rpc::PeerOptions{.identity = tool_.identity()})
         .call(method, params, timeout_, [this, &result](const base::Result<std::string_view>& reply) {
           result = reply ? wire::decode<Reply>(*reply) : base::fail(reply.error());
           --pending_;

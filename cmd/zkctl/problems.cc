@@ -70,9 +70,7 @@ void find_conditions(Overview& o) {
 bool has_spare_servers(const Overview& o, const model::ServerId& lost) {
   std::vector<model::ServerId> usable;
   for (const auto& [id, node] : o.nodes)
-    if (is_partd(node) && node.live() && !node.active->readonly && node.info && !node.info->dead && !node.info->drain &&
-        !node.info->reserve)
-      usable.push_back(id);
+    if (is_partd(node) && node.live() && !node.active->readonly && node.takes_replicas()) usable.push_back(id);
   for (const auto& t : o.tables) {
     if (!t.not_replaced.contains(lost)) continue;
     for (const auto& p : t.map->partitions) {

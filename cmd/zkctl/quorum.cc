@@ -6,9 +6,6 @@
 // there is nothing left to do but to wait until a leader serves.
 #include "cmd/zkctl/quorum.h"
 
-#include <sys/stat.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <iostream>
 
@@ -18,9 +15,9 @@
 #include "cmd/zkctl/recover/redis_keys.h"
 #include "cmd/zkctl/ruling.h"
 #include "cmd/zkctl/verbs.h"
-#include "lib/base/bytes.h"
 #include "lib/base/printable.h"
 #include "lib/client/json/plan_file.h"
+#include "lib/client/op_driver.h"
 #include "lib/client/timelines.h"
 #include "lib/coord/recovery_text.h"
 #include "lib/coord/ring.h"
@@ -114,8 +111,7 @@ base::Status ask_servers(Tool& tool, base::Duration timeout, Seen& seen) {
     if (it != nodes.end() && it->second.live()) {
       TRY(ask_server(tool, server, timeout, seen));
     } else {
-      seen.away[server] =
-          it != nodes.end() && it->second.info && it->second.info->dead ? "down, marked dead" : "down: not registered";
+      seen.away[server] = it != nodes.end() && it->second.dead() ? "down, marked dead" : "down: not registered";
     }
   }
   return base::ok();
@@ -292,15 +288,9 @@ base::Result<int> recover_plan(Tool& tool, const RecoverPlanFlags& flags) {
 
 namespace {
 
-std::string who() {
-  char host[256] = "?";
-  ::gethostname(host, sizeof host - 1);
-  return std::string(host) + ":" + std::to_string(::getpid());
-}
-
 base::Status swap_government(Tool& tool, const model::RecoveryPlan& plan, const Seen& seen) {
-  const model::Recovered note{plan.id, plan.epoch, plan.voters, plan.loss, static_cast<uint64_t>(tool.loop().wall_ms()),
-                              who()};
+  const auto now_ms = static_cast<uint64_t>(tool.loop().wall_ms());
+  const model::Recovered note{plan.id, plan.epoch, plan.voters, plan.loss, now_ms, client::this_process()};
   const auto path = tool.at().recovered(seen.distribution, plan.region);
   const auto text = coord::recovered_text(note);
   std::vector<coord::Op> ops;

@@ -1,5 +1,7 @@
 #include "cmd/zkctl/reach.h"
 
+#include <absl/strings/str_join.h>
+
 #include <algorithm>
 #include <set>
 
@@ -15,22 +17,11 @@ using model::ServerId;
 
 namespace {
 
-// What a server says of this tenure; null: it did not answer, or does not hold it.
-const model::StatusPartition* copy_of(const Partds& partds, const model::Partition& p, const model::Assignment& a) {
-  const auto it = partds.find(a.server);
-  if (it == partds.end() || !it->second) return nullptr;
-  for (const auto& t : it->second->tables)
-    for (const auto& held : t.partitions)
-      if (held.id == p.id && held.assignment == a.id) return &held;
-  return nullptr;
-}
-
 // Why this replica cannot do all that it should; empty: it can.
 std::string trouble(const model::Partition& p, const model::Assignment& a, const Nodes& nodes, const Partds& partds) {
   const auto node = nodes.find(a.server);
   if (node == nodes.end() || !node->second.live())
-    return a.server.name +
-           (node != nodes.end() && node->second.info && node->second.info->dead ? " is marked dead" : " is down");
+    return a.server.name + (node != nodes.end() && node->second.dead() ? " is marked dead" : " is down");
   const auto said = partds.find(a.server);
   if (said == partds.end()) return "";  // nobody asked
   if (!said->second) return a.server.name + " is not responding";
@@ -127,9 +118,13 @@ void look_for_leader(Tool& tool, Reach& reach, const model::Metadata& map, const
 
 }  // namespace
 
-bool is_partd(const NodeEntry& n) {
-  const auto role = n.active ? n.active->role : n.info ? n.info->role : coord::Role::partd;
-  return role == coord::Role::partd;
+const model::StatusPartition* copy_of(const Partds& partds, const model::Partition& p, const model::Assignment& a) {
+  const auto it = partds.find(a.server);
+  if (it == partds.end() || !it->second) return nullptr;
+  for (const auto& t : it->second->tables)
+    for (const auto& held : t.partitions)
+      if (held.id == p.id && held.assignment == a.id) return &held;
+  return nullptr;
 }
 
 bool has_problem(const model::StatusReply& status, std::string_view kind) {
@@ -140,11 +135,21 @@ bool out_of_space(const model::StatusReply& status) {
   return status.verdict.disk_full || has_problem(status, "disk-full") || has_problem(status, "index-full");
 }
 
-Partds ask_partds(Tool& tool, const Nodes& nodes, base::Duration timeout, bool sizes) {
+Partds ask_partds(Tool& tool, const Nodes& nodes, base::Duration timeout) {
   Partds partds;
   Poll poll(tool, timeout);
   for (const auto& [id, n] : nodes)
-    if (n.live() && is_partd(n)) poll.ask(n, kRpc.status, wire::encode(model::StatusRequest{"", sizes}), partds);
+    if (n.live_partd()) poll.ask(n, kRpc.status, wire::encode(model::StatusRequest{}), partds);
+  poll.wait();
+  return partds;
+}
+
+Partds ask_again(Tool& tool, const Nodes& nodes, const Partds& earlier, const model::StatusRequest& request,
+                 base::Duration timeout) {
+  Partds partds;
+  Poll poll(tool, timeout);
+  for (const auto& [id, status] : earlier)
+    if (status) poll.ask(nodes.at(id), kRpc.status, wire::encode(request), partds);
   poll.wait();
   return partds;
 }
@@ -188,6 +193,7 @@ std::string level_words(const std::optional<Level>& highest) {
 }
 
 std::string in_words(const Reach& reach) {
+  const auto why = absl::StrJoin(reach.why, ", ");
   std::string text;
   if (reach.quorum) {
     if (reach.none())
@@ -197,9 +203,7 @@ std::string in_words(const Reach& reach) {
     else
       text = (reach.writes ? "Reads and writes work, " : "Reads work, writes do not: ") + reach.leader.name +
              " is the leader";
-    std::string why;
-    for (const auto& w : reach.why) why += (why.empty() ? "; " : ", ") + w;
-    return text + why + ".";
+    return text + (why.empty() ? "" : "; ") + why + ".";
   }
   if (reach.none())
     text = "It is unavailable: neither reads nor writes work at any consistency level";
@@ -208,9 +212,7 @@ std::string in_words(const Reach& reach) {
   else
     text = "Reads work " + level_words(reach.reads) + ", writes " + level_words(reach.writes);
   if (!reach.none() && reach.below_majority()) text += ", not at majority, the default";
-  std::string why;
-  for (const auto& w : reach.why) why += (why.empty() ? ": " : ", ") + w;
-  return text + why + ".";
+  return text + (why.empty() ? "" : ": ") + why + ".";
 }
 
 std::string pusher_trouble(const model::StatusReply& status) {

@@ -17,8 +17,13 @@ namespace cantle::zkctl {
 using Nodes = std::map<model::ServerId, NodeEntry>;
 using Partds = std::map<model::ServerId, base::Result<model::StatusReply>>;  // of those registered
 
-bool is_partd(const NodeEntry& node);
-Partds ask_partds(Tool& tool, const Nodes& nodes, base::Duration timeout, bool sizes = false);
+inline bool is_partd(const NodeEntry& node) { return node.role() == coord::Role::partd; }
+Partds ask_partds(Tool& tool, const Nodes& nodes, base::Duration timeout);
+// Asks only the servers that answered in `earlier`.
+Partds ask_again(Tool& tool, const Nodes& nodes, const Partds& earlier, const model::StatusRequest& request,
+                 base::Duration timeout);
+// What a server says of this tenure; null: it did not answer, or does not hold it.
+const model::StatusPartition* copy_of(const Partds& partds, const model::Partition& p, const model::Assignment& a);
 bool has_problem(const model::StatusReply& status, std::string_view kind);
 // The only cause of `read_only` that also stops writes to quorum tables.
 bool out_of_space(const model::StatusReply& status);

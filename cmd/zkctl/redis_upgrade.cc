@@ -14,10 +14,7 @@ namespace {
 
 base::Result<model::MdChangeReply> set_redis_format(Tool& tool, const std::string& table, const char* value,
                                                     base::Duration timeout) {
-  client::ChangeSpec spec;
-  spec.table = table;
-  spec.operations = {model::ops::SetOption{model::kRedisFormatOption, value}};
-  return tool.change(std::move(spec), timeout);
+  return tool.change({table, {model::ops::SetOption{model::kRedisFormatOption, value}}}, timeout);
 }
 
 // Followers count too: as a leader, a server with an earlier map would serve old gateways.

@@ -63,7 +63,7 @@ base::Status refuse_busy(const std::string& table, const model::Partition& p, co
 
 // Chooses the new server of a partition; empty `to`: by placement.
 base::Result<ServerId> target_of(const model::Partition& p, const ServerId& from, const ServerId& to,
-                                 std::vector<Candidate>& free, const std::map<ServerId, NodeEntry>& nodes) {
+                                 std::vector<route::Candidate>& free, const std::map<ServerId, NodeEntry>& nodes) {
   if (!to.name.empty()) {
     if (model::find_assignment(p, to))
       return fail(Code::conflict, to.name + " already holds region " + to_string(p.region) + "; choose another server");
@@ -78,8 +78,8 @@ base::Result<ServerId> target_of(const model::Partition& p, const ServerId& from
   }
   auto fitting = free;
   std::erase_if(fitting,
-                [&](const Candidate& c) { return model::find_assignment(p, c.id) != nullptr || c.id == from; });
-  TRY_ASSIGN(const auto chosen, place(std::move(fitting), 1, std::move(racks), hosts));
+                [&](const route::Candidate& c) { return model::find_assignment(p, c.id) != nullptr || c.id == from; });
+  TRY_ASSIGN(const auto chosen, route::place(std::move(fitting), 1, std::move(racks), hosts));
   for (auto& c : free)
     if (c.id == chosen.front()) c.assignments++;
   return chosen.front();
@@ -129,7 +129,7 @@ base::Result<Plan> plan_away(Tool& tool, const ServerId& from, const ServerId& t
   Plan plan;
   TRY_ASSIGN(const auto tables, tool.tables());
   TRY_ASSIGN(const auto nodes, tool.nodes());
-  std::vector<Candidate> free;
+  std::vector<route::Candidate> free;
   if (to.name.empty()) {
     TRY_ASSIGN(free, candidates(tool, timeout));
   }
@@ -186,8 +186,7 @@ void say(const Step& step, const std::string& text) {
 
 // Steps of one table, in one transaction. A refused one is halved, so that a conflict costs only its own partition.
 void commit_steps(Tool& tool, std::span<const Step> steps, std::vector<Outcome>& outcomes) {
-  client::ChangeSpec spec;
-  spec.table = steps.front().table;
+  client::ChangeSpec spec{steps.front().table, {}};
   for (const auto& step : steps) spec.operations.push_back(step.operation);
   CRASH_POINT("driver.before_change");
   const auto reply = tool.change(std::move(spec), kRequestTimeout);
@@ -307,21 +306,11 @@ base::Status forget_in_tables(Tool& tool, const ServerId& dead, base::Duration t
                          [&](const auto& a) { return a.server == dead; });
     });
     if (!waited_for) continue;
-    client::ChangeSpec spec;
-    spec.table = t.name;
-    spec.operations = {model::ops::RemoveDead{dead}};
-    const auto reply = tool.change(std::move(spec), timeout);
+    const auto reply = tool.change({t.name, {model::ops::RemoveDead{dead}}}, timeout);
     if (!reply && reply.error().code != Code::conflict)
       return fail(reply.error());  // conflict: it still holds something
   }
   return base::ok();
-}
-
-base::Result<NodeEntry> need_node(Tool& tool, const std::string& id) {
-  TRY_ASSIGN(const auto nodes, tool.nodes());
-  const auto it = nodes.find(ServerId{id});
-  if (it == nodes.end()) return fail(Code::not_found, "unknown server " + id + "; see zkctl node list");
-  return it->second;
 }
 
 base::Result<std::vector<Outcome>> perform(Tool& tool, Plan plan, base::Duration timeout, bool progress) {
@@ -396,7 +385,7 @@ base::Status check_survivors(Tool& tool, const ServerId& id, const std::string& 
   TRY_ASSIGN(const auto nodes, tool.nodes());
   std::map<std::string, std::map<model::PartitionId, std::set<ServerId>>> rebuilding;
   for (const auto& [server, node] : nodes) {
-    if (!node.live() || node.active->role != coord::Role::partd) continue;
+    if (!node.live_partd()) continue;
     const auto status = tool.status_of(server, "", std::chrono::seconds(2));
     if (!status) continue;  // it cannot fill a new replica either
     for (const auto& problem : status->problems)
@@ -430,10 +419,9 @@ base::Result<int> node_replace(Tool& tool, const NodeReplaceFlags& flags) {
   if (from == to) return fail(Code::usage, "a server cannot replace itself; give the new server a different ID");
   if (flags.cancel) return cancel(tool, flags, timeout);
   TRY(await_liveness(tool, {from}, timeout));
-  TRY_ASSIGN(const auto source, need_node(tool, flags.from));
-  TRY_ASSIGN(const auto target, need_node(tool, flags.to));
-  if (!target.live() || target.active->role != coord::Role::partd)
-    return fail(Code::not_found, "no partition server " + flags.to + " is registered");
+  TRY_ASSIGN(const auto source, tool.node(flags.from));
+  TRY_ASSIGN(const auto target, tool.node(flags.to));
+  if (!target.live_partd()) return fail(Code::not_found, "no partition server " + flags.to + " is registered");
   if (target.info && (target.info->dead || target.info->drain) && !flags.force)
     return fail(daemon::unsafe(flags.to + " is marked " + (target.info->dead ? "dead" : "drain"), "--force"));
   TRY_ASSIGN(auto plan, plan_away(tool, from, to, flags.table, !source.live(), std::chrono::seconds(10)));
@@ -467,7 +455,7 @@ base::Result<int> node_dead(Tool& tool, const NodeDeadFlags& flags) {
   const auto deadline = tool.loop().refresh_now() + timeout;
   const ServerId id{flags.id};
   if (!flags.force || !flags.mark_only) TRY(await_liveness(tool, {id}, timeout));
-  TRY_ASSIGN(const auto node, need_node(tool, flags.id));
+  TRY_ASSIGN(const auto node, tool.node(flags.id));
   if (node.live() && !flags.force) return fail(daemon::unsafe(flags.id + " is still registered as live", "--force"));
   if (!node.live() && !flags.accept_loss) TRY(check_survivors(tool, id, "", "--accept-loss"));
   if (!flags.dry_run) TRY(mark_dead(tool, id));

@@ -15,7 +15,7 @@ std::vector<model::ServerId> servers_of(const model::Voters& voters) {
 // What goes while it is looked at is left out, and so is what is no vote: fsck says that.
 std::vector<model::Vote> read_votes(coord::SyncSession& session, const std::string& quorums) {
   std::vector<model::Vote> votes;
-  const auto values = values_under(session, quorums);
+  const auto values = client::read_children(session, quorums);
   if (!values) return votes;
   for (const auto& [name, text] : *values)
     if (auto vote = coord::parse_vote(text)) votes.push_back(std::move(*vote));

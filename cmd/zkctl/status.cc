@@ -273,8 +273,7 @@ void print_nodes(const Overview& o) {
     if (answered)
       for (const auto& t : it->second->tables)
         for (const auto& p : t.partitions) held++, serving += p.state == "serving";
-    const auto role = n.active ? n.active->role : n.info ? n.info->role : coord::Role::partd;
-    out.row({"  " + id.name, coord::role_name(role), server_state(o, n), n.info ? n.info->rack : "",
+    out.row({"  " + id.name, coord::role_name(n.role()), server_state(o, n), n.info ? n.info->rack : "",
              answered ? std::to_string(held) : "", answered ? std::to_string(serving) : "",
              answered ? it->second->pusher : ""});
   }
@@ -390,7 +389,7 @@ const char* table_state(const TableSummary& t) {
 }
 
 const char* server_state(const Overview& o, const NodeEntry& node) {
-  if (!node.live()) return node.info && node.info->dead ? "dead" : o.stale.contains(node.id) ? "stale" : "down";
+  if (!node.live()) return node.dead() ? "dead" : o.stale.contains(node.id) ? "stale" : "down";
   const auto status = o.partds.find(node.id);
   if (status != o.partds.end() && !status->second) return "not answering";
   if (const auto md = o.mdservers.find(node.id); md != o.mdservers.end() && !md->second) return "not answering";

@@ -113,7 +113,7 @@ class StorageCommand {
 
   base::Status add_dropped(const std::string& selected) {
     TRY_ASSIGN(auto* session, tool_.coord());
-    TRY_ASSIGN(const auto values, values_under(*session, tool_.at().dropped()));
+    TRY_ASSIGN(const auto values, client::read_children(*session, tool_.at().dropped()));
     for (const auto& [id, text] : values) {
       const auto uuid = model::parse_id<model::TableUuid>(id);
       const auto table = coord::parse_dropped(text);

@@ -5,10 +5,9 @@
 #include <set>
 
 #include "cmd/zkctl/await_drop.h"
-#include "cmd/zkctl/group.h"
-#include "cmd/zkctl/place.h"
-#include "cmd/zkctl/redis_upgrade.h"
 #include "cmd/zkctl/create/defaults.h"
+#include "cmd/zkctl/group.h"
+#include "cmd/zkctl/redis_upgrade.h"
 #include "cmd/zkctl/txn_drain.h"
 #include "cmd/zkctl/undrop/command.h"
 #include "cmd/zkctl/verbs.h"
@@ -16,12 +15,12 @@
 #include "lib/base/printable.h"
 #include "lib/client/rebalancer.h"
 #include "lib/client/timelines.h"
-#include "lib/daemon/period.h"
 #include "lib/daemon/json.h"
+#include "lib/daemon/period.h"
 #include "lib/daemon/text_input.h"
-#include "lib/model/map/buckets.h"
 #include "lib/model/expiry.h"
 #include "lib/model/key_mapping.h"
+#include "lib/model/map/buckets.h"
 #include "lib/model/map/hash_slots.h"
 #include "lib/model/map/operation.h"
 #include "lib/model/map/redis_format.h"
@@ -90,7 +89,7 @@ uint64_t free_bytes(const model::StatusReply& status) {
 
 }  // namespace
 
-base::Result<std::vector<Candidate>> candidates(Tool& tool, base::Duration timeout) {
+base::Result<std::vector<route::Candidate>> candidates(Tool& tool, base::Duration timeout) {
   TRY_ASSIGN(const auto nodes, tool.nodes());
   std::map<ServerId, uint64_t> assignments;
   TRY_ASSIGN(const auto maps, tool.readable_maps(timeout));
@@ -98,13 +97,12 @@ base::Result<std::vector<Candidate>> candidates(Tool& tool, base::Duration timeo
     for (const auto& partition : map->partitions)
       for (const auto& a : partition.assignments) assignments[a.server]++;
   }
-  std::vector<Candidate> list;
+  std::vector<route::Candidate> list;
   for (const auto& [id, node] : nodes) {
-    if (!node.live() || node.active->role != coord::Role::partd || node.active->readonly) continue;
+    if (!node.live_partd() || node.active->readonly) continue;
     if (route::unfit_for_placement(node.active->verdict)) continue;
-    if (!node.info) continue;  // removed, but still running
+    if (!node.takes_replicas()) continue;  // this includes one that was removed but still runs
     const auto& info = *node.info;
-    if (info.dead || info.drain || info.reserve) continue;
     const auto status = tool.status_of(id, "", std::max<base::Duration>(std::chrono::seconds(2), timeout / 15));
     if (!status && status.error().code == Code::denied) return fail(status.error());
     if (!status) {  // registered, but it does not answer
@@ -143,7 +141,7 @@ base::Result<std::vector<ServerId>> choose_servers(Tool& tool, const TableCreate
   if (named.empty()) {
     TRY_ASSIGN(auto list, candidates(tool, timeout));
     for (auto& c : list) c.in_leader_rack = std::ranges::count(leader_racks, c.rack) != 0;
-    auto chosen = place(std::move(list), flags.replicas);
+    auto chosen = route::place(std::move(list), flags.replicas);
     if (!chosen) chosen.error().text += ", start those that are down, or lower --replicas";
     return chosen;
   }
@@ -153,7 +151,7 @@ base::Result<std::vector<ServerId>> choose_servers(Tool& tool, const TableCreate
   TRY_ASSIGN(const auto nodes, tool.nodes());
   for (const auto& id : named) {
     const auto it = nodes.find(id);
-    if (it == nodes.end() || !it->second.live() || it->second.active->role != coord::Role::partd)
+    if (it == nodes.end() || !it->second.live_partd())
       return fail(Code::not_found, "no partition server " + id.name + " is registered");
   }
   return named;
@@ -404,13 +402,10 @@ base::Result<int> create_new(Tool& tool, const TableCreateFlags& flags, bool qui
   TRY_ASSIGN(auto* session, tool.coord());
   TRY_ASSIGN(auto* md, tool.md());
   TRY(client::Timelines(*session, *md, timeout).prepare_new(op));
-  client::ChangeSpec spec;
-  spec.table = flags.name;
-  spec.operations = {op};
+  client::ChangeSpec spec{.table = flags.name, .operations = {op}, .metadata_servers = metadata_servers};
   if (op.keyspace == model::Keyspace::hash && op.replication == model::Replication::quorum)
     spec.operations.emplace_back(prefer_first_servers(op));
   spec.operations.insert(spec.operations.end(), more.begin(), more.end());
-  spec.metadata_servers = metadata_servers;
   TRY_ASSIGN(const auto reply, tool.change(std::move(spec), timeout));
   if (flags.grows) record_replica_choice(tool, flags, op);
   if (!quiet)
@@ -682,9 +677,7 @@ base::Error other_table(const std::string& name, const model::TableUuid& uuid) {
 // With a UUID, the change is based on a map of that table, so it cannot apply to another with the same name.
 base::Result<model::MdChangeReply> commit_drop(Tool& tool, const std::string& name,
                                                const std::optional<model::TableUuid>& uuid, base::Duration timeout) {
-  client::ChangeSpec spec;
-  spec.table = name;
-  spec.operations = {model::ops::DropTable{true}};
+  client::ChangeSpec spec{name, {model::ops::DropTable{true}}};
   if (!uuid) return tool.change(std::move(spec), timeout);
   for (const auto deadline = tool.loop().refresh_now() + timeout;;) {
     TRY_ASSIGN(const auto map, tool.map(name, timeout));

@@ -6,7 +6,6 @@
 #include <csignal>
 
 #include "lib/base/text.h"
-#include "lib/client/cluster/listing.h"
 #include "lib/client/hosts/server_hosts.h"
 #include "lib/daemon/descriptor.h"
 #include "lib/model/messages/methods.h"
@@ -18,9 +17,6 @@ namespace cantle::zkctl {
 using base::Code;
 using base::fail;
 using model::ServerId;
-
-Tool::Tool(const daemon::GlobalFlags& flags) : flags_(flags) {}
-Tool::~Tool() = default;
 
 base::Result<coord::SyncSession*> Tool::coord(bool must_exist, base::Duration timeout) {
   TRY(cluster_.open(must_exist, timeout));
@@ -97,8 +93,11 @@ base::Result<TableEntry> Tool::table(const std::string& name) {
   return fail(Code::no_such_table, "table " + name + " does not exist");
 }
 
-base::Result<std::map<std::string, std::string>> values_under(coord::SyncSession& coord, const std::string& directory) {
-  return client::read_children(coord, directory);
+base::Result<NodeEntry> Tool::node(const std::string& id) {
+  TRY_ASSIGN(const auto all, nodes());
+  const auto it = all.find(ServerId{id});
+  if (it == all.end()) return fail(Code::not_found, "unknown server " + id + "; see zkctl node list");
+  return it->second;
 }
 
 base::Result<std::map<ServerId, NodeEntry>> Tool::nodes() {
@@ -182,17 +181,13 @@ base::Result<std::string> Tool::ask(const ServerId& server, std::string_view met
   const auto* entry = cluster_.servers().find(server);
   if (!entry || !entry->live) return fail(Code::unavailable, server.name + " is not registered");
   TRY_ASSIGN(const auto address, entry->address());
-  rpc::PeerOptions options;
-  options.identity = identity();
-  rpc::Peer peer(loop_, address, options);
+  rpc::Peer peer(loop_, address, rpc::PeerOptions{.identity = identity()});
   return rpc::call_sync(loop_, peer, method, params, timeout);
 }
 
 base::Result<model::StatusReply> Tool::status_of(const ServerId& server, const std::string& table,
                                                  base::Duration timeout) {
-  model::StatusRequest request;
-  request.table = table;
-  TRY_ASSIGN(const auto bytes, ask(server, kRpc.status, wire::encode(request), timeout));
+  TRY_ASSIGN(const auto bytes, ask(server, kRpc.status, wire::encode(model::StatusRequest{table}), timeout));
   return wire::decode<model::StatusReply>(bytes);
 }
 
@@ -240,11 +235,5 @@ base::Result<std::string> read_value(const std::string& word) {
 }
 
 std::string_view name_of(model::PartitionState state) { return coord::region_state_name(coord::region_state(state)); }
-
-std::string join(const std::vector<ServerId>& ids, std::string_view separator) {
-  std::string text;
-  for (const auto& id : ids) text.append(text.empty() ? "" : separator).append(id.name);
-  return text;
-}
 
 }  // namespace cantle::zkctl

@@ -2,9 +2,7 @@
 // first needed. And how words of the command line become values.
 #pragma once
 
-#include <functional>
 #include <map>
-#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -14,6 +12,7 @@
 #include "lib/base/random.h"
 #include "lib/base/result.h"
 #include "lib/client/cluster/cluster.h"
+#include "lib/client/cluster/listing.h"
 #include "lib/client/metadata/md_client.h"
 #include "lib/client/servers.h"
 #include "lib/coord/layout.h"
@@ -21,8 +20,8 @@
 #include "lib/daemon/app.h"
 #include "lib/io/loop.h"
 #include "lib/io/signal.h"
-#include "lib/model/messages/client_messages.h"
 #include "lib/model/map/table_config.h"
+#include "lib/model/messages/client_messages.h"
 
 namespace cantle::zkctl {
 
@@ -43,12 +42,15 @@ struct NodeEntry {
   std::optional<coord::NodeVersion> version;
   std::string host{};  // as placement sees it
   bool live() const { return active.has_value(); }
+  coord::Role role() const { return active ? active->role : info ? info->role : coord::Role::partd; }
+  bool live_partd() const { return live() && role() == coord::Role::partd; }
+  bool dead() const { return info && info->dead; }
+  bool takes_replicas() const { return info && !info->dead && !info->drain && !info->reserve; }
 };
 
 class Tool {
  public:
-  explicit Tool(const daemon::GlobalFlags& flags);
-  ~Tool();
+  explicit Tool(const daemon::GlobalFlags& flags) : flags_(flags) {}
   Tool(const Tool&) = delete;
   Tool& operator=(const Tool&) = delete;
 
@@ -70,6 +72,7 @@ class Tool {
   base::Result<std::vector<TableEntry>> tables();
   base::Result<TableEntry> table(const std::string& name);  // no_such_table
   base::Result<std::map<model::ServerId, NodeEntry>> nodes();
+  base::Result<NodeEntry> node(const std::string& id);  // not_found
   base::Result<client::MdClient::MapPtr> map(const std::string& table, base::Duration timeout);
   // Of every table that is not dropped.
   base::Result<std::vector<client::MdClient::MapPtr>> maps(base::Duration timeout);
@@ -105,8 +108,6 @@ std::vector<std::string> split_list(const std::string& text);  // "a,b , c"
 base::Result<std::vector<model::ServerId>> parse_servers(const std::string& list);
 base::Result<std::string> read_value(const std::string& word);  // "-": stdin
 std::string_view name_of(model::PartitionState state);
-std::string join(const std::vector<model::ServerId>& ids, std::string_view separator = ",");
-// Values of the children of a directory, by name; those that vanish meanwhile are left out.
-base::Result<std::map<std::string, std::string>> values_under(coord::SyncSession& coord, const std::string& directory);
+using model::join;
 
 }  // namespace cantle::zkctl

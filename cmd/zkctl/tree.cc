@@ -1,7 +1,6 @@
 // tree: the cluster as one picture, regions nested under the regions they were split or merged from (under the lower
 // one of two); or the bare znodes. What a split or a merge that was aborted was to make stays there for ever: they are
 // drawn with --all only.
-#include <functional>
 #include <set>
 
 #include "cmd/zkctl/group.h"
@@ -28,14 +27,14 @@ base::Result<Regions> read_regions(coord::SyncSession& session, const coord::Lay
   Regions regions;
   const auto& d = table.distribution;
   const bool ruled = table.config && table.config->replication == model::Replication::quorum;
-  TRY_ASSIGN(const auto values, values_under(session, at.regions(d)));
+  TRY_ASSIGN(const auto values, client::read_children(session, at.regions(d)));
   for (const auto& [name, text] : values) {
     const auto node = coord::parse_region(text);
     if (!node) continue;  // fsck says what is wrong with it
     const model::Region region{static_cast<uint32_t>(std::strtoul(name.c_str(), nullptr, 10))};
     auto& entry = regions[region];
     entry.node = *node;
-    TRY_ASSIGN(const auto systems, values_under(session, at.systems(d, region)));
+    TRY_ASSIGN(const auto systems, client::read_children(session, at.systems(d, region)));
     for (const auto& [server, system] : systems)
       if (const auto parsed = coord::parse_system(system)) entry.systems[server] = *parsed;
     if (ruled) entry.ruling = read_ruling(session, at, d, region);
@@ -101,15 +100,12 @@ class RegionTree {
 void draw_nodes(const std::map<model::ServerId, NodeEntry>& nodes) {
   daemon::print_line("nodes");
   for (const auto& [id, node] : nodes) {
-    const auto role = node.active ? node.active->role : node.info ? node.info->role : coord::Role::partd;
-    std::string line = "  " + id.name + "  " + std::string(coord::role_name(role));
+    std::string line = "  " + id.name + "  " + std::string(coord::role_name(node.role()));
     if (node.info && !node.info->rack.empty()) line += "  rack " + node.info->rack;
     if (node.active)
       line += "  " + (node.active->tcp.empty() ? node.active->unix_socket : node.active->tcp) + "  incarnation " +
               to_string(node.active->incarnation);
-    line += node.live()                    ? (node.active->readonly ? "  read-only" : "  live")
-            : node.info && node.info->dead ? "  dead"
-                                           : "  down";
+    line += node.live() ? (node.active->readonly ? "  read-only" : "  live") : node.dead() ? "  dead" : "  down";
     daemon::print_line(line);
   }
 }
@@ -255,7 +251,7 @@ base::Result<int> tree(Tool& tool, const TreeFlags& flags) {
     if (tables.empty()) return base::fail(base::Code::no_such_table, "table " + flags.table + " does not exist");
   }
   TRY_ASSIGN(const auto nodes, tool.nodes());
-  TRY_ASSIGN(const auto tasks, values_under(*session, tool.at().tasks()));
+  TRY_ASSIGN(const auto tasks, client::read_children(*session, tool.at().tasks()));
   if (tool.format() == daemon::Format::json) {
     TRY(print_json(tool, *session, tables, nodes, tasks, groups));
     return daemon::kExitDone;

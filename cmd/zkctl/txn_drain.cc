@@ -37,7 +37,7 @@ base::Result<DrainSurvey> survey_drain(Tool& tool, client::MdClient::MapPtr map,
   {
     Poll poll(tool, all_servers ? kDrainWait : kDrainCall);
     for (const auto& [id, node] : nodes)
-      if (node.live() && node.active->role == coord::Role::partd && (all_servers || holders.contains(id)))
+      if (node.live_partd() && (all_servers || holders.contains(id)))
         poll.ask(node, kRpc.txn_drain, model::TxnDrainRequest{survey.map->name}, survey.replies);
     poll.wait();
   }

@@ -5,13 +5,13 @@
 #include <string>
 #include <vector>
 
-#include "cmd/zkctl/place.h"
 #include "cmd/zkctl/tool.h"
+#include "lib/route/place.h"
 
 namespace cantle::zkctl {
 
 // The partition servers that can take a new replica now.
-base::Result<std::vector<Candidate>> candidates(Tool& tool, base::Duration timeout);
+base::Result<std::vector<route::Candidate>> candidates(Tool& tool, base::Duration timeout);
 // Records that the server is permanently lost.
 base::Status mark_dead(Tool& tool, const model::ServerId& id);
 // Fails as unsafe if replacing this server, which is down, could lose writes that a majority acknowledged.

@@ -2,6 +2,7 @@
 //
 //   table:NAME:exists | gone | available | settled | writable      op:ATTEMPT:done
 //   node:ID:active | gone | ready | readwrite           md:ID:current
+#include <absl/strings/str_join.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -44,11 +45,9 @@ base::Result<Condition> parse_condition(const std::string& word) {
       {"md", {"current"}}};
   const auto it = known.find(c.kind);
   if (it == known.end()) return fail(Code::usage, "the condition kind must be table, node, op or md, not " + c.kind);
-  if (std::find(it->second.begin(), it->second.end(), c.state) == it->second.end()) {
-    std::string states;
-    for (const auto& s : it->second) states.append(states.empty() ? "" : ", ").append(s);
-    return fail(Code::usage, "the state for " + c.kind + " must be one of: " + states + "; not " + c.state);
-  }
+  if (std::find(it->second.begin(), it->second.end(), c.state) == it->second.end())
+    return fail(Code::usage,
+                "the state for " + c.kind + " must be one of: " + absl::StrJoin(it->second, ", ") + "; not " + c.state);
   if (c.kind == "op" && !model::parse_id<model::AttemptId>(c.name))
     return fail(Code::usage, "invalid operation ID: " + c.name);
   return c;

@@ -67,7 +67,7 @@ base::Result<std::vector<OpEntry>> all_operations(Tool& tool, base::Duration tim
 base::Result<std::vector<OpEntry>> operations_in(Tool& tool, const std::vector<MapPtr>& maps) {
   std::vector<OpEntry> all;
   TRY_ASSIGN(auto* session, tool.coord());
-  TRY_ASSIGN(const auto tasks, values_under(*session, tool.at().tasks()));
+  TRY_ASSIGN(const auto tasks, client::read_children(*session, tool.at().tasks()));
   for (const auto& map : maps) {
     for (auto& op : operations_of(*map)) {
       const auto task = tasks.find("op-" + to_string(op.attempt));
@@ -84,9 +84,9 @@ base::Result<proto::World> world_of(Tool& tool, const std::string& table, base::
   TRY_ASSIGN(const auto entry, tool.table(table));
   TRY_ASSIGN(const auto nodes, tool.nodes());
   for (const auto& [id, node] : nodes)
-    if (node.live() && node.active->role == coord::Role::partd) world.live.insert(id);
+    if (node.live_partd()) world.live.insert(id);
   TRY_ASSIGN(auto* session, tool.coord());
-  TRY_ASSIGN(const auto observed, values_under(*session, tool.at().observed(entry.distribution)));
+  TRY_ASSIGN(const auto observed, client::read_children(*session, tool.at().observed(entry.distribution)));
   for (const auto& [name, text] : observed)
     if (const auto o = coord::parse_observed(text)) world.observed[ServerId{name}] = o->txnseq;
   TRY_ASSIGN(world.map, tool.map(table, timeout));

@@ -2,8 +2,6 @@
 // explain and the verbs that begin operations.
 #pragma once
 
-#include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 

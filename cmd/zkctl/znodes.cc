@@ -1,5 +1,4 @@
 // init, ls, cat, set: the znodes as they are.
-#include <algorithm>
 
 #include "cmd/zkctl/rebuild/tree_writer.h"
 #include "cmd/zkctl/verbs.h"
@@ -49,10 +48,6 @@ base::Result<std::string> path_of(Tool& tool, const std::string& word) {
   if (auto valid = coord::validate_path(path); !valid) return fail(Code::usage, valid.error().text);
   return path;
 }
-
-}  // namespace
-
-namespace {
 
 std::string session_text(uint64_t id) {
   std::string bytes;

@@ -7,11 +7,7 @@
 namespace cantle::coord {
 namespace {
 
-std::string server_words(const std::set<model::ServerId>& servers) {
-  std::string text;
-  for (const auto& server : servers) text += (text.empty() ? "" : " ") + server.name;
-  return text;
-}
+std::string server_words(const std::set<model::ServerId>& ids) { return model::join({ids.begin(), ids.end()}, " "); }
 
 std::set<model::ServerId> parse_server_words(const std::string& text) {
   std::set<model::ServerId> servers;

@@ -1,5 +1,7 @@
 #include "lib/coord/job_node.h"
 
+#include <absl/strings/str_join.h>
+
 #include <sstream>
 
 namespace cantle::coord {
@@ -7,11 +9,7 @@ namespace cantle::coord {
 std::string job_text(const model::Job& job) {
   Lines lines;
   lines.add("kind", job.kind).add("max_age_ms", job.max_age_ms).add("instant_ms", job.instant_ms);
-  if (job.standby_tables) {
-    std::string names;
-    for (const auto& table : *job.standby_tables) names.append(names.empty() ? "" : ",").append(table);
-    lines.add("standby_tables", names);
-  }
+  if (job.standby_tables) lines.add("standby_tables", absl::StrJoin(*job.standby_tables, ","));
   return lines.add("gap_ms", job.gap_ms).add("lag_ms", job.lag_ms).add("problem", job.problem).text();
 }
 

@@ -1,7 +1,5 @@
 #include "lib/coord/layout.h"
 
-#include <algorithm>
-
 namespace cantle::coord {
 
 using base::Code;

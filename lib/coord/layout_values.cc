@@ -39,10 +39,8 @@ base::Result<Id> need_id(const Lines& lines, std::string_view key) {
 
 Lines Lines::parse(std::string_view text) {
   Lines lines;
-  while (!text.empty()) {
-    const auto end = text.find('\n');
-    const auto line = base::trim_blanks(text.substr(0, end));
-    text.remove_prefix(end == text.npos ? text.size() : end + 1);
+  for (const auto row : base::split(text, '\n')) {
+    const auto line = base::trim_blanks(row);
     if (line.empty()) continue;
     const auto colon = line.find(':');
     if (colon == line.npos)
@@ -380,9 +378,7 @@ std::string government_text(const model::Government& g) {
   if (!g.cut) return lines.text();
   lines.add("cut", to_string(g.cut->attempt) + " " + to_string(g.cut->at.epoch) + ":" + to_string(g.cut->at.lsn) + ":" +
                        std::to_string(g.cut->at.crc));
-  std::string holders;
-  for (const auto& s : g.cut->holders) holders.append(holders.empty() ? "" : " ").append(s.name);
-  if (!holders.empty()) lines.add("cut_on", holders);
+  if (!g.cut->holders.empty()) lines.add("cut_on", join(g.cut->holders, " "));
   return lines.text();
 }
 

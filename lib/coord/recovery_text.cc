@@ -1,7 +1,5 @@
 #include "lib/coord/recovery_text.h"
 
-#include <algorithm>
-
 #include "lib/base/integer.h"
 #include "lib/base/text.h"
 #include "lib/coord/layout.h"
@@ -59,12 +57,6 @@ base::Result<LogPoint> parse_point(std::string_view what, std::string_view text)
   TRY_ASSIGN(p.lsn.value, number<uint64_t>(what, parts[1]));
   TRY_ASSIGN(p.crc, number<uint32_t>(what, parts[2], 16));
   return p;
-}
-
-std::string servers_text(const std::vector<model::ServerId>& servers) {
-  std::string text;
-  for (const auto& s : servers) text += (text.empty() ? "" : " ") + s.name;
-  return text;
 }
 
 base::Result<LossKind> parse_loss(std::string_view name) {
@@ -207,7 +199,7 @@ std::string recovery_plan_text(const RecoveryPlan& plan) {
       .add("government_version", static_cast<uint64_t>(plan.version))
       .add("government_epoch", plan.replaces.value)
       .add("stay", stay)
-      .add("gone", servers_text(plan.gone))
+      .add("gone", join(plan.gone, " "))
       .add("epoch", plan.epoch.value);
   add_loss(lines, plan.loss);
   return lines.text();

@@ -1,6 +1,5 @@
 #include "lib/coord/settle.h"
 
-#include <algorithm>
 #include <optional>
 #include <utility>
 

@@ -8,7 +8,6 @@
 #include <algorithm>
 #include <filesystem>
 #include <map>
-#include <memory>
 #include <utility>
 
 #include "lib/daemon/descriptor.h"

@@ -2,7 +2,6 @@
 
 #include <charconv>
 #include <cmath>
-#include <utility>
 
 #include "lib/base/duration_text.h"
 #include "lib/base/printable.h"

@@ -29,6 +29,12 @@ base::Status validate_name(std::string_view what, std::string_view name, bool di
 std::string hex_of_id(std::string_view bytes) { return base::to_hex(bytes); }
 base::Result<std::string> bytes_of_id(std::string_view hex) { return base::from_hex(hex); }
 
+std::string join(const std::vector<ServerId>& ids, std::string_view separator) {
+  std::string text;
+  for (const auto& id : ids) text.append(text.empty() ? "" : separator).append(id.name);
+  return text;
+}
+
 base::Status validate_server_id(std::string_view name) { return validate_name("server id", name, true, "_.-"); }
 base::Status validate_table_name(std::string_view name) { return validate_name("table name", name, false, "_-"); }
 

@@ -12,6 +12,7 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "lib/base/compare.h"
 #include "lib/base/random.h"
@@ -108,6 +109,7 @@ struct ServerId {
   }
 };
 inline const std::string& to_string(const ServerId& id) { return id.name; }
+std::string join(const std::vector<ServerId>& ids, std::string_view separator = ",");
 base::Status validate_server_id(std::string_view name);
 // Table names: [a-z][a-z0-9_-]{0,62}.
 base::Status validate_table_name(std::string_view name);

@@ -29,11 +29,6 @@ bool better(const Candidate& a, const Candidate& b) {
 }  // namespace
 
 base::Result<std::vector<model::ServerId>> place(std::vector<Candidate> candidates, size_t count,
-                                                 std::vector<std::string> racks_taken) {
-  return place(std::move(candidates), count, std::move(racks_taken), {});
-}
-
-base::Result<std::vector<model::ServerId>> place(std::vector<Candidate> candidates, size_t count,
                                                  std::vector<std::string> racks_taken,
                                                  const std::vector<std::string>& hosts_taken) {
   std::erase_if(candidates, [](const Candidate& c) { return c.weight == 0; });

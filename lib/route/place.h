@@ -23,14 +23,11 @@ struct Candidate {
 
 // Chooses `count` servers, spread over as many hosts and then racks as possible. Prefers leader racks, then servers
 // that are not slow, then empty ones, then the fewest assignments per weight, then free space.
-// `racks_taken` are the racks of the replicas that stay.
+// `racks_taken` and `hosts_taken` are those of the replicas that stay.
 // unavailable: too few candidates.
 base::Result<std::vector<model::ServerId>> place(std::vector<Candidate> candidates, size_t count,
-                                                 std::vector<std::string> racks_taken = {});
-// The same, with the hosts of those replicas too.
-base::Result<std::vector<model::ServerId>> place(std::vector<Candidate> candidates, size_t count,
-                                                 std::vector<std::string> racks_taken,
-                                                 const std::vector<std::string>& hosts_taken);
+                                                 std::vector<std::string> racks_taken = {},
+                                                 const std::vector<std::string>& hosts_taken = {});
 
 struct Replacement {
   model::ServerId from, to;

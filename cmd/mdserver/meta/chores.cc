@@ -170,11 +170,8 @@ base::Status Chores::sweep_ended(io::Task& task, TableAgent& agent) {
 
 base::Status Chores::commit(io::Task& task, TableAgent& agent, const std::vector<model::Operation>& ops,
                             const model::TxnId& only_on) {
-  model::MdChange request;
-  request.table = agent.name();
+  auto request = agent.own_change(ops);
   request.base = only_on;
-  request.change = model::ChangeId::draw(host_.random());
-  request.ops = wire::encode_operations(ops);
   TRY(task.await<base::Result<model::MdChangeReply>>([&](auto done) { agent.change(request, done); }));
   return base::ok();
 }

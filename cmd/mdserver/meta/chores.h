@@ -17,7 +17,6 @@
 
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
 
 #include "cmd/mdserver/meta/group_runner.h"

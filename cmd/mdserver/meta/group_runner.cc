@@ -71,10 +71,7 @@ void GroupRunner::commit(const model::Metadata& primary, const model::Metadata& 
     aligned_ = route::partitions_behind(primary, secondary) == 0;
     return round_.reset();
   }
-  model::MdChange request;
-  request.table = agent_.name();
-  request.change = model::ChangeId::draw(host_.random());
-  request.ops = wire::encode_operations(operations);
+  const auto request = agent_.own_change(operations);
   *round_ = Stage::waiting;
   agent_.change(request, [this, round = std::weak_ptr(round_)](const base::Result<model::MdChangeReply>& reply) {
     if (round.expired()) return;

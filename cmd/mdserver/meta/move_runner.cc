@@ -119,10 +119,7 @@ void MoveRunner::commit() {
     return round_.reset();
   }
   committed_at_ = now();
-  model::MdChange request;
-  request.table = agent_.name();
-  request.change = model::ChangeId::draw(host_.random());
-  request.ops = wire::encode_operations(operations);
+  const auto request = agent_.own_change(operations);
   agent_.change(request, in_round([this, count = operations.size()](const model::MdChangeReply& reply) {
                   base::log(base::Level::info, "moves",
                             {{"table", agent_.name()}, {"operations", count}, {"txnseq", reply.txnseq.value}});

@@ -128,11 +128,7 @@ base::Result<proto::World> OpRunner::look(io::Task& task) {
 }
 
 void OpRunner::perform(const Submit& e) {
-  model::MdChange request;
-  request.table = agent_.name();
-  request.change = model::ChangeId::draw(host_.random());
-  const std::vector<model::Operation> list{e.operation};
-  request.ops = wire::encode_operations(list);
+  auto request = agent_.own_change({e.operation});
   request.deadline_ms = kSubmitMs;
   agent_.change(request, lifetime_.guard([this, number = e.number](base::Result<model::MdChangeReply> reply) {
     feed(Changed{now(), number, reply ? base::ok() : base::Status(base::fail(std::move(reply).error()))});

@@ -1,7 +1,5 @@
 #include "cmd/mdserver/meta/table_agent.h"
 
-#include <algorithm>
-
 #include "lib/base/log.h"
 
 namespace cantle::meta {

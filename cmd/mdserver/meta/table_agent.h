@@ -87,6 +87,8 @@ class TableAgent {
   void read_config(ConfigReader::Done done) { reader_.read(std::move(done)); }
   // Writes TableConfig as it is but for `edit`, at the version last read. For chores; the outcome is not assumed.
   void edit_config(const std::function<void(model::TableConfig&)>& edit, std::function<void(base::Status)> done);
+  // A request for a change of this server's own, with a new change ID.
+  model::MdChange own_change(const std::vector<model::Operation>& operations);
   std::string writer_token();  // another one each time (S27)
 
  private:

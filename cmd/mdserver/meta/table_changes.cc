@@ -63,6 +63,14 @@ void TableAgent::change(const model::MdChange& request, Done<model::MdChangeRepl
   enqueue(std::move(change));
 }
 
+model::MdChange TableAgent::own_change(const std::vector<model::Operation>& operations) {
+  model::MdChange request;
+  request.table = name_;
+  request.change = model::ChangeId::draw(host_.random());
+  request.ops = wire::encode_operations(operations);
+  return request;
+}
+
 void TableAgent::give_up(const model::ChangeId& change) {
   if (!given_up_.insert(change).second) return;
   given_up_order_.push_back(change);
@@ -99,13 +107,10 @@ void TableAgent::feed(const ChangePtr& change, Input input) {
   act([this, change, input = std::move(input)] {
     if (!change->machine) {
       // Its time passed while it waited for its turn.
-      change->machine = std::make_unique<proto::MetadataCommit>(proto::commit::Request{.change = change->request.change,
-                                                                                       .base = {},
-                                                                                       .since = {},
-                                                                                       .creates = false,
-                                                                                       .metadata_servers = {},
-                                                                                       .deadline = change->deadline},
-                                                                host_.random());
+      proto::commit::Request request;
+      request.change = change->request.change;
+      request.deadline = change->deadline;
+      change->machine = std::make_unique<proto::MetadataCommit>(std::move(request), host_.random());
     }
     for (const auto& e : change->machine->step(input)) std::visit([&](const auto& x) { perform(change, x); }, e);
   });
@@ -323,12 +328,10 @@ void TableAgent::perform(const ChangePtr& change, const Reply& e) {
   }
   const bool front = !changes_.empty() && changes_.front() == change;
   std::erase(changes_, change);
-  base::Result<model::MdChangeReply> reply = base::fail(base::Code::faulted, "");
-  if (e.outcome)
-    reply = model::MdChangeReply{live_ != nullptr ? live_->uuid() : model::TableUuid{}, e.outcome->txnid,
-                                 e.outcome->txnseq, e.outcome->already};
-  else
-    reply = base::fail(e.outcome.error());
+  const auto reply = e.outcome.map([this](const auto& made) {
+    return model::MdChangeReply{live_ != nullptr ? live_->uuid() : model::TableUuid{}, made.txnid, made.txnseq,
+                                made.already};
+  });
   const auto done = std::move(change->done);
   change->done.clear();
   for (const auto& fn : done) fn(reply);

@@ -1,5 +1,4 @@
 // Metadata servers that join and leave a table: performs what proto::MetadataMember decides.
-#include <algorithm>
 
 #include "cmd/mdserver/meta/table_agent.h"
 
@@ -93,16 +92,8 @@ void TableAgent::perform(const std::shared_ptr<Member>& member, const Swap& e) {
   to.writer = writer_token();
   host_.session().set(host_.layout().config(distribution_), to_text(to), e.version,
                       lifetime_.guard([this, asked = now(), member, to](base::Result<coord::Stat> done) {
-                        auto result = proto::SwapResult::conflict;
-                        if (done) {
-                          result = proto::SwapResult::done;
-                          swapped(to, done->version, asked);
-                        } else if (done.error().code == base::Code::outcome_unknown) {
-                          result = proto::SwapResult::unknown;
-                        } else if (done.error().code == base::Code::unavailable) {
-                          result = proto::SwapResult::unsent;
-                        }
-                        feed_member(member, Swapped{now(), result});
+                        if (done) swapped(to, done->version, asked);
+                        feed_member(member, Swapped{now(), proto::swap_result(done)});
                       }));
 }
 

@@ -15,7 +15,6 @@
 
 #include <map>
 #include <memory>
-#include <set>
 #include <variant>
 
 #include "lib/base/time.h"

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "lib/client/replica_choice.h"
-#include "lib/model/map/buckets.h"
 #include "lib/model/map/hash_slots.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/model/map/scale_options.h"

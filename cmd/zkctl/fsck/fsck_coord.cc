@@ -1,5 +1,4 @@
 // fsck of what the coordination service holds besides tables.
-#include <algorithm>
 
 #include "cmd/zkctl/fsck/fsck.h"
 #include "lib/coord/path.h"
@@ -53,7 +52,7 @@ base::Status Fsck::check_nodes() {
   TRY(each(at.versions(), true, coord::parse_version));
   TRY(each(at.infos(), false, coord::parse_info));
 
-  TRY_ASSIGN(const auto events, values_under(*session, at.arrivals()));
+  TRY_ASSIGN(const auto events, client::read_children(*session, at.arrivals()));
   std::map<uint32_t, coord::Arrival> arrived;
   for (const auto& [name, text] : events) {
     checked_++;
@@ -100,7 +99,7 @@ base::Status Fsck::check_tasks() {
 
 base::Status Fsck::check_dropped() {
   TRY_ASSIGN(auto* session, tool_.coord());
-  TRY_ASSIGN(const auto dropped, values_under(*session, tool_.at().dropped()));
+  TRY_ASSIGN(const auto dropped, client::read_children(*session, tool_.at().dropped()));
   TRY_ASSIGN(const auto tables, tool_.tables());
   for (const auto& [uuid, text] : dropped) {
     checked_++;

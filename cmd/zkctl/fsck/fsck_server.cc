@@ -7,7 +7,7 @@ namespace cantle::zkctl {
 
 void Fsck::check_servers() {
   for (const auto& [id, node] : nodes_) {
-    if (!node.live() || node.active->role != coord::Role::partd) continue;
+    if (!node.live_partd()) continue;
     checked_++;
     const auto status = tool_.status_of(id, "", timeout_);
     if (!status)

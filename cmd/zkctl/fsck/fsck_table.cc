@@ -57,9 +57,7 @@ void Fsck::check_map(const TableEntry& table, const model::Metadata& map) {
                      std::to_string(table.config->replicas));
   model::Racks racks;
   for (const auto& [id, node] : nodes_)
-    if (node.info && node.info->role == coord::Role::partd && !node.info->dead && !node.info->drain &&
-        !node.info->reserve)
-      racks[id] = node.info->rack;
+    if (node.takes_replicas() && node.info->role == coord::Role::partd) racks[id] = node.info->rack;
   if (const auto apart = model::validate_racks(nullptr, map, racks); !apart) found(where, apart.error().text);
   for (const auto& p : map.partitions)
     for (const auto& a : p.assignments)
@@ -177,7 +175,7 @@ base::Status Fsck::check_systems(const TableEntry& table, const model::Metadata&
   const auto& at = tool_.at();
   TRY(check_unknown(at.region(table.distribution, region), {"systems", "government", "quorums", "recovered"}));
   TRY(check_government(table, map, region));
-  TRY_ASSIGN(const auto systems, values_under(*session, at.systems(table.distribution, region)));
+  TRY_ASSIGN(const auto systems, client::read_children(*session, at.systems(table.distribution, region)));
   const auto* partition = map.partitions.get(region);
   for (const auto& [server, text] : systems) {
     checked_++;
@@ -254,7 +252,7 @@ base::Status Fsck::check_votes(const std::string& quorums, const model::Governme
 
 base::Status Fsck::check_observed(const TableEntry& table, const model::Metadata& map) {
   TRY_ASSIGN(auto* session, tool_.coord());
-  TRY_ASSIGN(const auto values, values_under(*session, tool_.at().observed(table.distribution)));
+  TRY_ASSIGN(const auto values, client::read_children(*session, tool_.at().observed(table.distribution)));
   for (const auto& [server, text] : values) {
     checked_++;
     const auto path = tool_.at().observed(table.distribution, ServerId{server});
@@ -283,9 +281,7 @@ base::Status Fsck::check_chain(const TableEntry& table) {
       const auto address =
           entry && entry->live ? entry->address() : base::Result<io::Address>(base::fail(Code::unavailable, ""));
       if (!address) continue;
-      rpc::PeerOptions options;
-      options.identity = tool_.identity();
-      rpc::Peer peer(tool_.loop(), *address, options);
+      rpc::Peer peer(tool_.loop(), *address, rpc::PeerOptions{.identity = tool_.identity()});
       const auto bytes = rpc::call_sync(tool_.loop(), peer, kRpc.md_fetch, wire::encode(request), timeout_);
       const auto reply = bytes ? wire::decode<model::MdFetchReply>(*bytes)
                                : base::Result<model::MdFetchReply>(base::fail(bytes.error()));

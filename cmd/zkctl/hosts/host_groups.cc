@@ -93,8 +93,7 @@ std::map<std::string, HostSummary> summarize_hosts(const Overview& o) {
   };
   for (const auto& [id, node] : o.nodes)
     add(o.server_hosts.of(id), id.name,
-        has_replied(o.partds, id) || has_replied(o.mdservers, id) || o.stale.contains(id),
-        node.info && node.info->dead);
+        has_replied(o.partds, id) || has_replied(o.mdservers, id) || o.stale.contains(id), node.dead());
   for (const auto& server : o.ensemble.servers)
     add(o.server_hosts.of_address(server.address.host), server.name(), server.answered);
   for (const auto& problem : o.problems)

@@ -37,8 +37,7 @@ std::string spreading_fix(const model::Metadata& map, size_t servers, model::Reg
 std::vector<Problem> find_idle_servers(Tool& tool, const Overview& o, base::Duration timeout) {
   std::set<model::ServerId> servers;
   for (const auto& [id, node] : o.nodes)
-    if (is_partd(node) && node.live() && node.info && !node.info->dead && !node.info->drain && !node.info->reserve)
-      servers.insert(id);
+    if (is_partd(node) && node.live() && node.takes_replicas()) servers.insert(id);
   std::vector<MapPtr> narrow;
   for (const auto& t : o.tables)
     if (t.map && count_idle(*t.map, servers) > 0) narrow.push_back(t.map);

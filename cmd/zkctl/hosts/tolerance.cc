@@ -228,7 +228,7 @@ void find_rack_tolerance(Overview& o, const std::vector<Dependency>& all) {
   std::set<std::string> host_names;
   for (const auto& [id, node] : o.nodes) {
     const auto rack = o.server_hosts.rack_of(id), host = o.server_hosts.of(id);
-    if (rack.empty() || (node.info && node.info->dead)) continue;
+    if (rack.empty() || node.dead()) continue;
     racks[rack].merge(o.server_hosts.names_of(host));
     host_names.insert(host);
   }

@@ -2,9 +2,6 @@
 
 #include <algorithm>
 
-#include "cmd/zkctl/poll.h"
-#include "lib/model/messages/methods.h"
-
 namespace cantle::zkctl {
 namespace {
 
@@ -13,13 +10,8 @@ constexpr base::Duration kWriteSampleTime = std::chrono::milliseconds(500);
 using LogEnds = std::map<model::AssignmentId, uint64_t>;
 
 LogEnds read_log_ends(Tool& tool, const Overview& o, base::Duration timeout) {
-  Partds replies;
-  Poll poll(tool, timeout);
-  for (const auto& [id, status] : o.partds)
-    if (status) poll.ask(o.nodes.at(id), kRpc.status, wire::encode(model::StatusRequest{"", false}), replies);
-  poll.wait();
   LogEnds ends;
-  for (const auto& [id, status] : replies)
+  for (const auto& [id, status] : ask_again(tool, o.nodes, o.partds, {}, timeout))
     if (status)
       for (const auto& table : status->tables)
         for (const auto& replica : table.partitions)

@@ -104,7 +104,7 @@ class Recovery {
     }
     for (const auto& [id, node] : nodes_) {
       if (!node.info && !node.live()) continue;
-      const bool marked = node.info && node.info->dead && !node.info->timed_out;
+      const bool marked = node.dead() && !node.info->timed_out;
       const bool lost = std::ranges::count(named, id) != 0 || (!stale.contains(id) && (named.empty() || marked));
       if (lost && !node.live())
         lost_.push_back(id);

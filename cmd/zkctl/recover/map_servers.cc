@@ -4,6 +4,7 @@
 #include <chrono>
 
 #include "lib/model/messages/methods.h"
+#include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/metadata_codec.h"
 
@@ -47,10 +48,7 @@ base::Result<std::string> map_from_partition_servers(zkctl::Tool& tool, const zk
   request.table = table.name;
   request.full = true;
   for (const auto& id : servers) {
-    const auto reply =
-        tool.ask(id, kRpc.route, wire::encode(request), kMapQueryTimeout).and_then([](const std::string& bytes) {
-          return wire::decode<model::RouteReply>(bytes);
-        });
+    const auto reply = rpc::ask(tool, id, kRpc.route, request, kMapQueryTimeout);
     if (!reply) continue;
     if (const auto file = wire::decode_whole_map(reply->map); file && file->hash() == table.config->metadata_hash)
       return reply->map;

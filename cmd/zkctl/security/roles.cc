@@ -2,7 +2,6 @@
 #include <sys/file.h>
 
 #include <filesystem>
-#include <set>
 
 #include "cmd/zkctl/security/commands.h"
 #include "lib/daemon/access/access_control.h"

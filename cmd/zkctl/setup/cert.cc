@@ -1,3 +1,5 @@
+#include <absl/strings/str_join.h>
+
 #include <algorithm>
 #include <cstdio>
 #include <ctime>
@@ -29,8 +31,7 @@ class CertificatePrinter {
       : directory_(directory), out_(tool.format(), {"name", "kind", "hosts", "expires", "certificate"}) {}
 
   void row(const CertificateInfo& info) {
-    std::string hosts;
-    for (const auto& host : info.hosts) hosts.append(hosts.empty() ? "" : ",").append(host);
+    const auto hosts = absl::StrJoin(info.hosts, ",");
     const char* use = hosts.empty() ? "client" : "server";
     out_.row({info.name, info.is_ca ? "ca" : use, hosts.empty() ? daemon::Cell(daemon::Missing{}) : daemon::Cell(hosts),
               utc_text(info.expires), directory_.certificate_path(info.name)});

@@ -4,7 +4,6 @@
 
 #include <filesystem>
 
-#include "lib/base/bytes.h"
 #include "lib/daemon/text_input.h"
 #include "lib/model/access/policy.h"
 #include "lib/wire/codec.h"

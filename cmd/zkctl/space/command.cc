@@ -61,7 +61,7 @@ Reports gather_reports(Tool& tool, const Nodes& nodes, const std::string& only, 
     Poll poll(tool, timeout);
     for (const auto& [id, node] : nodes) {
       if (!node.live()) cluster.down.insert(id);
-      if (!is_partd(node) || (only.empty() ? node.info && node.info->dead : id.name != only)) continue;
+      if (!is_partd(node) || (only.empty() ? node.dead() : id.name != only)) continue;
       reports.emplace(id, base::fail(base::Code::unavailable, "not registered"));
       if (!node.live()) continue;
       poll.ask(node, kRpc.status, wire::encode(model::StatusRequest{}), statuses);

@@ -3,14 +3,12 @@
 #include <algorithm>
 
 #include "cmd/zkctl/hosts/write_sample.h"
-#include "cmd/zkctl/poll.h"
 #include "lib/base/bytes.h"
 #include "lib/client/await.h"
 #include "lib/client/metadata/md_maps.h"
 #include "lib/model/map/hash_slots.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/model/map/scale_options.h"
-#include "lib/model/messages/methods.h"
 #include "lib/route/sizing.h"
 
 namespace cantle::zkctl {
@@ -21,13 +19,8 @@ constexpr uint32_t kTagSampleKeys = 1000;
 // The size of each partition's largest replica.
 std::map<model::PartitionId, uint64_t> read_partition_bytes(Tool& tool, const Overview& o, const std::string& table,
                                                             base::Duration timeout) {
-  Partds replies;
-  Poll poll(tool, timeout);
-  for (const auto& [id, earlier] : o.partds)
-    if (earlier) poll.ask(o.nodes.at(id), kRpc.status, wire::encode(model::StatusRequest{table, true}), replies);
-  poll.wait();
   std::map<model::PartitionId, uint64_t> bytes;
-  for (const auto& [id, reply] : replies)
+  for (const auto& [id, reply] : ask_again(tool, o.nodes, o.partds, {table, true}, timeout))
     if (reply && !reply->tables.empty())
       for (const auto& p : reply->tables.front().partitions) bytes[p.id] = std::max(bytes[p.id], p.bytes.value_or(0));
   return bytes;

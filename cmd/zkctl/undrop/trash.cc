@@ -27,7 +27,7 @@ base::Result<DroppedTables> dropped_as(Tool& tool, const std::string& table) {
   TRY(tool.cluster());
   TRY_ASSIGN(auto* session, tool.coord());
   TRY(session->sync(tool.at().root()));
-  TRY_ASSIGN(const auto values, values_under(*session, tool.at().dropped()));
+  TRY_ASSIGN(const auto values, client::read_children(*session, tool.at().dropped()));
   DroppedTables found;
   for (const auto& [name, text] : values) {
     const auto uuid = model::parse_id<model::TableUuid>(name);

@@ -47,9 +47,9 @@ constexpr base::Duration kMdRetryMost = std::chrono::seconds(1);
 struct ChangeSpec {
   std::string table;
   std::vector<model::Operation> operations;
-  model::TxnId base;                              // none: on whatever is current
-  model::ChangeId change;                         // none: one is drawn
-  std::vector<model::ServerId> metadata_servers;  // CREATE_TABLE: empty for all live ones
+  model::TxnId base{};                              // none: on whatever is current
+  model::ChangeId change{};                         // none: one is drawn
+  std::vector<model::ServerId> metadata_servers{};  // CREATE_TABLE: empty for all live ones
   bool gather = false;                            // MARK_AVAILABLE: may wait 100 ms for company
 };
 

@@ -71,6 +71,14 @@ FileSession::~FileSession() {
       std::make_shared<Writer::Job>([id](Editor& e) { static_cast<void>(e.end_session(id)); }, [](auto) {}));
 }
 
+void FileSession::post(const std::shared_ptr<Port>& port, std::function<void(FileSession&)> fn) {
+  const std::lock_guard lock(port->mutex);
+  if (!port->loop) return;
+  port->loop->post([port, fn = std::move(fn)] {
+    if (port->session) fn(*port->session);
+  });
+}
+
 Duration FileSession::heartbeat() const { return std::min<Duration>(timeout_ / 4, kHeartbeatMax); }
 
 void FileSession::begin() {
@@ -91,11 +99,7 @@ void FileSession::begin() {
   };
   auto done = [port = port_, recorded, id](std::optional<Error> failed) {
     if (!failed && !*recorded) failed = recorded->error();
-    const std::lock_guard lock(port->mutex);
-    if (!port->loop) return;
-    port->loop->post([port, id, failed] {
-      if (port->session) port->session->began(id, failed);
-    });
+    post(port, [id, failed](FileSession& session) { session.began(id, failed); });
   };
   env_->writer().submit(std::make_shared<Writer::Job>(std::move(run), std::move(done)));
 }
@@ -199,13 +203,7 @@ void FileSession::look_for_dead() {
   if (!txn || dead_sessions(Reader(*env_, txn->raw()), env_->sessions_dir(), loop_.refresh_now()).empty()) return;
   sweeping_ = true;
   auto run = [dir = env_->sessions_dir()](Editor& e) { static_cast<void>(sweep(e, dir, SystemClock().now())); };
-  auto done = [port = port_](auto) {
-    const std::lock_guard lock(port->mutex);
-    if (!port->loop) return;
-    port->loop->post([port] {
-      if (port->session) port->session->sweeping_ = false;
-    });
-  };
+  auto done = [port = port_](auto) { post(port, [](FileSession& session) { session.sweeping_ = false; }); };
   env_->writer().submit(std::make_shared<Writer::Job>(std::move(run), std::move(done)));
 }
 
@@ -431,11 +429,7 @@ void FileSession::multi(std::vector<Op> ops, Done<std::vector<OpResult>> done) {
 void FileSession::submit(Request request) {
   auto run = [run = request.run, session = file_->id()](Editor& editor) { run(editor, session); };
   auto done = [port = port_, number = request.number](std::optional<Error> failed) {
-    const std::lock_guard lock(port->mutex);
-    if (!port->loop) return;
-    port->loop->post([port, number, failed] {
-      if (port->session) port->session->finished(number, failed);
-    });
+    post(port, [number, failed](FileSession& session) { session.finished(number, failed); });
   };
   request.job = std::make_shared<Writer::Job>(std::move(run), std::move(done));
   env_->writer().submit(request.job);

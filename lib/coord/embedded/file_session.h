@@ -102,6 +102,7 @@ class FileSession final : public Session {
   void finished(uint64_t number, std::optional<base::Error> failed);
   void check_deadlines();
   void arm_deadline();
+  static void post(const std::shared_ptr<Port>& port, std::function<void(FileSession&)> fn);  // from any thread
   void deliver(std::function<void()> fn);
   void emit(Event event);
   base::Result<ReadTxn> snapshot();

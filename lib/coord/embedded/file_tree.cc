@@ -1,6 +1,5 @@
 #include "lib/coord/embedded/file_tree.h"
 
-#include <algorithm>
 #include <array>
 #include <cstdio>
 #include <cstring>

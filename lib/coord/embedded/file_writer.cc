@@ -2,8 +2,6 @@
 
 #include <fcntl.h>
 
-#include <algorithm>
-#include <cerrno>
 #include <cstring>
 
 #include "lib/base/backoff.h"

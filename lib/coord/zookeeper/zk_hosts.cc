@@ -5,6 +5,7 @@
 
 #include "lib/base/integer.h"
 #include "lib/base/lifetime.h"
+#include "lib/base/text.h"
 #include "lib/coord/path.h"
 #include "lib/io/loop.h"
 #include "lib/io/resolver.h"
@@ -87,14 +88,10 @@ base::Result<Target> parse_target(std::string_view text) {
     target.chroot = text.substr(slash);
     TRY(validate_path(target.chroot));
   }
-  auto list = text.substr(0, slash);
-  while (true) {
-    const auto comma = list.find(',');
-    TRY_ASSIGN(auto server, parse_server(list.substr(0, comma)));
-    target.servers.push_back(std::move(server));
-    if (comma == list.npos) return target;
-    list.remove_prefix(comma + 1);
+  for (const auto item : base::split(text.substr(0, slash), ',')) {
+    TRY_ASSIGN(target.servers.emplace_back(), parse_server(item));
   }
+  return target;
 }
 
 base::Result<Target> parse_url(std::string_view url) {

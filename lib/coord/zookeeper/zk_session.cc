@@ -397,8 +397,7 @@ void ZkSession::pump() {
 }
 
 template <class T>
-void ZkSession::read(const std::string& path, Watch watch, std::function<Send(std::string, void*)> send,
-                     Convert<T> convert, Done<T> done) {
+void ZkSession::read(const std::string& path, Watch watch, SendRead send, Convert<T> convert, Done<T> done) {
   auto valid = validate_path(path);
   if (valid && watch && watch_bytes_ + path.size() > kWatchBytesMax)
     valid = fail(Code::invalid,
@@ -406,7 +405,7 @@ void ZkSession::read(const std::string& path, Watch watch, std::function<Send(st
   if (!valid) return answer<T>(std::move(done), fail(valid.error()));
   auto request = make<T>(false, path, std::move(convert), std::move(done));
   const auto id = watch ? next_watch_++ : 0;
-  request.send = send(full(path), reinterpret_cast<void*>(static_cast<uintptr_t>(id)));
+  request.send = std::bind_front(send, full(path), reinterpret_cast<void*>(static_cast<uintptr_t>(id)));
   request.watch = std::move(watch);
   request.watch_id = id;
   request.watch_bytes = path.size() + target_.chroot.size();
@@ -415,10 +414,8 @@ void ZkSession::read(const std::string& path, Watch watch, std::function<Send(st
 }
 
 void ZkSession::get(std::string path, Watch watch, Done<Node> done) {
-  auto send = [](std::string p, void* w) -> Send {
-    return [p = std::move(p), w](zhandle_t* zh, Call* call) {
-      return w ? zoo_awget(zh, p.c_str(), Link::on_watch, w, on_data, call) : zoo_aget(zh, p.c_str(), 0, on_data, call);
-    };
+  auto send = [](const std::string& p, void* w, zhandle_t* zh, Call* call) {
+    return w ? zoo_awget(zh, p.c_str(), Link::on_watch, w, on_data, call) : zoo_aget(zh, p.c_str(), 0, on_data, call);
   };
   auto convert = [](const Reply& r) {
     return Node{r.length > 0 ? std::string(r.data, static_cast<size_t>(r.length)) : std::string(), stat_of(*r.stat)};
@@ -427,22 +424,18 @@ void ZkSession::get(std::string path, Watch watch, Done<Node> done) {
 }
 
 void ZkSession::exists(std::string path, Watch watch, Done<coord::Stat> done) {
-  auto send = [](std::string p, void* w) -> Send {
-    return [p = std::move(p), w](zhandle_t* zh, Call* call) {
-      return w ? zoo_awexists(zh, p.c_str(), Link::on_watch, w, on_stat, call)
-               : zoo_aexists(zh, p.c_str(), 0, on_stat, call);
-    };
+  auto send = [](const std::string& p, void* w, zhandle_t* zh, Call* call) {
+    return w ? zoo_awexists(zh, p.c_str(), Link::on_watch, w, on_stat, call)
+             : zoo_aexists(zh, p.c_str(), 0, on_stat, call);
   };
   read<coord::Stat>(
       path, std::move(watch), send, [](const Reply& r) { return stat_of(*r.stat); }, std::move(done));
 }
 
 void ZkSession::children(std::string path, Watch watch, Done<Children> done) {
-  auto send = [](std::string p, void* w) -> Send {
-    return [p = std::move(p), w](zhandle_t* zh, Call* call) {
-      return w ? zoo_awget_children2(zh, p.c_str(), Link::on_watch, w, on_strings, call)
-               : zoo_aget_children2(zh, p.c_str(), 0, on_strings, call);
-    };
+  auto send = [](const std::string& p, void* w, zhandle_t* zh, Call* call) {
+    return w ? zoo_awget_children2(zh, p.c_str(), Link::on_watch, w, on_strings, call)
+             : zoo_aget_children2(zh, p.c_str(), 0, on_strings, call);
   };
   auto convert = [](const Reply& r) {
     Children list;
@@ -455,8 +448,8 @@ void ZkSession::children(std::string path, Watch watch, Done<Children> done) {
 }
 
 void ZkSession::sync(std::string path, Done<Nothing> done) {
-  auto send = [](std::string p, void*) -> Send {
-    return [p = std::move(p)](zhandle_t* zh, Call* call) { return zoo_async(zh, p.c_str(), on_string, call); };
+  auto send = [](const std::string& p, void*, zhandle_t* zh, Call* call) {
+    return zoo_async(zh, p.c_str(), on_string, call);
   };
   read<Nothing>(
       path, nullptr, send, [](const Reply&) { return Nothing{}; }, std::move(done));
@@ -501,8 +494,8 @@ void ZkSession::remove(std::string path, int32_t version, Done<Nothing> done) {
 }
 
 void ZkSession::get_acl(const std::string& path, Done<Acl> done) {
-  auto send = [](std::string p, void*) -> Send {
-    return [p = std::move(p)](zhandle_t* zh, Call* call) { return zoo_aget_acl(zh, p.c_str(), on_acl, call); };
+  auto send = [](const std::string& p, void*, zhandle_t* zh, Call* call) {
+    return zoo_aget_acl(zh, p.c_str(), on_acl, call);
   };
   read<Acl>(
       path, nullptr, send, [](const Reply& r) { return from_library(*r.acl); }, std::move(done));
@@ -602,10 +595,8 @@ void ZkSession::check_deadlines() {
   for (auto& [number, request] : sent_) {
     if (request.deadline > now) break;
     if (std::exchange(request.answered, true)) continue;
-    if (request.change)
-      request.refuse(Error(Code::outcome_unknown, "the coordination service did not answer in time"));
-    else
-      request.refuse(Error(Code::unavailable, "the coordination service did not answer in time"));
+    const auto code = request.change ? Code::outcome_unknown : Code::unavailable;
+    request.refuse(Error(code, "the coordination service did not answer in time"));
   }
   while (!waiting_.empty() && waiting_.front().deadline <= now) {
     waiting_.front().refuse(Error(Code::unavailable, "no connection to the coordination service"));

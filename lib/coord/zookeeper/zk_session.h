@@ -77,6 +77,7 @@ class ZkSession final : public Session, private LinkOwner {
     base::Instant sent;
   };
   using Send = std::function<int(zhandle_t*, Call*)>;
+  using SendRead = int (*)(const std::string& path, void* watch, zhandle_t*, Call*);
   struct Request {
     uint64_t number = 0;
     base::Instant deadline;
@@ -124,8 +125,7 @@ class ZkSession final : public Session, private LinkOwner {
   template <class T>
   Request make(bool change, const std::string& path, Convert<T> convert, Done<T> done);
   template <class T>
-  void read(const std::string& path, Watch watch, std::function<Send(std::string full, void* watch)> send,
-            Convert<T> convert, Done<T> done);
+  void read(const std::string& path, Watch watch, SendRead send, Convert<T> convert, Done<T> done);
   template <class T>
   void change(const std::string& path, base::Status valid, Send send, Convert<T> convert, Done<T> done);
   void enqueue(Request request);

@@ -27,7 +27,7 @@ void initialize_split(Draft& draft, Split& split) {
       if (a.source.none()) enter(draft, a, AssignmentState::initializing);
 }
 
-// An assignment of a partition proper; true: something changed.
+// An assignment of the partition or of a child; true: something changed.
 base::Result<bool> mark(Draft& draft, Partition& p, Assignment& a) {
   if (a.state == AssignmentState::available) return false;
   if (a.state != AssignmentState::initializing)
@@ -82,9 +82,7 @@ base::Status apply(Draft& draft, const ops::Replace& op) {
   TRY_ASSIGN(auto p, draft.partition(op.partition));
   if (op.attempt.none()) return refused("ids", "a move needs an operation ID (attempt)");
   if (op.from_dead && cancelled_move(p, op.from) != nullptr) return take_up_again(draft, std::move(p), op);
-  if (being_reshaped(p) || !p.moves.empty())
-    return conflict("reshaping", "partition " + to_string(p.id) +
-                                     " is already being split, merged or moved; retry when that is done");
+  TRY(expect_idle(p));
   const auto from = iterator_of(p, op.from);
   if (from == p.assignments.end())
     return conflict("assignment", "partition " + to_string(p.id) + " has no assignment " + to_string(op.from));
@@ -115,30 +113,18 @@ base::Status apply(Draft& draft, const ops::MarkAvailable& op) {
   const auto* found = draft.file.partitions.by_assignment(op.assignment);
   if (found == nullptr) return conflict("assignment", "no assignment " + to_string(op.assignment));
   Partition p = *found;
-  const auto expect_server = [&](const Assignment& a) -> base::Status {
-    if (a.server != op.server)
+  std::vector lists{&p.assignments};
+  if (p.split) lists.insert(lists.end(), {&p.split->low.assignments, &p.split->high.assignments});
+  for (auto* list : lists) {
+    const auto a = std::ranges::find(*list, op.assignment, &Assignment::id);
+    if (a == list->end()) continue;
+    if (a->server != op.server)
       return refused("assignment",
-                     "assignment " + to_string(a.id) + " is on " + a.server.name + ", not " + op.server.name);
-    return base::ok();
-  };
-  if (const auto a = iterator_of(p, op.assignment); a != p.assignments.end()) {
-    TRY(expect_server(*a));
+                     "assignment " + to_string(a->id) + " is on " + a->server.name + ", not " + op.server.name);
     TRY_ASSIGN(const bool changed, mark(draft, p, *a));
     if (changed) draft.changed(std::move(p));
     return base::ok();
   }
-  if (p.split)
-    for (auto* child : {&p.split->low, &p.split->high})
-      for (auto& a : child->assignments) {
-        if (a.id != op.assignment) continue;
-        TRY(expect_server(a));
-        if (a.state == AssignmentState::available) return base::ok();
-        if (a.state != AssignmentState::initializing)
-          return conflict("state", "assignment " + to_string(a.id) + " is not INITIALIZING");
-        enter(draft, a, AssignmentState::available);
-        draft.changed(std::move(p));
-        return base::ok();
-      }
   return conflict("assignment", "no assignment " + to_string(op.assignment));
 }
 

@@ -1,5 +1,4 @@
 // Placement goals: SET_GOALS records where partitions should end up, START_MOVE takes one step towards that.
-#include <algorithm>
 
 #include "lib/model/map/apply_parts.h"
 

@@ -6,9 +6,7 @@ namespace cantle::model::detail {
 namespace {
 
 base::Status expect_whole(const Partition& p) {
-  if (being_reshaped(p) || !p.moves.empty())
-    return conflict("reshaping", "partition " + to_string(p.id) +
-                                     " is already being split, merged or moved; retry when that is done");
+  TRY(expect_idle(p));
   for (const auto& a : p.assignments)
     if (a.state != AssignmentState::available)
       return conflict("filling", "the replica of partition " + to_string(p.id) + " on " + a.server.name +
@@ -30,22 +28,11 @@ base::Result<Child> make_target(Draft& draft, const Partition& low, const ops::N
   if (spec.assignments.size() != low.assignments.size())
     return refused("slot", "the target has " + std::to_string(spec.assignments.size()) +
                                " assignments, the table has " + std::to_string(draft.file.replicas) + " replicas");
-  if (draft.file.next_region.value >= kRegionMax) return refused("region", "the table has used up its region numbers");
-  Child target{.id = spec.id, .region = draft.file.next_region, .assignments = {}};
-  draft.file.next_region = draft.file.next_region.next();
-  for (uint32_t slot = 0; slot < spec.assignments.size(); slot++) {
-    const auto& a = spec.assignments[slot];
-    const auto* source = find_assignment(low, a.server);
-    if (source == nullptr)
+  TRY_ASSIGN(auto target, draft_child(draft, low, spec));
+  for (const auto& a : target.assignments)
+    if (a.source.none())
       return conflict("servers", "server " + a.server.name + " does not hold partition " + to_string(low.id) +
                                      "; the merged partition must be on the same servers as its parents");
-    target.assignments.push_back({.server = a.server,
-                                  .id = a.id,
-                                  .slot = slot,
-                                  .state = AssignmentState::proposed,
-                                  .source = source->id,
-                                  .since = draft.file.txnseq});
-  }
   return target;
 }
 

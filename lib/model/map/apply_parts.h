@@ -30,6 +30,9 @@ inline auto refused(std::string_view rule, std::string text) {
   return base::fail(std::move(error));
 }
 
+base::Status expect_idle(const Partition& partition);
+// A child of a split, or the target of a merge. Each assignment's source is the parent's on the same server, if any.
+base::Result<Child> draft_child(Draft& draft, const Partition& parent, const ops::NewChild& spec);
 // What is left of it, less what became of it.
 EndedPartition make_ended(const Draft& draft, const Partition& partition, const AttemptId& attempt);
 

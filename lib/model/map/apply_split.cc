@@ -9,20 +9,7 @@ base::Result<Child> make_child(Draft& draft, const Partition& parent, const ops:
   if (spec.assignments.size() != slot_count(parent))
     return refused("slot", "a child of " + to_string(parent.id) + " has " + std::to_string(spec.assignments.size()) +
                                " assignments, the table has " + std::to_string(slot_count(parent)) + " replicas");
-  if (draft.file.next_region.value >= kRegionMax) return refused("region", "the table has used up its region numbers");
-  Child child{.id = spec.id, .region = draft.file.next_region, .assignments = {}};
-  draft.file.next_region = draft.file.next_region.next();
-  for (uint32_t slot = 0; slot < spec.assignments.size(); slot++) {
-    const auto& a = spec.assignments[slot];
-    const auto* source = find_assignment(parent, a.server);
-    child.assignments.push_back({.server = a.server,
-                                 .id = a.id,
-                                 .slot = slot,
-                                 .state = AssignmentState::proposed,
-                                 .source = source != nullptr ? source->id : AssignmentId{},
-                                 .since = draft.file.txnseq});
-  }
-  return child;
+  return draft_child(draft, parent, spec);
 }
 
 base::Status expect_attempt(const Partition& p, const AttemptId& attempt) {
@@ -77,6 +64,29 @@ Partition make_partition(const Draft& draft, const Partition& parent, const Chil
 
 }  // namespace
 
+base::Status expect_idle(const Partition& p) {
+  if (!being_reshaped(p) && p.moves.empty()) return base::ok();
+  return conflict("reshaping",
+                  "partition " + to_string(p.id) + " is already being split, merged or moved; retry when that is done");
+}
+
+base::Result<Child> draft_child(Draft& draft, const Partition& parent, const ops::NewChild& spec) {
+  if (draft.file.next_region.value >= kRegionMax) return refused("region", "the table has used up its region numbers");
+  Child child{.id = spec.id, .region = draft.file.next_region, .assignments = {}};
+  draft.file.next_region = draft.file.next_region.next();
+  for (uint32_t slot = 0; slot < spec.assignments.size(); slot++) {
+    const auto& a = spec.assignments[slot];
+    const auto* source = find_assignment(parent, a.server);
+    child.assignments.push_back({.server = a.server,
+                                 .id = a.id,
+                                 .slot = slot,
+                                 .state = AssignmentState::proposed,
+                                 .source = source != nullptr ? source->id : AssignmentId{},
+                                 .since = draft.file.txnseq});
+  }
+  return child;
+}
+
 EndedPartition make_ended(const Draft& draft, const Partition& p, const AttemptId& attempt) {
   return {.id = p.id,
           .region = p.region,
@@ -91,9 +101,7 @@ EndedPartition make_ended(const Draft& draft, const Partition& p, const AttemptI
 
 base::Status apply(Draft& draft, const ops::SplitPartition& op) {
   TRY_ASSIGN(auto p, draft.partition(op.partition));
-  if (being_reshaped(p) || !p.moves.empty())
-    return conflict("reshaping", "partition " + to_string(p.id) +
-                                     " is already being split, merged or moved; retry when that is done");
+  TRY(expect_idle(p));
   if (op.attempt.none()) return refused("ids", "a split needs an operation ID (attempt)");
   if (op.point <= p.interval.begin || !p.interval.contains(op.point))
     return refused("split", "the split point " + base::escape(op.point) + " is not inside " + to_string(p.interval));

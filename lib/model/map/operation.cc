@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <set>
 
-#include "lib/base/bytes.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/map/apply_parts.h"
 #include "lib/model/map/redis_format.h"
@@ -133,10 +132,7 @@ base::Status apply(Draft& draft, const ops::SetOption& op) {
   return base::ok();
 }
 
-namespace {
-
-base::Result<Metadata> begin_draft(const Metadata* before, std::span<const Operation> operations,
-                                   const ApplyContext& context) {
+base::Result<Draft> begin(const Metadata* before, std::span<const Operation> operations, const ApplyContext& context) {
   if (operations.empty() || operations.size() > kOperationsMax)
     return refused("limits", "a transaction must have 1 to " + std::to_string(kOperationsMax) + " operations");
   if (context.txnid.none() || context.change.none())
@@ -151,21 +147,14 @@ base::Result<Metadata> begin_draft(const Metadata* before, std::span<const Opera
   if (before == nullptr) {
     Metadata first;
     first.txnseq = {1};
-    return first;
+    return Draft{std::move(first)};
   }
   if (before->dropped) return base::fail(base::Code::no_such_table, "table " + before->name + " was dropped");
   Metadata next = *before;
   next.prev_txnid = before->txnid;
   next.prev_hash = context.base_hash;
   next.txnseq = before->txnseq.next();
-  return next;
-}
-
-}  // namespace
-
-base::Result<Draft> begin(const Metadata* before, std::span<const Operation> operations, const ApplyContext& context) {
-  TRY_ASSIGN(auto file, begin_draft(before, operations, context));
-  return Draft{std::move(file)};
+  return Draft{std::move(next)};
 }
 
 }  // namespace detail

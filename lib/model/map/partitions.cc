@@ -19,25 +19,9 @@ bool ordered(const Partition& a, const Partition& b) {
 using RawId = std::array<uint8_t, 16>;
 
 void ids_of(const Partition& p, std::vector<RawId>* out) {
-  const auto add = [&](const auto& id) {
+  each_id(p, [&](const auto& id) {
     if (!id.none()) out->push_back(id.bytes);
-  };
-  add(p.id);
-  for (const auto& a : p.assignments) add(a.id);
-  for (const auto& m : p.moves) add(m.attempt);
-  if (p.split) {
-    add(p.split->attempt);
-    for (const auto* child : {&p.split->low, &p.split->high}) {
-      add(child->id);
-      for (const auto& a : child->assignments) add(a.id);
-    }
-  }
-  // Both of a merge have it; the lower one answers for it.
-  if (p.merge && p.merge->low == p.id) {
-    add(p.merge->attempt);
-    add(p.merge->target.id);
-    for (const auto& a : p.merge->target.assignments) add(a.id);
-  }
+  });
 }
 
 // Ids are random, but not those of tests: fold all of it.
@@ -133,36 +117,23 @@ const Partitions::Bucket* Partitions::bucket(std::string_view raw_id) const {
   return shelf ? (*shelf)[s % kFan].get() : nullptr;
 }
 
-Region Partitions::region_of(std::string_view raw_id, bool* found) const {
-  *found = false;
+const Partition* Partitions::owner_of(std::string_view raw_id) const {
   const auto* b = bucket(raw_id);
-  if (b == nullptr) return {};
+  if (b == nullptr) return nullptr;
   IdEntry key{{}, {}};
   std::memcpy(key.id.data(), raw_id.data(), 16);
   const auto it = std::lower_bound(b->begin(), b->end(), key);
-  if (it == b->end() || it->id != key.id) return {};
-  *found = true;
-  return it->region;
+  return it != b->end() && it->id == key.id ? get(it->region) : nullptr;
 }
 
 const Partition* Partitions::find(const PartitionId& id) const {
-  bool found = false;
-  const auto region = region_of(id.view(), &found);
-  const auto* p = found ? get(region) : nullptr;
+  const auto* p = owner_of(id.view());
   return p != nullptr && p->id == id ? p : nullptr;  // it may be the id of a child
 }
 
-const Partition* Partitions::by_assignment(const AssignmentId& id) const {
-  bool found = false;
-  const auto region = region_of(id.view(), &found);
-  return found ? get(region) : nullptr;
-}
+const Partition* Partitions::by_assignment(const AssignmentId& id) const { return owner_of(id.view()); }
 
-const Partition* Partitions::by_attempt(const AttemptId& id) const {
-  bool found = false;
-  const auto region = region_of(id.view(), &found);
-  return found ? get(region) : nullptr;
-}
+const Partition* Partitions::by_attempt(const AttemptId& id) const { return owner_of(id.view()); }
 
 size_t Partitions::count_id(std::string_view raw_id) const {
   const auto* b = bucket(raw_id);

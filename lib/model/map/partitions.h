@@ -130,12 +130,31 @@ class Partitions {
   void set_leaf(Region region, Ptr partition);
   void index(const Partition* before, const Partition* after);
   const Bucket* bucket(std::string_view raw_id) const;
-  Region region_of(std::string_view raw_id, bool* found) const;
+  const Partition* owner_of(std::string_view raw_id) const;
 
   std::vector<ChunkPtr> chunks_;
   std::vector<InnerPtr> inners_;
   std::array<std::shared_ptr<const Shelf>, kFan> ids_;
   size_t size_ = 0;
 };
+
+// Calls `fn` with each ID in a partition's entry. The IDs of a merge belong to the lower of its two partitions.
+void each_id(const Partition& p, const auto& fn) {
+  fn(p.id);
+  for (const auto& a : p.assignments) fn(a.id);
+  for (const auto& m : p.moves) fn(m.attempt);
+  if (p.split) {
+    fn(p.split->attempt);
+    for (const auto* child : {&p.split->low, &p.split->high}) {
+      fn(child->id);
+      for (const auto& a : child->assignments) fn(a.id);
+    }
+  }
+  if (p.merge && p.merge->low == p.id) {
+    fn(p.merge->attempt);
+    fn(p.merge->target.id);
+    for (const auto& a : p.merge->target.assignments) fn(a.id);
+  }
+}
 
 }  // namespace cantle::model

@@ -6,6 +6,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/integer.h"
+#include "lib/base/text.h"
 #include "lib/model/timeline.h"
 
 namespace cantle::model {
@@ -24,11 +25,7 @@ base::Result<uint64_t> parse_number(std::string_view text) {
 
 base::Status parse_servers(std::string_view text, std::vector<ServerId>* out) {
   std::set<std::string_view> seen;
-  while (!text.empty()) {
-    const auto end = std::min(text.find(' '), text.size());
-    const auto name = text.substr(0, end);
-    text.remove_prefix(std::min(end + 1, text.size()));
-    if (name.empty()) continue;
+  for (const auto name : base::split_nonempty(text, ' ')) {
     TRY(validate_server_id(name));
     if (!seen.insert(name).second) return base::fail(base::Code::invalid, std::string(name) + " is listed twice");
     out->push_back({std::string(name)});
@@ -39,8 +36,7 @@ base::Status parse_servers(std::string_view text, std::vector<ServerId>* out) {
   return base::ok();
 }
 
-base::Status set_field(TableConfig& c, std::string_view key, std::string_view value, bool* known) {
-  *known = true;
+base::Status set_field(TableConfig& c, std::string_view key, std::string_view value) {
   if (key == "table_uuid") {
     TRY_ASSIGN(c.table_uuid, parse_id<TableUuid>(value));
   } else if (key == "keyspace") {
@@ -71,7 +67,7 @@ base::Status set_field(TableConfig& c, std::string_view key, std::string_view va
   } else if (key.starts_with(kOptionPrefix)) {
     c.options[std::string(key.substr(kOptionPrefix.size()))] = value;
   } else {
-    *known = false;
+    c.others.emplace(key, value);
   }
   return base::ok();
 }
@@ -83,8 +79,6 @@ std::string to_text(const TableConfig& c) {
   const auto line = [&](std::string_view key, std::string_view value) {
     out.append(key).append(": ").append(value).append("\n");
   };
-  std::string servers;
-  for (const auto& s : c.metadata_servers) servers += (servers.empty() ? "" : " ") + s.name;
   line("table_uuid", to_string(c.table_uuid));
   line("keyspace", to_string(c.keyspace));
   line("replication", to_string(c.replication));
@@ -92,7 +86,7 @@ std::string to_text(const TableConfig& c) {
   line("metadata_txnid", to_string(c.metadata_txnid));
   line("metadata_txnseq", to_string(c.metadata_txnseq));
   line("metadata_hash", base::to_hex(c.metadata_hash));
-  line("metadata_servers", servers);
+  line("metadata_servers", join(c.metadata_servers, " "));
   line("state", c.dropped ? "dropped" : "active");
   if (c.regions_behind) line("regions_behind", "yes");
   if (!c.writer.empty()) line("writer", c.writer);
@@ -107,11 +101,7 @@ base::Result<TableConfig> parse_table_config(std::string_view text) {
                       "TableConfig is too long (limit " + std::to_string(kConfigMax) + " bytes)");
   TableConfig c;
   std::set<std::string, std::less<>> seen;
-  while (!text.empty()) {
-    const auto end = std::min(text.find('\n'), text.size());
-    const auto row = text.substr(0, end);
-    text.remove_prefix(std::min(end + 1, text.size()));
-    if (row.empty()) continue;
+  for (const auto row : base::split_nonempty(text, '\n')) {
     const auto colon = row.find(':');
     if (colon == std::string_view::npos || colon == 0)
       return base::fail(base::Code::invalid, "TableConfig: not a `key: value` line: " + base::escape(row));
@@ -120,10 +110,8 @@ base::Result<TableConfig> parse_table_config(std::string_view text) {
     if (value.starts_with(' ')) value.remove_prefix(1);
     if (!seen.insert(std::string(key)).second)
       return base::fail(base::Code::invalid, "TableConfig: duplicate key " + std::string(key));
-    bool known = false;
-    if (auto set = set_field(c, key, value, &known); !set)
+    if (auto set = set_field(c, key, value); !set)
       return base::fail(std::move(set).error().wrap("TableConfig: " + std::string(key)));
-    if (!known) c.others.emplace(key, value);
   }
   for (const std::string_view key : {"table_uuid", "keyspace", "replication", "replicas", "metadata_txnid",
                                      "metadata_txnseq", "metadata_hash", "metadata_servers"})

@@ -1,7 +1,6 @@
 #include "lib/model/map/validate.h"
 
 #include <algorithm>
-#include <array>
 #include <set>
 
 #include "lib/base/bytes.h"
@@ -228,34 +227,14 @@ base::Status check_txnseqs(const Metadata& file, const Partition& p) {
   return good ? base::ok() : broken("txnseq", name_of(p) + " has a txnseq out of range");
 }
 
-void each_id(const Partition& p, const auto& fn) {
-  fn(p.id.view());
-  for (const auto& a : p.assignments) fn(a.id.view());
-  for (const auto& m : p.moves) fn(m.attempt.view());
-  if (p.split) {
-    fn(p.split->attempt.view());
-    for (const auto* child : {&p.split->low, &p.split->high}) {
-      fn(child->id.view());
-      for (const auto& a : child->assignments) fn(a.id.view());
-    }
-  }
-  // The higher one's is the same (rule "merge").
-  if (p.merge && p.merge->low == p.id) {
-    fn(p.merge->attempt.view());
-    fn(p.merge->target.id.view());
-    for (const auto& a : p.merge->target.assignments) fn(a.id.view());
-  }
-}
-
 base::Status check_ids(const Metadata& file, const Partition& p) {
-  static const std::string kNone(16, '\0');
   base::Status status = base::ok();
-  each_id(p, [&](std::string_view id) {
+  each_id(p, [&](const auto& id) {
     if (!status) return;
-    if (id == kNone)
+    if (id.none())
       status = broken("ids", name_of(p) + " has an unset ID");
-    else if (file.partitions.count_id(id) != 1)
-      status = broken("ids", name_of(p) + ": duplicate ID " + base::to_hex(id));
+    else if (file.partitions.count_id(id.view()) != 1)
+      status = broken("ids", name_of(p) + ": duplicate ID " + to_string(id));
   });
   return status;
 }

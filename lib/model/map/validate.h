@@ -7,7 +7,6 @@
 
 #include <map>
 #include <string>
-#include <string_view>
 
 #include "lib/base/result.h"
 #include "lib/model/map/metadata.h"

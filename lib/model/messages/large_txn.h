@@ -5,8 +5,6 @@
 // checks.
 #pragma once
 
-#include <cstdint>
-#include <string>
 #include <string_view>
 #include <vector>
 

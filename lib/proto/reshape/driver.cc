@@ -1,6 +1,5 @@
 #include "lib/proto/reshape/driver.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "lib/base/testing.h"
@@ -8,6 +7,18 @@
 namespace cantle::proto {
 
 using namespace driver;
+
+bool World::has_observed(const model::ServerId& server, model::TxnSeq txnseq) const {
+  const auto it = observed.find(server);
+  return it != observed.end() && it->second >= txnseq;
+}
+
+const model::CutReport* World::cut_of(const model::PartitionId& partition, const model::AttemptId& attempt) const {
+  const auto seen = governments.find(partition);
+  if (seen == governments.end()) return nullptr;
+  const auto& cut = seen->second.government.cut;
+  return cut && cut->attempt == attempt ? &*cut : nullptr;
+}
 
 Effects DriverBase::step(const Input& input) {
   Effects out;

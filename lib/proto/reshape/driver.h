@@ -52,6 +52,10 @@ struct World {
   std::set<model::ServerId> live;                     // partition servers under nodes/active
   // Of a quorum table's partition that the driver's attempt is about, read after the map: no older than it.
   std::map<model::PartitionId, GovernmentSeen> governments = {};
+
+  bool has_observed(const model::ServerId& server, model::TxnSeq txnseq) const;
+  // Null unless the partition's leader record reports a cut of this attempt.
+  const model::CutReport* cut_of(const model::PartitionId& partition, const model::AttemptId& attempt) const;
 };
 
 namespace driver {

@@ -1,7 +1,6 @@
 #include "lib/proto/reshape/merge_driver.h"
 
 #include <algorithm>
-#include <set>
 
 #include "lib/proto/reshape/wait_text.h"
 
@@ -17,15 +16,6 @@ const model::Partition* merging(const model::Metadata& map, const model::Attempt
   return p != nullptr && p->merge && p->merge->attempt == attempt ? p : nullptr;
 }
 
-// The report of the attempt's cut; null: there is none.
-const model::CutReport* cut_of(const World& world, const model::PartitionId& partition,
-                               const model::AttemptId& attempt) {
-  const auto seen = world.governments.find(partition);
-  if (seen == world.governments.end()) return nullptr;
-  const auto& cut = seen->second.government.cut;
-  return cut && cut->attempt == attempt ? &*cut : nullptr;
-}
-
 bool holds(const model::CutReport* cut, const ServerId& server) {
   return cut != nullptr && std::find(cut->holders.begin(), cut->holders.end(), server) != cut->holders.end();
 }
@@ -33,23 +23,18 @@ bool holds(const model::CutReport* cut, const ServerId& server) {
 }  // namespace
 
 std::vector<model::AssignmentId> holders_of_both(const model::Merge& merge, const World& world) {
-  const auto* low = cut_of(world, merge.low, merge.attempt);
-  const auto* high = cut_of(world, merge.high, merge.attempt);
+  const auto* low = world.cut_of(merge.low, merge.attempt);
+  const auto* high = world.cut_of(merge.high, merge.attempt);
   std::vector<model::AssignmentId> out;
-  for (const auto& a : merge.target.assignments) {
-    const bool has = holds(low, a.server) && holds(high, a.server);
-    if (has) out.push_back(a.id);
-  }
+  for (const auto& a : merge.target.assignments)
+    if (holds(low, a.server) && holds(high, a.server)) out.push_back(a.id);
   return out;
 }
 
 std::vector<model::AssignmentId> observed_merge(const model::Merge& merge, const World& world) {
   std::vector<model::AssignmentId> out;
-  for (const auto& a : merge.target.assignments) {
-    const auto it = world.observed.find(a.server);
-    const bool observed = it != world.observed.end() && it->second >= merge.since;
-    if (observed) out.push_back(a.id);
-  }
+  for (const auto& a : merge.target.assignments)
+    if (world.has_observed(a.server, merge.since)) out.push_back(a.id);
   return out;
 }
 
@@ -83,7 +68,7 @@ DriverBase::Decision MergeDriver::decide_quorum(const model::Merge& merge, const
     const auto seen = world.governments.find(*id);
     if (seen == world.governments.end()) return wait("a leader record cannot be read");
     const auto& government = seen->second.government;
-    if (const auto* cut = cut_of(world, *id, attempt_)) {
+    if (const auto* cut = world.cut_of(*id, attempt_)) {
       (id == &merge.low ? cuts.low : cuts.high) = model::ops::FinalCut{cut->at, government.epoch, seen->second.version};
       continue;
     }

@@ -92,8 +92,7 @@ std::vector<ServerId> move_barrier_waits_for(const model::Partition& partition, 
     if (to != nullptr && a.id == to->id) continue;
     if (move.from_dead && a.id == move.from) continue;  // nothing is expected of it, alive or not
     slots.insert(a.slot);
-    auto it = world.observed.find(a.server);
-    if (it != world.observed.end() && it->second >= move.since) {
+    if (world.has_observed(a.server, move.since)) {
       passed.insert(a.slot);
       continue;
     }
@@ -151,11 +150,7 @@ DriverBase::Decision ReplaceDriver::decide_ended(const model::Metadata& map) con
         return end(Outcome::aborted, "the replacement was cancelled and restarted as " + to_string(m.attempt));
   // A split may have ended the partition since: then its record says whose tenure it was.
   auto known = [&](const model::AssignmentId& id) {
-    if (map.partitions.by_assignment(id) != nullptr) return true;
-    for (const auto& e : map.ended)
-      for (const auto& a : e.parent_assignments)
-        if (a.id == id) return true;
-    return false;
+    return map.partitions.by_assignment(id) != nullptr || model::find_ended(map, id).assignment != nullptr;
   };
   if (known(seen_->to)) return end(Outcome::done);
   if (known(seen_->from))

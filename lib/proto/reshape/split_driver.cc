@@ -14,11 +14,6 @@ using model::ServerId;
 
 namespace {
 
-bool has_observed(const World& world, const ServerId& server, model::TxnSeq since) {
-  auto it = world.observed.find(server);
-  return it != world.observed.end() && it->second >= since;
-}
-
 const model::Partition* splitting(const model::Metadata& map, const model::AttemptId& attempt) {
   const auto* p = map.partitions.by_attempt(attempt);
   return p != nullptr && p->split && p->split->attempt == attempt ? p : nullptr;
@@ -49,7 +44,7 @@ std::vector<ServerId> split_barrier_waits_for(const model::Partition& parent, co
   std::set<uint32_t> slots, passed;
   for (const auto& a : parent.assignments) {
     slots.insert(a.slot);
-    if (has_observed(world, a.server, parent.split->since)) {
+    if (world.has_observed(a.server, parent.split->since)) {
       passed.insert(a.slot);
       continue;
     }
@@ -69,7 +64,7 @@ std::vector<model::AssignmentId> ready_of(const model::Partition& parent, const 
     // What continues a copy is as whole as that copy is.
     const auto* source = a.source.none() ? nullptr : find_assignment(parent, a.source);
     const bool here = source != nullptr && source->state == model::AssignmentState::available &&
-                      has_observed(world, a.server, parent.split->since);
+                      world.has_observed(a.server, parent.split->since);
     if (here || a.state == model::AssignmentState::available) ready.push_back(a.id);
   }
   return ready;
@@ -78,12 +73,10 @@ std::vector<model::AssignmentId> ready_of(const model::Partition& parent, const 
 std::vector<model::AssignmentId> holders_of(const model::Partition& parent, const model::Child& child,
                                             const World& world) {
   std::vector<model::AssignmentId> out;
-  const auto seen = world.governments.find(parent.id);
-  if (seen == world.governments.end() || !seen->second.government.cut) return out;
-  const auto& cut = *seen->second.government.cut;
-  if (cut.attempt != parent.split->attempt) return out;
+  const auto* cut = world.cut_of(parent.id, parent.split->attempt);
+  if (cut == nullptr) return out;
   for (const auto& a : child.assignments)
-    if (std::find(cut.holders.begin(), cut.holders.end(), a.server) != cut.holders.end()) out.push_back(a.id);
+    if (std::ranges::count(cut->holders, a.server) != 0) out.push_back(a.id);
   return out;
 }
 
@@ -118,8 +111,8 @@ DriverBase::Decision SplitDriver::decide_quorum(const model::Partition& parent, 
   if (seen == world.governments.end()) return wait("the parent's leader record cannot be read");
   const auto& government = seen->second.government;
   const auto* leader = model::find_voter(government.voters, government.leader);
-  const auto& cut = government.cut;
-  if (!cut || cut->attempt != attempt_)
+  const auto* cut = world.cut_of(parent.id, attempt_);
+  if (cut == nullptr)
     return leader != nullptr
                ? wait_briefly("the parent's leader has not written the split marker yet", {leader->server})
                : wait_briefly("the parent has no leader");

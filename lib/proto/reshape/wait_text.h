@@ -8,8 +8,7 @@
 namespace cantle::proto {
 
 inline std::string wait_text(const driver::Waiting& waiting) {
-  std::string servers;
-  for (const auto& server : waiting.for_whom) servers += (servers.empty() ? "" : ", ") + server.name;
+  const auto servers = join(waiting.for_whom, ", ");
   return servers.empty() ? waiting.why : waiting.why + " (waiting for " + servers + ")";
 }
 

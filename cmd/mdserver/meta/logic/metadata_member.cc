@@ -1,7 +1,5 @@
 #include "cmd/mdserver/meta/logic/metadata_member.h"
 
-#include <algorithm>
-
 namespace cantle::proto {
 
 using namespace member;

@@ -1,6 +1,5 @@
 #include "cmd/zkctl/deploy/logic/host_steps.h"
 
-#include <algorithm>
 #include <utility>
 
 namespace cantle::deploy {

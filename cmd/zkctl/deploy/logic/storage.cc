@@ -1,6 +1,5 @@
 #include "cmd/zkctl/deploy/logic/storage.h"
 
-#include <algorithm>
 #include <sstream>
 
 namespace cantle::deploy {

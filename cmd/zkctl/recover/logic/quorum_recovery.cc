@@ -33,11 +33,7 @@ const CopyReport& best_of(const std::vector<CopyReport>& copies) {
   });
 }
 
-std::string names(const std::vector<ServerId>& servers) {
-  std::string text;
-  for (const auto& s : servers) text += (text.empty() ? "" : ", ") + s.name;
-  return text;
-}
+std::string names(const std::vector<ServerId>& servers) { return join(servers, ", "); }
 
 base::Status check_copy(const RecoveryState& state, const ServerId& server, const CopyState** out) {
   const CopyState* any = nullptr;

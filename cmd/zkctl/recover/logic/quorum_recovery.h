@@ -22,8 +22,6 @@
 //     log than the best that stays.
 #pragma once
 
-#include <map>
-#include <optional>
 #include <set>
 #include <string>
 #include <vector>
