@@ -223,6 +223,7 @@ base::Result<model::ops::CreateTable> make_operation(Tool& tool, const TableCrea
       (op.replicas % 2 == 0 || op.replicas > 7))
     return fail(Code::invalid, "a quorum table must have 1, 3, 5 or 7 replicas, not " + std::to_string(op.replicas) +
                                    "; change --replicas, or pass --replication push");
+  for (const auto& [name, value] : flags.stored_options) op.options[name] = model::with_current_redis_format(name, value);
   for (const auto& word : flags.options) {
     const auto equals = word.find('=');
     if (equals == std::string::npos) return fail(Code::usage, "--option must be NAME=VALUE, not " + word);

@@ -1,6 +1,7 @@
 // The verbs of zkctl, each a function of the tool and its flags; the exit status or the error.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -66,6 +67,7 @@ struct TableCreateFlags {
   std::optional<std::vector<std::string>> boundaries{};  // routing keys, in place of `points` or `buckets`
   bool grows = false;  // it gets add_growth_options(); a table that is undropped keeps its own
   bool redis = false;
+  std::map<std::string, std::string> stored_options{};  // of another table, so not in the syntax of --option
 };
 struct TableFlags {
   std::string name, timeout = "15s";

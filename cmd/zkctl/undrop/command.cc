@@ -72,7 +72,7 @@ TableCreateFlags creation_flags(const UndropFlags& flags, const model::Metadata&
     if (name == route::kGroupOption) create.group = value;
     if (name != route::kGroupOption && name != route::kGroupRankOption &&
         model::is_inherited(name, model::OptionInheritance::restore))
-      create.options.push_back(name + "=" + value);
+      create.stored_options[name] = value;
   }
   auto& boundaries = create.boundaries.emplace();
   const size_t step = (ranges.size() - 1) / model::kPartitionsAtCreation + 1;
@@ -81,7 +81,7 @@ TableCreateFlags creation_flags(const UndropFlags& flags, const model::Metadata&
 }
 
 base::Status create_target(Tool& tool, TableCreateFlags create, const client::FillCreation& creation) {
-  for (const auto& [name, value] : creation.options) create.options.push_back(name + "=" + value);
+  for (const auto& [name, value] : creation.options) create.stored_options[name] = value;
   auto created = create_quietly(tool, create, creation.operations);
   if (created) return created;
   const auto code = created.error().code;

@@ -32,7 +32,8 @@ trashed_on() { zkctl trash list "$1" --server "$2" --json | jq -e .dropped; }
   for table in {push,quorum}-{range,hash}; do
     buckets=()
     [[ $table == *range ]] || buckets=(--buckets 4)
-    zkctl table create "$table" --replication "${table%-*}" --keyspace "${table#*-}" --option ttl=30d "${buckets[@]}"
+    zkctl table create "$table" --replication "${table%-*}" --keyspace "${table#*-}" --option ttl=30d \
+      --option tombstone_grace=2d "${buckets[@]}"
     partc load "$table" input --ttl never
     partc put "$table" expiring v
     partc delete "$table" k0000007
