@@ -83,9 +83,30 @@ survives_kills() {
   verified push --quick
 }
 
-@test "records that expired while the cluster was down are deleted without a read" {
+@test "the index of 0.4.0 takes sorted runs under load, with kills" {
+  local writer
+  fixture_up 0.4.0
+  zkctl table create busy --replication quorum --keyspace hash --buckets 4
+  background load.log partc bench put busy --connections 4 --records 3000 --rate 2000 --duration 600s --keep-going \
+    --history history
+  writer=$SPAWN_PID
+  for _ in 1 2 3 4 5; do
+    server kill p1
+    server start p1 -- --runs-from-mib=0
+    for table in push quorum; do partc load "$table" "expected/3/$table.jsonl" --timeout 60s; done
+    wait_for 30 count_is_positive index_run_bytes p1
+  done
+  kill -INT "$writer"
+  wait "$writer" || true
+  verified busy
+  "$TEST_LIB/acked.py" <(partc scan busy --json) history
+  check_tables
+  check_replicas
+}
+
+@test "the records of 0.7.0 enter the expiry index, and expired ones are deleted without a read" {
   local table lasting=0
-  fixture_up 0.8.0
+  fixture_up 0.7.0
   # Each Redis table has four keys that expire in the year 2100.
   for table in $(fixture_tables); do
     if [[ $table == redis* ]]; then n=4; else n=$(grep -c expires_ms "expected/3/$table.jsonl"); fi
@@ -147,6 +168,17 @@ continues_copies() {
 }
 
 @test "old backups and archives continue, and are pruned" { each_release 0.4.0 continues_copies; }
+
+@test "backups of 0.5.0, which name no cluster, warn if no table continues, and pruning keeps their last state" {
+  fixture_unpack 0.5.0
+  CLUSTER_DIR=$PWD/new
+  cluster_up --servers 1 --mdservers 1
+  zkctl table create quorum
+  run -0 partc backup --all backup-all --keep 0s
+  assert_output --partial 'may be from another cluster'
+  assert_not_exists backup-all/000001.segment
+  restores 2 quorum backup-all/quorum.final-000002 --replicas 1
+}
 
 changes_roles() {
   fixture_up "$1"
