@@ -78,15 +78,13 @@ MAINS := $(BINARIES:%=$(B)/obj/cmd/%/main.o)
 # links or replaces them, or they would make partc load libsystemd, or a private name collides with a name in a header,
 # or they include liburing, whose macros have common names.
 UNITY ?= 32
-ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/daemon/await_addresses.cc lib/io/address.cc lib/io/certificate.cc lib/io/fiber.cc lib/io/resolver.cc lib/io/task.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/store/index/lmdb/read_ring.cc lib/wire/block.cc test/sim/metadata/metadata_aging_test.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/partc/write_queue_test.cc
+ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/daemon/await_addresses.cc lib/io/address.cc lib/io/certificate.cc lib/io/fiber.cc lib/io/resolver.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/store/index/lmdb/read_ring.cc lib/wire/block.cc test/sim/metadata/metadata_aging_test.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/partc/write_queue_test.cc
 # The drill changes with every new operator action, and is quicker to rebuild alone.
 ALONE += $(wildcard test/sim/drill/*.cc)
 # So is the simulation of respgate, which depends on most of its headers.
 ALONE += $(wildcard test/sim/resp/*.cc)
-# In a group, it would bring the fibers into every program that uses lib/coord, and into libcantle.
-ALONE += lib/coord/task/task_session.cc
 # Its private kMapTimeout collides with the one in client.h.
-ALONE += lib/client/op_driver.cc
+ALONE += lib/control/cluster/op_driver.cc
 # The assembler embeds the script, so neither the compiler's dependencies nor its cache see it.
 ALONE += cmd/zkctl/deploy/host_script.cc
 $(call obj,cmd/zkctl/deploy/host_script.cc): cmd/zkctl/deploy/host_script.sh cmd/zkctl/setup/zoo.sh etc/prometheus/alerts.yml
@@ -102,7 +100,7 @@ objects = $(call obj,$(UNITS_$(1)))
 COLD := $(sort $(MAINS) $(call obj,$(COLD_UNITS)))
 objects_under = $(foreach p,$(1),$(B)/obj/$(p)%o $(B)/obj/$(UNITY_DIR)/$(p)%o)
 ifeq ($(DEBUG),)
-$(call objects_under,cmd/mdserver/ lib/meta/ lib/coord/): private OPT := $(if $(SAN),-Og,-O1) $(LINE_INFO) -Wno-maybe-uninitialized
+$(call objects_under,cmd/mdserver/ lib/control/coord/ lib/control/meta/ lib/control/task/ lib/coord/): private OPT := $(if $(SAN),-Og,-O1) $(LINE_INFO) -Wno-maybe-uninitialized
 $(call objects_under,test/sim/ test/drill/): private OPT := $(if $(SAN),-Og,-O1) -g1 -Wno-maybe-uninitialized
 $(COLD) $(call objects_under,test/unit/ test/conformance/): private OPT := -Og $(LINE_INFO) -Wno-maybe-uninitialized
 # ASan's checks compile faster as calls than inline.
@@ -205,7 +203,7 @@ UNIT_TESTS := $(addprefix $(B)/test/unit_,$(notdir $(UNIT_DIRS)))
 $(B)/test/unit_base: private LDLIBS += $(ALLOCATOR)
 
 # The simulator runs the real daemons, with test/sim/io in place of lib/io and lib/coord/open.cc.
-$(B)/test/sim: $(call objects,test/sim) $(call obj,$(patsubst %,lib/io/%.cc,address certificate fiber resolver task tls tls_stream)) \
+$(B)/test/sim: $(call objects,test/sim) $(call obj,$(patsubst %,lib/io/%.cc,address certificate fiber resolver tls tls_stream)) \
   $(filter-out %/open.o,$(call objects,lib/coord)) $(filter-out $(call archive,lib/io lib/coord),$(ALL_ARCHIVES)) \
   $(patsubst %,$(B)/obj/test/sim/%_main.o,partc zkctl splitter) \
   $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate respgate partc routegen splitter zkctl) test/support test/drill)

@@ -8,7 +8,7 @@
 #include "cmd/mdserver/table_metrics.h"
 #include "lib/base/log.h"
 #include "lib/base/version.h"
-#include "lib/coord/task/served_format.h"
+#include "lib/control/task/served_format.h"
 #include "lib/model/series.h"
 #include "lib/store/disk/lane_monitor.h"
 #include "lib/store/index/lmdb/lmdb_index.h"

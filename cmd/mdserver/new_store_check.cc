@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/coord/task/task_session.h"
+#include "lib/control/task/task_session.h"
 #include "lib/model/map/table_config.h"
 
 namespace cantle::mdserver {

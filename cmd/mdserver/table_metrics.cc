@@ -2,7 +2,7 @@
 
 #include <set>
 
-#include "lib/coord/map_copies.h"
+#include "lib/control/coord/map_copies.h"
 
 namespace cantle::mdserver {
 namespace {

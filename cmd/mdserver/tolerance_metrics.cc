@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lib/client/hosts/server_hosts.h"
+#include "lib/control/hosts/server_hosts.h"
 #include "lib/coord/zookeeper/zk_hosts.h"
 
 namespace cantle::mdserver {

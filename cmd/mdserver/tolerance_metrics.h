@@ -8,7 +8,7 @@
 
 #include "cmd/mdserver/meta/node_watch.h"
 #include "cmd/mdserver/meta/service.h"
-#include "lib/client/hosts/ensemble.h"
+#include "lib/control/hosts/ensemble.h"
 #include "lib/metrics/scrape.h"
 
 namespace cantle::mdserver {

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cmd/partc/tool.h"
-#include "lib/model/job.h"
+#include "lib/control/model/job.h"
 
 namespace cantle::partc {
 

@@ -2,7 +2,7 @@
 
 #include "cmd/partc/stream.h"
 #include "lib/client/await.h"
-#include "lib/client/copy/redis_table.h"
+#include "lib/control/copy/redis_table.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/output.h"
 #include "lib/rpc/typed.h"

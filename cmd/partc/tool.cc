@@ -9,7 +9,7 @@
 #include "lib/base/printable.h"
 #include "lib/client/await.h"
 #include "lib/client/cluster/cluster.h"
-#include "lib/client/cluster/listing.h"
+#include "lib/control/cluster/listing.h"
 #include "lib/client/endpoints/endpoints.h"
 #include "lib/client/metadata/md_maps.h"
 #include "lib/client/route_maps.h"

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "lib/base/log.h"
-#include "lib/coord/task/task_session.h"
+#include "lib/control/task/task_session.h"
 #include "lib/io/loop.h"
 
 namespace cantle::partd {

@@ -17,7 +17,7 @@
 #include "lib/base/result.h"
 #include "lib/coord/coord.h"
 #include "lib/coord/layout.h"
-#include "lib/io/task.h"
+#include "lib/control/task/task.h"
 #include "lib/io/timer.h"
 
 namespace cantle::partd {

@@ -10,7 +10,7 @@
 #include "lib/daemon/descriptor.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
-#include "lib/model/map/partition_name.h"
+#include "lib/control/model/partition_name.h"
 #include "cmd/partd/engine/engine.h"
 #include "lib/store/index/direct_reader.h"
 #include "lib/store/index/index_dir.h"

@@ -6,7 +6,7 @@
 #include "cmd/partd/engine/index/txn_rows.h"
 #include "cmd/partd/offline.h"
 #include "lib/base/newer_format.h"
-#include "lib/coord/recovery_text.h"
+#include "lib/control/coord/recovery_text.h"
 #include "lib/store/disk/data_dir.h"
 #include "lib/store/disk/live_page.h"
 #include "lib/store/disk/root.h"

@@ -6,7 +6,7 @@
 #include "cmd/partd/health/published_versions.h"
 #include "cmd/partd/serving.h"
 #include "cmd/partd/stale/directory_guard.h"
-#include "lib/coord/task/served_format.h"
+#include "lib/control/task/served_format.h"
 #include "lib/host/system_host.h"
 #include "lib/model/messages/method.h"
 

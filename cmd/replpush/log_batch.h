@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "lib/base/result.h"
-#include "lib/proto/push/mover_types.h"
+#include "lib/control/proto/push/mover_types.h"
 #include "lib/store/index/direct_reader.h"
 #include "lib/store/journal/journal_reader.h"
 

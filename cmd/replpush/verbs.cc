@@ -11,7 +11,7 @@
 #include "lib/io/address.h"
 #include "lib/io/loop.h"
 #include "lib/io/signal.h"
-#include "lib/model/map/partition_name.h"
+#include "lib/control/model/partition_name.h"
 #include "lib/model/messages/methods.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"

@@ -7,7 +7,7 @@
 #include "cmd/routegen/plan_file.h"
 #include "cmd/routegen/svg.h"
 #include "lib/base/printable.h"
-#include "lib/client/groups.h"
+#include "lib/control/cluster/groups.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/daemon/text_input.h"

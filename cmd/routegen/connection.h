@@ -2,8 +2,8 @@
 #pragma once
 
 #include "lib/client/cluster/cluster.h"
-#include "lib/client/rebalancer.h"
-#include "lib/client/sizes.h"
+#include "lib/control/cluster/rebalancer.h"
+#include "lib/control/cluster/sizes.h"
 #include "lib/daemon/app.h"
 #include "lib/io/loop.h"
 

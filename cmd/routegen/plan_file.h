@@ -6,7 +6,7 @@
 
 #include <memory>
 
-#include "lib/route/goals.h"
+#include "lib/control/route/goals.h"
 
 namespace cantle::routegen {
 

@@ -7,7 +7,7 @@
 #include "cmd/routegen/commands.h"
 #include "lib/base/bytes.h"
 #include "lib/base/time.h"
-#include "lib/route/planner.h"
+#include "lib/control/route/planner.h"
 
 namespace cantle::routegen {
 namespace {

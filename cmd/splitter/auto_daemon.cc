@@ -7,14 +7,14 @@
 #include "cmd/splitter/neighbours.h"
 #include "cmd/splitter/wave.h"
 #include "lib/base/log.h"
-#include "lib/client/op_driver.h"
+#include "lib/control/cluster/op_driver.h"
+#include "lib/control/route/sizing.h"
 #include "lib/daemon/access/token_reload.h"
 #include "lib/daemon/await_addresses.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/supervisor.h"
 #include "lib/io/signal.h"
 #include "lib/metrics/endpoint.h"
-#include "lib/route/sizing.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::splitter {

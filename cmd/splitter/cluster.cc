@@ -5,8 +5,8 @@
 #include <list>
 #include <utility>
 
-#include "lib/client/cluster/listing.h"
-#include "lib/model/map/partition_name.h"
+#include "lib/control/cluster/listing.h"
+#include "lib/control/model/partition_name.h"
 #include "lib/rpc/peer.h"
 
 namespace cantle::splitter {

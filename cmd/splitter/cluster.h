@@ -10,14 +10,14 @@
 #include "lib/base/result.h"
 #include "lib/client/cluster/cluster.h"
 #include "lib/client/metadata/md_client.h"
-#include "lib/client/rebalancer.h"
+#include "lib/control/cluster/rebalancer.h"
 #include "lib/client/servers.h"
 #include "lib/coord/sync_session.h"
 #include "lib/daemon/app.h"
 #include "lib/io/loop.h"
 #include "lib/io/signal.h"
 #include "lib/model/messages/client_messages.h"
-#include "lib/proto/reshape/drivers.h"
+#include "lib/control/proto/reshape/drivers.h"
 
 namespace cantle::splitter {
 

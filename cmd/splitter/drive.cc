@@ -5,11 +5,11 @@
 #include <cstdio>
 #include <utility>
 
-#include "lib/client/op_driver.h"
+#include "lib/control/cluster/op_driver.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/timer.h"
 #include "lib/model/messages/methods.h"
-#include "lib/proto/reshape/wait_text.h"
+#include "lib/control/proto/reshape/wait_text.h"
 #include "lib/rpc/peer.h"
 #include "lib/wire/codec.h"
 

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "cmd/splitter/cluster.h"
-#include "lib/proto/reshape/drivers.h"
+#include "lib/control/proto/reshape/drivers.h"
 
 namespace cantle::splitter {
 

@@ -1,8 +1,8 @@
-// Distribution groups: splitter changes the primary table and waits for the secondaries (lib/route/group.h).
+// Distribution groups: splitter changes the primary table and waits for the secondaries (lib/control/route/group.h).
 #pragma once
 
 #include "cmd/splitter/drive.h"
-#include "lib/client/groups.h"
+#include "lib/control/cluster/groups.h"
 
 namespace cantle::splitter {
 

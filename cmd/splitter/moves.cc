@@ -5,8 +5,8 @@
 
 #include "lib/base/random.h"
 #include "lib/daemon/duration.h"
-#include "lib/route/move_order.h"
-#include "lib/route/topology.h"
+#include "lib/control/route/move_order.h"
+#include "lib/control/route/topology.h"
 
 namespace cantle::splitter {
 

@@ -6,7 +6,7 @@
 
 #include "cmd/splitter/drive.h"
 #include "cmd/splitter/point.h"
-#include "lib/route/place.h"
+#include "lib/control/route/place.h"
 
 namespace cantle::splitter {
 

@@ -7,14 +7,14 @@
 #include "cmd/splitter/drive.h"
 #include "cmd/splitter/group.h"
 #include "cmd/splitter/moves.h"
-#include "lib/client/json/plan_file.h"
+#include "lib/control/cluster/plan_file.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/exit.h"
 #include "lib/daemon/json.h"
 #include "lib/daemon/output.h"
 #include "lib/daemon/text_input.h"
-#include "lib/proto/reshape/merge_driver.h"
-#include "lib/proto/reshape/split_driver.h"
+#include "lib/control/proto/reshape/merge_driver.h"
+#include "lib/control/proto/reshape/split_driver.h"
 
 namespace cantle::splitter {
 

@@ -4,7 +4,7 @@
 #include <map>
 
 #include "cmd/splitter/drive.h"
-#include "lib/client/op_driver.h"
+#include "lib/control/cluster/op_driver.h"
 
 namespace cantle::splitter {
 

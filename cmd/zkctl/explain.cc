@@ -14,9 +14,9 @@
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/model/key_mapping.h"
-#include "lib/model/map/partition_name.h"
-#include "lib/proto/reshape/merge_driver.h"
-#include "lib/proto/reshape/split_driver.h"
+#include "lib/control/model/partition_name.h"
+#include "lib/control/proto/reshape/merge_driver.h"
+#include "lib/control/proto/reshape/split_driver.h"
 
 namespace cantle::zkctl {
 

@@ -1,8 +1,8 @@
-// Distribution groups (lib/route/group.h) in zkctl's table and node subcommands.
+// Distribution groups (lib/control/route/group.h) in zkctl's table and node subcommands.
 #pragma once
 
 #include "cmd/zkctl/verbs.h"
-#include "lib/client/groups.h"
+#include "lib/control/cluster/groups.h"
 
 namespace cantle::zkctl {
 

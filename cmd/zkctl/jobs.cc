@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/printable.h"
-#include "lib/coord/job_node.h"
+#include "lib/control/coord/job_node.h"
 #include "lib/model/restore_marker.h"
 
 namespace cantle::zkctl {

@@ -1,4 +1,4 @@
-// Backup, archive and mirror jobs, as they last reported (lib/model/job.h).
+// Backup, archive and mirror jobs, as they last reported (lib/control/model/job.h).
 #pragma once
 
 #include "cmd/zkctl/overview.h"

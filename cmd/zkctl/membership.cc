@@ -8,11 +8,11 @@
 #include "cmd/zkctl/hosts/liveness.h"
 #include "lib/base/integer.h"
 #include "lib/base/printable.h"
-#include "lib/client/rebalancer.h"
 #include "lib/client/replica_choice.h"
-#include "lib/client/sizes.h"
+#include "lib/control/cluster/rebalancer.h"
+#include "lib/control/cluster/sizes.h"
+#include "lib/control/route/recent_faults.h"
 #include "lib/daemon/duration.h"
-#include "lib/route/recent_faults.h"
 
 namespace cantle::zkctl {
 namespace {

@@ -6,9 +6,9 @@
 #include "cmd/zkctl/reach.h"
 #include "cmd/zkctl/stale.h"
 #include "cmd/zkctl/world.h"
-#include "lib/client/hosts/ensemble.h"
-#include "lib/client/hosts/server_hosts.h"
-#include "lib/model/job.h"
+#include "lib/control/hosts/ensemble.h"
+#include "lib/control/hosts/server_hosts.h"
+#include "lib/control/model/job.h"
 #include "lib/model/messages/process_messages.h"
 #include "lib/rpc/access/guard.h"
 

@@ -6,7 +6,7 @@
 #include <tuple>
 
 #include "lib/base/printable.h"
-#include "lib/coord/map_copies.h"
+#include "lib/control/coord/map_copies.h"
 
 namespace cantle::zkctl {
 namespace {

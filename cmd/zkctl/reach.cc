@@ -7,7 +7,7 @@
 
 #include "cmd/zkctl/poll.h"
 #include "lib/model/messages/methods.h"
-#include "lib/proto/push/push_plan.h"
+#include "lib/control/proto/push/push_plan.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::zkctl {

@@ -4,8 +4,8 @@
 
 #include "lib/base/bytes.h"
 #include "lib/client/await.h"
-#include "lib/client/copy/roles.h"
 #include "lib/client/metadata/md_maps.h"
+#include "lib/control/copy/roles.h"
 #include "lib/model/map/operation.h"
 #include "lib/model/map/redis_format.h"
 

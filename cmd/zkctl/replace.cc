@@ -11,11 +11,11 @@
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
 #include "lib/base/testing.h"
-#include "lib/client/rebalancer.h"
+#include "lib/control/cluster/rebalancer.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/json.h"
 #include "lib/model/map/operation.h"
-#include "lib/proto/push/push_plan.h"
+#include "lib/control/proto/push/push_plan.h"
 
 namespace cantle::zkctl {
 

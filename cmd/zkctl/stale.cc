@@ -3,7 +3,7 @@
 #include <cstdio>
 
 #include "cmd/zkctl/hosts/liveness.h"
-#include "lib/client/copy/redis_table.h"
+#include "lib/control/copy/redis_table.h"
 
 namespace cantle::zkctl {
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cmd/zkctl/verbs.h"
-#include "lib/coord/dir_marker.h"
+#include "lib/control/coord/dir_marker.h"
 
 namespace cantle::zkctl {
 

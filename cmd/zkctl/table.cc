@@ -13,8 +13,8 @@
 #include "cmd/zkctl/verbs.h"
 #include "lib/base/log.h"
 #include "lib/base/printable.h"
-#include "lib/client/rebalancer.h"
-#include "lib/client/timelines.h"
+#include "lib/control/cluster/rebalancer.h"
+#include "lib/control/cluster/timelines.h"
 #include "lib/daemon/json.h"
 #include "lib/daemon/period.h"
 #include "lib/daemon/text_input.h"
@@ -29,8 +29,8 @@
 #include "lib/model/map/table_options.h"
 #include "lib/model/restore_marker.h"
 #include "lib/model/space/point.h"
-#include "lib/route/goals.h"
-#include "lib/route/sizing.h"
+#include "lib/control/route/goals.h"
+#include "lib/control/route/sizing.h"
 
 namespace cantle::zkctl {
 

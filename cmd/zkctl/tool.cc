@@ -6,7 +6,7 @@
 #include <csignal>
 
 #include "lib/base/text.h"
-#include "lib/client/hosts/server_hosts.h"
+#include "lib/control/hosts/server_hosts.h"
 #include "lib/daemon/descriptor.h"
 #include "lib/model/messages/methods.h"
 #include "lib/rpc/peer.h"

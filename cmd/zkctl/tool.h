@@ -12,7 +12,7 @@
 #include "lib/base/random.h"
 #include "lib/base/result.h"
 #include "lib/client/cluster/cluster.h"
-#include "lib/client/cluster/listing.h"
+#include "lib/control/cluster/listing.h"
 #include "lib/client/metadata/md_client.h"
 #include "lib/client/servers.h"
 #include "lib/coord/layout.h"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "cmd/zkctl/tool.h"
-#include "lib/route/place.h"
+#include "lib/control/route/place.h"
 
 namespace cantle::zkctl {
 

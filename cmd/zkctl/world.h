@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "cmd/zkctl/tool.h"
-#include "lib/proto/reshape/drivers.h"
+#include "lib/control/proto/reshape/drivers.h"
 
 namespace cantle::zkctl {
 

@@ -13,7 +13,7 @@ namespace cantle::model {
 constexpr const char* kRestoringOption = "restoring";
 constexpr uint32_t kRestoringFormat = 5;
 
-// Written as "TIME-SOURCE-RECORDS". lib/client/copy/logic/fill_stage.h defines the high bits of the last two.
+// Written as "TIME-SOURCE-RECORDS". lib/control/copy/logic/fill_stage.h defines the high bits of the last two.
 struct RestoreMarker {
   uint64_t time_ms = 0;  // of the state that is being restored
   uint64_t source = 0;   // a checksum of the backup's identity and the prefix

@@ -8,7 +8,7 @@
 #include "lib/base/random.h"
 #include "lib/coord/embedded/file_env.h"
 #include "lib/coord/embedded/file_writer.h"
-#include "lib/coord/registration.h"
+#include "lib/control/coord/registration.h"
 #include "lib/coord/sync_session.h"
 #include "lib/io/loop.h"
 

@@ -5,7 +5,7 @@
 #include <set>
 
 #include "lib/base/random.h"
-#include "lib/coord/registration.h"
+#include "lib/control/coord/registration.h"
 #include "lib/coord/settle.h"
 #include "test/conformance/backend.h"
 

@@ -1,5 +1,5 @@
 // ZOOKEEPER-4306: the transaction that closes a session must fit in jute.maxbuffer.
-#include "lib/coord/governments.h"
+#include "lib/control/coord/governments.h"
 #include "test/conformance/backend.h"
 
 namespace cantle::conformance {

@@ -12,7 +12,7 @@
 
 #include "lib/base/check.h"
 #include "lib/coord/layout.h"
-#include "lib/coord/recovery_text.h"
+#include "lib/control/coord/recovery_text.h"
 #include "cmd/zkctl/recover/logic/quorum_recovery.h"
 
 namespace {

@@ -8,8 +8,8 @@
 
 #include "lib/base/check.h"
 #include "lib/coord/layout.h"
-#include "lib/coord/recovery_text.h"
-#include "lib/coord/ring.h"
+#include "lib/control/coord/recovery_text.h"
+#include "lib/control/coord/ring.h"
 #include "lib/io/address.h"
 #include "lib/model/messages/client_messages.h"
 #include "lib/model/map/table_config.h"

@@ -48,7 +48,7 @@ unit_command() {
     "$TEST_LIB/../../systemd/$1@.service"
 }
 
-# set_restore_progress TABLE MARKER RECORDS: stores progress as on_timeline() in lib/client/copy/logic/fill_stage.h does.
+# set_restore_progress TABLE MARKER RECORDS: stores progress as on_timeline() in lib/control/copy/logic/fill_stage.h does.
 set_restore_progress() {
   local timeline
   timeline=$(zkctl table show "$1" --json | jq -e .timeline)

@@ -3,7 +3,7 @@
 #include <set>
 
 #include "lib/coord/layout.h"
-#include "lib/proto/push/push_plan.h"
+#include "lib/control/proto/push/push_plan.h"
 #include "lib/store/index/direct_reader.h"
 #include "test/sim/daemons.h"
 

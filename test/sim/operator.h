@@ -19,7 +19,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/proto/reshape/drivers.h"
+#include "lib/control/proto/reshape/drivers.h"
 #include "test/sim/cluster.h"
 
 namespace cantle::sim {

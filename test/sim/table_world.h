@@ -4,8 +4,8 @@
 
 #include <string>
 
-#include "lib/meta/config_ops.h"
-#include "lib/proto/reshape/drivers.h"
+#include "lib/control/meta/config_ops.h"
+#include "lib/control/proto/reshape/drivers.h"
 #include "test/sim/cluster.h"
 
 namespace cantle::sim {

@@ -4,8 +4,8 @@
 
 #include "lib/base/log.h"
 #include "lib/coord/queue_reset.h"
-#include "lib/coord/task/task_session.h"
-#include "lib/meta/config_ops.h"
+#include "lib/control/task/task_session.h"
+#include "lib/control/meta/config_ops.h"
 #include "lib/model/map/redis_format.h"
 
 namespace cantle::meta {

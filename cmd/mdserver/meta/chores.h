@@ -24,7 +24,7 @@
 #include "cmd/mdserver/meta/op_runner.h"
 #include "cmd/mdserver/meta/table_agent.h"
 #include "lib/base/lifetime.h"
-#include "lib/io/task.h"
+#include "lib/control/task/task.h"
 
 namespace cantle::meta {
 

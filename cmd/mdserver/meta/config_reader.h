@@ -17,7 +17,7 @@
 
 #include "cmd/mdserver/meta/host.h"
 #include "lib/base/lifetime.h"
-#include "lib/proto/metadata/metadata_types.h"
+#include "lib/control/proto/metadata/metadata_types.h"
 
 namespace cantle::meta {
 

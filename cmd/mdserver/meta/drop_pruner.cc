@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/coord/dropped_table.h"
+#include "lib/control/coord/dropped_table.h"
 
 namespace cantle::meta {
 namespace {

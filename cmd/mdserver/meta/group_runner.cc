@@ -1,7 +1,7 @@
 #include "cmd/mdserver/meta/group_runner.h"
 
 #include "lib/base/log.h"
-#include "lib/route/group.h"
+#include "lib/control/route/group.h"
 
 namespace cantle::meta {
 

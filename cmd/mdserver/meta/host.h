@@ -13,7 +13,7 @@
 #include "lib/coord/coord.h"
 #include "lib/coord/layout.h"
 #include "lib/coord/timers.h"
-#include "lib/meta/file_store.h"
+#include "lib/control/meta/file_store.h"
 #include "lib/model/messages/md_messages.h"
 #include "lib/model/messages/messages.h"
 #include "lib/model/messages/storage_messages.h"

@@ -5,8 +5,8 @@
 
 #include "cmd/mdserver/meta/op_runner.h"
 #include "lib/base/log.h"
-#include "lib/coord/governments.h"
-#include "lib/proto/reshape/replace_driver.h"
+#include "lib/control/coord/governments.h"
+#include "lib/control/proto/reshape/replace_driver.h"
 
 namespace cantle::meta {
 

@@ -3,7 +3,7 @@
 #include <optional>
 #include <utility>
 
-#include "lib/client/hosts/server_hosts.h"
+#include "lib/control/hosts/server_hosts.h"
 
 namespace cantle::meta {
 

@@ -1,7 +1,7 @@
 #include "cmd/mdserver/meta/op_runner.h"
 
 #include "lib/base/log.h"
-#include "lib/coord/governments.h"
+#include "lib/control/coord/governments.h"
 
 namespace cantle::meta {
 

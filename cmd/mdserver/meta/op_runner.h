@@ -17,8 +17,8 @@
 
 #include "cmd/mdserver/meta/table_agent.h"
 #include "lib/base/lifetime.h"
-#include "lib/io/task.h"
-#include "lib/proto/reshape/drivers.h"
+#include "lib/control/task/task.h"
+#include "lib/control/proto/reshape/drivers.h"
 
 namespace cantle::meta {
 

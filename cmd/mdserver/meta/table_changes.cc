@@ -3,7 +3,7 @@
 
 #include "lib/base/integer.h"
 #include "lib/base/log.h"
-#include "lib/meta/config_ops.h"
+#include "lib/control/meta/config_ops.h"
 #include "cmd/mdserver/meta/table_agent.h"
 #include "lib/model/map/validate.h"
 #include "lib/model/timeline.h"

@@ -6,7 +6,7 @@
 #include "cmd/partc/backup/meter.h"
 #include "cmd/partc/backup/table_backup.h"
 #include "cmd/partc/backup/time_text.h"
-#include "lib/client/rebalancer.h"
+#include "lib/control/cluster/rebalancer.h"
 #include "lib/daemon/period.h"
 #include "lib/io/loop.h"
 #include "lib/model/restore_marker.h"

@@ -6,7 +6,7 @@
 
 #include "cmd/partc/backup/logic/omission.h"
 #include "cmd/partc/backup/logic/positions.h"
-#include "lib/client/rebalancer.h"
+#include "lib/control/cluster/rebalancer.h"
 #include "lib/io/loop.h"
 #include "lib/model/restore_marker.h"
 #include "lib/model/timeline.h"

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "cmd/partc/backup/manifest.h"
-#include "lib/client/copy/record_stream.h"
+#include "lib/control/copy/record_stream.h"
 #include "lib/model/record.h"
 
 namespace cantle::backup {

@@ -5,7 +5,7 @@
 #include "cmd/partc/backup/logic/omission.h"
 #include "lib/base/backoff.h"
 #include "lib/base/printable.h"
-#include "lib/client/rebalancer.h"
+#include "lib/control/cluster/rebalancer.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
 #include "lib/model/timeline.h"

@@ -9,7 +9,7 @@
 #include "cmd/partc/backup/restore_time.h"
 #include "cmd/partc/backup/time_text.h"
 #include "lib/base/printable.h"
-#include "lib/route/group.h"
+#include "lib/control/route/group.h"
 
 namespace cantle::backup {
 namespace {

@@ -7,7 +7,7 @@
 #include "cmd/partc/backup/ranges/journal_replay.h"
 #include "cmd/partc/backup/time_text.h"
 #include "lib/client/marker.h"
-#include "lib/client/rebalancer.h"
+#include "lib/control/cluster/rebalancer.h"
 #include "lib/daemon/duration.h"
 #include "lib/io/loop.h"
 

@@ -2,7 +2,7 @@
 
 #include "cmd/partc/backup/meter.h"
 #include "cmd/partc/backup/table_reader.h"
-#include "lib/client/copy/redis_table.h"
+#include "lib/control/copy/redis_table.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/timeline.h"
 

@@ -11,7 +11,7 @@
 
 #include "cmd/partc/backup/data_file.h"
 #include "cmd/partc/backup/snapshot_scan.h"
-#include "lib/client/rebalancer.h"
+#include "lib/control/cluster/rebalancer.h"
 
 namespace cantle::backup {
 

@@ -2,12 +2,12 @@
 
 #include "cmd/partc/bulk/pages.h"
 #include "lib/client/await.h"
-#include "lib/client/groups.h"
+#include "lib/control/cluster/groups.h"
+#include "lib/control/route/goals.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/model/map/table_config.h"
 #include "lib/model/map/table_options.h"
 #include "lib/redis/presence.h"
-#include "lib/route/goals.h"
 
 namespace cantle::backup {
 

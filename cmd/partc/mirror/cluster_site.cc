@@ -3,8 +3,8 @@
 #include <csignal>
 
 #include "cmd/partc/catalog.h"
-#include "lib/client/copy/roles.h"
-#include "lib/client/rebalancer.h"
+#include "lib/control/cluster/rebalancer.h"
+#include "lib/control/copy/roles.h"
 #include "lib/io/loop.h"
 #include "lib/io/tls.h"
 #include "lib/model/fence.h"

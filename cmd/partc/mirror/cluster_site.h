@@ -4,7 +4,7 @@
 #include "cmd/partc/mirror/state.h"
 #include "cmd/partc/tool.h"
 #include "lib/client/marker.h"
-#include "lib/client/timelines.h"
+#include "lib/control/cluster/timelines.h"
 #include "lib/io/signal.h"
 
 namespace cantle::mirror {

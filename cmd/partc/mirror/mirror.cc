@@ -3,9 +3,9 @@
 #include "cmd/partc/mirror/steps.h"
 #include "cmd/partc/storage/location.h"
 #include "lib/base/ownership.h"
-#include "lib/client/copy/redis_table.h"
-#include "lib/client/copy/roles.h"
-#include "lib/client/rebalancer.h"
+#include "lib/control/cluster/rebalancer.h"
+#include "lib/control/copy/redis_table.h"
+#include "lib/control/copy/roles.h"
 #include "lib/daemon/duration.h"
 
 namespace cantle::mirror {

@@ -7,7 +7,7 @@
 #include "cmd/partc/backup/time_text.h"
 #include "cmd/partc/mirror/coverage.h"
 #include "cmd/partc/mirror/table_sync.h"
-#include "lib/client/copy/redis_table.h"
+#include "lib/control/copy/redis_table.h"
 #include "lib/model/fence.h"
 #include "lib/model/restore_marker.h"
 

@@ -9,7 +9,7 @@
 #include "cmd/partc/bulk/pages.h"
 #include "cmd/partc/formats/format.h"
 #include "lib/base/bytes.h"
-#include "lib/client/copy/redis_table.h"
+#include "lib/control/copy/redis_table.h"
 #include "lib/daemon/output_file.h"
 #include "lib/io/loop.h"
 #include "lib/model/key_mapping.h"

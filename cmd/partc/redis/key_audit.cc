@@ -5,7 +5,7 @@
 
 #include "cmd/partc/storage/local_files.h"
 #include "lib/base/bytes.h"
-#include "lib/client/copy/redis_table.h"
+#include "lib/control/copy/redis_table.h"
 #include "lib/redis/head.h"
 #include "lib/redis/page_records.h"
 

@@ -13,7 +13,7 @@
 #include <set>
 
 #include "cmd/partc/bulk/load.h"
-#include "lib/client/copy/redis_table.h"
+#include "lib/control/copy/redis_table.h"
 
 namespace cantle::partc {
 

@@ -4,7 +4,7 @@
 #include <map>
 
 #include "cmd/partc/bulk/pages.h"
-#include "lib/client/copy/redis_table.h"
+#include "lib/control/copy/redis_table.h"
 #include "lib/redis/page_records.h"
 
 namespace cantle::partc {

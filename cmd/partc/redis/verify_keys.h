@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cmd/partc/redis/key_audit.h"
-#include "lib/client/copy/redis_table.h"
+#include "lib/control/copy/redis_table.h"
 
 namespace cantle::partc {
 

@@ -3,7 +3,7 @@
 
 #include <map>
 
-#include "lib/model/messages/load_messages.h"
+#include "lib/control/model/load_messages.h"
 
 namespace cantle::partc {
 

@@ -4,7 +4,7 @@
 
 #include "lib/base/log.h"
 #include "lib/base/version.h"
-#include "lib/coord/task/task_session.h"
+#include "lib/control/task/task_session.h"
 
 namespace cantle::partd {
 

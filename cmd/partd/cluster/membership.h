@@ -8,9 +8,9 @@
 #include "cmd/partd/storage.h"
 #include "lib/base/lifetime.h"
 #include "lib/client/metadata/md_client.h"
-#include "lib/coord/registration.h"
+#include "lib/control/coord/registration.h"
+#include "lib/control/task/task.h"
 #include "lib/daemon/sockets.h"
-#include "lib/io/task.h"
 
 namespace cantle::partd {
 

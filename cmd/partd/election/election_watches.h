@@ -14,7 +14,7 @@
 #include <utility>
 
 #include "lib/base/lifetime.h"
-#include "lib/coord/governments.h"
+#include "lib/control/coord/governments.h"
 #include "lib/coord/path.h"
 #include "lib/model/map/metadata.h"
 

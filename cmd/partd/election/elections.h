@@ -7,8 +7,8 @@
 #include "cmd/partd/election/election_watches.h"
 #include "cmd/partd/engine/engine.h"
 #include "cmd/partd/quorum/transport.h"
+#include "lib/control/coord/governments.h"
 #include "lib/coord/drop_fence.h"
-#include "lib/coord/governments.h"
 #include "lib/io/loop.h"
 #include "lib/rpc/typed.h"
 

@@ -1,6 +1,6 @@
 #include "cmd/partd/health/members.h"
 
-#include "lib/client/hosts/server_hosts.h"
+#include "lib/control/hosts/server_hosts.h"
 
 namespace cantle::partd {
 

@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "lib/coord/dir_marker.h"
+#include "lib/control/coord/dir_marker.h"
 
 namespace cantle::partd {
 namespace {

@@ -1,4 +1,4 @@
-// Reads the newest push version that any server has published in its directory marker (lib/coord/dir_marker.h).
+// Reads the newest push version that any server has published in its directory marker (lib/control/coord/dir_marker.h).
 // A server whose clock is unconfirmed orders its writes after it.
 #pragma once
 

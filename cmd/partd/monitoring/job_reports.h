@@ -5,8 +5,8 @@
 #include <map>
 
 #include "lib/base/lifetime.h"
+#include "lib/control/coord/job_node.h"
 #include "lib/coord/coord.h"
-#include "lib/coord/job_node.h"
 #include "lib/io/timer.h"
 #include "lib/metrics/scrape.h"
 #include "lib/rpc/server.h"

@@ -6,10 +6,10 @@
 #include <list>
 
 #include "lib/base/printable.h"
+#include "lib/control/model/link_messages.h"
 #include "lib/io/conn.h"
 #include "lib/io/loop.h"
 #include "lib/io/timer.h"
-#include "lib/model/messages/link_messages.h"
 #include "lib/model/messages/methods.h"
 #include "lib/wire/codec.h"
 

@@ -1,4 +1,4 @@
-// Serves `link.check`; see lib/model/messages/link_messages.h.
+// Serves `link.check`; see lib/control/model/link_messages.h.
 #pragma once
 
 #include "lib/rpc/server.h"

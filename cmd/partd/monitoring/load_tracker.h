@@ -7,8 +7,8 @@
 #include <optional>
 #include <unordered_map>
 
+#include "lib/control/model/load_messages.h"
 #include "lib/metrics/scrape.h"
-#include "lib/model/messages/load_messages.h"
 #include "lib/rpc/server.h"
 
 namespace cantle::partd {

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "cmd/partd/push/logic/hlc.h"
+#include "lib/control/proto/push/push_plan.h"
 #include "lib/model/expiry.h"
 #include "lib/model/messages/methods.h"
-#include "lib/proto/push/push_plan.h"
 #include "lib/rpc/typed.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"

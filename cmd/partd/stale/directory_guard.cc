@@ -5,7 +5,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/log.h"
-#include "lib/coord/task/task_session.h"
+#include "lib/control/task/task_session.h"
 
 namespace cantle::partd {
 

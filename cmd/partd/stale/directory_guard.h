@@ -1,7 +1,8 @@
 // DirectoryGuard: makes sure that the server runs only on the latest state of its data directory.
 //
-// It advances the directory's generation (lib/coord/dir_marker.h) at startup, at shutdown, and at every interval in
-// which the journal has grown. A directory that is behind its marker is rebuilt at startup; later, it ends the process.
+// It advances the directory's generation (lib/control/coord/dir_marker.h) at startup, at shutdown, and at every
+// interval in which the journal has grown. A directory that is behind its marker is rebuilt at startup; later, it ends
+// the process.
 //
 // Invariants
 //   * A generation is durable in the directory before it is published, so a crash never makes a directory stale.
@@ -14,9 +15,9 @@
 #include <optional>
 
 #include "cmd/partd/stale/rebuilder.h"
-#include "lib/client/clone_check.h"
-#include "lib/coord/dir_marker.h"
-#include "lib/io/task.h"
+#include "lib/control/cluster/clone_check.h"
+#include "lib/control/coord/dir_marker.h"
+#include "lib/control/task/task.h"
 
 namespace cantle::partd {
 

@@ -4,7 +4,7 @@
 
 #include "lib/base/log.h"
 #include "lib/base/printable.h"
-#include "lib/coord/watch_history.h"
+#include "lib/control/coord/watch_history.h"
 #include "lib/model/messages/methods.h"
 #include "lib/model/timeline.h"
 #include "lib/rpc/typed.h"

@@ -2,9 +2,10 @@
 //
 // A position lists how far it has seen the journals of the processes that it followed. Such a point is safe if
 //   * this process has seen that one running, because a rollback of the cluster would have ended both; or
-//   * that server's directory marker (lib/coord/dir_marker.h), which is rolled back with the cluster, reaches it.
-// Tables that were rolled back alone are listed in lib/coord/watch_history.h. Requests that wait at the same time share
-// one read of the coordination service.
+//   * that server's directory marker (lib/control/coord/dir_marker.h), which is rolled back with the cluster, reaches
+//   it.
+// Tables that were rolled back alone are listed in lib/control/coord/watch_history.h. Requests that wait at the same
+// time share one read of the coordination service.
 #pragma once
 
 #include <functional>
@@ -16,8 +17,8 @@
 
 #include "cmd/partd/storage.h"
 #include "lib/base/lifetime.h"
-#include "lib/coord/dir_marker.h"
-#include "lib/coord/watch_history.h"
+#include "lib/control/coord/dir_marker.h"
+#include "lib/control/coord/watch_history.h"
 #include "lib/model/messages/watch_messages.h"
 
 namespace cantle::partd::watch {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "lib/model/map/table_config.h"
-#include "lib/proto/push/push_plan.h"
+#include "lib/control/proto/push/push_plan.h"
 
 namespace cantle::proto::mover {
 

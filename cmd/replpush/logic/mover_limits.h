@@ -6,7 +6,7 @@
 #include <set>
 #include <string>
 
-#include "lib/proto/push/mover_types.h"
+#include "lib/control/proto/push/mover_types.h"
 
 namespace cantle::proto::mover {
 

@@ -11,8 +11,8 @@
 
 #include "cmd/replpush/logic/mover_limits.h"
 #include "lib/base/random.h"
-#include "lib/proto/push/mover_plan.h"
-#include "lib/proto/push/mover_types.h"
+#include "lib/control/proto/push/mover_plan.h"
+#include "lib/control/proto/push/mover_types.h"
 
 namespace cantle::proto::mover {
 

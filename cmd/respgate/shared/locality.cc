@@ -8,7 +8,7 @@
 #include <span>
 
 #include "lib/base/log.h"
-#include "lib/client/hosts/server_hosts.h"
+#include "lib/control/hosts/server_hosts.h"
 #include "lib/io/loop.h"
 
 namespace cantle::respgate {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/route/group.h"
+#include "lib/control/route/group.h"
 
 namespace cantle::route {
 

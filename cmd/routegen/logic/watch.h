@@ -18,8 +18,8 @@
 #include <variant>
 
 #include "lib/base/time.h"
-#include "lib/route/goals.h"
-#include "lib/route/recent_faults.h"
+#include "lib/control/route/goals.h"
+#include "lib/control/route/recent_faults.h"
 
 namespace cantle::route {
 

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/control/route/sizing.h"
 #include "lib/model/map/buckets.h"
 #include "lib/model/map/hash_slots.h"
 #include "lib/model/map/scale_options.h"
 #include "lib/model/map/table_config.h"
-#include "lib/route/sizing.h"
 
 namespace cantle::proto {
 namespace auto_split {

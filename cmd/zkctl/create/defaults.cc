@@ -3,10 +3,10 @@
 #include <algorithm>
 
 #include "lib/client/replica_choice.h"
+#include "lib/control/route/sizing.h"
 #include "lib/model/map/hash_slots.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/model/map/scale_options.h"
-#include "lib/route/sizing.h"
 
 namespace cantle::zkctl {
 namespace {

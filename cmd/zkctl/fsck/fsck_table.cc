@@ -4,7 +4,7 @@
 #include "cmd/zkctl/fsck/fsck.h"
 #include "cmd/zkctl/world.h"
 #include "lib/coord/path.h"
-#include "lib/meta/config_ops.h"
+#include "lib/control/meta/config_ops.h"
 #include "lib/model/map/validate.h"
 #include "lib/model/messages/methods.h"
 #include "lib/rpc/peer.h"

@@ -4,7 +4,7 @@
 
 #include "cmd/zkctl/poll.h"
 #include "lib/base/printable.h"
-#include "lib/model/messages/link_messages.h"
+#include "lib/control/model/link_messages.h"
 #include "lib/model/messages/methods.h"
 
 namespace cantle::zkctl {

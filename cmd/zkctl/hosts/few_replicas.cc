@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "lib/client/replica_choice.h"
-#include "lib/route/group.h"
+#include "lib/control/route/group.h"
 
 namespace cantle::zkctl {
 namespace {

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "cmd/zkctl/hosts/write_sample.h"
-#include "lib/route/goals.h"
-#include "lib/route/sizing.h"
+#include "lib/control/route/goals.h"
+#include "lib/control/route/sizing.h"
 
 namespace cantle::zkctl {
 namespace {

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "lib/base/printable.h"
-#include "lib/proto/push/push_plan.h"
+#include "lib/control/proto/push/push_plan.h"
 
 namespace cantle::zkctl {
 namespace {

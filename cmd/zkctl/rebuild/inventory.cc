@@ -4,8 +4,8 @@
 #include <sstream>
 
 #include "lib/base/newer_format.h"
+#include "lib/control/meta/file_store.h"
 #include "lib/daemon/output_file.h"
-#include "lib/meta/file_store.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/journal/offline_log.h"

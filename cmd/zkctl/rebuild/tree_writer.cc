@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "lib/base/testing.h"
+#include "lib/control/meta/config_ops.h"
 #include "lib/daemon/exit.h"
-#include "lib/meta/config_ops.h"
 
 namespace cantle::rebuild {
 namespace {

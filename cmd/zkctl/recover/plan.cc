@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "lib/proto/push/push_plan.h"
-#include "lib/route/goals.h"
+#include "lib/control/proto/push/push_plan.h"
+#include "lib/control/route/goals.h"
 
 namespace cantle::recovery {
 namespace {

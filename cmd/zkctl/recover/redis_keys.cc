@@ -4,8 +4,8 @@
 
 #include "lib/base/printable.h"
 #include "lib/base/retryable.h"
-#include "lib/client/copy/redis_table.h"
 #include "lib/client/metadata/md_maps.h"
+#include "lib/control/copy/redis_table.h"
 #include "lib/redis/head.h"
 
 namespace cantle::zkctl {

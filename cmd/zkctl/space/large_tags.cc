@@ -6,10 +6,10 @@
 #include "lib/base/bytes.h"
 #include "lib/client/await.h"
 #include "lib/client/metadata/md_maps.h"
+#include "lib/control/route/sizing.h"
 #include "lib/model/map/hash_slots.h"
 #include "lib/model/map/redis_format.h"
 #include "lib/model/map/scale_options.h"
-#include "lib/route/sizing.h"
 
 namespace cantle::zkctl {
 namespace {

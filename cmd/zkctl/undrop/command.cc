@@ -8,15 +8,15 @@
 #include "cmd/zkctl/undrop/trash.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/base/printable.h"
-#include "lib/client/copy/redis_table.h"
-#include "lib/client/copy/roles.h"
-#include "lib/client/copy/table_fill.h"
 #include "lib/client/metadata/md_maps.h"
+#include "lib/control/copy/redis_table.h"
+#include "lib/control/copy/roles.h"
+#include "lib/control/copy/table_fill.h"
+#include "lib/control/route/goals.h"
 #include "lib/daemon/duration.h"
 #include "lib/model/map/operation.h"
 #include "lib/model/map/table_options.h"
 #include "lib/model/messages/txn_messages.h"
-#include "lib/route/goals.h"
 
 namespace cantle::zkctl::undrop {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "lib/base/printable.h"
 #include "lib/client/await.h"
-#include "lib/client/copy/record_stream.h"
+#include "lib/control/copy/record_stream.h"
 #include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 

@@ -8,7 +8,7 @@
 #include "cmd/zkctl/undrop/sources.h"
 #include "cmd/zkctl/undrop/unfinished.h"
 #include "lib/client/client.h"
-#include "lib/client/copy/record_stream.h"
+#include "lib/control/copy/record_stream.h"
 #include "lib/model/key_mapping.h"
 
 namespace cantle::zkctl::undrop {

@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <vector>
 
-#include "lib/coord/dropped_table.h"
+#include "lib/control/coord/dropped_table.h"
 #include "lib/model/messages/trash_messages.h"
 
 namespace cantle::zkctl::undrop {

@@ -4,7 +4,7 @@
 #include "cmd/mdserver/methods.h"
 #include "cmd/mdserver/world.h"
 #include "lib/base/version.h"
-#include "lib/coord/registration.h"
+#include "lib/control/coord/registration.h"
 #include "test/sim/host.h"
 
 namespace cantle::sim {

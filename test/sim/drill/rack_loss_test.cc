@@ -14,7 +14,7 @@
 
 #include "cmd/partc/tool.h"
 #include "cmd/routegen/logic/watch.h"
-#include "lib/client/rebalancer.h"
+#include "lib/control/cluster/rebalancer.h"
 #include "lib/wire/map_sharing.h"
 #include "test/drill/runner.h"
 #include "test/sim/cluster.h"

@@ -10,7 +10,7 @@
 
 #include "cmd/mdserver/meta/node_watch.h"
 #include "cmd/mdserver/meta/service.h"
-#include "lib/coord/registration.h"
+#include "lib/control/coord/registration.h"
 #include "test/sim/coord.h"
 #include "test/sim/executor.h"
 #include "test/sim/network.h"

@@ -4,9 +4,9 @@
 #include <optional>
 #include <utility>
 
-#include "lib/coord/governments.h"
+#include "lib/control/coord/governments.h"
 #include "cmd/mdserver/meta/chores.h"
-#include "lib/meta/config_ops.h"
+#include "lib/control/meta/config_ops.h"
 #include "test/sim/metadata/metadata_world.h"
 
 namespace cantle::sim {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "lib/base/check.h"
-#include "lib/meta/config_ops.h"
+#include "lib/control/meta/config_ops.h"
 #include "lib/model/map/validate.h"
 
 namespace cantle::sim {

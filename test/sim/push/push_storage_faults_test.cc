@@ -1,7 +1,7 @@
 // Index damage and data directory rollback on one server, on top of the other faults of a PushWorld.
 #include <gtest/gtest.h>
 
-#include "lib/coord/dir_marker.h"
+#include "lib/control/coord/dir_marker.h"
 #include "test/sim/daemons.h"
 #include "test/sim/push/push_world.h"
 #include "test/sim/sorted_runs.h"

@@ -3,7 +3,7 @@
 
 #include <deque>
 
-#include "lib/coord/governments.h"
+#include "lib/control/coord/governments.h"
 #include "test/sim/quorum/election_world.h"
 
 namespace cantle::sim {

@@ -3,7 +3,7 @@
 #include <cstdlib>
 #include <string>
 
-#include "lib/coord/ring.h"
+#include "lib/control/coord/ring.h"
 #include "test/sim/quorum/quorum_scenario.h"
 
 namespace cantle::sim {

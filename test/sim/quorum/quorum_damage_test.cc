@@ -5,7 +5,7 @@
 // those cluster runs also treat the index as uncached, so that reads go through the read threads.
 #include <gtest/gtest.h>
 
-#include "lib/coord/dir_marker.h"
+#include "lib/control/coord/dir_marker.h"
 #include "test/sim/daemons.h"
 #include "test/sim/quorum/quorum_observer.h"
 #include "test/sim/sorted_runs.h"

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cmd/partd/quorum/replica_set.h"
-#include "lib/coord/governments.h"
+#include "lib/control/coord/governments.h"
 #include "lib/model/recovery.h"
 #include "test/sim/quorum/quorum_world.h"
 

@@ -51,7 +51,7 @@
 #include "lib/coord/layout.h"
 #include "lib/model/map/metadata.h"
 #include "lib/model/quorum.h"
-#include "lib/proto/reshape/drivers.h"
+#include "lib/control/proto/reshape/drivers.h"
 #include "lib/wire/metadata_codec.h"
 #include "test/sim/coord.h"
 #include "test/sim/disk.h"

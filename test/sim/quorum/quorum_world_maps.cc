@@ -1,8 +1,8 @@
 // QuorumWorld: METADATA, who hears of it, and who drives what it says is under way.
 #include "lib/base/check.h"
-#include "lib/coord/governments.h"
-#include "lib/coord/ring.h"
-#include "lib/meta/config_ops.h"
+#include "lib/control/coord/governments.h"
+#include "lib/control/coord/ring.h"
+#include "lib/control/meta/config_ops.h"
 #include "lib/model/map/buckets.h"
 #include "lib/model/map/table_config.h"
 #include "cmd/zkctl/recover/logic/quorum_recovery.h"

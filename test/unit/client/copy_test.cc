@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "lib/client/copy/batch_writer.h"
-#include "lib/client/copy/record_stream.h"
+#include "lib/control/copy/batch_writer.h"
+#include "lib/control/copy/record_stream.h"
 #include "test/unit/client/fake_cluster.h"
 
 namespace cantle::client {

@@ -1,4 +1,4 @@
-#include "lib/client/copy/logic/fill_stage.h"
+#include "lib/control/copy/logic/fill_stage.h"
 
 #include <gtest/gtest.h>
 

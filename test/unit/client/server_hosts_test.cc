@@ -1,4 +1,4 @@
-#include "lib/client/hosts/server_hosts.h"
+#include "lib/control/hosts/server_hosts.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "lib/coord/governments.h"
+#include "lib/control/coord/governments.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "lib/coord/recovery_text.h"
+#include "lib/control/coord/recovery_text.h"
 
 #include <gtest/gtest.h>
 

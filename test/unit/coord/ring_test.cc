@@ -1,4 +1,4 @@
-#include "lib/coord/ring.h"
+#include "lib/control/coord/ring.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Parallel reads of a task, and their cancellation.
-#include "lib/coord/task/task_session.h"
+#include "lib/control/task/task_session.h"
 
 #include <gtest/gtest.h>
 

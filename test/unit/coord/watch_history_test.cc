@@ -1,9 +1,9 @@
-#include "lib/coord/watch_history.h"
+#include "lib/control/coord/watch_history.h"
 
 #include <gtest/gtest.h>
 
 #include "lib/base/random.h"
-#include "lib/coord/dir_marker.h"
+#include "lib/control/coord/dir_marker.h"
 
 namespace cantle::coord {
 namespace {

@@ -1,5 +1,5 @@
 // The rules by which a task waits, continues and is cancelled.
-#include "lib/io/task.h"
+#include "lib/control/task/task.h"
 
 #include <gtest/gtest.h>
 

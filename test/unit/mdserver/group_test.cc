@@ -1,10 +1,10 @@
-#include "lib/route/group.h"
+#include "lib/control/route/group.h"
 
 #include <gtest/gtest.h>
 
 #include "cmd/mdserver/meta/logic/move_batch.h"
 #include "cmd/splitter/logic/auto_split.h"
-#include "lib/route/goals.h"
+#include "lib/control/route/goals.h"
 #include "test/support/bucket_table.h"
 
 namespace cantle::route {

@@ -1,4 +1,4 @@
-#include "lib/meta/config_ops.h"
+#include "lib/control/meta/config_ops.h"
 
 #include <gtest/gtest.h>
 

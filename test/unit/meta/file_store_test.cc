@@ -1,4 +1,4 @@
-#include "lib/meta/file_store.h"
+#include "lib/control/meta/file_store.h"
 
 #include <gtest/gtest.h>
 

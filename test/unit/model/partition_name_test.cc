@@ -1,4 +1,4 @@
-#include "lib/model/map/partition_name.h"
+#include "lib/control/model/partition_name.h"
 
 #include <gtest/gtest.h>
 

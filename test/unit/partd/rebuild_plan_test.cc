@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "lib/coord/dir_marker.h"
+#include "lib/control/coord/dir_marker.h"
 
 namespace cantle::partd {
 namespace {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "lib/model/map/operation.h"
-#include "lib/proto/reshape/driver.h"
+#include "lib/control/proto/reshape/driver.h"
 
 namespace cantle::proto::test {
 

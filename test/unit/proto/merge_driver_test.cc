@@ -1,8 +1,8 @@
-#include "lib/proto/reshape/merge_driver.h"
+#include "lib/control/proto/reshape/merge_driver.h"
 
 #include <gtest/gtest.h>
 
-#include "lib/proto/reshape/drivers.h"
+#include "lib/control/proto/reshape/drivers.h"
 #include "test/unit/proto/driver_world.h"
 
 namespace cantle::proto {

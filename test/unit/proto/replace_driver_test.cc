@@ -1,4 +1,4 @@
-#include "lib/proto/reshape/replace_driver.h"
+#include "lib/control/proto/reshape/replace_driver.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "lib/proto/reshape/split_driver.h"
+#include "lib/control/proto/reshape/split_driver.h"
 
 #include <gtest/gtest.h>
 

@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "cmd/replpush/logic/mover.h"
-#include "lib/proto/reshape/split_driver.h"
+#include "lib/control/proto/reshape/split_driver.h"
 #include "test/unit/replpush/mover_rig.h"
 
 namespace cantle::proto {

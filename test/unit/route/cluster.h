@@ -1,7 +1,7 @@
-// A table and its servers, for tests of lib/route.
+// A table and its servers, for tests of lib/control/route.
 #pragma once
 
-#include "lib/route/goals.h"
+#include "lib/control/route/goals.h"
 
 namespace cantle::route {
 

@@ -1,4 +1,4 @@
-#include "lib/route/copysets.h"
+#include "lib/control/route/copysets.h"
 
 #include <gtest/gtest.h>
 

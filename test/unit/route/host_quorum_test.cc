@@ -1,4 +1,4 @@
-#include "lib/route/host_quorum.h"
+#include "lib/control/route/host_quorum.h"
 
 #include <gtest/gtest.h>
 

@@ -1,11 +1,11 @@
-#include "lib/route/move_order.h"
+#include "lib/control/route/move_order.h"
 
 #include <gtest/gtest.h>
 
 #include <algorithm>
 
 #include "lib/base/random.h"
-#include "lib/route/topology.h"
+#include "lib/control/route/topology.h"
 
 namespace cantle::route {
 namespace {

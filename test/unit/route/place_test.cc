@@ -1,4 +1,4 @@
-#include "lib/route/place.h"
+#include "lib/control/route/place.h"
 
 #include <gtest/gtest.h>
 

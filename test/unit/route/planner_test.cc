@@ -1,4 +1,4 @@
-#include "lib/route/planner.h"
+#include "lib/control/route/planner.h"
 
 #include <gtest/gtest.h>
 

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "lib/coord/job_node.h"
+#include "lib/control/coord/job_node.h"
 
 namespace cantle::zkctl {
 namespace {

@@ -4,8 +4,8 @@
 
 #include "cmd/mdserver/meta/logic/move_batch.h"
 #include "cmd/zkctl/recover/plan.h"
-#include "lib/model/map/survivor_handover.h"
-#include "lib/proto/push/push_plan.h"
+#include "lib/control/model/survivor_handover.h"
+#include "lib/control/proto/push/push_plan.h"
 #include "test/unit/proto/driver_world.h"
 
 namespace cantle::recovery {

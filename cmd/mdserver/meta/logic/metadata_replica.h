@@ -27,7 +27,7 @@
 #include <variant>
 #include <vector>
 
-#include "lib/proto/metadata/metadata_types.h"
+#include "lib/control/proto/metadata/metadata_types.h"
 
 namespace cantle::proto {
 

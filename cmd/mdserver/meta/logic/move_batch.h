@@ -21,8 +21,8 @@
 #include <vector>
 
 #include "lib/base/random.h"
+#include "lib/control/proto/reshape/driver.h"
 #include "lib/model/map/validate.h"
-#include "lib/proto/reshape/driver.h"
 
 namespace cantle::proto {
 

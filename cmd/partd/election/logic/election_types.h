@@ -12,7 +12,7 @@
 #include "cmd/partd/election/logic/beacons.h"
 #include "lib/base/log.h"
 #include "lib/base/result.h"
-#include "lib/proto/metadata/metadata_types.h"
+#include "lib/control/proto/metadata/metadata_types.h"
 
 namespace cantle::proto::election {
 

@@ -21,7 +21,7 @@
 
 #include "cmd/partd/health/logic/cluster_clock.h"
 #include "cmd/partd/health/logic/speed.h"
-#include "lib/model/messages/health_messages.h"
+#include "lib/control/model/health_messages.h"
 
 namespace cantle::proto::health {
 

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "lib/base/time.h"
-#include "lib/model/messages/health_messages.h"
+#include "lib/control/model/health_messages.h"
 
 namespace cantle::proto::health {
 

@@ -10,7 +10,7 @@
 
 #include "cmd/partd/push/logic/context.h"
 #include "lib/base/check.h"
-#include "lib/proto/push/push_plan.h"
+#include "lib/control/proto/push/push_plan.h"
 
 namespace cantle::proto::push {
 

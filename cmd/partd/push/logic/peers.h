@@ -9,7 +9,7 @@
 
 #include "cmd/partd/push/logic/context.h"
 #include "cmd/partd/push/logic/reachability.h"
-#include "lib/proto/push/push_plan.h"
+#include "lib/control/proto/push/push_plan.h"
 
 namespace cantle::proto::push {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "lib/proto/push/push_plan.h"
+#include "lib/control/proto/push/push_plan.h"
 
 namespace cantle::proto::push {
 

@@ -26,7 +26,7 @@
 #include "lib/model/ids.h"
 #include "lib/model/local.h"
 #include "lib/model/version.h"
-#include "lib/proto/push/push_plan.h"
+#include "lib/control/proto/push/push_plan.h"
 
 namespace cantle::proto::push {
 

@@ -1,7 +1,7 @@
 #include "cmd/partd/push/logic/slot_removals.h"
 
-#include "lib/model/map/survivor_handover.h"
-#include "lib/proto/push/push_plan.h"
+#include "lib/control/model/survivor_handover.h"
+#include "lib/control/proto/push/push_plan.h"
 
 namespace cantle::proto::push {
 

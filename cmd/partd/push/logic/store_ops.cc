@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "lib/base/check.h"
-#include "lib/proto/push/mover_plan.h"
+#include "lib/control/proto/push/mover_plan.h"
 
 namespace cantle::proto::push {
 

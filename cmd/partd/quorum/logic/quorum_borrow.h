@@ -16,7 +16,7 @@
 #include <optional>
 #include <vector>
 
-#include "lib/proto/quorum/quorum_log.h"
+#include "lib/control/proto/quorum/quorum_log.h"
 #include "cmd/partd/quorum/logic/quorum_types.h"
 
 namespace cantle::proto::quorum {

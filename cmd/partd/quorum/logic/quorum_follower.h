@@ -23,7 +23,7 @@
 #include <map>
 #include <optional>
 
-#include "lib/proto/quorum/quorum_log.h"
+#include "lib/control/proto/quorum/quorum_log.h"
 #include "cmd/partd/quorum/logic/quorum_types.h"
 
 namespace cantle::proto::quorum {

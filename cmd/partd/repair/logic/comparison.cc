@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lib/proto/push/push_plan.h"
+#include "lib/control/proto/push/push_plan.h"
 
 namespace cantle::proto::repair {
 

@@ -1,6 +1,6 @@
 #include "cmd/partd/repair/logic/gap_repair.h"
 
-#include "lib/proto/push/push_plan.h"
+#include "lib/control/proto/push/push_plan.h"
 
 namespace cantle::proto::repair {
 

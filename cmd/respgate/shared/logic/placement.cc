@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "lib/control/route/goals.h"
 #include "lib/model/map/hash_slots.h"
-#include "lib/route/goals.h"
 
 namespace cantle::respgate {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lib/proto/quorum/quorum_log.h"
+#include "lib/control/proto/quorum/quorum_log.h"
 
 namespace cantle::proto {
 

@@ -13,10 +13,10 @@
 #include <unordered_set>
 
 #include "lib/model/map/operation.h"
-#include "lib/proto/push/mover_plan.h"
-#include "lib/proto/push/push_plan.h"
-#include "lib/proto/reshape/replace_driver.h"
-#include "lib/proto/reshape/split_driver.h"
+#include "lib/control/proto/push/mover_plan.h"
+#include "lib/control/proto/push/push_plan.h"
+#include "lib/control/proto/reshape/replace_driver.h"
+#include "lib/control/proto/reshape/split_driver.h"
 
 namespace cantle::proto::push {
 namespace {

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cmd/partd/quorum/logic/quorum_types.h"
-#include "lib/proto/quorum/quorum_log.h"
+#include "lib/control/proto/quorum/quorum_log.h"
 
 namespace cantle::proto::quorum {
 

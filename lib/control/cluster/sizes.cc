@@ -1,0 +1,60 @@
+#include "lib/control/cluster/sizes.h"
+
+#include <algorithm>
+#include <list>
+#include <memory>
+
+#include "lib/io/loop.h"
+#include "lib/model/messages/client_messages.h"
+#include "lib/model/messages/methods.h"
+#include "lib/rpc/peer.h"
+#include "lib/wire/codec.h"
+
+namespace cantle::client {
+namespace {
+
+constexpr base::Duration kSizesTimeout = std::chrono::seconds(2);
+constexpr uint64_t kSizeStepKib = 64;  // sizes are rounded down, so that a few writes do not change a plan
+
+void add_sizes(route::Sizes& sizes, const model::StatusReply& status) {
+  for (const auto& table : status.tables)
+    for (const auto& p : table.partitions) {
+      auto& kib = sizes.partitions[p.id];
+      kib = std::max(kib, static_cast<int64_t>(p.bytes.value_or(0) / 1024 / kSizeStepKib * kSizeStepKib));
+    }
+  uint64_t total = 0, free = 0;
+  for (const auto& count : status.counts) {
+    if (count.name == "disk_bytes") total = count.value;
+    if (count.name == "disk_free_bytes") free = count.value;
+  }
+  if (total != 0) sizes.room[status.server] = route::room_of(total, free);
+}
+
+}  // namespace
+
+route::Sizes read_sizes(io::Loop& loop, Servers& servers, const rpc::Identity& identity) {
+  const auto refreshed = std::make_shared<bool>(false);
+  servers.refresh([refreshed] { *refreshed = true; });
+  loop.run_for(kSizesTimeout, [&] { return *refreshed; });
+  route::Sizes sizes;
+  size_t pending = 0;
+  std::list<rpc::Peer> peers;
+  rpc::PeerOptions options;
+  options.identity = identity;
+  for (const auto& server : servers.all()) {
+    const auto address = server.address();
+    if (!server.live || server.active.role != coord::Role::partd || !address) continue;
+    ++pending;
+    peers.emplace_back(loop, *address, options)
+        .call(kRpc.status, wire::encode(model::StatusRequest{"", true}), kSizesTimeout,
+              [&](const base::Result<std::string_view>& reply) {
+                --pending;
+                if (!reply) return;
+                if (const auto status = wire::decode<model::StatusReply>(*reply)) add_sizes(sizes, *status);
+              });
+  }
+  loop.run_for(2 * kSizesTimeout, [&] { return pending == 0; });
+  return sizes;
+}
+
+}  // namespace cantle::client

@@ -1,0 +1,14 @@
+// Reads partition sizes and free disk space from the running partition servers, for placement.
+#pragma once
+
+#include "lib/client/servers.h"
+#include "lib/control/route/cluster_load.h"
+#include "lib/rpc/identity.h"
+
+namespace cantle::client {
+
+// Asks all servers at once and leaves out those that do not answer within two seconds. Runs the event loop, so it may
+// not be called from a callback.
+route::Sizes read_sizes(io::Loop& loop, Servers& servers, const rpc::Identity& identity);
+
+}  // namespace cantle::client
