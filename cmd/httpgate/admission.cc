@@ -1,7 +1,7 @@
 #include "cmd/httpgate/admission.h"
 
 #include "lib/base/printable.h"
-#include "lib/client/gateway/sessions.h"
+#include "lib/gateway/sessions.h"
 #include "lib/http/host.h"
 #include "lib/rpc/identity.h"
 

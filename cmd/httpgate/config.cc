@@ -1,7 +1,7 @@
 #include "cmd/httpgate/config.h"
 
 #include "lib/base/printable.h"
-#include "lib/client/gateway/setup.h"
+#include "lib/gateway/setup.h"
 
 namespace cantle::httpgate {
 

@@ -8,8 +8,8 @@
 #include "cmd/httpgate/sessions.h"
 #include "cmd/httpgate/token_check.h"
 #include "cmd/httpgate/watches.h"
-#include "lib/client/gateway/readiness.h"
 #include "lib/coord/timers.h"
+#include "lib/gateway/readiness.h"
 #include "lib/http/server.h"
 
 namespace cantle::httpgate {

@@ -1,7 +1,7 @@
 // The session types that httpgate shares with respgate.
 #pragma once
 
-#include "lib/client/gateway/sessions.h"
+#include "lib/gateway/sessions.h"
 
 namespace cantle::httpgate {
 

@@ -1,7 +1,7 @@
 #include "cmd/httpgate/token_check.h"
 
-#include "lib/client/gateway/setup.h"
 #include "lib/client/transport/hedge.h"
+#include "lib/gateway/setup.h"
 #include "lib/io/loop.h"
 #include "lib/rpc/hello.h"
 #include "lib/wire/codec.h"

@@ -3,8 +3,6 @@
 
 #include "cmd/respgate/server/server.h"
 #include "cmd/respgate/transfer/transfer.h"
-#include "lib/client/gateway/setup.h"
-#include "lib/client/gateway/status_reporter.h"
 #include "lib/daemon/access/token_reload.h"
 #include "lib/daemon/await_addresses.h"
 #include "lib/daemon/cli/app.h"
@@ -13,6 +11,8 @@
 #include "lib/daemon/help.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/supervisor.h"
+#include "lib/gateway/setup.h"
+#include "lib/gateway/status_reporter.h"
 #include "lib/metrics/endpoint.h"
 #include "lib/metrics/requests.h"
 

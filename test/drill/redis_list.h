@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "cmd/respgate/protocol/reply.h"
-#include "lib/client/gateway/sessions.h"
+#include "lib/gateway/sessions.h"
 #include "test/drill/model.h"
 
 namespace cantle::drill {

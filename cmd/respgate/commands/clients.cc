@@ -9,7 +9,7 @@
 #include "cmd/respgate/server/access.h"
 #include "cmd/respgate/server/prerequisites.h"
 #include "cmd/respgate/shared/records.h"
-#include "lib/client/gateway/table_rights.h"
+#include "lib/gateway/table_rights.h"
 #include "lib/io/loop.h"
 
 namespace cantle::respgate {

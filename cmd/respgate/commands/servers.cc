@@ -7,7 +7,7 @@
 #include "cmd/respgate/server/prerequisites.h"
 #include "cmd/respgate/shared/records.h"
 #include "cmd/respgate/txn/workspace.h"
-#include "lib/client/gateway/table_rights.h"
+#include "lib/gateway/table_rights.h"
 
 namespace cantle::respgate {
 

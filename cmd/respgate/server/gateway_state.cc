@@ -5,7 +5,7 @@
 #include "cmd/respgate/server/caller.h"
 #include "cmd/respgate/shared/scripts.h"
 #include "cmd/respgate/txn/errors.h"
-#include "lib/client/gateway/table_rights.h"
+#include "lib/gateway/table_rights.h"
 #include "lib/io/loop.h"
 #include "lib/model/messages/error_phrases.h"
 #include "lib/model/messages/limit_messages.h"

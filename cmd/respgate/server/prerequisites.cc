@@ -5,7 +5,7 @@
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/commands/discovery.h"
 #include "cmd/respgate/shared/scripts.h"
-#include "lib/client/gateway/table_rights.h"
+#include "lib/gateway/table_rights.h"
 #include "lib/io/loop.h"
 
 namespace cantle::respgate {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lib/client/gateway/table_rights.h"
+#include "lib/gateway/table_rights.h"
 #include "lib/io/loop.h"
 #include "lib/model/map/redis_format.h"
 

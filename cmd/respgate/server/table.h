@@ -5,7 +5,7 @@
 
 #include "cmd/respgate/data/view.h"
 #include "cmd/respgate/txn/errors.h"
-#include "lib/client/gateway/sessions.h"
+#include "lib/gateway/sessions.h"
 
 namespace cantle::respgate {
 

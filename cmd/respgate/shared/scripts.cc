@@ -6,7 +6,7 @@
 #include "cmd/respgate/shared/records.h"
 #include "cmd/respgate/txn/errors.h"
 #include "cmd/respgate/txn/workspace.h"
-#include "lib/client/gateway/table_rights.h"
+#include "lib/gateway/table_rights.h"
 #include "lib/io/loop.h"
 
 namespace cantle::respgate {

@@ -13,7 +13,7 @@
 #include <string_view>
 
 #include "cmd/respgate/sweep/logic/sweep_list.h"
-#include "lib/client/gateway/sessions.h"
+#include "lib/gateway/sessions.h"
 #include "lib/io/timer.h"
 
 namespace cantle::metrics {

@@ -4,7 +4,7 @@
 
 #include "cmd/respgate/transfer/reply_reader.h"
 #include "lib/base/backoff.h"
-#include "lib/client/gateway/setup.h"
+#include "lib/gateway/setup.h"
 
 namespace cantle::respgate::transfer {
 

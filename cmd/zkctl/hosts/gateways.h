@@ -1,4 +1,4 @@
-// The gateways that have reported to a partition server; see lib/client/gateway/status_reporter.h. No I/O.
+// The gateways that have reported to a partition server; see lib/gateway/status_reporter.h. No I/O.
 #pragma once
 
 #include <set>

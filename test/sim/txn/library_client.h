@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "lib/client/gateway/sessions.h"
+#include "lib/gateway/sessions.h"
 #include "lib/io/loop.h"
 #include "test/sim/io/context.h"
 #include "test/sim/quorum/quorum_world.h"

@@ -1,4 +1,4 @@
-#include "lib/client/gateway/table_rights.h"
+#include "lib/gateway/table_rights.h"
 
 #include <algorithm>
 #include <utility>

@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "lib/base/lifetime.h"
-#include "lib/client/gateway/sessions.h"
 #include "lib/coord/timers.h"
+#include "lib/gateway/sessions.h"
 #include "lib/rpc/peer.h"
 
 namespace cantle::gateway {

@@ -6,7 +6,7 @@
 #include <list>
 
 #include "lib/base/lifetime.h"
-#include "lib/client/gateway/sessions.h"
+#include "lib/gateway/sessions.h"
 #include "lib/io/timer.h"
 #include "lib/io/tls.h"
 #include "lib/model/messages/process_messages.h"

@@ -1,11 +1,11 @@
-#include "lib/client/gateway/readiness.h"
+#include "lib/gateway/readiness.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "lib/base/log.h"
-#include "lib/client/gateway/setup.h"
 #include "lib/client/transport/hedge.h"
+#include "lib/gateway/setup.h"
 #include "lib/io/loop.h"
 #include "lib/model/messages/error_phrases.h"
 #include "lib/model/messages/methods.h"

@@ -1,12 +1,12 @@
-#include "lib/client/gateway/sessions.h"
+#include "lib/gateway/sessions.h"
 
 #include <algorithm>
 #include <tuple>
 
 #include "lib/base/lifetime.h"
 #include "lib/client/endpoints/endpoints.h"
-#include "lib/client/gateway/table_rights.h"
 #include "lib/client/route_maps.h"
+#include "lib/gateway/table_rights.h"
 #include "lib/io/loop.h"
 
 namespace cantle::gateway {

@@ -1,9 +1,9 @@
 // What httpgate and respgate derive from their flags in the same way.
 #pragma once
 
-#include "lib/client/gateway/sessions.h"
 #include "lib/coord/sync_session.h"
 #include "lib/daemon/app.h"
+#include "lib/gateway/sessions.h"
 #include "lib/io/tls.h"
 
 namespace cantle::gateway {

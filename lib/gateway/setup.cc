@@ -1,4 +1,4 @@
-#include "lib/client/gateway/setup.h"
+#include "lib/gateway/setup.h"
 
 #include <algorithm>
 #include <list>

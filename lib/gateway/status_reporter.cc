@@ -1,4 +1,4 @@
-#include "lib/client/gateway/status_reporter.h"
+#include "lib/gateway/status_reporter.h"
 
 #include <unistd.h>
 
