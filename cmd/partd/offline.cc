@@ -17,7 +17,7 @@
 #include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/journal/unapplied.h"
 #include "lib/wire/block.h"
-#include "lib/wire/snapshot_file.h"
+#include "cmd/partd/wire/snapshot_file.h"
 
 namespace cantle::partd {
 

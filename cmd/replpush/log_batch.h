@@ -10,7 +10,7 @@
 #include "lib/base/result.h"
 #include "lib/control/proto/push/mover_types.h"
 #include "lib/store/index/direct_reader.h"
-#include "lib/store/journal/journal_reader.h"
+#include "cmd/replpush/journal_reader.h"
 
 namespace cantle::replpush {
 

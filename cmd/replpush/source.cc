@@ -15,7 +15,7 @@
 #include "lib/store/disk/live_page.h"
 #include "lib/store/index/direct_reader.h"
 #include "lib/store/index/position_store.h"
-#include "lib/store/journal/journal_reader.h"
+#include "cmd/replpush/journal_reader.h"
 
 namespace cantle::replpush {
 

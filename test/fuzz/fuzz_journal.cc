@@ -14,7 +14,7 @@
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
 #include "lib/store/journal/journal_format.h"
-#include "lib/store/journal/journal_reader.h"
+#include "cmd/replpush/journal_reader.h"
 #include "lib/store/journal/recovery.h"
 #include "test/unit/partd/engine/mem_disk.h"
 

@@ -11,7 +11,7 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/check.h"
-#include "lib/model/messages/link_delay.h"
+#include "cmd/partd/wire/link_delay.h"
 #include "lib/model/messages/pipe.h"
 #include "lib/model/quorum.h"
 #include "lib/model/messages/quorum_snapshot.h"
@@ -19,8 +19,8 @@
 #include "lib/store/index/rows.h"
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
-#include "lib/wire/pipe_batch.h"
-#include "lib/wire/pipe_block.h"
+#include "cmd/partd/wire/pipe_batch.h"
+#include "cmd/partd/wire/pipe_block.h"
 
 namespace {
 

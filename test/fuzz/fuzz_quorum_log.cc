@@ -29,7 +29,7 @@
 #include "lib/store/index/divide.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/journal/journal_format.h"
-#include "lib/store/journal/journal_reader.h"
+#include "cmd/replpush/journal_reader.h"
 #include "lib/wire/block.h"
 #include "test/support/encoding.h"
 #include "test/support/mem_index.h"

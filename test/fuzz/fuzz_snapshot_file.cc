@@ -5,7 +5,7 @@
 
 #include "lib/base/check.h"
 #include "lib/wire/block.h"
-#include "lib/wire/snapshot_file.h"
+#include "cmd/partd/wire/snapshot_file.h"
 
 namespace {
 

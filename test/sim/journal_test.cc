@@ -10,7 +10,7 @@
 #include "cmd/partd/engine/engine.h"
 #include "lib/store/disk/data_dir.h"
 #include "lib/store/disk/live_page.h"
-#include "lib/store/journal/journal_reader.h"
+#include "cmd/replpush/journal_reader.h"
 #include "lib/wire/block.h"
 #include "test/sim/disk.h"
 #include "test/sim/executor.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "lib/base/log.h"
-#include "lib/coord/queue_reset.h"
+#include "cmd/mdserver/meta/queue_reset.h"
 #include "lib/control/task/task_session.h"
 #include "lib/control/meta/config_ops.h"
 #include "lib/model/map/redis_format.h"

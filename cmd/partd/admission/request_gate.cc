@@ -4,12 +4,12 @@
 #include <memory>
 #include <utility>
 
+#include "cmd/partd/wire/write_methods.h"
 #include "lib/base/log.h"
 #include "lib/rpc/reply_budget.h"
 #include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/request_peek.h"
-#include "lib/wire/write_methods.h"
 
 namespace cantle::partd {
 

@@ -4,11 +4,11 @@
 #include <functional>
 #include <string>
 
+#include "cmd/partd/election/drop_fence.h"
 #include "cmd/partd/election/election_watches.h"
 #include "cmd/partd/engine/engine.h"
 #include "cmd/partd/quorum/transport.h"
 #include "lib/control/coord/governments.h"
-#include "lib/coord/drop_fence.h"
 #include "lib/io/loop.h"
 #include "lib/rpc/typed.h"
 

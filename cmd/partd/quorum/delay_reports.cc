@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/model/messages/link_delay.h"
+#include "cmd/partd/wire/link_delay.h"
 #include "lib/rpc/typed.h"
 #include "lib/wire/codec.h"
 

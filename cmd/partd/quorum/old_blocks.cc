@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
+#include "cmd/partd/wire/pipe_block.h"
 #include "lib/model/messages/methods.h"
-#include "lib/wire/pipe_block.h"
 
 namespace cantle::partd::quorum {
 

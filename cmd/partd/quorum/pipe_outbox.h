@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "cmd/partd/links.h"
+#include "cmd/partd/wire/pipe_batch.h"
 #include "lib/io/loop.h"
-#include "lib/wire/pipe_batch.h"
 
 namespace cantle::partd::quorum {
 

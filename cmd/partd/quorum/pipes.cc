@@ -4,10 +4,10 @@
 #include <functional>
 #include <utility>
 
+#include "cmd/partd/wire/pipe_block.h"
 #include "lib/base/testing.h"
 #include "lib/model/messages/methods.h"
 #include "lib/wire/block.h"
-#include "lib/wire/pipe_block.h"
 
 namespace cantle::partd::quorum {
 

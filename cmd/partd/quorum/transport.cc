@@ -1,8 +1,8 @@
 #include "cmd/partd/quorum/transport.h"
 
+#include "cmd/partd/wire/pipe_block.h"
 #include "lib/model/messages/methods.h"
 #include "lib/wire/block.h"
-#include "lib/wire/pipe_block.h"
 
 namespace cantle::partd::quorum {
 

@@ -8,10 +8,10 @@
 #include "cmd/partd/links.h"
 #include "cmd/partd/quorum/logic/quorum_tables.h"
 #include "cmd/partd/quorum/replica_set.h"
+#include "cmd/partd/wire/pipe_batch.h"
 #include "lib/model/messages/methods.h"
 #include "lib/rpc/server.h"
 #include "lib/wire/codec.h"
-#include "lib/wire/pipe_batch.h"
 
 namespace cantle::partd::quorum {
 

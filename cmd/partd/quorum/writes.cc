@@ -4,6 +4,7 @@
 
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/quorum/space_check.h"
+#include "cmd/partd/wire/write_methods.h"
 #include "lib/base/check.h"
 #include "lib/base/testing.h"
 #include "lib/model/expiry.h"
@@ -13,7 +14,6 @@
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/request_peek.h"
-#include "lib/wire/write_methods.h"
 
 namespace cantle::partd::quorum {
 

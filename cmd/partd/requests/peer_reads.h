@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "cmd/partd/links.h"
+#include "cmd/partd/wire/push_read_batch.h"
 #include "lib/base/lifetime.h"
 #include "lib/io/loop.h"
-#include "lib/model/messages/push_read_batch.h"
 
 namespace cantle::partd {
 

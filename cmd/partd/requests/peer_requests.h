@@ -3,8 +3,8 @@
 
 #include "cmd/partd/requests/scans.h"
 #include "cmd/partd/tombstones/horizon_guard.h"
+#include "cmd/partd/wire/push_read_batch.h"
 #include "lib/base/lifetime.h"
-#include "lib/model/messages/push_read_batch.h"
 
 namespace cantle::partd {
 

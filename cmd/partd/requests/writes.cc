@@ -1,13 +1,13 @@
 #include "cmd/partd/requests/writes.h"
 
 #include "cmd/partd/requests/redis_checks.h"
+#include "cmd/partd/wire/write_methods.h"
 #include "lib/model/default_levels.h"
 #include "lib/model/expiry.h"
 #include "lib/model/fence.h"
 #include "lib/model/messages/method.h"
 #include "lib/model/space/point.h"
 #include "lib/model/timeline.h"
-#include "lib/wire/write_methods.h"
 
 namespace cantle::partd {
 

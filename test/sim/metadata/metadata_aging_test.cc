@@ -9,8 +9,8 @@
 
 #include "cmd/mdserver/meta/chores.h"
 #include "cmd/mdserver/meta/drop_pruner.h"
+#include "cmd/partd/election/drop_fence.h"
 #include "lib/control/coord/dropped_table.h"
-#include "lib/coord/drop_fence.h"
 #include "test/sim/metadata/metadata_world.h"
 
 namespace cantle::sim {

@@ -2,8 +2,8 @@
 #include <map>
 #include <tuple>
 
+#include "cmd/partd/wire/pipe_batch.h"
 #include "lib/model/messages/pipe.h"
-#include "lib/wire/pipe_batch.h"
 #include "test/sim/quorum/quorum_scenario.h"
 #include "test/sim/rpc.h"
 

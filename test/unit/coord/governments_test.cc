@@ -5,7 +5,7 @@
 #include <map>
 #include <string>
 
-#include "lib/coord/queue_reset.h"
+#include "cmd/mdserver/meta/queue_reset.h"
 #include "test/unit/coord/fake_session.h"
 
 namespace cantle::coord {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "lib/wire/write_methods.h"
+#include "cmd/partd/wire/write_methods.h"
 
 namespace cantle::model {
 namespace {

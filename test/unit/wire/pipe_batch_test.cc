@@ -1,4 +1,4 @@
-#include "lib/wire/pipe_batch.h"
+#include "cmd/partd/wire/pipe_batch.h"
 
 #include <gtest/gtest.h>
 

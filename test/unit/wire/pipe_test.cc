@@ -11,7 +11,7 @@
 #include "lib/wire/block.h"
 #include "lib/wire/codec.h"
 #include "lib/wire/frame.h"
-#include "lib/wire/pipe_block.h"
+#include "cmd/partd/wire/pipe_block.h"
 
 namespace cantle::wire {
 namespace {

@@ -1,4 +1,4 @@
-#include "lib/wire/snapshot_file.h"
+#include "cmd/partd/wire/snapshot_file.h"
 
 #include <gtest/gtest.h>
 

@@ -3,8 +3,8 @@
 
 #include "cmd/partd/engine/log/block_index.h"
 #include "cmd/partd/engine/log/change_log.h"
+#include "cmd/replpush/journal_reader.h"
 #include "lib/store/index/rows.h"
-#include "lib/store/journal/journal_reader.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
 namespace cantle::store {

@@ -1,4 +1,4 @@
-#include "lib/coord/drop_fence.h"
+#include "cmd/partd/election/drop_fence.h"
 
 #include <utility>
 

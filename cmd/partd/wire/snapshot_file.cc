@@ -1,4 +1,4 @@
-#include "lib/wire/snapshot_file.h"
+#include "cmd/partd/wire/snapshot_file.h"
 
 #include "lib/base/bytes.h"
 #include "lib/base/newer_format.h"

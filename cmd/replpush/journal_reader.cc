@@ -1,4 +1,4 @@
-#include "lib/store/journal/journal_reader.h"
+#include "cmd/replpush/journal_reader.h"
 
 #include <algorithm>
 #include <map>

@@ -1,4 +1,4 @@
-#include "lib/coord/queue_reset.h"
+#include "cmd/mdserver/meta/queue_reset.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "lib/wire/pipe_block.h"
+#include "cmd/partd/wire/pipe_block.h"
 
 #include "lib/base/check.h"
 #include "lib/wire/block.h"

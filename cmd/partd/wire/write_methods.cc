@@ -1,4 +1,4 @@
-#include "lib/wire/write_methods.h"
+#include "cmd/partd/wire/write_methods.h"
 
 #include <algorithm>
 #include <array>
