@@ -6,13 +6,13 @@
 
 #include "lib/base/bytes.h"
 #include "lib/base/text.h"
+#include "lib/client/watch/logic/cursor.h"
 #include "lib/client/watch/watch.h"
 #include "lib/daemon/duration.h"
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/text_input.h"
 #include "lib/io/loop.h"
 #include "lib/model/space/point.h"
-#include "lib/proto/watch/cursor.h"
 
 namespace cantle::partc {
 namespace {

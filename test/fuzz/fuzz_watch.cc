@@ -1,6 +1,6 @@
 // Watch cursors and messages. A cursor is refused, or survives being written and read again.
 #include "lib/base/check.h"
-#include "lib/proto/watch/cursor.h"
+#include "lib/client/watch/logic/cursor.h"
 #include "lib/wire/codec.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {

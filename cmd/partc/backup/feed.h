@@ -3,9 +3,9 @@
 
 #include "cmd/partc/backup/change_set.h"
 #include "lib/client/client.h"
+#include "lib/client/watch/logic/cursor.h"
 #include "lib/client/watch/watch.h"
 #include "lib/model/messages/mark_messages.h"
-#include "lib/proto/watch/cursor.h"
 
 namespace cantle::backup {
 

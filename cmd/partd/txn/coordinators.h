@@ -11,8 +11,8 @@
 #include "cmd/partd/txn/resolver.h"
 #include "cmd/partd/txn/uploads.h"
 #include "lib/base/lifetime.h"
+#include "lib/client/txn/logic/seen_positions.h"
 #include "lib/coord/timers.h"
-#include "lib/proto/txn/seen_positions.h"
 
 namespace cantle::partd::txn {
 

@@ -1,9 +1,9 @@
 #include "cmd/partd/watch/range_reader.h"
 
 #include "cmd/partd/engine/log/txn_entries.h"
+#include "lib/client/watch/logic/witness.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/map/table_config.h"
-#include "lib/proto/watch/witness.h"
 #include "lib/wire/block.h"
 
 namespace cantle::partd::watch {

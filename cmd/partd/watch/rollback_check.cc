@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/proto/watch/witness.h"
+#include "lib/client/watch/logic/witness.h"
 
 namespace cantle::partd::watch {
 namespace {

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "lib/client/client.h"
+#include "lib/client/txn/logic/seen_positions.h"
 #include "lib/model/messages/txn_get.h"
-#include "lib/proto/txn/seen_positions.h"
 
 namespace cantle::client {
 

@@ -5,10 +5,10 @@
 #include "lib/client/client.h"
 #include "lib/client/transport/connections.h"
 #include "lib/client/transport/hedge.h"
+#include "lib/client/watch/logic/watcher.h"
 #include "lib/io/loop.h"
 #include "lib/model/map/redis_guard.h"
 #include "lib/model/messages/methods.h"
-#include "lib/proto/watch/watcher.h"
 #include "lib/wire/codec.h"
 
 namespace cantle::client {

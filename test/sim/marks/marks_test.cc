@@ -8,9 +8,9 @@
 #include <deque>
 
 #include "cmd/partc/backup/logic/positions.h"
+#include "lib/client/watch/logic/watcher.h"
 #include "lib/model/fence.h"
 #include "lib/model/key_mapping.h"
-#include "lib/proto/watch/watcher.h"
 #include "lib/rpc/peer.h"
 #include "test/sim/marks/bank.h"
 #include "test/sim/rpc.h"

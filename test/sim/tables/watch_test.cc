@@ -3,7 +3,7 @@
 // Consumers are prompt, filtering or slow. Replaying each watch must reproduce the table.
 #include <gtest/gtest.h>
 
-#include "lib/proto/watch/watcher.h"
+#include "lib/client/watch/logic/watcher.h"
 #include "test/sim/daemons.h"
 #include "test/sim/push/push_world.h"
 #include "test/sim/quorum/quorum_world.h"

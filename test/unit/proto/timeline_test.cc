@@ -2,9 +2,9 @@
 
 #include <gtest/gtest.h>
 
+#include "lib/client/watch/logic/cursor.h"
 #include "lib/model/map/table_config.h"
 #include "lib/model/shifted_lsn.h"
-#include "lib/proto/watch/cursor.h"
 #include "test/support/random_table.h"
 
 namespace cantle::model {

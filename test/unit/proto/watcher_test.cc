@@ -1,9 +1,9 @@
-#include "lib/proto/watch/watcher.h"
+#include "lib/client/watch/logic/watcher.h"
 
 #include <gtest/gtest.h>
 
-#include "lib/proto/watch/cursor.h"
-#include "lib/proto/watch/witness.h"
+#include "lib/client/watch/logic/cursor.h"
+#include "lib/client/watch/logic/witness.h"
 
 namespace cantle::proto::watch {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "lib/proto/watch/cursor.h"
+#include "lib/client/watch/logic/cursor.h"
 
 namespace cantle::backup {
 

@@ -1,8 +1,8 @@
 // Relates a mark to the change feed of a table. Both use a watch cursor without a prefix.
 #pragma once
 
+#include "lib/client/watch/logic/cursor.h"
 #include "lib/model/messages/mark_messages.h"
-#include "lib/proto/watch/cursor.h"
 
 namespace cantle::proto::marks {
 

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "lib/client/client.h"
-#include "lib/proto/watch/cursor.h"
+#include "lib/client/watch/logic/cursor.h"
 
 namespace cantle::backup {
 

@@ -7,8 +7,8 @@
 
 #include "lib/base/check.h"
 #include "lib/base/retryable.h"
+#include "lib/client/txn/logic/seen_positions.h"
 #include "lib/model/txn_failure.h"
-#include "lib/proto/txn/seen_positions.h"
 
 namespace cantle::proto::txn {
 

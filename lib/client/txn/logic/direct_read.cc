@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/proto/txn/seen_positions.h"
+#include "lib/client/txn/logic/seen_positions.h"
 
 namespace cantle::client {
 

@@ -18,10 +18,10 @@
 #include <map>
 #include <set>
 
+#include "lib/client/watch/logic/cursor.h"
 #include "lib/model/map/metadata.h"
 #include "lib/model/messages/watch_messages.h"
 #include "lib/model/watch_event.h"
-#include "lib/proto/watch/cursor.h"
 
 namespace cantle::proto::watch {
 

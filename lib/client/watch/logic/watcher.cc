@@ -1,13 +1,13 @@
-#include "lib/proto/watch/watcher.h"
+#include "lib/client/watch/logic/watcher.h"
 
 #include <algorithm>
 #include <utility>
 
+#include "lib/client/watch/logic/witness.h"
 #include "lib/model/key_mapping.h"
 #include "lib/model/messages/large_txn.h"
 #include "lib/model/record.h"
 #include "lib/model/space/point.h"
-#include "lib/proto/watch/witness.h"
 
 namespace cantle::proto::watch {
 

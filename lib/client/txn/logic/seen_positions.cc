@@ -1,4 +1,4 @@
-#include "lib/proto/txn/seen_positions.h"
+#include "lib/client/txn/logic/seen_positions.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "lib/proto/watch/cursor.h"
+#include "lib/client/watch/logic/cursor.h"
 
 #include <algorithm>
 
