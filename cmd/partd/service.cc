@@ -7,7 +7,7 @@
 #include "cmd/partd/serving.h"
 #include "cmd/partd/stale/directory_guard.h"
 #include "lib/control/task/served_format.h"
-#include "lib/host/system_host.h"
+#include "lib/store/host/system_host.h"
 #include "lib/model/messages/method.h"
 
 namespace cantle::partd {

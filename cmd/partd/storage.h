@@ -14,8 +14,8 @@
 #include "cmd/partd/state_file.h"
 #include "lib/base/lifetime.h"
 #include "lib/coord/timers.h"
-#include "lib/host/host.h"
 #include "lib/model/map/metadata.h"
+#include "lib/store/host/host.h"
 
 namespace cantle::partd {
 

@@ -18,7 +18,7 @@
 #include "lib/base/lifetime.h"
 #include "lib/base/transfer.h"
 #include "lib/coord/coord.h"
-#include "lib/host/host.h"
+#include "lib/store/host/host.h"
 #include "lib/model/local.h"
 #include "lib/rpc/peer.h"
 

@@ -10,7 +10,7 @@
 #include "lib/daemon/output_stream.h"
 #include "lib/daemon/sockets.h"
 #include "lib/daemon/supervisor.h"
-#include "lib/host/system_host.h"
+#include "lib/store/host/system_host.h"
 #include "lib/io/loop.h"
 #include "lib/metrics/endpoint.h"
 #include "lib/metrics/rpc_monitor.h"

@@ -26,7 +26,7 @@
 
 #include "cmd/replpush/log_batch.h"
 #include "lib/base/result.h"
-#include "lib/host/host.h"
+#include "lib/store/host/host.h"
 #include "lib/control/proto/push/mover_types.h"
 #include "lib/store/disk/data_dir.h"
 

@@ -7,7 +7,7 @@
 #include "lib/daemon/duration.h"
 #include "lib/daemon/exit.h"
 #include "lib/daemon/output.h"
-#include "lib/host/system_host.h"
+#include "lib/store/host/system_host.h"
 #include "lib/io/address.h"
 #include "lib/io/loop.h"
 #include "lib/io/signal.h"

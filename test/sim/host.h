@@ -1,7 +1,7 @@
 // SimHost: the host::Host of one run of a simulated process.
 #pragma once
 
-#include "lib/host/host.h"
+#include "lib/store/host/host.h"
 #include "test/sim/coord.h"
 #include "test/sim/disk.h"
 #include "test/sim/executor.h"

@@ -1,7 +1,7 @@
 // ReadBudget: decides whether a read runs on the event loop or on a read thread.
 #pragma once
 
-#include "lib/host/host.h"
+#include "lib/store/host/host.h"
 
 namespace cantle::partd {
 

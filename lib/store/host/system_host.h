@@ -1,7 +1,7 @@
 // SystemHost: the Host of a real process, with files, LMDB, threads and a real coordination service.
 #pragma once
 
-#include "lib/host/host.h"
+#include "lib/store/host/host.h"
 #include "lib/store/index/index_dir.h"
 
 namespace cantle::host {

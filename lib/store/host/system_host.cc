@@ -1,4 +1,4 @@
-#include "lib/host/system_host.h"
+#include "lib/store/host/system_host.h"
 
 #include <sys/resource.h>
 #include <sys/stat.h>
