@@ -32,7 +32,7 @@ export CCACHE_NOHASHDIR := 1
 export CCACHE_DEPEND := 1
 export CCACHE_SLOPPINESS := pch_defines,time_macros,include_file_mtime,include_file_ctime
 CXX := g++
-VERSION := $(shell sed -n 's/.*define CANTLE_VERSION "\(.*\)"/\1/p' lib/base/version.h)
+VERSION := $(shell sed -n 's/.*define CANTLE_VERSION "\(.*\)"/\1/p' lib/common/base/version.h)
 # Stack traces always have function names. Line numbers add about 3% to the compile time.
 LINE_INFO ?= $(if $(SAN),-g1)
 # Out-of-order processors gain little from the last scheduling pass, which takes 2.5% of the compile time.
@@ -65,9 +65,10 @@ $(B)/obj/test/drill/storage_calls.o: private CXXFLAGS += -fno-sanitize=all -fno-
 endif
 
 # --- what there is -----------------------------------------------------------------------------
-# Each module of lib, and each program without its main(), has one archive of hot code and one of cold code.
+# A module is a folder of lib/common, or another folder of lib. Each module, and each program without its main(), has
+# one archive of hot code and one of cold code.
 # test/lint/layers.sh says which may use which.
-MODULES := $(filter-out lib/api,$(patsubst %/,%,$(wildcard lib/*/)))
+MODULES := $(filter-out lib/api lib/common,$(patsubst %/,%,$(sort $(wildcard lib/*/ lib/common/*/))))
 BINARIES := $(notdir $(patsubst %/,%,$(dir $(wildcard cmd/*/main.cc))))
 archive = $(foreach d,$(1),$(B)/obj/$(d).a $(B)/obj/$(d).cold.a)
 ALL_ARCHIVES := $(call archive,$(MODULES))
@@ -78,7 +79,7 @@ MAINS := $(BINARIES:%=$(B)/obj/cmd/%/main.o)
 # links or replaces them, or they would make partc load libsystemd, or a private name collides with a name in a header,
 # or they include liburing, whose macros have common names.
 UNITY ?= 32
-ALONE := lib/coord/open.cc lib/daemon/supervisor.cc lib/daemon/sockets.cc lib/daemon/await_addresses.cc lib/io/address.cc lib/io/certificate.cc lib/io/fiber.cc lib/io/resolver.cc lib/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/store/index/lmdb/read_ring.cc lib/wire/block.cc test/sim/metadata/metadata_aging_test.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/partc/write_queue_test.cc
+ALONE := lib/common/coord/open.cc lib/common/daemon/supervisor.cc lib/common/daemon/sockets.cc lib/common/daemon/await_addresses.cc lib/common/io/address.cc lib/common/io/certificate.cc lib/common/io/fiber.cc lib/common/io/resolver.cc lib/common/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/store/index/lmdb/read_ring.cc lib/common/wire/block.cc test/sim/metadata/metadata_aging_test.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/partc/write_queue_test.cc
 # The drill changes with every new operator action, and is quicker to rebuild alone.
 ALONE += $(wildcard test/sim/drill/*.cc)
 # So is the simulation of respgate, which depends on most of its headers.
@@ -100,7 +101,7 @@ objects = $(call obj,$(UNITS_$(1)))
 COLD := $(sort $(MAINS) $(call obj,$(COLD_UNITS)))
 objects_under = $(foreach p,$(1),$(B)/obj/$(p)%o $(B)/obj/$(UNITY_DIR)/$(p)%o)
 ifeq ($(DEBUG),)
-$(call objects_under,cmd/mdserver/ lib/control/coord/ lib/control/meta/ lib/control/task/ lib/coord/): private OPT := $(if $(SAN),-Og,-O1) $(LINE_INFO) -Wno-maybe-uninitialized
+$(call objects_under,cmd/mdserver/ lib/control/coord/ lib/control/meta/ lib/control/task/ lib/common/coord/): private OPT := $(if $(SAN),-Og,-O1) $(LINE_INFO) -Wno-maybe-uninitialized
 $(call objects_under,test/sim/ test/drill/): private OPT := $(if $(SAN),-Og,-O1) -g1 -Wno-maybe-uninitialized
 $(COLD) $(call objects_under,test/unit/ test/conformance/): private OPT := -Og $(LINE_INFO) -Wno-maybe-uninitialized
 # ASan's checks compile faster as calls than inline.
@@ -185,7 +186,7 @@ programs: $(B)/lib/$(LIBRARY)
 
 # cantle-local loads this into ZooKeeper's JVM, so it is never built with a sanitizer.
 OWNER_ONLY := $(B)/lib/cantle/libcantle-owner-only.so
-$(OWNER_ONLY): cmd/cantle-local/owner_only.cc lib/io/socket_owner.h
+$(OWNER_ONLY): cmd/cantle-local/owner_only.cc lib/common/io/socket_owner.h
 	@mkdir -p $(@D) && $(CXX) -I. -std=c++20 -O2 -Wall -Wextra -fno-exceptions -fPIC -shared -Wl,--as-needed $< -o $@.$$$$ && mv $@.$$$$ $@
 
 # The installed script is one file: each `source` line of main.sh is replaced by the file that it names.
@@ -202,9 +203,9 @@ $(foreach d,$(UNIT_DIRS),$(eval $(call unit_rules,$(d))))
 UNIT_TESTS := $(addprefix $(B)/test/unit_,$(notdir $(UNIT_DIRS)))
 $(B)/test/unit_base: private LDLIBS += $(ALLOCATOR)
 
-# The simulator runs the real daemons, with test/sim/io in place of lib/io and lib/coord/open.cc.
-$(B)/test/sim: $(call objects,test/sim) $(call obj,$(patsubst %,lib/io/%.cc,address certificate fiber resolver tls tls_stream)) \
-  $(filter-out %/open.o,$(call objects,lib/coord)) $(filter-out $(call archive,lib/io lib/coord),$(ALL_ARCHIVES)) \
+# The simulator runs the real daemons, with test/sim/io in place of lib/common/io and lib/common/coord/open.cc.
+$(B)/test/sim: $(call objects,test/sim) $(call obj,$(patsubst %,lib/common/io/%.cc,address certificate fiber resolver tls tls_stream)) \
+  $(filter-out %/open.o,$(call objects,lib/common/coord)) $(filter-out $(call archive,lib/common/io lib/common/coord),$(ALL_ARCHIVES)) \
   $(patsubst %,$(B)/obj/test/sim/%_main.o,partc zkctl splitter) \
   $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate respgate partc routegen splitter zkctl) test/support test/drill)
 	$(call link,-lgtest -Wl$(comma)--wrap=clock_gettime$(comma)--wrap=getrandom)

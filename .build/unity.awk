@@ -51,7 +51,7 @@ function mentions_private(file, other, names, n) {
 }
 
 function directory(file) {
-  match(file, /^test\/unit\/.*\/|^[^\/]+\/[^\/]+\//)
+  match(file, /^test\/unit\/.*\/|^lib\/common\/[^\/]+\/|^[^\/]+\/[^\/]+\//)
   return substr(file, 1, RLENGTH - 1)
 }
 

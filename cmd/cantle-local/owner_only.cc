@@ -7,7 +7,7 @@
 #include <cerrno>
 #include <cstdlib>
 
-#include "lib/io/socket_owner.h"
+#include "lib/common/io/socket_owner.h"
 
 namespace {
 

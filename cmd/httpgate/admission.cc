@@ -1,9 +1,9 @@
 #include "cmd/httpgate/admission.h"
 
-#include "lib/base/printable.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/http/host.h"
+#include "lib/common/rpc/identity.h"
 #include "lib/gateway/sessions.h"
-#include "lib/http/host.h"
-#include "lib/rpc/identity.h"
 
 namespace cantle::httpgate {
 

@@ -1,8 +1,8 @@
 // Checks on who sent a request. What a caller may do is decided by the servers, from its token.
 #pragma once
 
-#include "lib/base/result.h"
-#include "lib/http/message.h"
+#include "lib/common/base/result.h"
+#include "lib/common/http/message.h"
 
 namespace cantle::httpgate {
 

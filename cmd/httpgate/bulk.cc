@@ -9,7 +9,7 @@
 #include "cmd/httpgate/json_lines.h"
 #include "cmd/httpgate/scans.h"
 #include "lib/client/bulk.h"
-#include "lib/daemon/json.h"
+#include "lib/common/daemon/json.h"
 
 namespace cantle::httpgate {
 

@@ -2,10 +2,10 @@
 
 #include "lib/client/refusals.h"
 #include "lib/client/transport/connections.h"
-#include "lib/daemon/json.h"
-#include "lib/io/loop.h"
-#include "lib/model/messages/limit_messages.h"
-#include "lib/wire/client_request.h"
+#include "lib/common/daemon/json.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/messages/limit_messages.h"
+#include "lib/common/wire/client_request.h"
 
 namespace cantle::httpgate {
 

@@ -3,7 +3,7 @@
 
 #include "cmd/httpgate/command.h"
 #include "cmd/httpgate/sessions.h"
-#include "lib/http/exchange.h"
+#include "lib/common/http/exchange.h"
 
 namespace cantle::httpgate {
 

@@ -4,13 +4,13 @@
 #include <charconv>
 #include <set>
 
-#include "lib/base/bytes.h"
-#include "lib/base/integer.h"
-#include "lib/base/printable.h"
-#include "lib/base/text.h"
 #include "lib/client/json/fields.h"
-#include "lib/daemon/duration.h"
-#include "lib/model/expiry.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/integer.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/base/text.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/model/expiry.h"
 
 namespace cantle::httpgate {
 

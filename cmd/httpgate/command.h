@@ -3,8 +3,8 @@
 
 #include "cmd/httpgate/routes.h"
 #include "lib/client/client.h"
-#include "lib/http/message.h"
-#include "lib/model/space/point.h"
+#include "lib/common/http/message.h"
+#include "lib/common/model/space/point.h"
 
 namespace cantle::httpgate {
 

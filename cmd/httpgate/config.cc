@@ -1,6 +1,6 @@
 #include "cmd/httpgate/config.h"
 
-#include "lib/base/printable.h"
+#include "lib/common/base/printable.h"
 #include "lib/gateway/setup.h"
 
 namespace cantle::httpgate {

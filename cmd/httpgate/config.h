@@ -2,8 +2,8 @@
 #pragma once
 
 #include "cmd/httpgate/gateway.h"
-#include "lib/daemon/app.h"
-#include "lib/metrics/flags.h"
+#include "lib/common/daemon/app.h"
+#include "lib/common/metrics/flags.h"
 
 namespace cantle::httpgate {
 

@@ -6,8 +6,8 @@
 #include "cmd/httpgate/records.h"
 #include "cmd/httpgate/scans.h"
 #include "cmd/httpgate/txn.h"
-#include "lib/daemon/json.h"
-#include "lib/io/loop.h"
+#include "lib/common/daemon/json.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::httpgate {
 

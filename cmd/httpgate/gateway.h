@@ -8,9 +8,9 @@
 #include "cmd/httpgate/sessions.h"
 #include "cmd/httpgate/token_check.h"
 #include "cmd/httpgate/watches.h"
-#include "lib/coord/timers.h"
+#include "lib/common/coord/timers.h"
+#include "lib/common/http/server.h"
 #include "lib/gateway/readiness.h"
-#include "lib/http/server.h"
 
 namespace cantle::httpgate {
 

@@ -1,10 +1,10 @@
 #include "cmd/httpgate/json_lines.h"
 
-#include "lib/base/bytes.h"
 #include "lib/client/json/fields.h"
-#include "lib/daemon/json.h"
-#include "lib/model/space/point.h"
-#include "lib/wire/client_request.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/daemon/json.h"
+#include "lib/common/model/space/point.h"
+#include "lib/common/wire/client_request.h"
 
 namespace cantle::httpgate {
 

@@ -1,8 +1,8 @@
 // Records as JSON lines, with the same fields as in the output of partc.
 #pragma once
 
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/watch_event.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/watch_event.h"
 
 namespace cantle::httpgate {
 

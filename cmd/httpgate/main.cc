@@ -1,17 +1,17 @@
 // httpgate: a stateless HTTP gateway to a cluster.
 #include "cmd/httpgate/config.h"
 #include "cmd/httpgate/monitor.h"
-#include "lib/daemon/await_addresses.h"
-#include "lib/daemon/cli/app.h"
-#include "lib/daemon/cli/option_source.h"
-#include "lib/daemon/help.h"
-#include "lib/daemon/output_stream.h"
-#include "lib/daemon/supervisor.h"
+#include "lib/common/daemon/await_addresses.h"
+#include "lib/common/daemon/cli/app.h"
+#include "lib/common/daemon/cli/option_source.h"
+#include "lib/common/daemon/help.h"
+#include "lib/common/daemon/output_stream.h"
+#include "lib/common/daemon/supervisor.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/tls.h"
+#include "lib/common/metrics/endpoint.h"
 #include "lib/gateway/setup.h"
 #include "lib/gateway/status_reporter.h"
-#include "lib/io/loop.h"
-#include "lib/io/tls.h"
-#include "lib/metrics/endpoint.h"
 
 namespace {
 

@@ -4,8 +4,8 @@
 #pragma once
 
 #include "cmd/httpgate/gateway.h"
-#include "lib/io/tls.h"
-#include "lib/metrics/requests.h"
+#include "lib/common/io/tls.h"
+#include "lib/common/metrics/requests.h"
 
 namespace cantle::httpgate {
 

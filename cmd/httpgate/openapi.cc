@@ -6,9 +6,9 @@
 
 #include "cmd/httpgate/openapi_components.h"
 #include "cmd/httpgate/routes.h"
-#include "lib/base/text.h"
-#include "lib/base/version.h"
-#include "lib/daemon/json.h"
+#include "lib/common/base/text.h"
+#include "lib/common/base/version.h"
+#include "lib/common/daemon/json.h"
 
 namespace cantle::httpgate {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "cmd/httpgate/json_lines.h"
-#include "lib/daemon/json.h"
-#include "lib/model/key_mapping.h"
+#include "lib/common/daemon/json.h"
+#include "lib/common/model/key_mapping.h"
 
 namespace cantle::httpgate {
 

@@ -10,9 +10,9 @@
 #include "lib/client/scan/instant_scan.h"
 #include "lib/client/scan_release.h"
 #include "lib/client/scanned_table.h"
-#include "lib/model/default_levels.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/scan_filter.h"
+#include "lib/common/model/default_levels.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/scan_filter.h"
 
 namespace cantle::httpgate {
 

@@ -1,10 +1,10 @@
 #include "cmd/httpgate/token_check.h"
 
 #include "lib/client/transport/hedge.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/rpc/hello.h"
+#include "lib/common/wire/codec.h"
 #include "lib/gateway/setup.h"
-#include "lib/io/loop.h"
-#include "lib/rpc/hello.h"
-#include "lib/wire/codec.h"
 
 namespace cantle::httpgate {
 

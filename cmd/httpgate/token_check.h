@@ -11,8 +11,8 @@
 #include <set>
 
 #include "cmd/httpgate/sessions.h"
-#include "lib/coord/timers.h"
-#include "lib/rpc/peer.h"
+#include "lib/common/coord/timers.h"
+#include "lib/common/rpc/peer.h"
 
 namespace cantle::httpgate {
 

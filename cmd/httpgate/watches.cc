@@ -1,9 +1,9 @@
 #include "cmd/httpgate/watches.h"
 
 #include "cmd/httpgate/json_lines.h"
-#include "lib/base/lifetime.h"
 #include "lib/client/watch/watch.h"
-#include "lib/model/space/box.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/model/space/box.h"
 
 namespace cantle::httpgate {
 

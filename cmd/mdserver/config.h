@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <string>
 
-#include "lib/daemon/app.h"
-#include "lib/metrics/flags.h"
+#include "lib/common/daemon/app.h"
+#include "lib/common/metrics/flags.h"
 
 namespace cantle::mdserver {
 

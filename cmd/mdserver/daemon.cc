@@ -6,13 +6,13 @@
 #include "cmd/mdserver/methods.h"
 #include "cmd/mdserver/new_store_check.h"
 #include "cmd/mdserver/table_metrics.h"
-#include "lib/base/log.h"
-#include "lib/base/version.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/version.h"
 #include "lib/control/task/served_format.h"
-#include "lib/model/series.h"
+#include "lib/common/model/series.h"
 #include "lib/store/disk/lane_monitor.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
-#include "lib/rpc/access/guard.h"
+#include "lib/common/rpc/access/guard.h"
 
 namespace cantle::mdserver {
 

@@ -1,13 +1,13 @@
 // mdserver: stores METADATA files, carries metadata changes, answers lookups. Flags here, the rest in daemon.h.
 #include "cmd/mdserver/daemon.h"
-#include "lib/base/ownership.h"
-#include "lib/daemon/access/access_control.h"
-#include "lib/daemon/access/token_reload.h"
-#include "lib/daemon/await_addresses.h"
-#include "lib/daemon/cli/app.h"
-#include "lib/daemon/help.h"
-#include "lib/daemon/output_stream.h"
-#include "lib/model/ids.h"
+#include "lib/common/base/ownership.h"
+#include "lib/common/daemon/access/access_control.h"
+#include "lib/common/daemon/access/token_reload.h"
+#include "lib/common/daemon/await_addresses.h"
+#include "lib/common/daemon/cli/app.h"
+#include "lib/common/daemon/help.h"
+#include "lib/common/daemon/output_stream.h"
+#include "lib/common/model/ids.h"
 
 namespace {
 

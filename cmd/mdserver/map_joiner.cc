@@ -1,6 +1,6 @@
 #include "cmd/mdserver/map_joiner.h"
 
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 
 namespace cantle::mdserver {
 

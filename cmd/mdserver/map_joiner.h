@@ -4,7 +4,7 @@
 #pragma once
 
 #include "cmd/mdserver/meta/service.h"
-#include "lib/io/timer.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::mdserver {
 

@@ -1,6 +1,6 @@
 #include "cmd/mdserver/methods.h"
 
-#include "lib/rpc/typed.h"
+#include "lib/common/rpc/typed.h"
 
 namespace cantle::mdserver {
 

@@ -4,7 +4,7 @@
 #include <functional>
 
 #include "cmd/mdserver/meta/service.h"
-#include "lib/rpc/server.h"
+#include "lib/common/rpc/server.h"
 
 namespace cantle::mdserver {
 

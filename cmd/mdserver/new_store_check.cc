@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/common/model/map/table_config.h"
 #include "lib/control/task/task_session.h"
-#include "lib/model/map/table_config.h"
 
 namespace cantle::mdserver {
 

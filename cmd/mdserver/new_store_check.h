@@ -6,8 +6,8 @@
 
 #include <functional>
 
-#include "lib/coord/coord.h"
-#include "lib/coord/layout.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/coord/layout.h"
 
 namespace cantle::mdserver {
 

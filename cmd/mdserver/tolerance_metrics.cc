@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "lib/common/coord/zookeeper/zk_hosts.h"
 #include "lib/control/hosts/server_hosts.h"
-#include "lib/coord/zookeeper/zk_hosts.h"
 
 namespace cantle::mdserver {
 namespace {

@@ -8,8 +8,8 @@
 
 #include "cmd/mdserver/meta/node_watch.h"
 #include "cmd/mdserver/meta/service.h"
+#include "lib/common/metrics/scrape.h"
 #include "lib/control/hosts/ensemble.h"
-#include "lib/metrics/scrape.h"
 
 namespace cantle::mdserver {
 

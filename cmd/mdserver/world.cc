@@ -1,9 +1,9 @@
 #include "cmd/mdserver/world.h"
 
 #include "lib/client/servers.h"
-#include "lib/model/messages/methods.h"
-#include "lib/rpc/pooled_peer.h"
-#include "lib/wire/codec.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/rpc/pooled_peer.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::mdserver {
 

@@ -7,13 +7,13 @@
 #include <memory>
 #include <string>
 
-#include "lib/base/random.h"
-#include "lib/io/loop.h"
+#include "lib/common/base/random.h"
+#include "lib/common/io/loop.h"
 #include "cmd/mdserver/meta/format_gate.h"
 #include "cmd/mdserver/meta/host.h"
 #include "cmd/mdserver/meta/node_watch.h"
-#include "lib/rpc/identity.h"
-#include "lib/rpc/peer.h"
+#include "lib/common/rpc/identity.h"
+#include "lib/common/rpc/peer.h"
 
 namespace cantle::mdserver {
 

@@ -7,12 +7,12 @@
 #include "cmd/partc/direct.h"
 #include "cmd/partc/gap_log.h"
 #include "cmd/partc/verbs.h"
-#include "lib/base/bytes.h"
-#include "lib/base/random.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/json.h"
-#include "lib/io/loop.h"
-#include "lib/io/signal.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/random.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/json.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/signal.h"
 
 namespace cantle::partc {
 

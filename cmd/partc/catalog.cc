@@ -2,9 +2,9 @@
 
 #include "lib/client/await.h"
 #include "lib/client/marker.h"
-#include "lib/coord/layout.h"
-#include "lib/coord/sync_session.h"
-#include "lib/model/fence.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/coord/sync_session.h"
+#include "lib/common/model/fence.h"
 
 namespace cantle::partc {
 namespace {

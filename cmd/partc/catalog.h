@@ -5,8 +5,8 @@
 #include <string>
 
 #include "cmd/partc/tool.h"
-#include "lib/model/map/table_config.h"
-#include "lib/model/messages/mark_messages.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/messages/mark_messages.h"
 
 namespace cantle::partc {
 

@@ -6,14 +6,14 @@
 #include "cmd/partc/verbs.h"
 #include "lib/client/await.h"
 #include "lib/client/bulk.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/json.h"
-#include "lib/io/loop.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/messages/methods.h"
-#include "lib/rpc/peer.h"
-#include "lib/wire/codec.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/json.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/rpc/peer.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partc {
 

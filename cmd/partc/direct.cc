@@ -2,12 +2,12 @@
 
 #include <algorithm>
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 #include "lib/client/refusals.h"
-#include "lib/io/loop.h"
-#include "lib/model/expiry.h"
-#include "lib/model/map/redis_guard.h"
-#include "lib/model/scan_filter.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/map/redis_guard.h"
+#include "lib/common/model/scan_filter.h"
 #include "lib/store/index/direct_reader.h"
 #include "lib/store/journal/unapplied.h"
 

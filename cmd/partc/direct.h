@@ -5,8 +5,8 @@
 #include <string>
 
 #include "cmd/partc/tool.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/key_mapping.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/key_mapping.h"
 
 namespace cantle::store {
 class DirectReader;

@@ -9,9 +9,9 @@
 #include <string>
 
 #include "cmd/partc/formats/format.h"
-#include "lib/base/bytes.h"
-#include "lib/base/printable.h"
-#include "lib/model/space/point.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/space/point.h"
 
 namespace cantle::partc {
 

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "cmd/partc/stream.h"
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::partc {
 

@@ -5,13 +5,13 @@
 
 #include "cmd/partc/bulk/input_feed.h"
 #include "cmd/partc/points.h"
-#include "lib/base/printable.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/output_stream.h"
-#include "lib/daemon/text_input.h"
-#include "lib/model/expiry.h"
-#include "lib/model/map/redis_format.h"
-#include "lib/wire/client_request.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/output_stream.h"
+#include "lib/common/daemon/text_input.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/map/redis_format.h"
+#include "lib/common/wire/client_request.h"
 
 namespace cantle::partc {
 

@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "cmd/partc/tool.h"
-#include "lib/base/check.h"
 #include "lib/client/await.h"
-#include "lib/daemon/output_stream.h"
+#include "lib/common/base/check.h"
+#include "lib/common/daemon/output_stream.h"
 
 namespace cantle::partc {
 

@@ -2,12 +2,12 @@
 
 #include <utility>
 
-#include "lib/base/backoff.h"
 #include "lib/client/await.h"
 #include "lib/client/marker.h"
-#include "lib/daemon/period.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/daemon/period.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partc {
 namespace {

@@ -7,10 +7,10 @@
 
 #include "cmd/partc/pipeline.h"
 #include "cmd/partc/points.h"
-#include "lib/base/bytes.h"
-#include "lib/base/printable.h"
-#include "lib/base/utf8.h"
-#include "lib/daemon/duration.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/base/utf8.h"
+#include "lib/common/daemon/duration.h"
 
 namespace cantle::partc {
 namespace {

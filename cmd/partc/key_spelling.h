@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "cmd/partc/verbs.h"
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 
 namespace cantle::partc {
 

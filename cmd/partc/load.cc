@@ -15,10 +15,10 @@
 #include "cmd/partc/stream.h"
 #include "cmd/partc/ttl.h"
 #include "cmd/partc/verbs.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/interrupt.h"
-#include "lib/io/loop.h"
-#include "lib/io/signal.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/interrupt.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/signal.h"
 
 namespace cantle::partc {
 

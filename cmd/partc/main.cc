@@ -10,11 +10,11 @@
 #include "cmd/partc/verbs.h"
 #include "cmd/partc/watch.h"
 #include "lib/client/refusals.h"
-#include "lib/daemon/cli/app.h"
-#include "lib/daemon/cli/option_source.h"
-#include "lib/daemon/help.h"
-#include "lib/daemon/interrupt.h"
-#include "lib/daemon/output_stream.h"
+#include "lib/common/daemon/cli/app.h"
+#include "lib/common/daemon/cli/option_source.h"
+#include "lib/common/daemon/help.h"
+#include "lib/common/daemon/interrupt.h"
+#include "lib/common/daemon/output_stream.h"
 
 namespace {
 

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "lib/base/bytes.h"
-#include "lib/daemon/json.h"
-#include "lib/wire/msgpack.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/daemon/json.h"
+#include "lib/common/wire/msgpack.h"
 
 namespace cantle::partc {
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "cmd/partc/tool.h"
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::partc {
 

@@ -1,7 +1,7 @@
 #include "cmd/partc/points.h"
 
-#include "lib/daemon/duration.h"
-#include "lib/io/loop.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::partc {
 

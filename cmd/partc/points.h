@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cmd/partc/tool.h"
-#include "lib/model/space/point.h"
+#include "lib/common/model/space/point.h"
 
 namespace cantle::partc {
 

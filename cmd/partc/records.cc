@@ -8,12 +8,12 @@
 #include "cmd/partc/stream.h"
 #include "cmd/partc/ttl.h"
 #include "cmd/partc/verbs.h"
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 #include "lib/client/await.h"
 #include "lib/client/refusals.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/json.h"
-#include "lib/io/loop.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/json.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::partc {
 

@@ -5,9 +5,9 @@
 #include <memory>
 
 #include "cmd/partc/tool.h"
-#include "lib/base/log.h"
-#include "lib/daemon/access/token_reload.h"
-#include "lib/io/signal.h"
+#include "lib/common/base/log.h"
+#include "lib/common/daemon/access/token_reload.h"
+#include "lib/common/io/signal.h"
 
 namespace cantle::partc {
 

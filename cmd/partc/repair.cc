@@ -2,11 +2,11 @@
 
 #include "cmd/partc/stream.h"
 #include "lib/client/await.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/output.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
 #include "lib/control/copy/redis_table.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/output.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
 
 namespace cantle::partc {
 namespace {

@@ -4,7 +4,7 @@
 #include <functional>
 
 #include "cmd/partc/tool.h"
-#include "lib/model/messages/repair_messages.h"
+#include "lib/common/model/messages/repair_messages.h"
 
 namespace cantle::partc {
 

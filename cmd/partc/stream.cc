@@ -7,8 +7,8 @@
 #include <cstdio>
 #include <utility>
 
-#include "lib/base/printable.h"
-#include "lib/daemon/descriptor.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/daemon/descriptor.h"
 
 namespace cantle::partc {
 

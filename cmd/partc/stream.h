@@ -8,10 +8,10 @@
 #include <string>
 #include <string_view>
 
-#include "lib/base/result.h"
-#include "lib/base/time.h"
-#include "lib/daemon/output_file.h"
-#include "lib/daemon/progress.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
+#include "lib/common/daemon/output_file.h"
+#include "lib/common/daemon/progress.h"
 
 namespace cantle::partc {
 

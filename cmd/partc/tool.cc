@@ -5,8 +5,8 @@
 #include <cerrno>
 #include <cstdio>
 
-#include "lib/base/bytes.h"
-#include "lib/base/printable.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/printable.h"
 #include "lib/client/await.h"
 #include "lib/client/cluster/cluster.h"
 #include "lib/control/cluster/listing.h"
@@ -15,11 +15,11 @@
 #include "lib/client/route_maps.h"
 #include "lib/client/servers.h"
 #include "lib/client/transport/connections.h"
-#include "lib/coord/layout.h"
-#include "lib/coord/sync_session.h"
-#include "lib/coord/zookeeper/zk_hosts.h"
-#include "lib/daemon/descriptor.h"
-#include "lib/io/loop.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/coord/sync_session.h"
+#include "lib/common/coord/zookeeper/zk_hosts.h"
+#include "lib/common/daemon/descriptor.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::partc {
 

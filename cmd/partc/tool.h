@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "cmd/partc/formats/format.h"
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 #include "lib/client/client.h"
-#include "lib/daemon/app.h"
+#include "lib/common/daemon/app.h"
 
 namespace cantle::client {
 class MdClient;

@@ -1,7 +1,7 @@
 #include "cmd/partc/ttl.h"
 
-#include "lib/io/loop.h"
-#include "lib/model/expiry.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/expiry.h"
 
 namespace cantle::partc {
 namespace {

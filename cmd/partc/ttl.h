@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "cmd/partc/tool.h"
-#include "lib/daemon/output_stream.h"
+#include "lib/common/daemon/output_stream.h"
 
 namespace cantle::partc {
 

@@ -10,10 +10,10 @@
 #include "lib/client/json/txn_json.h"
 #include "lib/client/transport/connections.h"
 #include "lib/client/txn/execute.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/text_input.h"
-#include "lib/io/loop.h"
-#include "lib/model/messages/large_txn.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/text_input.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/messages/large_txn.h"
 
 namespace cantle::partc {
 

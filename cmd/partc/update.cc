@@ -3,10 +3,10 @@
 #include "cmd/partc/redis/load_guard.h"
 #include "cmd/partc/ttl.h"
 #include "cmd/partc/verbs.h"
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 #include "lib/client/await.h"
-#include "lib/daemon/duration.h"
-#include "lib/io/loop.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::partc {
 

@@ -9,10 +9,10 @@
 #include "cmd/partc/repair.h"
 #include "cmd/partc/stream.h"
 #include "cmd/partc/verbs.h"
-#include "lib/base/bytes.h"
-#include "lib/daemon/duration.h"
-#include "lib/io/loop.h"
-#include "lib/model/key_mapping.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/key_mapping.h"
 
 namespace cantle::partc {
 

@@ -4,15 +4,15 @@
 
 #include <csignal>
 
-#include "lib/base/bytes.h"
-#include "lib/base/text.h"
 #include "lib/client/watch/logic/cursor.h"
 #include "lib/client/watch/watch.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/output_stream.h"
-#include "lib/daemon/text_input.h"
-#include "lib/io/loop.h"
-#include "lib/model/space/point.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/text.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/output_stream.h"
+#include "lib/common/daemon/text_input.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/space/point.h"
 
 namespace cantle::partc {
 namespace {

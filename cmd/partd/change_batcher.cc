@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::partd {
 

@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "lib/io/timer.h"
-#include "lib/model/map/operation.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/model/map/operation.h"
 
 namespace cantle::partd {
 

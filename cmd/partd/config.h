@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/daemon/app.h"
+#include "lib/common/daemon/app.h"
 #include "cmd/partd/admission/logic/memory_plan.h"
 #include "cmd/partd/push/logic/push_types.h"
 #include "cmd/partd/repair/logic/scrub_schedule.h"

@@ -3,9 +3,9 @@
 #include <chrono>
 #include <utility>
 
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 #include "lib/control/task/task_session.h"
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::partd {
 

@@ -14,11 +14,11 @@
 #include <functional>
 #include <string>
 
-#include "lib/base/result.h"
-#include "lib/coord/coord.h"
-#include "lib/coord/layout.h"
+#include "lib/common/base/result.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/coord/layout.h"
 #include "lib/control/task/task.h"
-#include "lib/io/timer.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::partd {
 

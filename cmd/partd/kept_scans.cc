@@ -2,7 +2,7 @@
 
 #include <set>
 
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 
 namespace cantle::partd {
 

@@ -10,10 +10,10 @@
 #include <map>
 #include <string>
 
-#include "lib/base/random.h"
-#include "lib/base/result.h"
-#include "lib/base/time.h"
-#include "lib/model/messages/client_messages.h"
+#include "lib/common/base/random.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/messages/client_messages.h"
 #include "cmd/partd/engine/engine.h"
 
 namespace cantle::partd {

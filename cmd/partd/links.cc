@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/log.h"
-#include "lib/io/loop.h"
+#include "lib/common/base/log.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::partd {
 

@@ -22,10 +22,10 @@
 #include "cmd/partd/cluster/logic/lanes.h"
 #include "cmd/partd/quorum/logic/peer_delays.h"
 #include "lib/client/servers.h"
-#include "lib/io/file_range.h"
-#include "lib/io/timer.h"
-#include "lib/model/ids.h"
-#include "lib/rpc/peer.h"
+#include "lib/common/io/file_range.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/rpc/peer.h"
 
 namespace cantle::partd {
 

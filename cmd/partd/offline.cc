@@ -5,18 +5,18 @@
 #include <iostream>
 #include <set>
 
-#include "lib/base/bytes.h"
-#include "lib/base/log.h"
-#include "lib/daemon/descriptor.h"
-#include "lib/io/loop.h"
-#include "lib/io/timer.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/log.h"
+#include "lib/common/daemon/descriptor.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/timer.h"
 #include "lib/control/model/partition_name.h"
 #include "cmd/partd/engine/engine.h"
 #include "lib/store/index/direct_reader.h"
 #include "lib/store/index/index_dir.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/journal/unapplied.h"
-#include "lib/wire/block.h"
+#include "lib/common/wire/block.h"
 #include "cmd/partd/wire/snapshot_file.h"
 
 namespace cantle::partd {

@@ -6,8 +6,8 @@
 
 #include <string>
 
-#include "lib/base/result.h"
-#include "lib/daemon/output.h"
+#include "lib/common/base/result.h"
+#include "lib/common/daemon/output.h"
 
 namespace cantle::partd {
 

@@ -5,7 +5,7 @@
 
 #include "cmd/partd/engine/index/txn_rows.h"
 #include "cmd/partd/offline.h"
-#include "lib/base/newer_format.h"
+#include "lib/common/base/newer_format.h"
 #include "lib/control/coord/recovery_text.h"
 #include "lib/store/disk/data_dir.h"
 #include "lib/store/disk/live_page.h"
@@ -14,7 +14,7 @@
 #include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/journal/offline_log.h"
-#include "lib/wire/block.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::partd {
 

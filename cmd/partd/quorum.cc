@@ -4,8 +4,8 @@
 
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/quorum/logic/index_lag.h"
-#include "lib/base/printable.h"
-#include "lib/model/messages/methods.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/messages/methods.h"
 
 namespace cantle::partd {
 

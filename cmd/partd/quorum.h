@@ -36,7 +36,7 @@
 #include "cmd/partd/quorum/lifecycle.h"
 #include "cmd/partd/quorum/pipes.h"
 #include "cmd/partd/quorum/reads.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::partd {
 

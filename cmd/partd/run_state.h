@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "cmd/partd/health/logic/monitor.h"
-#include "lib/base/log.h"
-#include "lib/base/result.h"
-#include "lib/base/time.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::partd {
 

@@ -8,7 +8,7 @@
 #include "cmd/partd/stale/directory_guard.h"
 #include "lib/control/task/served_format.h"
 #include "lib/store/host/system_host.h"
-#include "lib/model/messages/method.h"
+#include "lib/common/model/messages/method.h"
 
 namespace cantle::partd {
 

@@ -1,8 +1,8 @@
 #include "cmd/partd/serving.h"
 
 #include "cmd/partd/admission/request_gate.h"
-#include "lib/base/log.h"
-#include "lib/base/testing.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/testing.h"
 
 namespace cantle::partd {
 

@@ -19,7 +19,7 @@
 #include "cmd/partd/tombstones/tombstone_collector.h"
 #include "cmd/partd/txn/transactions.h"
 #include "cmd/partd/watch/watches.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::partd {
 

@@ -2,10 +2,10 @@
 
 #include <sstream>
 
-#include "lib/base/bytes.h"
-#include "lib/base/integer.h"
-#include "lib/base/log.h"
-#include "lib/base/testing.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/integer.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/testing.h"
 
 namespace cantle::partd {
 namespace {

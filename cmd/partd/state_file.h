@@ -17,8 +17,8 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/random.h"
-#include "lib/base/result.h"
+#include "lib/common/base/random.h"
+#include "lib/common/base/result.h"
 #include "cmd/partd/push/logic/push_types.h"
 #include "lib/store/disk/disk.h"
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/log.h"
-#include "lib/model/map/compression.h"
-#include "lib/model/map/table_config.h"
+#include "lib/common/base/log.h"
+#include "lib/common/model/map/compression.h"
+#include "lib/common/model/map/table_config.h"
 
 namespace cantle::partd {
 

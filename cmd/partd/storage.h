@@ -12,9 +12,9 @@
 #include "cmd/partd/health/timed_executor.h"
 #include "cmd/partd/run_state.h"
 #include "cmd/partd/state_file.h"
-#include "lib/base/lifetime.h"
-#include "lib/coord/timers.h"
-#include "lib/model/map/metadata.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/coord/timers.h"
+#include "lib/common/model/map/metadata.h"
 #include "lib/store/host/host.h"
 
 namespace cantle::partd {

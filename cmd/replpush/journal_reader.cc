@@ -4,7 +4,7 @@
 #include <map>
 #include <set>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 #include "lib/store/disk/root.h"
 #include "lib/store/index/divide.h"
 #include "lib/store/index/merge.h"

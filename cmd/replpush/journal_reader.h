@@ -37,9 +37,9 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/model/block.h"
-#include "lib/model/ids.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/block.h"
+#include "lib/common/model/ids.h"
 #include "lib/store/disk/disk.h"
 #include "lib/store/disk/position.h"
 

@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "lib/coord/layout.h"
-#include "lib/io/address.h"
-#include "lib/rpc/advertised_socket.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/io/address.h"
+#include "lib/common/rpc/advertised_socket.h"
 
 namespace cantle::replpush {
 

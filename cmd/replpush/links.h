@@ -15,12 +15,12 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/lifetime.h"
-#include "lib/base/transfer.h"
-#include "lib/coord/coord.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/base/transfer.h"
+#include "lib/common/coord/coord.h"
 #include "lib/store/host/host.h"
-#include "lib/model/local.h"
-#include "lib/rpc/peer.h"
+#include "lib/common/model/local.h"
+#include "lib/common/rpc/peer.h"
 
 namespace cantle::replpush {
 

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/log.h"
-#include "lib/model/expiry.h"
-#include "lib/model/record.h"
-#include "lib/wire/block.h"
+#include "lib/common/base/log.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/record.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::replpush {
 

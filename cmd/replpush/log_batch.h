@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 #include "lib/control/proto/push/mover_types.h"
 #include "lib/store/index/direct_reader.h"
 #include "cmd/replpush/journal_reader.h"

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cmd/replpush/service.h"
-#include "lib/metrics/scrape.h"
+#include "lib/common/metrics/scrape.h"
 
 namespace cantle::replpush {
 

@@ -4,10 +4,10 @@
 #include <sstream>
 #include <utility>
 
-#include "lib/base/log.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/metadata_codec.h"
+#include "lib/common/base/log.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/metadata_codec.h"
 
 namespace cantle::replpush {
 

@@ -17,10 +17,10 @@
 
 #include "cmd/replpush/links.h"
 #include "cmd/replpush/source.h"
-#include "lib/io/timer.h"
+#include "lib/common/io/timer.h"
 #include "cmd/replpush/logic/mover.h"
-#include "lib/rpc/server.h"
-#include "lib/wire/map_delta.h"
+#include "lib/common/rpc/server.h"
+#include "lib/common/wire/map_delta.h"
 
 namespace cantle::replpush {
 

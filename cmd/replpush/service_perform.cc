@@ -2,14 +2,14 @@
 #include <utility>
 
 #include "cmd/replpush/service.h"
-#include "lib/base/log.h"
-#include "lib/base/testing.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/messages/methods.h"
-#include "lib/model/messages/repair_messages.h"
-#include "lib/rpc/typed.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/testing.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/model/messages/repair_messages.h"
+#include "lib/common/rpc/typed.h"
 #include "lib/store/index/range_digest.h"
-#include "lib/wire/codec.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::replpush {
 

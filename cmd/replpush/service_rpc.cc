@@ -2,11 +2,11 @@
 #include <utility>
 
 #include "cmd/replpush/service.h"
-#include "lib/base/log.h"
-#include "lib/base/version.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/version.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::replpush {
 

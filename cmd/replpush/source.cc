@@ -5,11 +5,11 @@
 #include <utility>
 
 #include "cmd/replpush/log_batch.h"
-#include "lib/base/lifetime.h"
-#include "lib/base/log.h"
-#include "lib/base/testing.h"
-#include "lib/io/loop.h"
-#include "lib/io/timer.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/testing.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/timer.h"
 #include "lib/store/disk/executor.h"
 #include "lib/store/disk/lane_monitor.h"
 #include "lib/store/disk/live_page.h"

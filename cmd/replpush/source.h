@@ -25,7 +25,7 @@
 #include <vector>
 
 #include "cmd/replpush/log_batch.h"
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 #include "lib/store/host/host.h"
 #include "lib/control/proto/push/mover_types.h"
 #include "lib/store/disk/data_dir.h"

@@ -4,17 +4,17 @@
 
 #include <cstdio>
 
-#include "lib/daemon/duration.h"
-#include "lib/daemon/exit.h"
-#include "lib/daemon/output.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/exit.h"
+#include "lib/common/daemon/output.h"
 #include "lib/store/host/system_host.h"
-#include "lib/io/address.h"
-#include "lib/io/loop.h"
-#include "lib/io/signal.h"
+#include "lib/common/io/address.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/signal.h"
 #include "lib/control/model/partition_name.h"
-#include "lib/model/messages/methods.h"
-#include "lib/rpc/peer.h"
-#include "lib/wire/codec.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/rpc/peer.h"
+#include "lib/common/wire/codec.h"
 
 #include <csignal>
 

@@ -4,8 +4,8 @@
 #include <string>
 
 #include "cmd/replpush/service.h"
-#include "lib/base/result.h"
-#include "lib/daemon/app.h"
+#include "lib/common/base/result.h"
+#include "lib/common/daemon/app.h"
 
 namespace cantle::replpush {
 

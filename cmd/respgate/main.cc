@@ -3,18 +3,18 @@
 
 #include "cmd/respgate/server/server.h"
 #include "cmd/respgate/transfer/transfer.h"
-#include "lib/daemon/access/token_reload.h"
-#include "lib/daemon/await_addresses.h"
-#include "lib/daemon/cli/app.h"
-#include "lib/daemon/cli/option_source.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/help.h"
-#include "lib/daemon/output_stream.h"
-#include "lib/daemon/supervisor.h"
+#include "lib/common/daemon/access/token_reload.h"
+#include "lib/common/daemon/await_addresses.h"
+#include "lib/common/daemon/cli/app.h"
+#include "lib/common/daemon/cli/option_source.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/help.h"
+#include "lib/common/daemon/output_stream.h"
+#include "lib/common/daemon/supervisor.h"
+#include "lib/common/metrics/endpoint.h"
+#include "lib/common/metrics/requests.h"
 #include "lib/gateway/setup.h"
 #include "lib/gateway/status_reporter.h"
-#include "lib/metrics/endpoint.h"
-#include "lib/metrics/requests.h"
 
 namespace {
 

@@ -6,11 +6,11 @@
 #include "cmd/routegen/connection.h"
 #include "cmd/routegen/plan_file.h"
 #include "cmd/routegen/svg.h"
-#include "lib/base/printable.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/json.h"
+#include "lib/common/daemon/text_input.h"
 #include "lib/control/cluster/groups.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/json.h"
-#include "lib/daemon/text_input.h"
 
 namespace cantle::routegen {
 namespace {

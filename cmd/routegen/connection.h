@@ -2,10 +2,10 @@
 #pragma once
 
 #include "lib/client/cluster/cluster.h"
+#include "lib/common/daemon/app.h"
+#include "lib/common/io/loop.h"
 #include "lib/control/cluster/rebalancer.h"
 #include "lib/control/cluster/sizes.h"
-#include "lib/daemon/app.h"
-#include "lib/io/loop.h"
 
 namespace cantle::routegen {
 

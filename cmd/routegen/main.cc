@@ -1,11 +1,11 @@
 // routegen: plans replica placement and rebalances tables.
 #include "cmd/routegen/commands.h"
+#include "lib/common/daemon/access/access_control.h"
+#include "lib/common/daemon/cli/app.h"
+#include "lib/common/daemon/help.h"
+#include "lib/common/daemon/output_stream.h"
+#include "lib/common/model/map/operation.h"
 #include "lib/control/route/topology.h"
-#include "lib/daemon/access/access_control.h"
-#include "lib/daemon/cli/app.h"
-#include "lib/daemon/help.h"
-#include "lib/daemon/output_stream.h"
-#include "lib/model/map/operation.h"
 
 namespace {
 

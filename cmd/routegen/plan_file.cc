@@ -9,9 +9,9 @@
 #include <algorithm>
 #include <cmath>
 
-#include "lib/base/bytes.h"
-#include "lib/daemon/json.h"
-#include "lib/model/map/table_config.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/daemon/json.h"
+#include "lib/common/model/map/table_config.h"
 
 namespace cantle::routegen {
 namespace {

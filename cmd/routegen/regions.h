@@ -3,8 +3,8 @@
 
 #include <vector>
 
-#include "lib/model/map/metadata.h"
-#include "lib/model/space/box.h"
+#include "lib/common/model/map/metadata.h"
+#include "lib/common/model/space/box.h"
 
 namespace cantle::routegen {
 

@@ -5,8 +5,8 @@
 #include <optional>
 
 #include "cmd/routegen/commands.h"
-#include "lib/base/bytes.h"
-#include "lib/base/time.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/time.h"
 #include "lib/control/route/planner.h"
 
 namespace cantle::routegen {

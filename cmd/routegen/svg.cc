@@ -9,8 +9,8 @@
 
 #include "cmd/routegen/plan_file.h"
 #include "cmd/routegen/regions.h"
-#include "lib/base/bytes.h"
-#include "lib/model/map/table_config.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/model/map/table_config.h"
 
 namespace cantle::routegen {
 namespace {

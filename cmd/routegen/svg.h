@@ -1,8 +1,8 @@
 // Draws a table as SVG: one row per server, partitions from left to right in key order.
 #pragma once
 
+#include "lib/common/model/space/box.h"
 #include "lib/control/route/goals.h"
-#include "lib/model/space/box.h"
 
 namespace cantle::routegen {
 

@@ -3,15 +3,15 @@
 
 #include "cmd/routegen/commands.h"
 #include "cmd/routegen/connection.h"
-#include "lib/base/log.h"
 #include "lib/client/replica_choice.h"
+#include "lib/common/base/log.h"
+#include "lib/common/daemon/access/token_reload.h"
+#include "lib/common/daemon/await_addresses.h"
+#include "lib/common/daemon/period.h"
+#include "lib/common/daemon/supervisor.h"
+#include "lib/common/io/held_signal.h"
+#include "lib/common/metrics/endpoint.h"
 #include "lib/control/cluster/op_driver.h"
-#include "lib/daemon/access/token_reload.h"
-#include "lib/daemon/await_addresses.h"
-#include "lib/daemon/period.h"
-#include "lib/daemon/supervisor.h"
-#include "lib/io/held_signal.h"
-#include "lib/metrics/endpoint.h"
 
 namespace cantle::routegen {
 namespace {

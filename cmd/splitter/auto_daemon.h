@@ -3,8 +3,8 @@
 
 #include <string>
 
-#include "lib/daemon/app.h"
-#include "lib/metrics/flags.h"
+#include "lib/common/daemon/app.h"
+#include "lib/common/metrics/flags.h"
 
 namespace cantle::splitter {
 

@@ -7,7 +7,7 @@
 
 #include "lib/control/cluster/listing.h"
 #include "lib/control/model/partition_name.h"
-#include "lib/rpc/peer.h"
+#include "lib/common/rpc/peer.h"
 
 namespace cantle::splitter {
 

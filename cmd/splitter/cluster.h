@@ -7,16 +7,16 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 #include "lib/client/cluster/cluster.h"
 #include "lib/client/metadata/md_client.h"
 #include "lib/control/cluster/rebalancer.h"
 #include "lib/client/servers.h"
-#include "lib/coord/sync_session.h"
-#include "lib/daemon/app.h"
-#include "lib/io/loop.h"
-#include "lib/io/signal.h"
-#include "lib/model/messages/client_messages.h"
+#include "lib/common/coord/sync_session.h"
+#include "lib/common/daemon/app.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/signal.h"
+#include "lib/common/model/messages/client_messages.h"
 #include "lib/control/proto/reshape/drivers.h"
 
 namespace cantle::splitter {

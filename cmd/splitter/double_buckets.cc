@@ -8,8 +8,8 @@
 #include "cmd/splitter/drive.h"
 #include "cmd/splitter/group.h"
 #include "cmd/splitter/wave.h"
-#include "lib/daemon/duration.h"
-#include "lib/model/map/buckets.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/model/map/buckets.h"
 
 namespace cantle::splitter {
 namespace {

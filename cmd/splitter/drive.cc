@@ -6,12 +6,12 @@
 #include <utility>
 
 #include "lib/control/cluster/op_driver.h"
-#include "lib/daemon/duration.h"
-#include "lib/io/timer.h"
-#include "lib/model/messages/methods.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/model/messages/methods.h"
 #include "lib/control/proto/reshape/wait_text.h"
-#include "lib/rpc/peer.h"
-#include "lib/wire/codec.h"
+#include "lib/common/rpc/peer.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::splitter {
 

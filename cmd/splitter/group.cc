@@ -4,7 +4,7 @@
 
 #include <cstdio>
 
-#include "lib/daemon/duration.h"
+#include "lib/common/daemon/duration.h"
 
 namespace cantle::splitter {
 namespace {

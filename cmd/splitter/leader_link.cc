@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::splitter {
 namespace {

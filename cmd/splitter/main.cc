@@ -2,10 +2,10 @@
 #include "cmd/splitter/auto_daemon.h"
 #include "cmd/splitter/double_buckets.h"
 #include "cmd/splitter/verbs.h"
-#include "lib/daemon/access/access_control.h"
-#include "lib/daemon/cli/app.h"
-#include "lib/daemon/help.h"
-#include "lib/daemon/output_stream.h"
+#include "lib/common/daemon/access/access_control.h"
+#include "lib/common/daemon/cli/app.h"
+#include "lib/common/daemon/help.h"
+#include "lib/common/daemon/output_stream.h"
 
 namespace {
 

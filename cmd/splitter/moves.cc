@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cstdio>
 
-#include "lib/base/random.h"
-#include "lib/daemon/duration.h"
+#include "lib/common/base/random.h"
+#include "lib/common/daemon/duration.h"
 #include "lib/control/route/move_order.h"
 #include "lib/control/route/topology.h"
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "cmd/splitter/leader_link.h"
-#include "lib/base/random.h"
-#include "lib/model/key_mapping.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/key_mapping.h"
 
 namespace cantle::splitter {
 

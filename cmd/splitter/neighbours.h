@@ -6,7 +6,7 @@
 #include "cmd/splitter/cluster.h"
 #include "cmd/splitter/moves.h"
 #include "cmd/splitter/point.h"
-#include "lib/model/map/operation.h"
+#include "lib/common/model/map/operation.h"
 
 namespace cantle::splitter {
 

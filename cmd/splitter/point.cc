@@ -5,17 +5,17 @@
 
 #include "cmd/splitter/group.h"
 #include "cmd/splitter/moves.h"
-#include "lib/base/bytes.h"
-#include "lib/base/random.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/map/buckets.h"
-#include "lib/model/map/hash_slots.h"
-#include "lib/model/map/validate.h"
-#include "lib/model/messages/methods.h"
-#include "lib/model/record.h"
-#include "lib/model/space/point.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/map/buckets.h"
+#include "lib/common/model/map/hash_slots.h"
+#include "lib/common/model/map/validate.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/model/record.h"
+#include "lib/common/model/space/point.h"
 #include "lib/store/index/direct_reader.h"
-#include "lib/wire/codec.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::splitter {
 

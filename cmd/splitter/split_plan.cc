@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "lib/base/bytes.h"
-#include "lib/coord/layout.h"
-#include "lib/model/record.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/model/record.h"
 
 namespace cantle::client {
 

@@ -16,8 +16,8 @@
 #include <string>
 #include <string_view>
 
-#include "lib/base/result.h"
-#include "lib/model/map/operation.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/map/operation.h"
 
 namespace cantle::client {
 

@@ -3,7 +3,7 @@
 
 #include "cmd/splitter/neighbours.h"
 #include "cmd/splitter/point.h"
-#include "lib/daemon/app.h"
+#include "lib/common/daemon/app.h"
 
 namespace cantle::splitter {
 

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "cmd/splitter/cluster.h"
-#include "lib/model/map/operation.h"
+#include "lib/common/model/map/operation.h"
 
 namespace cantle::splitter {
 

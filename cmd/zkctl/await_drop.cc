@@ -4,8 +4,8 @@
 #include <cstdio>
 
 #include "cmd/zkctl/poll.h"
-#include "lib/base/printable.h"
-#include "lib/model/messages/methods.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/messages/methods.h"
 
 namespace cantle::zkctl {
 namespace {

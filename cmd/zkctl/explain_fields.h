@@ -3,7 +3,7 @@
 
 #include "cmd/zkctl/reach.h"
 #include "cmd/zkctl/world.h"
-#include "lib/daemon/json.h"
+#include "lib/common/daemon/json.h"
 
 namespace cantle::zkctl {
 

@@ -1,4 +1,4 @@
-// Finds the tables that refuse the writes of ordinary clients (lib/model/fence.h).
+// Finds the tables that refuse the writes of ordinary clients (lib/common/model/fence.h).
 #pragma once
 
 #include <algorithm>
@@ -6,8 +6,8 @@
 
 #include "cmd/zkctl/poll.h"
 #include "cmd/zkctl/reach.h"
-#include "lib/model/fence.h"
-#include "lib/model/messages/methods.h"
+#include "lib/common/model/fence.h"
+#include "lib/common/model/messages/methods.h"
 
 namespace cantle::zkctl {
 

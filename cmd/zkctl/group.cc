@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lib/model/key_mapping.h"
+#include "lib/common/model/key_mapping.h"
 
 namespace cantle::zkctl {
 namespace {

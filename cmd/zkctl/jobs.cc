@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "lib/base/printable.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/restore_marker.h"
 #include "lib/control/coord/job_node.h"
-#include "lib/model/restore_marker.h"
 
 namespace cantle::zkctl {
 namespace {

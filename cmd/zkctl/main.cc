@@ -13,14 +13,14 @@
 #include "cmd/zkctl/storage.h"
 #include "cmd/zkctl/undrop/command.h"
 #include "cmd/zkctl/verbs.h"
-#include "lib/coord/zookeeper/zk_hosts.h"
-#include "lib/daemon/access/access_control.h"
-#include "lib/daemon/cli/app.h"
-#include "lib/daemon/cli/option_source.h"
-#include "lib/daemon/help.h"
-#include "lib/daemon/interrupt.h"
-#include "lib/daemon/output_stream.h"
-#include "lib/model/map/table_options.h"
+#include "lib/common/coord/zookeeper/zk_hosts.h"
+#include "lib/common/daemon/access/access_control.h"
+#include "lib/common/daemon/cli/app.h"
+#include "lib/common/daemon/cli/option_source.h"
+#include "lib/common/daemon/help.h"
+#include "lib/common/daemon/interrupt.h"
+#include "lib/common/daemon/output_stream.h"
+#include "lib/common/model/map/table_options.h"
 
 namespace {
 

@@ -6,13 +6,13 @@
 
 #include "cmd/zkctl/group.h"
 #include "cmd/zkctl/hosts/liveness.h"
-#include "lib/base/integer.h"
-#include "lib/base/printable.h"
 #include "lib/client/replica_choice.h"
+#include "lib/common/base/integer.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/daemon/duration.h"
 #include "lib/control/cluster/rebalancer.h"
 #include "lib/control/cluster/sizes.h"
 #include "lib/control/route/recent_faults.h"
-#include "lib/daemon/duration.h"
 
 namespace cantle::zkctl {
 namespace {

@@ -6,8 +6,8 @@
 #include "cmd/zkctl/recover/map_servers.h"
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/json.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/json.h"
 
 namespace cantle::zkctl {
 

@@ -6,11 +6,11 @@
 #include "cmd/zkctl/reach.h"
 #include "cmd/zkctl/stale.h"
 #include "cmd/zkctl/world.h"
+#include "lib/common/model/messages/process_messages.h"
+#include "lib/common/rpc/access/guard.h"
 #include "lib/control/hosts/ensemble.h"
 #include "lib/control/hosts/server_hosts.h"
 #include "lib/control/model/job.h"
-#include "lib/model/messages/process_messages.h"
-#include "lib/rpc/access/guard.h"
 
 namespace cantle::zkctl {
 

@@ -11,9 +11,9 @@
 #include <string>
 
 #include "cmd/zkctl/tool.h"
-#include "lib/rpc/peer.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
+#include "lib/common/rpc/peer.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::zkctl {
 

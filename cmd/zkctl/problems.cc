@@ -5,7 +5,7 @@
 #include <set>
 #include <tuple>
 
-#include "lib/base/printable.h"
+#include "lib/common/base/printable.h"
 #include "lib/control/coord/map_copies.h"
 
 namespace cantle::zkctl {

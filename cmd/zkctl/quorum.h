@@ -3,7 +3,7 @@
 
 #include "cmd/zkctl/recover/logic/quorum_recovery.h"
 #include "cmd/zkctl/tool.h"
-#include "lib/model/timeline.h"
+#include "lib/common/model/timeline.h"
 
 namespace cantle::zkctl {
 

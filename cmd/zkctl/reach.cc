@@ -6,9 +6,9 @@
 #include <set>
 
 #include "cmd/zkctl/poll.h"
-#include "lib/model/messages/methods.h"
+#include "lib/common/model/messages/methods.h"
 #include "lib/control/proto/push/push_plan.h"
-#include "lib/wire/codec.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::zkctl {
 

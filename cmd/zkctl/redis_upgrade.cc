@@ -2,12 +2,12 @@
 
 #include <algorithm>
 
-#include "lib/base/bytes.h"
 #include "lib/client/await.h"
 #include "lib/client/metadata/md_maps.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/model/map/operation.h"
+#include "lib/common/model/map/redis_format.h"
 #include "lib/control/copy/roles.h"
-#include "lib/model/map/operation.h"
-#include "lib/model/map/redis_format.h"
 
 namespace cantle::zkctl {
 namespace {

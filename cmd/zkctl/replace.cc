@@ -10,11 +10,11 @@
 #include "cmd/zkctl/hosts/liveness.h"
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
-#include "lib/base/testing.h"
+#include "lib/common/base/testing.h"
 #include "lib/control/cluster/rebalancer.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/json.h"
-#include "lib/model/map/operation.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/json.h"
+#include "lib/common/model/map/operation.h"
 #include "lib/control/proto/push/push_plan.h"
 
 namespace cantle::zkctl {

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "cmd/zkctl/tool.h"
-#include "lib/daemon/json.h"
-#include "lib/model/quorum.h"
+#include "lib/common/daemon/json.h"
+#include "lib/common/model/quorum.h"
 
 namespace cantle::zkctl {
 

@@ -19,11 +19,11 @@
 #include "cmd/zkctl/space/large_tags.h"
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
-#include "lib/base/printable.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/json.h"
-#include "lib/model/messages/methods.h"
-#include "lib/model/restore_marker.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/json.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/model/restore_marker.h"
 
 namespace cantle::zkctl {
 

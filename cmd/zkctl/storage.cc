@@ -4,12 +4,12 @@
 #include <set>
 
 #include "cmd/zkctl/poll.h"
-#include "lib/coord/format_survey.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/exit.h"
-#include "lib/model/messages/methods.h"
-#include "lib/model/messages/storage_messages.h"
-#include "lib/wire/codec.h"
+#include "lib/common/coord/format_survey.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/exit.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/model/messages/storage_messages.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::zkctl {
 namespace {

@@ -5,12 +5,12 @@
 #include <cerrno>
 #include <csignal>
 
-#include "lib/base/text.h"
+#include "lib/common/base/text.h"
 #include "lib/control/hosts/server_hosts.h"
-#include "lib/daemon/descriptor.h"
-#include "lib/model/messages/methods.h"
-#include "lib/rpc/peer.h"
-#include "lib/wire/codec.h"
+#include "lib/common/daemon/descriptor.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/rpc/peer.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::zkctl {
 

@@ -9,19 +9,19 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/random.h"
-#include "lib/base/result.h"
+#include "lib/common/base/random.h"
+#include "lib/common/base/result.h"
 #include "lib/client/cluster/cluster.h"
 #include "lib/control/cluster/listing.h"
 #include "lib/client/metadata/md_client.h"
 #include "lib/client/servers.h"
-#include "lib/coord/layout.h"
-#include "lib/coord/sync_session.h"
-#include "lib/daemon/app.h"
-#include "lib/io/loop.h"
-#include "lib/io/signal.h"
-#include "lib/model/map/table_config.h"
-#include "lib/model/messages/client_messages.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/coord/sync_session.h"
+#include "lib/common/daemon/app.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/signal.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/messages/client_messages.h"
 
 namespace cantle::zkctl {
 

@@ -6,11 +6,11 @@
 #include "cmd/zkctl/group.h"
 #include "cmd/zkctl/ruling.h"
 #include "cmd/zkctl/verbs.h"
-#include "lib/base/bytes.h"
-#include "lib/coord/path.h"
-#include "lib/daemon/json.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/space/point.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/coord/path.h"
+#include "lib/common/daemon/json.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/space/point.h"
 
 namespace cantle::zkctl {
 

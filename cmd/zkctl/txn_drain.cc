@@ -7,11 +7,11 @@
 #include <vector>
 
 #include "cmd/zkctl/poll.h"
-#include "lib/base/printable.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/messages/methods.h"
-#include "lib/model/messages/txn_peer_messages.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/model/messages/txn_peer_messages.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::zkctl {
 

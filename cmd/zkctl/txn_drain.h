@@ -6,7 +6,7 @@
 #include <string>
 
 #include "cmd/zkctl/tool.h"
-#include "lib/model/txn_state.h"
+#include "lib/common/model/txn_state.h"
 
 namespace cantle::zkctl {
 

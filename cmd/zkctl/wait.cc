@@ -14,10 +14,10 @@
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
 
-#include "lib/base/printable.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/interrupt.h"
-#include "lib/model/messages/methods.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/interrupt.h"
+#include "lib/common/model/messages/methods.h"
 
 namespace cantle::zkctl {
 

@@ -1,6 +1,6 @@
 #include "cmd/zkctl/world.h"
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 
 namespace cantle::zkctl {
 

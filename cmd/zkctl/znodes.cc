@@ -2,11 +2,11 @@
 
 #include "cmd/zkctl/rebuild/tree_writer.h"
 #include "cmd/zkctl/verbs.h"
-#include "lib/base/bytes.h"
-#include "lib/base/log.h"
-#include "lib/coord/path.h"
-#include "lib/coord/settle.h"
-#include "lib/daemon/json.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/log.h"
+#include "lib/common/coord/path.h"
+#include "lib/common/coord/settle.h"
+#include "lib/common/daemon/json.h"
 
 namespace cantle::zkctl {
 

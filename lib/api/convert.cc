@@ -2,13 +2,13 @@
 
 #include <algorithm>
 
-#include "lib/base/bytes.h"
-#include "lib/base/printable.h"
 #include "lib/client/refusals.h"
-#include "lib/model/default_levels.h"
-#include "lib/model/prefix.h"
-#include "lib/model/series.h"
-#include "lib/model/space/box.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/default_levels.h"
+#include "lib/common/model/prefix.h"
+#include "lib/common/model/series.h"
+#include "lib/common/model/space/box.h"
 
 namespace cantle::api {
 

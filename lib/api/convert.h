@@ -4,7 +4,7 @@
 #include "lib/api/cantle/result.h"
 #include "lib/api/cantle/types.h"
 #include "lib/client/txn_builder.h"
-#include "lib/model/messages/client_messages.h"
+#include "lib/common/model/messages/client_messages.h"
 
 namespace cantle::api {
 

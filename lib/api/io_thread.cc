@@ -7,9 +7,9 @@
 
 #include "lib/api/convert.h"
 #include "lib/api/exit_hook.h"
-#include "lib/base/log.h"
 #include "lib/client/transport/connections.h"
-#include "lib/io/loop.h"
+#include "lib/common/base/log.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::api {
 namespace {

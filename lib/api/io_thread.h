@@ -16,7 +16,7 @@
 
 #include "lib/api/fork_guard.h"
 #include "lib/api/session.h"
-#include "lib/io/tls.h"
+#include "lib/common/io/tls.h"
 
 namespace cantle::api {
 

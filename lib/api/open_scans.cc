@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "lib/client/scan/instant_scan.h"
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::api {
 

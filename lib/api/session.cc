@@ -9,8 +9,8 @@
 #include "lib/client/scanned_table.h"
 #include "lib/client/transport/connections.h"
 #include "lib/client/txn/execute.h"
-#include "lib/io/loop.h"
-#include "lib/model/space/point.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/space/point.h"
 
 namespace cantle::api {
 namespace {

@@ -2,13 +2,13 @@
 
 #include <algorithm>
 
-#include "lib/base/retryable.h"
 #include "lib/client/transport/connections.h"
 #include "lib/client/transport/hedge.h"
-#include "lib/io/loop.h"
-#include "lib/model/map/table_config.h"
-#include "lib/model/map/table_match.h"
-#include "lib/rpc/typed.h"
+#include "lib/common/base/retryable.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/map/table_match.h"
+#include "lib/common/rpc/typed.h"
 
 namespace cantle::api {
 namespace {

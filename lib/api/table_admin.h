@@ -8,7 +8,7 @@
 #pragma once
 
 #include "lib/client/client.h"
-#include "lib/model/messages/table_admin.h"
+#include "lib/common/model/messages/table_admin.h"
 
 namespace cantle::api {
 

@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "lib/api/convert.h"
-#include "lib/base/backoff.h"
-#include "lib/base/random.h"
-#include "lib/model/messages/large_txn.h"
-#include "lib/model/space/point.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/messages/large_txn.h"
+#include "lib/common/model/space/point.h"
 
 namespace cantle::api {
 namespace {

@@ -1,8 +1,8 @@
 #include "lib/api/watch_reader.h"
 
 #include "lib/api/convert.h"
-#include "lib/base/bytes.h"
 #include "lib/client/client.h"
+#include "lib/common/base/bytes.h"
 
 namespace cantle::api {
 namespace {

@@ -5,7 +5,7 @@
 #include "lib/api/cantle/result.h"
 #include "lib/api/cantle/types.h"
 #include "lib/client/watch/watch.h"
-#include "lib/io/timer.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::api {
 

@@ -4,9 +4,9 @@
 #include <iterator>
 
 #include "lib/api/convert.h"
-#include "lib/model/map/table_config.h"
-#include "lib/model/scan_filter.h"
-#include "lib/model/series.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/scan_filter.h"
+#include "lib/common/model/series.h"
 
 namespace cantle::api {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "lib/api/cantle/types.h"
-#include "lib/model/messages/client_messages.h"
+#include "lib/common/model/messages/client_messages.h"
 
 namespace cantle::api {
 

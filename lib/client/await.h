@@ -9,8 +9,8 @@
 #include <memory>
 #include <optional>
 
-#include "lib/base/result.h"
-#include "lib/io/loop.h"
+#include "lib/common/base/result.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::client {
 

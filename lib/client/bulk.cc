@@ -8,12 +8,12 @@
 #include "lib/client/scan/read_ahead.h"
 #include "lib/client/transport/connections.h"
 #include "lib/client/transport/hedge.h"
-#include "lib/io/loop.h"
-#include "lib/model/default_levels.h"
-#include "lib/model/map/redis_guard.h"
-#include "lib/model/messages/methods.h"
-#include "lib/model/prefix.h"
-#include "lib/wire/codec.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/default_levels.h"
+#include "lib/common/model/map/redis_guard.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/model/prefix.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::client {
 

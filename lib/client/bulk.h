@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "lib/client/client.h"
-#include "lib/model/messages/table_list.h"
+#include "lib/common/model/messages/table_list.h"
 
 namespace cantle::client {
 

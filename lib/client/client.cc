@@ -2,18 +2,18 @@
 
 #include <algorithm>
 
-#include "lib/base/bytes.h"
-#include "lib/base/integer.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/integer.h"
 #include "lib/client/flow.h"
 #include "lib/client/refusals.h"
 #include "lib/client/transport/connections.h"
 #include "lib/client/txn/logic/contention.h"
 #include "lib/client/with_table_uuid.h"
-#include "lib/io/loop.h"
-#include "lib/model/client_version.h"
-#include "lib/model/messages/methods.h"
-#include "lib/model/scan_filter.h"
-#include "lib/wire/codec.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/client_version.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/model/scan_filter.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::client {
 

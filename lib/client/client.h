@@ -27,16 +27,16 @@
 #include <unordered_map>
 #include <vector>
 
-#include "lib/base/lifetime.h"
-#include "lib/base/random.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/base/random.h"
 #include "lib/client/lanes.h"
 #include "lib/client/retry.h"
 #include "lib/client/route.h"
 #include "lib/client/servers.h"
 #include "lib/client/session_gaps.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/map/metadata.h"
-#include "lib/rpc/identity.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/map/metadata.h"
+#include "lib/common/rpc/identity.h"
 
 namespace cantle::model {
 struct TxnOp;  // lib/model/messages/txn_messages.h

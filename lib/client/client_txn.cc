@@ -12,18 +12,18 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/bytes.h"
 #include "lib/client/numbered_flow.h"
 #include "lib/client/refusals.h"
 #include "lib/client/txn/direct_reads.h"
 #include "lib/client/txn/logic/contention.h"
 #include "lib/client/txn/logic/piece_plan.h"
 #include "lib/client/txn/logic/txn_batch.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/map/table_config.h"
-#include "lib/model/messages/methods.h"
-#include "lib/model/series.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/model/series.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::client {
 

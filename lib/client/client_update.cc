@@ -1,11 +1,11 @@
 // cas, touch, append and incr of Client: writes that depend on what is there. Quorum tables only.
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 #include "lib/client/refusals.h"
 #include "lib/client/write_flow.h"
-#include "lib/model/expiry.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/messages/methods.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/messages/methods.h"
 
 namespace cantle::client {
 

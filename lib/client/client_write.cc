@@ -3,12 +3,12 @@
 
 #include <map>
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 #include "lib/client/marker.h"
 #include "lib/client/push/push_flow.h"
 #include "lib/client/refusals.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/messages/methods.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/messages/methods.h"
 
 namespace cantle::client {
 

@@ -3,12 +3,12 @@
 #include <algorithm>
 
 #include "lib/client/transport/connections.h"
-#include "lib/io/loop.h"
-#include "lib/model/first_leader.h"
-#include "lib/model/map/redis_guard.h"
-#include "lib/model/messages/limit_messages.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/request_peek.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/first_leader.h"
+#include "lib/common/model/map/redis_guard.h"
+#include "lib/common/model/messages/limit_messages.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/request_peek.h"
 
 namespace cantle::client {
 

@@ -14,7 +14,7 @@
 
 #include "lib/client/client.h"
 #include "lib/client/transport/logic/key_order.h"
-#include "lib/model/default_levels.h"
+#include "lib/common/model/default_levels.h"
 
 namespace cantle::client {
 

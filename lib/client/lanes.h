@@ -21,8 +21,8 @@
 #include <set>
 #include <vector>
 
-#include "lib/base/random.h"
-#include "lib/model/series.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/series.h"
 
 namespace cantle::client {
 

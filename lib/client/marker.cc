@@ -3,14 +3,14 @@
 #include <algorithm>
 #include <functional>
 
-#include "lib/base/backoff.h"
-#include "lib/base/retryable.h"
 #include "lib/client/await.h"
 #include "lib/client/transport/connections.h"
-#include "lib/model/fence.h"
-#include "lib/model/messages/mark_lapse.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/retryable.h"
+#include "lib/common/model/fence.h"
+#include "lib/common/model/messages/mark_lapse.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::client {
 

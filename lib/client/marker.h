@@ -1,11 +1,11 @@
-// Marker: takes marks (lib/model/messages/mark_messages.h) and sets fences (lib/model/fence.h), for tools. Calls run
-// the client's loop.
+// Marker: takes marks (lib/common/model/messages/mark_messages.h) and sets fences (lib/common/model/fence.h), for
+// tools. Calls run the client's loop.
 #pragma once
 
 #include <vector>
 
 #include "lib/client/client.h"
-#include "lib/model/messages/mark_messages.h"
+#include "lib/common/model/messages/mark_messages.h"
 
 namespace cantle::client {
 

@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "lib/client/flow.h"
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::client {
 

@@ -5,10 +5,10 @@
 #include <string>
 #include <string_view>
 
-#include "lib/base/bytes.h"
-#include "lib/base/result.h"
-#include "lib/model/map/redis_guard.h"
-#include "lib/model/messages/error_phrases.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/map/redis_guard.h"
+#include "lib/common/model/messages/error_phrases.h"
 
 namespace cantle::client {
 

@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <string>
 
-#include "lib/coord/layout.h"
-#include "lib/coord/sync_session.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/coord/sync_session.h"
 
 namespace cantle::client {
 

@@ -2,12 +2,12 @@
 
 #include <algorithm>
 
-#include "lib/base/backoff.h"
-#include "lib/base/bytes.h"
-#include "lib/base/retryable.h"
-#include "lib/model/fence.h"
-#include "lib/model/messages/limit_messages.h"
-#include "lib/model/txn_failure.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/retryable.h"
+#include "lib/common/model/fence.h"
+#include "lib/common/model/messages/limit_messages.h"
+#include "lib/common/model/txn_failure.h"
 
 namespace cantle::client {
 

@@ -20,11 +20,11 @@
 #include <cstdint>
 #include <optional>
 
-#include "lib/base/random.h"
-#include "lib/base/result.h"
-#include "lib/base/time.h"
-#include "lib/model/ids.h"
-#include "lib/model/version.h"
+#include "lib/common/base/random.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/version.h"
 
 namespace cantle::client {
 

@@ -13,10 +13,10 @@
 #include <map>
 #include <vector>
 
-#include "lib/base/backoff.h"
-#include "lib/base/time.h"
-#include "lib/model/ids.h"
-#include "lib/model/map/partition.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/map/partition.h"
 
 namespace cantle::client {
 

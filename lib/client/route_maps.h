@@ -7,7 +7,7 @@
 #pragma once
 
 #include "lib/client/client.h"
-#include "lib/coord/timers.h"
+#include "lib/common/coord/timers.h"
 
 namespace cantle::client {
 

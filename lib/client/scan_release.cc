@@ -3,9 +3,9 @@
 #include <chrono>
 #include <utility>
 
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::client {
 

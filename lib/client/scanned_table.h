@@ -2,7 +2,7 @@
 #pragma once
 
 #include "lib/client/client.h"
-#include "lib/model/map/table_config.h"
+#include "lib/common/model/map/table_config.h"
 
 namespace cantle::client {
 

@@ -2,8 +2,8 @@
 
 #include <unistd.h>
 
-#include "lib/io/loop.h"
-#include "lib/rpc/advertised_socket.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/rpc/advertised_socket.h"
 
 namespace cantle::client {
 

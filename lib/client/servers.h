@@ -14,13 +14,13 @@
 #include <map>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/coord/coord.h"
-#include "lib/coord/directory_cache.h"
-#include "lib/coord/layout.h"
-#include "lib/coord/watch_set.h"
-#include "lib/io/address.h"
-#include "lib/io/timer.h"
+#include "lib/common/base/result.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/coord/directory_cache.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/coord/watch_set.h"
+#include "lib/common/io/address.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::client {
 

@@ -14,7 +14,7 @@
 #include <cstdint>
 #include <map>
 
-#include "lib/model/ids.h"
+#include "lib/common/model/ids.h"
 
 namespace cantle::client {
 

@@ -10,11 +10,11 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/result.h"
 #include "lib/client/txn/logic/read_stamp.h"
-#include "lib/model/ids.h"
-#include "lib/model/messages/txn_messages.h"
-#include "lib/model/space/point.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/messages/txn_messages.h"
+#include "lib/common/model/space/point.h"
 
 namespace cantle::client {
 

@@ -1,7 +1,7 @@
 // Encodes a request with the field table_uuid, so that a server refuses it for another table of the same name.
 #pragma once
 
-#include "lib/model/ids.h"
+#include "lib/common/model/ids.h"
 
 namespace cantle::client {
 

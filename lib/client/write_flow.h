@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "lib/client/numbered_flow.h"
-#include "lib/io/loop.h"
-#include "lib/model/expiry.h"
-#include "lib/model/map/table_config.h"
-#include "lib/wire/codec.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::client {
 

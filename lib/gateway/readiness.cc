@@ -3,14 +3,14 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/log.h"
 #include "lib/client/transport/hedge.h"
+#include "lib/common/base/log.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/messages/error_phrases.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/rpc/advertised_socket.h"
+#include "lib/common/wire/codec.h"
 #include "lib/gateway/setup.h"
-#include "lib/io/loop.h"
-#include "lib/model/messages/error_phrases.h"
-#include "lib/model/messages/methods.h"
-#include "lib/rpc/advertised_socket.h"
-#include "lib/wire/codec.h"
 
 namespace cantle::gateway {
 

@@ -12,10 +12,10 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/lifetime.h"
-#include "lib/coord/timers.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/coord/timers.h"
+#include "lib/common/rpc/peer.h"
 #include "lib/gateway/sessions.h"
-#include "lib/rpc/peer.h"
 
 namespace cantle::gateway {
 

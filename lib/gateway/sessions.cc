@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <tuple>
 
-#include "lib/base/lifetime.h"
 #include "lib/client/endpoints/endpoints.h"
 #include "lib/client/route_maps.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/io/loop.h"
 #include "lib/gateway/table_rights.h"
-#include "lib/io/loop.h"
 
 namespace cantle::gateway {
 

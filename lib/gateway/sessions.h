@@ -7,8 +7,8 @@
 
 #include <optional>
 
-#include "lib/base/bytes.h"
 #include "lib/client/client.h"
+#include "lib/common/base/bytes.h"
 
 namespace cantle::gateway {
 

@@ -3,14 +3,14 @@
 #include <algorithm>
 #include <list>
 
-#include "lib/base/log.h"
 #include "lib/client/cluster/cluster.h"
 #include "lib/client/endpoints/endpoints.h"
-#include "lib/daemon/access/exposure.h"
-#include "lib/daemon/duration.h"
-#include "lib/io/loop.h"
-#include "lib/io/network_policy.h"
-#include "lib/rpc/hello.h"
+#include "lib/common/base/log.h"
+#include "lib/common/daemon/access/exposure.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/network_policy.h"
+#include "lib/common/rpc/hello.h"
 
 namespace cantle::gateway {
 

@@ -1,10 +1,10 @@
 // What httpgate and respgate derive from their flags in the same way.
 #pragma once
 
-#include "lib/coord/sync_session.h"
-#include "lib/daemon/app.h"
+#include "lib/common/coord/sync_session.h"
+#include "lib/common/daemon/app.h"
+#include "lib/common/io/tls.h"
 #include "lib/gateway/sessions.h"
-#include "lib/io/tls.h"
 
 namespace cantle::gateway {
 

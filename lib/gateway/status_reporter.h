@@ -5,12 +5,12 @@
 
 #include <list>
 
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/io/tls.h"
+#include "lib/common/model/messages/process_messages.h"
+#include "lib/common/rpc/peer.h"
 #include "lib/gateway/sessions.h"
-#include "lib/io/timer.h"
-#include "lib/io/tls.h"
-#include "lib/model/messages/process_messages.h"
-#include "lib/rpc/peer.h"
 
 namespace cantle::gateway {
 

@@ -5,9 +5,9 @@
 
 #include "lib/client/transport/connections.h"
 #include "lib/client/transport/hedge.h"
-#include "lib/io/loop.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::gateway {
 

@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "lib/client/client.h"
-#include "lib/model/messages/table_access.h"
-#include "lib/rpc/peer.h"
+#include "lib/common/model/messages/table_access.h"
+#include "lib/common/rpc/peer.h"
 
 namespace cantle::gateway {
 

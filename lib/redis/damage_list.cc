@@ -1,6 +1,6 @@
 #include "lib/redis/damage_list.h"
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 
 namespace cantle::respgate {
 

@@ -1,6 +1,6 @@
 #include "lib/redis/field_ttls.h"
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 #include "lib/redis/head.h"
 #include "lib/redis/keys.h"
 

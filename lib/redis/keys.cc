@@ -1,7 +1,7 @@
 #include "lib/redis/keys.h"
 
-#include "lib/base/bytes.h"
-#include "lib/model/record.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/model/record.h"
 
 namespace cantle::respgate {
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "lib/model/map/redis_format.h"
+#include "lib/common/model/map/redis_format.h"
 
 namespace cantle::respgate {
 

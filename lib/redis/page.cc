@@ -4,7 +4,7 @@
 #include <array>
 #include <boost/endian/conversion.hpp>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::respgate {
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "lib/base/bytes.h"
-#include "lib/base/check.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::respgate {
 

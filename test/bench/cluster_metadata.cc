@@ -9,12 +9,12 @@
 #include <string>
 #include <thread>
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 #include "lib/client/metadata/md_client.h"
 #include "lib/client/servers.h"
-#include "lib/coord/layout.h"
-#include "lib/coord/sync_session.h"
-#include "lib/io/loop.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/coord/sync_session.h"
+#include "lib/common/io/loop.h"
 #include "test/bench/bench.h"
 #include "test/bench/local_cluster.h"
 

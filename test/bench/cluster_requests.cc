@@ -8,10 +8,10 @@
 #include <cstdlib>
 #include <string>
 
-#include "lib/base/random.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/frame.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/frame.h"
 #include "test/bench/bench.h"
 #include "test/bench/local_cluster.h"
 #include "test/bench/raw_load.h"

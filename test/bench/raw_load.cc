@@ -13,7 +13,7 @@
 #include <memory>
 #include <vector>
 
-#include "lib/wire/frame.h"
+#include "lib/common/wire/frame.h"
 
 namespace cantle::bench {
 namespace {

@@ -7,12 +7,12 @@
 
 #include <cstdio>
 
-#include "lib/base/check.h"
-#include "lib/io/loop.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/rpc/server.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/frame.h"
+#include "lib/common/base/check.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/rpc/server.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/frame.h"
 #include "test/bench/bench.h"
 #include "test/bench/raw_load.h"
 

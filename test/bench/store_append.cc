@@ -2,8 +2,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "lib/base/check.h"
-#include "lib/wire/block.h"
+#include "lib/common/base/check.h"
+#include "lib/common/wire/block.h"
 #include "test/bench/bench.h"
 #include "test/bench/store_fixture.h"
 

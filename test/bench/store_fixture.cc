@@ -2,10 +2,10 @@
 
 #include <cstring>
 
-#include "lib/base/bytes.h"
-#include "lib/base/check.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/check.h"
 #include "lib/store/index/checked_index.h"
-#include "lib/wire/block.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::bench {
 

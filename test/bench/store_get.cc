@@ -2,7 +2,7 @@
 #include <lmdb.h>
 #include <sys/stat.h>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 #include "lib/store/index/direct_reader.h"
 #include "test/bench/bench.h"
 #include "test/bench/store_fixture.h"

@@ -2,8 +2,8 @@
 #include <lmdb.h>
 #include <sys/stat.h>
 
-#include "lib/base/bytes.h"
-#include "lib/base/check.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/check.h"
 #include "test/bench/bench.h"
 #include "test/bench/store_fixture.h"
 

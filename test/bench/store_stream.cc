@@ -5,7 +5,7 @@
 
 #include <fstream>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 #include "test/bench/bench.h"
 #include "test/bench/store_fixture.h"
 

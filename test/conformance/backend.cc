@@ -13,7 +13,7 @@
 #include <map>
 #include <sstream>
 
-#include "lib/io/timer.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::conformance {
 

@@ -14,9 +14,9 @@
 #include <string>
 #include <vector>
 
-#include "lib/coord/coord.h"
-#include "lib/coord/sync_session.h"
-#include "lib/io/loop.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/coord/sync_session.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::conformance {
 

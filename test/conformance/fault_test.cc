@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "lib/coord/settle.h"
+#include "lib/common/coord/settle.h"
 #include "test/conformance/backend.h"
 
 namespace cantle::conformance {

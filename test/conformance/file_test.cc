@@ -1,7 +1,7 @@
 // What only the embedded backend has: processes that die and are noticed at once, and the writer lock.
 #include <signal.h>
 
-#include "lib/coord/embedded/file_env.h"
+#include "lib/common/coord/embedded/file_env.h"
 #include "test/conformance/backend.h"
 
 namespace cantle::conformance {

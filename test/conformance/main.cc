@@ -7,7 +7,7 @@
 #include <csignal>
 #include <cstring>
 
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 
 namespace cantle::conformance {
 int child_main(int argc, char** argv);

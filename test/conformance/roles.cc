@@ -5,12 +5,12 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "lib/base/random.h"
-#include "lib/coord/embedded/file_env.h"
-#include "lib/coord/embedded/file_writer.h"
+#include "lib/common/base/random.h"
+#include "lib/common/coord/embedded/file_env.h"
+#include "lib/common/coord/embedded/file_writer.h"
 #include "lib/control/coord/registration.h"
-#include "lib/coord/sync_session.h"
-#include "lib/io/loop.h"
+#include "lib/common/coord/sync_session.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::conformance {
 

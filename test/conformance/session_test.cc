@@ -4,9 +4,9 @@
 #include <algorithm>
 #include <set>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 #include "lib/control/coord/registration.h"
-#include "lib/coord/settle.h"
+#include "lib/common/coord/settle.h"
 #include "test/conformance/backend.h"
 
 namespace cantle::conformance {

@@ -1,5 +1,5 @@
 // Watches: hints that come once, also through a lost connection (R29).
-#include "lib/coord/directory_cache.h"
+#include "lib/common/coord/directory_cache.h"
 #include "test/conformance/backend.h"
 
 namespace cantle::conformance {

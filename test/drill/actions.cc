@@ -19,8 +19,8 @@
 #include <fstream>
 
 #include "cmd/partc/backup/time_text.h"
-#include "lib/model/map/buckets.h"
-#include "lib/model/timeline.h"
+#include "lib/common/model/map/buckets.h"
+#include "lib/common/model/timeline.h"
 #include "lib/redis/head.h"
 #include "test/drill/drill.h"
 #include "test/drill/runner.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "cmd/partc/backup/time_text.h"
-#include "lib/model/timeline.h"
+#include "lib/common/model/timeline.h"
 #include "test/drill/runner.h"
 
 namespace cantle::drill {

@@ -17,9 +17,9 @@
 #include <map>
 #include <thread>
 
-#include "lib/base/check.h"
-#include "lib/base/log.h"
-#include "lib/io/timer.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/log.h"
+#include "lib/common/io/timer.h"
 #include "test/drill/runner.h"
 
 namespace cantle::drill {

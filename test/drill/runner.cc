@@ -15,7 +15,7 @@
 #include <utility>
 
 #include "cmd/partc/backup/time_text.h"
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 #include "test/drill/actions.h"
 
 namespace cantle::drill {

@@ -7,12 +7,12 @@
 #include "lib/client/await.h"
 #include "lib/client/bulk.h"
 #include "lib/client/txn/reads.h"
+#include "lib/common/io/tls.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/map/redis_format.h"
+#include "lib/common/model/messages/txn_messages.h"
+#include "lib/common/model/timeline.h"
 #include "lib/control/cluster/rebalancer.h"
-#include "lib/io/tls.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/map/redis_format.h"
-#include "lib/model/messages/txn_messages.h"
-#include "lib/model/timeline.h"
 #include "test/drill/runner.h"
 
 namespace cantle::drill {

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "lib/daemon/app.h"
-#include "lib/io/loop.h"
+#include "lib/common/daemon/app.h"
+#include "lib/common/io/loop.h"
 #include "test/drill/storage_calls.h"
 
 namespace cantle::drill {

@@ -1,11 +1,11 @@
 // Roles files, and the parameters that access control reads: it must see the same table as the handlers.
-#include "lib/base/check.h"
-#include "lib/daemon/access/roles_file.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/rpc/access/params.h"
-#include "lib/wire/client_request.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/request_peek.h"
+#include "lib/common/base/check.h"
+#include "lib/common/daemon/access/roles_file.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/rpc/access/params.h"
+#include "lib/common/wire/client_request.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/request_peek.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace cantle;

@@ -8,8 +8,8 @@
 #include "cmd/partc/mirror/state.h"
 #include "cmd/partc/storage/location.h"
 #include "cmd/partc/storage/rclone_log.h"
-#include "lib/base/bytes.h"
-#include "lib/base/check.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/check.h"
 
 namespace {
 

@@ -9,12 +9,12 @@
 #include <cstdint>
 #include <cstring>
 
-#include "lib/base/bytes.h"
-#include "lib/base/check.h"
-#include "lib/model/cut.h"
-#include "lib/model/series.h"
-#include "lib/model/txn_state.h"
-#include "lib/wire/block.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/cut.h"
+#include "lib/common/model/series.h"
+#include "lib/common/model/txn_state.h"
+#include "lib/common/wire/block.h"
 
 namespace {
 

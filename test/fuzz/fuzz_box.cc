@@ -2,7 +2,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 #include "test/support/random_space.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {

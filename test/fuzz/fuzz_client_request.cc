@@ -7,11 +7,11 @@
 #include <cstdint>
 #include <string_view>
 
-#include "lib/base/check.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/series.h"
-#include "lib/wire/client_request.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/series.h"
+#include "lib/common/wire/client_request.h"
+#include "lib/common/wire/codec.h"
 
 namespace {
 

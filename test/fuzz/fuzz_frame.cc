@@ -9,11 +9,11 @@
 #include <cstdint>
 #include <string_view>
 
-#include "lib/base/check.h"
-#include "lib/model/messages/messages.h"
-#include "lib/model/quorum.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/frame.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/messages/messages.h"
+#include "lib/common/model/quorum.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/frame.h"
 
 namespace {
 

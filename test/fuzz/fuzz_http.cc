@@ -5,12 +5,12 @@
 #include "cmd/httpgate/admission.h"
 #include "cmd/httpgate/command.h"
 #include "cmd/httpgate/json_lines.h"
-#include "lib/base/check.h"
 #include "lib/client/json/json.h"
 #include "lib/client/json/txn_json.h"
 #include "lib/client/scan/logic/instant_cursor.h"
 #include "lib/client/scan/logic/token.h"
-#include "lib/http/parser.h"
+#include "lib/common/base/check.h"
+#include "lib/common/http/parser.h"
 
 namespace {
 

@@ -11,8 +11,8 @@
 #include <cstdint>
 #include <cstring>
 
-#include "lib/base/bytes.h"
-#include "lib/base/check.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/check.h"
 #include "lib/store/journal/journal_format.h"
 #include "cmd/replpush/journal_reader.h"
 #include "lib/store/journal/recovery.h"

@@ -9,11 +9,11 @@
 #include <vector>
 
 #include "cmd/partc/formats/format.h"
-#include "lib/base/check.h"
-#include "lib/base/printable.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/printable.h"
 #include "lib/client/json/json.h"
-#include "lib/daemon/config_syntax.h"
-#include "lib/daemon/text_input.h"
+#include "lib/common/daemon/config_syntax.h"
+#include "lib/common/daemon/text_input.h"
 
 namespace {
 

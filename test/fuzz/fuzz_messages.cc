@@ -8,17 +8,17 @@
 #include <string_view>
 #include <type_traits>
 
-#include "lib/base/check.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/local.h"
-#include "lib/model/messages/md_messages.h"
-#include "lib/model/messages/messages.h"
-#include "lib/model/recovery.h"
-#include "lib/model/messages/txn_peer_messages.h"
-#include "lib/rpc/hello.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/local.h"
+#include "lib/common/model/messages/md_messages.h"
+#include "lib/common/model/messages/messages.h"
+#include "lib/common/model/recovery.h"
+#include "lib/common/model/messages/txn_peer_messages.h"
+#include "lib/common/rpc/hello.h"
 #include "lib/store/index/position_store.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/txn_get.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/txn_get.h"
 
 namespace {
 

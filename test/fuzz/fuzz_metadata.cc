@@ -8,10 +8,10 @@
 #include <string>
 #include <string_view>
 
-#include "lib/base/check.h"
-#include "lib/model/map/validate.h"
-#include "lib/wire/metadata_codec.h"
-#include "lib/wire/metadata_nodes.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/map/validate.h"
+#include "lib/common/wire/metadata_codec.h"
+#include "lib/common/wire/metadata_nodes.h"
 #include "test/support/encoding.h"
 
 namespace {

@@ -6,10 +6,10 @@
 #include <cstring>
 #include <string_view>
 
-#include "lib/base/check.h"
-#include "lib/model/map/operation.h"
-#include "lib/model/map/validate.h"
-#include "lib/wire/metadata_codec.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/map/operation.h"
+#include "lib/common/model/map/validate.h"
+#include "lib/common/wire/metadata_codec.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace cantle;

@@ -9,16 +9,16 @@
 #include <string>
 #include <string_view>
 
-#include "lib/base/bytes.h"
-#include "lib/base/check.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/check.h"
 #include "cmd/partd/wire/link_delay.h"
-#include "lib/model/messages/pipe.h"
-#include "lib/model/quorum.h"
-#include "lib/model/messages/quorum_snapshot.h"
-#include "lib/model/record.h"
+#include "lib/common/model/messages/pipe.h"
+#include "lib/common/model/quorum.h"
+#include "lib/common/model/messages/quorum_snapshot.h"
+#include "lib/common/model/record.h"
 #include "lib/store/index/rows.h"
-#include "lib/wire/block.h"
-#include "lib/wire/codec.h"
+#include "lib/common/wire/block.h"
+#include "lib/common/wire/codec.h"
 #include "cmd/partd/wire/pipe_batch.h"
 #include "cmd/partd/wire/pipe_block.h"
 

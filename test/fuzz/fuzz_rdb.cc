@@ -7,7 +7,7 @@
 #include "cmd/respgate/rdb/file_reader.h"
 #include "cmd/respgate/rdb/payload.h"
 #include "cmd/respgate/transfer/reply_reader.h"
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace {
 

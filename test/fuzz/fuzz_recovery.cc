@@ -10,8 +10,8 @@
 #include <cstdint>
 #include <string_view>
 
-#include "lib/base/check.h"
-#include "lib/coord/layout.h"
+#include "lib/common/base/check.h"
+#include "lib/common/coord/layout.h"
 #include "lib/control/coord/recovery_text.h"
 #include "cmd/zkctl/recover/logic/quorum_recovery.h"
 

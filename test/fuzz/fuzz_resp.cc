@@ -7,7 +7,7 @@
 #include "cmd/respgate/protocol/parser.h"
 #include "cmd/respgate/protocol/reply.h"
 #include "cmd/respgate/pubsub/message.h"
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 #include "test/support/page_store.h"
 
 namespace {

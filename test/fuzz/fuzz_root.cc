@@ -8,8 +8,8 @@
 #include <cstdint>
 #include <cstring>
 
-#include "lib/base/bytes.h"
-#include "lib/base/check.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/check.h"
 #include "lib/store/disk/root.h"
 #include "lib/store/index/content.h"
 #include "lib/store/index/divide.h"

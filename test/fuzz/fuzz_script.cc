@@ -4,7 +4,7 @@
 
 #include "cmd/respgate/script/library_index.h"
 #include "cmd/respgate/script/sandbox.h"
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace {
 

@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <string_view>
 
-#include "lib/base/check.h"
-#include "lib/wire/block.h"
+#include "lib/common/base/check.h"
+#include "lib/common/wire/block.h"
 #include "cmd/partd/wire/snapshot_file.h"
 
 namespace {

@@ -5,8 +5,8 @@
 #include <string_view>
 
 #include "cmd/splitter/split_plan.h"
-#include "lib/base/check.h"
-#include "lib/model/record.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/record.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace cantle;

@@ -6,13 +6,13 @@
 #include <string>
 #include <string_view>
 
-#include "lib/base/check.h"
-#include "lib/coord/layout.h"
+#include "lib/common/base/check.h"
+#include "lib/common/coord/layout.h"
 #include "lib/control/coord/recovery_text.h"
 #include "lib/control/coord/ring.h"
-#include "lib/io/address.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/map/table_config.h"
+#include "lib/common/io/address.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/map/table_config.h"
 
 namespace {
 

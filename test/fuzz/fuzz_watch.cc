@@ -1,7 +1,7 @@
 // Watch cursors and messages. A cursor is refused, or survives being written and read again.
-#include "lib/base/check.h"
 #include "lib/client/watch/logic/cursor.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/check.h"
+#include "lib/common/wire/codec.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace cantle;

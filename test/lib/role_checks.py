@@ -13,7 +13,7 @@ from rpc import answers, connect, plain
 
 # `reader` and `writer` have their role on the table orders; `other` is a writer of the table secret.
 PRINCIPALS = ["anonymous", "reader", "writer", "other", "operator", "server"]
-# Deliberately independent of lib/model/messages/methods.h.
+# Deliberately independent of lib/common/model/messages/methods.h.
 ALLOWED = {
     "anonymous reader writer other operator server": "gateway.ready",
     "reader writer server": "get scan watch txn.get",

@@ -2,7 +2,7 @@
 // at run time, so that one build tests all of them.
 #pragma once
 
-#include "lib/base/testing.h"
+#include "lib/common/base/testing.h"
 
 namespace cantle::mutants {
 

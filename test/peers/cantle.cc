@@ -1,12 +1,12 @@
 // cantle's protocol (cantle-protocol(7)).
 #include <algorithm>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 #include "lib/client/lanes.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/messages/txn_messages.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/frame.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/messages/txn_messages.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/frame.h"
 #include "test/peers/protocols.h"
 
 namespace cantle::peers {

@@ -11,7 +11,7 @@
 #include <memory>
 #include <utility>
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 #include "test/peers/protocols.h"
 
 namespace cantle::peers {

@@ -13,9 +13,9 @@
 #include <cstring>
 #include <map>
 
-#include "lib/base/bytes.h"
-#include "lib/base/random.h"
-#include "lib/model/record.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/record.h"
 
 namespace cantle::peers {
 namespace {

@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 #include "test/bench/bench.h"
 
 namespace cantle::peers {

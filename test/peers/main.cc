@@ -12,7 +12,7 @@
 #include <string>
 #include <string_view>
 
-#include "lib/model/record.h"
+#include "lib/common/model/record.h"
 #include "test/peers/catch_up.h"
 #include "test/peers/protocols.h"
 #include "test/peers/servers.h"

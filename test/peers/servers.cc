@@ -17,7 +17,7 @@
 #include <iterator>
 #include <map>
 
-#include "lib/model/key_mapping.h"
+#include "lib/common/model/key_mapping.h"
 #include "test/peers/protocols.h"
 
 namespace cantle::peers {

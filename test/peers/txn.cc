@@ -5,7 +5,7 @@
 #include <functional>
 #include <vector>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 #include "test/peers/protocols.h"
 #include "test/peers/servers.h"
 

@@ -8,7 +8,7 @@
 
 #include "lib/client/endpoints/endpoints.h"
 #include "lib/client/watch/watch.h"
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 #include "test/peers/protocols.h"
 #include "test/peers/servers.h"
 

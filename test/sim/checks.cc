@@ -2,7 +2,7 @@
 
 #include <set>
 
-#include "lib/coord/layout.h"
+#include "lib/common/coord/layout.h"
 #include "lib/control/proto/push/push_plan.h"
 #include "lib/store/index/direct_reader.h"
 #include "test/sim/daemons.h"

@@ -13,7 +13,7 @@
 
 #include "cmd/partd/config.h"
 #include "cmd/partd/engine/engine.h"
-#include "lib/model/ids.h"
+#include "lib/common/model/ids.h"
 #include "test/sim/coord.h"
 #include "test/sim/disk.h"
 #include "test/sim/executor.h"

@@ -28,7 +28,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "lib/coord/coord.h"
+#include "lib/common/coord/coord.h"
 #include "test/sim/process.h"
 
 namespace cantle::sim {

@@ -1,7 +1,7 @@
 // The service side: the leader, its followers, sessions and the service's own faults.
 #include <algorithm>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 #include "test/sim/coord.h"
 
 namespace cantle::sim {

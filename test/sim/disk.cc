@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cstring>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 #include "test/support/append_zeros.h"
 
 namespace cantle::sim {

@@ -16,8 +16,8 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/model/messages/client_messages.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/messages/client_messages.h"
 #include "test/sim/scheduler.h"
 
 namespace cantle::sim {

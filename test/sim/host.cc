@@ -1,6 +1,6 @@
 #include "test/sim/host.h"
 
-#include "lib/io/timer.h"
+#include "lib/common/io/timer.h"
 #include "test/sim/io/context.h"
 
 namespace cantle::sim {

@@ -11,7 +11,7 @@
 #include "lib/store/disk/data_dir.h"
 #include "lib/store/disk/live_page.h"
 #include "cmd/replpush/journal_reader.h"
-#include "lib/wire/block.h"
+#include "lib/common/wire/block.h"
 #include "test/sim/disk.h"
 #include "test/sim/executor.h"
 #include "test/sim/seeds.h"

@@ -7,7 +7,7 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "lib/base/log_observer.h"
+#include "lib/common/base/log_observer.h"
 #include "test/mutants/mutant.h"
 #include "test/sim/mutants.h"
 #include "test/sim/process.h"

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "lib/base/check.h"
-#include "lib/model/map/table_config.h"
-#include "lib/model/map/validate.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/map/validate.h"
 
 namespace cantle::sim {
 

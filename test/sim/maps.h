@@ -19,9 +19,9 @@
 #include <string>
 #include <vector>
 
-#include "lib/coord/layout.h"
-#include "lib/model/map/metadata.h"
-#include "lib/model/map/operation.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/model/map/metadata.h"
+#include "lib/common/model/map/operation.h"
 #include "test/sim/coord.h"
 #include "test/sim/metadata/md_rpc.h"
 

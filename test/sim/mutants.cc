@@ -11,8 +11,8 @@
 #include <cstring>
 #include <span>
 
-#include "lib/base/check.h"
-#include "lib/base/testing.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/testing.h"
 #include "test/sim/seeds.h"
 
 namespace cantle::sim {

@@ -4,7 +4,7 @@
 #include <typeinfo>
 #include <utility>
 
-#include "lib/io/conn.h"
+#include "lib/common/io/conn.h"
 #include "test/sim/rpc.h"
 
 namespace cantle::sim {

@@ -29,7 +29,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 #include "test/sim/io/bandwidth.h"
 #include "test/sim/process.h"
 

@@ -1,7 +1,7 @@
 #include "test/sim/operator.h"
 
-#include "lib/coord/layout.h"
-#include "lib/model/map/table_config.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/model/map/table_config.h"
 
 namespace cantle::sim {
 

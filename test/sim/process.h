@@ -25,7 +25,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 #include "test/sim/scheduler.h"
 
 namespace cantle::sim {

@@ -12,7 +12,7 @@
 
 #include "cmd/mdserver/meta/logic/move_batch.h"
 #include "cmd/routegen/logic/watch.h"
-#include "lib/coord/layout.h"
+#include "lib/common/coord/layout.h"
 #include "test/sim/coord.h"
 
 namespace cantle::sim {

@@ -2,7 +2,7 @@
 // is a std::string with the encoded result.
 #pragma once
 
-#include "lib/wire/codec.h"
+#include "lib/common/wire/codec.h"
 #include "test/sim/network.h"
 
 namespace cantle::sim {

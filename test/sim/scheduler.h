@@ -22,8 +22,8 @@
 #include <type_traits>
 #include <vector>
 
-#include "lib/base/random.h"
-#include "lib/base/time.h"
+#include "lib/common/base/random.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::sim {
 

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::sim {
 namespace {

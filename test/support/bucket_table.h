@@ -3,9 +3,9 @@
 
 #include <memory>
 
-#include "lib/base/check.h"
-#include "lib/model/map/buckets.h"
-#include "lib/model/map/operation.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/map/buckets.h"
+#include "lib/common/model/map/operation.h"
 
 namespace cantle::test {
 

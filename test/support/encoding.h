@@ -6,8 +6,8 @@
 #include <string>
 #include <utility>
 
-#include "lib/wire/block.h"
-#include "lib/wire/metadata_codec.h"
+#include "lib/common/wire/block.h"
+#include "lib/common/wire/metadata_codec.h"
 
 namespace cantle::wire {
 

@@ -5,8 +5,8 @@
 #include <map>
 #include <set>
 
-#include "lib/base/bytes.h"
-#include "lib/base/check.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/check.h"
 #include "test/support/linear_search.h"
 
 namespace cantle::linear {

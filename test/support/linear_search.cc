@@ -8,7 +8,7 @@
 #include <tuple>
 #include <unordered_set>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::linear {
 namespace {

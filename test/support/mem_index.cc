@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 #include "lib/store/index/checked_index.h"
 #include "lib/store/index/runs/run_index.h"
 

@@ -8,8 +8,8 @@
 
 #include "cmd/respgate/data/value.h"
 #include "cmd/respgate/tree/page_cache.h"
-#include "lib/base/check.h"
-#include "lib/model/key_mapping.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/key_mapping.h"
 
 namespace cantle::respgate {
 

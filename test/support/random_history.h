@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 #include "test/support/linear.h"
 
 namespace cantle::linear {

@@ -5,8 +5,8 @@
 #include <cfloat>
 #include <cmath>
 
-#include "lib/base/random.h"
-#include "lib/model/space/box.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/space/box.h"
 
 namespace cantle::test {
 

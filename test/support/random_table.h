@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/check.h"
-#include "lib/model/map/operation.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/map/operation.h"
 
 namespace cantle::test {
 

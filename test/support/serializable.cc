@@ -6,7 +6,7 @@
 #include <set>
 #include <utility>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::serializable {
 namespace {

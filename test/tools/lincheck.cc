@@ -32,7 +32,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 #include "lib/client/json/json.h"
 #include "test/support/linear.h"
 

@@ -1,7 +1,7 @@
 // Prints each declared RPC method as a line of JSON, for the tests that cover all of them.
 #include <iostream>
 
-#include "lib/model/messages/method.h"
+#include "lib/common/model/messages/method.h"
 
 int main() {
   using namespace cantle::model;

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 #include "cmd/mdserver/meta/queue_reset.h"
 #include "lib/control/task/task_session.h"
 #include "lib/control/meta/config_ops.h"
-#include "lib/model/map/redis_format.h"
+#include "lib/common/model/map/redis_format.h"
 
 namespace cantle::meta {
 

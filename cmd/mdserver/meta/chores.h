@@ -23,7 +23,7 @@
 #include "cmd/mdserver/meta/move_runner.h"
 #include "cmd/mdserver/meta/op_runner.h"
 #include "cmd/mdserver/meta/table_agent.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 #include "lib/control/task/task.h"
 
 namespace cantle::meta {

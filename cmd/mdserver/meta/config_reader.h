@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "cmd/mdserver/meta/host.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 #include "lib/control/proto/metadata/metadata_types.h"
 
 namespace cantle::meta {

@@ -15,7 +15,7 @@
 #include <string>
 
 #include "cmd/mdserver/meta/host.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::meta {
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "cmd/mdserver/meta/host.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::meta {
 

@@ -1,7 +1,7 @@
 #include "cmd/mdserver/meta/format_gate.h"
 
 #include "cmd/mdserver/meta/hint.h"
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 
 namespace cantle::meta {
 namespace {

@@ -12,9 +12,9 @@
 #include <functional>
 #include <set>
 
-#include "lib/base/lifetime.h"
-#include "lib/coord/format_survey.h"
-#include "lib/coord/timers.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/coord/format_survey.h"
+#include "lib/common/coord/timers.h"
 
 namespace cantle::meta {
 

@@ -1,6 +1,6 @@
 #include "cmd/mdserver/meta/group_runner.h"
 
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 #include "lib/control/route/group.h"
 
 namespace cantle::meta {

@@ -4,8 +4,8 @@
 #include <functional>
 #include <utility>
 
-#include "lib/base/lifetime.h"
-#include "lib/coord/coord.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/coord/coord.h"
 
 namespace cantle::meta {
 

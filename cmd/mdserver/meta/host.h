@@ -7,16 +7,16 @@
 #include <set>
 #include <string>
 
-#include "lib/base/random.h"
-#include "lib/base/result.h"
-#include "lib/base/time.h"
-#include "lib/coord/coord.h"
-#include "lib/coord/layout.h"
-#include "lib/coord/timers.h"
+#include "lib/common/base/random.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/coord/timers.h"
 #include "lib/control/meta/file_store.h"
-#include "lib/model/messages/md_messages.h"
-#include "lib/model/messages/messages.h"
-#include "lib/model/messages/storage_messages.h"
+#include "lib/common/model/messages/md_messages.h"
+#include "lib/common/model/messages/messages.h"
+#include "lib/common/model/messages/storage_messages.h"
 
 namespace cantle::meta {
 

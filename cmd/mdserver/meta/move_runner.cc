@@ -4,7 +4,7 @@
 #include <set>
 
 #include "cmd/mdserver/meta/op_runner.h"
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 #include "lib/control/coord/governments.h"
 #include "lib/control/proto/reshape/replace_driver.h"
 

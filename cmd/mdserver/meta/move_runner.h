@@ -14,7 +14,7 @@
 
 #include "cmd/mdserver/meta/logic/move_batch.h"
 #include "cmd/mdserver/meta/table_agent.h"
-#include "lib/coord/watch_set.h"
+#include "lib/common/coord/watch_set.h"
 
 namespace cantle::meta {
 

@@ -14,11 +14,11 @@
 #include <vector>
 
 #include "cmd/mdserver/meta/host.h"
-#include "lib/base/lifetime.h"
-#include "lib/coord/coord.h"
-#include "lib/coord/directory_cache.h"
-#include "lib/coord/layout.h"
-#include "lib/coord/timers.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/coord/directory_cache.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/coord/timers.h"
 
 namespace cantle::meta {
 

@@ -1,6 +1,6 @@
 #include "cmd/mdserver/meta/op_runner.h"
 
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 #include "lib/control/coord/governments.h"
 
 namespace cantle::meta {

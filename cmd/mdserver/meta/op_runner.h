@@ -16,7 +16,7 @@
 #include <string>
 
 #include "cmd/mdserver/meta/table_agent.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 #include "lib/control/task/task.h"
 #include "lib/control/proto/reshape/drivers.h"
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lib/coord/layout.h"
+#include "lib/common/coord/layout.h"
 
 namespace cantle::coord {
 

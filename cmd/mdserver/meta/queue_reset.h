@@ -2,7 +2,7 @@
 // negative numbers. Only recreating the parent resets the counter.
 #pragma once
 
-#include "lib/coord/coord.h"
+#include "lib/common/coord/coord.h"
 
 namespace cantle::coord {
 

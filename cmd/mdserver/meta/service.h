@@ -21,7 +21,7 @@
 
 #include "cmd/mdserver/meta/drop_pruner.h"
 #include "cmd/mdserver/meta/table_agent.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 #include "lib/control/model/md_restore.h"
 
 namespace cantle::meta {

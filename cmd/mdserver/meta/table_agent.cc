@@ -1,6 +1,6 @@
 #include "cmd/mdserver/meta/table_agent.h"
 
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 
 namespace cantle::meta {
 

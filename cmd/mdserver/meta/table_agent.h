@@ -27,7 +27,7 @@
 #include "cmd/mdserver/meta/logic/metadata_commit.h"
 #include "cmd/mdserver/meta/logic/metadata_member.h"
 #include "cmd/mdserver/meta/table_replica.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::meta {
 

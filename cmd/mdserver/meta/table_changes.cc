@@ -1,12 +1,12 @@
 // The changes a table's agent proposes: performs what proto::MetadataCommit decides.
 #include <algorithm>
 
-#include "lib/base/integer.h"
-#include "lib/base/log.h"
+#include "lib/common/base/integer.h"
+#include "lib/common/base/log.h"
 #include "lib/control/meta/config_ops.h"
 #include "cmd/mdserver/meta/table_agent.h"
-#include "lib/model/map/validate.h"
-#include "lib/model/timeline.h"
+#include "lib/common/model/map/validate.h"
+#include "lib/common/model/timeline.h"
 
 namespace cantle::meta {
 

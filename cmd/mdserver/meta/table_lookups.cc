@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "cmd/mdserver/meta/table_agent.h"
-#include "lib/model/key_mapping.h"
+#include "lib/common/model/key_mapping.h"
 
 namespace cantle::meta {
 

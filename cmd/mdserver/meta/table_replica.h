@@ -19,7 +19,7 @@
 #include "cmd/mdserver/meta/fetch_job.h"
 #include "cmd/mdserver/meta/host.h"
 #include "cmd/mdserver/meta/logic/metadata_replica.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::meta {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "cmd/partc/backup/time_text.h"
-#include "lib/base/printable.h"
+#include "lib/common/base/printable.h"
 
 namespace cantle::backup {
 namespace {

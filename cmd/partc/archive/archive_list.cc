@@ -6,7 +6,7 @@
 #include "cmd/partc/backup/table_backup.h"
 #include "cmd/partc/backup/time_text.h"
 #include "cmd/partc/redis/key_audit.h"
-#include "lib/model/map/redis_format.h"
+#include "lib/common/model/map/redis_format.h"
 
 namespace cantle::backup {
 namespace {

@@ -8,9 +8,9 @@
 #include "cmd/partc/backup/follower.h"
 #include "cmd/partc/backup/table_backup.h"
 #include "cmd/partc/backup/time_text.h"
-#include "lib/base/backoff.h"
-#include "lib/daemon/period.h"
-#include "lib/io/loop.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/daemon/period.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::backup {
 namespace {

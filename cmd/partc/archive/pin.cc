@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::backup {
 

@@ -6,8 +6,8 @@
 #include "cmd/partc/archive/pin.h"
 #include "cmd/partc/archive/table_state.h"
 #include "cmd/partc/backup/ranges/range_writer.h"
-#include "lib/base/random.h"
-#include "lib/model/map/table_config.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/map/table_config.h"
 
 namespace cantle::backup {
 namespace {

@@ -4,8 +4,8 @@
 #include <set>
 
 #include "cmd/partc/archive/archive.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/map/redis_format.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/map/redis_format.h"
 #include "lib/redis/field_ttls.h"
 #include "lib/redis/head.h"
 

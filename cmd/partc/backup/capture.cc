@@ -6,10 +6,10 @@
 
 #include "cmd/partc/backup/logic/omission.h"
 #include "cmd/partc/backup/logic/positions.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/restore_marker.h"
+#include "lib/common/model/timeline.h"
 #include "lib/control/cluster/rebalancer.h"
-#include "lib/io/loop.h"
-#include "lib/model/restore_marker.h"
-#include "lib/model/timeline.h"
 
 namespace cantle::backup {
 

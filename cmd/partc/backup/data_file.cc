@@ -2,11 +2,11 @@
 
 #include <zstd.h>
 
-#include "lib/base/bytes.h"
-#include "lib/base/check.h"
-#include "lib/model/expiry.h"
-#include "lib/model/far_expiry.h"
-#include "lib/wire/msgpack.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/far_expiry.h"
+#include "lib/common/wire/msgpack.h"
 
 namespace cantle::backup {
 namespace {

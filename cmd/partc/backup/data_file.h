@@ -9,8 +9,8 @@
 #include <string_view>
 
 #include "cmd/partc/backup/manifest.h"
+#include "lib/common/model/record.h"
 #include "lib/control/copy/record_stream.h"
-#include "lib/model/record.h"
 
 namespace cantle::backup {
 

@@ -4,7 +4,7 @@
 
 #include "cmd/partc/backup/ranges/range_reader.h"
 #include "cmd/partc/backup/segment.h"
-#include "lib/base/integer.h"
+#include "lib/common/base/integer.h"
 
 namespace cantle::backup {
 

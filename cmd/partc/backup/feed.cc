@@ -3,9 +3,9 @@
 #include <utility>
 
 #include "cmd/partc/backup/logic/positions.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/space/point.h"
-#include "lib/model/timeline.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/space/point.h"
+#include "lib/common/model/timeline.h"
 
 namespace cantle::backup {
 

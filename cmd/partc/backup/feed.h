@@ -5,7 +5,7 @@
 #include "lib/client/client.h"
 #include "lib/client/watch/logic/cursor.h"
 #include "lib/client/watch/watch.h"
-#include "lib/model/messages/mark_messages.h"
+#include "lib/common/model/messages/mark_messages.h"
 
 namespace cantle::backup {
 

@@ -4,8 +4,8 @@
 
 #include "cmd/partc/storage/location.h"
 #include "cmd/partc/tool.h"
-#include "lib/base/integer.h"
-#include "lib/daemon/duration.h"
+#include "lib/common/base/integer.h"
+#include "lib/common/daemon/duration.h"
 
 namespace cantle::backup {
 

@@ -3,12 +3,12 @@
 #include <algorithm>
 
 #include "cmd/partc/backup/logic/omission.h"
-#include "lib/base/backoff.h"
-#include "lib/base/printable.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/timeline.h"
 #include "lib/control/cluster/rebalancer.h"
-#include "lib/daemon/duration.h"
-#include "lib/io/loop.h"
-#include "lib/model/timeline.h"
 
 namespace cantle::backup {
 

@@ -2,15 +2,15 @@
 
 #include <algorithm>
 
-#include "lib/base/bytes.h"
-#include "lib/base/integer.h"
-#include "lib/base/printable.h"
-#include "lib/base/text.h"
-#include "lib/coord/layout.h"
-#include "lib/model/map/operation.h"
-#include "lib/model/map/table_config.h"
-#include "lib/model/map/table_options.h"
-#include "lib/model/record.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/integer.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/base/text.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/model/map/operation.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/map/table_options.h"
+#include "lib/common/model/record.h"
 
 namespace cantle::backup {
 namespace {

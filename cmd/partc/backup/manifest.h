@@ -6,8 +6,8 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/model/map/metadata.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/map/metadata.h"
 
 namespace cantle::backup {
 

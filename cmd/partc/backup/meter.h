@@ -6,7 +6,7 @@
 #include <string>
 
 #include "cmd/partc/stream.h"
-#include "lib/daemon/interrupt.h"
+#include "lib/common/daemon/interrupt.h"
 
 namespace cantle::backup {
 

@@ -2,8 +2,8 @@
 
 #include <sys/statvfs.h>
 
-#include "lib/base/bytes.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::backup {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "cmd/partc/storage/local_files.h"
 #include "lib/client/scan/logic/page_store.h"
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::backup {
 

@@ -12,12 +12,12 @@
 #include "cmd/partc/bulk/pages.h"
 #include "cmd/partc/catalog.h"
 #include "cmd/partc/redis/key_audit.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/restore_marker.h"
 #include "lib/control/copy/redis_table.h"
 #include "lib/control/copy/roles.h"
 #include "lib/control/copy/table_fill.h"
-#include "lib/daemon/duration.h"
-#include "lib/io/loop.h"
-#include "lib/model/restore_marker.h"
 #include "lib/redis/presence.h"
 
 namespace cantle::backup {

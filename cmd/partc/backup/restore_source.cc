@@ -8,7 +8,7 @@
 #include "cmd/partc/archive/pin.h"
 #include "cmd/partc/backup/restore_time.h"
 #include "cmd/partc/backup/time_text.h"
-#include "lib/base/printable.h"
+#include "lib/common/base/printable.h"
 #include "lib/control/route/group.h"
 
 namespace cantle::backup {

@@ -7,9 +7,9 @@
 #include "cmd/partc/backup/ranges/journal_replay.h"
 #include "cmd/partc/backup/time_text.h"
 #include "lib/client/marker.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/io/loop.h"
 #include "lib/control/cluster/rebalancer.h"
-#include "lib/daemon/duration.h"
-#include "lib/io/loop.h"
 
 namespace cantle::backup {
 namespace {

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "lib/base/bytes.h"
-#include "lib/model/map/table_config.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::backup {
 namespace {

@@ -5,7 +5,7 @@
 #include <map>
 
 #include "cmd/partc/backup/data_file.h"
-#include "lib/model/fields.h"
+#include "lib/common/model/fields.h"
 
 namespace cantle::backup {
 

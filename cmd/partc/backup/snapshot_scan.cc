@@ -4,7 +4,7 @@
 
 #include "cmd/partc/tool.h"
 #include "lib/client/transport/hedge.h"
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::backup {
 

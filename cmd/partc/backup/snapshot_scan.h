@@ -9,8 +9,8 @@
 #include "cmd/partc/backup/page_spool.h"
 #include "lib/client/client.h"
 #include "lib/client/scan/read_ahead.h"
+#include "lib/common/model/key_mapping.h"
 #include "lib/control/copy/record_stream.h"
-#include "lib/model/key_mapping.h"
 
 namespace cantle::backup {
 

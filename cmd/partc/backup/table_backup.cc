@@ -2,9 +2,9 @@
 
 #include "cmd/partc/backup/meter.h"
 #include "cmd/partc/backup/table_reader.h"
+#include "lib/common/model/default_levels.h"
+#include "lib/common/model/timeline.h"
 #include "lib/control/copy/redis_table.h"
-#include "lib/model/default_levels.h"
-#include "lib/model/timeline.h"
 
 namespace cantle::backup {
 

@@ -5,10 +5,10 @@
 
 #include "lib/client/transport/connections.h"
 #include "lib/client/transport/hedge.h"
-#include "lib/io/loop.h"
-#include "lib/model/messages/mark_messages.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/messages/mark_messages.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::backup {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "cmd/partc/backup/commands.h"
 #include "cmd/partc/backup/manifest.h"
-#include "lib/model/map/operation.h"
+#include "lib/common/model/map/operation.h"
 
 namespace cantle::backup {
 

@@ -7,8 +7,8 @@
 #include <algorithm>
 #include <optional>
 
-#include "lib/base/duration_text.h"
-#include "lib/base/printable.h"
+#include "lib/common/base/duration_text.h"
+#include "lib/common/base/printable.h"
 
 namespace cantle::backup {
 namespace {

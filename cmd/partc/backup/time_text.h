@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 
 namespace cantle::backup {
 

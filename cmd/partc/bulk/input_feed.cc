@@ -10,8 +10,8 @@
 #include <mutex>
 #include <thread>
 
-#include "lib/base/lifetime.h"
-#include "lib/io/loop.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::client {
 

@@ -17,8 +17,8 @@
 #include <vector>
 
 #include "cmd/partc/formats/format.h"
-#include "lib/base/result.h"
-#include "lib/daemon/text_input.h"
+#include "lib/common/base/result.h"
+#include "lib/common/daemon/text_input.h"
 
 namespace cantle::io {
 class Loop;

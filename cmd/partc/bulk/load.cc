@@ -4,9 +4,9 @@
 #include <iterator>
 #include <utility>
 
-#include "lib/base/bytes.h"
-#include "lib/io/loop.h"
-#include "lib/model/key_mapping.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/key_mapping.h"
 
 namespace cantle::client {
 

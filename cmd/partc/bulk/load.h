@@ -21,8 +21,8 @@
 #include "cmd/partc/bulk/input_feed.h"
 #include "cmd/partc/bulk/stats.h"
 #include "cmd/partc/bulk/write_queue.h"
-#include "lib/base/lifetime.h"
-#include "lib/base/transfer.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/base/transfer.h"
 #include "lib/client/client.h"
 
 namespace cantle::client {

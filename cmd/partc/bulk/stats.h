@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <functional>
 
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::client {
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "lib/client/await.h"
-#include "lib/model/map/redis_format.h"
+#include "lib/common/model/map/redis_format.h"
 
 namespace cantle::partc {
 

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "cmd/partc/bulk/load.h"
-#include "lib/io/timer.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::partc {
 

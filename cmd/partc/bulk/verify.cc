@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
-#include "lib/base/backoff.h"
+#include "lib/common/base/backoff.h"
 #include "lib/client/await.h"
-#include "lib/model/expiry.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::client {
 

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "cmd/partc/formats/format.h"
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 #include "lib/client/client.h"
 
 namespace cantle::client {

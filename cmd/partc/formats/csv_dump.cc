@@ -4,10 +4,10 @@
 
 #include <algorithm>
 
-#include "lib/base/text.h"
-#include "lib/base/utf8.h"
 #include "lib/client/json/json.h"
-#include "lib/daemon/json.h"
+#include "lib/common/base/text.h"
+#include "lib/common/base/utf8.h"
+#include "lib/common/daemon/json.h"
 
 namespace cantle::client {
 namespace {

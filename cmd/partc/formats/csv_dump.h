@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "cmd/partc/formats/format_row.h"
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 
 namespace cantle::client {
 

@@ -4,16 +4,16 @@
 
 #include "cmd/partc/formats/csv_dump.h"
 #include "cmd/partc/formats/input_point.h"
-#include "lib/base/check.h"
-#include "lib/base/printable.h"
-#include "lib/base/text.h"
-#include "lib/base/utf8.h"
 #include "lib/client/json/json.h"
-#include "lib/daemon/json.h"
-#include "lib/model/expiry.h"
-#include "lib/model/far_expiry.h"
-#include "lib/model/series.h"
-#include "lib/model/space/point.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/base/text.h"
+#include "lib/common/base/utf8.h"
+#include "lib/common/daemon/json.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/far_expiry.h"
+#include "lib/common/model/series.h"
+#include "lib/common/model/space/point.h"
 
 namespace cantle::client {
 

@@ -33,8 +33,8 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/model/record.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/record.h"
 
 namespace cantle::client {
 

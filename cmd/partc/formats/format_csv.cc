@@ -9,10 +9,10 @@
 #include "cmd/partc/formats/csv_dump.h"
 #include "cmd/partc/formats/format_row.h"
 #include "cmd/partc/formats/input_point.h"
-#include "lib/base/integer.h"
-#include "lib/base/printable.h"
-#include "lib/base/text.h"
-#include "lib/base/utf8.h"
+#include "lib/common/base/integer.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/base/text.h"
+#include "lib/common/base/utf8.h"
 
 namespace cantle::client {
 namespace {

@@ -1,7 +1,7 @@
 #include <strings.h>
 
 #include "cmd/partc/formats/format.h"
-#include "lib/base/text.h"
+#include "lib/common/base/text.h"
 
 namespace cantle::client {
 namespace {

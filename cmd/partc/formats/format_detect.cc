@@ -9,8 +9,8 @@
 #include "cmd/partc/formats/format.h"
 #include "cmd/partc/formats/scan_row.h"
 #include "cmd/partc/formats/tsv_header.h"
-#include "lib/base/printable.h"
-#include "lib/base/text.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/base/text.h"
 
 namespace cantle::client {
 namespace {

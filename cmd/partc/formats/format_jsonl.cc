@@ -4,9 +4,9 @@
 
 #include "cmd/partc/formats/format.h"
 #include "cmd/partc/formats/json_record.h"
-#include "lib/base/printable.h"
-#include "lib/base/text.h"
-#include "lib/base/utf8.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/base/text.h"
+#include "lib/common/base/utf8.h"
 
 namespace cantle::client {
 namespace {

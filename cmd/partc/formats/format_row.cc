@@ -1,7 +1,7 @@
 #include "cmd/partc/formats/format_row.h"
 
-#include "lib/base/check.h"
-#include "lib/base/text.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/text.h"
 
 namespace cantle::client {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "cmd/partc/formats/format.h"
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 
 namespace cantle::client {
 

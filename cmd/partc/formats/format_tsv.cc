@@ -5,9 +5,9 @@
 
 #include "cmd/partc/formats/format_row.h"
 #include "cmd/partc/formats/scan_row.h"
-#include "lib/base/printable.h"
-#include "lib/base/text.h"
-#include "lib/base/utf8.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/base/text.h"
+#include "lib/common/base/utf8.h"
 
 namespace cantle::client {
 

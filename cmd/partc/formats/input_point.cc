@@ -6,10 +6,10 @@
 #include <sstream>
 
 #include "cmd/partc/formats/json_record.h"
-#include "lib/base/printable.h"
-#include "lib/base/text.h"
 #include "lib/client/json/json.h"
-#include "lib/model/space/point.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/base/text.h"
+#include "lib/common/model/space/point.h"
 
 namespace cantle::client {
 namespace {

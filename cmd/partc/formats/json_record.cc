@@ -5,12 +5,12 @@
 #include <vector>
 
 #include "cmd/partc/formats/input_point.h"
-#include "lib/base/bytes.h"
-#include "lib/base/integer.h"
-#include "lib/base/printable.h"
-#include "lib/base/utf8.h"
 #include "lib/client/json/errors.h"
 #include "lib/client/json/json.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/integer.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/base/utf8.h"
 
 namespace cantle::client {
 namespace {

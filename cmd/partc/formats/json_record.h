@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "cmd/partc/formats/format.h"
-#include "lib/base/result.h"
 #include "lib/client/json/json.h"
+#include "lib/common/base/result.h"
 
 namespace cantle::client {
 

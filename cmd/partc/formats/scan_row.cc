@@ -3,11 +3,11 @@
 #include <algorithm>
 
 #include "cmd/partc/formats/format.h"
-#include "lib/base/bytes.h"
-#include "lib/base/text.h"
-#include "lib/model/far_expiry.h"
-#include "lib/model/series.h"
-#include "lib/model/version.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/text.h"
+#include "lib/common/model/far_expiry.h"
+#include "lib/common/model/series.h"
+#include "lib/common/model/version.h"
 
 namespace cantle::client {
 

@@ -5,7 +5,7 @@
 #include <cctype>
 #include <string_view>
 
-#include "lib/base/text.h"
+#include "lib/common/base/text.h"
 
 namespace cantle::client {
 namespace {

@@ -15,9 +15,9 @@
 #include <map>
 #include <set>
 
-#include "lib/base/printable.h"
-#include "lib/daemon/process/child.h"
-#include "lib/io/init_process.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/daemon/process/child.h"
+#include "lib/common/io/init_process.h"
 
 namespace cantle::partc {
 namespace {

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 
 namespace cantle::partc {
 

@@ -9,14 +9,14 @@
 
 #include "cmd/partc/lock/command_tree.h"
 #include "cmd/partc/points.h"
-#include "lib/base/lifetime.h"
-#include "lib/base/printable.h"
 #include "lib/client/await.h"
 #include "lib/client/json/txn_json.h"
 #include "lib/client/lock/lock.h"
-#include "lib/daemon/duration.h"
-#include "lib/io/loop.h"
-#include "lib/io/signal.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/signal.h"
 
 namespace cantle::partc {
 namespace {

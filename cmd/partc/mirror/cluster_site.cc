@@ -3,12 +3,12 @@
 #include <csignal>
 
 #include "cmd/partc/catalog.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/tls.h"
+#include "lib/common/model/fence.h"
+#include "lib/common/model/restore_marker.h"
 #include "lib/control/cluster/rebalancer.h"
 #include "lib/control/copy/roles.h"
-#include "lib/io/loop.h"
-#include "lib/io/tls.h"
-#include "lib/model/fence.h"
-#include "lib/model/restore_marker.h"
 
 namespace cantle::mirror {
 

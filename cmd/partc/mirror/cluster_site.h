@@ -4,8 +4,8 @@
 #include "cmd/partc/mirror/state.h"
 #include "cmd/partc/tool.h"
 #include "lib/client/marker.h"
+#include "lib/common/io/signal.h"
 #include "lib/control/cluster/timelines.h"
-#include "lib/io/signal.h"
 
 namespace cantle::mirror {
 

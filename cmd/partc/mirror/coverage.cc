@@ -4,7 +4,7 @@
 
 #include "cmd/partc/backup/logic/omission.h"
 #include "cmd/partc/mirror/logic/table_rule.h"
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 
 namespace cantle::mirror {
 

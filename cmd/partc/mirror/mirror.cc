@@ -2,11 +2,11 @@
 
 #include "cmd/partc/mirror/steps.h"
 #include "cmd/partc/storage/location.h"
-#include "lib/base/ownership.h"
+#include "lib/common/base/ownership.h"
+#include "lib/common/daemon/duration.h"
 #include "lib/control/cluster/rebalancer.h"
 #include "lib/control/copy/redis_table.h"
 #include "lib/control/copy/roles.h"
-#include "lib/daemon/duration.h"
 
 namespace cantle::mirror {
 namespace {

@@ -5,7 +5,7 @@
 #include <cerrno>
 
 #include "cmd/partc/backup/segment_file.h"
-#include "lib/daemon/output_file.h"
+#include "lib/common/daemon/output_file.h"
 
 namespace cantle::mirror {
 namespace {

@@ -5,7 +5,7 @@
 #include "cmd/partc/backup/files.h"
 #include "cmd/partc/backup/segment.h"
 #include "cmd/partc/mirror/state.h"
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::mirror {
 

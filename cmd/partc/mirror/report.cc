@@ -5,7 +5,7 @@
 #include "cmd/partc/backup/time_text.h"
 #include "cmd/partc/mirror/coverage.h"
 #include "cmd/partc/mirror/logic/table_rule.h"
-#include "lib/daemon/json.h"
+#include "lib/common/daemon/json.h"
 
 namespace cantle::mirror {
 namespace {

@@ -4,11 +4,11 @@
 #include "cmd/partc/backup/target.h"
 #include "cmd/partc/mirror/coverage.h"
 #include "cmd/partc/mirror/table_sync.h"
+#include "lib/common/model/map/redis_format.h"
+#include "lib/common/model/map/table_options.h"
+#include "lib/common/model/restore_marker.h"
 #include "lib/control/cluster/rebalancer.h"
 #include "lib/control/copy/batch_writer.h"
-#include "lib/model/map/redis_format.h"
-#include "lib/model/map/table_options.h"
-#include "lib/model/restore_marker.h"
 
 namespace cantle::mirror {
 

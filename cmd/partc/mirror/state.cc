@@ -5,9 +5,9 @@
 #include <sstream>
 
 #include "cmd/partc/backup/manifest.h"
-#include "lib/base/bytes.h"
-#include "lib/base/text.h"
-#include "lib/coord/layout.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/text.h"
+#include "lib/common/coord/layout.h"
 
 namespace cantle::mirror {
 namespace {

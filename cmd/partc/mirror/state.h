@@ -6,7 +6,7 @@
 #include <string>
 
 #include "cmd/partc/mirror/logic/plan.h"
-#include "lib/model/ids.h"
+#include "lib/common/model/ids.h"
 
 namespace cantle::mirror {
 

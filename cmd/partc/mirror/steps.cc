@@ -7,9 +7,9 @@
 #include "cmd/partc/backup/time_text.h"
 #include "cmd/partc/mirror/coverage.h"
 #include "cmd/partc/mirror/table_sync.h"
+#include "lib/common/model/fence.h"
+#include "lib/common/model/restore_marker.h"
 #include "lib/control/copy/redis_table.h"
-#include "lib/model/fence.h"
-#include "lib/model/restore_marker.h"
 
 namespace cantle::mirror {
 

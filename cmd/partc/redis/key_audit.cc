@@ -4,7 +4,7 @@
 #include <set>
 
 #include "cmd/partc/storage/local_files.h"
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 #include "lib/control/copy/redis_table.h"
 #include "lib/redis/head.h"
 #include "lib/redis/page_records.h"

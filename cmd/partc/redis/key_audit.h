@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "cmd/partc/backup/change_set.h"
-#include "lib/model/key_mapping.h"
+#include "lib/common/model/key_mapping.h"
 #include "lib/redis/page.h"
 
 namespace cantle::partc {

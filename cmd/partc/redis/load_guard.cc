@@ -4,8 +4,8 @@
 
 #include "cmd/partc/redis/tree_walk.h"
 #include "cmd/partc/tool.h"
-#include "lib/base/bytes.h"
-#include "lib/daemon/memory_check.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/daemon/memory_check.h"
 #include "lib/redis/field_ttls.h"
 #include "lib/redis/head.h"
 #include "lib/redis/keys.h"

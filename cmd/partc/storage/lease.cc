@@ -9,8 +9,8 @@
 #include <filesystem>
 #include <optional>
 
-#include "lib/base/bytes.h"
-#include "lib/base/random.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::storage {
 namespace {

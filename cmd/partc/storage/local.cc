@@ -7,7 +7,7 @@
 
 #include "cmd/partc/storage/faults.h"
 #include "cmd/partc/storage/storage.h"
-#include "lib/daemon/output_file.h"
+#include "lib/common/daemon/output_file.h"
 
 namespace cantle::storage {
 namespace {

@@ -11,7 +11,7 @@
 #include <cstdlib>
 #include <filesystem>
 
-#include "lib/daemon/output_file.h"
+#include "lib/common/daemon/output_file.h"
 
 namespace cantle::storage {
 namespace {

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 
 namespace cantle::storage {
 

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "cmd/partc/storage/rclone_process.h"
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::storage {
 namespace {

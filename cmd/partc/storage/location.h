@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 
 namespace cantle::storage {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
-#include "lib/base/printable.h"
-#include "lib/base/text.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/base/text.h"
 
 namespace cantle::storage {
 

@@ -9,8 +9,8 @@
 #include <optional>
 
 #include "cmd/partc/storage/rclone_log.h"
-#include "lib/daemon/process/child.h"
-#include "lib/io/loop.h"
+#include "lib/common/daemon/process/child.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::storage {
 namespace {

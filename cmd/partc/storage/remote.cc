@@ -14,10 +14,10 @@
 #include "cmd/partc/storage/lease.h"
 #include "cmd/partc/storage/rclone_log.h"
 #include "cmd/partc/storage/rclone_process.h"
-#include "lib/base/backoff.h"
-#include "lib/base/integer.h"
-#include "lib/base/text.h"
-#include "lib/io/loop.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/integer.h"
+#include "lib/common/base/text.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::storage {
 namespace {

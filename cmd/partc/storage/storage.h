@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "cmd/partc/storage/local_files.h"
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::io {
 class Loop;

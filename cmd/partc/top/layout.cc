@@ -4,7 +4,7 @@
 #include <array>
 #include <string_view>
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 
 namespace cantle::partc {
 namespace {

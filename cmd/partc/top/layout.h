@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/daemon/output.h"
+#include "lib/common/daemon/output.h"
 
 namespace cantle::partc {
 

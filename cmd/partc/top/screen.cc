@@ -11,8 +11,8 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/daemon/descriptor.h"
-#include "lib/io/init_process.h"
+#include "lib/common/daemon/descriptor.h"
+#include "lib/common/io/init_process.h"
 
 namespace cantle::partc {
 namespace {

@@ -12,8 +12,8 @@
 #include <map>
 #include <string>
 
-#include "lib/base/result.h"
-#include "lib/io/timer.h"
+#include "lib/common/base/result.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::partc {
 

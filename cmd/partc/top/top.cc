@@ -10,11 +10,11 @@
 #include "cmd/partc/top/layout.h"
 #include "cmd/partc/top/rates.h"
 #include "cmd/partc/top/screen.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/output_stream.h"
-#include "lib/io/loop.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/output_stream.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partc {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "cmd/partd/admission/logic/memory_plan.h"
-#include "lib/base/heap.h"
+#include "lib/common/base/heap.h"
 
 namespace cantle::partd {
 namespace {

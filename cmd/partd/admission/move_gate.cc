@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
-#include "lib/model/messages/methods.h"
-#include "lib/model/messages/pipe.h"
-#include "lib/model/messages/quorum_snapshot.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/request_peek.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/model/messages/pipe.h"
+#include "lib/common/model/messages/quorum_snapshot.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/request_peek.h"
 
 namespace cantle::partd {
 namespace {

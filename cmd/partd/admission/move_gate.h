@@ -11,7 +11,7 @@
 
 #include "cmd/partd/admission/logic/background.h"
 #include "cmd/partd/tables.h"
-#include "lib/io/timer.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::partd {
 

@@ -5,11 +5,11 @@
 #include <utility>
 
 #include "cmd/partd/wire/write_methods.h"
-#include "lib/base/log.h"
-#include "lib/rpc/reply_budget.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/request_peek.h"
+#include "lib/common/base/log.h"
+#include "lib/common/rpc/reply_budget.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/request_peek.h"
 
 namespace cantle::partd {
 

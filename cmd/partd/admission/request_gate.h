@@ -14,9 +14,9 @@
 #include "cmd/partd/admission/move_gate.h"
 #include "cmd/partd/admission/table_limits.h"
 #include "cmd/partd/storage.h"
-#include "lib/base/lifetime.h"
-#include "lib/base/quota.h"
-#include "lib/io/timer.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/base/quota.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::partd {
 

@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "cmd/partd/admission/logic/table_growth.h"
-#include "lib/model/messages/txn_messages.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/request_peek.h"
+#include "lib/common/model/messages/txn_messages.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/request_peek.h"
 
 namespace cantle::partd {
 namespace {

@@ -10,8 +10,8 @@
 
 #include "cmd/partd/admission/logic/quota.h"
 #include "cmd/partd/tables.h"
-#include "lib/model/messages/limit_messages.h"
-#include "lib/wire/client_request.h"
+#include "lib/common/model/messages/limit_messages.h"
+#include "lib/common/wire/client_request.h"
 
 namespace cantle::partd {
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 
 namespace cantle::partd {
 

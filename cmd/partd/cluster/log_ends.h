@@ -10,7 +10,7 @@
 #include <string>
 
 #include "cmd/partd/tables.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::partd {
 

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "lib/base/log.h"
-#include "lib/base/testing.h"
-#include "lib/model/timeline.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/testing.h"
+#include "lib/common/model/timeline.h"
 
 namespace cantle::partd {
 

@@ -8,10 +8,10 @@
 
 #include "cmd/partd/change_batcher.h"
 #include "cmd/partd/storage.h"
-#include "lib/base/lifetime.h"
 #include "lib/client/metadata/md_client.h"
-#include "lib/coord/timers.h"
-#include "lib/coord/watch_set.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/coord/timers.h"
+#include "lib/common/coord/watch_set.h"
 
 namespace cantle::partd {
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "lib/base/log.h"
-#include "lib/base/version.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/version.h"
 #include "lib/control/task/task_session.h"
 
 namespace cantle::partd {

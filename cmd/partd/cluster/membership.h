@@ -6,11 +6,11 @@
 
 #include "cmd/partd/enroll.h"
 #include "cmd/partd/storage.h"
-#include "lib/base/lifetime.h"
 #include "lib/client/metadata/md_client.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/daemon/sockets.h"
 #include "lib/control/coord/registration.h"
 #include "lib/control/task/task.h"
-#include "lib/daemon/sockets.h"
 
 namespace cantle::partd {
 

@@ -1,7 +1,7 @@
 #include "cmd/partd/cluster/peers.h"
 
-#include "lib/model/messages/methods.h"
-#include "lib/wire/client_request.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/client_request.h"
 
 namespace cantle::partd {
 

@@ -5,12 +5,12 @@
 #include <set>
 
 #include "cmd/partd/links.h"
-#include "lib/base/lifetime.h"
 #include "lib/client/metadata/md_client.h"
-#include "lib/coord/timers.h"
-#include "lib/coord/watch_set.h"
-#include "lib/io/loop.h"
-#include "lib/rpc/server.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/coord/timers.h"
+#include "lib/common/coord/watch_set.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/rpc/server.h"
 
 namespace cantle::partd {
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "lib/model/map/table_config.h"
+#include "lib/common/model/map/table_config.h"
 
 namespace cantle::coord {
 

@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/lifetime.h"
-#include "lib/coord/coord.h"
-#include "lib/coord/layout.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/coord/layout.h"
 
 namespace cantle::coord {
 

@@ -13,10 +13,10 @@
 #include <string>
 #include <utility>
 
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/coord/path.h"
+#include "lib/common/model/map/metadata.h"
 #include "lib/control/coord/governments.h"
-#include "lib/coord/path.h"
-#include "lib/model/map/metadata.h"
 
 namespace cantle::partd::quorum {
 

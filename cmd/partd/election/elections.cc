@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "lib/base/testing.h"
-#include "lib/rpc/typed.h"
+#include "lib/common/base/testing.h"
+#include "lib/common/rpc/typed.h"
 
 namespace cantle::partd::quorum {
 

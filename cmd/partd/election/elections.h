@@ -8,9 +8,9 @@
 #include "cmd/partd/election/election_watches.h"
 #include "cmd/partd/engine/engine.h"
 #include "cmd/partd/quorum/transport.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/rpc/typed.h"
 #include "lib/control/coord/governments.h"
-#include "lib/io/loop.h"
-#include "lib/rpc/typed.h"
 
 namespace cantle::partd::quorum {
 

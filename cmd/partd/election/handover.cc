@@ -1,6 +1,6 @@
 #include "cmd/partd/election/handover.h"
 
-#include "lib/base/testing.h"
+#include "lib/common/base/testing.h"
 
 namespace cantle::partd::quorum {
 

@@ -4,7 +4,7 @@
 #include <functional>
 
 #include "cmd/partd/quorum/writes.h"
-#include "lib/io/timer.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::partd::quorum {
 

@@ -18,7 +18,7 @@
 #include "cmd/partd/engine/log/replica_log.h"
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/engine/state/expiry_ranges.h"
-#include "lib/model/map/compression.h"
+#include "lib/common/model/map/compression.h"
 
 namespace cantle::store {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::store {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "cmd/partd/engine/replay.h"
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 #include "lib/store/journal/recovery.h"
 
 namespace cantle::store {

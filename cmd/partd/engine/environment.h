@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "cmd/partd/engine/engine.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::store {
 

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "lib/base/log.h"
-#include "lib/model/messages/error_phrases.h"
-#include "lib/model/messages/storage_messages.h"
+#include "lib/common/base/log.h"
+#include "lib/common/model/messages/error_phrases.h"
+#include "lib/common/model/messages/storage_messages.h"
 
 namespace cantle::store {
 

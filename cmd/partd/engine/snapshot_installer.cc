@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/check.h"
-#include "lib/base/log.h"
-#include "lib/base/testing.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/testing.h"
+#include "lib/common/wire/block.h"
 #include "lib/store/index/content.h"
-#include "lib/wire/block.h"
 
 namespace cantle::store {
 

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
+#include "lib/common/wire/block.h"
 #include "lib/store/index/scan.h"
-#include "lib/wire/block.h"
 
 namespace cantle::store {
 

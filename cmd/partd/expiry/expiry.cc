@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "lib/model/expiry.h"
-#include "lib/model/map/table_config.h"
-#include "lib/wire/block.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::partd {
 

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "cmd/partd/tables.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::partd {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lib/model/expiry.h"
+#include "lib/common/model/expiry.h"
 
 namespace cantle::partd {
 namespace {

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "cmd/partd/expiry/expiry.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::partd {
 

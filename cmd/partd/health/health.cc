@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "cmd/partd/health/published_versions.h"
-#include "lib/base/log.h"
-#include "lib/rpc/typed.h"
+#include "lib/common/base/log.h"
+#include "lib/common/rpc/typed.h"
 
 namespace cantle::partd {
 

@@ -6,9 +6,9 @@
 #include "cmd/partd/health/members.h"
 #include "cmd/partd/push/push_host.h"
 #include "cmd/partd/quorum.h"
-#include "lib/base/lifetime.h"
-#include "lib/io/timer.h"
-#include "lib/rpc/typed.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/rpc/typed.h"
 
 namespace cantle::partd {
 

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "cmd/partd/cluster/peers.h"
-#include "lib/coord/directory_cache.h"
+#include "lib/common/coord/directory_cache.h"
 
 namespace cantle::partd {
 

@@ -4,9 +4,9 @@
 
 #include <functional>
 
-#include "lib/base/time.h"
-#include "lib/coord/coord.h"
-#include "lib/coord/layout.h"
+#include "lib/common/base/time.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/coord/layout.h"
 
 namespace cantle::partd {
 

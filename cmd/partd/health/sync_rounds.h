@@ -16,8 +16,8 @@
 #include <utility>
 
 #include "cmd/partd/health/logic/cpu_shortage.h"
-#include "lib/base/lifetime.h"
-#include "lib/io/loop.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::partd {
 

@@ -11,8 +11,8 @@
 
 #include "cmd/partd/health/logic/speed.h"
 #include "cmd/partd/health/sync_rounds.h"
-#include "lib/base/lifetime.h"
-#include "lib/io/timer.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/io/timer.h"
 #include "lib/store/host/host.h"
 
 namespace cantle::partd {

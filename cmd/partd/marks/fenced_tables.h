@@ -1,11 +1,11 @@
-// Lists the tables that this server closes to ordinary writers (lib/model/fence.h).
+// Lists the tables that this server closes to ordinary writers (lib/common/model/fence.h).
 #pragma once
 
 #include <map>
 
 #include "cmd/partd/tables.h"
-#include "lib/model/fence.h"
-#include "lib/model/timeline.h"
+#include "lib/common/model/fence.h"
+#include "lib/common/model/timeline.h"
 
 namespace cantle::partd::marks {
 

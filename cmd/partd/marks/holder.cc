@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/model/fence.h"
-#include "lib/model/messages/mark_lapse.h"
+#include "lib/common/model/fence.h"
+#include "lib/common/model/messages/mark_lapse.h"
 
 namespace cantle::partd::marks {
 

@@ -4,13 +4,13 @@
 
 #include "cmd/partd/marks/fenced_tables.h"
 #include "cmd/partd/requests/principal.h"
-#include "lib/base/printable.h"
-#include "lib/model/access/policy.h"
-#include "lib/model/messages/mark_lapse.h"
-#include "lib/model/messages/table_access.h"
-#include "lib/model/shifted_lsn.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/access/policy.h"
+#include "lib/common/model/messages/mark_lapse.h"
+#include "lib/common/model/messages/table_access.h"
+#include "lib/common/model/shifted_lsn.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd::marks {
 

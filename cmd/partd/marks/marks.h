@@ -9,7 +9,7 @@
 #include "cmd/partd/marks/holder.h"
 #include "cmd/partd/marks/logic/taker.h"
 #include "cmd/partd/storage.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::partd::marks {
 

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "lib/base/printable.h"
-#include "lib/model/access/policy.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/access/policy.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd {
 

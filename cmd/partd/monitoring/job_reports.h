@@ -4,12 +4,12 @@
 
 #include <map>
 
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/metrics/scrape.h"
+#include "lib/common/rpc/server.h"
 #include "lib/control/coord/job_node.h"
-#include "lib/coord/coord.h"
-#include "lib/io/timer.h"
-#include "lib/metrics/scrape.h"
-#include "lib/rpc/server.h"
 
 namespace cantle::partd {
 

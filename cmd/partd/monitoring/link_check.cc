@@ -5,13 +5,13 @@
 #include <cstring>
 #include <list>
 
-#include "lib/base/printable.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/io/conn.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
 #include "lib/control/model/link_messages.h"
-#include "lib/io/conn.h"
-#include "lib/io/loop.h"
-#include "lib/io/timer.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
 
 namespace cantle::partd {
 namespace {

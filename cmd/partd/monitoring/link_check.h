@@ -1,7 +1,7 @@
 // Serves `link.check`; see lib/control/model/link_messages.h.
 #pragma once
 
-#include "lib/rpc/server.h"
+#include "lib/common/rpc/server.h"
 
 namespace cantle::partd {
 

@@ -1,5 +1,5 @@
 #include "cmd/partd/monitoring/load_tracker.h"
-#include "lib/model/messages/methods.h"
+#include "lib/common/model/messages/methods.h"
 
 namespace cantle::partd {
 

@@ -7,9 +7,9 @@
 #include <optional>
 #include <unordered_map>
 
+#include "lib/common/metrics/scrape.h"
+#include "lib/common/rpc/server.h"
 #include "lib/control/model/load_messages.h"
-#include "lib/metrics/scrape.h"
-#include "lib/rpc/server.h"
 
 namespace cantle::partd {
 

@@ -5,10 +5,10 @@
 #include "cmd/partd/marks/fenced_tables.h"
 #include "cmd/partd/service.h"
 #include "cmd/partd/serving.h"
-#include "lib/base/printable.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd {
 namespace {

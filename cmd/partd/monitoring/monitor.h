@@ -5,9 +5,9 @@
 
 #include "cmd/partd/monitoring/job_reports.h"
 #include "cmd/partd/monitoring/load_tracker.h"
-#include "lib/io/timer.h"
-#include "lib/metrics/endpoint.h"
-#include "lib/metrics/rpc_monitor.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/metrics/endpoint.h"
+#include "lib/common/metrics/rpc_monitor.h"
 
 namespace cantle::partd {
 

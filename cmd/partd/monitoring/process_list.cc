@@ -5,11 +5,11 @@
 #include <tuple>
 
 #include "cmd/partd/requests/principal.h"
-#include "lib/base/quota.h"
-#include "lib/io/loop.h"
-#include "lib/model/messages/process_messages.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/quota.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/messages/process_messages.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd {
 namespace {

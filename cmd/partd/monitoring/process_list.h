@@ -3,7 +3,7 @@
 #pragma once
 
 #include "lib/client/servers.h"
-#include "lib/rpc/server.h"
+#include "lib/common/rpc/server.h"
 
 namespace cantle::partd {
 

@@ -4,10 +4,10 @@
 
 #include <algorithm>
 
-#include "lib/base/check.h"
-#include "lib/base/log.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/log.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd {
 

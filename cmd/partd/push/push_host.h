@@ -11,7 +11,7 @@
 #include "cmd/partd/push/push_inbox.h"
 #include "cmd/partd/push/push_replicas.h"
 #include "cmd/partd/push/push_writes.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::partd {
 

@@ -1,7 +1,7 @@
 #include "cmd/partd/push/push_inbox.h"
 
-#include "lib/base/testing.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/testing.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd {
 

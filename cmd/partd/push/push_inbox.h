@@ -6,9 +6,9 @@
 
 #include "cmd/partd/engine/engine.h"
 #include "cmd/partd/push/feed.h"
-#include "lib/io/loop.h"
-#include "lib/io/timer.h"
-#include "lib/rpc/server.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/rpc/server.h"
 
 namespace cantle::partd {
 

@@ -1,7 +1,7 @@
 #include "cmd/partd/push/push_replicas.h"
 
-#include "lib/base/log.h"
-#include "lib/base/testing.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/testing.h"
 
 namespace cantle::partd {
 

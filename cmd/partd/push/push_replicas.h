@@ -3,7 +3,7 @@
 
 #include "cmd/partd/push/feed.h"
 #include "cmd/partd/storage.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::partd {
 

@@ -1,12 +1,12 @@
 #include "cmd/partd/push/push_writes.h"
 
-#include "lib/base/check.h"
-#include "lib/base/testing.h"
-#include "lib/model/expiry.h"
-#include "lib/model/messages/methods.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/block.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/testing.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/block.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd {
 

@@ -7,7 +7,7 @@
 #include "cmd/partd/engine/engine.h"
 #include "cmd/partd/health/logic/cluster_clock.h"
 #include "cmd/partd/push/feed.h"
-#include "lib/wire/client_request.h"
+#include "lib/common/wire/client_request.h"
 
 namespace cantle::partd {
 

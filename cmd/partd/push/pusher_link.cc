@@ -1,10 +1,10 @@
 #include "cmd/partd/push/pusher_link.h"
 
 #include "cmd/partd/tombstones/logic/opening.h"
-#include "lib/base/log.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/metadata_codec.h"
+#include "lib/common/base/log.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/metadata_codec.h"
 
 namespace cantle::partd {
 

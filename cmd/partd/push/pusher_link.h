@@ -6,7 +6,7 @@
 
 #include "cmd/partd/cluster/membership.h"
 #include "cmd/partd/push/push_host.h"
-#include "lib/wire/map_delta.h"
+#include "lib/common/wire/map_delta.h"
 
 namespace cantle::partd {
 

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <functional>
 
-#include "lib/base/log.h"
-#include "lib/model/map/table_config.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/block.h"
+#include "lib/common/base/log.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::partd::quorum {
 

@@ -8,7 +8,7 @@
 #include <unordered_map>
 
 #include "cmd/partd/engine/engine.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::partd::quorum {
 

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "cmd/partd/wire/link_delay.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd::quorum {
 

@@ -8,12 +8,12 @@
 #include <string_view>
 
 #include "cmd/partd/admission/logic/value_budget.h"
-#include "lib/model/horizon.h"
-#include "lib/model/map/metadata.h"
-#include "lib/model/map/operation.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/rpc/server.h"
-#include "lib/wire/client_request.h"
+#include "lib/common/model/horizon.h"
+#include "lib/common/model/map/metadata.h"
+#include "lib/common/model/map/operation.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/rpc/server.h"
+#include "lib/common/wire/client_request.h"
 
 namespace cantle::partd {
 

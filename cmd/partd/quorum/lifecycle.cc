@@ -1,7 +1,7 @@
 #include "cmd/partd/quorum/lifecycle.h"
 
-#include "lib/base/log.h"
-#include "lib/base/testing.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/testing.h"
 
 namespace cantle::partd::quorum {
 

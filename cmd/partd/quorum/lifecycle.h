@@ -5,7 +5,7 @@
 
 #include "cmd/partd/election/elections.h"
 #include "cmd/partd/quorum/writes.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::partd::quorum {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "lib/model/txn_failure.h"
+#include "lib/common/model/txn_failure.h"
 
 namespace cantle::partd::quorum {
 

@@ -10,9 +10,9 @@
 
 #include "cmd/partd/quorum/logic/quorum_judge.h"
 #include "cmd/partd/quorum/logic/reservations.h"
-#include "lib/base/result.h"
-#include "lib/base/time.h"
-#include "lib/io/loop.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::partd::quorum {
 

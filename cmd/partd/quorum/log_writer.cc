@@ -1,8 +1,8 @@
 #include "cmd/partd/quorum/log_writer.h"
 
-#include "lib/base/check.h"
-#include "lib/base/log.h"
-#include "lib/base/testing.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/testing.h"
 
 namespace cantle::partd::quorum {
 

@@ -12,8 +12,8 @@
 #include "cmd/partd/engine/engine.h"
 #include "cmd/partd/quorum/logic/group_commit.h"
 #include "cmd/partd/quorum/replica_set.h"
-#include "lib/base/lifetime.h"
-#include "lib/io/loop.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::partd::quorum {
 

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "cmd/partd/wire/pipe_block.h"
-#include "lib/model/messages/methods.h"
+#include "lib/common/model/messages/methods.h"
 
 namespace cantle::partd::quorum {
 

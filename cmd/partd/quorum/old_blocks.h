@@ -14,10 +14,10 @@
 #include "cmd/partd/quorum/delay_reports.h"
 #include "cmd/partd/quorum/logic/copy_throttle.h"
 #include "cmd/partd/quorum/transport.h"
-#include "lib/base/lifetime.h"
-#include "lib/base/transfer.h"
-#include "lib/io/loop.h"
-#include "lib/io/timer.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/base/transfer.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::partd::quorum {
 

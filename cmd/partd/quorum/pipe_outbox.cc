@@ -1,5 +1,5 @@
 #include "cmd/partd/quorum/pipe_outbox.h"
-#include "lib/model/messages/methods.h"
+#include "lib/common/model/messages/methods.h"
 
 namespace cantle::partd::quorum {
 

@@ -12,7 +12,7 @@
 
 #include "cmd/partd/links.h"
 #include "cmd/partd/wire/pipe_batch.h"
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::partd::quorum {
 

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "cmd/partd/wire/pipe_block.h"
-#include "lib/base/testing.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/block.h"
+#include "lib/common/base/testing.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::partd::quorum {
 

@@ -13,7 +13,7 @@
 #include "cmd/partd/quorum/logic/block_assembler.h"
 #include "cmd/partd/quorum/pipe_outbox.h"
 #include "cmd/partd/quorum/transport.h"
-#include "lib/io/timer.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::partd::quorum {
 

@@ -4,11 +4,11 @@
 
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/quorum/write_locks.h"
-#include "lib/model/default_levels.h"
-#include "lib/model/map/redis_guard.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/request_peek.h"
+#include "lib/common/model/default_levels.h"
+#include "lib/common/model/map/redis_guard.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/request_peek.h"
 
 namespace cantle::partd::quorum {
 

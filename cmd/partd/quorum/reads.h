@@ -11,8 +11,8 @@
 #include "cmd/partd/quorum/lock_waits.h"
 #include "cmd/partd/quorum/router.h"
 #include "cmd/partd/quorum/writes.h"
-#include "lib/base/lifetime.h"
-#include "lib/wire/client_request.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/wire/client_request.h"
 
 namespace cantle::partd::quorum {
 

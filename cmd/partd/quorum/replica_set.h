@@ -17,7 +17,7 @@
 
 #include "cmd/partd/quorum/logic/quorum_replica.h"
 #include "cmd/partd/quorum/logic/slot_map.h"
-#include "lib/base/footprint.h"
+#include "lib/common/base/footprint.h"
 
 namespace cantle::partd::quorum {
 

@@ -15,8 +15,8 @@
 #include "cmd/partd/quorum/hooks.h"
 #include "cmd/partd/quorum/logic/quorum_tables.h"
 #include "cmd/partd/quorum/replica_set.h"
-#include "lib/io/loop.h"
-#include "lib/model/key_mapping.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/key_mapping.h"
 
 namespace cantle::partd::quorum {
 

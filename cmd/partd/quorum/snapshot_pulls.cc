@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "cmd/partd/engine/engine.h"
-#include "lib/model/messages/methods.h"
+#include "lib/common/model/messages/methods.h"
 
 namespace cantle::partd::quorum {
 

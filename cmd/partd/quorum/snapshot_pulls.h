@@ -10,9 +10,9 @@
 #include <utility>
 
 #include "cmd/partd/quorum/transport.h"
-#include "lib/base/transfer.h"
-#include "lib/io/loop.h"
-#include "lib/model/messages/quorum_snapshot.h"
+#include "lib/common/base/transfer.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/messages/quorum_snapshot.h"
 
 namespace cantle::partd::quorum {
 

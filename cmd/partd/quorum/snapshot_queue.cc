@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "lib/io/loop.h"
-#include "lib/wire/codec.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd {
 

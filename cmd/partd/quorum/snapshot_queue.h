@@ -10,10 +10,10 @@
 
 #include "cmd/partd/engine/engine.h"
 #include "cmd/partd/quorum/logic/copy_throttle.h"
-#include "lib/base/lifetime.h"
-#include "lib/io/timer.h"
-#include "lib/model/messages/quorum_snapshot.h"
-#include "lib/rpc/server.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/model/messages/quorum_snapshot.h"
+#include "lib/common/rpc/server.h"
 
 namespace cantle::partd {
 

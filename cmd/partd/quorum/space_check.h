@@ -4,7 +4,7 @@
 
 #include "cmd/partd/engine/engine.h"
 #include "cmd/partd/quorum/hooks.h"
-#include "lib/wire/client_request.h"
+#include "lib/common/wire/client_request.h"
 
 namespace cantle::partd::quorum {
 

@@ -1,8 +1,8 @@
 #include "cmd/partd/quorum/transport.h"
 
 #include "cmd/partd/wire/pipe_block.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/block.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::partd::quorum {
 

@@ -9,9 +9,9 @@
 #include "cmd/partd/quorum/logic/quorum_tables.h"
 #include "cmd/partd/quorum/replica_set.h"
 #include "cmd/partd/wire/pipe_batch.h"
-#include "lib/model/messages/methods.h"
-#include "lib/rpc/server.h"
-#include "lib/wire/codec.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/rpc/server.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd::quorum {
 

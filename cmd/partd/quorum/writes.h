@@ -21,8 +21,8 @@
 #include "cmd/partd/quorum/log_writer.h"
 #include "cmd/partd/quorum/logic/quorum_judge.h"
 #include "cmd/partd/quorum/router.h"
-#include "lib/base/lifetime.h"
-#include "lib/wire/client_request.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/wire/client_request.h"
 
 namespace cantle::partd::quorum {
 

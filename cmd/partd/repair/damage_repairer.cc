@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "cmd/partd/repair/logic/gap_repair.h"
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 
 namespace cantle::partd {
 namespace {

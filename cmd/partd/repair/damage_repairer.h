@@ -5,7 +5,7 @@
 #pragma once
 
 #include "cmd/partd/repair/replica_access.h"
-#include "lib/model/messages/client_messages.h"
+#include "lib/common/model/messages/client_messages.h"
 
 namespace cantle::partd {
 

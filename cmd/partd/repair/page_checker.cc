@@ -1,7 +1,7 @@
 #include "cmd/partd/repair/page_checker.h"
 
-#include "lib/base/bytes.h"
-#include "lib/base/log.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/log.h"
 
 namespace cantle::partd {
 

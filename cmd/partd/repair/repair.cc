@@ -1,7 +1,7 @@
 #include "cmd/partd/repair/repair.h"
 
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd {
 namespace {

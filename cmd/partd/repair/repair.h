@@ -9,7 +9,7 @@
 #include <set>
 
 #include "cmd/partd/repair/scrubber.h"
-#include "lib/rpc/typed.h"
+#include "lib/common/rpc/typed.h"
 
 namespace cantle::partd {
 

@@ -4,12 +4,12 @@
 #include <utility>
 
 #include "cmd/partd/push/logic/hlc.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/block.h"
+#include "lib/common/wire/codec.h"
 #include "lib/control/proto/push/push_plan.h"
-#include "lib/model/expiry.h"
-#include "lib/model/messages/methods.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/block.h"
-#include "lib/wire/codec.h"
 
 namespace cantle::partd {
 namespace {

@@ -12,11 +12,11 @@
 #include "cmd/partd/engine/engine.h"
 #include "cmd/partd/links.h"
 #include "cmd/partd/repair/logic/exchange.h"
-#include "lib/base/lifetime.h"
-#include "lib/io/loop.h"
-#include "lib/io/timer.h"
-#include "lib/model/map/metadata.h"
-#include "lib/rpc/server.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/model/map/metadata.h"
+#include "lib/common/rpc/server.h"
 
 namespace cantle::partd {
 

@@ -1,8 +1,8 @@
 #include "cmd/partd/repair/scrubber.h"
 
-#include "lib/base/bytes.h"
-#include "lib/base/log.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/log.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd {
 namespace {

@@ -2,11 +2,11 @@
 
 #include "cmd/partd/engine/log/log_report.h"
 #include "cmd/partd/requests/table_list.h"
-#include "lib/model/map/table_config.h"
-#include "lib/model/recovery.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/metadata_codec.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/recovery.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/metadata_codec.h"
 
 namespace cantle::partd {
 

@@ -3,8 +3,8 @@
 
 #include "cmd/partd/cluster/membership.h"
 #include "cmd/partd/requests/parked_requests.h"
-#include "lib/base/lifetime.h"
-#include "lib/rpc/typed.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/rpc/typed.h"
 
 namespace cantle::partd {
 

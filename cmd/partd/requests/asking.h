@@ -6,9 +6,9 @@
 
 #include "cmd/partd/admission/logic/value_budget.h"
 #include "cmd/partd/push/feed.h"
-#include "lib/model/expiry.h"
-#include "lib/model/messages/messages.h"
-#include "lib/rpc/server.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/messages/messages.h"
+#include "lib/common/rpc/server.h"
 
 namespace cantle::partd {
 

@@ -2,10 +2,10 @@
 
 #include "cmd/partd/quorum/logic/quorum_read.h"
 #include "cmd/partd/requests/asking.h"
-#include "lib/model/default_levels.h"
-#include "lib/model/messages/methods.h"
-#include "lib/model/space/point.h"
-#include "lib/wire/codec.h"
+#include "lib/common/model/default_levels.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/model/space/point.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd {
 

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "cmd/partd/engine/engine.h"
-#include "lib/model/messages/client_messages.h"
+#include "lib/common/model/messages/client_messages.h"
 
 namespace cantle::partd {
 

@@ -1,6 +1,6 @@
 #include "cmd/partd/requests/parked_requests.h"
 
-#include "lib/base/quota.h"
+#include "lib/common/base/quota.h"
 
 namespace cantle::partd {
 

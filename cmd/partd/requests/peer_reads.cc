@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <memory>
 
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd {
 

@@ -11,8 +11,8 @@
 
 #include "cmd/partd/links.h"
 #include "cmd/partd/wire/push_read_batch.h"
-#include "lib/base/lifetime.h"
-#include "lib/io/loop.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::partd {
 

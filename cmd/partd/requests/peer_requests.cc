@@ -4,11 +4,11 @@
 #include "cmd/partd/push/logic/hlc.h"
 #include "cmd/partd/requests/asking.h"
 #include "cmd/partd/wire/push_read_batch.h"
-#include "lib/model/messages/methods.h"
-#include "lib/model/space/box.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/block.h"
-#include "lib/wire/codec.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/model/space/box.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/block.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd {
 

@@ -4,7 +4,7 @@
 #include "cmd/partd/requests/scans.h"
 #include "cmd/partd/tombstones/horizon_guard.h"
 #include "cmd/partd/wire/push_read_batch.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::partd {
 

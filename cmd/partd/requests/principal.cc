@@ -2,9 +2,9 @@
 
 #include <cstdint>
 
-#include "lib/model/access/policy.h"
-#include "lib/model/fields.h"
-#include "lib/wire/codec.h"
+#include "lib/common/model/access/policy.h"
+#include "lib/common/model/fields.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "lib/rpc/server.h"
+#include "lib/common/rpc/server.h"
 
 namespace cantle::partd {
 

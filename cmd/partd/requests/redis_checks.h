@@ -1,13 +1,14 @@
-// The checks of lib/model/map/redis_guard.h that need only the request. Call them before its keys become routing keys.
+// The checks of lib/common/model/map/redis_guard.h that need only the request. Call them before its keys become routing
+// keys.
 #pragma once
 
 #include <string_view>
 
 #include "cmd/partd/tables.h"
-#include "lib/model/map/redis_guard.h"
-#include "lib/model/messages/txn_messages.h"
-#include "lib/wire/client_request.h"
-#include "lib/wire/request_peek.h"
+#include "lib/common/model/map/redis_guard.h"
+#include "lib/common/model/messages/txn_messages.h"
+#include "lib/common/wire/client_request.h"
+#include "lib/common/wire/request_peek.h"
 
 namespace cantle::partd {
 

@@ -6,7 +6,7 @@
 #include "cmd/partd/repair/repair.h"
 #include "cmd/partd/requests/parked_requests.h"
 #include "cmd/partd/requests/read_budget.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::partd {
 

@@ -4,11 +4,11 @@
 
 #include "cmd/partd/monitoring/link_check.h"
 #include "cmd/partd/monitoring/process_list.h"
-#include "lib/base/version.h"
-#include "lib/model/server_list.h"
-#include "lib/rpc/access/guard.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/version.h"
+#include "lib/common/model/server_list.h"
+#include "lib/common/rpc/access/guard.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd {
 

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "cmd/partd/tables.h"
-#include "lib/rpc/typed.h"
+#include "lib/common/rpc/typed.h"
 
 namespace cantle::partd {
 

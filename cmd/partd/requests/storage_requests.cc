@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "cmd/partd/requests/index_problems.h"
-#include "lib/model/messages/storage_messages.h"
-#include "lib/rpc/typed.h"
+#include "lib/common/model/messages/storage_messages.h"
+#include "lib/common/rpc/typed.h"
 
 namespace cantle::partd {
 

@@ -2,9 +2,9 @@
 #pragma once
 
 #include "cmd/partd/engine/engine.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/rpc/server.h"
-#include "lib/rpc/typed.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/rpc/server.h"
+#include "lib/common/rpc/typed.h"
 
 namespace cantle::partd {
 

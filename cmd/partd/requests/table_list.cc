@@ -1,8 +1,8 @@
 #include "cmd/partd/requests/table_list.h"
 
-#include "lib/model/access/policy.h"
-#include "lib/model/expiry.h"
-#include "lib/model/map/table_config.h"
+#include "lib/common/model/access/policy.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/map/table_config.h"
 
 namespace cantle::partd {
 

@@ -5,8 +5,8 @@
 #include <string>
 
 #include "cmd/partd/tables.h"
-#include "lib/model/messages/table_list.h"
-#include "lib/rpc/server.h"
+#include "lib/common/model/messages/table_list.h"
+#include "lib/common/rpc/server.h"
 
 namespace cantle::partd {
 

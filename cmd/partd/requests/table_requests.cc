@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "lib/base/retryable.h"
-#include "lib/model/map/table_config.h"
-#include "lib/model/messages/table_admin.h"
+#include "lib/common/base/retryable.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/messages/table_admin.h"
 
 namespace cantle::partd {
 namespace {

@@ -4,7 +4,7 @@
 #include "cmd/partd/config.h"
 #include "cmd/partd/requests/zkctl_runner.h"
 #include "cmd/partd/tables.h"
-#include "lib/rpc/typed.h"
+#include "lib/common/rpc/typed.h"
 
 namespace cantle::partd {
 

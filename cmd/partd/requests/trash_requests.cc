@@ -5,8 +5,8 @@
 
 #include "cmd/partd/engine/index/trash_reader.h"
 #include "cmd/partd/requests/principal.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd {
 

@@ -5,12 +5,12 @@
 #include <string>
 
 #include "cmd/partd/storage.h"
-#include "lib/base/lifetime.h"
-#include "lib/base/quota.h"
-#include "lib/coord/coord.h"
-#include "lib/coord/layout.h"
-#include "lib/rpc/server.h"
-#include "lib/rpc/typed.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/base/quota.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/rpc/server.h"
+#include "lib/common/rpc/typed.h"
 
 namespace cantle::partd {
 

@@ -2,12 +2,12 @@
 
 #include "cmd/partd/requests/redis_checks.h"
 #include "cmd/partd/wire/write_methods.h"
-#include "lib/model/default_levels.h"
-#include "lib/model/expiry.h"
-#include "lib/model/fence.h"
-#include "lib/model/messages/method.h"
-#include "lib/model/space/point.h"
-#include "lib/model/timeline.h"
+#include "lib/common/model/default_levels.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/fence.h"
+#include "lib/common/model/messages/method.h"
+#include "lib/common/model/space/point.h"
+#include "lib/common/model/timeline.h"
 
 namespace cantle::partd {
 

@@ -9,9 +9,9 @@
 #include <filesystem>
 #include <sstream>
 
-#include "lib/base/log.h"
 #include "lib/client/json/fields.h"
-#include "lib/io/loop.h"
+#include "lib/common/base/log.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::partd {
 namespace {

@@ -12,10 +12,10 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/fd.h"
-#include "lib/daemon/app.h"
-#include "lib/daemon/process/child.h"
-#include "lib/io/timer.h"
+#include "lib/common/base/fd.h"
+#include "lib/common/daemon/app.h"
+#include "lib/common/daemon/process/child.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::partd {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/bytes.h"
-#include "lib/base/log.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/log.h"
 #include "lib/control/task/task_session.h"
 
 namespace cantle::partd {

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "cmd/partd/engine/engine.h"
-#include "lib/model/map/metadata.h"
-#include "lib/model/messages/client_messages.h"
+#include "lib/common/model/map/metadata.h"
+#include "lib/common/model/messages/client_messages.h"
 
 namespace cantle::partd {
 

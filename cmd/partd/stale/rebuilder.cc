@@ -2,13 +2,13 @@
 
 #include <array>
 
-#include "lib/base/log.h"
-#include "lib/base/printable.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/model/timeline.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
 #include "lib/control/coord/watch_history.h"
-#include "lib/model/messages/methods.h"
-#include "lib/model/timeline.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
 
 namespace cantle::partd {
 namespace {

@@ -9,7 +9,7 @@
 #include "cmd/partd/cluster/peers.h"
 #include "cmd/partd/stale/rebuild_plan.h"
 #include "cmd/partd/storage.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::partd {
 

@@ -1,8 +1,8 @@
 #include "cmd/partd/tombstones/horizon_guard.h"
 
-#include "lib/base/log.h"
-#include "lib/model/expiry.h"
-#include "lib/wire/block.h"
+#include "lib/common/base/log.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::partd {
 

@@ -9,7 +9,7 @@
 #include "cmd/partd/push/push_host.h"
 #include "cmd/partd/tombstones/logic/fence.h"
 #include "cmd/partd/tombstones/logic/opening.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::partd {
 

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <set>
 
-#include "lib/model/map/redis_format.h"
-#include "lib/model/map/table_config.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/block.h"
-#include "lib/wire/codec.h"
+#include "lib/common/model/map/redis_format.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/block.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd {
 

@@ -12,7 +12,7 @@
 #include "cmd/partd/tables.h"
 #include "cmd/partd/tombstones/logic/collection.h"
 #include "cmd/partd/tombstones/logic/stamp_holds.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::partd {
 

@@ -4,9 +4,9 @@
 #include <iterator>
 #include <string>
 
-#include "lib/model/expiry.h"
-#include "lib/model/txn_failure.h"
-#include "lib/wire/codec.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/txn_failure.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd::txn {
 

@@ -13,7 +13,7 @@
 #include "cmd/partd/txn/logic/slice_queue.h"
 #include "cmd/partd/txn/peer_calls.h"
 #include "cmd/partd/txn/uploads.h"
-#include "lib/coord/timers.h"
+#include "lib/common/coord/timers.h"
 
 namespace cantle::partd::txn {
 

@@ -7,14 +7,14 @@
 
 #include "cmd/partd/requests/redis_checks.h"
 #include "cmd/partd/txn/chunk_sender.h"
-#include "lib/base/backoff.h"
-#include "lib/model/expiry.h"
-#include "lib/model/messages/methods.h"
-#include "lib/model/messages/txn_get.h"
-#include "lib/model/space/point.h"
-#include "lib/model/txn_failure.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/series_check.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/model/messages/txn_get.h"
+#include "lib/common/model/space/point.h"
+#include "lib/common/model/txn_failure.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/series_check.h"
 
 namespace cantle::partd::txn {
 

@@ -10,9 +10,9 @@
 #include "cmd/partd/txn/logic/coordinator.h"
 #include "cmd/partd/txn/resolver.h"
 #include "cmd/partd/txn/uploads.h"
-#include "lib/base/lifetime.h"
 #include "lib/client/txn/logic/seen_positions.h"
-#include "lib/coord/timers.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/coord/timers.h"
 
 namespace cantle::partd::txn {
 

@@ -8,11 +8,11 @@
 #include <vector>
 
 #include "cmd/partd/txn/logic/key_read.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/messages/limit_messages.h"
-#include "lib/model/space/point.h"
-#include "lib/wire/request_peek.h"
-#include "lib/wire/txn_get.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/messages/limit_messages.h"
+#include "lib/common/model/space/point.h"
+#include "lib/common/wire/request_peek.h"
+#include "lib/common/wire/txn_get.h"
 
 namespace cantle::partd::txn {
 

@@ -1,4 +1,4 @@
-// LeaderReads: serves txn.get (lib/model/messages/txn_get.h).
+// LeaderReads: serves txn.get (lib/common/model/messages/txn_get.h).
 //
 // Invariants
 //   * All keys of a request are read within one call, so they show one instant, whatever their partitions.
@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "cmd/partd/quorum.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::partd::txn {
 

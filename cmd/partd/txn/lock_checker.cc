@@ -5,7 +5,7 @@
 
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/txn/uploads.h"
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 
 namespace cantle::partd::txn {
 

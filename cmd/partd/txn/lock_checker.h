@@ -12,7 +12,7 @@
 
 #include "cmd/partd/txn/logic/status_pacer.h"
 #include "cmd/partd/txn/peer_calls.h"
-#include "lib/base/backoff.h"
+#include "lib/common/base/backoff.h"
 
 namespace cantle::partd::txn {
 

@@ -14,10 +14,10 @@
 
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/links.h"
-#include "lib/model/messages/large_txn.h"
-#include "lib/model/messages/methods.h"
-#include "lib/rpc/server.h"
-#include "lib/wire/codec.h"
+#include "lib/common/model/messages/large_txn.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/rpc/server.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd::txn {
 

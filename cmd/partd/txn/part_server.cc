@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "cmd/partd/engine/log/txn_entries.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/frame.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/frame.h"
 
 namespace cantle::partd::txn {
 

@@ -1,4 +1,4 @@
-// PartServer: serves the requests between a transaction's partitions (lib/model/messages/txn_peer_messages.h).
+// PartServer: serves the requests between a transaction's partitions (lib/common/model/messages/txn_peer_messages.h).
 //
 // A single request is forwarded or parked like a client's. A batch is not: the sender repeats the parts that this
 // server does not lead.
@@ -11,7 +11,7 @@
 #include "cmd/partd/requests/parked_requests.h"
 #include "cmd/partd/txn/participant.h"
 #include "cmd/partd/txn/range_checks.h"
-#include "lib/model/messages/methods.h"
+#include "lib/common/model/messages/methods.h"
 
 namespace cantle::partd::txn {
 

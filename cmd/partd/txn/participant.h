@@ -18,8 +18,8 @@
 #include "cmd/partd/txn/lock_reports.h"
 #include "cmd/partd/txn/logic/evaluate.h"
 #include "cmd/partd/txn/logic/waiting_marks.h"
-#include "lib/base/lifetime.h"
-#include "lib/model/messages/large_txn.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/model/messages/large_txn.h"
 
 namespace cantle::partd::txn {
 

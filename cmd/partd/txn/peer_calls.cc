@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "cmd/partd/txn/logic/slice_queue.h"
-#include "lib/model/messages/large_txn.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/frame.h"
+#include "lib/common/model/messages/large_txn.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/frame.h"
 
 namespace cantle::partd::txn {
 

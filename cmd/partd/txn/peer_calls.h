@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "cmd/partd/txn/part_server.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::partd::txn {
 

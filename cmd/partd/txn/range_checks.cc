@@ -6,8 +6,8 @@
 
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/quorum/write_locks.h"
-#include "lib/model/expiry.h"
-#include "lib/model/read_stamp.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/read_stamp.h"
 
 namespace cantle::partd::txn {
 

@@ -8,7 +8,7 @@
 #include <memory>
 
 #include "cmd/partd/txn/participant.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::partd::txn {
 

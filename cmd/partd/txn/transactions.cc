@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "cmd/partd/engine/log/txn_entries.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd {
 

@@ -13,7 +13,7 @@
 #include "cmd/partd/txn/coordinators.h"
 #include "cmd/partd/txn/leader_reads.h"
 #include "cmd/partd/txn/lock_checker.h"
-#include "lib/rpc/typed.h"
+#include "lib/common/rpc/typed.h"
 
 namespace cantle::partd {
 

@@ -4,7 +4,7 @@
 #include <tuple>
 
 #include "cmd/partd/txn/logic/coordinator.h"
-#include "lib/wire/codec.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd::txn {
 

@@ -1,4 +1,5 @@
-// Uploads: the large transactions (lib/model/messages/large_txn.h) that this server is receiving or coordinating.
+// Uploads: the large transactions (lib/common/model/messages/large_txn.h) that this server is receiving or
+// coordinating.
 //
 // They are kept encoded and only in memory. A client whose upload was lost is told to start again.
 //
@@ -14,8 +15,8 @@
 #include <vector>
 
 #include "cmd/partd/admission/logic/table_growth.h"
-#include "lib/model/access/policy.h"
-#include "lib/model/messages/large_txn.h"
+#include "lib/common/model/access/policy.h"
+#include "lib/common/model/messages/large_txn.h"
 
 namespace cantle::partd::txn {
 

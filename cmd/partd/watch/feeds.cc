@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "lib/model/map/buckets.h"
-#include "lib/model/space/point.h"
-#include "lib/wire/block.h"
+#include "lib/common/model/map/buckets.h"
+#include "lib/common/model/space/point.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::partd::watch {
 

@@ -14,8 +14,8 @@
 #include <map>
 #include <set>
 
-#include "lib/base/time.h"
-#include "lib/model/map/metadata.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/map/metadata.h"
 
 namespace cantle::partd::watch {
 

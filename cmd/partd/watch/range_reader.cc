@@ -2,9 +2,9 @@
 
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "lib/client/watch/logic/witness.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/map/table_config.h"
-#include "lib/wire/block.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::partd::watch {
 

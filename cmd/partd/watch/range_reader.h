@@ -10,8 +10,8 @@
 #include "cmd/partd/storage.h"
 #include "cmd/partd/watch/feeds.h"
 #include "cmd/partd/watch/rollback_check.h"
-#include "lib/base/lifetime.h"
-#include "lib/model/messages/watch_messages.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/model/messages/watch_messages.h"
 
 namespace cantle::partd::watch {
 

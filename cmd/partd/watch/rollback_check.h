@@ -16,10 +16,10 @@
 #include <vector>
 
 #include "cmd/partd/storage.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/model/messages/watch_messages.h"
 #include "lib/control/coord/dir_marker.h"
 #include "lib/control/coord/watch_history.h"
-#include "lib/model/messages/watch_messages.h"
 
 namespace cantle::partd::watch {
 

@@ -1,6 +1,6 @@
 #include "cmd/partd/watch/shared_parts.h"
 
-#include "lib/wire/request_peek.h"
+#include "lib/common/wire/request_peek.h"
 
 namespace cantle::partd::watch {
 

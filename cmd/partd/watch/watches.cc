@@ -3,13 +3,13 @@
 #include "cmd/partd/requests/principal.h"
 #include "cmd/partd/watch/range_reader.h"
 #include "cmd/partd/watch/shared_parts.h"
-#include "lib/base/lifetime.h"
-#include "lib/base/quota.h"
-#include "lib/io/timer.h"
-#include "lib/model/messages/methods.h"
-#include "lib/model/shifted_lsn.h"
-#include "lib/rpc/reply_budget.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/base/quota.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/model/shifted_lsn.h"
+#include "lib/common/rpc/reply_budget.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::partd {
 

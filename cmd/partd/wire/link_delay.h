@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "lib/model/fields.h"
-#include "lib/model/ids.h"
+#include "lib/common/model/fields.h"
+#include "lib/common/model/ids.h"
 
 namespace cantle::model {
 

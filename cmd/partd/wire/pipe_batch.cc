@@ -5,9 +5,9 @@
 #include <cstring>
 #include <type_traits>
 
-#include "lib/base/check.h"
-#include "lib/wire/block.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/check.h"
+#include "lib/common/wire/block.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::wire {
 

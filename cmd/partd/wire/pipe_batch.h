@@ -12,8 +12,8 @@
 #include <string>
 #include <string_view>
 
-#include "lib/model/block.h"
-#include "lib/model/messages/pipe.h"
+#include "lib/common/model/block.h"
+#include "lib/common/model/messages/pipe.h"
 
 namespace cantle::wire {
 

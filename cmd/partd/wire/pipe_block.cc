@@ -1,8 +1,8 @@
 #include "cmd/partd/wire/pipe_block.h"
 
-#include "lib/base/check.h"
-#include "lib/wire/block.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/check.h"
+#include "lib/common/wire/block.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::wire {
 

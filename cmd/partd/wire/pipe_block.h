@@ -20,9 +20,9 @@
 #include <string>
 #include <string_view>
 
-#include "lib/base/result.h"
-#include "lib/model/block.h"
-#include "lib/model/messages/pipe.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/block.h"
+#include "lib/common/model/messages/pipe.h"
 
 namespace cantle::wire {
 

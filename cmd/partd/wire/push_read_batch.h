@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "lib/model/fields.h"
-#include "lib/model/messages/messages.h"
+#include "lib/common/model/fields.h"
+#include "lib/common/model/messages/messages.h"
 
 namespace cantle::model {
 

@@ -1,9 +1,9 @@
 #include "cmd/partd/wire/snapshot_file.h"
 
-#include "lib/base/bytes.h"
-#include "lib/base/newer_format.h"
-#include "lib/wire/block.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/newer_format.h"
+#include "lib/common/wire/block.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::wire {
 namespace {

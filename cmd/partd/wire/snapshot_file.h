@@ -21,12 +21,12 @@
 #include <string_view>
 #include <variant>
 
-#include "lib/base/result.h"
-#include "lib/model/block.h"
-#include "lib/model/fields.h"
-#include "lib/model/ids.h"
-#include "lib/model/interval.h"
-#include "lib/model/record.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/block.h"
+#include "lib/common/model/fields.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/interval.h"
+#include "lib/common/model/record.h"
 
 namespace cantle::wire {
 

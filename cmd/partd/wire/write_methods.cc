@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "lib/model/messages/method_list.h"
+#include "lib/common/model/messages/method_list.h"
 
 namespace cantle::wire {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <string_view>
 
-#include "lib/wire/client_request.h"
+#include "lib/common/wire/client_request.h"
 
 namespace cantle::wire {
 

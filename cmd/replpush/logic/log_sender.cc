@@ -6,9 +6,9 @@
 #include <string>
 #include <utility>
 
-#include "lib/base/backoff.h"
-#include "lib/base/check.h"
-#include "lib/model/record.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/record.h"
 
 namespace cantle::proto::mover {
 

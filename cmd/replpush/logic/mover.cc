@@ -5,7 +5,7 @@
 #include <type_traits>
 #include <utility>
 
-#include "lib/model/map/table_config.h"
+#include "lib/common/model/map/table_config.h"
 #include "lib/control/proto/push/push_plan.h"
 
 namespace cantle::proto::mover {

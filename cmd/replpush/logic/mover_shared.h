@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "cmd/replpush/logic/mover_limits.h"
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 #include "lib/control/proto/push/mover_plan.h"
 #include "lib/control/proto/push/mover_types.h"
 

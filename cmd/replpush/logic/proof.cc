@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/retryable.h"
+#include "lib/common/base/retryable.h"
 
 namespace cantle::proto::mover {
 

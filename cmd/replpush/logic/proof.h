@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "cmd/replpush/logic/mover_stream.h"
-#include "lib/base/backoff.h"
+#include "lib/common/base/backoff.h"
 
 namespace cantle::proto::mover {
 

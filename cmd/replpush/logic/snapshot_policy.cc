@@ -1,6 +1,6 @@
 #include "cmd/replpush/logic/snapshot_policy.h"
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::proto::mover {
 

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "cmd/replpush/logic/stream_timing.h"
-#include "lib/base/check.h"
-#include "lib/base/transfer.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/transfer.h"
 
 namespace cantle::proto::mover {
 

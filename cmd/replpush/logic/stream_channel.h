@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "cmd/replpush/logic/stream_position.h"
-#include "lib/base/backoff.h"
+#include "lib/common/base/backoff.h"
 
 namespace cantle::proto::mover {
 

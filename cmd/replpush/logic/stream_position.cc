@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::proto::mover {
 

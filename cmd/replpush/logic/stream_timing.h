@@ -4,7 +4,7 @@
 #include <string>
 
 #include "cmd/replpush/logic/mover_shared.h"
-#include "lib/base/backoff.h"
+#include "lib/common/base/backoff.h"
 
 namespace cantle::proto::mover {
 

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "lib/base/quota.h"
-#include "lib/base/retryable.h"
-#include "lib/io/loop.h"
-#include "lib/model/fence.h"
+#include "lib/common/base/quota.h"
+#include "lib/common/base/retryable.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/fence.h"
 
 namespace cantle::respgate {
 

@@ -9,7 +9,7 @@
 #include "cmd/respgate/blocking/logic/wait_queue.h"
 #include "cmd/respgate/protocol/reply.h"
 #include "cmd/respgate/server/access.h"
-#include "lib/io/timer.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::respgate {
 

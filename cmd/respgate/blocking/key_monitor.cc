@@ -4,12 +4,12 @@
 #include <utility>
 
 #include "cmd/respgate/blocking/logic/key_watch.h"
-#include "lib/base/retryable.h"
 #include "lib/client/transport/connections.h"
-#include "lib/io/loop.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/retryable.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::respgate {
 

@@ -17,8 +17,8 @@
 
 #include "cmd/respgate/blocking/logic/wait_queue.h"
 #include "cmd/respgate/server/table.h"
-#include "lib/base/lifetime.h"
-#include "lib/io/timer.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::respgate {
 

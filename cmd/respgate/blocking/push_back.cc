@@ -1,10 +1,10 @@
 #include "cmd/respgate/blocking/push_back.h"
 
 #include "cmd/respgate/txn/errors.h"
-#include "lib/base/backoff.h"
-#include "lib/base/log.h"
-#include "lib/base/printable.h"
-#include "lib/io/loop.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::respgate {
 

@@ -11,7 +11,7 @@
 
 #include "cmd/respgate/blocking/logic/wait_queue.h"
 #include "cmd/respgate/protocol/parser.h"
-#include "lib/model/messages/client_messages.h"
+#include "lib/common/model/messages/client_messages.h"
 
 namespace cantle::respgate {
 

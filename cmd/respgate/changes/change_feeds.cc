@@ -1,9 +1,9 @@
 #include "cmd/respgate/changes/change_feeds.h"
 
 #include "cmd/respgate/changes/watch_barrier.h"
-#include "lib/base/log.h"
-#include "lib/io/loop.h"
-#include "lib/io/timer.h"
+#include "lib/common/base/log.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::respgate {
 

@@ -7,7 +7,7 @@
 #include <set>
 
 #include "cmd/respgate/server/table.h"
-#include "lib/model/watch_event.h"
+#include "lib/common/model/watch_event.h"
 
 namespace cantle::respgate {
 

@@ -1,7 +1,7 @@
 #include "cmd/respgate/changes/expiry_events.h"
 
 #include "cmd/respgate/server/caller.h"
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 
 namespace cantle::respgate {
 

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "cmd/respgate/changes/event_stream.h"
-#include "lib/io/timer.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::respgate {
 

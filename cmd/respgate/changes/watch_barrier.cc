@@ -1,8 +1,8 @@
 #include "cmd/respgate/changes/watch_barrier.h"
 
-#include "lib/io/loop.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/read_stamp.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/read_stamp.h"
 
 namespace cantle::respgate {
 

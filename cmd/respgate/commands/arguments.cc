@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "lib/base/integer.h"
+#include "lib/common/base/integer.h"
 
 namespace cantle::respgate {
 

@@ -9,8 +9,8 @@
 #include "cmd/respgate/server/access.h"
 #include "cmd/respgate/server/prerequisites.h"
 #include "cmd/respgate/shared/records.h"
+#include "lib/common/io/loop.h"
 #include "lib/gateway/table_rights.h"
-#include "lib/io/loop.h"
 
 namespace cantle::respgate {
 

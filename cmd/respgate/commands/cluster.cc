@@ -2,8 +2,8 @@
 #include "cmd/respgate/commands/discovery.h"
 #include "cmd/respgate/commands/dispatch.h"
 #include "cmd/respgate/server/prerequisites.h"
-#include "lib/io/loop.h"
-#include "lib/model/map/hash_slots.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/map/hash_slots.h"
 
 namespace cantle::respgate {
 

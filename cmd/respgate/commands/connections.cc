@@ -3,7 +3,7 @@
 #include "cmd/respgate/commands/clients.h"
 #include "cmd/respgate/commands/info.h"
 #include "cmd/respgate/server/prerequisites.h"
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::respgate {
 

@@ -14,8 +14,8 @@
 #include "cmd/respgate/protocol/version.h"
 #include "cmd/respgate/server/caller.h"
 #include "cmd/respgate/server/prerequisites.h"
-#include "lib/base/version.h"
-#include "lib/io/loop.h"
+#include "lib/common/base/version.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::respgate {
 

@@ -3,7 +3,7 @@
 #include "cmd/respgate/commands/dispatch.h"
 #include "cmd/respgate/server/prerequisites.h"
 #include "cmd/respgate/txn/workspace.h"
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 
 namespace cantle::respgate {
 

@@ -2,7 +2,7 @@
 #include "cmd/respgate/commands/discovery.h"
 #include "cmd/respgate/commands/dispatch.h"
 #include "cmd/respgate/server/prerequisites.h"
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 
 namespace cantle::respgate {
 

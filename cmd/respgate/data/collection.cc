@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "cmd/respgate/tree/page_writer.h"
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 #include "lib/redis/head.h"
 
 namespace cantle::respgate {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <tuple>
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 
 namespace cantle::respgate {
 

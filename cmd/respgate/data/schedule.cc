@@ -1,6 +1,6 @@
 #include "cmd/respgate/data/schedule.h"
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 
 namespace cantle::respgate {
 

@@ -5,8 +5,8 @@
 #include <cmath>
 #include <vector>
 
-#include "lib/base/bytes.h"
-#include "lib/base/check.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::respgate {
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "lib/base/bytes.h"
-#include "lib/model/prefix.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/model/prefix.h"
 
 namespace cantle::respgate {
 

@@ -4,7 +4,7 @@
 #include <array>
 #include <type_traits>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::respgate {
 

@@ -17,8 +17,8 @@
 #include "cmd/respgate/pubsub/message.h"
 #include "cmd/respgate/script/script_ref.h"
 #include "cmd/respgate/txn/logic/drain_rule.h"
-#include "lib/base/random.h"
-#include "lib/model/messages/txn_messages.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/messages/txn_messages.h"
 #include "lib/redis/keys.h"
 
 namespace cantle::respgate {

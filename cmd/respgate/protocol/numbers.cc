@@ -7,7 +7,7 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "lib/base/integer.h"
+#include "lib/common/base/integer.h"
 
 namespace cantle::respgate {
 

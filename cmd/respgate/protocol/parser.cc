@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "cmd/respgate/protocol/numbers.h"
-#include "lib/base/integer.h"
+#include "lib/common/base/integer.h"
 
 namespace cantle::respgate {
 

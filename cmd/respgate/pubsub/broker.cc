@@ -4,10 +4,10 @@
 #include <deque>
 #include <utility>
 
-#include "lib/base/log.h"
 #include "lib/client/watch/watch.h"
-#include "lib/io/loop.h"
-#include "lib/io/timer.h"
+#include "lib/common/base/log.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::respgate {
 

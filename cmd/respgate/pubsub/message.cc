@@ -1,6 +1,6 @@
 #include "cmd/respgate/pubsub/message.h"
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 
 namespace cantle::respgate {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "cmd/respgate/commands/arguments.h"
-#include "lib/base/quota.h"
+#include "lib/common/base/quota.h"
 
 namespace cantle::respgate {
 

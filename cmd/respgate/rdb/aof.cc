@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "cmd/respgate/protocol/numbers.h"
-#include "lib/base/printable.h"
+#include "lib/common/base/printable.h"
 
 namespace cantle::respgate::rdb {
 

@@ -5,8 +5,8 @@
 #include "cmd/respgate/protocol/numbers.h"
 #include "cmd/respgate/rdb/aof.h"
 #include "cmd/respgate/rdb/decoder.h"
-#include "lib/base/integer.h"
-#include "lib/base/printable.h"
+#include "lib/common/base/integer.h"
+#include "lib/common/base/printable.h"
 
 namespace cantle::respgate::rdb {
 

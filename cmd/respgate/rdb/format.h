@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "lib/base/vector_state.h"
+#include "lib/common/base/vector_state.h"
 
 namespace cantle::respgate::rdb {
 

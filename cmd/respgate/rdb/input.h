@@ -10,7 +10,7 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 
 namespace cantle::respgate::rdb {
 

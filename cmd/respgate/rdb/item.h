@@ -12,7 +12,7 @@
 
 #include "cmd/respgate/data/stream.h"
 #include "cmd/respgate/rdb/format.h"
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 
 namespace cantle::respgate::rdb {
 

@@ -5,8 +5,8 @@
 
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/data/value_items.h"
-#include "lib/base/printable.h"
-#include "lib/model/messages/error_phrases.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/messages/error_phrases.h"
 
 namespace cantle::respgate::replay {
 

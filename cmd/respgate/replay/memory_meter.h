@@ -8,7 +8,7 @@
 #include <functional>
 #include <utility>
 
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 
 namespace cantle::respgate::replay {
 

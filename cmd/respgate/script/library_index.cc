@@ -1,7 +1,7 @@
 #include "cmd/respgate/script/library_index.h"
 
 #include "cmd/respgate/protocol/numbers.h"
-#include "lib/base/text.h"
+#include "lib/common/base/text.h"
 
 namespace cantle::respgate {
 

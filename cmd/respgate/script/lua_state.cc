@@ -5,7 +5,7 @@
 #include <cstring>
 #include <utility>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::respgate {
 

@@ -8,7 +8,7 @@
 #include "cmd/respgate/script/lua_state.h"
 #include "cmd/respgate/script/script_cache.h"
 #include "cmd/respgate/txn/workspace.h"
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 
 namespace cantle::respgate {
 

@@ -7,7 +7,7 @@
 
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/script/lua_state.h"
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 
 namespace cantle::respgate {
 

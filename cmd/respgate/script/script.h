@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 
 namespace cantle::respgate {
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cmd/respgate/server/table.h"
-#include "lib/model/messages/table_access.h"
+#include "lib/common/model/messages/table_access.h"
 
 namespace cantle::respgate {
 

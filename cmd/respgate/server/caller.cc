@@ -7,7 +7,7 @@
 #include "cmd/respgate/commands/discovery.h"
 #include "cmd/respgate/shared/scripts.h"
 #include "cmd/respgate/txn/errors.h"
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::respgate {
 

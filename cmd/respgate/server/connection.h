@@ -10,7 +10,7 @@
 #include <list>
 
 #include "cmd/respgate/server/pipeline.h"
-#include "lib/io/connection_set.h"
+#include "lib/common/io/connection_set.h"
 
 namespace cantle::respgate {
 

@@ -6,7 +6,7 @@
 #include "cmd/respgate/server/plain_request.h"
 #include "cmd/respgate/server/transaction.h"
 #include "cmd/respgate/txn/prefetch.h"
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::respgate {
 

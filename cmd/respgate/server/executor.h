@@ -28,7 +28,7 @@
 #include "cmd/respgate/server/transaction.h"
 #include "cmd/respgate/server/unit.h"
 #include "cmd/respgate/txn/cluster_store.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::respgate {
 

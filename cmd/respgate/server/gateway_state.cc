@@ -5,10 +5,10 @@
 #include "cmd/respgate/server/caller.h"
 #include "cmd/respgate/shared/scripts.h"
 #include "cmd/respgate/txn/errors.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/messages/error_phrases.h"
+#include "lib/common/model/messages/limit_messages.h"
 #include "lib/gateway/table_rights.h"
-#include "lib/io/loop.h"
-#include "lib/model/messages/error_phrases.h"
-#include "lib/model/messages/limit_messages.h"
 
 namespace cantle::respgate {
 

@@ -13,8 +13,8 @@
 #include "cmd/respgate/stats/statistics.h"
 #include "cmd/respgate/sweep/field_expirer.h"
 #include "cmd/respgate/sweep/sweeper.h"
+#include "lib/common/io/log_gate.h"
 #include "lib/gateway/readiness.h"
-#include "lib/io/log_gate.h"
 
 namespace cantle::respgate {
 

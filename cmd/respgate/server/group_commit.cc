@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "cmd/respgate/server/transaction.h"
-#include "lib/io/loop.h"
-#include "lib/model/key_mapping.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/key_mapping.h"
 
 namespace cantle::respgate {
 

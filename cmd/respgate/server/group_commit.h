@@ -19,7 +19,7 @@
 
 #include "cmd/respgate/server/logic/group_queue.h"
 #include "cmd/respgate/server/plain_request.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::respgate {
 

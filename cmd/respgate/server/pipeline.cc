@@ -5,7 +5,7 @@
 #include "cmd/respgate/blocking/push_back.h"
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/commands/discovery.h"
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::respgate {
 

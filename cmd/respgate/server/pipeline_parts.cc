@@ -2,7 +2,7 @@
 
 #include <absl/container/flat_hash_map.h>
 
-#include "lib/model/map/hash_slots.h"
+#include "lib/common/model/map/hash_slots.h"
 #include "lib/redis/keys.h"
 
 namespace cantle::respgate {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "cmd/respgate/server/unit.h"
-#include "lib/model/map/metadata.h"
+#include "lib/common/model/map/metadata.h"
 
 namespace cantle::respgate {
 

@@ -1,7 +1,7 @@
 #include "cmd/respgate/server/plain_request.h"
 
 #include "cmd/respgate/commands/arguments.h"
-#include "lib/model/expiry.h"
+#include "lib/common/model/expiry.h"
 
 namespace cantle::respgate {
 

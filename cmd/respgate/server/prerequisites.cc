@@ -5,8 +5,8 @@
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/commands/discovery.h"
 #include "cmd/respgate/shared/scripts.h"
+#include "lib/common/io/loop.h"
 #include "lib/gateway/table_rights.h"
-#include "lib/io/loop.h"
 
 namespace cantle::respgate {
 

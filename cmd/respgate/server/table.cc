@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "lib/common/io/loop.h"
+#include "lib/common/model/map/redis_format.h"
 #include "lib/gateway/table_rights.h"
-#include "lib/io/loop.h"
-#include "lib/model/map/redis_format.h"
 
 namespace cantle::respgate {
 

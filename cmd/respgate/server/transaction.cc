@@ -6,8 +6,8 @@
 #include "cmd/respgate/txn/commit_ops.h"
 #include "cmd/respgate/txn/errors.h"
 #include "cmd/respgate/txn/logic/value_predictor.h"
-#include "lib/model/messages/large_txn.h"
-#include "lib/model/messages/limit_messages.h"
+#include "lib/common/model/messages/large_txn.h"
+#include "lib/common/model/messages/limit_messages.h"
 
 namespace cantle::respgate {
 

@@ -7,9 +7,9 @@
 #include <set>
 #include <span>
 
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
+#include "lib/common/io/loop.h"
 #include "lib/control/hosts/server_hosts.h"
-#include "lib/io/loop.h"
 
 namespace cantle::respgate {
 

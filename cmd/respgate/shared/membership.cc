@@ -5,8 +5,8 @@
 #include "cmd/respgate/shared/records.h"
 #include "cmd/respgate/txn/errors.h"
 #include "cmd/respgate/txn/workspace.h"
-#include "lib/base/log.h"
-#include "lib/io/loop.h"
+#include "lib/common/base/log.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::respgate {
 

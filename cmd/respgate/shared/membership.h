@@ -10,7 +10,7 @@
 #include "cmd/respgate/shared/locality.h"
 #include "cmd/respgate/shared/logic/sentinel_view.h"
 #include "cmd/respgate/shared/logic/slot_map.h"
-#include "lib/io/timer.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::respgate {
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cmd/respgate/server/executor.h"
-#include "lib/wire/codec.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::respgate {
 

@@ -6,8 +6,8 @@
 #include "cmd/respgate/shared/records.h"
 #include "cmd/respgate/txn/errors.h"
 #include "cmd/respgate/txn/workspace.h"
+#include "lib/common/io/loop.h"
 #include "lib/gateway/table_rights.h"
-#include "lib/io/loop.h"
 
 namespace cantle::respgate {
 

@@ -1,7 +1,7 @@
 #include "cmd/respgate/shared/settings.h"
 
 #include "cmd/respgate/shared/records.h"
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::respgate {
 

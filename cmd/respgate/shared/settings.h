@@ -6,7 +6,7 @@
 #pragma once
 
 #include "cmd/respgate/server/table.h"
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::respgate {
 

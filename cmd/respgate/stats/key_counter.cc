@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "cmd/respgate/server/access.h"
-#include "lib/io/loop.h"
-#include "lib/model/map/hash_slots.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/map/hash_slots.h"
 
 namespace cantle::respgate {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "cmd/respgate/script/script.h"
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 
 namespace cantle::respgate {
 

@@ -6,8 +6,8 @@
 #include <unordered_map>
 
 #include "cmd/respgate/server/unit.h"
-#include "lib/base/bytes.h"
-#include "lib/base/histogram.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/histogram.h"
 
 namespace cantle::respgate {
 

@@ -4,9 +4,9 @@
 
 #include "cmd/respgate/shared/records.h"
 #include "cmd/respgate/txn/field_schedule.h"
-#include "lib/base/log.h"
-#include "lib/io/loop.h"
-#include "lib/model/messages/error_phrases.h"
+#include "lib/common/base/log.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/messages/error_phrases.h"
 
 namespace cantle::respgate {
 

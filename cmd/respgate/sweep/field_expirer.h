@@ -17,8 +17,8 @@
 #include "cmd/respgate/server/executor.h"
 #include "cmd/respgate/shared/settings.h"
 #include "cmd/respgate/sweep/field_expiry.h"
-#include "lib/io/log_gate.h"
-#include "lib/io/timer.h"
+#include "lib/common/io/log_gate.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::respgate {
 

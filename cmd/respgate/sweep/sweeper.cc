@@ -5,13 +5,13 @@
 #include <utility>
 
 #include "cmd/respgate/sweep/tree_sweep.h"
-#include "lib/base/bytes.h"
-#include "lib/base/log.h"
-#include "lib/io/loop.h"
-#include "lib/metrics/scrape.h"
-#include "lib/model/fence.h"
-#include "lib/model/map/redis_format.h"
-#include "lib/model/restore_marker.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/log.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/metrics/scrape.h"
+#include "lib/common/model/fence.h"
+#include "lib/common/model/map/redis_format.h"
+#include "lib/common/model/restore_marker.h"
 #include "lib/redis/keys.h"
 
 namespace cantle::respgate {

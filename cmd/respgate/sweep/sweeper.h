@@ -13,8 +13,8 @@
 #include <string_view>
 
 #include "cmd/respgate/sweep/logic/sweep_list.h"
+#include "lib/common/io/timer.h"
 #include "lib/gateway/sessions.h"
-#include "lib/io/timer.h"
 
 namespace cantle::metrics {
 class Scrape;

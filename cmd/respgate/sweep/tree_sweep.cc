@@ -3,10 +3,10 @@
 #include <utility>
 
 #include "cmd/respgate/data/value.h"
-#include "lib/base/bytes.h"
 #include "lib/client/txn/logic/read_stamp.h"
-#include "lib/io/loop.h"
-#include "lib/model/map/redis_format.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/map/redis_format.h"
 #include "lib/redis/keys.h"
 
 namespace cantle::respgate {

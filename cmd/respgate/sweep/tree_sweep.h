@@ -20,7 +20,7 @@
 #include "cmd/respgate/sweep/logic/page_marks.h"
 #include "lib/client/client.h"
 #include "lib/client/txn/logic/contention.h"
-#include "lib/model/messages/txn_messages.h"
+#include "lib/common/model/messages/txn_messages.h"
 #include "lib/redis/page_records.h"
 
 namespace cantle::respgate {

@@ -4,9 +4,9 @@
 
 #include "cmd/respgate/rdb/aof.h"
 #include "cmd/respgate/replay/replayer.h"
-#include "lib/base/printable.h"
-#include "lib/daemon/decompress.h"
-#include "lib/daemon/memory_check.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/daemon/decompress.h"
+#include "lib/common/daemon/memory_check.h"
 
 namespace cantle::respgate::transfer {
 

@@ -4,9 +4,9 @@
 
 #include "cmd/respgate/transfer/redis_client.h"
 #include "cmd/respgate/transfer/reply_reader.h"
-#include "lib/base/log.h"
-#include "lib/base/printable.h"
-#include "lib/daemon/text_input.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/daemon/text_input.h"
 
 namespace cantle::respgate::transfer {
 

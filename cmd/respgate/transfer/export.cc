@@ -7,11 +7,11 @@
 #include "cmd/respgate/transfer/gateway_reads.h"
 #include "cmd/respgate/transfer/reporter.h"
 #include "cmd/respgate/transfer/spool.h"
-#include "lib/base/bytes.h"
-#include "lib/base/printable.h"
-#include "lib/daemon/descriptor.h"
-#include "lib/daemon/output_file.h"
-#include "lib/model/messages/error_phrases.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/daemon/descriptor.h"
+#include "lib/common/daemon/output_file.h"
+#include "lib/common/model/messages/error_phrases.h"
 #include "lib/redis/keys.h"
 
 namespace cantle::respgate::transfer {

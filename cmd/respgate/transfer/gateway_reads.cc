@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "lib/base/printable.h"
-#include "lib/model/messages/error_phrases.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/messages/error_phrases.h"
 
 namespace cantle::respgate::transfer {
 

@@ -6,8 +6,8 @@
 #include "cmd/respgate/transfer/key_comparer.h"
 #include "cmd/respgate/transfer/key_writer.h"
 #include "cmd/respgate/transfer/source.h"
-#include "lib/model/expiry.h"
-#include "lib/model/messages/error_phrases.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/messages/error_phrases.h"
 #include "lib/redis/keys.h"
 
 namespace cantle::respgate::transfer {

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "cmd/respgate/transfer/reply_reader.h"
-#include "lib/base/backoff.h"
+#include "lib/common/base/backoff.h"
 #include "lib/gateway/setup.h"
 
 namespace cantle::respgate::transfer {

@@ -11,9 +11,9 @@
 #include "cmd/respgate/protocol/parser.h"
 #include "cmd/respgate/protocol/reply.h"
 #include "cmd/respgate/rdb/input.h"
-#include "lib/io/conn.h"
-#include "lib/io/loop.h"
-#include "lib/io/tls_settings.h"
+#include "lib/common/io/conn.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/tls_settings.h"
 
 namespace cantle::respgate::transfer {
 

@@ -3,10 +3,10 @@
 
 #include <string>
 
-#include "lib/base/log.h"
-#include "lib/daemon/app.h"
-#include "lib/daemon/interrupt.h"
-#include "lib/daemon/progress.h"
+#include "lib/common/base/log.h"
+#include "lib/common/daemon/app.h"
+#include "lib/common/daemon/interrupt.h"
+#include "lib/common/daemon/progress.h"
 
 namespace cantle::respgate::transfer {
 

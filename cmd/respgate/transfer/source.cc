@@ -8,7 +8,7 @@
 #include "cmd/respgate/rdb/aof.h"
 #include "cmd/respgate/transfer/download.h"
 #include "cmd/respgate/transfer/redis_client.h"
-#include "lib/daemon/decompress.h"
+#include "lib/common/daemon/decompress.h"
 
 namespace cantle::respgate::transfer {
 

@@ -8,8 +8,8 @@
 #include <cerrno>
 #include <cstdlib>
 
-#include "lib/daemon/descriptor.h"
-#include "lib/daemon/text_input.h"
+#include "lib/common/daemon/descriptor.h"
+#include "lib/common/daemon/text_input.h"
 
 namespace cantle::respgate::transfer {
 

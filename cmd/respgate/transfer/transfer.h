@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "lib/daemon/app.h"
+#include "lib/common/daemon/app.h"
 
 namespace cantle::respgate::transfer {
 

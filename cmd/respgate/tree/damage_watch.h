@@ -6,9 +6,9 @@
 
 #include "cmd/respgate/tree/page_cache.h"
 #include "lib/client/client.h"
-#include "lib/io/loop.h"
-#include "lib/model/map/redis_format.h"
-#include "lib/model/timeline.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/map/redis_format.h"
+#include "lib/common/model/timeline.h"
 
 namespace cantle::respgate {
 

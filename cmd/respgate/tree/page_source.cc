@@ -1,7 +1,7 @@
 #include "cmd/respgate/tree/page_source.h"
 
 #include "cmd/respgate/tree/page_cache.h"
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::respgate {
 

@@ -3,7 +3,7 @@
 #include <boost/endian/conversion.hpp>
 
 #include "cmd/respgate/tree/page_cache.h"
-#include "lib/model/map/hash_slots.h"
+#include "lib/common/model/map/hash_slots.h"
 
 namespace cantle::respgate {
 

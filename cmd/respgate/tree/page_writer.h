@@ -5,7 +5,7 @@
 #include <string>
 
 #include "cmd/respgate/tree/page_source.h"
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::model {
 class KeyMapping;

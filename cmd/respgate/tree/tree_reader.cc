@@ -5,7 +5,7 @@
 
 #include "cmd/respgate/tree/page_cache.h"
 #include "cmd/respgate/tree/page_source.h"
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::respgate {
 

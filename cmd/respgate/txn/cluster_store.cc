@@ -4,15 +4,15 @@
 
 #include "cmd/respgate/protocol/reply.h"
 #include "cmd/respgate/server/access.h"
-#include "lib/base/log.h"
 #include "lib/client/marker.h"
 #include "lib/client/scan/read_ahead.h"
+#include "lib/common/base/log.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/model/read_stamp.h"
+#include "lib/common/model/timeline.h"
+#include "lib/common/wire/codec.h"
 #include "lib/gateway/table_rights.h"
-#include "lib/io/loop.h"
-#include "lib/model/messages/methods.h"
-#include "lib/model/read_stamp.h"
-#include "lib/model/timeline.h"
-#include "lib/wire/codec.h"
 
 namespace cantle::respgate {
 

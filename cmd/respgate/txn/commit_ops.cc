@@ -7,10 +7,10 @@
 #include "cmd/respgate/txn/errors.h"
 #include "cmd/respgate/txn/field_schedule.h"
 #include "lib/client/txn/logic/read_stamp.h"
-#include "lib/model/expiry.h"
-#include "lib/model/far_expiry.h"
-#include "lib/model/map/hash_slots.h"
-#include "lib/model/messages/large_txn.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/far_expiry.h"
+#include "lib/common/model/map/hash_slots.h"
+#include "lib/common/model/messages/large_txn.h"
 
 namespace cantle::respgate {
 

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "cmd/respgate/tree/page_cache.h"
-#include "lib/base/bytes.h"
 #include "lib/client/txn/logic/read_stamp.h"
+#include "lib/common/base/bytes.h"
 #include "lib/redis/head.h"
 
 namespace cantle::respgate {

@@ -1,10 +1,10 @@
 #include "cmd/respgate/txn/errors.h"
 
-#include "lib/base/retryable.h"
-#include "lib/model/fence.h"
-#include "lib/model/map/redis_format.h"
-#include "lib/model/messages/limit_messages.h"
-#include "lib/rpc/identity.h"
+#include "lib/common/base/retryable.h"
+#include "lib/common/model/fence.h"
+#include "lib/common/model/map/redis_format.h"
+#include "lib/common/model/messages/limit_messages.h"
+#include "lib/common/rpc/identity.h"
 
 namespace cantle::respgate {
 

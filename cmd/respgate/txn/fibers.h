@@ -1,11 +1,11 @@
-// Fibers: the pool of fibers (lib/io/fiber.h) on which the gateway runs commands.
+// Fibers: the pool of fibers (lib/common/io/fiber.h) on which the gateway runs commands.
 #pragma once
 
 #include <functional>
 #include <string>
 #include <utility>
 
-#include "lib/io/fiber.h"
+#include "lib/common/io/fiber.h"
 
 namespace cantle::respgate {
 

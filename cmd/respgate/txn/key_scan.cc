@@ -4,8 +4,8 @@
 #include <algorithm>
 
 #include "cmd/respgate/txn/field_schedule.h"
-#include "lib/base/bytes.h"
-#include "lib/model/map/hash_slots.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/model/map/hash_slots.h"
 #include "lib/redis/page_records.h"
 
 namespace cantle::respgate {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "cmd/respgate/txn/workspace.h"
-#include "lib/model/map/buckets.h"
+#include "lib/common/model/map/buckets.h"
 
 namespace cantle::respgate {
 

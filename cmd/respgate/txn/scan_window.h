@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/model/messages/client_messages.h"
+#include "lib/common/model/messages/client_messages.h"
 
 namespace cantle::respgate {
 

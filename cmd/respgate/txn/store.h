@@ -6,11 +6,11 @@
 #include <vector>
 
 #include "cmd/respgate/sweep/logic/sweep_list.h"
-#include "lib/base/random.h"
-#include "lib/base/time.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/map/redis_format.h"
-#include "lib/model/messages/txn_messages.h"
+#include "lib/common/base/random.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/map/redis_format.h"
+#include "lib/common/model/messages/txn_messages.h"
 
 namespace cantle::respgate {
 

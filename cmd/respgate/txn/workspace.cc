@@ -4,9 +4,9 @@
 
 #include "cmd/respgate/protocol/reply.h"
 #include "cmd/respgate/txn/errors.h"
-#include "lib/base/bytes.h"
 #include "lib/client/txn/logic/read_stamp.h"
-#include "lib/model/messages/large_txn.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/model/messages/large_txn.h"
 
 namespace cantle::respgate {
 

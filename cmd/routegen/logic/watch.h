@@ -17,7 +17,7 @@
 #include <memory>
 #include <variant>
 
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 #include "lib/control/route/goals.h"
 #include "lib/control/route/recent_faults.h"
 

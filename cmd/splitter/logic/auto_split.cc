@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/common/model/map/buckets.h"
+#include "lib/common/model/map/hash_slots.h"
+#include "lib/common/model/map/scale_options.h"
+#include "lib/common/model/map/table_config.h"
 #include "lib/control/route/sizing.h"
-#include "lib/model/map/buckets.h"
-#include "lib/model/map/hash_slots.h"
-#include "lib/model/map/scale_options.h"
-#include "lib/model/map/table_config.h"
 
 namespace cantle::proto {
 namespace auto_split {

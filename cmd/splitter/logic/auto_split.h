@@ -19,9 +19,9 @@
 #include <variant>
 #include <vector>
 
-#include "lib/base/backoff.h"
-#include "lib/base/time.h"
-#include "lib/model/map/metadata.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/map/metadata.h"
 
 namespace cantle::proto {
 namespace auto_split {

@@ -4,7 +4,7 @@
 #pragma once
 
 #include "cmd/zkctl/tool.h"
-#include "lib/daemon/cli/app.h"
+#include "lib/common/daemon/cli/app.h"
 
 namespace cantle::zkctl {
 

@@ -3,10 +3,10 @@
 #include <algorithm>
 
 #include "lib/client/replica_choice.h"
+#include "lib/common/model/map/hash_slots.h"
+#include "lib/common/model/map/redis_format.h"
+#include "lib/common/model/map/scale_options.h"
 #include "lib/control/route/sizing.h"
-#include "lib/model/map/hash_slots.h"
-#include "lib/model/map/redis_format.h"
-#include "lib/model/map/scale_options.h"
 
 namespace cantle::zkctl {
 namespace {

@@ -1,7 +1,7 @@
 // The defaults of zkctl table create.
 //
 // They are written into each new table, because an option that a stored table lacks keeps the meaning that it has in
-// lib/model/map/table_options.cc.
+// lib/common/model/map/table_options.cc.
 #pragma once
 
 #include "cmd/zkctl/verbs.h"

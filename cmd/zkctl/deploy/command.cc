@@ -14,10 +14,10 @@
 #include "cmd/zkctl/deploy/survey.h"
 #include "cmd/zkctl/setup/history.h"
 #include "cmd/zkctl/setup/host_files.h"
-#include "lib/base/printable.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/interrupt.h"
-#include "lib/daemon/text_input.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/interrupt.h"
+#include "lib/common/daemon/text_input.h"
 
 namespace cantle::deploy {
 namespace {

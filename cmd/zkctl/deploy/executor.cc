@@ -11,9 +11,9 @@
 #include "cmd/zkctl/setup/ensemble.h"
 #include "cmd/zkctl/setup/host_files.h"
 #include "cmd/zkctl/setup/rotation.h"
-#include "lib/base/check.h"
-#include "lib/daemon/exit.h"
-#include "lib/daemon/json.h"
+#include "lib/common/base/check.h"
+#include "lib/common/daemon/exit.h"
+#include "lib/common/daemon/json.h"
 
 namespace cantle::deploy {
 namespace {

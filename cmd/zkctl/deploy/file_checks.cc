@@ -8,13 +8,13 @@
 #include "cmd/zkctl/setup/ensemble.h"
 #include "cmd/zkctl/setup/instances.h"
 #include "cmd/zkctl/tool.h"
-#include "lib/base/printable.h"
-#include "lib/base/text.h"
-#include "lib/coord/zookeeper/zk_hosts.h"
-#include "lib/daemon/access/access_control.h"
-#include "lib/daemon/config_syntax.h"
-#include "lib/io/address.h"
-#include "lib/io/tls.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/base/text.h"
+#include "lib/common/coord/zookeeper/zk_hosts.h"
+#include "lib/common/daemon/access/access_control.h"
+#include "lib/common/daemon/config_syntax.h"
+#include "lib/common/io/address.h"
+#include "lib/common/io/tls.h"
 
 namespace cantle::deploy {
 namespace {

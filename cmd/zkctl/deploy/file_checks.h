@@ -4,7 +4,7 @@
 #pragma once
 
 #include "cmd/zkctl/deploy/payload.h"
-#include "lib/model/access/policy.h"
+#include "lib/common/model/access/policy.h"
 
 namespace cantle::deploy {
 

@@ -10,7 +10,7 @@
 #include "cmd/zkctl/setup/host_files.h"
 #include "cmd/zkctl/setup/principals.h"
 #include "cmd/zkctl/setup/rotation.h"
-#include "lib/daemon/config_syntax.h"
+#include "lib/common/daemon/config_syntax.h"
 
 namespace cantle::zkctl::setup {
 namespace {

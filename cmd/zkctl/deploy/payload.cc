@@ -14,9 +14,9 @@
 #include "cmd/zkctl/setup/history.h"
 #include "cmd/zkctl/setup/instances.h"
 #include "cmd/zkctl/setup/rotation.h"
-#include "lib/base/bytes.h"
-#include "lib/daemon/access/roles_file.h"
-#include "lib/daemon/text_input.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/daemon/access/roles_file.h"
+#include "lib/common/daemon/text_input.h"
 
 namespace cantle::deploy {
 namespace {

@@ -11,9 +11,9 @@
 #include <array>
 #include <cerrno>
 
-#include "lib/base/printable.h"
-#include "lib/daemon/descriptor.h"
-#include "lib/daemon/process/child.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/daemon/descriptor.h"
+#include "lib/common/daemon/process/child.h"
 
 namespace cantle::deploy {
 namespace {

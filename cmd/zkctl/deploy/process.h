@@ -5,8 +5,8 @@
 #include <string_view>
 
 #include "cmd/zkctl/deploy/logic/state.h"
-#include "lib/base/result.h"
-#include "lib/base/time.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::deploy {
 

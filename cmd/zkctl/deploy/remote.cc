@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "cmd/zkctl/deploy/host_script.h"
-#include "lib/daemon/exit.h"
+#include "lib/common/daemon/exit.h"
 
 namespace cantle::deploy {
 namespace {

@@ -12,8 +12,8 @@
 #include "cmd/zkctl/deploy/logic/storage.h"
 #include "cmd/zkctl/setup/ensemble.h"
 #include "cmd/zkctl/setup/instances.h"
-#include "lib/daemon/text_input.h"
-#include "lib/model/series.h"
+#include "lib/common/daemon/text_input.h"
+#include "lib/common/model/series.h"
 
 namespace cantle::deploy {
 namespace {

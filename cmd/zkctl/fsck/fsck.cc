@@ -5,7 +5,7 @@
 
 #include "cmd/zkctl/verbs.h"
 #include "cmd/zkctl/world.h"
-#include "lib/daemon/duration.h"
+#include "lib/common/daemon/duration.h"
 
 namespace cantle::zkctl {
 

@@ -1,7 +1,7 @@
 // fsck of what the coordination service holds besides tables.
 
 #include "cmd/zkctl/fsck/fsck.h"
-#include "lib/coord/path.h"
+#include "lib/common/coord/path.h"
 
 namespace cantle::zkctl {
 

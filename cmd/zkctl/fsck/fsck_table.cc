@@ -3,13 +3,13 @@
 
 #include "cmd/zkctl/fsck/fsck.h"
 #include "cmd/zkctl/world.h"
-#include "lib/coord/path.h"
+#include "lib/common/coord/path.h"
 #include "lib/control/meta/config_ops.h"
-#include "lib/model/map/validate.h"
-#include "lib/model/messages/methods.h"
-#include "lib/rpc/peer.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/metadata_codec.h"
+#include "lib/common/model/map/validate.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/rpc/peer.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/metadata_codec.h"
 
 namespace cantle::zkctl {
 

@@ -5,8 +5,8 @@
 #include <algorithm>
 
 #include "cmd/zkctl/hosts/host_groups.h"
-#include "lib/base/printable.h"
-#include "lib/coord/zookeeper/zk_hosts.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/coord/zookeeper/zk_hosts.h"
 
 namespace cantle::zkctl {
 namespace {

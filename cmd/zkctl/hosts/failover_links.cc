@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "cmd/zkctl/poll.h"
-#include "lib/base/printable.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/messages/methods.h"
 #include "lib/control/model/link_messages.h"
-#include "lib/model/messages/methods.h"
 
 namespace cantle::zkctl {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "lib/base/printable.h"
+#include "lib/common/base/printable.h"
 
 namespace cantle::zkctl {
 namespace {

@@ -4,7 +4,7 @@
 #include <cstdio>
 
 #include "cmd/zkctl/poll.h"
-#include "lib/model/messages/methods.h"
+#include "lib/common/model/messages/methods.h"
 
 namespace cantle::zkctl {
 namespace {

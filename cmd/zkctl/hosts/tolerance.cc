@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "lib/base/printable.h"
+#include "lib/common/base/printable.h"
 #include "lib/control/proto/push/push_plan.h"
 
 namespace cantle::zkctl {

@@ -5,10 +5,10 @@
 #include <algorithm>
 
 #include "cmd/zkctl/fences.h"
-#include "lib/model/default_levels.h"
-#include "lib/model/messages/methods.h"
-#include "lib/model/restore_marker.h"
-#include "lib/model/timeline.h"
+#include "lib/common/model/default_levels.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/model/restore_marker.h"
+#include "lib/common/model/timeline.h"
 
 namespace cantle::zkctl {
 namespace {

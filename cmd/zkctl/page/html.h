@@ -6,7 +6,7 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/base/printable.h"
+#include "lib/common/base/printable.h"
 
 namespace cantle::zkctl {
 

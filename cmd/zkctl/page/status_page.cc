@@ -13,7 +13,7 @@
 #include "cmd/zkctl/page/html.h"
 #include "cmd/zkctl/page/style.h"
 #include "cmd/zkctl/page/units.h"
-#include "lib/model/key_mapping.h"
+#include "lib/common/model/key_mapping.h"
 
 namespace cantle::zkctl {
 namespace {

@@ -3,13 +3,13 @@
 #include <filesystem>
 #include <sstream>
 
-#include "lib/base/newer_format.h"
+#include "lib/common/base/newer_format.h"
+#include "lib/common/daemon/output_file.h"
+#include "lib/common/wire/codec.h"
 #include "lib/control/meta/file_store.h"
-#include "lib/daemon/output_file.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/journal/offline_log.h"
-#include "lib/wire/codec.h"
 
 namespace cantle::rebuild {
 namespace {

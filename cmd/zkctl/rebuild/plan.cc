@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "cmd/zkctl/rebuild/voters.h"
-#include "lib/daemon/exit.h"
-#include "lib/model/timeline.h"
+#include "lib/common/daemon/exit.h"
+#include "lib/common/model/timeline.h"
 
 namespace cantle::rebuild {
 namespace {

@@ -11,7 +11,7 @@
 #include <set>
 
 #include "cmd/zkctl/rebuild/inventory.h"
-#include "lib/wire/metadata_codec.h"
+#include "lib/common/wire/metadata_codec.h"
 
 namespace cantle::rebuild {
 

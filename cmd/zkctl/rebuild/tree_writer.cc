@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "lib/base/testing.h"
+#include "lib/common/base/testing.h"
+#include "lib/common/daemon/exit.h"
 #include "lib/control/meta/config_ops.h"
-#include "lib/daemon/exit.h"
 
 namespace cantle::rebuild {
 namespace {

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "cmd/zkctl/rebuild/plan.h"
-#include "lib/coord/sync_session.h"
+#include "lib/common/coord/sync_session.h"
 
 namespace cantle::rebuild {
 

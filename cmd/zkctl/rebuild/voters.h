@@ -8,8 +8,8 @@
 #include <functional>
 #include <optional>
 
-#include "lib/model/map/partition.h"
-#include "lib/model/quorum.h"
+#include "lib/common/model/map/partition.h"
+#include "lib/common/model/quorum.h"
 
 namespace cantle::rebuild {
 

@@ -22,15 +22,15 @@
 #include "cmd/zkctl/recover/survey.h"
 #include "cmd/zkctl/stale.h"
 #include "cmd/zkctl/verbs.h"
-#include "lib/base/printable.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/metadata_codec.h"
 #include "lib/control/cluster/rebalancer.h"
 #include "lib/control/coord/watch_history.h"
 #include "lib/control/model/md_restore.h"
 #include "lib/control/route/goals.h"
-#include "lib/daemon/duration.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/metadata_codec.h"
 
 namespace cantle::recovery {
 namespace {

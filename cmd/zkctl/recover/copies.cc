@@ -5,8 +5,8 @@
 #include <string>
 
 #include "cmd/zkctl/jobs.h"
-#include "lib/base/printable.h"
-#include "lib/model/timeline.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/timeline.h"
 
 namespace cantle::recovery {
 namespace {

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <chrono>
 
-#include "lib/model/messages/methods.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/metadata_codec.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/metadata_codec.h"
 
 namespace cantle::recovery {
 

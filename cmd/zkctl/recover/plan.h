@@ -18,8 +18,8 @@
 #include <vector>
 
 #include "cmd/zkctl/recover/logic/quorum_recovery.h"
+#include "lib/common/model/map/operation.h"
 #include "lib/control/route/place.h"
-#include "lib/model/map/operation.h"
 
 namespace cantle::recovery {
 

@@ -2,9 +2,9 @@
 
 #include <cstdio>
 
-#include "lib/base/printable.h"
-#include "lib/base/retryable.h"
 #include "lib/client/metadata/md_maps.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/base/retryable.h"
 #include "lib/control/copy/redis_table.h"
 #include "lib/redis/head.h"
 

@@ -2,8 +2,8 @@
 #include <deque>
 
 #include "cmd/zkctl/security/commands.h"
-#include "lib/coord/zookeeper/zk_session.h"
-#include "lib/daemon/access/access_control.h"
+#include "lib/common/coord/zookeeper/zk_session.h"
+#include "lib/common/daemon/access/access_control.h"
 
 namespace cantle::zkctl {
 namespace {

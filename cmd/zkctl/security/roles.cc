@@ -4,16 +4,16 @@
 #include <filesystem>
 
 #include "cmd/zkctl/security/commands.h"
-#include "lib/daemon/access/access_control.h"
-#include "lib/daemon/access/roles_file.h"
-#include "lib/daemon/config_syntax.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/output_file.h"
-#include "lib/daemon/output_stream.h"
-#include "lib/daemon/text_input.h"
-#include "lib/model/messages/methods.h"
-#include "lib/rpc/access/guard.h"
-#include "lib/wire/codec.h"
+#include "lib/common/daemon/access/access_control.h"
+#include "lib/common/daemon/access/roles_file.h"
+#include "lib/common/daemon/config_syntax.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/output_file.h"
+#include "lib/common/daemon/output_stream.h"
+#include "lib/common/daemon/text_input.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/rpc/access/guard.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::zkctl {
 namespace {

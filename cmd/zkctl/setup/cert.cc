@@ -6,7 +6,7 @@
 
 #include "cmd/zkctl/setup/certificates.h"
 #include "cmd/zkctl/setup/commands.h"
-#include "lib/daemon/period.h"
+#include "lib/common/daemon/period.h"
 
 namespace cantle::zkctl::setup {
 namespace {

@@ -13,12 +13,12 @@
 #include <filesystem>
 #include <memory>
 
-#include "lib/base/printable.h"
-#include "lib/daemon/output_file.h"
-#include "lib/daemon/text_input.h"
-#include "lib/io/address.h"
-#include "lib/io/certificate.h"
-#include "lib/model/ids.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/daemon/output_file.h"
+#include "lib/common/daemon/text_input.h"
+#include "lib/common/io/address.h"
+#include "lib/common/io/certificate.h"
+#include "lib/common/model/ids.h"
 
 namespace cantle::zkctl::setup {
 namespace {

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/base/time.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::zkctl::setup {
 

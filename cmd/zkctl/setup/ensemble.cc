@@ -2,7 +2,7 @@
 
 #include <absl/strings/str_replace.h>
 
-#include "lib/coord/zookeeper/zk_acl.h"
+#include "lib/common/coord/zookeeper/zk_acl.h"
 
 namespace cantle::zkctl::setup {
 namespace {

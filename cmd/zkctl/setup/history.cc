@@ -4,9 +4,9 @@
 
 #include <filesystem>
 
-#include "lib/daemon/text_input.h"
-#include "lib/model/access/policy.h"
-#include "lib/wire/codec.h"
+#include "lib/common/daemon/text_input.h"
+#include "lib/common/model/access/policy.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::zkctl::setup {
 namespace {

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cctype>
 
-#include "lib/base/printable.h"
+#include "lib/common/base/printable.h"
 
 namespace cantle::zkctl::setup {
 namespace {

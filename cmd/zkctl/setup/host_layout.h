@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/coord/layout.h"
+#include "lib/common/base/result.h"
+#include "lib/common/coord/layout.h"
 
 namespace cantle::zkctl::setup {
 

@@ -7,8 +7,8 @@
 #include <cstdlib>
 
 #include "cmd/zkctl/tool.h"
-#include "lib/daemon/config_syntax.h"
-#include "lib/io/address.h"
+#include "lib/common/daemon/config_syntax.h"
+#include "lib/common/io/address.h"
 
 namespace cantle::zkctl::setup {
 namespace {

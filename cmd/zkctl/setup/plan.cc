@@ -11,13 +11,13 @@
 #include "cmd/zkctl/setup/certificates.h"
 #include "cmd/zkctl/setup/ensemble.h"
 #include "cmd/zkctl/setup/rotation.h"
-#include "lib/base/printable.h"
-#include "lib/base/text.h"
-#include "lib/coord/layout.h"
-#include "lib/coord/zookeeper/zk_hosts.h"
-#include "lib/daemon/config_syntax.h"
-#include "lib/daemon/sockets.h"
-#include "lib/io/address.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/base/text.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/coord/zookeeper/zk_hosts.h"
+#include "lib/common/daemon/config_syntax.h"
+#include "lib/common/daemon/sockets.h"
+#include "lib/common/io/address.h"
 
 namespace cantle::zkctl::setup {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "cmd/zkctl/deploy/logic/tls_stages.h"
 #include "cmd/zkctl/setup/host_layout.h"
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 
 namespace cantle::zkctl::setup {
 

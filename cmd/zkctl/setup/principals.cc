@@ -7,11 +7,11 @@
 #include <set>
 
 #include "cmd/zkctl/setup/host_files.h"
-#include "lib/base/bytes.h"
-#include "lib/base/printable.h"
-#include "lib/base/text.h"
-#include "lib/daemon/config_syntax.h"
-#include "lib/model/access/policy.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/base/text.h"
+#include "lib/common/daemon/config_syntax.h"
+#include "lib/common/model/access/policy.h"
 
 namespace cantle::zkctl::setup {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "cmd/zkctl/setup/commands.h"
 #include "cmd/zkctl/setup/site.h"
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::zkctl::setup {
 

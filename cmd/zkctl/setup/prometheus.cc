@@ -3,7 +3,7 @@
 #include "cmd/zkctl/deploy/host_script.h"
 #include "cmd/zkctl/setup/instances.h"
 #include "cmd/zkctl/setup/principals.h"
-#include "lib/io/address.h"
+#include "lib/common/io/address.h"
 
 namespace cantle::zkctl::setup {
 namespace {

@@ -11,7 +11,7 @@
 #include <functional>
 
 #include "cmd/zkctl/setup/site.h"
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::zkctl::setup {
 

@@ -10,7 +10,7 @@
 #include "cmd/zkctl/setup/principals.h"
 #include "cmd/zkctl/setup/site.h"
 #include "cmd/zkctl/setup/slot_order.h"
-#include "lib/coord/zookeeper/zk_hosts.h"
+#include "lib/common/coord/zookeeper/zk_hosts.h"
 
 namespace cantle::zkctl::setup {
 namespace {

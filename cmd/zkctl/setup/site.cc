@@ -8,9 +8,9 @@
 #include <cerrno>
 #include <filesystem>
 
-#include "lib/daemon/config_syntax.h"
-#include "lib/daemon/output_file.h"
-#include "lib/daemon/text_input.h"
+#include "lib/common/daemon/config_syntax.h"
+#include "lib/common/daemon/output_file.h"
+#include "lib/common/daemon/text_input.h"
 
 namespace cantle::zkctl::setup {
 

@@ -13,12 +13,12 @@
 #include "cmd/zkctl/poll.h"
 #include "cmd/zkctl/reach.h"
 #include "cmd/zkctl/space/report.h"
-#include "lib/base/printable.h"
-#include "lib/daemon/duration.h"
-#include "lib/daemon/exit.h"
-#include "lib/daemon/json.h"
-#include "lib/daemon/output.h"
-#include "lib/model/messages/methods.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/daemon/exit.h"
+#include "lib/common/daemon/json.h"
+#include "lib/common/daemon/output.h"
+#include "lib/common/model/messages/methods.h"
 
 namespace cantle::zkctl::space {
 namespace {

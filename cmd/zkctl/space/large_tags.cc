@@ -3,13 +3,13 @@
 #include <algorithm>
 
 #include "cmd/zkctl/hosts/write_sample.h"
-#include "lib/base/bytes.h"
 #include "lib/client/await.h"
 #include "lib/client/metadata/md_maps.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/model/map/hash_slots.h"
+#include "lib/common/model/map/redis_format.h"
+#include "lib/common/model/map/scale_options.h"
 #include "lib/control/route/sizing.h"
-#include "lib/model/map/hash_slots.h"
-#include "lib/model/map/redis_format.h"
-#include "lib/model/map/scale_options.h"
 
 namespace cantle::zkctl {
 namespace {

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "cmd/zkctl/page/units.h"
-#include "lib/model/horizon.h"
-#include "lib/model/map/table_config.h"
+#include "lib/common/model/horizon.h"
+#include "lib/common/model/map/table_config.h"
 
 namespace cantle::zkctl::space {
 namespace {

@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
-#include "lib/model/map/metadata.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/messages/storage_messages.h"
+#include "lib/common/model/map/metadata.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/messages/storage_messages.h"
 
 namespace cantle::zkctl::space {
 

@@ -7,16 +7,16 @@
 #include "cmd/zkctl/undrop/copier.h"
 #include "cmd/zkctl/undrop/trash.h"
 #include "cmd/zkctl/verbs.h"
-#include "lib/base/printable.h"
 #include "lib/client/metadata/md_maps.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/daemon/duration.h"
+#include "lib/common/model/map/operation.h"
+#include "lib/common/model/map/table_options.h"
+#include "lib/common/model/messages/txn_messages.h"
 #include "lib/control/copy/redis_table.h"
 #include "lib/control/copy/roles.h"
 #include "lib/control/copy/table_fill.h"
 #include "lib/control/route/goals.h"
-#include "lib/daemon/duration.h"
-#include "lib/model/map/operation.h"
-#include "lib/model/map/table_options.h"
-#include "lib/model/messages/txn_messages.h"
 
 namespace cantle::zkctl::undrop {
 namespace {

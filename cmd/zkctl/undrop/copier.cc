@@ -4,11 +4,11 @@
 #include <span>
 #include <utility>
 
-#include "lib/base/printable.h"
 #include "lib/client/await.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
 #include "lib/control/copy/record_stream.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
 
 namespace cantle::zkctl::undrop {
 

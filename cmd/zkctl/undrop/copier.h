@@ -8,8 +8,8 @@
 #include "cmd/zkctl/undrop/sources.h"
 #include "cmd/zkctl/undrop/unfinished.h"
 #include "lib/client/client.h"
+#include "lib/common/model/key_mapping.h"
 #include "lib/control/copy/record_stream.h"
-#include "lib/model/key_mapping.h"
 
 namespace cantle::zkctl::undrop {
 

@@ -7,8 +7,8 @@
 #include <cstddef>
 #include <vector>
 
+#include "lib/common/model/messages/trash_messages.h"
 #include "lib/control/coord/dropped_table.h"
-#include "lib/model/messages/trash_messages.h"
 
 namespace cantle::zkctl::undrop {
 

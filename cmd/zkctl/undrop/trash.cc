@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "cmd/zkctl/poll.h"
-#include "lib/base/printable.h"
-#include "lib/model/messages/storage_messages.h"
-#include "lib/rpc/typed.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/messages/storage_messages.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::zkctl::undrop {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/model/txn_state.h"
+#include "lib/common/model/txn_state.h"
 
 namespace cantle::zkctl::undrop {
 

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "lib/base/version.h"
-#include "lib/model/messages/large_txn.h"
-#include "lib/model/space/point.h"
+#include "lib/common/base/version.h"
+#include "lib/common/model/messages/large_txn.h"
+#include "lib/common/model/space/point.h"
 
 namespace cantle::capi {
 namespace {

@@ -1,8 +1,8 @@
 // Opening and closing a cantle_client, and its requests about tables.
 
 #include "lib/api/c/handles.h"
-#include "lib/base/version.h"
 #include "lib/client/transport/connections.h"
+#include "lib/common/base/version.h"
 
 namespace cantle::capi {
 

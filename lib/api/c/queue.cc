@@ -7,7 +7,7 @@
 #include <deque>
 
 #include "lib/api/c/future.h"
-#include "lib/base/fd.h"
+#include "lib/common/base/fd.h"
 
 namespace cantle::capi {
 namespace {

@@ -30,7 +30,7 @@ def run(*command: str | Path) -> None:
 
 def write_package(directory: Path) -> Path:
     """Writes the modules and their metadata, without libcantle. Returns the dist-info directory."""
-    [version] = re.findall(r'define CANTLE_VERSION "(.*)"', (TOP / "lib/base/version.h").read_text("utf-8"))
+    [version] = re.findall(r'define CANTLE_VERSION "(.*)"', (TOP / "lib/common/base/version.h").read_text("utf-8"))
     statement = (TOP / ".build/debian/copyright").read_text("utf-8").split("\n\n")[1]
     shutil.copytree(HERE / "cantle", directory / "cantle", ignore=shutil.ignore_patterns("__pycache__", ".*", "lib"))
     info = directory / f"cantle-{version}.dist-info"

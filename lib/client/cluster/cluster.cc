@@ -1,8 +1,8 @@
 #include "lib/client/cluster/cluster.h"
 
-#include "lib/daemon/access/access_control.h"
-#include "lib/daemon/app.h"
-#include "lib/io/loop.h"
+#include "lib/common/daemon/access/access_control.h"
+#include "lib/common/daemon/app.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::client {
 namespace {

@@ -18,9 +18,9 @@
 
 #include "lib/client/metadata/md_client.h"
 #include "lib/client/servers.h"
-#include "lib/coord/layout.h"
-#include "lib/coord/sync_session.h"
-#include "lib/rpc/identity.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/coord/sync_session.h"
+#include "lib/common/rpc/identity.h"
 
 namespace cantle::daemon {
 struct GlobalFlags;

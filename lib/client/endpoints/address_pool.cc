@@ -4,10 +4,10 @@
 #include <optional>
 #include <utility>
 
-#include "lib/base/retryable.h"
-#include "lib/io/loop.h"
-#include "lib/model/messages/unknown_method.h"
-#include "lib/rpc/advertised_socket.h"
+#include "lib/common/base/retryable.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/messages/unknown_method.h"
+#include "lib/common/rpc/advertised_socket.h"
 
 namespace cantle::client {
 

@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "lib/client/transport/hedge.h"
-#include "lib/coord/timers.h"
-#include "lib/rpc/peer.h"
+#include "lib/common/coord/timers.h"
+#include "lib/common/rpc/peer.h"
 
 namespace cantle::client {
 

@@ -4,13 +4,13 @@
 #include <sstream>
 #include <utility>
 
-#include "lib/base/printable.h"
-#include "lib/io/loop.h"
-#include "lib/io/resolver.h"
-#include "lib/model/messages/methods.h"
-#include "lib/model/messages/unknown_method.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/metadata_codec.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/resolver.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/model/messages/unknown_method.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/metadata_codec.h"
 
 namespace cantle::client {
 

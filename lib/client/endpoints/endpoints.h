@@ -13,7 +13,7 @@
 
 #include "lib/client/client.h"
 #include "lib/client/endpoints/address_pool.h"
-#include "lib/model/server_list.h"
+#include "lib/common/model/server_list.h"
 
 namespace cantle::client {
 

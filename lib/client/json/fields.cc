@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/bytes.h"
-#include "lib/base/printable.h"
 #include "lib/client/json/errors.h"
-#include "lib/model/expiry.h"
-#include "lib/model/series.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/series.h"
 
 namespace cantle::client {
 

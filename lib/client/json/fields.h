@@ -11,9 +11,9 @@
 #include <string_view>
 
 #include "lib/client/json/json.h"
-#include "lib/daemon/json.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/space/point.h"
+#include "lib/common/daemon/json.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/space/point.h"
 
 namespace cantle::client {
 

@@ -8,9 +8,9 @@
 #include <cctype>
 #include <optional>
 
-#include "lib/base/utf8.h"
 #include "lib/client/json/errors.h"
-#include "lib/daemon/json.h"
+#include "lib/common/base/utf8.h"
+#include "lib/common/daemon/json.h"
 
 namespace cantle::client {
 namespace {

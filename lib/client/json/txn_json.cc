@@ -5,13 +5,13 @@
 #include <optional>
 #include <utility>
 
-#include "lib/base/bytes.h"
-#include "lib/base/printable.h"
 #include "lib/client/json/fields.h"
-#include "lib/model/expiry.h"
-#include "lib/model/messages/large_txn.h"
-#include "lib/model/prefix.h"
-#include "lib/wire/client_request.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/messages/large_txn.h"
+#include "lib/common/model/prefix.h"
+#include "lib/common/wire/client_request.h"
 
 namespace cantle::client {
 

@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/backoff.h"
-#include "lib/base/printable.h"
 #include "lib/client/refusals.h"
-#include "lib/io/loop.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::client {
 

@@ -18,7 +18,7 @@
 #include <string>
 
 #include "lib/client/client.h"
-#include "lib/io/timer.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::client {
 

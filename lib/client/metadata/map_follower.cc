@@ -1,5 +1,5 @@
 #include "lib/client/metadata/md_client_core.h"
-#include "lib/io/timer.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::client {
 namespace {

@@ -2,9 +2,9 @@
 #include <algorithm>
 
 #include "lib/client/metadata/md_client_core.h"
-#include "lib/coord/format_survey.h"
-#include "lib/coord/layout.h"
-#include "lib/model/messages/methods.h"
+#include "lib/common/coord/format_survey.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/model/messages/methods.h"
 
 namespace cantle::client {
 namespace {

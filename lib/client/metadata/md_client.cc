@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
-#include "lib/base/retryable.h"
+#include "lib/common/base/retryable.h"
 #include "lib/client/metadata/md_client_core.h"
-#include "lib/model/messages/methods.h"
-#include "lib/rpc/hello.h"
-#include "lib/rpc/pooled_peer.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/rpc/hello.h"
+#include "lib/common/rpc/pooled_peer.h"
 
 namespace cantle::client {
 

@@ -27,16 +27,16 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/base/time.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
 #include "lib/client/servers.h"
-#include "lib/coord/coord.h"
-#include "lib/coord/layout.h"
-#include "lib/model/messages/md_messages.h"
-#include "lib/model/map/metadata.h"
-#include "lib/model/map/operation.h"
-#include "lib/model/map/table_config.h"
-#include "lib/rpc/identity.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/model/messages/md_messages.h"
+#include "lib/common/model/map/metadata.h"
+#include "lib/common/model/map/operation.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/rpc/identity.h"
 
 namespace cantle::client {
 

@@ -8,15 +8,15 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/backoff.h"
-#include "lib/base/random.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/random.h"
 #include "lib/client/metadata/md_client.h"
 #include "lib/client/transport/hedge.h"
-#include "lib/coord/timers.h"
-#include "lib/io/loop.h"
-#include "lib/rpc/peer.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/metadata_codec.h"
+#include "lib/common/coord/timers.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/rpc/peer.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/metadata_codec.h"
 
 namespace cantle::client {
 

@@ -2,7 +2,7 @@
 #include <algorithm>
 
 #include "lib/client/metadata/md_client_core.h"
-#include "lib/model/messages/methods.h"
+#include "lib/common/model/messages/methods.h"
 
 namespace cantle::client {
 namespace {

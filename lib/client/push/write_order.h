@@ -9,7 +9,7 @@
 
 #include "lib/client/push/logic/key_queue.h"
 #include "lib/client/push/logic/version_clock.h"
-#include "lib/io/timer.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::client {
 

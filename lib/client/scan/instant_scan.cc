@@ -5,14 +5,14 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/backoff.h"
 #include "lib/client/marker.h"
 #include "lib/client/scan_release.h"
-#include "lib/io/loop.h"
-#include "lib/model/fence.h"
-#include "lib/model/messages/methods.h"
-#include "lib/model/scan_filter.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/fence.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/model/scan_filter.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::client {
 

@@ -9,8 +9,8 @@
 
 #include "lib/client/scan/logic/instant_cursor.h"
 #include "lib/client/scan/read_ahead.h"
-#include "lib/io/timer.h"
-#include "lib/model/messages/mark_messages.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/model/messages/mark_messages.h"
 
 namespace cantle::client {
 

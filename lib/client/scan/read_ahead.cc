@@ -8,8 +8,8 @@
 #include "lib/client/scan/logic/scan_schedule.h"
 #include "lib/client/scan_release.h"
 #include "lib/client/scanned_table.h"
-#include "lib/io/loop.h"
-#include "lib/model/scan_filter.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/scan_filter.h"
 
 namespace cantle::client {
 

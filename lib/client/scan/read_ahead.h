@@ -16,9 +16,9 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/lifetime.h"
 #include "lib/client/client.h"
 #include "lib/client/scan/logic/page_store.h"
+#include "lib/common/base/lifetime.h"
 
 namespace cantle::client {
 

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/io/loop.h"
-#include "lib/rpc/hello.h"
-#include "lib/rpc/pooled_peer.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/request_peek.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/rpc/hello.h"
+#include "lib/common/rpc/pooled_peer.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/request_peek.h"
 
 namespace cantle::client {
 

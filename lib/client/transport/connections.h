@@ -16,16 +16,16 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/backoff.h"
-#include "lib/base/lifetime.h"
 #include "lib/client/push/write_order.h"
 #include "lib/client/servers.h"
 #include "lib/client/transport/logic/distances.h"
 #include "lib/client/transport/logic/key_order.h"
 #include "lib/client/transport/logic/silence.h"
 #include "lib/client/transport/throttle.h"
-#include "lib/coord/timers.h"
-#include "lib/rpc/peer.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/coord/timers.h"
+#include "lib/common/rpc/peer.h"
 
 namespace cantle::client {
 
@@ -58,7 +58,7 @@ class Connections {
   coord::Timers& timers() { return timers_; }
   Throttle& throttle() { return throttle_; }
   WriteOrder& write_order() { return write_order_; }
-  // For a client that serves applications: the servers apply lib/model/map/redis_guard.h to its requests.
+  // For a client that serves applications: the servers apply lib/common/model/map/redis_guard.h to its requests.
   void guard_redis_values() { guards_redis_values_ = true; }
   bool guards_redis_values() const { return guards_redis_values_; }
   // Gets, scans, watches and transactions return encoded Redis values as they are stored. Writes stay guarded.

@@ -6,8 +6,8 @@
 #include <functional>
 #include <string_view>
 
-#include "lib/base/result.h"
-#include "lib/coord/timers.h"
+#include "lib/common/base/result.h"
+#include "lib/common/coord/timers.h"
 
 namespace cantle::client {
 

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::client {
 

@@ -16,9 +16,9 @@
 #include <functional>
 #include <map>
 
-#include "lib/base/lifetime.h"
 #include "lib/client/transport/logic/send_window.h"
-#include "lib/io/timer.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::client {
 

@@ -8,13 +8,13 @@
 #include "lib/client/flow.h"
 #include "lib/client/transport/connections.h"
 #include "lib/client/txn/logic/direct_read.h"
-#include "lib/io/loop.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/map/table_config.h"
-#include "lib/model/messages/limit_messages.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/request_peek.h"
-#include "lib/wire/txn_get.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/messages/limit_messages.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/request_peek.h"
+#include "lib/common/wire/txn_get.h"
 
 namespace cantle::client {
 

@@ -12,7 +12,7 @@
 
 #include "lib/client/client.h"
 #include "lib/client/txn/logic/seen_positions.h"
-#include "lib/model/messages/txn_get.h"
+#include "lib/common/model/messages/txn_get.h"
 
 namespace cantle::client {
 

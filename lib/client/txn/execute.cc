@@ -4,10 +4,10 @@
 #include <memory>
 #include <utility>
 
-#include "lib/base/backoff.h"
 #include "lib/client/txn/reads.h"
-#include "lib/io/loop.h"
-#include "lib/model/series.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/series.h"
 
 namespace cantle::client {
 

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/retryable.h"
 #include "lib/client/txn/read_pieces.h"
 #include "lib/client/txn/renewer.h"
-#include "lib/io/loop.h"
-#include "lib/model/map/table_config.h"
+#include "lib/common/base/retryable.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/map/table_config.h"
 
 namespace cantle::client {
 

@@ -4,8 +4,8 @@
 #include <chrono>
 #include <utility>
 
-#include "lib/io/loop.h"
-#include "lib/model/messages/large_txn.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/messages/large_txn.h"
 
 namespace cantle::client {
 

@@ -6,10 +6,10 @@
 #include "lib/client/transport/connections.h"
 #include "lib/client/transport/hedge.h"
 #include "lib/client/watch/logic/watcher.h"
-#include "lib/io/loop.h"
-#include "lib/model/map/redis_guard.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/map/redis_guard.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::client {
 

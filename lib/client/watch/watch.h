@@ -22,8 +22,8 @@
 #include <optional>
 #include <string>
 
-#include "lib/base/result.h"
-#include "lib/model/watch_event.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/watch_event.h"
 
 namespace cantle::client {
 

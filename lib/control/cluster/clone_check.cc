@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "lib/base/log.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/log.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::client {
 namespace {

@@ -9,11 +9,11 @@
 #include <functional>
 #include <memory>
 
-#include "lib/base/lifetime.h"
-#include "lib/coord/coord.h"
-#include "lib/coord/layout.h"
-#include "lib/io/timer.h"
-#include "lib/rpc/peer.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/rpc/peer.h"
 
 namespace cantle::client {
 

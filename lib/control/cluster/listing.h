@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "lib/client/metadata/md_client.h"
-#include "lib/coord/layout.h"
-#include "lib/coord/sync_session.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/coord/sync_session.h"
 
 namespace cantle::client {
 

@@ -5,12 +5,12 @@
 #include <deque>
 #include <utility>
 
-#include "lib/base/testing.h"
+#include "lib/common/base/testing.h"
 #include "lib/control/coord/governments.h"
 #include "lib/control/task/task_session.h"
-#include "lib/coord/watch_set.h"
-#include "lib/io/loop.h"
-#include "lib/io/timer.h"
+#include "lib/common/coord/watch_set.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/timer.h"
 #include "lib/control/proto/reshape/drivers.h"
 
 namespace cantle::client {

@@ -8,11 +8,11 @@
 #include <variant>
 #include <vector>
 
-#include "lib/base/bytes.h"
-#include "lib/base/result.h"
-#include "lib/base/utf8.h"
 #include "lib/client/json/json.h"
-#include "lib/daemon/output.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/utf8.h"
+#include "lib/common/daemon/output.h"
 
 namespace cantle::client {
 

@@ -6,12 +6,12 @@
 #include <cstdio>
 #include <set>
 
-#include "lib/base/retryable.h"
 #include "lib/client/replica_choice.h"
+#include "lib/common/base/retryable.h"
+#include "lib/common/io/loop.h"
 #include "lib/control/cluster/groups.h"
 #include "lib/control/cluster/listing.h"
 #include "lib/control/hosts/server_hosts.h"
-#include "lib/io/loop.h"
 
 namespace cantle::client {
 

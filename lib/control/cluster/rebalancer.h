@@ -6,10 +6,10 @@
 #pragma once
 
 #include "lib/client/metadata/md_client.h"
+#include "lib/common/coord/directory_cache.h"
+#include "lib/common/coord/sync_session.h"
+#include "lib/common/io/signal.h"
 #include "lib/control/route/goals.h"
-#include "lib/coord/directory_cache.h"
-#include "lib/coord/sync_session.h"
-#include "lib/io/signal.h"
 
 namespace cantle::client {
 

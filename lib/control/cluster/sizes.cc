@@ -4,11 +4,11 @@
 #include <list>
 #include <memory>
 
-#include "lib/io/loop.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/messages/methods.h"
-#include "lib/rpc/peer.h"
-#include "lib/wire/codec.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/rpc/peer.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::client {
 namespace {

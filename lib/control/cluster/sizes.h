@@ -2,8 +2,8 @@
 #pragma once
 
 #include "lib/client/servers.h"
+#include "lib/common/rpc/identity.h"
 #include "lib/control/route/cluster_load.h"
-#include "lib/rpc/identity.h"
 
 namespace cantle::client {
 

@@ -2,12 +2,12 @@
 
 #include <algorithm>
 
-#include "lib/base/check.h"
 #include "lib/client/marker.h"
+#include "lib/common/base/check.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/fence.h"
 #include "lib/control/cluster/rebalancer.h"
 #include "lib/control/coord/dropped_table.h"
-#include "lib/io/loop.h"
-#include "lib/model/fence.h"
 
 namespace cantle::client {
 

@@ -1,4 +1,5 @@
-// Timelines: starts timelines (lib/model/timeline.h), and closes tables to other writers while a tool fills them.
+// Timelines: starts timelines (lib/common/model/timeline.h), and closes tables to other writers while a tool fills
+// them.
 //
 // Every call runs the event loop, so none may be made from a callback.
 #pragma once
@@ -7,9 +8,9 @@
 
 #include "lib/client/client.h"
 #include "lib/client/metadata/md_client.h"
-#include "lib/coord/sync_session.h"
-#include "lib/model/messages/mark_messages.h"
-#include "lib/model/timeline.h"
+#include "lib/common/coord/sync_session.h"
+#include "lib/common/model/messages/mark_messages.h"
+#include "lib/common/model/timeline.h"
 
 namespace cantle::client {
 

@@ -2,7 +2,7 @@
 
 #include <sstream>
 
-#include "lib/base/text.h"
+#include "lib/common/base/text.h"
 
 namespace cantle::coord {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/coord/layout.h"
+#include "lib/common/coord/layout.h"
 
 namespace cantle::coord {
 

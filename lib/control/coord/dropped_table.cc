@@ -1,9 +1,9 @@
 #include "lib/control/coord/dropped_table.h"
 
-#include "lib/base/text.h"
-#include "lib/coord/layout.h"
-#include "lib/model/map/table_config.h"
-#include "lib/model/timeline.h"
+#include "lib/common/base/text.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/timeline.h"
 
 namespace cantle::coord {
 namespace {

@@ -9,9 +9,9 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/model/map/metadata.h"
-#include "lib/model/timeline.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/map/metadata.h"
+#include "lib/common/model/timeline.h"
 
 namespace cantle::coord {
 

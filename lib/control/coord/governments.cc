@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/integer.h"
-#include "lib/base/log.h"
+#include "lib/common/base/integer.h"
+#include "lib/common/base/log.h"
 
 namespace cantle::coord {
 

@@ -28,14 +28,14 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/lifetime.h"
-#include "lib/coord/coord.h"
-#include "lib/coord/layout.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/coord/layout.h"
 #include "lib/control/coord/multis.h"
 #include "lib/control/coord/ring.h"
 #include "lib/control/coord/vote_budget.h"
-#include "lib/io/log_gate.h"
-#include "lib/model/quorum.h"
+#include "lib/common/io/log_gate.h"
+#include "lib/common/model/quorum.h"
 
 namespace cantle::coord {
 

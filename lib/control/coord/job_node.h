@@ -1,8 +1,8 @@
 // jobs/<name>, persistent: the last report of a job.
 #pragma once
 
+#include "lib/common/coord/layout.h"
 #include "lib/control/model/job.h"
-#include "lib/coord/layout.h"
 
 namespace cantle::coord {
 

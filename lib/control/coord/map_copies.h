@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <set>
 
-#include "lib/model/map/table_config.h"
+#include "lib/common/model/map/table_config.h"
 
 namespace cantle::coord {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/integer.h"
+#include "lib/common/base/integer.h"
 
 namespace cantle::coord {
 

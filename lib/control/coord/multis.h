@@ -27,8 +27,8 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/lifetime.h"
-#include "lib/coord/coord.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/coord/coord.h"
 
 namespace cantle::coord {
 

@@ -27,8 +27,8 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/model/recovery.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/recovery.h"
 
 namespace cantle::coord {
 

@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "lib/base/log.h"
-#include "lib/coord/layout.h"
+#include "lib/common/base/log.h"
+#include "lib/common/coord/layout.h"
 
 namespace cantle::coord {
 

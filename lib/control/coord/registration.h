@@ -27,10 +27,10 @@
 #include <memory>
 #include <string>
 
-#include "lib/base/random.h"
-#include "lib/coord/coord.h"
-#include "lib/coord/timers.h"
-#include "lib/model/ids.h"
+#include "lib/common/base/random.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/coord/timers.h"
+#include "lib/common/model/ids.h"
 
 namespace cantle::coord {
 

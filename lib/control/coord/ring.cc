@@ -1,8 +1,8 @@
 #include "lib/control/coord/ring.h"
 
-#include "lib/base/integer.h"
-#include "lib/base/text.h"
-#include "lib/coord/layout.h"
+#include "lib/common/base/integer.h"
+#include "lib/common/base/text.h"
+#include "lib/common/coord/layout.h"
 
 namespace cantle::coord {
 

@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/model/ids.h"
-#include "lib/model/quorum.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/quorum.h"
 
 namespace cantle::coord {
 

@@ -1,6 +1,6 @@
 #include "lib/control/coord/vote_budget.h"
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 
 namespace cantle::coord {
 

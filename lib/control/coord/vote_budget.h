@@ -12,7 +12,7 @@
 #include <set>
 #include <string>
 
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::coord {
 

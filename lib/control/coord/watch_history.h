@@ -7,8 +7,8 @@
 #include <map>
 #include <string>
 
-#include "lib/coord/coord.h"
-#include "lib/coord/layout.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/coord/layout.h"
 
 namespace cantle::coord {
 

@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "lib/client/marker.h"
-#include "lib/io/loop.h"
-#include "lib/model/expiry.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/expiry.h"
 
 namespace cantle::client {
 

@@ -6,10 +6,10 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/transfer.h"
 #include "lib/client/client.h"
+#include "lib/common/base/transfer.h"
+#include "lib/common/model/key_mapping.h"
 #include "lib/control/copy/record_stream.h"
-#include "lib/model/key_mapping.h"
 
 namespace cantle::client {
 

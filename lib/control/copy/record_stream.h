@@ -10,9 +10,9 @@
 #include <optional>
 #include <string_view>
 
-#include "lib/base/result.h"
-#include "lib/base/time.h"
-#include "lib/model/version.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/version.h"
 
 namespace cantle::client {
 

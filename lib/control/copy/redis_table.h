@@ -7,7 +7,7 @@
 
 #include "lib/client/await.h"
 #include "lib/client/bulk.h"
-#include "lib/model/map/redis_format.h"
+#include "lib/common/model/map/redis_format.h"
 #include "lib/redis/damage_list.h"
 
 namespace cantle::client {

@@ -5,8 +5,8 @@
 
 #include "lib/client/await.h"
 #include "lib/client/marker.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::client {
 namespace {

@@ -5,10 +5,10 @@
 
 #include "lib/client/await.h"
 #include "lib/client/marker.h"
+#include "lib/common/model/fence.h"
+#include "lib/common/model/map/redis_format.h"
 #include "lib/control/cluster/rebalancer.h"
 #include "lib/control/copy/roles.h"
-#include "lib/model/fence.h"
-#include "lib/model/map/redis_format.h"
 #include "lib/redis/presence.h"
 
 namespace cantle::client {

@@ -13,10 +13,10 @@
 #include <string>
 #include <vector>
 
+#include "lib/common/model/map/operation.h"
 #include "lib/control/cluster/timelines.h"
 #include "lib/control/copy/batch_writer.h"
 #include "lib/control/copy/logic/fill_stage.h"
-#include "lib/model/map/operation.h"
 
 namespace cantle::client {
 

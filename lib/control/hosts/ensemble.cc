@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <sstream>
 
+#include "lib/common/coord/zookeeper/zk_hosts.h"
+#include "lib/common/io/conn.h"
+#include "lib/common/io/loop.h"
 #include "lib/control/hosts/server_hosts.h"
-#include "lib/coord/zookeeper/zk_hosts.h"
-#include "lib/io/conn.h"
-#include "lib/io/loop.h"
 
 namespace cantle::hosts {
 namespace {

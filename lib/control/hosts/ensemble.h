@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
+#include "lib/common/io/address.h"
+#include "lib/common/io/timer.h"
 #include "lib/control/route/host_quorum.h"
-#include "lib/io/address.h"
-#include "lib/io/timer.h"
 
 namespace cantle::hosts {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cctype>
 
-#include "lib/io/address.h"
+#include "lib/common/io/address.h"
 
 namespace cantle::hosts {
 

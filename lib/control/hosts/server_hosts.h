@@ -16,9 +16,9 @@
 #include <set>
 #include <string>
 
+#include "lib/common/coord/layout.h"
+#include "lib/common/model/map/table_config.h"
 #include "lib/control/route/host_quorum.h"
-#include "lib/coord/layout.h"
-#include "lib/model/map/table_config.h"
 
 namespace cantle::hosts {
 

@@ -4,7 +4,7 @@
 #include <set>
 
 #include "lib/control/coord/dropped_table.h"
-#include "lib/model/timeline.h"
+#include "lib/common/model/timeline.h"
 
 namespace cantle::meta {
 namespace {

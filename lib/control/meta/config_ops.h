@@ -17,11 +17,11 @@
 #include <string>
 #include <vector>
 
-#include "lib/coord/coord.h"
-#include "lib/coord/layout.h"
-#include "lib/model/map/metadata.h"
-#include "lib/model/map/operation.h"
-#include "lib/model/map/table_config.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/model/map/metadata.h"
+#include "lib/common/model/map/operation.h"
+#include "lib/common/model/map/table_config.h"
 
 namespace cantle::meta {
 

@@ -1,10 +1,10 @@
 #include "lib/control/meta/file_store.h"
 
-#include "lib/base/bytes.h"
-#include "lib/base/check.h"
-#include "lib/base/newer_format.h"
-#include "lib/base/testing.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/newer_format.h"
+#include "lib/common/base/testing.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::meta {
 namespace {

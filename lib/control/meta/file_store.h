@@ -25,13 +25,13 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/lifetime.h"
-#include "lib/base/result.h"
-#include "lib/model/ids.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/ids.h"
 #include "lib/control/proto/metadata/metadata_types.h"
 #include "lib/store/disk/executor.h"
 #include "lib/store/index/index.h"
-#include "lib/wire/metadata_codec.h"
+#include "lib/common/wire/metadata_codec.h"
 
 namespace cantle::meta {
 

@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <optional>
 
-#include "lib/model/fields.h"
-#include "lib/model/ids.h"
-#include "lib/model/verdict.h"
+#include "lib/common/model/fields.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/verdict.h"
 
 namespace cantle::model {
 

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/model/fields.h"
+#include "lib/common/model/fields.h"
 
 namespace cantle::model {
 

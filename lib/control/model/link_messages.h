@@ -5,7 +5,7 @@
 #include <map>
 #include <string>
 
-#include "lib/model/fields.h"
+#include "lib/common/model/fields.h"
 
 namespace cantle::model {
 

@@ -1,7 +1,7 @@
 // The reply to partition.load: cumulative request counters of a server's replicas.
 #pragma once
 
-#include "lib/model/messages/client_messages.h"
+#include "lib/common/model/messages/client_messages.h"
 
 namespace cantle::model {
 

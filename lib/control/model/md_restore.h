@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "lib/model/fields.h"
+#include "lib/common/model/fields.h"
 
 namespace cantle::model {
 

@@ -3,11 +3,11 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/bytes.h"
-#include "lib/base/integer.h"
-#include "lib/base/printable.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/space/point.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/integer.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/space/point.h"
 
 namespace cantle::model {
 

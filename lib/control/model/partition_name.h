@@ -13,8 +13,8 @@
 #include <string>
 #include <string_view>
 
-#include "lib/base/result.h"
-#include "lib/model/map/metadata.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/map/metadata.h"
 
 namespace cantle::model {
 

@@ -1,7 +1,7 @@
 // The slot removals of a push table that its remaining replicas must finish.
 #pragma once
 
-#include "lib/model/map/partition.h"
+#include "lib/common/model/map/partition.h"
 
 namespace cantle::model {
 

@@ -5,11 +5,11 @@
 #include <map>
 #include <utility>
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/model/map/table_config.h"
 #include "lib/control/route/cluster_balance.h"
 #include "lib/control/route/copysets.h"
 #include "lib/control/route/leader_racks.h"
-#include "lib/model/map/table_config.h"
 
 namespace cantle::route {
 namespace {

@@ -15,9 +15,9 @@
 #include <string>
 #include <vector>
 
+#include "lib/common/model/map/operation.h"
 #include "lib/control/route/cluster_load.h"
 #include "lib/control/route/planner.h"
-#include "lib/model/map/operation.h"
 
 namespace cantle::route {
 

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <set>
 
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/map/table_options.h"
 #include "lib/control/route/goals.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/map/table_config.h"
-#include "lib/model/map/table_options.h"
 
 namespace cantle::route {
 namespace {

@@ -11,7 +11,7 @@
 
 #include <set>
 
-#include "lib/model/map/operation.h"
+#include "lib/common/model/map/operation.h"
 
 namespace cantle::route {
 

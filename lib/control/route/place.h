@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/model/map/partition.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/map/partition.h"
 
 namespace cantle::route {
 

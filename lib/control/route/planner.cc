@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/map/scale_options.h"
 #include "lib/control/route/copysets.h"
 #include "lib/control/route/draft.h"
-#include "lib/model/map/scale_options.h"
 
 namespace cantle::route {
 namespace {

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 #include "lib/control/route/topology.h"
 
 namespace cantle::route {

@@ -5,8 +5,8 @@
 #include <bit>
 #include <cstdint>
 
+#include "lib/common/model/map/operation.h"
 #include "lib/control/route/topology.h"
-#include "lib/model/map/operation.h"
 
 namespace cantle::route {
 

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "lib/model/ids.h"
-#include "lib/model/verdict.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/verdict.h"
 
 namespace cantle::route {
 

@@ -1,8 +1,8 @@
 #include "lib/control/task/served_format.h"
 
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
+#include "lib/common/coord/format_survey.h"
 #include "lib/control/task/task_session.h"
-#include "lib/coord/format_survey.h"
 
 namespace cantle::coord {
 namespace {

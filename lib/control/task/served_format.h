@@ -10,10 +10,10 @@
 #include <optional>
 #include <string>
 
+#include "lib/common/coord/coord.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/coord/timers.h"
 #include "lib/control/task/task.h"
-#include "lib/coord/coord.h"
-#include "lib/coord/layout.h"
-#include "lib/coord/timers.h"
 
 namespace cantle::coord {
 

@@ -1,6 +1,6 @@
 #include "lib/control/task/task.h"
 
-#include "lib/io/fiber.h"
+#include "lib/common/io/fiber.h"
 
 namespace cantle::io {
 

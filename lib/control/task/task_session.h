@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "lib/common/coord/coord.h"
 #include "lib/control/task/task.h"
-#include "lib/coord/coord.h"
 
 namespace cantle::coord {
 

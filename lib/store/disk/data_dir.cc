@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <cstdio>
 
-#include "lib/base/bytes.h"
-#include "lib/base/integer.h"
-#include "lib/base/log.h"
-#include "lib/base/newer_format.h"
-#include "lib/base/testing.h"
-#include "lib/model/map/metadata.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/integer.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/newer_format.h"
+#include "lib/common/base/testing.h"
+#include "lib/common/model/map/metadata.h"
 #include "lib/store/disk/position.h"
 
 namespace cantle::store {

@@ -24,8 +24,8 @@
 
 #include <memory>
 
-#include "lib/base/result.h"
-#include "lib/model/ids.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/ids.h"
 #include "lib/store/disk/disk.h"
 
 namespace cantle::store {

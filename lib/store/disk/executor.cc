@@ -11,7 +11,7 @@
 #include <thread>
 #include <vector>
 
-#include "lib/base/heap.h"
+#include "lib/common/base/heap.h"
 
 namespace cantle::store {
 namespace {

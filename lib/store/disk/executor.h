@@ -20,8 +20,8 @@
 #include <memory>
 #include <utility>
 
-#include "lib/base/histogram.h"
-#include "lib/base/time.h"
+#include "lib/common/base/histogram.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::store {
 

@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <string_view>
 
-#include "lib/base/newer_format.h"
-#include "lib/model/fields.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/newer_format.h"
+#include "lib/common/model/fields.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::store {
 

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/log.h"
+#include "lib/common/base/log.h"
 #include "lib/store/disk/executor.h"
 
 namespace cantle::store {

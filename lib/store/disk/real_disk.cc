@@ -20,9 +20,9 @@
 #include <fstream>
 #include <sstream>
 
-#include "lib/base/check.h"
-#include "lib/base/fd.h"
-#include "lib/base/file_blocks.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/fd.h"
+#include "lib/common/base/file_blocks.h"
 #include "lib/store/disk/disk.h"
 
 namespace cantle::store {

@@ -2,12 +2,12 @@
 
 #include <cstring>
 
-#include "lib/base/bytes.h"
-#include "lib/base/check.h"
-#include "lib/base/newer_format.h"
-#include "lib/base/testing.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/newer_format.h"
+#include "lib/common/base/testing.h"
 #include "lib/store/disk/format_field.h"
-#include "lib/wire/codec.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::store {
 namespace {

@@ -13,10 +13,10 @@
 #include <optional>
 #include <string>
 
-#include "lib/base/result.h"
-#include "lib/model/fields.h"
-#include "lib/model/ids.h"
-#include "lib/model/version.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/fields.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/version.h"
 #include "lib/store/disk/disk.h"
 #include "lib/store/disk/position.h"
 

@@ -2,7 +2,7 @@
 // simulator runs the same code on a simulated host.
 //
 // Clocks, timers, randomness and the network come through loop(): io::Timer, rpc::Peer, rpc::Server and
-// client::MdClient work on either host, because the simulator links its own implementation of lib/io.
+// client::MdClient work on either host, because the simulator links its own implementation of lib/common/io.
 // For a seed to reproduce a run, daemon code must not use SystemClock, SystemRandom, threads or system calls, and
 // must not iterate over containers whose order depends on addresses.
 //
@@ -16,9 +16,9 @@
 #include <optional>
 #include <string>
 
-#include "lib/base/result.h"
-#include "lib/coord/coord.h"
-#include "lib/io/loop.h"
+#include "lib/common/base/result.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/io/loop.h"
 #include "lib/store/disk/data_dir.h"
 #include "lib/store/disk/disk.h"
 #include "lib/store/disk/executor.h"

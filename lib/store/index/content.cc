@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <cstring>
 
-#include "lib/base/bytes.h"
-#include "lib/base/check.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/check.h"
 #include "lib/store/index/checked_index.h"
 #include "lib/store/index/expiry_index.h"
 

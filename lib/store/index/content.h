@@ -23,8 +23,8 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/model/record.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/record.h"
 #include "lib/store/index/index.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/index/tenure.h"

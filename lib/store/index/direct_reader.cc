@@ -10,7 +10,7 @@
 #include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/index/scan.h"
-#include "lib/wire/block.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::store {
 

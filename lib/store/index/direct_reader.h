@@ -27,7 +27,7 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 #include "lib/store/index/index.h"
 #include "lib/store/index/tenure.h"
 

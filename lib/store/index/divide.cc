@@ -1,7 +1,7 @@
 #include "lib/store/index/divide.h"
 
-#include "lib/model/series.h"
-#include "lib/wire/codec.h"
+#include "lib/common/model/series.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::store {
 namespace {

@@ -9,12 +9,12 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/model/block.h"
-#include "lib/model/fields.h"
-#include "lib/model/ids.h"
-#include "lib/model/quorum.h"
-#include "lib/model/record.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/block.h"
+#include "lib/common/model/fields.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/quorum.h"
+#include "lib/common/model/record.h"
 #include "lib/store/index/index.h"
 #include "lib/store/index/rows.h"
 

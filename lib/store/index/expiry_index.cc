@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 #include "lib/store/index/row_checksum.h"
 
 namespace cantle::store {

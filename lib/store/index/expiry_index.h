@@ -17,8 +17,8 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/base/time.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
 #include "lib/store/index/index.h"
 #include "lib/store/index/rows.h"
 

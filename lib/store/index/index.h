@@ -34,8 +34,8 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/model/interval.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/interval.h"
 
 namespace cantle::store {
 

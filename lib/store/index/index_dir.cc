@@ -9,8 +9,8 @@
 #include <filesystem>
 #include <optional>
 
-#include "lib/base/log.h"
-#include "lib/base/printable.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/printable.h"
 #include "lib/store/disk/position.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/rows.h"

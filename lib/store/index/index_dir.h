@@ -12,8 +12,8 @@
 #include <memory>
 #include <string>
 
-#include "lib/base/fd.h"
-#include "lib/base/result.h"
+#include "lib/common/base/fd.h"
+#include "lib/common/base/result.h"
 #include "lib/store/disk/data_dir.h"
 #include "lib/store/disk/disk.h"
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "lib/model/series.h"
-#include "lib/wire/codec.h"
+#include "lib/common/model/series.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::store {
 namespace {

@@ -7,11 +7,11 @@
 #include <set>
 #include <string>
 
-#include "lib/base/result.h"
-#include "lib/model/block.h"
-#include "lib/model/cut.h"
-#include "lib/model/fields.h"
-#include "lib/model/ids.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/block.h"
+#include "lib/common/model/cut.h"
+#include "lib/common/model/fields.h"
+#include "lib/common/model/ids.h"
 #include "lib/store/index/divide.h"
 #include "lib/store/index/index.h"
 #include "lib/store/index/rows.h"

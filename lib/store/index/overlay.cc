@@ -11,9 +11,9 @@
 #include <optional>
 #include <type_traits>
 
-#include "lib/base/bytes.h"
-#include "lib/base/check.h"
-#include "lib/base/compare.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/compare.h"
 #include "lib/store/disk/disk.h"
 
 namespace cantle::store {

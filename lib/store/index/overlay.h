@@ -30,11 +30,11 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/footprint.h"
-#include "lib/base/result.h"
-#include "lib/base/time.h"
-#include "lib/model/ids.h"
-#include "lib/model/record.h"
+#include "lib/common/base/footprint.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/record.h"
 
 namespace cantle::store {
 

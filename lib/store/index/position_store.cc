@@ -2,12 +2,12 @@
 
 #include <unistd.h>
 
-#include "lib/base/bytes.h"
-#include "lib/base/log.h"
-#include "lib/base/testing.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/testing.h"
 #include "lib/store/disk/position.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
-#include "lib/wire/codec.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::store {
 namespace {

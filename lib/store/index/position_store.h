@@ -18,10 +18,10 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/model/block.h"
-#include "lib/model/fields.h"
-#include "lib/model/ids.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/block.h"
+#include "lib/common/model/fields.h"
+#include "lib/common/model/ids.h"
 #include "lib/store/index/index.h"
 
 namespace cantle::store {

@@ -9,7 +9,7 @@
 
 #include <vector>
 
-#include "lib/model/messages/messages.h"
+#include "lib/common/model/messages/messages.h"
 
 namespace cantle::store {
 

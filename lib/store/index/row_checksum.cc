@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/wire/codec.h"
 #include "lib/store/disk/format_field.h"
-#include "lib/wire/codec.h"
 
 namespace cantle::store {
 namespace {

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/model/fields.h"
+#include "lib/common/model/fields.h"
 #include "lib/store/index/index.h"
 
 namespace cantle::store {

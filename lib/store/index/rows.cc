@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "lib/store/disk/format_field.h"
-#include "lib/wire/codec.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::store {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/model/space/box.h"
+#include "lib/common/model/space/box.h"
 
 namespace cantle::store {
 namespace {

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 #include "lib/store/index/content.h"
 #include "lib/store/index/overlay.h"
 #include "lib/store/index/tenure.h"

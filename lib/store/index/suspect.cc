@@ -8,7 +8,7 @@
 #include <cstring>
 #include <filesystem>
 
-#include "lib/base/integer.h"
+#include "lib/common/base/integer.h"
 
 namespace cantle::store {
 namespace {

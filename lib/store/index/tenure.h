@@ -11,11 +11,11 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/bytes.h"
-#include "lib/model/block.h"
-#include "lib/model/ids.h"
-#include "lib/model/interval.h"
-#include "lib/model/record.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/model/block.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/interval.h"
+#include "lib/common/model/record.h"
 
 namespace cantle::model {
 class Box;

@@ -18,8 +18,8 @@
 #include <utility>
 #include <vector>
 
-#include "lib/model/ids.h"
-#include "lib/model/interval.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/interval.h"
 
 namespace cantle::store {
 

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/footprint.h"
+#include "lib/common/base/footprint.h"
 #include "lib/store/journal/log_walk.h"
 
 namespace cantle::store {

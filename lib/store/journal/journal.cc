@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <iterator>
 
-#include "lib/base/check.h"
-#include "lib/base/footprint.h"
-#include "lib/base/log.h"
-#include "lib/base/testing.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/footprint.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/testing.h"
 
 namespace cantle::store {
 namespace {

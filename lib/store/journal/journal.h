@@ -31,10 +31,10 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/lifetime.h"
-#include "lib/base/result.h"
-#include "lib/base/time.h"
-#include "lib/model/block.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/block.h"
 #include "lib/store/disk/disk.h"
 #include "lib/store/disk/executor.h"
 #include "lib/store/journal/journal_format.h"

@@ -4,9 +4,9 @@
 #include <cstdio>
 #include <cstring>
 
-#include "lib/base/bytes.h"
-#include "lib/base/integer.h"
-#include "lib/base/newer_format.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/integer.h"
+#include "lib/common/base/newer_format.h"
 
 namespace cantle::store {
 namespace {

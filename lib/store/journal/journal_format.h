@@ -15,11 +15,11 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/base/result.h"
-#include "lib/model/block.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/block.h"
 #include "lib/store/disk/disk.h"
 #include "lib/store/disk/position.h"
-#include "lib/wire/block.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::store {
 

@@ -17,8 +17,8 @@
 #include <memory>
 #include <string_view>
 
-#include "lib/base/result.h"
-#include "lib/model/ids.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/ids.h"
 #include "lib/store/disk/disk.h"
 #include "lib/store/journal/journal_format.h"
 #include "lib/store/journal/quorum_log.h"

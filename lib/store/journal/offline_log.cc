@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <map>
 
+#include "lib/common/wire/block.h"
 #include "lib/store/disk/live_page.h"
 #include "lib/store/disk/root.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/journal/log_scan.h"
 #include "lib/store/journal/quorum_log.h"
-#include "lib/wire/block.h"
 
 namespace cantle::store {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/model/recovery.h"
+#include "lib/common/model/recovery.h"
 #include "lib/store/disk/data_dir.h"
 #include "lib/store/journal/recovery.h"
 

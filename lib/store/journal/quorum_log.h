@@ -18,9 +18,9 @@
 #include <optional>
 #include <vector>
 
-#include "lib/base/footprint.h"
-#include "lib/model/ids.h"
-#include "lib/model/quorum.h"
+#include "lib/common/base/footprint.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/quorum.h"
 #include "lib/store/disk/position.h"
 
 namespace cantle::store {

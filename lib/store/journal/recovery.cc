@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "lib/base/testing.h"
+#include "lib/common/base/testing.h"
 #include "lib/store/journal/journal.h"
 
 namespace cantle::store {

@@ -21,8 +21,8 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/base/time.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
 #include "lib/store/disk/disk.h"
 #include "lib/store/disk/position.h"
 #include "lib/store/journal/journal_format.h"

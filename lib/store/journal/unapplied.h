@@ -4,7 +4,7 @@
 #include <functional>
 #include <string>
 
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 #include "lib/store/index/tenure.h"
 
 namespace cantle::store {

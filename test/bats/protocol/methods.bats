@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Every RPC method of lib/model/messages/methods.h, on servers in each state.
+# Every RPC method of lib/common/model/messages/methods.h, on servers in each state.
 load ../../lib/cluster
 
 setup() {

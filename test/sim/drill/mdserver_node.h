@@ -3,7 +3,7 @@
 
 #include "cmd/mdserver/methods.h"
 #include "cmd/mdserver/world.h"
-#include "lib/base/version.h"
+#include "lib/common/base/version.h"
 #include "lib/control/coord/registration.h"
 #include "test/sim/host.h"
 

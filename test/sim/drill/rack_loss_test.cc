@@ -14,8 +14,8 @@
 
 #include "cmd/partc/tool.h"
 #include "cmd/routegen/logic/watch.h"
+#include "lib/common/wire/map_sharing.h"
 #include "lib/control/cluster/rebalancer.h"
-#include "lib/wire/map_sharing.h"
 #include "test/drill/runner.h"
 #include "test/sim/cluster.h"
 #include "test/sim/daemons.h"

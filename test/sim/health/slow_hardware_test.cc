@@ -11,7 +11,7 @@
 
 #include "lib/client/client.h"
 #include "lib/client/marker.h"
-#include "lib/model/messages/txn_messages.h"
+#include "lib/common/model/messages/txn_messages.h"
 #include "test/sim/io/context.h"
 #include "test/sim/seeds.h"
 #include "test/sim/table_world.h"

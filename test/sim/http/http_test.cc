@@ -8,7 +8,7 @@
 #include <deque>
 
 #include "cmd/httpgate/gateway.h"
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 #include "test/sim/io/socket.h"
 #include "test/sim/quorum/quorum_world.h"
 

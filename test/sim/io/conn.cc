@@ -1,6 +1,6 @@
 // io::Conn and io::Listener on simulated sockets. Receive buffers and descriptors are unlimited.
-#include "lib/base/check.h"
-#include "lib/io/file_range.h"
+#include "lib/common/base/check.h"
+#include "lib/common/io/file_range.h"
 #include "test/sim/io/socket.h"
 
 namespace cantle::io {

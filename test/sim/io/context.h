@@ -1,8 +1,8 @@
-// The simulator links this directory in place of lib/io, so that lib/rpc, lib/client and the daemons run unchanged on
-// a Process and a Network.
+// The simulator links this directory in place of lib/common/io, so that lib/common/rpc, lib/client and the daemons run
+// unchanged on a Process and a Network.
 #pragma once
 
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 #include "test/sim/network.h"
 
 namespace cantle::coord {

@@ -3,11 +3,11 @@
 #include <cstdlib>
 #include <utility>
 
-#include "lib/base/check.h"
-#include "lib/coord/coord.h"
-#include "lib/io/signal.h"
-#include "lib/io/timer.h"
-#include "lib/io/tls.h"
+#include "lib/common/base/check.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/io/signal.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/io/tls.h"
 #include "test/sim/io/context.h"
 
 cantle::sim::LoopContext& cantle::sim::new_loop_context() {
@@ -116,7 +116,7 @@ Signal::~Signal() = default;
 
 }  // namespace cantle::io
 
-// In place of lib/coord/open.cc.
+// In place of lib/common/coord/open.cc.
 cantle::base::Result<std::unique_ptr<cantle::coord::Session>> cantle::coord::open(io::Loop& loop,
                                                                                   const Options& options) {
   return sim::context_of(loop).tool->open_coordination(options.url);

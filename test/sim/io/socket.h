@@ -1,12 +1,12 @@
-// The two ends of a simulated connection. Each frame that lib/rpc writes travels as one Network message, so that it can
-// be lost, delayed, duplicated or reordered. A broken Network link closes both ends.
+// The two ends of a simulated connection. Each frame that lib/common/rpc writes travels as one Network message, so that
+// it can be lost, delayed, duplicated or reordered. A broken Network link closes both ends.
 #pragma once
 
 #include <unordered_map>
 
-#include "lib/io/conn.h"
-#include "lib/io/listener.h"
-#include "lib/wire/frame.h"
+#include "lib/common/io/conn.h"
+#include "lib/common/io/listener.h"
+#include "lib/common/wire/frame.h"
 #include "test/sim/io/context.h"
 #include "test/sim/rpc.h"
 

@@ -8,7 +8,7 @@
 
 #include "cmd/partc/backup/restore_source.h"
 #include "cmd/partc/backup/time_text.h"
-#include "lib/model/key_mapping.h"
+#include "lib/common/model/key_mapping.h"
 #include "test/sim/marks/tool_world.h"
 
 namespace cantle::sim {

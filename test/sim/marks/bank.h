@@ -1,7 +1,7 @@
 // A workload of transfers among the accounts k0 to k5 of two tables. The accounts always add up to 0.
 #pragma once
 
-#include "lib/model/messages/txn_messages.h"
+#include "lib/common/model/messages/txn_messages.h"
 #include "test/sim/quorum/quorum_world.h"
 #include "test/sim/txn/pieces.h"
 

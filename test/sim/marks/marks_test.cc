@@ -9,9 +9,9 @@
 
 #include "cmd/partc/backup/logic/positions.h"
 #include "lib/client/watch/logic/watcher.h"
-#include "lib/model/fence.h"
-#include "lib/model/key_mapping.h"
-#include "lib/rpc/peer.h"
+#include "lib/common/model/fence.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/rpc/peer.h"
 #include "test/sim/marks/bank.h"
 #include "test/sim/rpc.h"
 

@@ -11,7 +11,7 @@
 #include <filesystem>
 
 #include "cmd/partc/tool.h"
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 #include "test/sim/io/context.h"
 #include "test/sim/marks/bank_cluster.h"
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "lib/coord/layout.h"
-#include "lib/model/messages/md_messages.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/model/messages/md_messages.h"
 
 namespace cantle::sim {
 namespace {

@@ -1,7 +1,7 @@
 // What a partd needs from zkctl and the metadata servers, for worlds that commit partition maps in one atomic step.
 #pragma once
 
-#include "lib/wire/metadata_codec.h"
+#include "lib/common/wire/metadata_codec.h"
 #include "test/sim/coord.h"
 #include "test/sim/rpc.h"
 

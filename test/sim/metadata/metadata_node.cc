@@ -1,7 +1,7 @@
 #include "test/sim/metadata/metadata_node.h"
 
-#include "lib/base/bytes.h"
-#include "lib/base/check.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::sim {
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 #include "lib/control/meta/config_ops.h"
-#include "lib/model/map/validate.h"
+#include "lib/common/model/map/validate.h"
 
 namespace cantle::sim {
 

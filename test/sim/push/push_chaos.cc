@@ -1,7 +1,7 @@
 // What strikes a PushWorld.
 #include <algorithm>
 
-#include "lib/coord/layout.h"
+#include "lib/common/coord/layout.h"
 #include "test/sim/daemons.h"
 #include "test/sim/push/push_world.h"
 

@@ -1,5 +1,5 @@
 // Scenarios of servers, their disks and the coordination service (design/scenarios.md).
-#include "lib/coord/layout.h"
+#include "lib/common/coord/layout.h"
 #include "test/sim/scenario.h"
 
 namespace cantle::sim {

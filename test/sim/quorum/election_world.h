@@ -23,7 +23,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/coord/layout.h"
+#include "lib/common/coord/layout.h"
 #include "cmd/partd/election/logic/beacons.h"
 #include "cmd/partd/election/logic/election.h"
 #include "test/sim/coord.h"

@@ -3,7 +3,7 @@
 #include <tuple>
 
 #include "cmd/partd/wire/pipe_batch.h"
-#include "lib/model/messages/pipe.h"
+#include "lib/common/model/messages/pipe.h"
 #include "test/sim/quorum/quorum_scenario.h"
 #include "test/sim/rpc.h"
 

@@ -1,8 +1,8 @@
 #include "test/sim/quorum/quorum_ledger.h"
 
-#include "lib/base/check.h"
-#include "lib/model/cut.h"
-#include "lib/wire/block.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/cut.h"
+#include "lib/common/wire/block.h"
 #include "test/support/encoding.h"
 
 namespace cantle::sim {

@@ -25,11 +25,11 @@
 #include <string>
 #include <vector>
 
-#include "lib/model/block.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/interval.h"
-#include "lib/model/record.h"
-#include "lib/model/series.h"
+#include "lib/common/model/block.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/interval.h"
+#include "lib/common/model/record.h"
+#include "lib/common/model/series.h"
 
 namespace cantle::sim {
 

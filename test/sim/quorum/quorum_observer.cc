@@ -4,7 +4,7 @@
 
 #include "cmd/partd/engine/log/log_report.h"
 #include "cmd/partd/service.h"
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 #include "test/sim/daemons.h"
 
 namespace cantle::sim {

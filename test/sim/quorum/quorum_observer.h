@@ -3,8 +3,8 @@
 #pragma once
 
 #include "cmd/partd/quorum/replica_set.h"
+#include "lib/common/model/recovery.h"
 #include "lib/control/coord/governments.h"
-#include "lib/model/recovery.h"
 #include "test/sim/quorum/quorum_world.h"
 
 namespace cantle::sim {

@@ -1,5 +1,5 @@
 // Quorum tables that start new timelines while they serve.
-#include "lib/model/timeline.h"
+#include "lib/common/model/timeline.h"
 #include "test/sim/quorum/quorum_scenario.h"
 
 namespace cantle::sim {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/check.h"
-#include "lib/model/map/buckets.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/map/buckets.h"
 #include "test/sim/daemons.h"
 #include "test/sim/metadata/md_rpc.h"
 #include "test/sim/quorum/quorum_observer.h"

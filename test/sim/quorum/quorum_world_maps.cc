@@ -1,10 +1,10 @@
 // QuorumWorld: METADATA, who hears of it, and who drives what it says is under way.
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 #include "lib/control/coord/governments.h"
 #include "lib/control/coord/ring.h"
 #include "lib/control/meta/config_ops.h"
-#include "lib/model/map/buckets.h"
-#include "lib/model/map/table_config.h"
+#include "lib/common/model/map/buckets.h"
+#include "lib/common/model/map/table_config.h"
 #include "cmd/zkctl/recover/logic/quorum_recovery.h"
 #include "test/sim/metadata/md_rpc.h"
 #include "test/sim/quorum/quorum_observer.h"

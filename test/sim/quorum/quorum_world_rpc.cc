@@ -1,6 +1,6 @@
 // QuorumWorld: encodes client requests and checks the answers that leave a server.
-#include "lib/base/check.h"
-#include "lib/model/key_mapping.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/key_mapping.h"
 #include "test/sim/quorum/quorum_world.h"
 #include "test/sim/rpc.h"
 

@@ -11,7 +11,7 @@
 #include <deque>
 
 #include "cmd/partd/engine/log/txn_entries.h"
-#include "lib/model/map/redis_format.h"
+#include "lib/common/model/map/redis_format.h"
 #include "test/sim/quorum/quorum_observer.h"
 #include "test/sim/resp/resp_listeners.h"
 #include "test/sim/resp/resp_pipelines.h"

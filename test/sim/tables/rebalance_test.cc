@@ -2,9 +2,9 @@
 #include <gtest/gtest.h>
 
 #include "cmd/splitter/logic/auto_split.h"
+#include "lib/common/model/map/buckets.h"
+#include "lib/common/model/map/scale_options.h"
 #include "lib/control/route/sizing.h"
-#include "lib/model/map/buckets.h"
-#include "lib/model/map/scale_options.h"
 #include "test/sim/push/push_world.h"
 #include "test/sim/quorum/quorum_world.h"
 #include "test/sim/rebalancer.h"

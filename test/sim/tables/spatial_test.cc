@@ -1,7 +1,7 @@
 // Box queries on spatial tables equal brute force, under faults, splits, merges and moves.
 #include <gtest/gtest.h>
 
-#include "lib/model/map/table_config.h"
+#include "lib/common/model/map/table_config.h"
 #include "test/sim/push/push_world.h"
 #include "test/sim/quorum/quorum_world.h"
 #include "test/sim/rpc.h"

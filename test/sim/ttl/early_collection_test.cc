@@ -16,8 +16,8 @@
 #include <string>
 #include <vector>
 
-#include "lib/model/messages/repair_messages.h"
-#include "lib/model/messages/txn_messages.h"
+#include "lib/common/model/messages/repair_messages.h"
+#include "lib/common/model/messages/txn_messages.h"
 #include "test/sim/daemons.h"
 #include "test/sim/rpc.h"
 #include "test/sim/seeds.h"

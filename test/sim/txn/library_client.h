@@ -5,8 +5,8 @@
 #include <optional>
 #include <string>
 
+#include "lib/common/io/loop.h"
 #include "lib/gateway/sessions.h"
-#include "lib/io/loop.h"
 #include "test/sim/io/context.h"
 #include "test/sim/quorum/quorum_world.h"
 

@@ -6,7 +6,7 @@
 
 #include "cmd/partd/service.h"
 #include "cmd/partd/serving.h"
-#include "lib/model/key_mapping.h"
+#include "lib/common/model/key_mapping.h"
 #include "test/sim/daemons.h"
 #include "test/sim/txn/pieces.h"
 

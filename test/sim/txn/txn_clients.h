@@ -22,7 +22,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/model/messages/txn_messages.h"
+#include "lib/common/model/messages/txn_messages.h"
 #include "test/sim/quorum/quorum_world.h"
 #include "test/sim/rpc.h"
 #include "test/support/serializable.h"

@@ -1,8 +1,8 @@
 // Forced schedules for the production client's direct reads and batches.
 //
 // The client uses table q1, in which p2 leads the keys below "m" and p3 the others.
-#include "lib/model/messages/limit_messages.h"
-#include "lib/wire/txn_get.h"
+#include "lib/common/model/messages/limit_messages.h"
+#include "lib/common/wire/txn_get.h"
 #include "test/sim/txn/library_client.h"
 #include "test/sim/txn/txn_rules.h"
 

@@ -1,5 +1,5 @@
 // Large transactions, in small pieces. test/models/large_txn_test.cc lists the rules.
-#include "lib/model/messages/mark_messages.h"
+#include "lib/common/model/messages/mark_messages.h"
 #include "test/sim/txn/pieces.h"
 #include "test/sim/txn/txn_rules.h"
 

@@ -1,5 +1,5 @@
 // Stamps, reservations, results and stuck locks. test/models/txn_ranges_test.cc lists the rules.
-#include "lib/model/messages/mark_messages.h"
+#include "lib/common/model/messages/mark_messages.h"
 #include "test/sim/txn/txn_rules.h"
 
 namespace cantle::sim {

@@ -8,7 +8,7 @@
 #include <memory>
 #include <optional>
 
-#include "lib/model/messages/txn_peer_messages.h"
+#include "lib/common/model/messages/txn_peer_messages.h"
 #include "test/sim/quorum/quorum_observer.h"
 #include "test/sim/txn/txn_clients.h"
 

@@ -1,4 +1,4 @@
-#include "lib/base/backoff.h"
+#include "lib/common/base/backoff.h"
 
 #include <gtest/gtest.h>
 

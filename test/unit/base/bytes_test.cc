@@ -1,4 +1,4 @@
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 
 #include <gtest/gtest.h>
 

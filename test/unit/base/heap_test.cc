@@ -1,4 +1,4 @@
-#include "lib/base/heap.h"
+#include "lib/common/base/heap.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "lib/base/lifetime.h"
+#include "lib/common/base/lifetime.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "lib/base/quota.h"
+#include "lib/common/base/quota.h"
 
 #include <gtest/gtest.h>
 

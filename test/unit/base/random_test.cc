@@ -1,4 +1,4 @@
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 #include <gtest/gtest.h>
 #include <sys/wait.h>

@@ -1,4 +1,4 @@
-#include "lib/base/retryable.h"
+#include "lib/common/base/retryable.h"
 
 #include <gtest/gtest.h>
 

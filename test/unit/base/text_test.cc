@@ -1,8 +1,8 @@
-#include "lib/base/text.h"
+#include "lib/common/base/text.h"
 
 #include <gtest/gtest.h>
 
-#include "lib/base/integer.h"
+#include "lib/common/base/integer.h"
 
 namespace cantle::base::text_test {
 

@@ -1,4 +1,4 @@
-#include "lib/base/transfer.h"
+#include "lib/common/base/transfer.h"
 
 #include <gtest/gtest.h>
 
@@ -6,7 +6,7 @@
 #include <deque>
 #include <utility>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::base {
 namespace {

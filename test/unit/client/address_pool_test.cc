@@ -1,6 +1,6 @@
 #include "lib/client/endpoints/address_pool.h"
 
-#include "lib/model/messages/unknown_method.h"
+#include "lib/common/model/messages/unknown_method.h"
 #include "test/unit/client/fake_cluster.h"
 
 namespace cantle::client {

@@ -11,10 +11,10 @@
 
 #include "lib/client/await.h"
 #include "lib/client/client.h"
-#include "lib/io/loop.h"
-#include "lib/model/messages/txn_messages.h"
-#include "lib/rpc/server.h"
-#include "lib/wire/codec.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/messages/txn_messages.h"
+#include "lib/common/rpc/server.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::client {
 

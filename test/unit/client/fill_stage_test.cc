@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::client::fill {
 namespace {

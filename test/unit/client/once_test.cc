@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <set>
 
-#include "lib/wire/series_check.h"
+#include "lib/common/wire/series_check.h"
 #include "test/unit/client/fake_cluster.h"
 
 namespace cantle::client {

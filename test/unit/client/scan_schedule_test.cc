@@ -8,7 +8,7 @@
 #include <memory>
 #include <set>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::client {
 namespace {

@@ -6,8 +6,8 @@
 #include <map>
 #include <vector>
 
-#include "lib/base/random.h"
-#include "lib/io/loop.h"
+#include "lib/common/base/random.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::client {
 namespace {

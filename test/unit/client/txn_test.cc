@@ -3,7 +3,7 @@
 
 #include "lib/client/client.h"
 #include "lib/client/txn/logic/piece_plan.h"
-#include "lib/model/messages/txn_messages.h"
+#include "lib/common/model/messages/txn_messages.h"
 #include "test/unit/client/fake_cluster.h"
 
 namespace cantle::client {

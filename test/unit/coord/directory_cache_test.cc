@@ -1,5 +1,5 @@
 // FakeSession never fires a watch on a value. test/conformance tests the cache with watches that work.
-#include "lib/coord/directory_cache.h"
+#include "lib/common/coord/directory_cache.h"
 
 #include <gtest/gtest.h>
 

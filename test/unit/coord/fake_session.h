@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "lib/coord/coord.h"
-#include "lib/coord/path.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/coord/path.h"
 
 namespace cantle::coord {
 

@@ -1,4 +1,4 @@
-#include "lib/coord/embedded/file_tree.h"
+#include "lib/common/coord/embedded/file_tree.h"
 
 #include <gtest/gtest.h>
 #include <stdlib.h>
@@ -6,8 +6,8 @@
 #include <filesystem>
 #include <functional>
 
-#include "lib/coord/embedded/file_env.h"
-#include "lib/coord/embedded/file_writer.h"
+#include "lib/common/coord/embedded/file_env.h"
+#include "lib/common/coord/embedded/file_writer.h"
 
 namespace cantle::coord::file {
 namespace {

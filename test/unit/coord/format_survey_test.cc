@@ -1,4 +1,4 @@
-#include "lib/coord/format_survey.h"
+#include "lib/common/coord/format_survey.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "lib/coord/layout.h"
+#include "lib/common/coord/layout.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "lib/coord/path.h"
+#include "lib/common/coord/path.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "lib/coord/watch_set.h"
+#include "lib/common/coord/watch_set.h"
 
 #include <gtest/gtest.h>
 

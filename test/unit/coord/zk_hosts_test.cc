@@ -1,8 +1,8 @@
-#include "lib/coord/zookeeper/zk_hosts.h"
+#include "lib/common/coord/zookeeper/zk_hosts.h"
 
 #include <gtest/gtest.h>
 
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::coord::zk {
 namespace {

@@ -1,5 +1,5 @@
 // Flags, environment, configuration file, and what they end with.
-#include "lib/daemon/app.h"
+#include "lib/common/daemon/app.h"
 
 #include <gtest/gtest.h>
 #include <stdlib.h>

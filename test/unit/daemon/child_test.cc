@@ -1,4 +1,4 @@
-#include "lib/daemon/process/child.h"
+#include "lib/common/daemon/process/child.h"
 
 #include <gtest/gtest.h>
 #include <sys/mman.h>

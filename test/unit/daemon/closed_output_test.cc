@@ -5,7 +5,7 @@
 #include <csignal>
 #include <cstdlib>
 
-#include "lib/daemon/output_stream.h"
+#include "lib/common/daemon/output_stream.h"
 
 namespace cantle::daemon {
 namespace {

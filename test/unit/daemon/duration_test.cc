@@ -1,4 +1,4 @@
-#include "lib/daemon/duration.h"
+#include "lib/common/daemon/duration.h"
 
 #include <gtest/gtest.h>
 

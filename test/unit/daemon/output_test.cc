@@ -1,13 +1,13 @@
 // Exit statuses, JSON, tables.
-#include "lib/daemon/output.h"
+#include "lib/common/daemon/output.h"
 
 #include <gtest/gtest.h>
 
 #include <cmath>
 
-#include "lib/base/utf8.h"
-#include "lib/daemon/exit.h"
-#include "lib/daemon/json.h"
+#include "lib/common/base/utf8.h"
+#include "lib/common/daemon/exit.h"
+#include "lib/common/daemon/json.h"
 
 namespace cantle::daemon {
 namespace {

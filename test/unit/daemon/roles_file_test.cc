@@ -1,9 +1,9 @@
-#include "lib/daemon/access/roles_file.h"
+#include "lib/common/daemon/access/roles_file.h"
 
 #include <gtest/gtest.h>
 
-#include "lib/base/random.h"
-#include "lib/model/access/rules.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/access/rules.h"
 
 namespace cantle::daemon {
 namespace {

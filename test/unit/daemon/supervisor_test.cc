@@ -1,5 +1,5 @@
 // The life of a daemon: what it tells the service manager, and how it ends.
-#include "lib/daemon/supervisor.h"
+#include "lib/common/daemon/supervisor.h"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
@@ -13,11 +13,11 @@
 #include <filesystem>
 #include <optional>
 
-#include "lib/daemon/sockets.h"
-#include "lib/io/loop.h"
-#include "lib/io/timer.h"
-#include "lib/rpc/peer.h"
-#include "lib/rpc/server.h"
+#include "lib/common/daemon/sockets.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/rpc/peer.h"
+#include "lib/common/rpc/server.h"
 
 namespace cantle::daemon {
 namespace {

@@ -1,4 +1,4 @@
-#include "lib/http/parser.h"
+#include "lib/common/http/parser.h"
 
 #include <gtest/gtest.h>
 

@@ -1,8 +1,8 @@
-#include "lib/http/server.h"
+#include "lib/common/http/server.h"
 
 #include <gtest/gtest.h>
 
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::http {
 namespace {

@@ -1,5 +1,5 @@
 // Listeners and connections over TCP and Unix sockets.
-#include "lib/io/conn.h"
+#include "lib/common/io/conn.h"
 
 #include <arpa/inet.h>
 #include <fcntl.h>
@@ -15,10 +15,10 @@
 #include <functional>
 #include <optional>
 
-#include "lib/io/file_range.h"
-#include "lib/io/listener.h"
-#include "lib/io/loop.h"
-#include "lib/io/timer.h"
+#include "lib/common/io/file_range.h"
+#include "lib/common/io/listener.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/timer.h"
 #include "test/unit/io/test_ca.h"
 
 namespace cantle::io {

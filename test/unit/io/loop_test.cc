@@ -1,5 +1,5 @@
 // The loop, its timers, and what comes before what.
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 #include <gtest/gtest.h>
 #include <signal.h>
@@ -10,8 +10,8 @@
 #include <thread>
 #include <vector>
 
-#include "lib/io/signal.h"
-#include "lib/io/timer.h"
+#include "lib/common/io/signal.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::io {
 namespace {

@@ -7,8 +7,8 @@
 #include <memory>
 #include <string>
 
-#include "lib/base/check.h"
-#include "lib/io/tls.h"
+#include "lib/common/base/check.h"
+#include "lib/common/io/tls.h"
 
 namespace cantle::io {
 

@@ -5,9 +5,9 @@
 #include <filesystem>
 #include <random>
 
-#include "lib/io/listener.h"
-#include "lib/io/loop.h"
-#include "lib/io/tls_stream.h"
+#include "lib/common/io/listener.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/tls_stream.h"
 #include "test/unit/io/test_ca.h"
 
 namespace cantle::io {

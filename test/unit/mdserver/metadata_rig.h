@@ -6,7 +6,7 @@
 
 #include <string>
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 #include "cmd/mdserver/meta/logic/metadata_commit.h"
 #include "cmd/mdserver/meta/logic/metadata_member.h"
 #include "cmd/mdserver/meta/logic/metadata_replica.h"

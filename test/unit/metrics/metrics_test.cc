@@ -3,8 +3,8 @@
 #include <sstream>
 #include <vector>
 
-#include "lib/base/log_observer.h"
-#include "lib/metrics/requests.h"
+#include "lib/common/base/log_observer.h"
+#include "lib/common/metrics/requests.h"
 
 namespace cantle::metrics {
 namespace {

@@ -2,10 +2,10 @@
 
 #include <string>
 
-#include "lib/base/random.h"
-#include "lib/model/ids.h"
-#include "lib/model/interval.h"
-#include "lib/model/version.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/interval.h"
+#include "lib/common/model/version.h"
 
 namespace cantle::model {
 namespace {

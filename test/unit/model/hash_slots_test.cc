@@ -1,10 +1,10 @@
-#include "lib/model/map/hash_slots.h"
+#include "lib/common/model/map/hash_slots.h"
 
 #include <gtest/gtest.h>
 
 #include <set>
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 #include "test/support/bucket_table.h"
 
 namespace cantle::model {

@@ -1,12 +1,12 @@
-#include "lib/model/key_mapping.h"
+#include "lib/common/model/key_mapping.h"
 
 #include <gtest/gtest.h>
 
 #include <set>
 
-#include "lib/base/bytes.h"
-#include "lib/model/map/buckets.h"
-#include "lib/model/scan_filter.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/model/map/buckets.h"
+#include "lib/common/model/scan_filter.h"
 #include "test/support/bucket_table.h"
 
 namespace cantle::model {

@@ -1,4 +1,4 @@
-#include "lib/model/messages/methods.h"
+#include "lib/common/model/messages/methods.h"
 
 #include <gtest/gtest.h>
 

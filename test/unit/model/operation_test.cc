@@ -1,9 +1,9 @@
-#include "lib/model/map/operation.h"
+#include "lib/common/model/map/operation.h"
 
 #include <gtest/gtest.h>
 
-#include "lib/model/map/table_config.h"
-#include "lib/model/map/validate.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/map/validate.h"
 #include "test/support/random_table.h"
 
 namespace cantle::model {

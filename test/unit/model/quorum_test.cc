@@ -1,4 +1,4 @@
-#include "lib/model/quorum.h"
+#include "lib/common/model/quorum.h"
 
 #include <gtest/gtest.h>
 

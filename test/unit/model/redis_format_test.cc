@@ -1,9 +1,9 @@
-#include "lib/model/map/redis_format.h"
+#include "lib/common/model/map/redis_format.h"
 
 #include <gtest/gtest.h>
 
-#include "lib/model/map/operation.h"
-#include "lib/model/map/table_match.h"
+#include "lib/common/model/map/operation.h"
+#include "lib/common/model/map/table_match.h"
 #include "test/support/random_table.h"
 
 namespace cantle::model {

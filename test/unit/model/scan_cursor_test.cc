@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "lib/model/messages/client_messages.h"
+#include "lib/common/model/messages/client_messages.h"
 
 namespace cantle::model {
 namespace {

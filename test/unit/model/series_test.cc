@@ -1,10 +1,10 @@
-#include "lib/model/series.h"
+#include "lib/common/model/series.h"
 
 #include <gtest/gtest.h>
 
 #include <map>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::model {
 namespace {

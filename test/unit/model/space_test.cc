@@ -3,7 +3,7 @@
 #include <cmath>
 #include <map>
 
-#include "lib/model/scan_filter.h"
+#include "lib/common/model/scan_filter.h"
 #include "test/support/bucket_table.h"
 #include "test/support/random_space.h"
 

@@ -1,12 +1,12 @@
 // Runs every row of the option table through validation, the map operations and the format rules.
-#include "lib/model/map/table_options.h"
+#include "lib/common/model/map/table_options.h"
 
 #include <gtest/gtest.h>
 
 #include <array>
 
-#include "lib/model/map/table_config.h"
-#include "lib/model/timeline.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/timeline.h"
 #include "test/support/random_table.h"
 
 namespace cantle::model {

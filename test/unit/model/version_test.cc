@@ -1,4 +1,4 @@
-#include "lib/model/version.h"
+#include "lib/common/model/version.h"
 
 #include <gtest/gtest.h>
 

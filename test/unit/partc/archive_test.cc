@@ -11,8 +11,8 @@
 #include "cmd/partc/archive/prune.h"
 #include "cmd/partc/archive/table_state.h"
 #include "cmd/partc/storage/faults.h"
-#include "lib/base/check.h"
-#include "lib/base/random.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::backup {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <vector>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::client {
 namespace {

@@ -7,9 +7,9 @@
 
 #include "cmd/partc/bulk/input_feed.h"
 #include "cmd/partc/formats/csv_dump.h"
-#include "lib/base/random.h"
 #include "lib/client/json/json.h"
-#include "lib/model/space/point.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/space/point.h"
 
 namespace cantle::client::input_test {
 

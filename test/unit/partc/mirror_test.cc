@@ -2,7 +2,7 @@
 
 #include "cmd/partc/mirror/coverage.h"
 #include "cmd/partc/mirror/logic/table_rule.h"
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::proto::mirror {
 namespace {

@@ -10,9 +10,9 @@
 #include "cmd/partc/mirror/state.h"
 #include "cmd/partd/marks/logic/hold.h"
 #include "cmd/partd/marks/logic/taker.h"
-#include "lib/model/fence.h"
-#include "lib/model/messages/mark_lapse.h"
-#include "lib/model/restore_marker.h"
+#include "lib/common/model/fence.h"
+#include "lib/common/model/messages/mark_lapse.h"
+#include "lib/common/model/restore_marker.h"
 
 namespace cantle::backup {
 namespace {

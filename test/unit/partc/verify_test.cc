@@ -9,8 +9,8 @@
 
 #include "cmd/partc/bulk/input_feed.h"
 #include "lib/client/json/json.h"
-#include "lib/daemon/json.h"
-#include "lib/io/loop.h"
+#include "lib/common/daemon/json.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::client {
 namespace {

@@ -3,8 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "cmd/partc/bulk/stats.h"
-#include "lib/base/random.h"
-#include "lib/base/transfer.h"
+#include "lib/common/base/random.h"
+#include "lib/common/base/transfer.h"
 
 namespace cantle::client {
 namespace {

@@ -8,7 +8,7 @@
 #include "cmd/partd/admission/logic/fair_queue.h"
 #include "cmd/partd/admission/logic/quota.h"
 #include "cmd/partd/repair/logic/scrub_schedule.h"
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::proto::admission {
 namespace {

@@ -1,4 +1,4 @@
-#include "lib/model/expiry.h"
+#include "lib/common/model/expiry.h"
 
 #include <gtest/gtest.h>
 

@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "cmd/partd/health/logic/monitor.h"
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::proto::health {
 namespace {

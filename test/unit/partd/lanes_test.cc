@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "lib/base/transfer.h"
+#include "lib/common/base/transfer.h"
 
 namespace cantle::proto {
 namespace {

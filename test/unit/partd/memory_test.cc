@@ -4,8 +4,8 @@
 #include "cmd/partd/admission/logic/memory_shortage.h"
 #include "cmd/partd/admission/logic/value_budget.h"
 #include "cmd/partd/watch/shared_parts.h"
-#include "lib/model/messages/watch_messages.h"
-#include "lib/wire/codec.h"
+#include "lib/common/model/messages/watch_messages.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::proto::admission {
 namespace {

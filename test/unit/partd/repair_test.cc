@@ -5,7 +5,7 @@
 #include "cmd/partd/repair/logic/comparison.h"
 #include "cmd/partd/repair/logic/gap_repair.h"
 #include "cmd/partd/repair/logic/scrub_schedule.h"
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::proto::repair {
 namespace {

@@ -3,7 +3,7 @@
 #include <functional>
 
 #include "cmd/partd/health/logic/monitor.h"
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::proto::health {
 namespace {

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/model/map/operation.h"
+#include "lib/common/model/map/operation.h"
 #include "lib/control/proto/reshape/driver.h"
 
 namespace cantle::proto::test {

@@ -1,10 +1,10 @@
-#include "lib/model/timeline.h"
+#include "lib/common/model/timeline.h"
 
 #include <gtest/gtest.h>
 
 #include "lib/client/watch/logic/cursor.h"
-#include "lib/model/map/table_config.h"
-#include "lib/model/shifted_lsn.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/shifted_lsn.h"
 #include "test/support/random_table.h"
 
 namespace cantle::model {

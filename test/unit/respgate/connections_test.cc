@@ -9,7 +9,7 @@
 #include "cmd/respgate/blocking/wait.h"
 #include "cmd/respgate/pubsub/subscriptions.h"
 #include "cmd/respgate/stats/logic/key_sample.h"
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::respgate {
 namespace {

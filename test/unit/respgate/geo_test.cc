@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::respgate {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::respgate {
 namespace {

@@ -2,7 +2,7 @@
 
 #include "cmd/respgate/server/transaction.h"
 #include "cmd/respgate/txn/workspace.h"
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::respgate {
 

@@ -1,5 +1,5 @@
 // Tables with hash slots, divided pipelines and the sweeper's list.
-#include "lib/model/map/hash_slots.h"
+#include "lib/common/model/map/hash_slots.h"
 
 #include <bitset>
 #include <set>

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "lib/model/fence.h"
-#include "lib/model/map/table_config.h"
-#include "lib/model/messages/large_txn.h"
-#include "lib/model/read_stamp.h"
+#include "lib/common/model/fence.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/messages/large_txn.h"
+#include "lib/common/model/read_stamp.h"
 
 namespace cantle::respgate {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "cmd/respgate/script/lua.h"
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::respgate {
 namespace {

@@ -8,7 +8,7 @@
 #include "cmd/respgate/shared/logic/lease_history.h"
 #include "cmd/respgate/shared/logic/script_index.h"
 #include "cmd/respgate/shared/logic/sentinel_view.h"
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::respgate {
 namespace {

@@ -6,8 +6,8 @@
 #include <map>
 #include <set>
 
-#include "lib/base/random.h"
-#include "lib/model/map/hash_slots.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/map/hash_slots.h"
 
 namespace cantle::respgate {
 namespace {

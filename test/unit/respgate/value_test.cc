@@ -6,7 +6,7 @@
 #include <array>
 #include <cmath>
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 #include "test/support/page_store.h"
 
 namespace cantle::respgate {

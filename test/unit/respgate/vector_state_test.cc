@@ -1,9 +1,9 @@
-#include "lib/base/vector_state.h"
+#include "lib/common/base/vector_state.h"
 
 #include <gtest/gtest.h>
 
 #include "cmd/respgate/rdb/format.h"
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 
 #ifdef __x86_64__
 #include <cpuid.h>

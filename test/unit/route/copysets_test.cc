@@ -7,7 +7,7 @@
 #include <map>
 #include <set>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::route {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 #include "lib/control/route/topology.h"
 
 namespace cantle::route {

@@ -7,7 +7,7 @@
 #include <map>
 #include <set>
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 
 namespace cantle::route {
 namespace {

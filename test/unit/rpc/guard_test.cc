@@ -1,10 +1,10 @@
-#include "lib/rpc/access/guard.h"
+#include "lib/common/rpc/access/guard.h"
 
 #include <gtest/gtest.h>
 
-#include "lib/io/loop.h"
-#include "lib/rpc/hello.h"
-#include "lib/rpc/peer.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/rpc/hello.h"
+#include "lib/common/rpc/peer.h"
 
 namespace cantle::rpc {
 namespace {

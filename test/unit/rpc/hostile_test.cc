@@ -8,16 +8,16 @@
 #include <list>
 #include <optional>
 
-#include "lib/base/random.h"
-#include "lib/io/loop.h"
-#include "lib/io/timer.h"
-#include "lib/rpc/hello.h"
-#include "lib/rpc/logic/read_progress.h"
-#include "lib/rpc/peer.h"
-#include "lib/rpc/reply_budget.h"
-#include "lib/rpc/server.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/frame.h"
+#include "lib/common/base/random.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/rpc/hello.h"
+#include "lib/common/rpc/logic/read_progress.h"
+#include "lib/common/rpc/peer.h"
+#include "lib/common/rpc/reply_budget.h"
+#include "lib/common/rpc/server.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/frame.h"
 
 namespace cantle::rpc {
 namespace {

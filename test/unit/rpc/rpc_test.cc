@@ -5,18 +5,18 @@
 
 #include <optional>
 
-#include "lib/io/conn.h"
-#include "lib/io/listener.h"
-#include "lib/io/loop.h"
-#include "lib/io/timer.h"
-#include "lib/model/fields.h"
-#include "lib/rpc/advertised_socket.h"
-#include "lib/rpc/hello.h"
-#include "lib/rpc/peer.h"
-#include "lib/rpc/server.h"
-#include "lib/rpc/socket_trust.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/frame.h"
+#include "lib/common/io/conn.h"
+#include "lib/common/io/listener.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/model/fields.h"
+#include "lib/common/rpc/advertised_socket.h"
+#include "lib/common/rpc/hello.h"
+#include "lib/common/rpc/peer.h"
+#include "lib/common/rpc/server.h"
+#include "lib/common/rpc/socket_trust.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/frame.h"
 
 namespace cantle::rpc {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <map>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 #include "lib/store/index/overlay.h"
 
 namespace cantle::store {

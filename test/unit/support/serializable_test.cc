@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::serializable {
 namespace {

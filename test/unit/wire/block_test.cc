@@ -1,8 +1,8 @@
-#include "lib/wire/block.h"
+#include "lib/common/wire/block.h"
 
 #include <gtest/gtest.h>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 #include "test/support/encoding.h"
 
 namespace cantle::wire {

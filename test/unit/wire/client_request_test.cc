@@ -1,9 +1,9 @@
-#include "lib/wire/client_request.h"
+#include "lib/common/wire/client_request.h"
 
 #include <gtest/gtest.h>
 
-#include "lib/model/messages/client_messages.h"
-#include "lib/wire/codec.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::wire {
 namespace {

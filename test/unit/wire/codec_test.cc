@@ -1,12 +1,12 @@
 // Structs to maps and back, and what is wrong said where it is.
-#include "lib/wire/codec.h"
+#include "lib/common/wire/codec.h"
 
 #include <gtest/gtest.h>
 
-#include "lib/base/random.h"
-#include "lib/model/fields.h"
-#include "lib/model/messages/messages.h"
-#include "lib/model/quorum.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/fields.h"
+#include "lib/common/model/messages/messages.h"
+#include "lib/common/model/quorum.h"
 
 namespace cantle::wire {
 namespace {

@@ -7,12 +7,12 @@
 #include <tuple>
 #include <vector>
 
-#include "lib/base/bytes.h"
-#include "lib/base/random.h"
-#include "lib/model/fields.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/fast_head.h"
-#include "lib/wire/frame.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/fields.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/fast_head.h"
+#include "lib/common/wire/frame.h"
 
 namespace cantle::wire {
 namespace {

@@ -1,10 +1,10 @@
 // Finding the end of a message, whole or a byte at a time, and refusing what is none.
-#include "lib/wire/frame.h"
+#include "lib/common/wire/frame.h"
 
 #include <gtest/gtest.h>
 
-#include "lib/base/random.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/random.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::wire {
 namespace {

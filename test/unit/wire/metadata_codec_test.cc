@@ -1,10 +1,10 @@
-#include "lib/wire/metadata_codec.h"
+#include "lib/common/wire/metadata_codec.h"
 
 #include <gtest/gtest.h>
 
-#include "lib/model/map/validate.h"
-#include "lib/wire/map_sharing.h"
-#include "lib/wire/metadata_nodes.h"
+#include "lib/common/model/map/validate.h"
+#include "lib/common/wire/map_sharing.h"
+#include "lib/common/wire/metadata_nodes.h"
 #include "test/support/encoding.h"
 #include "test/support/random_table.h"
 

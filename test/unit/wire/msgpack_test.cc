@@ -1,13 +1,13 @@
 // The Writer and the Reader against msgpack-cxx, and the Reader against what is no MessagePack.
-#include "lib/wire/msgpack.h"
+#include "lib/common/wire/msgpack.h"
 
 #include <gtest/gtest.h>
 
 #include <functional>
 #include <msgpack.hpp>
 
-#include "lib/base/bytes.h"
-#include "lib/base/random.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::wire {
 namespace {

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/random.h"
-#include "lib/wire/block.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/random.h"
+#include "lib/common/wire/block.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::wire {
 namespace {

@@ -4,13 +4,13 @@
 #include <functional>
 #include <limits>
 
-#include "lib/base/random.h"
-#include "lib/model/messages/pipe.h"
-#include "lib/model/quorum.h"
-#include "lib/model/record.h"
-#include "lib/wire/block.h"
-#include "lib/wire/codec.h"
-#include "lib/wire/frame.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/messages/pipe.h"
+#include "lib/common/model/quorum.h"
+#include "lib/common/model/record.h"
+#include "lib/common/wire/block.h"
+#include "lib/common/wire/codec.h"
+#include "lib/common/wire/frame.h"
 #include "cmd/partd/wire/pipe_block.h"
 
 namespace cantle::wire {

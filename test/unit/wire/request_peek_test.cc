@@ -1,10 +1,10 @@
-#include "lib/wire/request_peek.h"
+#include "lib/common/wire/request_peek.h"
 
 #include <gtest/gtest.h>
 
-#include "lib/model/messages/txn_messages.h"
-#include "lib/wire/client_request.h"
-#include "lib/wire/codec.h"
+#include "lib/common/model/messages/txn_messages.h"
+#include "lib/common/wire/client_request.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::wire {
 

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "lib/wire/block.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::wire {
 namespace {

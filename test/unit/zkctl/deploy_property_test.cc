@@ -7,7 +7,7 @@
 
 #include "cmd/zkctl/deploy/logic/checks.h"
 #include "cmd/zkctl/deploy/logic/recovery.h"
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 #include "test/unit/zkctl/deploy_model.h"
 
 namespace cantle::deploy {

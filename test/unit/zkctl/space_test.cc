@@ -4,7 +4,7 @@
 #include <string>
 
 #include "cmd/zkctl/space/report.h"
-#include "lib/model/horizon.h"
+#include "lib/common/model/horizon.h"
 
 namespace cantle::zkctl::space {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "lib/base/check.h"
-#include "lib/model/timeline.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/timeline.h"
 
 namespace cantle::proto {
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <optional>
 
+#include "lib/common/model/map/table_config.h"
 #include "lib/control/proto/reshape/replace_driver.h"
 #include "lib/control/route/move_order.h"
-#include "lib/model/map/table_config.h"
 
 namespace cantle::proto {
 namespace {

@@ -20,9 +20,9 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/map/validate.h"
 #include "lib/control/proto/reshape/driver.h"
-#include "lib/model/map/validate.h"
 
 namespace cantle::proto {
 

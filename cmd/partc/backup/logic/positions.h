@@ -2,7 +2,7 @@
 #pragma once
 
 #include "lib/client/watch/logic/cursor.h"
-#include "lib/model/messages/mark_messages.h"
+#include "lib/common/model/messages/mark_messages.h"
 
 namespace cantle::proto::marks {
 

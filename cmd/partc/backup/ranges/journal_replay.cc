@@ -2,7 +2,7 @@
 
 #include "cmd/partc/backup/logic/changed_keys.h"
 #include "cmd/partc/backup/logic/positions.h"
-#include "lib/io/loop.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::backup {
 

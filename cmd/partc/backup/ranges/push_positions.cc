@@ -2,10 +2,10 @@
 
 #include <map>
 
-#include "lib/base/bytes.h"
-#include "lib/io/loop.h"
-#include "lib/model/messages/methods.h"
-#include "lib/wire/codec.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/messages/methods.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::backup {
 namespace {

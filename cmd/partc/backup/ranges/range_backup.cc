@@ -8,8 +8,8 @@
 #include "cmd/partc/backup/ranges/range_check.h"
 #include "cmd/partc/catalog.h"
 #include "lib/client/marker.h"
-#include "lib/coord/layout.h"
-#include "lib/io/loop.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/io/loop.h"
 
 namespace cantle::backup {
 namespace {

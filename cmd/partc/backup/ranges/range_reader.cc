@@ -1,7 +1,7 @@
 #include "cmd/partc/backup/ranges/range_reader.h"
 
 #include "cmd/partc/backup/files.h"
-#include "lib/base/printable.h"
+#include "lib/common/base/printable.h"
 
 namespace cantle::backup {
 

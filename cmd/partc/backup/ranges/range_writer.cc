@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "cmd/partc/backup/files.h"
-#include "lib/base/printable.h"
-#include "lib/base/random.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::backup {
 

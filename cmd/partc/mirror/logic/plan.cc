@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "lib/base/printable.h"
+#include "lib/common/base/printable.h"
 
 namespace cantle::proto::mirror {
 

@@ -20,7 +20,7 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::proto::admission {
 

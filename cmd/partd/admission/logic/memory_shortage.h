@@ -7,7 +7,7 @@
 #include <algorithm>
 
 #include "cmd/partd/admission/logic/memory_plan.h"
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::proto::admission {
 

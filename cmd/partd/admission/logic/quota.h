@@ -6,8 +6,8 @@
 #include <map>
 #include <vector>
 
-#include "lib/base/time.h"
-#include "lib/model/ids.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/ids.h"
 
 namespace cantle::proto::admission {
 

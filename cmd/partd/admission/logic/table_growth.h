@@ -7,7 +7,7 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/model/messages/txn_messages.h"
+#include "lib/common/model/messages/txn_messages.h"
 
 namespace cantle::proto::admission {
 

@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "cmd/partd/admission/logic/memory_plan.h"
-#include "lib/base/result.h"
+#include "lib/common/base/result.h"
 
 namespace cantle::proto::admission {
 

@@ -1,7 +1,7 @@
 #include "cmd/partd/cluster/logic/lanes.h"
 
-#include "lib/base/transfer.h"
-#include "lib/model/messages/method.h"
+#include "lib/common/base/transfer.h"
+#include "lib/common/model/messages/method.h"
 
 namespace cantle::proto {
 

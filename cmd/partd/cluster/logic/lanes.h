@@ -8,7 +8,7 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::proto {
 

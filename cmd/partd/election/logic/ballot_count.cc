@@ -4,9 +4,9 @@
 #include <map>
 #include <utility>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
-#include "lib/model/first_leader.h"
+#include "lib/common/model/first_leader.h"
 
 namespace cantle::proto {
 

@@ -38,8 +38,8 @@
 #include <vector>
 
 #include "cmd/partd/election/logic/leader_ranking.h"
-#include "lib/base/time.h"
-#include "lib/model/quorum.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/quorum.h"
 
 namespace cantle::proto {
 

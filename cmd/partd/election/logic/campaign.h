@@ -20,7 +20,7 @@
 #include "cmd/partd/election/logic/leader_monitor.h"
 #include "cmd/partd/election/logic/vote_collector.h"
 #include "cmd/partd/election/logic/vote_publisher.h"
-#include "lib/base/backoff.h"
+#include "lib/common/base/backoff.h"
 
 namespace cantle::proto::election {
 

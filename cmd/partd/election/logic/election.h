@@ -58,7 +58,7 @@
 #include "cmd/partd/election/logic/campaign.h"
 #include "cmd/partd/election/logic/election_types.h"
 #include "cmd/partd/election/logic/leadership.h"
-#include "lib/base/footprint.h"
+#include "lib/common/base/footprint.h"
 
 namespace cantle::proto {
 

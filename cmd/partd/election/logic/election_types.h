@@ -10,8 +10,8 @@
 #include <vector>
 
 #include "cmd/partd/election/logic/beacons.h"
-#include "lib/base/log.h"
-#include "lib/base/result.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/result.h"
 #include "lib/control/proto/metadata/metadata_types.h"
 
 namespace cantle::proto::election {

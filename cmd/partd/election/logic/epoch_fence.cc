@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::proto::election {
 

@@ -8,8 +8,8 @@
 #include <optional>
 
 #include "cmd/partd/election/logic/outbox.h"
-#include "lib/base/backoff.h"
-#include "lib/base/check.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::proto::election {
 

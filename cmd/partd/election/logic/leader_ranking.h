@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/time.h"
-#include "lib/model/quorum.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/quorum.h"
 
 namespace cantle::proto {
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "cmd/partd/election/logic/outbox.h"
-#include "lib/base/backoff.h"
+#include "lib/common/base/backoff.h"
 
 namespace cantle::proto::election {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lib/base/testing.h"
+#include "lib/common/base/testing.h"
 #include "lib/store/index/content.h"
 #include "lib/store/index/expiry_index.h"
 #include "cmd/partd/engine/index/flush_plan.h"

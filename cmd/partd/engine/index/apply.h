@@ -18,8 +18,8 @@
 #include <variant>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/model/block.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/block.h"
 #include "lib/store/disk/data_dir.h"
 #include "lib/store/index/divide.h"
 #include "lib/store/index/index.h"

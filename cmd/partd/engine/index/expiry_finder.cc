@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 #include "lib/store/index/content.h"
 
 namespace cantle::store {

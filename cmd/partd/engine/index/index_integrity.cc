@@ -1,8 +1,8 @@
 #include "cmd/partd/engine/index/index_integrity.h"
 
+#include "lib/common/wire/block.h"
 #include "lib/store/index/content.h"
 #include "lib/store/index/row_checksum.h"
-#include "lib/wire/block.h"
 
 namespace cantle::store {
 namespace {

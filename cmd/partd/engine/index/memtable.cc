@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/check.h"
-#include "lib/model/fence.h"
-#include "lib/wire/block.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/fence.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::store {
 

@@ -3,8 +3,8 @@
 #include <memory>
 #include <utility>
 
-#include "lib/base/bytes.h"
-#include "lib/base/footprint.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/footprint.h"
 #include "lib/store/index/content.h"
 #include "lib/store/index/runs/run_format.h"
 

@@ -4,7 +4,7 @@
 #include <cstring>
 #include <utility>
 
-#include "lib/base/footprint.h"
+#include "lib/common/base/footprint.h"
 #include "lib/store/index/content.h"
 #include "lib/store/index/runs/run_list.h"
 #include "lib/store/index/scan.h"

@@ -6,7 +6,7 @@
 #include "cmd/partd/engine/health.h"
 #include "cmd/partd/engine/log/log_trash.h"
 #include "cmd/partd/engine/log/retention.h"
-#include "lib/model/messages/storage_messages.h"
+#include "lib/common/model/messages/storage_messages.h"
 
 namespace cantle::store {
 

@@ -7,7 +7,7 @@
 #include <new>
 #include <utility>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::store {
 namespace {

@@ -26,7 +26,7 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/model/ids.h"
+#include "lib/common/model/ids.h"
 #include "lib/store/index/tenure.h"
 
 namespace cantle::store {

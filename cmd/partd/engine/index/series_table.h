@@ -14,7 +14,7 @@
 #include <utility>
 
 #include "cmd/partd/engine/state/map_lookup.h"
-#include "lib/model/series.h"
+#include "lib/common/model/series.h"
 #include "lib/store/index/rows.h"
 
 namespace cantle::store {

@@ -4,7 +4,7 @@
 #include <set>
 #include <string>
 
-#include "lib/model/expiry.h"
+#include "lib/common/model/expiry.h"
 #include "lib/store/index/content.h"
 
 namespace cantle::store {

@@ -2,7 +2,7 @@
 // Threads: any.
 #pragma once
 
-#include "lib/model/messages/trash_messages.h"
+#include "lib/common/model/messages/trash_messages.h"
 #include "lib/store/index/index.h"
 
 namespace cantle::store {

@@ -2,8 +2,8 @@
 
 #include <vector>
 
-#include "lib/base/bytes.h"
-#include "lib/wire/block.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::store {
 

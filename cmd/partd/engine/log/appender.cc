@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lib/wire/block.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::store {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <functional>
 
-#include "lib/model/timeline.h"
+#include "lib/common/model/timeline.h"
 #include "lib/store/journal/log_scan.h"
 #include "lib/store/journal/log_walk.h"
 

@@ -1,6 +1,6 @@
 #include "cmd/partd/engine/log/journal_queue.h"
 
-#include "lib/wire/block.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::store {
 

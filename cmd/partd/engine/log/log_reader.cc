@@ -4,7 +4,7 @@
 #include <functional>
 #include <utility>
 
-#include "lib/wire/block.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::store {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lib/model/recovery.h"
+#include "lib/common/model/recovery.h"
 #include "cmd/partd/engine/engine.h"
 
 namespace cantle::store {

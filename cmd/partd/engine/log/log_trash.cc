@@ -3,10 +3,10 @@
 #include <cstdlib>
 #include <functional>
 
-#include "lib/base/log.h"
-#include "lib/base/testing.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/testing.h"
+#include "lib/common/wire/block.h"
 #include "lib/store/journal/recovery.h"
-#include "lib/wire/block.h"
 
 namespace cantle::store {
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "lib/base/log.h"
-#include "lib/wire/block.h"
+#include "lib/common/base/log.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::store {
 

@@ -3,7 +3,7 @@
 #include <tuple>
 #include <utility>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::store {
 

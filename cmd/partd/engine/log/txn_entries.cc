@@ -5,8 +5,8 @@
 
 #include "cmd/partd/engine/catalog.h"
 #include "cmd/partd/engine/index/txn_rows.h"
-#include "lib/base/check.h"
-#include "lib/wire/block.h"
+#include "lib/common/base/check.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::store {
 

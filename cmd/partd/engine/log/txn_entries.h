@@ -12,10 +12,10 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/compare.h"
-#include "lib/base/time.h"
-#include "lib/model/interval.h"
-#include "lib/model/txn_state.h"
+#include "lib/common/base/compare.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/interval.h"
+#include "lib/common/model/txn_state.h"
 
 namespace cantle::store {
 

@@ -1,6 +1,6 @@
 #include "cmd/partd/engine/state/epoch_promise.h"
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::store {
 

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "lib/model/ids.h"
+#include "lib/common/model/ids.h"
 
 namespace cantle::store {
 

@@ -8,7 +8,7 @@
 #include <set>
 #include <vector>
 
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 #include "lib/store/index/rows.h"
 
 namespace cantle::store {

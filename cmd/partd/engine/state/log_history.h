@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/model/cut.h"
+#include "lib/common/model/cut.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/journal/quorum_log.h"
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "cmd/partd/engine/state/fifo.h"
-#include "lib/model/messages/quorum_snapshot.h"
+#include "lib/common/model/messages/quorum_snapshot.h"
 #include "lib/store/journal/journal_format.h"
 
 namespace cantle::store {

@@ -8,7 +8,7 @@
 
 #include <map>
 
-#include "lib/base/footprint.h"
+#include "lib/common/base/footprint.h"
 
 namespace cantle::store {
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 #include "lib/store/index/divide.h"
 
 namespace cantle::store {

@@ -24,7 +24,7 @@
 #include "cmd/partd/engine/state/log_tail.h"
 #include "cmd/partd/engine/state/trash_queue.h"
 #include "cmd/partd/engine/state/unsynced_writes.h"
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::store {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "cmd/partd/engine/state/log_tail.h"
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::store {
 

@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "cmd/partd/engine/state/fifo.h"
-#include "lib/base/footprint.h"
-#include "lib/base/result.h"
-#include "lib/model/block.h"
+#include "lib/common/base/footprint.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/block.h"
 
 namespace cantle::store {
 

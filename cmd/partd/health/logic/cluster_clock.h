@@ -12,8 +12,8 @@
 #include <optional>
 #include <vector>
 
-#include "lib/base/time.h"
-#include "lib/model/verdict.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/verdict.h"
 
 namespace cantle::proto::health {
 

@@ -3,7 +3,7 @@
 
 #include <chrono>
 
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::proto::health {
 

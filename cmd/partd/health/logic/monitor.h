@@ -1,4 +1,5 @@
-// Monitor: computes this server's verdict (lib/model/verdict.h) from its disk, its memory and probes of its peers.
+// Monitor: computes this server's verdict (lib/common/model/verdict.h) from its disk, its memory and probes of its
+// peers.
 //
 // Use
 //   monitor.set_servers(now, members, running);     // from the coordination service

@@ -12,7 +12,7 @@
 #include <optional>
 #include <vector>
 
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 #include "lib/control/model/health_messages.h"
 
 namespace cantle::proto::health {

@@ -5,9 +5,9 @@
 #include <optional>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/base/time.h"
-#include "lib/model/messages/mark_messages.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/messages/mark_messages.h"
 
 namespace cantle::proto::marks {
 

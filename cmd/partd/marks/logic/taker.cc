@@ -4,8 +4,8 @@
 #include <tuple>
 #include <utility>
 
-#include "lib/model/messages/mark_lapse.h"
-#include "lib/model/txn_failure.h"
+#include "lib/common/model/messages/mark_lapse.h"
+#include "lib/common/model/txn_failure.h"
 
 namespace cantle::proto::marks {
 

@@ -13,8 +13,8 @@
 #include <set>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/model/messages/mark_messages.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/messages/mark_messages.h"
 
 namespace cantle::proto::marks {
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "cmd/partd/push/logic/context.h"
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 #include "lib/control/proto/push/push_plan.h"
 
 namespace cantle::proto::push {

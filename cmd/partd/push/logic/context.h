@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "cmd/partd/push/logic/push_server.h"
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::proto::push {
 

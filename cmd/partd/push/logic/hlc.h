@@ -20,9 +20,9 @@
 #include <optional>
 #include <vector>
 
-#include "lib/base/time.h"
-#include "lib/model/ids.h"
-#include "lib/model/version.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/version.h"
 
 namespace cantle::proto {
 

@@ -4,8 +4,8 @@
 // replica is complete is decided by push_fill.h alone. It is not stored.
 #pragma once
 
-#include "lib/base/time.h"
-#include "lib/model/ids.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/ids.h"
 
 namespace cantle::proto::push {
 

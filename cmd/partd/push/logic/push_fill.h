@@ -34,7 +34,7 @@
 
 #include <set>
 
-#include "lib/model/map/metadata.h"
+#include "lib/common/model/map/metadata.h"
 
 namespace cantle::proto::push {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "cmd/partd/push/logic/push_impl.h"
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::proto {
 

@@ -22,10 +22,10 @@
 #include <utility>
 #include <vector>
 
-#include "lib/model/block.h"
-#include "lib/model/ids.h"
-#include "lib/model/local.h"
-#include "lib/model/version.h"
+#include "lib/common/model/block.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/local.h"
+#include "lib/common/model/version.h"
 #include "lib/control/proto/push/push_plan.h"
 
 namespace cantle::proto::push {

@@ -17,13 +17,13 @@
 #include <variant>
 #include <vector>
 
-#include "lib/base/log.h"
-#include "lib/base/result.h"
-#include "lib/base/time.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/local.h"
-#include "lib/model/messages/messages.h"
-#include "lib/model/map/metadata.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/local.h"
+#include "lib/common/model/messages/messages.h"
+#include "lib/common/model/map/metadata.h"
 
 namespace cantle::proto::push {
 

@@ -5,7 +5,7 @@
 #include <optional>
 #include <set>
 
-#include "lib/model/ids.h"
+#include "lib/common/model/ids.h"
 
 namespace cantle::proto::push {
 

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::proto::push {
 

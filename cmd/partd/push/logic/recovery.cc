@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "cmd/partd/push/logic/push_track.h"
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::proto::push {
 

@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 #include "lib/control/proto/push/mover_plan.h"
 
 namespace cantle::proto::push {

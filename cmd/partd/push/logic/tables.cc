@@ -1,6 +1,6 @@
 #include "cmd/partd/push/logic/tables.h"
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::proto::push {
 

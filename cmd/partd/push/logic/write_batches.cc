@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/check.h"
-#include "lib/model/client_version.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/client_version.h"
 
 namespace cantle::proto::push {
 

@@ -19,7 +19,7 @@
 #include "cmd/partd/push/logic/map_reporter.h"
 #include "cmd/partd/push/logic/peers.h"
 #include "cmd/partd/push/logic/write_gate.h"
-#include "lib/base/backoff.h"
+#include "lib/common/base/backoff.h"
 
 namespace cantle::proto::push {
 

@@ -12,9 +12,9 @@
 #include <string>
 #include <string_view>
 
-#include "lib/base/time.h"
-#include "lib/model/block.h"
-#include "lib/model/ids.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/block.h"
+#include "lib/common/model/ids.h"
 
 namespace cantle::proto::quorum {
 

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <cstddef>
 
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::proto::quorum {
 

@@ -10,7 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::proto::quorum {
 

@@ -9,8 +9,8 @@
 #include <map>
 #include <optional>
 
-#include "lib/base/time.h"
-#include "lib/model/ids.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/ids.h"
 
 namespace cantle::proto {
 

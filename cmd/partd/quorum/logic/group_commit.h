@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <deque>
 
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::proto::quorum {
 

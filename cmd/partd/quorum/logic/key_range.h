@@ -4,9 +4,9 @@
 #include <memory>
 #include <string_view>
 
-#include "lib/model/interval.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/space/box.h"
+#include "lib/common/model/interval.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/space/box.h"
 
 namespace cantle::proto::quorum {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lib/base/transfer.h"
+#include "lib/common/base/transfer.h"
 
 namespace cantle::proto {
 

@@ -10,8 +10,8 @@
 #include <set>
 #include <utility>
 
-#include "lib/base/time.h"
-#include "lib/model/ids.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/ids.h"
 
 namespace cantle::proto {
 

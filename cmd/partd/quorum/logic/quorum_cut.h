@@ -38,9 +38,9 @@
 #include <optional>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/base/time.h"
-#include "lib/model/map/metadata.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/map/metadata.h"
 #include "cmd/partd/quorum/logic/quorum_leader.h"
 
 namespace cantle::proto::quorum {

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/bytes.h"
-#include "lib/base/check.h"
-#include "lib/model/expiry.h"
-#include "lib/model/fence.h"
-#include "lib/model/map/redis_guard.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/fence.h"
+#include "lib/common/model/map/redis_guard.h"
 
 namespace cantle::proto::quorum {
 

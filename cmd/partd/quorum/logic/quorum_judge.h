@@ -51,11 +51,11 @@
 #include <variant>
 #include <vector>
 
-#include "lib/base/footprint.h"
-#include "lib/base/result.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/record.h"
-#include "lib/model/series.h"
+#include "lib/common/base/footprint.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/record.h"
+#include "lib/common/model/series.h"
 #include "cmd/partd/quorum/logic/quorum_locks.h"
 #include "cmd/partd/quorum/logic/quorum_windows.h"
 

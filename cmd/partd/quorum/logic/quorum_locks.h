@@ -1,5 +1,5 @@
-// UncommittedTxns: the changes to locks and decisions (lib/model/txn_state.h) that a leader has put into its log and
-// that are not committed yet.
+// UncommittedTxns: the changes to locks and decisions (lib/common/model/txn_state.h) that a leader has put into its log
+// and that are not committed yet.
 #pragma once
 
 #include <deque>
@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/model/txn_state.h"
+#include "lib/common/model/txn_state.h"
 
 namespace cantle::proto::quorum {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lib/base/retryable.h"
+#include "lib/common/base/retryable.h"
 
 namespace cantle::proto::quorum {
 

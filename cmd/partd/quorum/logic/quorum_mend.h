@@ -19,8 +19,8 @@
 #include <set>
 #include <vector>
 
-#include "lib/base/backoff.h"
-#include "lib/model/messages/quorum_snapshot.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/model/messages/quorum_snapshot.h"
 #include "cmd/partd/quorum/logic/quorum_types.h"
 
 namespace cantle::proto::quorum {

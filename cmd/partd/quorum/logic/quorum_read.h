@@ -16,9 +16,9 @@
 #include <set>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/messages/messages.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/messages/messages.h"
 
 namespace cantle::proto {
 

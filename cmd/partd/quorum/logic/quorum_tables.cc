@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/check.h"
-#include "lib/model/map/table_config.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/map/table_config.h"
 
 namespace cantle::proto {
 

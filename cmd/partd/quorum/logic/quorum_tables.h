@@ -47,14 +47,14 @@
 #include <variant>
 #include <vector>
 
-#include "lib/base/log.h"
-#include "lib/base/result.h"
-#include "lib/base/time.h"
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/ids.h"
-#include "lib/model/interval.h"
-#include "lib/model/messages/messages.h"
-#include "lib/model/map/metadata.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/interval.h"
+#include "lib/common/model/messages/messages.h"
+#include "lib/common/model/map/metadata.h"
 #include "cmd/partd/quorum/logic/quorum_cut.h"
 #include "cmd/partd/quorum/logic/quorum_types.h"
 

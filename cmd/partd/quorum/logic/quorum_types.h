@@ -11,13 +11,13 @@
 #include <variant>
 #include <vector>
 
-#include "lib/base/log.h"
-#include "lib/base/result.h"
-#include "lib/base/time.h"
-#include "lib/model/block.h"
-#include "lib/model/messages/pipe.h"
-#include "lib/model/messages/quorum_snapshot.h"
-#include "lib/model/timeline.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/block.h"
+#include "lib/common/model/messages/pipe.h"
+#include "lib/common/model/messages/quorum_snapshot.h"
+#include "lib/common/model/timeline.h"
 
 namespace cantle::proto::quorum {
 

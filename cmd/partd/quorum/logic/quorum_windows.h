@@ -19,7 +19,7 @@
 #include <deque>
 #include <unordered_map>
 
-#include "lib/model/series.h"
+#include "lib/common/model/series.h"
 
 namespace cantle::proto::quorum {
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "lib/base/bytes.h"
-#include "lib/model/messages/txn_messages.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/model/messages/txn_messages.h"
 
 namespace cantle::proto::quorum {
 

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "cmd/partd/repair/logic/page.h"
-#include "lib/base/result.h"
-#include "lib/base/time.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::proto::repair {
 

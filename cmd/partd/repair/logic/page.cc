@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "lib/base/bytes.h"
-#include "lib/model/version.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/model/version.h"
 
 namespace cantle::proto::repair {
 namespace {

@@ -6,7 +6,7 @@
 #include <optional>
 #include <vector>
 
-#include "lib/model/messages/repair_messages.h"
+#include "lib/common/model/messages/repair_messages.h"
 
 namespace cantle::proto::repair {
 

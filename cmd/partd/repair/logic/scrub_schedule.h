@@ -9,10 +9,10 @@
 #include <set>
 #include <string>
 
-#include "lib/base/result.h"
-#include "lib/base/time.h"
-#include "lib/model/fields.h"
-#include "lib/model/ids.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/fields.h"
+#include "lib/common/model/ids.h"
 
 namespace cantle::proto::repair {
 

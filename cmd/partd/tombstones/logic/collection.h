@@ -25,8 +25,8 @@
 #include <variant>
 #include <vector>
 
-#include "lib/base/time.h"
-#include "lib/model/horizon.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/horizon.h"
 
 namespace cantle::proto::tombstones {
 

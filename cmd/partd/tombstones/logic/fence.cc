@@ -1,6 +1,6 @@
 #include "cmd/partd/tombstones/logic/fence.h"
 
-#include "lib/model/expiry.h"
+#include "lib/common/model/expiry.h"
 
 namespace cantle::proto::tombstones {
 

@@ -5,9 +5,9 @@
 // part in every collection: a log may hold a record without its tombstone.
 #pragma once
 
-#include "lib/model/horizon.h"
-#include "lib/model/map/metadata.h"
-#include "lib/model/messages/messages.h"
+#include "lib/common/model/horizon.h"
+#include "lib/common/model/map/metadata.h"
+#include "lib/common/model/messages/messages.h"
 
 namespace cantle::proto::tombstones {
 

@@ -7,10 +7,10 @@
 #include <map>
 #include <optional>
 
-#include "lib/model/horizon.h"
-#include "lib/model/map/metadata.h"
-#include "lib/model/map/partition.h"
-#include "lib/model/messages/messages.h"
+#include "lib/common/model/horizon.h"
+#include "lib/common/model/map/metadata.h"
+#include "lib/common/model/map/partition.h"
+#include "lib/common/model/messages/messages.h"
 
 namespace cantle::proto::tombstones {
 

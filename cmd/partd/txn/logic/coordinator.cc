@@ -5,10 +5,10 @@
 #include <span>
 #include <utility>
 
-#include "lib/base/check.h"
-#include "lib/base/retryable.h"
 #include "lib/client/txn/logic/seen_positions.h"
-#include "lib/model/txn_failure.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/retryable.h"
+#include "lib/common/model/txn_failure.h"
 
 namespace cantle::proto::txn {
 

@@ -6,12 +6,12 @@
 #include <tuple>
 
 #include "cmd/partd/txn/logic/key_read.h"
-#include "lib/base/check.h"
-#include "lib/base/compare.h"
-#include "lib/model/expiry.h"
-#include "lib/model/map/redis_guard.h"
-#include "lib/model/read_stamp.h"
-#include "lib/model/txn_failure.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/compare.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/map/redis_guard.h"
+#include "lib/common/model/read_stamp.h"
+#include "lib/common/model/txn_failure.h"
 
 namespace cantle::proto::txn {
 

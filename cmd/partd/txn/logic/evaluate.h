@@ -18,8 +18,8 @@
 #include <vector>
 
 #include "cmd/partd/quorum/logic/quorum_judge.h"
-#include "lib/model/horizon.h"
-#include "lib/model/messages/txn_peer_messages.h"
+#include "lib/common/model/horizon.h"
+#include "lib/common/model/messages/txn_peer_messages.h"
 
 namespace cantle::proto::txn {
 
@@ -56,7 +56,7 @@ Evaluation prepare(const Slot& slot, const model::TxnPartRequest& request,
 
 // At the home: evaluates the checks, and appends the writes and a decision that lists `request.locks`. Without
 // `request.commit`, the transaction has failed: this only evaluates the checks and records the failure, with `cause`
-// (lib/model/txn_failure.h) if they hold.
+// (lib/common/model/txn_failure.h) if they hold.
 Evaluation decide(const Slot& slot, const model::TxnPartRequest& request, const Sequence& sequence, int64_t cause = 0);
 
 // At a home that has been prepared: applies and removes its locks `own`, and appends a decision that lists

@@ -1,6 +1,6 @@
 #include "cmd/partd/txn/logic/key_read.h"
 
-#include "lib/model/expiry.h"
+#include "lib/common/model/expiry.h"
 
 namespace cantle::proto::txn {
 

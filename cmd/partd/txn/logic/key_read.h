@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "cmd/partd/quorum/logic/quorum_judge.h"
-#include "lib/model/messages/txn_get.h"
+#include "lib/common/model/messages/txn_get.h"
 
 namespace cantle::proto::txn {
 

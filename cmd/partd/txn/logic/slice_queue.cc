@@ -4,8 +4,8 @@
 #include <iterator>
 #include <string>
 
-#include "lib/base/retryable.h"
-#include "lib/model/txn_failure.h"
+#include "lib/common/base/retryable.h"
+#include "lib/common/model/txn_failure.h"
 
 namespace cantle::proto::txn {
 

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/model/messages/txn_peer_messages.h"
+#include "lib/common/model/messages/txn_peer_messages.h"
 
 namespace cantle::proto::txn {
 

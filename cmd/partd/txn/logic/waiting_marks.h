@@ -6,8 +6,8 @@
 
 #include <map>
 
-#include "lib/base/time.h"
-#include "lib/model/messages/txn_peer_messages.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/messages/txn_peer_messages.h"
 
 namespace cantle::proto::txn {
 

@@ -12,9 +12,9 @@
 #include <optional>
 
 #include "cmd/respgate/blocking/logic/wait_queue.h"
-#include "lib/base/backoff.h"
-#include "lib/base/time.h"
-#include "lib/model/messages/watch_messages.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/messages/watch_messages.h"
 
 namespace cantle::respgate {
 

@@ -18,7 +18,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/model/version.h"
+#include "lib/common/model/version.h"
 
 namespace cantle::respgate {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 
 namespace cantle::respgate {
 

@@ -17,7 +17,7 @@
 #include <optional>
 #include <vector>
 
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::respgate {
 

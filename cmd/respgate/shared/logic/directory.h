@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/model/fields.h"
+#include "lib/common/model/fields.h"
 
 namespace cantle::respgate {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "lib/common/model/map/hash_slots.h"
 #include "lib/control/route/goals.h"
-#include "lib/model/map/hash_slots.h"
 
 namespace cantle::respgate {
 

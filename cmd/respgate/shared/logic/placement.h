@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "lib/model/fields.h"
-#include "lib/model/map/metadata.h"
+#include "lib/common/model/fields.h"
+#include "lib/common/model/map/metadata.h"
 
 namespace cantle::respgate {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/model/fields.h"
+#include "lib/common/model/fields.h"
 
 namespace cantle::respgate {
 

@@ -5,7 +5,7 @@
 #include <tuple>
 
 #include "cmd/respgate/shared/logic/slot_owners.h"
-#include "lib/model/map/hash_slots.h"
+#include "lib/common/model/map/hash_slots.h"
 
 namespace cantle::respgate {
 

@@ -8,7 +8,7 @@
 #pragma once
 
 #include "cmd/respgate/shared/logic/roster.h"
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::respgate {
 

@@ -4,8 +4,8 @@
 #include <map>
 #include <optional>
 
-#include "lib/base/bytes.h"
-#include "lib/model/map/hash_slots.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/model/map/hash_slots.h"
 
 namespace cantle::respgate {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-#include "lib/model/map/hash_slots.h"
+#include "lib/common/model/map/hash_slots.h"
 
 namespace cantle::respgate {
 

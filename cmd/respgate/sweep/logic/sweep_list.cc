@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/model/map/hash_slots.h"
+#include "lib/common/model/map/hash_slots.h"
 #include "lib/redis/page_records.h"
 
 namespace cantle::respgate {

@@ -8,9 +8,9 @@
 #include <cstdint>
 #include <map>
 
-#include "lib/base/time.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/map/buckets.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/map/buckets.h"
 #include "lib/redis/page.h"
 
 namespace cantle::respgate {

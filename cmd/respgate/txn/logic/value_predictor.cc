@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "lib/model/expiry.h"
+#include "lib/common/model/expiry.h"
 
 namespace cantle::respgate {
 

@@ -13,8 +13,8 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/time.h"
-#include "lib/model/messages/txn_messages.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/messages/txn_messages.h"
 
 namespace cantle::respgate {
 

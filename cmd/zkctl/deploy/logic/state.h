@@ -10,7 +10,7 @@
 
 #include "cmd/zkctl/deploy/logic/revisions.h"
 #include "cmd/zkctl/deploy/logic/tls_stages.h"
-#include "lib/model/map/metadata.h"
+#include "lib/common/model/map/metadata.h"
 
 namespace cantle::deploy {
 

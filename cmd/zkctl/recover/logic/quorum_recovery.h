@@ -26,9 +26,9 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/model/map/metadata.h"
-#include "lib/model/recovery.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/map/metadata.h"
+#include "lib/common/model/recovery.h"
 
 namespace cantle::proto {
 

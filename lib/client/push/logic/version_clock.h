@@ -7,8 +7,8 @@
 #include <chrono>
 #include <optional>
 
-#include "lib/base/time.h"
-#include "lib/model/client_version.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/client_version.h"
 
 namespace cantle::client {
 

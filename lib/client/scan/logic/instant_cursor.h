@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/model/messages/client_messages.h"
+#include "lib/common/model/messages/client_messages.h"
 
 namespace cantle::client {
 

@@ -3,7 +3,7 @@
 
 #include <functional>
 
-#include "lib/model/messages/client_messages.h"
+#include "lib/common/model/messages/client_messages.h"
 
 namespace cantle::client {
 

@@ -19,9 +19,9 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/transfer.h"
 #include "lib/client/scan/logic/page_store.h"
-#include "lib/model/messages/client_messages.h"
+#include "lib/common/base/transfer.h"
+#include "lib/common/model/messages/client_messages.h"
 
 namespace cantle::client {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 
 namespace cantle::client {
 

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::client {
 

@@ -4,8 +4,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "lib/base/random.h"
-#include "lib/model/messages/client_messages.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/messages/client_messages.h"
 
 namespace cantle::client {
 

@@ -13,7 +13,7 @@
 #include <span>
 #include <vector>
 
-#include "lib/model/messages/txn_get.h"
+#include "lib/common/model/messages/txn_get.h"
 
 namespace cantle::client {
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/compare.h"
-#include "lib/base/printable.h"
-#include "lib/model/txn_failure.h"
+#include "lib/common/base/compare.h"
+#include "lib/common/base/printable.h"
+#include "lib/common/model/txn_failure.h"
 
 namespace cantle::client {
 

@@ -1,4 +1,4 @@
-// PiecePlan: divides a large transaction into pieces (lib/model/messages/large_txn.h), and converts the server's
+// PiecePlan: divides a large transaction into pieces (lib/common/model/messages/large_txn.h), and converts the server's
 // results back to the caller's order. Every method takes the same operations.
 #pragma once
 
@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "lib/model/map/metadata.h"
-#include "lib/model/messages/large_txn.h"
+#include "lib/common/model/map/metadata.h"
+#include "lib/common/model/messages/large_txn.h"
 
 namespace cantle::client {
 

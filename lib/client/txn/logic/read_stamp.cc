@@ -1,7 +1,7 @@
 #include "lib/client/txn/logic/read_stamp.h"
 
 #include "lib/client/scan/logic/token.h"
-#include "lib/model/space/point.h"
+#include "lib/common/model/space/point.h"
 
 namespace cantle::client {
 

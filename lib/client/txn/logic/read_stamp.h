@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "lib/client/txn/logic/contention.h"
-#include "lib/model/messages/txn_messages.h"
+#include "lib/common/model/messages/txn_messages.h"
 
 namespace cantle::client {
 

@@ -7,7 +7,7 @@
 #include <map>
 #include <span>
 
-#include "lib/model/messages/txn_peer_messages.h"
+#include "lib/common/model/messages/txn_peer_messages.h"
 
 namespace cantle::proto::txn {
 

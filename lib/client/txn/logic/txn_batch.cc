@@ -4,8 +4,8 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/compare.h"
-#include "lib/model/key_mapping.h"
+#include "lib/common/base/compare.h"
+#include "lib/common/model/key_mapping.h"
 
 namespace cantle::client {
 

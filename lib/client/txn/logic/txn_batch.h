@@ -4,7 +4,7 @@
 #include <optional>
 #include <span>
 
-#include "lib/model/messages/txn_messages.h"
+#include "lib/common/model/messages/txn_messages.h"
 
 namespace cantle::client {
 

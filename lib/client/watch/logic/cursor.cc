@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "lib/base/bytes.h"
-#include "lib/model/shifted_lsn.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/model/shifted_lsn.h"
 
 namespace cantle::proto::watch {
 namespace {

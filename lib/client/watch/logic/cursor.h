@@ -4,8 +4,8 @@
 // cursors, so a change to the fields needs a new format byte.
 #pragma once
 
-#include "lib/model/messages/mark_messages.h"
-#include "lib/model/messages/watch_messages.h"
+#include "lib/common/model/messages/mark_messages.h"
+#include "lib/common/model/messages/watch_messages.h"
 
 namespace cantle::proto::watch {
 

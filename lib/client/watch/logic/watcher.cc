@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "lib/client/watch/logic/witness.h"
-#include "lib/model/key_mapping.h"
-#include "lib/model/messages/large_txn.h"
-#include "lib/model/record.h"
-#include "lib/model/space/point.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/messages/large_txn.h"
+#include "lib/common/model/record.h"
+#include "lib/common/model/space/point.h"
 
 namespace cantle::proto::watch {
 

@@ -19,9 +19,9 @@
 #include <set>
 
 #include "lib/client/watch/logic/cursor.h"
-#include "lib/model/map/metadata.h"
-#include "lib/model/messages/watch_messages.h"
-#include "lib/model/watch_event.h"
+#include "lib/common/model/map/metadata.h"
+#include "lib/common/model/messages/watch_messages.h"
+#include "lib/common/model/watch_event.h"
 
 namespace cantle::proto::watch {
 

@@ -5,7 +5,7 @@
 #include <sstream>
 #include <string>
 
-#include "lib/model/messages/watch_messages.h"
+#include "lib/common/model/messages/watch_messages.h"
 
 namespace cantle::proto::watch {
 

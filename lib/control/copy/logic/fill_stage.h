@@ -11,10 +11,10 @@
 #include <optional>
 #include <vector>
 
-#include "lib/base/bytes.h"
-#include "lib/model/ids.h"
-#include "lib/model/restore_marker.h"
-#include "lib/model/timeline.h"
+#include "lib/common/base/bytes.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/restore_marker.h"
+#include "lib/common/model/timeline.h"
 
 namespace cantle::client::fill {
 

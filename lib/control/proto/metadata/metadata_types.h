@@ -7,12 +7,12 @@
 #include <optional>
 #include <string>
 
-#include "lib/base/backoff.h"
-#include "lib/base/result.h"
-#include "lib/base/time.h"
-#include "lib/model/ids.h"
-#include "lib/model/map/metadata.h"
-#include "lib/model/map/table_config.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/map/metadata.h"
+#include "lib/common/model/map/table_config.h"
 
 namespace cantle::proto {
 

@@ -10,14 +10,14 @@
 #include <variant>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/base/time.h"
-#include "lib/model/block.h"
-#include "lib/model/ids.h"
-#include "lib/model/interval.h"
-#include "lib/model/local.h"
-#include "lib/model/messages/messages.h"
-#include "lib/model/map/metadata.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/block.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/interval.h"
+#include "lib/common/model/local.h"
+#include "lib/common/model/messages/messages.h"
+#include "lib/common/model/map/metadata.h"
 
 namespace cantle::proto::mover {
 

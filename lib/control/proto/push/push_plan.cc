@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <map>
 
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::proto::push {
 namespace {

@@ -23,8 +23,8 @@
 #include <optional>
 #include <vector>
 
-#include "lib/model/messages/client_messages.h"
-#include "lib/model/map/metadata.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/map/metadata.h"
 
 namespace cantle::proto::push {
 

@@ -13,10 +13,10 @@
 #include <optional>
 #include <vector>
 
-#include "lib/base/footprint.h"
-#include "lib/model/block.h"
-#include "lib/model/cut.h"
-#include "lib/model/quorum.h"
+#include "lib/common/base/footprint.h"
+#include "lib/common/model/block.h"
+#include "lib/common/model/cut.h"
+#include "lib/common/model/quorum.h"
 
 namespace cantle::proto::quorum {
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "lib/base/testing.h"
+#include "lib/common/base/testing.h"
 
 namespace cantle::proto {
 

@@ -29,13 +29,13 @@
 #include <variant>
 #include <vector>
 
-#include "lib/base/backoff.h"
-#include "lib/base/result.h"
-#include "lib/base/time.h"
-#include "lib/model/ids.h"
-#include "lib/model/map/metadata.h"
-#include "lib/model/map/operation.h"
-#include "lib/model/quorum.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/result.h"
+#include "lib/common/base/time.h"
+#include "lib/common/model/ids.h"
+#include "lib/common/model/map/metadata.h"
+#include "lib/common/model/map/operation.h"
+#include "lib/common/model/quorum.h"
 
 namespace cantle::proto {
 

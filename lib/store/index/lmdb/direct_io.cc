@@ -8,8 +8,8 @@
 #include <cerrno>
 #include <system_error>
 
-#include "lib/base/check.h"
-#include "lib/base/log.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/log.h"
 #include "lib/store/index/lmdb/page_probe.h"
 
 namespace cantle::store {

@@ -16,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/fd.h"
+#include "lib/common/base/fd.h"
 #include "lib/store/index/lmdb/read_ring.h"
 
 namespace cantle::store {

@@ -20,10 +20,10 @@
 #include <map>
 #include <mutex>
 
-#include "lib/base/check.h"
-#include "lib/base/lmdb_environment.h"
-#include "lib/base/log.h"
-#include "lib/base/testing.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/lmdb_environment.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/testing.h"
 #include "lib/store/index/checked_index.h"
 #include "lib/store/index/index_dir.h"
 #include "lib/store/index/lmdb/direct_io.h"

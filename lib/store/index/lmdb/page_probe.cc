@@ -7,8 +7,8 @@
 #include <cerrno>
 #include <utility>
 
-#include "lib/base/compare.h"
-#include "lib/base/log.h"
+#include "lib/common/base/compare.h"
+#include "lib/common/base/log.h"
 
 namespace cantle::store {
 

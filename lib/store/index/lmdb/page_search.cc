@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/compare.h"
-#include "lib/base/footprint.h"
+#include "lib/common/base/compare.h"
+#include "lib/common/base/footprint.h"
 
 namespace cantle::store {
 namespace {

@@ -8,8 +8,8 @@
 #include <cstdlib>
 #include <system_error>
 
-#include "lib/base/check.h"
-#include "lib/base/log.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/log.h"
 
 namespace cantle::store {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <memory>
 
-#include "lib/base/footprint.h"
+#include "lib/common/base/footprint.h"
 #include "lib/store/index/row_checksum.h"
 
 namespace cantle::store {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lib/base/compare.h"
+#include "lib/common/base/compare.h"
 #include "lib/store/index/row_checksum.h"
 
 namespace cantle::store {

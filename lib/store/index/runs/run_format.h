@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/bytes.h"
+#include "lib/common/base/bytes.h"
 #include "lib/store/index/index.h"
 
 namespace cantle::store {

@@ -3,7 +3,7 @@
 #include <mutex>
 #include <utility>
 
-#include "lib/base/testing.h"
+#include "lib/common/base/testing.h"
 #include "lib/store/index/runs/batch_lookup.h"
 #include "lib/store/index/runs/run_builder.h"
 #include "lib/store/index/runs/run_eraser.h"

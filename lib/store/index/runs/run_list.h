@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/result.h"
-#include "lib/model/fields.h"
+#include "lib/common/base/result.h"
+#include "lib/common/model/fields.h"
 
 namespace cantle::store {
 

@@ -1,12 +1,12 @@
 // Compressed values in the index.
-#include "lib/model/map/compression.h"
+#include "lib/common/model/map/compression.h"
 
 #include <gtest/gtest.h>
 
 #include <map>
 #include <string>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 #include "lib/store/index/content.h"
 #include "lib/store/index/direct_reader.h"
 #include "lib/store/index/row_checksum.h"

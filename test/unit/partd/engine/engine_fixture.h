@@ -11,7 +11,7 @@
 #include "cmd/partd/engine/catalog.h"
 #include "cmd/partd/engine/engine.h"
 #include "lib/store/disk/live_page.h"
-#include "lib/wire/block.h"
+#include "lib/common/wire/block.h"
 #include "test/support/mem_index.h"
 #include "test/unit/partd/engine/mem_disk.h"
 

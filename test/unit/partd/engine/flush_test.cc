@@ -3,7 +3,7 @@
 
 #include <filesystem>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 #include "lib/store/index/content.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
 #include "test/unit/partd/engine/engine_fixture.h"

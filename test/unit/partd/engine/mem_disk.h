@@ -8,8 +8,8 @@
 #include <set>
 #include <string>
 
-#include "lib/base/check.h"
-#include "lib/base/random.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/random.h"
 #include "lib/store/disk/disk.h"
 #include "test/support/append_zeros.h"
 

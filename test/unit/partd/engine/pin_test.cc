@@ -1,7 +1,7 @@
 // Pins: one state of a partition for the pages of a scan, whatever is written, applied and divided meanwhile.
 #include <gtest/gtest.h>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
 namespace cantle::store {

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/model/series.h"
+#include "lib/common/model/series.h"
 #include "lib/store/journal/journal_format.h"
 #include "test/support/encoding.h"
 #include "test/unit/partd/engine/engine_fixture.h"

@@ -1,7 +1,7 @@
 // Two neighbours of a quorum table merged at their cuts.
 #include <gtest/gtest.h>
 
-#include "lib/model/cut.h"
+#include "lib/common/model/cut.h"
 #include "lib/store/index/direct_reader.h"
 #include "lib/store/index/merge.h"
 #include "lib/store/index/rows.h"

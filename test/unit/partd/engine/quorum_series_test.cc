@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "lib/store/index/rows.h"
-#include "lib/wire/codec.h"
+#include "lib/common/wire/codec.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
 namespace cantle::store {

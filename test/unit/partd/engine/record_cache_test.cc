@@ -6,7 +6,7 @@
 
 #include <map>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 #include "test/unit/partd/engine/engine_fixture.h"
 
 namespace cantle::store {

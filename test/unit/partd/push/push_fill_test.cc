@@ -12,7 +12,7 @@
 #include <functional>
 #include <unordered_set>
 
-#include "lib/model/map/operation.h"
+#include "lib/common/model/map/operation.h"
 #include "lib/control/proto/push/mover_plan.h"
 #include "lib/control/proto/push/push_plan.h"
 #include "lib/control/proto/reshape/replace_driver.h"

@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "lib/model/client_version.h"
+#include "lib/common/model/client_version.h"
 #include "test/unit/partd/push/push_rig.h"
 
 namespace cantle::proto {

@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 #include "cmd/partd/quorum/logic/quorum_follower.h"
 #include "cmd/partd/quorum/logic/quorum_leader.h"
 #include "test/unit/partd/quorum/write_path.h"

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <map>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 #include "cmd/partd/quorum/logic/quorum_cut.h"
 #include "test/unit/partd/quorum/write_path.h"
 

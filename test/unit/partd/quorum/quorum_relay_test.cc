@@ -4,7 +4,7 @@
 #include <set>
 
 #include "cmd/partd/quorum/logic/quorum_leader.h"
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::proto::quorum {
 namespace {

@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "cmd/partd/quorum/logic/quorum_replica.h"
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::proto::quorum {
 

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "lib/base/random.h"
-#include "lib/model/map/operation.h"
+#include "lib/common/base/random.h"
+#include "lib/common/model/map/operation.h"
 
 namespace cantle::proto {
 namespace {

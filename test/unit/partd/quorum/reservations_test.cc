@@ -6,7 +6,7 @@
 #include <array>
 #include <string>
 
-#include "lib/model/messages/large_txn.h"
+#include "lib/common/model/messages/large_txn.h"
 
 namespace cantle::proto::quorum {
 namespace {

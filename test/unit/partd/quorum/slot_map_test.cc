@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <map>
 
-#include "lib/base/random.h"
+#include "lib/common/base/random.h"
 
 namespace cantle::proto::quorum {
 namespace {

@@ -5,8 +5,8 @@
 #include "cmd/partd/txn/logic/coordinator.h"
 #include "cmd/partd/txn/logic/evaluate.h"
 #include "cmd/partd/txn/logic/slice_queue.h"
-#include "lib/base/random.h"
-#include "lib/wire/block.h"
+#include "lib/common/base/random.h"
+#include "lib/common/wire/block.h"
 
 namespace cantle::proto::txn {
 namespace {

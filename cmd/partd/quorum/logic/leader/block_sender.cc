@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "cmd/partd/quorum/logic/quorum_follower.h"
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::proto::quorum {
 

@@ -6,8 +6,8 @@
 #include <deque>
 
 #include "cmd/partd/quorum/logic/catch_up_rate.h"
-#include "lib/base/check.h"
-#include "lib/model/block.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/block.h"
 
 namespace cantle::proto::quorum {
 

@@ -18,7 +18,7 @@
 #include <vector>
 
 #include "cmd/partd/quorum/logic/leader/context.h"
-#include "lib/base/backoff.h"
+#include "lib/common/base/backoff.h"
 
 namespace cantle::proto::quorum {
 

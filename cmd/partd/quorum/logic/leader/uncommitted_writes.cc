@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "lib/base/check.h"
-#include "lib/model/txn_failure.h"
+#include "lib/common/base/check.h"
+#include "lib/common/model/txn_failure.h"
 
 namespace cantle::proto::quorum {
 

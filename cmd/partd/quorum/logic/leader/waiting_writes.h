@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "cmd/partd/quorum/logic/quorum_types.h"
-#include "lib/base/check.h"
+#include "lib/common/base/check.h"
 
 namespace cantle::proto::quorum {
 

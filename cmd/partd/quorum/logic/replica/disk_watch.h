@@ -3,7 +3,7 @@
 
 #include <optional>
 
-#include "lib/base/time.h"
+#include "lib/common/base/time.h"
 
 namespace cantle::proto::quorum {
 

@@ -7,7 +7,7 @@
 
 #include "cmd/partd/election/logic/election.h"
 #include "cmd/partd/quorum/logic/quorum_leader.h"
-#include "lib/base/backoff.h"
+#include "lib/common/base/backoff.h"
 
 namespace cantle::proto::quorum {
 

@@ -9,7 +9,7 @@
 #include "cmd/partd/quorum/logic/leader/kept_blocks.h"
 #include "cmd/partd/quorum/logic/peer_delays.h"
 #include "cmd/partd/quorum/logic/quorum_types.h"
-#include "lib/model/cut.h"
+#include "lib/common/model/cut.h"
 
 namespace cantle::proto::quorum {
 

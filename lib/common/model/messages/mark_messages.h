@@ -1,0 +1,72 @@
+// Marks: the log positions of quorum tables at one instant. See cantle-recovery(7) and cantle-protocol(7).
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "lib/common/model/block.h"
+#include "lib/common/model/interval.h"
+#include "lib/common/model/timeline.h"
+
+namespace cantle::model {
+
+constexpr uint32_t kMarkLapseMinMs = 250, kMarkLapseMaxMs = 2000;
+
+struct MarkTable {
+  static constexpr size_t kListMax = 4096;
+  std::string name;
+  TableUuid uuid;
+  Interval keys{};  // routing keys
+  // The leaders must be on this timeline or a later one. Unset: the client does not know about timelines.
+  std::optional<Timeline> timeline{};
+  CANTLE_FIELDS(name, uuid, keys, timeline)
+};
+
+// The methods `mark` and `fence`.
+struct MarkRequest {
+  std::vector<MarkTable> tables{};
+  uint32_t lapse_ms = kMarkLapseMinMs;  // a leader resumes if the next step takes longer
+  bool snapshots = false;               // keep the marked state for consistent scans
+  uint64_t fence = 0;                   // `fence` only: first raise every partition's fence to this
+  uint32_t waited_ms = 0;               // since the first of the caller's consecutive OVERLOADED errors
+  CANTLE_FIELDS(tables, lapse_ms, snapshots, fence, waited_ms)
+};
+
+// A change of one of these keys belongs to the mark if its LSN is at most end.lsn, even after later splits and merges.
+struct MarkRange {
+  TableUuid table{};
+  Interval keys{};
+  LogPoint end{};
+  uint64_t fence = 0;
+  ServerId server{};
+  uint64_t snapshot = 0;  // ScanCursor::kept on that server
+  Timeline timeline{};    // the same in all ranges of a table
+  CANTLE_FIELDS(table, keys, end, fence, server, snapshot, timeline)
+};
+
+struct Mark {
+  uint64_t time_ms = 0;             // a label; the mark has no write that began later
+  std::vector<MarkRange> ranges{};  // sorted by table and key
+  CANTLE_FIELDS(time_ms, ranges)
+};
+
+// `mark.step`, between servers. The reply is a Mark with the ranges that the server leads.
+enum class MarkStep : uint8_t { quiet = 1, hold = 2, release = 3, cancel = 4 };
+struct MarkStepRequest {
+  uint64_t id = 0;
+  MarkStep step = MarkStep::cancel;
+  MarkRequest mark{};  // quiet only
+  CANTLE_FIELDS(id, step, mark)
+};
+
+// `scan.keep`: restarts the idle time of snapshots, or drops them.
+struct ScanKeepRequest {
+  std::string table;
+  std::vector<uint64_t> snapshots;
+  bool release = false;
+  CANTLE_FIELDS(table, snapshots, release)
+};
+
+}  // namespace cantle::model
