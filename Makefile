@@ -180,7 +180,7 @@ $(B)/bin/respgate $(B)/test/unit_respgate $(B)/test/sim $(B)/test/drill: private
 # It is never unloaded, because the thread of a closed client may still be running.
 LIBRARY := libcantle.so.1
 LIBRARY_FLAGS := -shared -Wl,-soname,$(LIBRARY),--version-script,lib/api/exports.map,--gc-sections,-z,nodelete $(if $(SAN),,-z defs)
-$(B)/lib/$(LIBRARY): $(call objects,lib/api) $(ALL_ARCHIVES) lib/api/exports.map
+$(B)/lib/$(LIBRARY): $(call objects,lib/api) $(call archive,lib/client $(filter lib/common/%,$(MODULES))) lib/api/exports.map
 	$(call link,$(LIBRARY_FLAGS))
 programs: $(B)/lib/$(LIBRARY)
 

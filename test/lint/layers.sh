@@ -1,123 +1,126 @@
 #!/bin/bash
-# Layering: every room of lib includes only the rooms that it leans on (lib/README.md), and the pure
-# rooms (base excepted) touch no file, socket, clock or thread. Prints each offence; exit 1 if any.
+# Enforces the include rule of lib/README.md, the purity of the decision logic, and the size limits.
+# Prints each violation, and exits with status 1 if there is one.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-allowed() {
-  case $1 in
-    base) echo "base" ;;
-    model) echo "model base" ;;
-    wire) echo "wire model base" ;;
-    io) echo "io base" ;;
-    http) echo "http io base" ;;
-    rpc) echo "rpc io wire model base" ;;
-    coord) echo "coord io model base" ;;
-    store) echo "store wire model base" ;;
-    proto) echo "proto model base" ;;
-    route) echo "route model base" ;;
-    redis) echo "redis model base" ;;
-    meta) echo "meta store coord wire io proto route model base" ;;
-    host) echo "host store coord wire io model base" ;;
-    daemon) echo "daemon coord rpc wire io model base" ;;
-    metrics) echo "metrics http daemon rpc io model base" ;;
-    client) echo "client daemon coord rpc wire io proto redis route model base" ;;
-    api) echo "api client coord rpc io model base" ;;
-    *) echo "" ;;
-  esac
+bad=0
+problem() {
+  echo "$1"
+  bad=1
+}
+search() { grep -rnP --include='*.h' --include='*.cc' "$@"; }
+
+# may_include FOLDER PREFIX [NAME...]: of the folders below PREFIX, FOLDER may include only the named ones.
+may_include() {
+  local IFS='|'
+  if search "^#include \"$2(?!(${*:3})/)" "$1"; then problem "$1 may include only $2(${*:3})"; fi
 }
 
-bad=0
-for room in lib/*/; do
-  room=$(basename "$room")
-  ok=$(allowed "$room")
-  if [ -z "$ok" ]; then
-    echo "lib/$room: a room that test/lint/layers.sh does not know"
-    bad=1
-    continue
-  fi
-  while IFS=: read -r file line text; do
-    other=${text#*/} other=${other%%/*}
-    if [[ " $ok " != *" $other "* ]]; then
-      echo "$file:$line: lib/$room must not lean on lib/$other"
-      bad=1
-    fi
-  done < <(grep -nE '^#include "lib/' -r "lib/$room" --include='*.h' --include='*.cc' || true)
-done
+# layers PARENT: reads lines of the form "FOLDER SIBLING...", which list the siblings that each folder may include.
+layers() {
+  local row path known=' '
+  while read -ra row; do
+    may_include "$1/${row[0]}" "$1/" "${row[@]}"
+    known+="$1/${row[0]}/ "
+  done
+  for path in "$1"/*/; do
+    [[ $known == *" $path "* ]] || problem "$path is not listed in test/lint/layers.sh"
+  done
+}
 
-# The folders of lib/proto and lib/store, and the sibling folders that each may include.
-declare -A siblings=(
-  [proto/metadata]='' [proto/quorum]='' [proto/push]='' [proto/reshape]='' [proto/txn]='' [proto/watch]=''
-  [store/disk]='' [store/index]='disk' [store/journal]='disk index'
-)
-for path in lib/proto/* lib/store/*; do
-  folder=${path#lib/}
-  if [ ! -v "siblings[$folder]" ]; then
-    echo "$path: move it into one of the folders that test/lint/layers.sh lists, or add it there"
-    bad=1
-  elif grep -rnP "^#include \"${path%/*}/(?!(${path##*/}|${siblings[$folder]// /|})/)" "$path"; then
-    echo "$path may include only these sibling folders: ${siblings[$folder]:-none}"
-    bad=1
+layers lib <<'END'
+common
+store    common
+client   common
+redis    common
+api      common client
+gateway  common client
+control  common client store redis
+END
+layers lib/common <<'END'
+base
+model    base
+io       base
+wire     base model
+http     base io
+coord    base model io
+rpc      base model io wire
+daemon   base model io wire rpc coord
+metrics  base model io rpc daemon http
+END
+layers lib/store <<'END'
+disk
+index    disk
+journal  disk index
+host     disk index journal
+END
+layers lib/control <<'END'
+model
+proto    model
+route    model
+coord    model
+task     coord
+meta     model proto route coord
+hosts    model proto route coord
+cluster  model proto route coord task hosts
+copy     model proto route coord cluster
+END
+layers lib/control/proto <<'END'
+metadata
+push
+quorum
+reshape
+END
+
+for path in lib/store/{disk,index,journal}; do may_include "$path" lib/common/ base model wire; done
+may_include lib/store/host lib/common/ base model wire io coord
+may_include lib/api lib/common/ base model io rpc coord
+for path in lib/{client,gateway} lib/control/{cluster,copy,hosts}; do
+  may_include "$path" lib/common/ base model wire io rpc coord daemon
+  may_include "$path" lib/ common client control gateway redis
+done
+for path in lib/control/{coord,task}; do may_include "$path" lib/ common/{base,model,io,coord} control; done
+may_include lib/control/meta lib/ common/{base,model,wire,io,coord} control store
+may_include cmd/partd/engine '' lib/common/{base,model,wire} lib/store/{disk,index,journal} cmd/partd/engine
+
+if search '^#include "(cmd|test)/' lib; then problem "lib must not include cmd or test"; fi
+for path in cmd/*/; do may_include "$path" cmd/ "$(basename "$path")"; done
+
+# Decision logic is pure: it uses no libuv, LMDB, ZooKeeper, MessagePack, file, socket, clock or thread.
+headers='<(uv|lmdb|zookeeper[^>]*|msgpack[^>]*|fcntl|unistd|sys/[a-z]+|netinet/[a-z]+|thread|mutex|condition_variable|future|fstream|iostream|filesystem|time|ctime|pthread)(\.h(pp)?)?>'
+names='(steady_clock|system_clock|high_resolution_clock|SystemClock|SystemRandom|random_device|getenv)\b'
+mapfile -t logic < <(find cmd lib -type d -name logic)
+for path in lib/common/model lib/control/{model,proto,route} lib/redis "${logic[@]}"; do
+  if search "^#include $headers|$names" "$path"; then
+    problem "$path must be pure: it does no I/O, and takes time and random numbers as inputs"
   fi
 done
-if grep -rnE '^#include "(cmd|test)/' lib; then
-  echo "lib must not include cmd or test"
-  bad=1
-fi
-
-# Whatever decides is pure: no libuv, LMDB, ZooKeeper, MessagePack, file, socket, clock or thread.
-impure='<(uv|lmdb|zookeeper[^>]*|msgpack[^>]*|fcntl|unistd|sys/[a-z]+|netinet/[a-z]+|thread|mutex|condition_variable|future|fstream|iostream|filesystem|time|ctime|pthread)(\.h(pp)?)?>'
-mapfile -t logic < <(find cmd -type d -name logic)
-for room in lib/{model,proto,redis,route} "${logic[@]}"; do
-  if grep -nE "^#include $impure" -r "$room"; then
-    echo "$room must be pure: the includes above are not"
-    bad=1
-  fi
-  if grep -nE '(steady_clock|system_clock|high_resolution_clock|SystemClock|SystemRandom|random_device|getenv)\b' -r "$room" --include='*.cc' --include='*.h'; then
-    echo "$room must be pure: time and chance come in as inputs"
-    bad=1
-  fi
+for path in lib/control/{model,proto,route} lib/redis; do
+  may_include "$path" '' lib/common/{base,model} lib/control/model "$path"
 done
-
-if grep -rnP '^#include "(?!lib/(base|model|proto|redis|route)/|cmd/.*/logic/)' "${logic[@]}"; then
-  echo "a logic folder may include only lib/base, lib/model, lib/proto, lib/redis, lib/route and other logic folders"
-  bad=1
-fi
-# partd's logic folders, and the others that each may include.
+for path in "${logic[@]}"; do
+  may_include "$path" '' lib/common/{base,model} lib/control/{model,proto,route} lib/redis '.*/logic'
+done
+# partd's logic folders, and the other one that each may include.
 declare -A uses=([quorum]=election [txn]=quorum [repair]=push [health]=push)
 for path in cmd/partd/*/logic; do
   part=$(cut -d/ -f3 <<<"$path")
-  if grep -rnP "^#include \"cmd/partd/(?!($part|${uses[$part]:-})/)" "$path"; then
-    echo "$path may include only this other logic folder: ${uses[$part]:-none}"
-    bad=1
-  fi
+  may_include "$path" cmd/partd/ "$part" ${uses[$part]:+"${uses[$part]}"}
 done
-if grep -rnP '^#include "(?!lib/(base|model|wire|store)/|cmd/partd/engine/)' cmd/partd/engine; then
-  echo "cmd/partd/engine may include only lib/base, lib/model, lib/wire and lib/store"
-  bad=1
-fi
 
 # A module of lib serves at least two programs, directly or through another module.
-for path in lib/*/ lib/{proto,store}/*/; do
-  [ "$path" != lib/api/ ] || continue
+for path in lib/{client,gateway,redis}/ lib/{common,control,control/proto,store}/*/; do
   users=$(grep -rl "^#include \"$path" cmd lib | grep -v "^$path" | cut -d/ -f1-2 | sort -u || true)
   if [[ $users != *lib/* && $users != *$'\n'* ]]; then
-    echo "$path is used only by ${users:-tests}: move it there"
-    bad=1
+    problem "$path is used only by ${users:-tests}: move it there"
   fi
 done
 if find cmd lib test man -type f -printf '%h\n' | sort | uniq -c | awk '$1 > 45' | grep .; then
-  echo "the folders above have more than 45 files: group the files by job"
-  bad=1
+  problem "the folders above have more than 45 files: group the files by job"
 fi
-
-# Programs share through lib, not through each other.
-while IFS=: read -r file line text; do
-  mine=${file#*/} mine=${mine%%/*}
-  other=${text#*/} other=${other%%/*}
-  if [ "$mine" != "$other" ]; then
-    echo "$file:$line: cmd/$mine must not lean on cmd/$other"
-    bad=1
-  fi
-done < <(grep -nE '^#include "cmd/' -r cmd --include='*.h' --include='*.cc' || true)
+lines=$(find lib/common -type f -exec cat {} + | wc -l)
+if ((lines > 35000)); then
+  problem "lib/common has $lines lines, and the limit is 35000: move out what only one group or program needs"
+fi
 exit $bad
