@@ -5,6 +5,7 @@
 #include <concepts>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace cantle::base {
@@ -31,8 +32,10 @@ void split_nonempty(std::same_as<std::string> auto&& text, char separator) = del
 // Removes the text up to and including the next separator, and returns it without the separator: "a,b" gives "a" and
 // leaves "b".
 inline std::string_view take_until(std::string_view& text, char separator) {
-  const auto word = text.substr(0, text.find(separator));
-  text.remove_prefix(word.size() < text.size() ? word.size() + 1 : word.size());
+  const size_t end = text.find(separator);
+  if (end == std::string_view::npos) return std::exchange(text, text.substr(text.size()));
+  const std::string_view word(text.data(), end);
+  text.remove_prefix(end + 1);
   return word;
 }
 
