@@ -73,7 +73,7 @@ TEST_F(RespScripts, ARunSeesNothingOfEarlierRunsOfItsScript) {
       "string.x, string.upper, g.math = 1, nil, nil rawset(_G, 'x', 1) cjson.encode_number_precision(1) "
       "collectgarbage() collectgarbage('stop') return seen";
   for (int i = 0; i < 3; ++i) EXPECT_EQ(eval(source), "[nil, nil, nil, A, 1.25]");
-  EXPECT_NE(cache_.images.acquire(*cache_.find(script_digest(source)), false)->restore(), nullptr);
+  EXPECT_NE(cache_.images.acquire(*cache_.find(script_digest(source)), false, true)->restore(), nullptr);
   const auto first = eval("return math.random(1e9)");
   EXPECT_NE(eval("return math.random(1e9)"), first);
   EXPECT_EQ(cache_.memory_in_use, 0U);

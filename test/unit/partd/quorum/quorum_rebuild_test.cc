@@ -189,10 +189,14 @@ TEST(Rebuild, leaves_a_follower_that_a_new_leader_does_not_name) {
   Rebuild r({});
   Effects out;
   r.told(t0, kLeader, {kOther}, out);
-  r.told(t0, third, {kLeader, kOther}, out);
-  EXPECT_EQ(r.source(), kOther);
-  r.told(t0, kLeader, {}, out);
-  EXPECT_EQ(r.source(), kLeader);
+  r.pulled(t0, take(out).pull->number, refused(Code::overloaded), out);
+  const auto later = t0 + kRebuildAgainMost;
+  r.told(later, third, {kLeader, kOther}, out);
+  const auto pull = take(out).pull;
+  ASSERT_EQ(pull->from, kOther);
+  r.pulled(later, pull->number, refused(Code::overloaded), out);
+  r.told(later, kLeader, {}, out);
+  EXPECT_EQ(take(out).pull->from, kLeader);
 }
 
 }  // namespace
