@@ -109,7 +109,7 @@ resumes_between_steps() {
 
 @test "partd restore leaves a directory of an old format alone" {
   fixture_unpack 0.1.0
-  run -78 partd restore --data-dir primary/p1 </dev/null
+  run -78 partd restore --data-dir primary/p1 --partition 39f1 </dev/null
   assert_output --partial "has format 1; start this release's partd once"
   assert_equal "$(head -n 1 primary/p1/id)" 'cantle-id 1'
 }
