@@ -156,7 +156,10 @@ other_up() {
   serve idle
   fill list
   partc scan idle --prefix %FF%FERESPp -o name | xargs -d '\n' -n1 partc delete --stored idle
+  # A running gateway is never idle, because it polls for expired fields.
+  kill -STOP "$RESP_PID"
   sleep 6
+  kill -CONT "$RESP_PID"
   refuses rpush list x
   cli del list
 }

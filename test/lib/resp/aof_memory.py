@@ -11,7 +11,7 @@ CASES = {
     "sunionstore": [SET, *(["sunionstore", i, "a"] for i in range(400))],
     "zunionstore": [SET, *(["zunionstore", i, 1, "a"] for i in range(400))],
     "sort": [SET, *(["sort", "a", "alpha", "store", i] for i in range(400))],
-    "setrange": [["setrange", i, 1000000, "x"] for i in range(400)],
+    "setrange": [["setrange", i, 30000, "x"] for i in range(13000)],  # longer strings are sparse
     "one bitop": [["setrange", "a", 400000000, "x"], ["bitop", "not", "b", "a"]],
     "one script": [STRING, ["eval", "for i = 1, 400 do redis.call('copy', 'a', i) end", 0]],
 }
