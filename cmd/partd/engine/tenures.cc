@@ -188,15 +188,21 @@ void Tenures::change_state(const TenureId& id, RowState state, Done done, bool w
   if (const auto* row = catalog_.find_row(id)) whole = whole && row->whole;
   const uint64_t until =
       state == RowState::trash ? env_.clock.wall_ms() + static_cast<uint64_t>(base::to_ms(env_.config.trash_time)) : 0;
+  // Uncommitted blocks cause no flush, so the stored row may not show them. Undrop must know that they existed.
+  std::optional<JournalPosition> uncommitted;
+  if (const Log* log = catalog_.find_log(id.partition);
+      state == RowState::trash && log != nullptr && log->id() == id && log->quorum() && !log->quorum()->tail().blocks().empty())
+    uncommitted = log->quorum()->tail().blocks().front().frame.at;
   auto row = std::make_shared<TenureRow>();
   index_writer_.group_txn(
-      [id, state, until, whole, row](WriteTxn& txn) -> base::Status {
+      [id, state, until, whole, uncommitted, row](WriteTxn& txn) -> base::Status {
         TRY_ASSIGN(auto found, read_tenure(txn, id));
         if (!found) return no_tenure();
         *row = std::move(*found);
         row->state = row->parts.empty() ? RowState::ended : state;
         row->whole = row->whole && whole;
         row->trash_until_ms = until;
+        if (uncommitted && row->quorum) row->quorum->set_from(*uncommitted);
         return write_tenure(txn, *row);
       },
       [this, id, row, done = std::move(done)](const base::Status& s) {
