@@ -8,6 +8,9 @@
   git -C "$BATS_TEST_DIRNAME/../.." archive "$LAST_RELEASE" | tar -x
   # A step of cantle-upgrade(7). That release's test uses a push table, which has no exact instant for --at.
   sed -i 's/ --at now / --at-or-before now /' README.md
+  # The examples use this release's Python package and library.
+  cp -r "$BATS_TEST_DIRNAME/../../lib/api/python/cantle" lib/api/python
+  sed -i 's/libcantle.so.0/libcantle.so.1/' test/bats/*/*.bats
   for file in manual ttl txn clients/python gateways/httpgate gateways/respgate portable/testing recovery/procedures \
     security/tls; do
     # The inner Bats must inherit nothing from this one.

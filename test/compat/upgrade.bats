@@ -179,10 +179,11 @@ works() {
   for library in "$CANTLE_BIN/../lib/libcantle.so.1" "$OLD_BIN/../lib/libcantle.so.0"; do
     g++ api_test.o "$library" -lgtest_main -lgtest -o api_test
     drop_tables
-    zkctl table create orders --replication quorum
-    zkctl table create pushed --replication push
-    zkctl table create places --replication quorum --keyspace space:2
-    zkctl table create ledger --replication quorum --keyspace hash --buckets 2
+    # The program lists the tables at once, and a server without a replica learns of a table later.
+    zkctl table create orders --replication quorum --servers p1,p2,p3
+    zkctl table create pushed --replication push --servers p1,p2,p3
+    zkctl table create places --replication quorum --keyspace space:2 --servers p1,p2,p3
+    zkctl table create ledger --replication quorum --keyspace hash --buckets 2 --servers p1,p2,p3
     LD_LIBRARY_PATH=${library%/*} ENDPOINTS=$(zkctl cat nodes/active/p1 | sed -n 's/^tcp: //p') ./api_test --gtest_filter='Api.*'
   done
 }
