@@ -14,6 +14,7 @@
 #include <memory>
 
 #include "lib/common/base/printable.h"
+#include "lib/common/base/random.h"
 #include "lib/common/daemon/output_file.h"
 #include "lib/common/daemon/text_input.h"
 #include "lib/common/io/address.h"
@@ -220,7 +221,10 @@ base::Status CertificateDirectory::create_ca(const std::string& cluster, base::D
   if (::mkdir(path_.c_str(), 0700) != 0 && errno != EEXIST)
     return fail(base::errno_error("cannot create " + path_, errno));
   TRY(check_unused(kCaName));
-  TRY_ASSIGN(const auto ca, new_pair(cluster.substr(0, 60) + " CA", nullptr,
+  // ZooKeeper keeps one trusted certificate per name, and a recovered site trusts its old and its new CA for a while.
+  base::SystemRandom random;
+  const auto name = cluster.substr(0, 48) + " CA " + to_string(model::ClusterUuid::draw(random)).substr(0, 12);
+  TRY_ASSIGN(const auto ca, new_pair(name, nullptr,
                                      {{NID_basic_constraints, "critical,CA:TRUE,pathlen:0"},
                                       {NID_key_usage, "critical,keyCertSign"},
                                       {NID_subject_key_identifier, "hash"}}));

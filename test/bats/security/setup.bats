@@ -50,6 +50,11 @@ setting() { "$1" config -c "$2" --json | jq -r --arg name "$3" 'select(.setting 
 }
 
 # bats test_tags=full
+@test "two CAs of a cluster have different names, so that ZooKeeper can trust both" {
+  for dir in one two; do zkctl cert ca --dir "$dir"; done
+  [ "$(openssl x509 -noout -subject -in one/ca.pem)" != "$(openssl x509 -noout -subject -in two/ca.pem)" ]
+}
+
 @test "renew extends the certificates that are due, also expired ones and the CA" {
   with_clock -20d zkctl cert ca --valid 40d
   with_clock -20d zkctl cert issue expired --host db1 --valid 1d
