@@ -172,6 +172,8 @@ works() {
   run -75 partc put copied demoted v
 }
 
+lists_four_tables() { "$TEST_LIB/rpc.py" "$CLUSTER_DIR/run/$1.sock" tables | jq -e '.tables | length == 4'; }
+
 @test "profile $OLD_PROFILE: a C++ program written for libcantle $LAST_VERSION links and runs with either library" {
   git -C "$BATS_TEST_DIRNAME/../.." archive "$LAST_RELEASE" lib/api/cantle test/library/api_test.cc | tar -x
   g++ -std=c++20 -Ilib/api -c test/library/api_test.cc
@@ -179,11 +181,12 @@ works() {
   for library in "$CANTLE_BIN/../lib/libcantle.so.1" "$OLD_BIN/../lib/libcantle.so.0"; do
     g++ api_test.o "$library" -lgtest_main -lgtest -o api_test
     drop_tables
+    zkctl table create orders --replication quorum
+    zkctl table create pushed --replication push
+    zkctl table create places --replication quorum --keyspace space:2
+    zkctl table create ledger --replication quorum --keyspace hash --buckets 2
     # The program lists the tables at once, and a server without a replica learns of a table later.
-    zkctl table create orders --replication quorum --servers p1,p2,p3
-    zkctl table create pushed --replication push --servers p1,p2,p3
-    zkctl table create places --replication quorum --keyspace space:2 --servers p1,p2,p3
-    zkctl table create ledger --replication quorum --keyspace hash --buckets 2 --servers p1,p2,p3
+    for name in p{1..4}; do wait_for 30 lists_four_tables "$name"; done
     LD_LIBRARY_PATH=${library%/*} ENDPOINTS=$(zkctl cat nodes/active/p1 | sed -n 's/^tcp: //p') ./api_test --gtest_filter='Api.*'
   done
 }
