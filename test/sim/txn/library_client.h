@@ -6,6 +6,7 @@
 #include <string>
 
 #include "lib/common/io/loop.h"
+#include "lib/common/model/messages/txn_messages.h"
 #include "lib/gateway/sessions.h"
 #include "test/sim/io/context.h"
 #include "test/sim/quorum/quorum_world.h"
