@@ -69,7 +69,7 @@ struct JournalReader::Impl {
 
   base::Status advance(const JournalPosition& end);
   base::Result<bool> scan_segment(const JournalPosition& end);
-  base::Status take(const Frame& frame, SegmentScanner& scanner);
+  base::Status take(const Frame& frame);
   void map_block(const Frame& frame);
   void take_block(const Frame& frame);
   void take_truncate(const Frame& frame);
@@ -158,7 +158,7 @@ base::Result<bool> JournalReader::Impl::scan_segment(const JournalPosition& end)
       if (seen.sequence != 0 && frame->at.sequence > seen.sequence) damaged++;
       seen = frame->end();
       scanner.pass(*frame);
-      TRY(take(*frame, scanner));
+      TRY(take(*frame));
     }
   }
   if (last) return false;
@@ -166,7 +166,7 @@ base::Result<bool> JournalReader::Impl::scan_segment(const JournalPosition& end)
   return true;
 }
 
-base::Status JournalReader::Impl::take(const Frame& frame, SegmentScanner&) {
+base::Status JournalReader::Impl::take(const Frame& frame) {
   if (model::is_log_block(frame.header.kind)) {
     take_block(frame);
     return ok();

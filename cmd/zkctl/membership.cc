@@ -78,9 +78,6 @@ class Evacuation {
       info.dead |= lost;
     }));
     const auto left = advance({});
-    // The format gate refuses goals while a server runs an older release.
-    if (!left && left.error().code == Code::condition_failed)
-      TRY(cluster_.edit_server(id_, [&](coord::NodeInfo& info) { info.drain = server.drain; }));
     if (!left) return fail(left.error());
     if (flags_.no_wait) return print_state(tool_, flags_.id, left->empty() ? "drained" : "draining");
     TRY(cluster_.wait_until([&] { return advance(kFaultRedirectsAfter); }, deadline, flags_.progress)

@@ -11,7 +11,6 @@
 
 namespace cantle::zkctl {
 
-using base::Code;
 using base::fail;
 using model::ServerId;
 

@@ -42,9 +42,6 @@ namespace cantle::model {
 struct TxnOp;  // lib/model/messages/txn_messages.h
 struct TxnReply;
 }  // namespace cantle::model
-namespace cantle::rpc {
-class Peer;
-}
 
 namespace cantle::client {
 

@@ -38,7 +38,7 @@ class LuaImages {
  public:
   // Null if the script is too large or all images are in use. The image is in use while the pointer exists.
   // An image holds the Redis version, which depends on `is_paged`.
-  std::shared_ptr<LuaImage> acquire(const Script& script, bool is_library, bool is_paged = false);
+  std::shared_ptr<LuaImage> acquire(const Script& script, bool is_library, bool is_paged);
 
  private:
   struct Cached {

@@ -9,7 +9,6 @@ namespace cantle::proto {
 using base::Code;
 using base::fail;
 using model::CopyReport;
-using model::Epoch;
 using model::Loss;
 using model::LossKind;
 using model::Lsn;

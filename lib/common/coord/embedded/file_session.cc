@@ -16,7 +16,6 @@ namespace cantle::coord::file {
 
 using base::Code;
 using base::Error;
-using base::Instant;
 using namespace base;
 
 namespace {
