@@ -10,7 +10,7 @@
 #include "cmd/partc/verbs.h"
 #include "cmd/partc/watch.h"
 #include "lib/client/refusals.h"
-#include "lib/common/daemon/cli/app.h"
+#include "lib/control/cluster/verbs.h"
 #include "lib/common/daemon/cli/option_source.h"
 #include "lib/common/daemon/help.h"
 #include "lib/common/daemon/interrupt.h"
@@ -21,28 +21,7 @@ namespace {
 using namespace cantle;
 using namespace cantle::partc;
 
-// The verbs, each with its flags and what runs it.
-class Verbs {
- public:
-  Verbs(cli::App& app, Tool& tool) : app_(app), tool_(tool) {}
-
-  template <class Flags>
-  cli::App* add(const char* name, const char* says, Flags& flags, base::Result<int> (*verb)(Tool&, const Flags&)) {
-    auto* sub = app_.add_subcommand(name, says);
-    runs_.emplace_back(sub, [this, &flags, verb] { return verb(tool_, flags); });
-    return sub;
-  }
-  base::Result<int> run() {
-    for (auto& [sub, run] : runs_)
-      if (sub->parsed()) return run();
-    return base::fail(base::Code::usage, "a subcommand is required; try --help");
-  }
-
- private:
-  cli::App& app_;
-  Tool& tool_;
-  std::vector<std::pair<cli::App*, std::function<base::Result<int>()>>> runs_;
-};
+using Verbs = cli::Verbs<Tool>;
 
 void add_table(cli::App* sub, CommonFlags& f) { sub->add_option("table", f.table, "Table")->required(); }
 void add_timeout(cli::App* sub, CommonFlags& f, const char* preset) {

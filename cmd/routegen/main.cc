@@ -1,10 +1,10 @@
 // routegen: plans replica placement and rebalances tables.
 #include "cmd/routegen/commands.h"
 #include "lib/common/daemon/access/access_control.h"
-#include "lib/common/daemon/cli/app.h"
 #include "lib/common/daemon/help.h"
 #include "lib/common/daemon/output_stream.h"
 #include "lib/common/model/map/operation.h"
+#include "lib/control/cluster/verbs.h"
 #include "lib/control/route/topology.h"
 
 namespace {
@@ -15,8 +15,12 @@ using routegen::Flags;
 constexpr uint32_t kSimulatedBucketsMax = 1U << 24, kSimulatedEventsMax = 1000000;
 constexpr const char* kTableOrPlan = "Table name, or path of a plan file (- for standard input)";
 
-cli::App* add_command(cli::App& app, const std::string& name, const char* summary, const char* example) {
-  return app.add_subcommand(name, summary)->footer("example: routegen " + name + " " + example);
+using Verbs = cli::Verbs<const daemon::GlobalFlags>;
+
+template <class F>
+cli::App* add_command(Verbs& verbs, F& f, Verbs::Verb<F> verb, const std::string& name, const char* summary,
+                      const char* example) {
+  return verbs.add(name, summary, f, verb)->footer("example: routegen " + name + " " + example);
 }
 
 void add_planning(cli::App* sub, Flags& f) {
@@ -31,18 +35,20 @@ void add_waiting(cli::App* sub, Flags& f) {
   sub->add_flag("--progress", f.progress, "Show progress even if standard error is not a terminal");
 }
 
-void add_table_commands(cli::App& app, Flags& f) {
-  auto* sub =
-      add_command(app, "plan", "Print a plan that balances a table; exit 2 if it has changes", "pkgs >plan.json");
+void add_table_commands(Verbs& verbs, Flags& f) {
+  auto* sub = add_command(verbs, f, routegen::plan, "plan",
+                          "Print a plan that balances a table; exit 2 if it has changes", "pkgs >plan.json");
   sub->add_option("table", f.table, "Table name")->required();
   add_planning(sub, f);
 
-  sub = add_command(app, "diff", "Show what a plan changes; exit 2 if it has changes", "plan.json --moves");
+  sub = add_command(verbs, f, routegen::diff, "diff", "Show what a plan changes; exit 2 if it has changes",
+                    "plan.json --moves");
   sub->add_option("source", f.table, kTableOrPlan)->required();
   sub->add_flag("--moves", f.moves, "List partitions instead of servers");
   add_planning(sub, f);
 
-  sub = add_command(app, "apply", "Commit a plan and wait for its moves; Ctrl-C detaches", "plan.json");
+  sub = add_command(verbs, f, routegen::apply, "apply", "Commit a plan and wait for its moves; Ctrl-C detaches",
+                    "plan.json");
   sub->add_option("file", f.file, "Plan file (- for standard input)");
   sub->add_option("--table", f.table, "Plan and apply in one step, without a file");
   add_planning(sub, f);
@@ -52,27 +58,32 @@ void add_table_commands(cli::App& app, Flags& f) {
   sub->add_flag("--no-wait,--detach", f.no_wait, "Return once the plan is committed");
   add_waiting(sub, f);
 
-  sub = add_command(app, "status", "Show each table's balance and remaining moves", "pkgs --wait");
+  sub =
+      add_command(verbs, f, routegen::status, "status", "Show each table's balance and remaining moves", "pkgs --wait");
   sub->add_option("table", f.table, "Only this table");
   sub->add_flag("--wait", f.wait, "Wait until no moves remain");
   add_waiting(sub, f);
 
-  sub = add_command(app, "cancel", "Stop a table's remaining moves; completed moves stay", "pkgs");
+  sub =
+      add_command(verbs, f, routegen::cancel, "cancel", "Stop a table's remaining moves; completed moves stay", "pkgs");
   sub->add_option("table", f.table, "Table name")->required();
   sub->add_flag("--no-wait,--detach", f.no_wait, "Return once the cancellation is committed");
   add_waiting(sub, f);
 
-  add_command(app, "table", "Print the routing table: servers and leader of each partition", "pkgs")
+  add_command(verbs, f, routegen::table, "table", "Print the routing table: servers and leader of each partition",
+              "pkgs")
       ->add_option("table", f.table, "Table name")
       ->required();
-  auto* draw = add_command(app, "draw", "Print an SVG picture of a table or a plan", "pkgs >pkgs.svg");
+  auto* draw =
+      add_command(verbs, f, routegen::draw, "draw", "Print an SVG picture of a table or a plan", "pkgs >pkgs.svg");
   draw->add_option("--box", f.box, "Area of a two-dimensional table to show (default: around its split points)");
   draw->add_option("source", f.table, kTableOrPlan)->required();
 }
 
 // Like the settings of the other daemons, these belong to the program, so that the configuration file can set them.
-void add_watch(cli::App& app, routegen::WatchFlags& f) {
-  add_command(app, "watch", "Run as a daemon that repairs and balances all tables", "--level repair");
+void add_watch(cli::App& app, Verbs& verbs, routegen::WatchFlags& f) {
+  add_command(verbs, f, routegen::watch, "watch", "Run as a daemon that repairs and balances all tables",
+              "--level repair");
   const auto setting = [&](const char* name, std::string& value, const char* help) {
     return app.add_option(name, value, help)->capture_default_str()->group("Options of watch");
   };
@@ -84,9 +95,10 @@ void add_watch(cli::App& app, routegen::WatchFlags& f) {
   metrics::add_flags(app, f.monitoring, "routegen");
 }
 
-void add_simulate(cli::App& app, routegen::SimulateFlags& f) {
-  auto* sub = add_command(app, "simulate", "Run the planner on random events, without a cluster",
-                          "--buckets 65536 --servers 1000 --kind arrival");
+void add_simulate(Verbs& verbs, routegen::SimulateFlags& f) {
+  auto* sub =
+      add_command(verbs, f, routegen::simulate, "simulate", "Run the planner on random events, without a cluster",
+                  "--buckets 65536 --servers 1000 --kind arrival");
   sub->add_flag("--each", f.each, "Print one line per event instead of the summary");
   sub->always_capture_default();
   sub->add_option("--buckets", f.buckets, "Partitions")->check(cli::Range(1U, kSimulatedBucketsMax));
@@ -120,21 +132,11 @@ int main(int argc, char** argv) {
   Flags flags;
   routegen::WatchFlags watch;
   routegen::SimulateFlags simulate;
-  add_table_commands(app, flags);
-  add_watch(app, watch);
-  add_simulate(app, simulate);
+  Verbs verbs(app, global);
+  add_table_commands(verbs, flags);
+  add_watch(app, verbs, watch);
+  add_simulate(verbs, simulate);
 
   describe(app);
-  return daemon::run(app, argc, argv, global, [&]() -> base::Result<int> {
-    if (app.got_subcommand("plan")) return routegen::plan(global, flags);
-    if (app.got_subcommand("diff")) return routegen::diff(global, flags);
-    if (app.got_subcommand("apply")) return routegen::apply(global, flags);
-    if (app.got_subcommand("status")) return routegen::status(global, flags);
-    if (app.got_subcommand("cancel")) return routegen::cancel(global, flags);
-    if (app.got_subcommand("table")) return routegen::table(global, flags);
-    if (app.got_subcommand("draw")) return routegen::draw(global, flags);
-    if (app.got_subcommand("watch")) return routegen::watch(global, watch);
-    if (app.got_subcommand("simulate")) return routegen::simulate(global, simulate);
-    return base::fail(base::Code::usage, "a subcommand is required; see routegen --help");
-  });
+  return daemon::run(app, argc, argv, global, [&] { return verbs.run(); });
 }

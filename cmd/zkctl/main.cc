@@ -525,7 +525,7 @@ int main(int argc, char** argv) {
   app.require_subcommand(1);  // exactly: a table that is called like a verb is an argument
   Tool tool(global);
   AllFlags flags;
-  Verbs verbs(tool);
+  Verbs verbs(app, tool);
   add_znode_verbs(app, verbs, flags);
   add_table_verbs(app, verbs, flags);
   add_node_verbs(app, verbs, flags);
