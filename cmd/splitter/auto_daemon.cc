@@ -13,8 +13,8 @@
 #include "lib/common/daemon/supervisor.h"
 #include "lib/common/io/signal.h"
 #include "lib/common/metrics/endpoint.h"
-#include "lib/common/wire/codec.h"
 #include "lib/control/cluster/op_driver.h"
+#include "lib/control/cluster/sizes.h"
 #include "lib/control/route/sizing.h"
 
 namespace cantle::splitter {
@@ -188,14 +188,12 @@ class AutoDaemon {
 
   Loads measure() {
     Loads loads;
-    for (const auto& bytes :
-         cluster_.call_all("status", wire::encode(model::StatusRequest{"", true}), kMeasureTimeout)) {
-      const auto status = wire::decode<model::StatusReply>(bytes);
-      if (!status) continue;
-      for (const auto& table : status->tables)
+    const auto statuses =
+        client::read_statuses(cluster_.loop(), cluster_.servers(), cluster_.identity(), kMeasureTimeout);
+    for (const auto& status : statuses)
+      for (const auto& table : status.tables)
         for (const auto& p : table.partitions)
           if (p.bytes && p.state == "serving") loads[table.uuid][p.assignment] = {*p.bytes, p.records, p.end.lsn};
-    }
     return loads;
   }
 

@@ -2,7 +2,6 @@
 
 #include <csignal>
 #include <cstdio>
-#include <list>
 #include <utility>
 
 #include "lib/control/cluster/listing.h"
@@ -46,25 +45,7 @@ base::Result<std::string> Cluster::distribution(const std::string& table) {
   return coord::find_distribution(names, table);
 }
 
-base::Result<std::set<model::ServerId>> Cluster::live() {
-  std::set<model::ServerId> out;
-  TRY_ASSIGN(const auto registered, client::list_servers(coord(), layout().active(), coord::parse_active));
-  for (const auto& [id, active] : registered)
-    if (active.role == coord::Role::partd) out.insert(id);
-  return out;
-}
-
-base::Result<std::map<model::ServerId, model::TxnSeq>> Cluster::observed(const std::string& table) {
-  std::map<model::ServerId, model::TxnSeq> out;
-  TRY_ASSIGN(const auto d, distribution(table));
-  TRY_ASSIGN(const auto names, coord().children_or_none(layout().observed(d)));
-  for (const auto& name : names) {
-    auto node = coord().get(layout().observed(d, model::ServerId{name}));
-    if (!node) continue;
-    if (auto o = coord::parse_observed(node->value)) out[model::ServerId{name}] = o->txnseq;
-  }
-  return out;
-}
+base::Result<std::set<model::ServerId>> Cluster::live() { return client::live_partds(coord(), layout()); }
 
 base::Result<std::optional<coord::Active>> Cluster::registration(const model::ServerId& server) {
   const auto node = coord().get(layout().active(server));
@@ -86,26 +67,6 @@ base::Result<std::string> Cluster::call(const model::ServerId& server, const cha
   TRY_ASSIGN(const auto address, entry->address());
   rpc::Peer peer(loop_, address, rpc::PeerOptions{.identity = identity()});
   return rpc::call_sync(loop_, peer, method, params, timeout);
-}
-
-std::vector<std::string> Cluster::call_all(const char* method, const std::string& params, base::Duration timeout) {
-  const auto refreshed = std::make_shared<bool>(false);
-  servers().refresh([refreshed] { *refreshed = true; });
-  loop_.run_for(timeout, [&] { return *refreshed; });
-  std::vector<std::string> results;
-  size_t finished = 0;
-  std::list<rpc::Peer> peers;
-  for (const auto& entry : servers().all()) {
-    const auto address = entry.address();
-    if (!entry.live || entry.active.role != coord::Role::partd || !address) continue;
-    auto& peer = peers.emplace_back(loop_, *address, rpc::PeerOptions{.identity = identity()});
-    peer.call(method, params, timeout, [&](base::Result<std::string_view> result) {
-      finished++;
-      if (result) results.emplace_back(*result);
-    });
-  }
-  loop_.run_for(timeout, [&] { return finished == peers.size() || interrupted_; });
-  return results;
 }
 
 // --- Names ---------------------------------------------------------------------------------------------

@@ -50,15 +50,12 @@ class Cluster {
     if (!rebalancer_) rebalancer_.emplace(coord(), md());
     return rebalancer_->servers();
   }
-  base::Result<std::map<model::ServerId, model::TxnSeq>> observed(const std::string& table);
   // Empty if the server is not registered.
   base::Result<std::optional<coord::Active>> registration(const model::ServerId& server);
   base::Result<coord::NodeInfo> info(const model::ServerId& server);
   // One call to one partd; the encoded result.
   base::Result<std::string> call(const model::ServerId& server, const char* method, const std::string& params,
                                  base::Duration timeout);
-  // Calls every registered partd at once; returns the results of those that answered.
-  std::vector<std::string> call_all(const char* method, const std::string& params, base::Duration timeout);
 
  private:
   const daemon::GlobalFlags& flags_;

@@ -15,6 +15,7 @@
 #include "lib/common/daemon/text_input.h"
 #include "lib/control/proto/reshape/merge_driver.h"
 #include "lib/control/proto/reshape/split_driver.h"
+#include "lib/control/cluster/listing.h"
 
 namespace cantle::splitter {
 
@@ -214,22 +215,6 @@ Going where_it_stands(const model::Partition& p, const proto::World& world) {
   return out;
 }
 
-base::Result<proto::World> world_of(Cluster& cluster, const std::string& table, MapPtr map) {
-  proto::World world;
-  world.map = std::move(map);
-  TRY_ASSIGN(world.live, cluster.live());
-  TRY_ASSIGN(world.observed, cluster.observed(table));
-  const auto d = coord::table_directory(table);
-  for (const auto& [attempt, kind] : proto::operations_of(*world.map))
-    for (const auto& [id, region] : proto::governed_by(*world.map, attempt)) {
-      const auto node = cluster.coord().get(cluster.layout().government(d, region));
-      if (!node) continue;  // it waits for it, and says so
-      if (auto government = coord::parse_government(node->value))
-        world.governments[id] = {std::move(*government), node->stat.version};
-    }
-  return world;
-}
-
 }  // namespace
 
 base::Result<int> plan(const daemon::GlobalFlags& global, SplitFlags flags) {
@@ -345,7 +330,8 @@ base::Result<int> status(const daemon::GlobalFlags& global, const std::string& t
     auto map = cluster.map(name);
     if (!map && table.empty() && map.error().code == Code::no_such_table) continue;
     if (!map) return base::fail(std::move(map).error());
-    TRY_ASSIGN(const auto world, world_of(cluster, name, *map));
+    TRY_ASSIGN(const auto directory, cluster.distribution(name));
+    TRY_ASSIGN(const auto world, client::read_world(cluster.coord(), cluster.layout(), directory, [&] { return map; }));
     for (const auto& p : (*map)->partitions) {
       if (!p.split && !(p.merge && p.merge->low == p.id)) continue;
       const auto attempt = p.split ? p.split->attempt : p.merge->attempt;

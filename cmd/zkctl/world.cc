@@ -80,25 +80,9 @@ base::Result<std::vector<OpEntry>> operations_in(Tool& tool, const std::vector<M
 }
 
 base::Result<proto::World> world_of(Tool& tool, const std::string& table, base::Duration timeout) {
-  proto::World world;
   TRY_ASSIGN(const auto entry, tool.table(table));
-  TRY_ASSIGN(const auto nodes, tool.nodes());
-  for (const auto& [id, node] : nodes)
-    if (node.live_partd()) world.live.insert(id);
   TRY_ASSIGN(auto* session, tool.coord());
-  TRY_ASSIGN(const auto observed, client::read_children(*session, tool.at().observed(entry.distribution)));
-  for (const auto& [name, text] : observed)
-    if (const auto o = coord::parse_observed(text)) world.observed[ServerId{name}] = o->txnseq;
-  TRY_ASSIGN(world.map, tool.map(table, timeout));
-  if (world.map->replication == model::Replication::push) return world;
-  for (const auto& p : world.map->partitions) {
-    if (!p.split && !p.merge && p.moves.empty()) continue;
-    const auto node = session->get(tool.at().government(entry.distribution, p.region));
-    if (!node) continue;  // it says so: there is none
-    if (auto government = coord::parse_government(node->value))
-      world.governments[p.id] = {std::move(*government), node->stat.version};
-  }
-  return world;
+  return client::read_world(*session, tool.at(), entry.distribution, [&] { return tool.map(table, timeout); });
 }
 
 namespace {

@@ -35,6 +35,33 @@ base::Result<std::vector<MdClient::MapPtr>> read_table_maps(MdClient& md, const 
   return maps;
 }
 
+base::Result<std::set<model::ServerId>> live_partds(coord::SyncSession& session, const coord::Layout& layout) {
+  std::set<model::ServerId> live;
+  TRY_ASSIGN(const auto registered, list_servers(session, layout.active(), coord::parse_active));
+  for (const auto& [id, active] : registered)
+    if (active.role == coord::Role::partd) live.insert(id);
+  return live;
+}
+
+base::Result<proto::World> read_world(coord::SyncSession& session, const coord::Layout& layout,
+                                      const std::string& distribution,
+                                      const std::function<base::Result<MdClient::MapPtr>()>& read_map) {
+  proto::World world;
+  TRY_ASSIGN(world.live, live_partds(session, layout));
+  TRY_ASSIGN(const auto reports, list_servers(session, layout.observed(distribution), coord::parse_observed));
+  for (const auto& [id, report] : reports) world.observed[id] = report.txnseq;
+  TRY_ASSIGN(world.map, read_map());
+  if (world.map->replication == model::Replication::push) return world;
+  for (const auto& p : world.map->partitions) {
+    if (!p.split && !p.merge && p.moves.empty()) continue;
+    const auto node = session.get(layout.government(distribution, p.region));
+    if (!node) continue;
+    if (auto government = coord::parse_government(node->value))
+      world.governments[p.id] = {std::move(*government), node->stat.version};
+  }
+  return world;
+}
+
 base::Result<std::map<std::string, std::string>> read_children(coord::SyncSession& session,
                                                                const std::string& directory) {
   TRY_ASSIGN(const auto names, session.children_or_none(directory));

@@ -13,6 +13,7 @@
 #include "lib/client/metadata/md_client.h"
 #include "lib/common/coord/layout.h"
 #include "lib/common/coord/sync_session.h"
+#include "lib/control/proto/reshape/driver.h"
 
 namespace cantle::client {
 
@@ -23,6 +24,13 @@ base::Result<MdClient::MapPtr> read_table_map(MdClient& md, const std::string& t
 // The maps of those tables that still exist. `timeout` applies to each.
 base::Result<std::vector<MdClient::MapPtr>> read_table_maps(MdClient& md, const std::vector<std::string>& tables,
                                                             base::Duration timeout);
+
+base::Result<std::set<model::ServerId>> live_partds(coord::SyncSession& session, const coord::Layout& layout);
+// What the driver of a split, merge or move sees. `read_map` is called after the servers' reports were read, so that
+// the map is not older than they are. A leader record that cannot be read is left out.
+base::Result<proto::World> read_world(coord::SyncSession& session, const coord::Layout& layout,
+                                      const std::string& distribution,
+                                      const std::function<base::Result<MdClient::MapPtr>()>& read_map);
 
 // The values of a directory's children, by name. A missing directory is empty.
 base::Result<std::map<std::string, std::string>> read_children(coord::SyncSession& session,

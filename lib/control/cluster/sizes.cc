@@ -5,7 +5,6 @@
 #include <memory>
 
 #include "lib/common/io/loop.h"
-#include "lib/common/model/messages/client_messages.h"
 #include "lib/common/model/messages/methods.h"
 #include "lib/common/rpc/peer.h"
 #include "lib/common/wire/codec.h"
@@ -32,28 +31,32 @@ void add_sizes(route::Sizes& sizes, const model::StatusReply& status) {
 
 }  // namespace
 
-route::Sizes read_sizes(io::Loop& loop, Servers& servers, const rpc::Identity& identity) {
+std::vector<model::StatusReply> read_statuses(io::Loop& loop, Servers& servers, const rpc::Identity& identity,
+                                              base::Duration timeout) {
   const auto refreshed = std::make_shared<bool>(false);
   servers.refresh([refreshed] { *refreshed = true; });
-  loop.run_for(kSizesTimeout, [&] { return *refreshed; });
-  route::Sizes sizes;
-  size_t pending = 0;
+  loop.run_for(timeout, [&] { return *refreshed; });
+  std::vector<model::StatusReply> statuses;
+  size_t finished = 0;
   std::list<rpc::Peer> peers;
-  rpc::PeerOptions options;
-  options.identity = identity;
   for (const auto& server : servers.all()) {
     const auto address = server.address();
     if (!server.live || server.active.role != coord::Role::partd || !address) continue;
-    ++pending;
-    peers.emplace_back(loop, *address, options)
-        .call(kRpc.status, wire::encode(model::StatusRequest{"", true}), kSizesTimeout,
+    peers.emplace_back(loop, *address, rpc::PeerOptions{.identity = identity})
+        .call(kRpc.status, wire::encode(model::StatusRequest{"", true}), timeout,
               [&](const base::Result<std::string_view>& reply) {
-                --pending;
+                ++finished;
                 if (!reply) return;
-                if (const auto status = wire::decode<model::StatusReply>(*reply)) add_sizes(sizes, *status);
+                if (auto status = wire::decode<model::StatusReply>(*reply)) statuses.push_back(std::move(*status));
               });
   }
-  loop.run_for(2 * kSizesTimeout, [&] { return pending == 0; });
+  loop.run_for(2 * timeout, [&] { return finished == peers.size(); });
+  return statuses;
+}
+
+route::Sizes read_sizes(io::Loop& loop, Servers& servers, const rpc::Identity& identity) {
+  route::Sizes sizes;
+  for (const auto& status : read_statuses(loop, servers, identity, kSizesTimeout)) add_sizes(sizes, status);
   return sizes;
 }
 
