@@ -1,6 +1,5 @@
 // node list | show, arrivals, md list | join | leave.
 #include <algorithm>
-#include <ctime>
 
 #include "cmd/zkctl/hosts/liveness.h"
 #include "cmd/zkctl/recover/map_servers.h"
@@ -8,6 +7,7 @@
 #include "cmd/zkctl/world.h"
 #include "lib/common/daemon/duration.h"
 #include "lib/common/daemon/json.h"
+#include "lib/common/base/utc_text.h"
 
 namespace cantle::zkctl {
 
@@ -37,14 +37,6 @@ std::string flags_of(const NodeEntry& node) {
 template <class T>
 daemon::Cell or_missing(bool there, T value) {
   return there ? daemon::Cell(value) : daemon::Cell(daemon::Missing{});
-}
-
-std::string utc_text(int64_t unix_ms) {
-  const auto seconds = static_cast<time_t>(unix_ms / 1000);
-  tm utc{};
-  char text[32];
-  if (::gmtime_r(&seconds, &utc) == nullptr || std::strftime(text, sizeof text, "%FT%TZ", &utc) == 0) return "?";
-  return text;
 }
 
 }  // namespace
@@ -158,7 +150,7 @@ base::Result<int> arrivals(Tool& tool, const NoFlags&) {
       continue;
     }
     out.row({*number, event->kind == coord::Arrival::Kind::arrival ? "arrival" : "departure", event->server.name,
-             event->rack, event->weight, json ? daemon::Cell(event->at_ms) : daemon::Cell(utc_text(event->at_ms)),
+             event->rack, event->weight, json ? daemon::Cell(event->at_ms) : daemon::Cell(base::utc_text(event->at_ms)),
              event->instance});
   }
   return daemon::kExitDone;

@@ -15,10 +15,6 @@ namespace {
 
 constexpr uint64_t kLastTimeMs = 253402300799999;  // the end of the year 9999
 
-std::string format_ms(const char* format, uint64_t ms) {
-  return absl::FormatTime(format, absl::FromUnixMillis(static_cast<int64_t>(ms)), absl::UTCTimeZone());
-}
-
 std::optional<double> parse_date(const std::string& text, const char* zone) {
   for (const std::string format :
        {"%Y-%m-%d%ET%H:%M:%E*S", "%Y-%m-%d %H:%M:%E*S", "%Y-%m-%d%ET%H:%M", "%Y-%m-%d %H:%M"})
@@ -28,9 +24,6 @@ std::optional<double> parse_date(const std::string& text, const char* zone) {
 }
 
 }  // namespace
-
-std::string utc_text(uint64_t ms) { return format_ms("%Y-%m-%dT%H:%M:%SZ", ms); }
-std::string instant_text(uint64_t ms) { return format_ms("%Y-%m-%dT%H:%M:%E3SZ", ms); }
 
 bool is_relative_time(const std::string& text) {
   const auto rest = absl::StripAsciiWhitespace(text);

@@ -5,12 +5,13 @@
 #include <string>
 
 #include "lib/common/base/result.h"
+#include "lib/common/base/utc_text.h"
 
 namespace cantle::backup {
 
-// "2026-03-01T14:05:00Z", and with milliseconds "2026-03-01T14:05:00.250Z".
-std::string utc_text(uint64_t ms);
-std::string instant_text(uint64_t ms);
+using base::instant_text;
+using base::utc_text;
+
 // True for "5m ago" and "now".
 bool is_relative_time(const std::string& text);
 // Accepts a date and time with a zone, "@" and Unix seconds, "5m ago" and "now". Other text is a usage error.

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <array>
-#include <ctime>
 #include <set>
 
 #include "cmd/zkctl/hosts/gateways.h"
@@ -13,6 +12,7 @@
 #include "cmd/zkctl/page/html.h"
 #include "cmd/zkctl/page/style.h"
 #include "cmd/zkctl/page/units.h"
+#include "lib/common/base/utc_text.h"
 #include "lib/common/model/key_mapping.h"
 
 namespace cantle::zkctl {
@@ -36,13 +36,6 @@ std::string number_text(Number number) {
   auto text = std::to_string(*number);
   for (size_t end = text.size(); end > 3; end -= 3) text.insert(end - 3, 1, ',');
   return text;
-}
-
-std::string utc_text(base::WallMs now) {
-  const auto seconds = static_cast<std::time_t>(now / 1000);
-  std::tm parts{};
-  char text[32];
-  return {text, std::strftime(text, sizeof text, "%F %T UTC", ::gmtime_r(&seconds, &parts))};
 }
 
 // An HTML table. The columns from `first_number` on are right-aligned.
@@ -290,8 +283,8 @@ std::string status_page(const Overview& overview, const std::string& cluster, ba
   for (const auto& [host, causes] : group_problems(overview)) problems += causes.size();
   const auto verdict = problems == 0 ? "healthy" : number_text(problems) + (problems == 1 ? " problem" : " problems");
   const auto header = tag("h1", "Cluster " + cluster + " " + badge(problems == 0 ? Tone::good : Tone::bad, verdict)) +
-                      tag("p", "Generated " + utc_text(now) + " · format " + std::to_string(overview.format.format) +
-                                   " · " + to_string(overview.format.cluster));
+                      tag("p", "Generated " + base::utc_text(now, "%F %T UTC") + " · format " +
+                                   std::to_string(overview.format.format) + " · " + to_string(overview.format.cluster));
   auto content = totals(overview, reports) + problems_section(overview) + conditions_section(overview) +
                  operations_section(overview) + hosts_section(overview) + servers_section(overview) +
                  gateways_section(overview);

@@ -6,6 +6,7 @@
 
 #include "cmd/zkctl/setup/certificates.h"
 #include "cmd/zkctl/setup/commands.h"
+#include "lib/common/base/utc_text.h"
 #include "lib/common/daemon/period.h"
 
 namespace cantle::zkctl::setup {
@@ -18,12 +19,6 @@ base::Result<base::Duration> validity_of(const CertFlags& flags, const std::stri
   return validity;
 }
 
-std::string utc_text(time_t time) {
-  std::tm parts{};
-  char text[32] = {};
-  return {text, std::strftime(text, sizeof text, "%FT%TZ", ::gmtime_r(&time, &parts))};
-}
-
 // Prints each certificate as soon as it is written, so that a later failure hides nothing.
 class CertificatePrinter {
  public:
@@ -34,7 +29,7 @@ class CertificatePrinter {
     const auto hosts = absl::StrJoin(info.hosts, ",");
     const char* use = hosts.empty() ? "client" : "server";
     out_.row({info.name, info.is_ca ? "ca" : use, hosts.empty() ? daemon::Cell(daemon::Missing{}) : daemon::Cell(hosts),
-              utc_text(info.expires), directory_.certificate_path(info.name)});
+              base::utc_text(info.expires * 1000), directory_.certificate_path(info.name)});
   }
 
   base::Status written(const std::string& name) {

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <chrono>
 #include <cstdio>
 #include <cstdlib>
 #include <ctime>
@@ -11,6 +12,7 @@
 #include "lib/common/base/check.h"
 #include "lib/common/base/log_observer.h"
 #include "lib/common/base/printable.h"
+#include "lib/common/base/utc_text.h"
 
 namespace cantle::base {
 namespace {
@@ -44,13 +46,8 @@ void append_quoted(std::string& line, std::string_view value) {
 void append_time(std::string& line) {
   static const bool journal = std::getenv("JOURNAL_STREAM") != nullptr;
   if (journal) return;
-  timespec now{};
-  tm utc{};
-  char text[40], milli[8];
-  ::clock_gettime(CLOCK_REALTIME, &now);
-  if (::gmtime_r(&now.tv_sec, &utc) == nullptr || std::strftime(text, sizeof text, "%FT%T", &utc) == 0) return;
-  std::snprintf(milli, sizeof milli, ".%03dZ ", static_cast<int>(now.tv_nsec / 1000000 % 1000));
-  line.append(text).append(milli);
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  line.append(instant_text(now / std::chrono::milliseconds(1))).append(" ");
 }
 
 void write_all(std::string_view line) {

@@ -5,6 +5,7 @@
 #include <charconv>
 #include <ctime>
 
+#include "lib/common/base/utc_text.h"
 #include "lib/common/http/gzip.h"
 #include "lib/common/io/loop.h"
 
@@ -26,11 +27,7 @@ base::Code code_of(const Rejection& why) {
 const std::string& http_date(Context& context) {
   const auto second = context.loop.wall_ms() / 1000;
   if (std::exchange(context.date_second, second) == second && !context.date.empty()) return context.date;
-  const auto seconds = static_cast<std::time_t>(second);
-  std::tm time{};
-  std::array<char, 40> text{};
-  ::gmtime_r(&seconds, &time);
-  return context.date.assign(text.data(), std::strftime(text.data(), text.size(), "%a, %d %b %Y %H:%M:%S GMT", &time));
+  return context.date = base::utc_text(second * 1000, "%a, %d %b %Y %H:%M:%S GMT");
 }
 
 }  // namespace

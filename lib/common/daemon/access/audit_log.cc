@@ -9,6 +9,7 @@
 #include "lib/common/base/ownership.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/base/time.h"
+#include "lib/common/base/utc_text.h"
 #include "lib/common/daemon/json.h"
 
 namespace cantle::daemon {
@@ -16,20 +17,15 @@ namespace {
 
 constexpr size_t kAuditFieldMax = 8192;
 
-std::string utc_now() {
-  const auto ms = base::SystemClock().wall_ms();
-  const auto seconds = static_cast<time_t>(ms / 1000);
-  tm utc{};
-  char text[40] = "";
-  if (::gmtime_r(&seconds, &utc) != nullptr) std::strftime(text, sizeof text, "%FT%T.", &utc);
-  return text + std::to_string(1000 + ms % 1000).substr(1) + "Z";
-}
-
 }  // namespace
 
 base::Status AuditLog::write(std::string_view event, const std::vector<base::Field>& fields) const {
   Json json;
-  json.object().member("time", utc_now()).member("source", source_).member("pid", ::getpid()).member("event", event);
+  json.object()
+      .member("time", base::instant_text(base::SystemClock().wall_ms()))
+      .member("source", source_)
+      .member("pid", ::getpid())
+      .member("event", event);
   for (const auto& field : fields) json.member(field.key, base::printable(field.value.substr(0, kAuditFieldMax), "\n"));
   const auto line = json.end().str() + "\n";
   auto status = append(line);
