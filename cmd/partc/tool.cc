@@ -176,19 +176,7 @@ base::Result<std::string> parse_key(const std::string& text, const CommonFlags& 
 
 base::Result<std::string> parse_value(const std::string& text) {
   if (text != "-") return text;
-  std::string all(size_t{64} << 10, '\0');
-  size_t used = 0;
-  while (true) {
-    const ssize_t n = daemon::read_waiting(STDIN_FILENO, all.data() + used, all.size() - used);
-    if (n < 0) return base::fail(base::errno_error("cannot read stdin", errno));
-    if (n == 0) break;
-    used += static_cast<size_t>(n);
-    if (used > model::kValueMax)
-      return base::fail(Code::too_large, "stdin exceeds the limit of " + std::to_string(model::kValueMax) + " bytes");
-    if (used == all.size()) all.resize(2 * all.size());
-  }
-  all.resize(used);
-  return all;
+  return daemon::read_fully(STDIN_FILENO, "stdin", model::kValueMax);
 }
 
 void Tool::report(base::Code code, const std::string& text) const {

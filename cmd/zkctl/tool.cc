@@ -2,7 +2,6 @@
 
 #include <unistd.h>
 
-#include <cerrno>
 #include <csignal>
 
 #include "lib/common/base/text.h"
@@ -223,15 +222,7 @@ base::Result<std::vector<ServerId>> parse_servers(const std::string& list) {
 
 base::Result<std::string> read_value(const std::string& word) {
   if (word != "-") return word;
-  std::string all;
-  char buffer[65536];
-  for (ssize_t n; (n = daemon::read_waiting(STDIN_FILENO, buffer, sizeof buffer)) != 0;) {
-    if (n < 0) return fail(base::errno_error("stdin", errno));
-    all.append(buffer, static_cast<size_t>(n));
-    if (all.size() > coord::kValueMax)
-      return fail(Code::too_large, "a znode holds at most " + std::to_string(coord::kValueMax) + " bytes");
-  }
-  return all;
+  return daemon::read_fully(STDIN_FILENO, "stdin", coord::kValueMax);
 }
 
 std::string_view name_of(model::PartitionState state) { return coord::region_state_name(coord::region_state(state)); }

@@ -33,4 +33,14 @@ ssize_t read_waiting(int fd, char* buffer, size_t size) {
   }
 }
 
+base::Result<std::string> read_fully(int fd, const std::string& name, size_t limit) {
+  std::string all, buffer(size_t{64} << 10, '\0');
+  for (ssize_t n = 0; (n = read_waiting(fd, buffer.data(), buffer.size())) != 0;) {
+    if (n < 0) return base::fail(base::errno_error("cannot read " + name, errno));
+    if (all.append(buffer, 0, n).size() > limit)
+      return base::fail(base::Code::too_large, name + " exceeds the limit of " + std::to_string(limit) + " bytes");
+  }
+  return all;
+}
+
 }  // namespace cantle::daemon

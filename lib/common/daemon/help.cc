@@ -89,10 +89,7 @@ Completions table_completions(std::vector<std::string> arguments) {
     ::_exit(kExitFailed);
   }
   ::close(ends[1]);
-  std::string text;
-  char buffer[4096];
-  for (ssize_t n = 0; (n = read_waiting(ends[0], buffer, sizeof buffer)) > 0;)
-    text.append(buffer, static_cast<size_t>(n));
+  const auto text = read_fully(ends[0], "the list of tables", SIZE_MAX).value_or("");
   ::close(ends[0]);
   int status = -1;
   if (child > 0) ::waitpid(child, &status, 0);
