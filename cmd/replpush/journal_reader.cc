@@ -499,17 +499,6 @@ base::Result<Contains> JournalReader::contains(const PartitionId& partition, con
   return walked == Impl::Walked::gone ? Contains::gone : answer;
 }
 
-base::Result<LogPart> JournalReader::read(const PartitionId& partition, Lsn from, size_t max_bytes) {
-  std::vector<LogBlock> blocks;
-  TRY_ASSIGN(auto part, read(partition, from, max_bytes,
-                             [&](const model::BlockHeader& header, std::string_view payload) -> base::Result<bool> {
-                               blocks.push_back({header, std::string(payload)});
-                               return true;
-                             }));
-  part.blocks = std::move(blocks);
-  return part;
-}
-
 base::Result<LogPart> JournalReader::read(const PartitionId& partition, Lsn from, size_t max_bytes, const Each& each) {
   LogPart part;
   part.next = {std::max<uint64_t>(from.value, 1)};

@@ -4,8 +4,7 @@
 // Use
 //   TRY_ASSIGN(auto reader, JournalReader::open(disk));
 //   TRY(reader->advance(page->read().durable));           // takes in what is new
-//   TRY_ASSIGN(auto part, reader->read(partition, from, 1 << 20));
-//   for (auto& block : part.blocks) send(filter_records(block.payload, interval)); from = part.next;
+//   TRY_ASSIGN(auto part, reader->read(partition, from, 1 << 20, send)); from = part.next;
 //
 // A child's log goes on in its parent's: LSNs at or below the S of the divide are read from the parent's
 // blocks (their header names the parent, their LSNs are as they are), so a position of the parent's
@@ -45,13 +44,7 @@
 
 namespace cantle::store {
 
-struct LogBlock {
-  model::BlockHeader header;  // header.partition may be an ancestor of the one asked for
-  std::string payload;
-};
-
 struct LogPart {
-  std::vector<LogBlock> blocks;  // contiguous LSNs from `from`'s block on, unless `gap`
   model::Lsn next;               // ask from here next; the end is reached when next > end(partition)
   bool gone = false;             // `from` is older than what the journal still has: a snapshot is needed
   bool gap = false;              // the LSNs between the last block (or `from`) and `next` are damaged here
@@ -104,9 +97,7 @@ class JournalReader {
   // Is this point a block end of the log? `gone`: older than what is still here.
   base::Result<Contains> contains(const model::PartitionId& partition, const model::LogPoint& point);
   // Blocks whose last LSN is at or above `from`, up to about max_bytes of payload, at least one.
-  base::Result<LogPart> read(const model::PartitionId& partition, model::Lsn from, size_t max_bytes);
-  // The same without a copy: each block is shown where it lies, and `blocks` stays empty. False: that one was not
-  // wanted, and no more.
+  // `each` sees them in order, and returns false for the first that it does not want. A header may name an ancestor.
   using Each = std::function<base::Result<bool>(const model::BlockHeader& header, std::string_view payload)>;
   base::Result<LogPart> read(const model::PartitionId& partition, model::Lsn from, size_t max_bytes, const Each& each);
   // The splits in the segments that are kept, in journal order.

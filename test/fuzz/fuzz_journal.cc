@@ -17,6 +17,7 @@
 #include "cmd/replpush/journal_reader.h"
 #include "lib/store/journal/recovery.h"
 #include "test/unit/partd/engine/mem_disk.h"
+#include "test/support/copied_log.h"
 
 namespace {
 
@@ -137,7 +138,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   auto reader = std::move(*store::JournalReader::open(disk));
   CHECK(reader->advance(end));
   for (model::Lsn next{1}; reader->end({}) && next <= reader->end({})->lsn;) {
-    const auto part = reader->read({}, next, 1000);
+    const auto part = store::copy_log(*reader, {}, next, 1000);
     CHECK(part && (part->next > next || part->gone));
     seen += part->blocks.size();
     if (part->gone) break;

@@ -34,6 +34,7 @@
 #include "test/support/encoding.h"
 #include "test/support/mem_index.h"
 #include "test/unit/partd/engine/mem_disk.h"
+#include "test/support/copied_log.h"
 
 namespace {
 
@@ -512,7 +513,7 @@ class Machine {
     if (part) same(*part, from);
     auto reader = store::JournalReader::open(disk_);
     if (!reader || installed_ || !(*reader)->advance(engine_->status().head)) return;
-    const auto there = (*reader)->read(partition(p_), from, bytes);
+    const auto there = store::copy_log(**reader, partition(p_), from, bytes);
     if (!there) return;
     std::vector<model::Block> blocks;
     for (const auto& b : there->blocks) blocks.push_back({b.header, b.payload});

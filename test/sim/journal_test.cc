@@ -17,6 +17,7 @@
 #include "test/sim/seeds.h"
 #include "test/sim/sorted_runs.h"
 #include "test/support/mem_index.h"
+#include "test/support/copied_log.h"
 
 namespace cantle::sim {
 namespace {
@@ -225,7 +226,7 @@ class JournalWorld {
     const auto oldest = (*reader)->oldest(tenure_.partition);
     model::LogPoint before;
     for (model::Lsn next = oldest.value_or(model::Lsn{1}); end && next <= end->lsn;) {
-      const auto part = (*reader)->read(tenure_.partition, next, 1 << 20);
+      const auto part = store::copy_log(**reader, tenure_.partition, next, 1 << 20);
       if (damaged_before_ && part && part->gap) return;
       if (!part || part->gap || part->gone || part->blocks.empty()) return fail("the journal cannot be read");
       for (const auto& block : part->blocks) {

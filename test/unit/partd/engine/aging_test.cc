@@ -5,6 +5,7 @@
 #include "cmd/partd/engine/log/change_log.h"
 #include "cmd/replpush/journal_reader.h"
 #include "lib/store/index/rows.h"
+#include "test/support/copied_log.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
 namespace cantle::store {
@@ -142,7 +143,8 @@ TEST(Resume, push_replication_reads_only_the_journal_since_its_position) {
   reader = JournalReader::open(s.disk).value();
   ASSERT_TRUE(reader->release_below(start));
   ASSERT_TRUE(reader->advance(s.engine->status().head));
-  for (uint8_t p = 1; p <= 16; p++) EXPECT_EQ(reader->read(partition(p), {301}, 1 << 20).value().blocks.size(), 50U);
+  for (uint8_t p = 1; p <= 16; p++)
+    EXPECT_EQ(store::copy_log(*reader, partition(p), {301}, 1 << 20).value().blocks.size(), 50U);
   EXPECT_LE(s.disk.read_bytes, allowed);
 }
 

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "test/unit/partd/engine/quorum_fixture.h"
+#include "test/support/copied_log.h"
 
 namespace cantle::store {
 namespace {
@@ -11,7 +12,7 @@ namespace {
 std::vector<std::string> keys(JournalReader& reader, uint8_t p, uint64_t from, size_t step = 1) {
   std::vector<std::string> out;
   for (model::Lsn next{from};;) {
-    auto part = reader.read(partition(p), next, step);
+    auto part = store::copy_log(reader, partition(p), next, step);
     EXPECT_TRUE(part);
     if (part->gone) out.push_back("(gone)");
     if (part->gap) out.push_back("(gap)");
@@ -67,7 +68,7 @@ TEST(JournalReader, reads_forth_and_back) {
   for (const uint64_t from : {1, 5, 9, 2, 7, 1, 3}) {
     std::vector<std::string> wanted;
     for (uint64_t i = from; i <= 9; i++) wanted.push_back("a" + std::to_string(i - 1));
-    const auto part = s.reader->read(partition(1), {from}, 1);
+    const auto part = store::copy_log(*s.reader, partition(1), {from}, 1);
     ASSERT_TRUE(part && part->blocks.size() == 1) << from;
     EXPECT_EQ(part->blocks[0].header.first.value, from);
     EXPECT_EQ(keys(*s.reader, 1, from), wanted);
@@ -369,7 +370,7 @@ TEST(JournalReader, gives_a_quorum_tables_log_as_it_is_and_not_what_was_cut) {
   const auto same = [&] {
     ASSERT_TRUE(reader->advance(s.engine->status().head));
     const auto wanted = s.read_log(1).value();
-    const auto part = reader->read(partition(1), {1}, 1 << 20).value();
+    const auto part = store::copy_log(*reader, partition(1), {1}, 1 << 20).value();
     ASSERT_FALSE(part.gap || part.gone);
     ASSERT_EQ(part.blocks.size(), wanted.size());
     for (size_t i = 0; i < wanted.size(); i++) EXPECT_EQ(part.blocks[i].header, wanted[i].header);
