@@ -3,6 +3,7 @@
 #include "lib/common/base/text.h"
 #include "lib/common/coord/layout.h"
 #include "lib/common/model/map/table_config.h"
+#include "lib/common/model/map/table_options.h"
 #include "lib/common/model/timeline.h"
 
 namespace cantle::coord {
@@ -54,7 +55,7 @@ base::Result<DroppedTable> parse_dropped_table(std::string_view text) {
   TRY_ASSIGN(const auto replicas, lines.need_number("replicas"));
   definition.replicas = static_cast<uint32_t>(replicas);
   model::set_timeline(definition, {lines.need_number("timeline").value_or(0)});
-  for (const auto& rule : model::option_rules())
+  for (const auto& rule : model::table_options())
     if (const auto* value = lines.find("option." + std::string(rule.name)))
       definition.options[std::string(rule.name)] = *value;
   const auto assignments = lines.get("assignments");

@@ -49,14 +49,6 @@ inline size_t majority(const TableConfig& config) { return config.metadata_serve
 
 // --- table options ---------------------------------------------------------------------------------
 
-struct OptionRule {
-  std::string_view name, fallback, says;
-  std::span<const std::string_view> values;  // empty: a number, optionally with a binary suffix (64M, 1GiB)
-  uint32_t format = 1;                       // the METADATA format that introduced it
-  uint64_t min = 0, max = UINT64_MAX;        // of a number
-  bool duration = false;                     // the number is milliseconds, written with a unit (30s, 7d)
-};
-std::span<const OptionRule> option_rules();
 // invalid for an option that does not exist or a value that it cannot have.
 base::Status validate_option(std::string_view name, std::string_view value);
 std::string default_option(std::string_view name);  // "" for one that does not exist

@@ -229,18 +229,6 @@ std::string options_help() {
 
 // The remaining functions are declared in table_config.h.
 
-std::span<const OptionRule> option_rules() {
-  static constexpr auto kRules = [] {
-    std::array<OptionRule, std::size(kTableOptions)> rules{};
-    std::ranges::transform(kTableOptions, rules.begin(), [](const TableOption& row) {
-      return OptionRule{row.name,          row.fallback,   row.help,       row.values.choices,
-                        row.format.number, row.values.min, row.values.max, row.values.kind == OptionValues::Kind::ttl};
-    });
-    return rules;
-  }();
-  return kRules;
-}
-
 base::Status validate_option(std::string_view name, std::string_view value) {
   using Kind = OptionValues::Kind;
   const auto* row = find_option(name);
