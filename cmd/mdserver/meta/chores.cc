@@ -77,11 +77,11 @@ void Chores::tick(TableAgent& agent, TableAgent* group_primary) {
     table.next_regions = std::min(table.next_regions, now() + kRegionsKeptMin);
   if (now() >= table.next_regions) {
     table.next_regions = now() + kRegionsEvery;
-    sweep_regions(agent, table, map);
+    run_alone(table, table.listing, [this, &table, map](io::Task& task) { return sweep_regions(task, table, *map); });
   }
   if (now() >= table.next_rings) {
     table.next_rings = now() + kRingsKept;
-    sweep_rings(agent, table);
+    run_alone(table, table.hearing, [this, &table](io::Task& task) { return sweep_rings(task, table); });
   }
 }
 
@@ -222,36 +222,28 @@ base::Status Chores::reconcile(io::Task& task, TableAgent& agent, const model::M
       [&](auto done) { agent.edit_config([](model::TableConfig& c) { c.regions_behind = false; }, done); });
 }
 
-void Chores::sweep_regions(TableAgent& agent, Table& table, std::shared_ptr<const model::Metadata> map) {
-  if (table.listing) return;
-  table.listing = true;
-  host_.session().children(
-      host_.layout().regions(agent.distribution()), nullptr,
-      lifetime_.guard([this, name = agent.name(), map](base::Result<coord::Children> names) {
-        auto* t = find(name);
-        if (t == nullptr) return;
-        t->listing = false;
-        if (!names) return;
-        const auto& d = t->agent->distribution();
-        const auto used = region_nodes(*map);
-        std::map<model::Region, base::Instant> unused;
-        std::vector<std::pair<base::Instant, model::Region>> by_age;
-        for (const auto& text : names->names) {
-          const model::Region region{static_cast<uint32_t>(std::strtoul(text.c_str(), nullptr, 10))};
-          if (to_string(region) != text || used.contains(region) || region >= map->next_region) continue;
-          const auto it = t->unused_since.find(region);
-          const auto since = it != t->unused_since.end() ? it->second : now();
-          unused[region] = since;
-          by_age.emplace_back(since, region);
-        }
-        t->unused_since = std::move(unused);
-        std::ranges::sort(by_age);
-        const size_t excess = by_age.size() - std::min(by_age.size(), kEndedRegionsMax);
-        if (excess != 0) t->next_regions = std::max(now() + kDriveEvery, by_age.front().first + kRegionsKeptMin);
-        for (size_t i = 0; i < std::min(by_age.size(), kRegionsRemovedAtOnce); i++)
-          if (now() - by_age[i].first >= (i < excess ? kRegionsKeptMin : kRegionsKept))
-            remove_tree(host_.layout().region(d, by_age[i].second), [](const base::Status&) {});
-      }));
+base::Status Chores::sweep_regions(io::Task& task, Table& table, const model::Metadata& map) {
+  const auto& d = table.agent->distribution();
+  TRY_ASSIGN(const auto listed, coord::TaskSession(task, host_.session()).children(host_.layout().regions(d)));
+  const auto used = region_nodes(map);
+  std::map<model::Region, base::Instant> unused;
+  std::vector<std::pair<base::Instant, model::Region>> by_age;
+  for (const auto& text : listed.names) {
+    const model::Region region{static_cast<uint32_t>(std::strtoul(text.c_str(), nullptr, 10))};
+    if (to_string(region) != text || used.contains(region) || region >= map.next_region) continue;
+    const auto it = table.unused_since.find(region);
+    const auto since = it != table.unused_since.end() ? it->second : now();
+    unused[region] = since;
+    by_age.emplace_back(since, region);
+  }
+  table.unused_since = std::move(unused);
+  std::ranges::sort(by_age);
+  const size_t excess = by_age.size() - std::min(by_age.size(), kEndedRegionsMax);
+  if (excess != 0) table.next_regions = std::max(now() + kDriveEvery, by_age.front().first + kRegionsKeptMin);
+  for (size_t i = 0; i < std::min(by_age.size(), kRegionsRemovedAtOnce); i++)
+    if (now() - by_age[i].first >= (i < excess ? kRegionsKeptMin : kRegionsKept))
+      remove_tree(host_.layout().region(d, by_age[i].second), [](const base::Status&) {});
+  return base::ok();
 }
 
 void Chores::remove_tree(const std::string& path, std::function<void(base::Status)> done) {
@@ -259,59 +251,49 @@ void Chores::remove_tree(const std::string& path, std::function<void(base::Statu
       path, nullptr, lifetime_.guard([this, path, done = std::move(done)](base::Result<coord::Children> names) {
         if (!names && names.error().code == base::Code::not_found) return done(base::ok());
         if (!names) return done(base::fail(std::move(names).error()));
-        const auto remove_self = [this, path, done] {
-          host_.session().remove(path, coord::kAnyVersion, lifetime_.guard([done](base::Result<base::Nothing> removed) {
-            if (!removed && removed.error().code != base::Code::not_found)
-              return done(base::fail(std::move(removed).error()));
-            done(base::ok());
+        for (auto& name : names->names) name.insert(0, path + "/");
+        remove_trees(names->names, [this, path, done](const base::Status& emptied) {
+          if (!emptied) return done(emptied);
+          host_.session().remove(path, coord::kAnyVersion, lifetime_.guard([done](const base::Status& removed) {
+            done(!removed && removed.error().code == base::Code::not_found ? base::ok() : removed);
           }));
-        };
-        if (names->names.empty()) return remove_self();
-        auto left = std::make_shared<size_t>(names->names.size());
-        auto status = std::make_shared<base::Status>(base::ok());
-        for (const auto& child : names->names)
-          remove_tree(path + "/" + child, [left, status, remove_self, done](base::Status one) {
-            if (!one) *status = std::move(one);
-            if (--*left != 0) return;
-            if (*status)
-              remove_self();
-            else
-              done(*status);
-          });
+        });
       }));
+}
+
+void Chores::remove_trees(const std::vector<std::string>& paths, const std::function<void(base::Status)>& done) {
+  if (paths.empty()) return done(base::ok());
+  const auto left = std::make_shared<size_t>(paths.size());
+  const auto status = std::make_shared<base::Status>(base::ok());
+  for (const auto& path : paths)
+    remove_tree(path, [left, status, done](base::Status one) {
+      if (!one) *status = std::move(one);
+      if (--*left == 0) done(*status);
+    });
 }
 
 // --- the bell -------------------------------------------------------------------------------------
 
 // Rings are in order: what was there a look ago is old. All of them in one multi, as each one that goes wakes whoever
 // watches the bell.
-void Chores::sweep_rings(TableAgent& agent, Table& table) {
-  if (table.hearing) return;
-  table.hearing = true;
-  const auto bell = host_.layout().bell(agent.distribution());
-  host_.session().children(bell, nullptr,
-                           lifetime_.guard([this, name = agent.name(), bell](base::Result<coord::Children> rings) {
-                             auto* t = find(name);
-                             if (t == nullptr) return;
-                             t->hearing = false;
-                             if (!rings) return;
-                             if (auto reset = coord::queue_reset(bell, rings->names); !reset.empty()) {
-                               t->heard.clear();
-                               t->next_rings = now() + std::chrono::seconds(1);  // a new entry makes the multi fail
-                               return host_.session().multi(std::move(reset), [](const auto&) {});
-                             }
-                             std::vector<coord::Op> old;
-                             for (const auto& ring : rings->names)
-                               if (ring <= t->heard && old.size() < kRingsRemovedAtOnce)
-                                 old.emplace_back(coord::OpRemove{bell + "/" + ring});
-                             if (old.size() == kRingsRemovedAtOnce)
-                               t->next_rings = now();  // there may be more that are as old
-                             else
-                               t->heard = rings->names.empty() ? std::string() : rings->names.back();
-                             // Another one that sweeps, too: the next look finds what is left.
-                             if (!old.empty())
-                               host_.session().multi(std::move(old), [](base::Result<std::vector<coord::OpResult>>) {});
-                           }));
+base::Status Chores::sweep_rings(io::Task& task, Table& table) {
+  const auto bell = host_.layout().bell(table.agent->distribution());
+  TRY_ASSIGN(const auto rings, coord::TaskSession(task, host_.session()).children(bell));
+  auto ops = coord::queue_reset(bell, rings.names);
+  if (!ops.empty()) {
+    table.heard.clear();
+    table.next_rings = now() + std::chrono::seconds(1);  // a new entry makes the multi fail
+  } else {
+    for (const auto& ring : rings.names)
+      if (ring <= table.heard && ops.size() < kRingsRemovedAtOnce) ops.emplace_back(coord::OpRemove{bell + "/" + ring});
+    if (ops.size() == kRingsRemovedAtOnce)
+      table.next_rings = now();  // there may be more that are as old
+    else
+      table.heard = rings.names.empty() ? std::string() : rings.names.back();
+  }
+  // Another one that sweeps, too: the next look finds what is left.
+  if (!ops.empty()) host_.session().multi(std::move(ops), [](const auto&) {});
+  return base::ok();
 }
 
 // --- dropped tables -----------------------------------------------------------------------------------------
@@ -319,15 +301,11 @@ void Chores::sweep_rings(TableAgent& agent, Table& table) {
 void Chores::remove_dropped(TableAgent& agent, Table& table, std::shared_ptr<const model::Metadata> map) {
   if (table.removing || now() < table.next_removal) return;
   table.next_removal = now() + kRemoveDroppedEvery;
-  table.removing = true;
-  table.tasks.run<bool>([this, &agent, map](io::Task& task) { return released(task, agent, *map); },
-                        [this, &agent, &table, map](const base::Result<bool>& may_remove) {
-                          table.removing = may_remove.value_or(false);
-                          if (!table.removing) return;
-                          base::log(base::Level::notice, "table-removed",
-                                    {{"table", agent.name()}, {"uuid", to_string(map->table)}});
-                          remove_table(agent);
-                        });
+  run_alone(table, table.removing, [this, &agent, map](io::Task& task) -> base::Status {
+    if (!released(task, agent, *map)) return base::ok();
+    base::log(base::Level::notice, "table-removed", {{"table", agent.name()}, {"uuid", to_string(map->table)}});
+    return remove_table(task, agent.distribution());
+  });
 }
 
 // Whether every assigned server has observed the drop, or is down or dead. False if a read fails.
@@ -353,48 +331,24 @@ bool Chores::released(io::Task& task, TableAgent& agent, const model::Metadata& 
 // TableConfig goes when all else is gone: as long as it stands nobody makes a table of this name, so that nothing of
 // the next one is removed for this one's, and nothing of this one, an old government say, is taken for the next one's.
 // Until then `observed` stays, too: whoever goes on with a removal that was cut short asks it again.
-void Chores::remove_table(TableAgent& agent) {
-  const auto finish = lifetime_.guard([this, name = agent.name()] {
-    if (auto* t = find(name)) t->removing = false;
-  });
-  const auto& d = agent.distribution();
-  const auto path = host_.layout().table(d);
-  const std::set<std::string> last{host_.layout().config(d), host_.layout().observed(d)};
-  host_.session().children(path, nullptr,
-                           lifetime_.guard([this, d, path, last, finish](base::Result<coord::Children> names) {
-                             if (!names) return finish();
-                             auto left = std::make_shared<size_t>(1);
-                             auto status = std::make_shared<base::Status>(base::ok());
-                             const auto one_less = [this, left, status, d, finish](base::Status one) {
-                               if (!one) *status = std::move(one);
-                               if (--*left != 0) return;
-                               // What is still there, another vote say, goes in the next round.
-                               *status ? remove_last(d, finish) : finish();
-                             };
-                             for (const auto& name : names->names) {
-                               if (last.contains(path + "/" + name)) continue;
-                               ++*left;
-                               remove_tree(path + "/" + name, one_less);
-                             }
-                             one_less(base::ok());
-                           }));
-}
+base::Status Chores::remove_table(io::Task& task, const std::string& d) {
+  coord::TaskSession session(task, host_.session());
+  const auto& layout = host_.layout();
+  TRY_ASSIGN(const auto listed, session.children(layout.table(d)));
+  std::vector<std::string> first;
+  for (const auto& name : listed.names)
+    if (auto path = layout.table(d) + "/" + name; path != layout.config(d) && path != layout.observed(d))
+      first.push_back(std::move(path));
+  // What is still there, another vote say, goes in the next round.
+  TRY(task.await<base::Status>([&](auto done) { remove_trees(first, done); }));
 
-// All at once. /dropped/<uuid> came with the transaction, and stays.
-void Chores::remove_last(const std::string& d, std::function<void()> done) {
-  const auto& at = host_.layout();
-  host_.session().children(at.observed(d), nullptr,
-                           lifetime_.guard([this, d, done = std::move(done)](base::Result<coord::Children> servers) {
-                             if (!servers) return done();
-                             std::vector<coord::Op> ops;
-                             const auto& layout = host_.layout();
-                             for (const auto& server : servers->names)
-                               ops.emplace_back(coord::OpRemove{layout.observed(d, model::ServerId{server})});
-                             for (const auto& last : {layout.observed(d), layout.config(d), layout.table(d)})
-                               ops.emplace_back(coord::OpRemove{last});
-                             host_.session().multi(std::move(ops),
-                                                   [done](base::Result<std::vector<coord::OpResult>>) { done(); });
-                           }));
+  // All at once. /dropped/<uuid> came with the transaction, and stays.
+  TRY_ASSIGN(const auto servers, session.children(layout.observed(d)));
+  std::vector<coord::Op> ops;
+  for (const auto& server : servers.names) ops.emplace_back(coord::OpRemove{layout.observed(d, model::ServerId{server})});
+  for (const auto& last : {layout.observed(d), layout.config(d), layout.table(d)}) ops.emplace_back(coord::OpRemove{last});
+  TRY(session.multi(std::move(ops)));
+  return base::ok();
 }
 
 }  // namespace cantle::meta

@@ -91,14 +91,14 @@ class Chores {
   base::Status commit(io::Task& task, TableAgent& agent, const std::vector<model::Operation>& ops,
                       const model::TxnId& only_on);
   base::Status reconcile(io::Task& task, TableAgent& agent, const model::Metadata& map);
-  void sweep_regions(TableAgent& agent, Table& table, std::shared_ptr<const model::Metadata> map);
-  void sweep_rings(TableAgent& agent, Table& table);
+  base::Status sweep_regions(io::Task& task, Table& table, const model::Metadata& map);
+  base::Status sweep_rings(io::Task& task, Table& table);
   void remove_dropped(TableAgent& agent, Table& table, std::shared_ptr<const model::Metadata> map);
   bool released(io::Task& task, TableAgent& agent, const model::Metadata& map);
-  void remove_table(TableAgent& agent);
-  void remove_last(const std::string& distribution, std::function<void()> done);
+  base::Status remove_table(io::Task& task, const std::string& distribution);
   // Removes what is under `path`, then `path`; children first.
   void remove_tree(const std::string& path, std::function<void(base::Status)> done);
+  void remove_trees(const std::vector<std::string>& paths, const std::function<void(base::Status)>& done);
   Table* find(const std::string& name);
   base::Instant now() { return host_.timers().now(); }
 

@@ -15,6 +15,7 @@
 #include "cmd/mdserver/meta/logic/move_batch.h"
 #include "cmd/mdserver/meta/table_agent.h"
 #include "lib/common/coord/watch_set.h"
+#include "lib/control/task/task.h"
 
 namespace cantle::meta {
 
@@ -52,6 +53,7 @@ class MoveRunner {
   base::Instant next_round_, round_deadline_, committed_at_;
   std::map<model::AttemptId, base::Instant> first_seen_;
   coord::WatchSet watches_{[this] { next_round_ = {}; }};
+  io::Tasks tasks_;
 };
 
 }  // namespace cantle::meta

@@ -2,6 +2,7 @@
 
 #include "lib/common/base/log.h"
 #include "lib/control/coord/governments.h"
+#include "lib/control/task/task_session.h"
 
 namespace cantle::meta {
 
@@ -11,42 +12,15 @@ namespace {
 constexpr uint32_t kSubmitMs = 10000;
 }
 
-void read_observed(Host& host, const std::string& d,
-                   std::function<void(base::Result<std::map<model::ServerId, model::TxnSeq>>)> done) {
-  struct Round {
-    std::map<model::ServerId, model::TxnSeq> found;
-    size_t left = 0;
-    base::Status status = base::ok();
-  };
-  auto& session = host.session();
-  session.children(host.layout().observed(d), nullptr,
-                   [&session, &host, d, done = std::move(done)](base::Result<coord::Children> names) {
-                     if (!names) return done(base::fail(std::move(names).error()));
-                     auto round = std::make_shared<Round>();
-                     round->left = names->names.size();
-                     if (round->left == 0) return done(round->found);
-                     for (const auto& name : names->names)
-                       session.get(host.layout().observed(d, model::ServerId{name}), nullptr,
-                                   [round, name, done](base::Result<coord::Node> node) {
-                                     if (node) {
-                                       if (const auto parsed = coord::parse_observed(node->value))
-                                         round->found[model::ServerId{name}] = parsed->txnseq;
-                                     } else if (node.error().code != base::Code::not_found) {
-                                       round->status = base::fail(std::move(node).error());
-                                     }
-                                     if (--round->left != 0) return;
-                                     if (round->status)
-                                       done(round->found);
-                                     else
-                                       done(base::fail(round->status.error()));
-                                   });
-                   });
-}
-
-base::Result<std::map<model::ServerId, model::TxnSeq>> await_observed(io::Task& task, Host& host,
-                                                                      const std::string& distribution) {
-  return task.await<base::Result<std::map<model::ServerId, model::TxnSeq>>>(
-      [&](auto done) { read_observed(host, distribution, done); });
+base::Result<ObservedBy> await_observed(io::Task& task, Host& host, const std::string& distribution) {
+  coord::TaskSession session(task, host.session());
+  const auto directory = host.layout().observed(distribution);
+  TRY_ASSIGN(const auto servers, session.children(directory));
+  TRY_ASSIGN(const auto reports, session.child_values(directory, servers));
+  ObservedBy observed;
+  for (const auto& [name, text] : reports)
+    if (const auto report = coord::parse_observed(text)) observed[model::ServerId{name}] = report->txnseq;
+  return observed;
 }
 
 OpRunner::OpRunner(Host& host, TableAgent& agent, model::AttemptId attempt, proto::OpKind kind)

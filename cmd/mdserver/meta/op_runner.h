@@ -23,10 +23,8 @@
 namespace cantle::meta {
 
 // Reads observed/* of a table.
-void read_observed(Host& host, const std::string& distribution,
-                   std::function<void(base::Result<std::map<model::ServerId, model::TxnSeq>>)> done);
-base::Result<std::map<model::ServerId, model::TxnSeq>> await_observed(io::Task& task, Host& host,
-                                                                      const std::string& distribution);
+using ObservedBy = std::map<model::ServerId, model::TxnSeq>;
+base::Result<ObservedBy> await_observed(io::Task& task, Host& host, const std::string& distribution);
 
 class OpRunner {
  public:

@@ -108,15 +108,22 @@ void Service::list_tables() {
 // --- methods ------------------------------------------------------------------------------------------------
 
 template <class Reply>
+TableAgent* Service::open_or_fail(const std::string& name, const Done<Reply>& done) {
+  const auto agent = open(name);
+  if (!agent) done(base::fail(agent.error()));
+  return agent.value_or(nullptr);
+}
+
+template <class Reply>
 void Service::look_up(const std::string& name, std::function<base::Result<Reply>(TableAgent&)> ask, Done<Reply> done) {
-  auto agent = open(name);
-  if (!agent) return done(base::fail(std::move(agent).error()));
-  auto first = ask(**agent);
+  auto* agent = open_or_fail(name, done);
+  if (agent == nullptr) return;
+  auto first = ask(*agent);
   const bool maybe_later =
       !first && (first.error().code == Code::unavailable || first.error().code == Code::no_such_table);
   if (!maybe_later || !host_.session().connected()) return done(std::move(first));
   // It may have been made, or changed, a moment ago: look before saying no.
-  (*agent)->read_config([this, name, ask = std::move(ask), done = std::move(done)](const proto::ConfigAnswer&) {
+  agent->read_config([this, name, ask = std::move(ask), done = std::move(done)](const proto::ConfigAnswer&) {
     auto* again = table(name);
     if (again == nullptr) return done(base::fail(Code::no_such_table, "table " + name + " does not exist"));
     done(ask(*again));
@@ -124,15 +131,11 @@ void Service::look_up(const std::string& name, std::function<base::Result<Reply>
 }
 
 void Service::change(const model::MdChange& request, Done<model::MdChangeReply> done) {
-  auto agent = open(request.table);
-  if (!agent) return done(base::fail(std::move(agent).error()));
-  (*agent)->change(request, std::move(done));
+  if (auto* agent = open_or_fail(request.table, done)) agent->change(request, std::move(done));
 }
 
 void Service::store(const model::MdStore& request, Done<model::MdStoreReply> done) {
-  auto agent = open(request.table);
-  if (!agent) return done(base::fail(std::move(agent).error()));
-  (*agent)->store(request, std::move(done));
+  if (auto* agent = open_or_fail(request.table, done)) agent->store(request, std::move(done));
 }
 
 void Service::abort(const model::MdAbort& request) {
@@ -140,9 +143,7 @@ void Service::abort(const model::MdAbort& request) {
 }
 
 void Service::outcome(const model::MdOutcome& request, Done<model::MdOutcomeReply> done) {
-  auto agent = open(request.table);
-  if (!agent) return done(base::fail(std::move(agent).error()));
-  (*agent)->outcome(request, std::move(done));
+  if (auto* agent = open_or_fail(request.table, done)) agent->outcome(request, std::move(done));
 }
 
 void Service::find(const model::MdFind& request, Done<model::MdFindReply> done) {
@@ -184,21 +185,15 @@ base::Result<model::MdFetchReply> Service::fetch_within_table(const model::MdFet
 }
 
 void Service::restore(const model::MdRestore& request, Done<model::MdStoreReply> done) {
-  auto agent = open(request.table);
-  if (!agent) return done(base::fail(std::move(agent).error()));
-  (*agent)->restore(request.map, std::move(done));
+  if (auto* agent = open_or_fail(request.table, done)) agent->restore(request.map, std::move(done));
 }
 
 void Service::join(const model::MdJoin& request, Done<model::MdMembersReply> done) {
-  auto agent = open(request.table);
-  if (!agent) return done(base::fail(std::move(agent).error()));
-  (*agent)->join(std::move(done));
+  if (auto* agent = open_or_fail(request.table, done)) agent->join(std::move(done));
 }
 
 void Service::leave(const model::MdLeave& request, Done<model::MdMembersReply> done) {
-  auto agent = open(request.table);
-  if (!agent) return done(base::fail(std::move(agent).error()));
-  (*agent)->leave(request.server, std::move(done));
+  if (auto* agent = open_or_fail(request.table, done)) agent->leave(request.server, std::move(done));
 }
 
 std::vector<model::MdTableStatus> Service::status() const {

@@ -66,6 +66,8 @@ class Service {
 
  private:
   base::Result<TableAgent*> open(const std::string& name);
+  template <class Reply>
+  TableAgent* open_or_fail(const std::string& name, const Done<Reply>& done);
   void list_tables();
   void tick();
   // Answers from what is here, or else once TableConfig has been read.

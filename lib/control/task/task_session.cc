@@ -29,14 +29,19 @@ base::Status TaskSession::sync(const std::string& path) {
 }
 
 base::Result<std::map<std::string, std::string>> TaskSession::child_values(const std::string& directory) {
-  std::map<std::string, std::string> values;
   const auto listed = children(directory);
   if (!listed && listed.error().code != base::Code::not_found) return base::fail(listed.error());
-  if (!listed || listed->names.empty()) return values;
+  return child_values(directory, listed.value_or(Children{}));
+}
+
+base::Result<std::map<std::string, std::string>> TaskSession::child_values(const std::string& directory,
+                                                                           const Children& listed) {
+  std::map<std::string, std::string> values;
+  if (listed.names.empty()) return values;
   auto status = base::ok();
-  size_t left = listed->names.size();
+  size_t left = listed.names.size();
   task_.wait([&](const io::Task::Wake& wake) {
-    for (const auto& name : listed->names)
+    for (const auto& name : listed.names)
       session_.get(directory + "/" + name, nullptr, [&values, &status, &left, name, wake](base::Result<Node> node) {
         if (!wake.pending()) return;  // the task's variables are gone
         if (node)

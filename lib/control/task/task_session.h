@@ -27,6 +27,7 @@ class TaskSession {
 
   // The values of a directory's children by name, read in parallel. A missing directory or child is not an error.
   base::Result<std::map<std::string, std::string>> child_values(const std::string& directory);
+  base::Result<std::map<std::string, std::string>> child_values(const std::string& directory, const Children& listed);
 
  private:
   io::Task& task_;

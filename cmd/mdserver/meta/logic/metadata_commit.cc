@@ -70,9 +70,7 @@ void MetadataCommit::on(const Tick& in, Effects& out) {
     if (phase_ == Phase::ended) return;
   }
   if (!backoff_.take(in.now)) return;
-  if (phase_ == Phase::reading)
-    out.emplace_back(Read{.fresh = true});
-  else if (phase_ == Phase::looking)
+  if (phase_ == Phase::reading || phase_ == Phase::looking)
     out.emplace_back(Read{.fresh = true});
   else if (phase_ == Phase::storing)
     store_where_missing(out);

@@ -17,7 +17,7 @@
 #include <variant>
 #include <vector>
 
-#include "lib/control/proto/metadata/metadata_types.h"
+#include "cmd/mdserver/meta/logic/metadata_commit.h"
 
 namespace cantle::proto {
 
@@ -33,46 +33,19 @@ struct Request {
 struct Asked {
   base::Instant now;
 };
-struct Tick {
-  base::Instant now;
-};
-struct ConfigRead {
-  base::Instant now;
-  ConfigAnswer answer;
-};
-struct Loaded {
-  base::Instant now;
-  base::Result<MapPtr> map;
-};
-struct Stored {
-  base::Instant now;
-  model::ServerId by;
-  model::TxnId txnid;
-  base::Status status;
-};
-struct Swapped {
-  base::Instant now;
-  SwapResult result = SwapResult::unknown;
-};
+using commit::ConfigRead;
+using commit::Loaded;
+using commit::Stored;
+using commit::Swapped;
+using commit::Tick;
 using Input = std::variant<Asked, Tick, ConfigRead, Loaded, Stored, Swapped>;
 
 struct Read {
   bool operator==(const Read&) const = default;
 };
-struct Load {
-  model::TxnId txnid;
-  bool operator==(const Load&) const = default;
-};
-struct Store {
-  model::ServerId at;
-  model::TxnId txnid;
-  bool operator==(const Store&) const = default;
-};
-struct Swap {
-  int32_t version = 0;
-  model::TableConfig to;
-  bool operator==(const Swap&) const = default;
-};
+using commit::Load;
+using commit::Store;
+using commit::Swap;
 struct Members {
   std::vector<model::ServerId> servers;
   model::TxnSeq txnseq;
