@@ -345,8 +345,10 @@ base::Status Chores::remove_table(io::Task& task, const std::string& d) {
   // All at once. /dropped/<uuid> came with the transaction, and stays.
   TRY_ASSIGN(const auto servers, session.children(layout.observed(d)));
   std::vector<coord::Op> ops;
-  for (const auto& server : servers.names) ops.emplace_back(coord::OpRemove{layout.observed(d, model::ServerId{server})});
-  for (const auto& last : {layout.observed(d), layout.config(d), layout.table(d)}) ops.emplace_back(coord::OpRemove{last});
+  for (const auto& server : servers.names)
+    ops.emplace_back(coord::OpRemove{layout.observed(d, model::ServerId{server})});
+  for (const auto& last : {layout.observed(d), layout.config(d), layout.table(d)})
+    ops.emplace_back(coord::OpRemove{last});
   TRY(session.multi(std::move(ops)));
   return base::ok();
 }

@@ -13,6 +13,24 @@ bool World::has_observed(const model::ServerId& server, model::TxnSeq txnseq) co
   return it != observed.end() && it->second >= txnseq;
 }
 
+std::vector<model::ServerId> World::barrier_waits_for(const std::vector<model::Assignment>& replicas,
+                                                      model::TxnSeq since) const {
+  std::set<model::ServerId> live_missing, missing;
+  std::set<uint32_t> slots, passed;
+  for (const auto& a : replicas) {
+    slots.insert(a.slot);
+    if (has_observed(a.server, since)) {
+      passed.insert(a.slot);
+      continue;
+    }
+    missing.insert(a.server);
+    if (live.contains(a.server)) live_missing.insert(a.server);
+  }
+  // The dead are not waited for, as long as a majority has observed: at start they read the current map first.
+  const auto& who = passed.size() >= majority_of(slots.size()) ? live_missing : missing;
+  return {who.begin(), who.end()};
+}
+
 const model::CutReport* World::cut_of(const model::PartitionId& partition, const model::AttemptId& attempt) const {
   const auto seen = governments.find(partition);
   if (seen == governments.end()) return nullptr;
@@ -25,33 +43,6 @@ Effects DriverBase::step(const Input& input) {
   if (phase_ == Phase::ended) return out;
   std::visit([&](const auto& in) { on(in, out); }, input);
   return out;
-}
-
-DriverBase::Decision DriverBase::wait(std::string why, std::vector<model::ServerId> for_whom) {
-  Decision d;
-  d.kind = Decision::Kind::wait;
-  d.waiting = {std::move(why), std::move(for_whom)};
-  return d;
-}
-
-DriverBase::Decision DriverBase::wait_briefly(std::string why, std::vector<model::ServerId> for_whom) {
-  auto d = wait(std::move(why), std::move(for_whom));
-  d.look_in = kDriverLookSoon;
-  return d;
-}
-
-DriverBase::Decision DriverBase::submit(model::Operation operation) {
-  Decision d;
-  d.kind = Decision::Kind::submit;
-  d.submit.operation = std::move(operation);
-  return d;
-}
-
-DriverBase::Decision DriverBase::end(Outcome outcome, std::string reason) {
-  Decision d;
-  d.kind = Decision::Kind::end;
-  d.end = {outcome, std::move(reason)};
-  return d;
 }
 
 void DriverBase::on(const Begin& in, Effects& out) {
@@ -132,28 +123,27 @@ void DriverBase::look(base::Instant now, Effects& out) {
 }
 
 void DriverBase::act(base::Instant now, Decision decision, Effects& out) {
-  using Kind = Decision::Kind;
-  if (decision.kind == Kind::end) {
+  if (auto* ends = std::get_if<Ended>(&decision.what)) {
     phase_ = Phase::ended;
-    out.emplace_back(std::move(decision.end));
+    out.emplace_back(std::move(*ends));
     return;
   }
-  if (decision.kind == Kind::submit) {
+  if (auto* change = std::get_if<Submit>(&decision.what)) {
     // After a refusal the same step is tried again only when its time has come.
     phase_ = Phase::changing;
     asked_at_ = now;
-    decision.submit.number = ++number_;
-    std::string why = "committing " + std::string(model::operation_name(decision.submit.operation));
+    change->number = ++number_;
+    std::string why = "committing " + std::string(model::operation_name(change->operation));
     if (!refusal_.empty()) why += "; last answer: " + refusal_;
     say({std::move(why), {}}, out);
-    submitted_ = decision.submit.operation;
-    out.emplace_back(std::move(decision.submit));
+    submitted_ = change->operation;
+    out.emplace_back(std::move(*change));
     return;
   }
   backoff_.reset();
   refusal_.clear();
   next_look_ = now + decision.look_in;
-  say(std::move(decision.waiting), out);
+  say(std::get<Waiting>(std::move(decision.what)), out);
   if (hinted_) look(now, out);
 }
 

@@ -54,6 +54,8 @@ struct World {
   std::map<model::PartitionId, GovernmentSeen> governments = {};
 
   bool has_observed(const model::ServerId& server, model::TxnSeq txnseq) const;
+  std::vector<model::ServerId> barrier_waits_for(const std::vector<model::Assignment>& replicas,
+                                                 model::TxnSeq since) const;
   // Null unless the partition's leader record reports a cut of this attempt.
   const model::CutReport* cut_of(const model::PartitionId& partition, const model::AttemptId& attempt) const;
 };
@@ -126,16 +128,19 @@ class DriverBase {
 
  protected:
   struct Decision {
-    enum class Kind : uint8_t { wait, submit, end } kind = Kind::wait;
-    driver::Submit submit;
-    driver::Waiting waiting;
+    std::variant<driver::Waiting, driver::Submit, driver::Ended> what;
     base::Duration look_in = kDriverLookEvery;
-    driver::Ended end;
   };
-  static Decision wait(std::string why, std::vector<model::ServerId> for_whom = {});
-  static Decision wait_briefly(std::string why, std::vector<model::ServerId> for_whom = {});  // clients wait, too
-  static Decision submit(model::Operation operation);
-  static Decision end(driver::Outcome outcome, std::string reason = {});
+  static Decision wait(std::string why, std::vector<model::ServerId> for_whom = {}) {
+    return {driver::Waiting{std::move(why), std::move(for_whom)}};
+  }
+  static Decision wait_briefly(std::string why, std::vector<model::ServerId> for_whom = {}) {  // clients wait, too
+    return {driver::Waiting{std::move(why), std::move(for_whom)}, kDriverLookSoon};
+  }
+  static Decision submit(model::Operation operation) { return {driver::Submit{0, std::move(operation)}}; }
+  static Decision end(driver::Outcome outcome, std::string reason = {}) {
+    return {driver::Ended{outcome, std::move(reason)}};
+  }
 
   // `world.map` is there and not dropped.
   virtual Decision decide(const World& world) = 0;

@@ -85,22 +85,10 @@ MoveStep keep_survivor(const World& world, const model::Partition& partition, co
 
 std::vector<ServerId> move_barrier_waits_for(const model::Partition& partition, const model::Move& move,
                                              const World& world) {
-  const auto* to = find_assignment(partition, move.to);
-  std::set<ServerId> live_missing, missing;
-  std::set<uint32_t> slots, passed;
-  for (const auto& a : partition.assignments) {
-    if (to != nullptr && a.id == to->id) continue;
-    if (move.from_dead && a.id == move.from) continue;  // nothing is expected of it, alive or not
-    slots.insert(a.slot);
-    if (world.has_observed(a.server, move.since)) {
-      passed.insert(a.slot);
-      continue;
-    }
-    missing.insert(a.server);
-    if (world.live.contains(a.server)) live_missing.insert(a.server);
-  }
-  const auto& who = passed.size() >= majority_of(slots.size()) ? live_missing : missing;
-  return {who.begin(), who.end()};
+  auto replicas = partition.assignments;
+  // Nothing is expected of a replica that is marked dead, alive or not.
+  std::erase_if(replicas, [&](const auto& a) { return a.id == move.to || (move.from_dead && a.id == move.from); });
+  return world.barrier_waits_for(replicas, move.since);
 }
 
 MoveStep move_step(const World& world, const model::Partition& partition, const model::Move& move, bool cancel) {

@@ -40,21 +40,7 @@ void add_unready(const model::Child& child, const std::vector<model::AssignmentI
 }  // namespace
 
 std::vector<ServerId> split_barrier_waits_for(const model::Partition& parent, const World& world) {
-  std::set<ServerId> live_missing, missing;
-  std::set<uint32_t> slots, passed;
-  for (const auto& a : parent.assignments) {
-    slots.insert(a.slot);
-    if (world.has_observed(a.server, parent.split->since)) {
-      passed.insert(a.slot);
-      continue;
-    }
-    missing.insert(a.server);
-    if (world.live.contains(a.server)) live_missing.insert(a.server);
-  }
-  // The dead are not waited for, as long as a majority has observed: at start they read the current map first.
-  const bool enough = passed.size() >= majority_of(slots.size());
-  const auto& who = enough ? live_missing : missing;
-  return {who.begin(), who.end()};
+  return world.barrier_waits_for(parent.assignments, parent.split->since);
 }
 
 std::vector<model::AssignmentId> ready_of(const model::Partition& parent, const model::Child& child,
