@@ -164,7 +164,7 @@ base::Status Daemon::begin(const model::ClusterUuid& cluster) {
                                               [this](store::Executor::Fn fn) { loop_.defer(std::move(fn)); }, 1);
   TRY_ASSIGN(index_, store::open_lmdb(disk_.root() + "/meta", {.write = true, .audit = true},
                                       {store::Db::records, store::Db::meta}));
-  TRY_ASSIGN(files_, meta::FileStore::open(*index_, *executor_));
+  TRY_ASSIGN(files_, meta::FileStore::open(*index_, executor_.get()));
   files_->on_no_space([this] { return reserve_.release(); });
 
   rpc::Identity identity;

@@ -32,6 +32,7 @@
 #include "cmd/replpush/journal_reader.h"
 #include "lib/common/wire/block.h"
 #include "test/support/encoding.h"
+#include "test/support/inline_executor.h"
 #include "test/support/mem_index.h"
 #include "test/unit/partd/engine/mem_disk.h"
 #include "test/support/copied_log.h"

@@ -19,8 +19,7 @@ constexpr size_t kInventoryBytesMax = size_t{1} << 30;
 
 base::Status read_maps(const std::string& directory, Inventory& out) {
   TRY_ASSIGN(const auto index, store::open_lmdb(directory, {.write = false}, {store::Db::records, store::Db::meta}));
-  store::InlineExecutor executor;
-  TRY_ASSIGN(const auto files, meta::FileStore::open(*index, executor));
+  TRY_ASSIGN(const auto files, meta::FileStore::open(*index, nullptr));
   for (const auto& [uuid, table] : files->tables()) {
     KnownTable known{uuid, table.seen_txnseq, table.seen_txnid, {}};
     model::TxnSeq newest;

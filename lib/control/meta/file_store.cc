@@ -42,13 +42,11 @@ base::Error corrupt(std::string text) { return base::Error(base::Code::corrupt, 
 
 }  // namespace
 
-base::Result<std::unique_ptr<FileStore>> FileStore::open(store::Index& index, store::Executor& executor) {
+base::Result<std::unique_ptr<FileStore>> FileStore::open(store::Index& index, store::Executor* executor) {
   std::unique_ptr<FileStore> files(new FileStore(index, executor));
   TRY(files->read_all());
   return files;
 }
-
-FileStore::~FileStore() = default;
 
 base::Status FileStore::read_all() {
   TRY(reader_->renew());
@@ -169,7 +167,7 @@ void FileStore::drop_ref(const NodeHash& hash, int depth, std::vector<NodeHash>*
 void FileStore::put(const model::TableUuid& uuid, const std::string& name, const FileInfo& file,
                     std::vector<wire::Node> nodes, Done done) {
   const auto fail_later = [&](base::Error error) {
-    executor_.defer(lifetime_.guard([done = std::move(done), error = std::move(error)] { done(base::fail(error)); }));
+    executor_->defer(lifetime_.guard([done = std::move(done), error = std::move(error)] { done(base::fail(error)); }));
   };
   const auto root = wire::node_hash(file.hash);
   if (!root) return fail_later(root.error());
@@ -268,12 +266,12 @@ void FileStore::begin() {
   for (auto& w : queue_) writes->push_back(std::move(w));
   queue_.clear();
   auto status = std::make_shared<base::Status>(base::ok());
-  executor_.run(
+  executor_->run(
       store::Lane::apply, [&index = index_, writes, status] { *status = perform(index, *writes); },
       lifetime_.guard([this, writes, status] {
         const bool full = !*status && status->error().code == base::Code::no_space;
         if (!full || !make_room_ || !make_room_()) return finished(*writes, *status);
-        executor_.run(
+        executor_->run(
             store::Lane::apply, [&index = index_, writes, status] { *status = perform(index, *writes); },
             lifetime_.guard([this, writes, status] { finished(*writes, *status); }));
       }));

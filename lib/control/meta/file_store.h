@@ -2,7 +2,7 @@
 // table what was current once.
 //
 // Use
-//   TRY_ASSIGN(auto files, FileStore::open(index, executor));
+//   TRY_ASSIGN(auto files, FileStore::open(index, &executor));
 //   files->put(table, name, info, nodes, [](base::Status s) { … });   // durable when called
 //   auto bytes = files->node(hash);
 //
@@ -48,11 +48,8 @@ class FileStore {
     std::map<model::TxnId, FileInfo> files;
   };
 
-  // corrupt: a listed file lacks a node, or an entry cannot be read.
-  static base::Result<std::unique_ptr<FileStore>> open(store::Index& index, store::Executor& executor);
-  ~FileStore();
-  FileStore(const FileStore&) = delete;
-  FileStore& operator=(const FileStore&) = delete;
+  // corrupt: a listed file lacks a node, or an entry cannot be read. `executor` may be null if nothing is written.
+  static base::Result<std::unique_ptr<FileStore>> open(store::Index& index, store::Executor* executor);
 
   // As after everything that was asked for so far.
   const std::map<model::TableUuid, Table>& tables() const { return tables_; }
@@ -89,7 +86,7 @@ class FileStore {
     model::TxnId txnid;  // put: to undo
   };
 
-  FileStore(store::Index& index, store::Executor& executor)
+  FileStore(store::Index& index, store::Executor* executor)
       : index_(index), executor_(executor), reader_(index.reader()) {}
   base::Status read_all();
   base::Status complete(const wire::NodeHash& hash, int depth);
@@ -103,7 +100,7 @@ class FileStore {
   static base::Status perform(store::Index& index, const std::vector<Write>& writes);
 
   store::Index& index_;
-  store::Executor& executor_;
+  store::Executor* executor_;
   std::unique_ptr<store::Reader> reader_;
   std::function<bool()> make_room_;
   std::map<model::TableUuid, Table> tables_;

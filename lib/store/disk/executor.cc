@@ -189,25 +189,4 @@ void ThreadExecutor::run_and_wait(Lane lane, Fn task, Fn done, base::Duration li
 
 void ThreadExecutor::after(base::Duration delay, Fn fn) { impl_->journal.at(Clock::now() + delay, std::move(fn)); }
 
-bool InlineExecutor::step() {
-  auto& queue = !deferred_.empty() ? deferred_ : !tasks_.empty() ? tasks_ : later_;
-  if (queue.empty()) return false;
-  const Fn fn = std::move(queue.front());
-  queue.pop_front();
-  fn();
-  return true;
-}
-
-void InlineExecutor::run(Lane, Fn task, Fn done) {
-  tasks_.emplace_back([task = std::move(task), done = std::move(done)] {
-    task();
-    if (done) done();
-  });
-}
-
-void InlineExecutor::run_all() {
-  while (step()) {
-  }
-}
-
 }  // namespace cantle::store

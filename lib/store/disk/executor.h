@@ -15,7 +15,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <memory>
 #include <utility>
@@ -70,20 +69,6 @@ class ThreadExecutor final : public Executor {
  private:
   struct Impl;
   std::unique_ptr<Impl> impl_;
-};
-
-// No threads: tasks wait in the order given until somebody runs them; after() is when nothing else is left. For tests
-// and tools.
-class InlineExecutor final : public Executor {
- public:
-  void run(Lane lane, Fn task, Fn done) override;
-  void defer(Fn fn) override { deferred_.push_back(std::move(fn)); }
-  void after(base::Duration, Fn fn) override { later_.push_back(std::move(fn)); }
-  bool step();     // runs the next deferred function or the next task with its done; false: nothing to do
-  void run_all();  // until nothing is left
-
- private:
-  std::deque<Fn> deferred_, tasks_, later_;
 };
 
 }  // namespace cantle::store

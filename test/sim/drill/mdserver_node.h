@@ -17,7 +17,7 @@ class MdserverNode {
         session_(parts.coord.open(parts.process)),
         executor_(parts.process, parts.times),
         index_(store::MemIndexFactory(parts.index).open().value()),
-        files_(meta::FileStore::open(*index_, executor_).value()) {
+        files_(meta::FileStore::open(*index_, &executor_).value()) {
     coord::Active active;
     active.role = coord::Role::mdserver;
     active.tcp = parts.network.address_of(parts.process.name());

@@ -27,7 +27,7 @@ bool MdHost::durable(const model::TableUuid& table, model::TxnSeq txnseq, const 
 MdNode::MdNode(MdCluster& cluster, MdHost& host)
     : cluster_(cluster), host_(host), timers_(host.process), executor_(host.process, cluster.times) {
   index_ = std::move(*store::MemIndexFactory(host.disk).open());
-  auto files = meta::FileStore::open(*index_, executor_);
+  auto files = meta::FileStore::open(*index_, &executor_);
   CHECK(files.has_value());
   files_ = std::move(*files);
   session_ = cluster.coord.open(host.process);

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "test/support/inline_executor.h"
 #include "test/support/mem_index.h"
 #include "test/support/random_table.h"
 
@@ -21,7 +22,7 @@ class FileStoreTest : public testing::Test {
     files_.reset();
     executor_ = std::make_unique<store::InlineExecutor>();
     index_ = std::move(*store::MemIndexFactory(disk_).open());
-    auto opened = FileStore::open(*index_, *executor_);
+    auto opened = FileStore::open(*index_, executor_.get());
     ASSERT_TRUE(opened) << to_string(opened.error());
     files_ = std::move(*opened);
   }

@@ -12,6 +12,7 @@
 #include "cmd/partd/engine/engine.h"
 #include "lib/store/disk/live_page.h"
 #include "lib/common/wire/block.h"
+#include "test/support/inline_executor.h"
 #include "test/support/mem_index.h"
 #include "test/unit/partd/engine/mem_disk.h"
 
