@@ -48,12 +48,10 @@ base::Status Admission::admit_replicated(std::string_view payload) {
 }
 
 base::Status Admission::check_backlog(uint64_t payload_bytes, uint64_t waiting_bytes) const {
-  constexpr uint32_t kRetryMs = 20;
   const uint64_t unapplied = memtable_.backlog() + journal_.queued_bytes() + waiting_bytes;
   if (unapplied == 0 || health_.read_only() || unapplied + payload_bytes <= health_.backlog_limit()) return base::ok();
-  base::Error error(Code::overloaded, "little space is left, so writes wait for the index to catch up; retry later");
-  error.retry_after_ms = kRetryMs;
-  return base::fail(std::move(error));
+  return base::fail(
+      retry_later(Code::overloaded, "little space is left, so writes wait for the index to catch up; retry later"));
 }
 
 }  // namespace cantle::store

@@ -89,6 +89,11 @@ Log* Catalog::find_log(const model::PartitionId& partition) const {
   return it == lookup_.end() ? nullptr : it->second;
 }
 
+Log* Catalog::find_log(const TenureId& id) const {
+  Log* log = find_log(id.partition);
+  return log != nullptr && log->id() == id ? log : nullptr;
+}
+
 const Log* Catalog::footprint(const model::PartitionId& partition, base::Footprint& f) const {
   const auto it = lookup_.find(partition);
   if (it == lookup_.end()) return nullptr;
@@ -98,12 +103,12 @@ const Log* Catalog::footprint(const model::PartitionId& partition, base::Footpri
 }
 
 void Catalog::update_metadata(const TenureId& id, const std::function<void(TenureRow&)>& change) {
-  if (Log* log = find_log(id.partition); log != nullptr && log->id() == id) return log->update_metadata(change);
+  if (Log* log = find_log(id)) return log->update_metadata(change);
   if (const auto it = others_.find(id); it != others_.end()) change(it->second);
 }
 
 const TenureRow* Catalog::find_row(const TenureId& id) const {
-  if (Log* log = find_log(id.partition); log != nullptr && log->id() == id) return &log->row();
+  if (Log* log = find_log(id)) return &log->row();
   const auto it = others_.find(id);
   return it == others_.end() ? nullptr : &it->second;
 }
@@ -131,7 +136,7 @@ Done Catalog::unbusy(const model::PartitionId& partition, Done done) {
 // Stores a row that is not live, and removes its log if it had one.
 void Catalog::put_other(TenureRow row) {
   const TenureId id{row.partition, row.assignment};
-  if (const Log* log = find_log(id.partition); log != nullptr && log->id() == id) {
+  if (const Log* log = find_log(id)) {
     if (log->quorum() && quorum_logs_ > 0) quorum_logs_--;
     // The row lags behind the log, and ChangeLog reads the log of a partition that has ended.
     if (log->quorum() && row.quorum && !row.children.empty())

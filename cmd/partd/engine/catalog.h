@@ -31,6 +31,7 @@ class Catalog {
   base::Status open_index(RecoveryReport& report);
   base::Status create_meta(bool rebuilding);
   Log* find_log(const model::PartitionId& partition) const;
+  Log* find_log(const TenureId& id) const;  // null if the live log belongs to another assignment
   // Also returns find_log().
   const Log* footprint(const model::PartitionId& partition, base::Footprint& f) const;
   const TenureRow* find_row(const TenureId& id) const;

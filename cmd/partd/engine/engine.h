@@ -146,7 +146,6 @@ struct TenureSpec {
   // Of a quorum table's copy that a snapshot fills: where its log begins, and the epochs up to there.
   model::LogPoint log_start{};
   std::vector<model::EpochStart> epochs{};
-  std::vector<model::CutMark> cuts{};
   // false, of a quorum table's: more was here than this server can tell. It is so until mark_whole().
   bool whole = true;
   // A push replica that ingest() will bootstrap. Saves one list of all replicas in the journal at its first chunk.

@@ -109,55 +109,45 @@ void Maintenance::count_some(model::ExtentId extent, model::Interval interval) {
 
 // Drained, then counted to the end, then read: all on the apply lane, so that nothing comes in between.
 void Maintenance::hash(const TenureId& id, std::function<void(base::Result<Engine::HashAt>)> done) {
-  struct Work {
-    TenureId id;
-    Engine::HashAt at;
-    bool counted = false;
-    std::function<void(base::Result<Engine::HashAt>)> done;
-    std::function<void()> round;
-  };
-  auto work = std::make_shared<Work>();
-  work->id = id;
-  work->done = std::move(done);
-  const auto round = [this](const std::shared_ptr<Work>& w) {
-    index_writer_.index_txn(
-        [w](WriteTxn& txn) -> base::Status {
-          TRY_ASSIGN(const auto row, read_tenure(txn, w->id));
-          if (!row || row->state != RowState::live)
-            return base::fail(Code::not_found, "no such partition on this server");
-          w->at = {{}, row->applied};
-          w->counted = true;
-          for (const auto& part : row->parts) {
-            TRY_ASSIGN(auto extent, read_extent(txn, part.extent));
-            for (auto& piece : extent.pieces) {
-              if (!part.interval.contains(piece.interval)) continue;
-              TRY(count_more(txn, part.extent, piece, kCountRecords));
-              const auto& c = piece.counts;
-              w->counted = w->counted && c.all;
-              auto& h = w->at.hash;
-              h.records += c.records;
-              h.tombstones += c.tombstones;
-              h.record_count += c.record_count;
-              h.tombstone_count += c.tombstone_count;
-              h.bytes += c.bytes;
-            }
-            TRY(write_extent(txn, part.extent, extent));
-          }
-          return ok();
-        },
-        [w](const base::Status& s) {
-          if (!s) return w->done(base::fail(s.error()));
-          if (w->counted) return w->done(w->at);
-          w->round();
-        });
-  };
-  work->round = [round, weak = std::weak_ptr(work)] {
-    if (auto w = weak.lock()) round(w);
-  };
-  applier_.drain([work](const base::Status& s) {
-    if (!s) return work->done(base::fail(s.error()));
-    work->round();
+  applier_.drain([this, id, done = std::move(done)](const base::Status& s) {
+    if (!s) return done(base::fail(s.error()));
+    hash_round(id, done);
   });
+}
+
+void Maintenance::hash_round(const TenureId& id, const std::function<void(base::Result<Engine::HashAt>)>& done) {
+  const auto at = std::make_shared<Engine::HashAt>();
+  const auto counted = std::make_shared<bool>();
+  index_writer_.index_txn(
+      [id, at, counted](WriteTxn& txn) -> base::Status {
+        TRY_ASSIGN(const auto row, read_tenure(txn, id));
+        if (!row || row->state != RowState::live)
+          return base::fail(Code::not_found, "no such partition on this server");
+        *at = {{}, row->applied};
+        *counted = true;
+        for (const auto& part : row->parts) {
+          TRY_ASSIGN(auto extent, read_extent(txn, part.extent));
+          for (auto& piece : extent.pieces) {
+            if (!part.interval.contains(piece.interval)) continue;
+            TRY(count_more(txn, part.extent, piece, kCountRecords));
+            const auto& c = piece.counts;
+            *counted = *counted && c.all;
+            auto& h = at->hash;
+            h.records += c.records;
+            h.tombstones += c.tombstones;
+            h.record_count += c.record_count;
+            h.tombstone_count += c.tombstone_count;
+            h.bytes += c.bytes;
+          }
+          TRY(write_extent(txn, part.extent, extent));
+        }
+        return ok();
+      },
+      [this, id, at, counted, done](const base::Status& s) {
+        if (!s) return done(base::fail(s.error()));
+        if (*counted) return done(*at);
+        hash_round(id, done);
+      });
 }
 
 }  // namespace cantle::store

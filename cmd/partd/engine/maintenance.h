@@ -31,6 +31,7 @@ class Maintenance {
   void hash(const TenureId& id, std::function<void(base::Result<Engine::HashAt>)> done);
 
  private:
+  void hash_round(const TenureId& id, const std::function<void(base::Result<Engine::HashAt>)>& done);
   void free_some(std::vector<Part> parts, const WriteCount& writes);
   void count_some(model::ExtentId extent, model::Interval interval);
 

@@ -42,8 +42,7 @@ base::Status Tenures::create(const TenureSpec& spec, Done done) {
     return base::fail(Code::invalid, "a push table's log must start at LSN 0");
   if (catalog_.find_row(spec.id) != nullptr)
     return base::fail(Code::exists, "the replica already exists on this server");
-  if (catalog_.busy().contains(spec.id.partition)) return busy_error();
-  catalog_.mark_busy(spec.id.partition);
+  if (!catalog_.mark_busy(spec.id.partition)) return busy_error();
   done = catalog_.unbusy(spec.id.partition, std::move(done));
   Log* old = catalog_.find_log(spec.id.partition);
   if (old == nullptr) {
@@ -86,7 +85,6 @@ void Tenures::create_now(const TenureSpec& spec, Done done) {
     quorum.commit = spec.log_start.lsn;
     quorum.highest = spec.log_start.epoch;
     quorum.epochs = spec.epochs;
-    quorum.cuts = spec.cuts;
   }
   creating_.emplace_back(std::move(row), std::move(done));
   if (creating_.size() > 1) return;
@@ -189,10 +187,8 @@ void Tenures::change_state(const TenureId& id, RowState state, Done done, bool w
   const uint64_t until =
       state == RowState::trash ? env_.clock.wall_ms() + static_cast<uint64_t>(base::to_ms(env_.config.trash_time)) : 0;
   // Uncommitted blocks cause no flush, so the stored row may not show them. Undrop must know that they existed.
-  std::optional<JournalPosition> uncommitted;
-  if (const Log* log = catalog_.find_log(id.partition);
-      state == RowState::trash && log != nullptr && log->id() == id && log->quorum() && !log->quorum()->tail().blocks().empty())
-    uncommitted = log->quorum()->tail().blocks().front().frame.at;
+  const Log* current = state == RowState::trash ? catalog_.find_log(id) : nullptr;
+  const auto uncommitted = current && current->quorum() ? tails_.quorum_row(*current).from() : JournalPosition{};
   auto row = std::make_shared<TenureRow>();
   index_writer_.group_txn(
       [id, state, until, whole, uncommitted, row](WriteTxn& txn) -> base::Status {
@@ -202,12 +198,12 @@ void Tenures::change_state(const TenureId& id, RowState state, Done done, bool w
         row->state = row->parts.empty() ? RowState::ended : state;
         row->whole = row->whole && whole;
         row->trash_until_ms = until;
-        if (uncommitted && row->quorum) row->quorum->set_from(*uncommitted);
+        if (uncommitted.sequence != 0 && row->quorum) row->quorum->set_from(uncommitted);
         return write_tenure(txn, *row);
       },
       [this, id, row, done = std::move(done)](const base::Status& s) {
         if (!s) return done(s);
-        if (Log* log = catalog_.find_log(id.partition); log != nullptr && log->id() == id) tails_.drop_tail(*log);
+        if (Log* log = catalog_.find_log(id)) tails_.drop_tail(*log);
         catalog_.put_other(*row);
         checkpoints_.stop_expecting(id);
         checkpoints_.write_images_soon(done);
@@ -215,13 +211,12 @@ void Tenures::change_state(const TenureId& id, RowState state, Done done, bool w
 }
 
 base::Status Tenures::retag(const TenureId& from, const model::AssignmentId& to, Done done) {
-  Log* log = catalog_.find_log(from.partition);
-  if (log == nullptr || log->id() != from) return no_tenure();
+  Log* log = catalog_.find_log(from);
+  if (log == nullptr) return no_tenure();
   const TenureId next{from.partition, to};
   if (catalog_.find_row(next) != nullptr)
     return base::fail(Code::exists, "the assignment already exists on this server");
-  if (catalog_.busy().contains(from.partition)) return busy_error();
-  catalog_.mark_busy(from.partition);
+  if (!catalog_.mark_busy(from.partition)) return busy_error();
   done = catalog_.unbusy(from.partition, std::move(done));
   applier_.drain([this, from, next, done](const base::Status& drained) {
     if (!drained) return done(drained);
@@ -251,10 +246,9 @@ base::Status Tenures::retag(const TenureId& from, const model::AssignmentId& to,
 }
 
 base::Status Tenures::set_aside(const TenureId& id, bool whole, Done done) {
-  Log* log = catalog_.find_log(id.partition);
-  if (log == nullptr || log->id() != id) return no_tenure();
-  if (catalog_.busy().contains(id.partition)) return busy_error();
-  catalog_.mark_busy(id.partition);
+  Log* log = catalog_.find_log(id);
+  if (log == nullptr) return no_tenure();
+  if (!catalog_.mark_busy(id.partition)) return busy_error();
   log->close();
   applier_.drain([this, id, whole, done = catalog_.unbusy(id.partition, std::move(done))](const base::Status& s) {
     if (!s) return done(s);
@@ -265,9 +259,8 @@ base::Status Tenures::set_aside(const TenureId& id, bool whole, Done done) {
 
 base::Status Tenures::drop(const TenureId& id, Done done) {
   if (catalog_.find_row(id) == nullptr) return no_tenure();
-  if (catalog_.busy().contains(id.partition)) return busy_error();
-  catalog_.mark_busy(id.partition);
-  if (Log* log = catalog_.find_log(id.partition); log != nullptr && log->id() == id) log->close();
+  if (!catalog_.mark_busy(id.partition)) return busy_error();
+  if (Log* log = catalog_.find_log(id)) log->close();
   const auto to_trash = [this, id, done = catalog_.unbusy(id.partition, std::move(done))](const base::Status& s) {
     if (!s) return done(s);
     const auto dropped = [this, id, done](const base::Status& t) {
@@ -286,8 +279,8 @@ base::Status Tenures::drop(const TenureId& id, Done done) {
 }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): a function moved into a function is not lost
 
 base::Status Tenures::ingest(const TenureId& id, Engine::Chunk chunk, Done done) {
-  Log* log = catalog_.find_log(id.partition);
-  if (log == nullptr || log->id() != id) return no_tenure();
+  Log* log = catalog_.find_log(id);
+  if (log == nullptr) return no_tenure();
   if (health_.failed() || health_.closing() || !log->open())
     return base::fail(Code::unavailable, "this replica no longer accepts writes");
   if (health_.read_only()) return base::fail(Code::read_only, health_.read_only_reason());

@@ -7,6 +7,11 @@ namespace cantle::store {
 
 using model::Lsn;
 
+void LogIndex::add(const Frame& frame) {
+  if (is_log_block(frame.header.kind)) add(frame.header.first, frame.at);
+  if (frame.header.kind == model::BlockKind::truncate) cut(frame.header.prev_lsn, frame.at);
+}
+
 void LogIndex::add(Lsn first, const JournalPosition& at) {
   if (marks_.empty()) {
     marks_.push_back({first, at});
@@ -72,11 +77,6 @@ bool LogIndex::lies_far(Lsn next, const JournalPosition& from, size_t bytes) con
   const auto mark = find(next);
   return mark && mark->sequence > from.sequence &&
          (mark->segment != from.segment || mark->offset - from.offset >= bytes + kMarkAlone);
-}
-
-std::optional<Lsn> LogIndex::oldest() const {
-  if (marks_.empty()) return std::nullopt;
-  return marks_.front().first;
 }
 
 void EpochTable::note(model::Epoch epoch, Lsn first) {

@@ -22,6 +22,7 @@
 #include "lib/common/model/ids.h"
 #include "lib/common/model/quorum.h"
 #include "lib/store/disk/position.h"
+#include "lib/store/journal/journal_format.h"
 
 namespace cantle::store {
 
@@ -34,6 +35,7 @@ constexpr size_t kMarksAhead = 32;  // of ahead(): 8 MiB of a log that has the j
 
 class LogIndex {
  public:
+  void add(const Frame& frame);  // takes the log's frames in journal order
   void add(model::Lsn first, const JournalPosition& at);
   void cut(model::Lsn keep, const JournalPosition& at);
   void forget_below(uint64_t segment);  // segments below are gone
@@ -42,7 +44,6 @@ class LogIndex {
   std::optional<JournalPosition> find(model::Lsn lsn) const;
   // Is a block that ends at `last`, met at that place, part of the log as it is now?
   bool lives(model::Lsn last, uint64_t sequence) const;
-  std::optional<model::Lsn> oldest() const;  // first LSN that is known
   size_t marks() const { return marks_.size(); }
   // For elsewhere: lives() as here, and find() from that LSN on, a little way.
   LogIndex ahead(model::Lsn from) const;

@@ -26,10 +26,10 @@ TEST(LogIndex, has_one_mark_every_256_KiB_and_one_at_the_start_of_each_segment) 
   index.add({1001}, at(3, 0, 2000));  // the same block once more
   EXPECT_EQ(index.marks(), 5U);
   index.forget_below(2);
-  EXPECT_EQ(index.oldest(), Lsn{1001});
+  EXPECT_EQ(index.find({1001}), at(2, 0, 1010));
   EXPECT_FALSE(index.find({1000}));
   index.forget_below(3);
-  EXPECT_FALSE(index.oldest());
+  EXPECT_EQ(index.marks(), 0U);
 }
 
 // Thousands of logs share the journal: the last block of one may have a quarter of a MiB of others' before it.

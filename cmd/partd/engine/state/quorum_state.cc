@@ -131,7 +131,7 @@ void QuorumState::install(const TenureRow& row) {
   tail_ = LogTail(row.applied, stored.log_time_ms);
   history_ = LogHistory(stored.epochs, stored.cuts);
   promise_.snapshot_installed(stored.highest);
-  locator_ = BlockLocator();
+  locator_ = LogIndex();
   end_ = durable_ = row.applied;
   commit_ = row.applied.lsn;
   stored_commit_ = {};

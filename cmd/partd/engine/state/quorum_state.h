@@ -18,13 +18,13 @@
 #include <string_view>
 #include <vector>
 
-#include "cmd/partd/engine/state/block_locator.h"
 #include "cmd/partd/engine/state/epoch_promise.h"
 #include "cmd/partd/engine/state/log_history.h"
 #include "cmd/partd/engine/state/log_tail.h"
 #include "cmd/partd/engine/state/trash_queue.h"
 #include "cmd/partd/engine/state/unsynced_writes.h"
 #include "lib/common/base/time.h"
+#include "lib/store/journal/quorum_log.h"
 
 namespace cantle::store {
 
@@ -93,10 +93,10 @@ class QuorumState {
   const LogTail& tail() const { return tail_; }
   const LogHistory& history() const { return history_; }
   const EpochPromise& promise() const { return promise_; }
-  const LogIndex& index() const { return locator_.index(); }
+  const LogIndex& index() const { return locator_; }
   void footprint(base::Footprint& f) const;
   // These two are not involved in the invariants above.
-  BlockLocator& locator() { return locator_; }
+  LogIndex& locator() { return locator_; }
   TrashQueue& trash() { return trash_; }
 
  private:
@@ -106,7 +106,7 @@ class QuorumState {
   LogTail tail_;
   LogHistory history_;
   EpochPromise promise_;
-  BlockLocator locator_;
+  LogIndex locator_;  // of the frames that recovery would read, found without waiting; BlockIndex finds older ones
   TrashQueue trash_;
   model::LogPoint end_, durable_;
   model::Lsn commit_;

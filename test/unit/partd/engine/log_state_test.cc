@@ -149,12 +149,12 @@ TEST(LogHistory, stops_at_the_applied_point_and_learns_from_repaired_blocks) {
   EXPECT_EQ(history.markers().marks()[0].at, nth_point(2));
 }
 
-TEST(BlockLocator, follows_truncations_and_does_not_know_older_frames) {
-  BlockLocator locator;
+TEST(LogIndex, follows_truncations_and_does_not_know_older_frames) {
+  LogIndex locator;
   locator.add(nth_frame(5));
   locator.add(truncation_to(4));
-  EXPECT_FALSE(locator.index().lives({5}, 5));
-  EXPECT_FALSE(locator.index().find({1}));
+  EXPECT_FALSE(locator.lives({5}, 5));
+  EXPECT_FALSE(locator.find({1}));
 }
 
 TEST(TrashQueue, pins_blocks_until_their_file_is_written) {
