@@ -204,7 +204,7 @@ void Pipes::deliver(Replica& r, Block&& block) {
 void Pipes::perform(Replica&, proto::quorum::AnswerOpen& e) {
   auto node = opens_.extract(e.call);
   if (node.empty()) return;
-  if (e.reply) e.reply->parts = e.reply->batches = true;
+  if (e.reply) e.reply->parts = e.reply->batches = true;  // a 0.9.0 leader sends neither unless told
   if (e.reply)
     node.mapped().ok(wire::encode(*e.reply));
   else

@@ -1,7 +1,6 @@
 // Pipes: both ends of the replication streams (pipe.* messages) between a leader and its followers.
 //
-// Both ends of a pipe.open say whether they understand pipe.batch. A leader batches a block only if its whole route
-// does, so a follower forwards a block in the form in which it arrived.
+// A follower forwards a block in the form in which it arrived.
 #pragma once
 
 #include <deque>

@@ -63,30 +63,22 @@ class Transport {
                   std::string_view payload);
   Links& links() const { return links_; }
 
-  // Registers serve(replica, message, responder) for well-formed requests to a running replica.
-  template <class Message, class Serve>
-  void handle(rpc::Server& server, std::string method, Serve serve) {
-    server.handle(std::move(method), [this, serve](const rpc::Call& request, rpc::Responder responder) {
-      const auto message = wire::decode<Message>(request.params);
-      if (!message) return responder.fail(message.error());
-      if (auto* r = admit(message->envelope, &responder)) serve(*r, *message, std::move(responder));
-    });
-  }
-  // Registers serve(replica, message) for notifications.
-  template <class Message, class Serve>
-  void handle_notify(rpc::Server& server, std::string method, Serve serve) {
-    server.handle_notify(std::move(method), [this, serve](const rpc::Call& request) {
-      const auto message = wire::decode<Message>(request.params);
-      if (auto* r = message ? admit(message->envelope, nullptr) : nullptr) serve(*r, *message);
-    });
-  }
-  // Either of these, for the message type of `method`.
-  template <class Message, class Reply, class Serve>
-  void serve(rpc::Server& server, const model::Method<Message, Reply>& method, Serve handler) {
-    if constexpr (std::is_invocable_v<Serve, Replica&, const Message&>)
-      handle_notify<Message>(server, method, std::move(handler));
-    else
-      handle<Message>(server, method, std::move(handler));
+  // Registers handler(replica, message, responder) for well-formed requests to a running replica, or
+  // handler(replica, message) for notifications.
+  template <class Message, class Reply, class Handler>
+  void serve(rpc::Server& server, const model::Method<Message, Reply>& method, Handler handler) {
+    if constexpr (std::is_invocable_v<Handler, Replica&, const Message&>) {
+      server.handle_notify(std::string(method.name()), [this, handler](const rpc::Call& request) {
+        const auto message = wire::decode<Message>(request.params);
+        if (auto* r = message ? admit(message->envelope, nullptr) : nullptr) handler(*r, *message);
+      });
+    } else {
+      server.handle(std::string(method.name()), [this, handler](const rpc::Call& request, rpc::Responder responder) {
+        const auto message = wire::decode<Message>(request.params);
+        if (!message) return responder.fail(message.error());
+        if (auto* r = admit(message->envelope, &responder)) handler(*r, *message, std::move(responder));
+      });
+    }
   }
 
  private:

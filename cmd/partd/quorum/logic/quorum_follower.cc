@@ -51,7 +51,6 @@ void Follower::open(Instant now, CallId call, const model::PipeOpen& m, Effects&
   told_commit_ = m.commit;
   gap_next_ = now;
   opening_ = call;
-  out.emplace_back(Accepted{*leader_, epoch_});
   answer_when_quiet(out);
 }
 

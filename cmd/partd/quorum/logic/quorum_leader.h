@@ -6,7 +6,7 @@
 //   leader.begin(now, out);                        // after the government was won: the epoch start
 //   if (auto slot = leader.admit(now, request, bytes, deadline, out)) leader.place(*slot, judge(*slot), out);
 //   while (auto slot = leader.admit_waiting(now, out)) leader.place(…);   // before flush() and tick()
-//   leader.flush(now, out);                        // at the end of a turn, and after a Commit
+//   leader.flush(now, 0, out);                     // at the end of a turn, and after a Commit
 //   leader.durable(now, out);                      // after log.durable(…)
 //   leader.feed(now, replicas, out);               // who is fed without a vote: learners, and who was replaced
 //   leader.reform(now, next, out);  …  leader.vote(now, voters, out);   // the voters change
@@ -60,7 +60,6 @@ class Leader {
   // While on, writes wait outside the log because the store is overloaded. Update it before admitting writes.
   void throttle(bool on);
   // Closes the open block, unless it may yet gather.
-  void flush(base::Instant now, Effects& out) { flush(now, 0, out); }
   // Until the next flush, a batch of fewer than `min_records` also waits for earlier blocks to commit, if commits are
   // fast. It waits for at most kHoldMost.
   void flush(base::Instant now, uint32_t min_records, Effects& out);

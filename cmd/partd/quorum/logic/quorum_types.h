@@ -241,10 +241,6 @@ struct MetPromise {
 struct CannotLead {
   std::string why;
 };  // its own disk refuses
-struct Accepted {
-  model::Hop leader;
-  model::Epoch epoch;
-};  // a leader's pipe was opened here
 struct Faulted {
   std::string why;
 };  // an operator should look
@@ -256,7 +252,7 @@ struct Say {
 using Effect = std::variant<Build, Take, Truncate, Commit, SendOpen, SendCut, SendBlock, ForgetBlocks, SendCommit,
                             SendOld, FindPoint, AnswerOpen, SendAck, Forward, Release, SendOutside, PullSnapshot,
                             FetchBlocks, BorrowBlocks, InstallSnapshot, MarkWhole, Reply, Serving, MetPromise,
-                            CannotLead, Accepted, ReadReshape, AskAbort, Faulted, Say>;
+                            CannotLead, ReadReshape, AskAbort, Faulted, Say>;
 using Effects = std::vector<Effect>;
 
 }  // namespace cantle::proto::quorum

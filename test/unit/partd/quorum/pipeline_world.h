@@ -465,7 +465,6 @@ class PipelineWorld {
   void perform(Node& n, CannotLead&) {
     on(n, 1ms, [this, &n] { stop_leading(n); });
   }
-  void perform(Node&, Accepted&) {}
   void perform(Node&, SendOutside&) {}
   void perform(Node&, PullSnapshot&) {}
   void perform(Node&, InstallSnapshot&) {}

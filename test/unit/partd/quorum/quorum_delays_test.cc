@@ -44,7 +44,7 @@ struct DelayRig {
   std::string write() {
     now = now + 1s;
     leader.place(leader.admit(now, 1, 100, now + 1h, out).value(), {1, 100, {}, false}, out);
-    leader.flush(now, out);
+    leader.flush(now, 0, out);
     build(std::get<Build>(std::exchange(out, {}).back()));
     return std::get<SendBlock>(std::exchange(out, {}).front()).to.server.name;
   }

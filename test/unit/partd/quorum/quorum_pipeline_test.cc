@@ -653,12 +653,12 @@ TEST(Leader, a_notice_asks_for_an_answer_only_when_no_acknowledgement_confirmed_
   r.begin(900);
   EXPECT_EQ(r.reads(), 901U);
   r.sent(901, 100);
+  r.out.clear();
   r.acked(1001, 0, 2);                                                    // the epoch start
   const auto notice = [&](base::Duration later) -> std::optional<bool> {  // was it quiet?
-    r.out.clear();
     r.now = r.now + later;
     r.path.tick(r.leader, r.now, r.out);
-    for (const auto& e : r.out)
+    for (const auto& e : std::exchange(r.out, {}))
       if (const auto* n = std::get_if<SendCommit>(&e)) return n->quiet;
     return std::nullopt;
   };

@@ -47,9 +47,8 @@ void BlockSender::send_along_chain(Lsn last, Effects& out) {
   route.reserve(chain.size() - 1);
   for (size_t i = 1; i < chain.size(); ++i) route.push_back(chain[i]->hop);
   // A follower assembles one block at a time, so parts must not reach it by two routes at once.
-  const bool parts = !route.empty() && std::ranges::all_of(chain, [&](const PeerProgress* peer) {
-    return peer->takes_parts && peer->acked.lsn >= reordered_after_;
-  });
+  const auto in_order = [&](const PeerProgress* peer) { return peer->acked.lsn >= reordered_after_; };
+  const bool parts = !route.empty() && std::ranges::all_of(chain, in_order);
   out.emplace_back(SendBlock{chain.front()->hop, std::move(route), ctx_.epoch, peers_.generation(), ctx_.log.commit(),
                              last, urgent_count(), parts ? kPipePartBytes : 0});
 }

@@ -41,7 +41,7 @@ void Committer::block_sent() {
 // batch will usually carry the commit LSN instead.
 void Committer::plan_notices(Effects& out) {
   for (auto& peer : peers_.all()) {
-    peer.noticed = peer.takes_batches && peer.joined() && !writes_.batch() && lacks_notice(peer);
+    peer.noticed = peer.joined() && !writes_.batch() && lacks_notice(peer);
     peer.notice = ctx_.now + (peer.noticed ? kNoticeAgain : kNoticeAfter);
     if (peer.noticed)
       out.emplace_back(

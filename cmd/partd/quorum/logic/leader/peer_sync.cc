@@ -37,8 +37,6 @@ void PeerSync::opened(const model::Hop& hop, uint64_t generation, const base::Re
   }
   peer->end = reply->end;
   peer->commit = reply->commit;
-  peer->takes_parts = reply->parts.value_or(false);
-  peer->takes_batches = reply->batches.value_or(false);
   if (hop.assignment == by_snapshot_ && peer->end.lsn.value == 0 && ctx_.log.commit() > kShortLog) {
     peer->why = "it is a new replica";  // expected, so require_snapshot() logs no warning
     return require_snapshot(*peer, peer->why, out);

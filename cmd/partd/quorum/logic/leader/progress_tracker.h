@@ -40,9 +40,7 @@ struct PeerProgress {
   // What every block needs comes first, to share cache lines.
   model::Hop hop;
   State state = State::waiting;
-  bool noticed = false;        // was sent the latest commit LSN
-  bool takes_parts = false;    // understands pipe.part
-  bool takes_batches = false;  // understands pipe.batch
+  bool noticed = false;  // was sent the latest commit LSN
   uint64_t generation = 0;
   model::LogPoint matched;  // sending continues after this point
   model::LogPoint acked;    // durable at the follower
