@@ -6,8 +6,6 @@
 
 namespace cantle::coord {
 
-void DropFence::check(const model::TableUuid& table, Done<base::Nothing> done) { check(table, "", std::move(done)); }
-
 void DropFence::check(const model::TableUuid& table, const std::string& directory, Done<base::Nothing> done) {
   auto& state = tables_[table];
   if (session_.connected() && state.confirmed_session == session_.session_id()) return done(base::ok());

@@ -24,7 +24,6 @@ class DropFence {
   // Succeeds inside the call if this session has already confirmed the table. Fails with `unavailable`.
   // Drop records are pruned, so it also checks that no other table has taken over `directory`, if that is given.
   void check(const model::TableUuid& table, const std::string& directory, Done<base::Nothing> done);
-  void check(const model::TableUuid& table, Done<base::Nothing> done);
   void forget(const model::TableUuid& table);
 
  private:

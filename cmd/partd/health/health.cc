@@ -39,7 +39,7 @@ void Health::serve_probe(const model::HealthProbe& request, const rpc::Reply<mod
   if (request.test_disk) monitor_.speed().comparison_requested(at.at);
   parts_.storage.executor().measure();
   auto verdict = parts_.run.verdict();
-  // Release 0.8.0 does not know memory_short, and would hand leaderships back.
+  // Peers avoid handing leaderships to a server only if it reports `slow`.
   verdict.slow = verdict.slow || verdict.memory_short;
   responder.ok(model::HealthReply{at.wall, clock.time(at).value_or(0), clock.versions_until(),
                                   parts_.session.connected(), verdict, parts_.run.id(),

@@ -28,7 +28,7 @@ void Admin::add_handlers(rpc::Server& server) {
   server.handle(kRpc.tables, std::bind_front(&Admin::serve_tables, this));
   server.handle(kRpc.hash, std::bind_front(&Admin::serve_hash, this));
   server.handle(kRpc.sample, std::bind_front(&Admin::serve_sample, this));
-  server.handle(kRpc.drop, std::bind_front(&Admin::serve_drop, this));
+  rpc::serve(server, kRpc.drop, std::bind_front(&Admin::serve_drop, this));
   rpc::serve(server, kRpc.drain, std::bind_front(&Admin::serve_drain, this));
   rpc::serve(server, kRpc.quorum_report, std::bind_front(&Admin::serve_quorum_report, this));
   rpc::serve_notification(server, kRpc.map_changed,
@@ -191,16 +191,14 @@ base::Result<model::SampleReply> Admin::sampled(const model::PartitionId& partit
   return reply;
 }
 
-void Admin::serve_drop(const rpc::Call& call, rpc::Responder responder) {
-  const auto request = wire::decode<model::DropRequest>(call.params);
-  if (!request) return responder.fail(request.error());
-  const auto id = push_.inbox().add({std::move(responder), PushInbox::Call::Kind::drop, {}, {}});
+void Admin::serve_drop(const model::DropRequest& request, const rpc::Responder& responder) {
+  const auto id = push_.inbox().add({responder, PushInbox::Call::Kind::drop, {}, {}});
   push::DropAsked in;
   in.call = id;
-  in.message = &*request;
+  in.message = &request;
   // A copy that was set aside takes no more appends: what was proved of it stays proved.
-  const auto live = storage_.engine().find(request->partition);
-  if (live && live->id.assignment == request->assignment) in.end = storage_.engine().log_end(request->partition);
+  const auto live = storage_.engine().find(request.partition);
+  if (live && live->id.assignment == request.assignment) in.end = storage_.engine().log_end(request.partition);
   push_.input(in);
 }
 

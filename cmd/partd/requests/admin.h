@@ -35,7 +35,7 @@ class Admin {
   void serve_sample(const rpc::Call& call, rpc::Responder responder);
   base::Result<model::SampleReply> sampled(const model::PartitionId& partition, uint32_t points,
                                            const std::vector<std::string>& keys);
-  void serve_drop(const rpc::Call& call, rpc::Responder responder);
+  void serve_drop(const model::DropRequest& request, const rpc::Responder& responder);
   void serve_drain(const model::DrainRequest& request, const rpc::Reply<model::DrainReply>& responder);
   void serve_quorum_report(const model::QuorumReportRequest& request,
                            const rpc::Reply<model::QuorumReportReply>& responder);

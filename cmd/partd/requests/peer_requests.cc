@@ -43,14 +43,6 @@ base::Result<push::RecordsSeen> look_at(std::string_view records, uint32_t count
   return seen;
 }
 
-template <class Message>
-std::shared_ptr<Message> decode(const rpc::Call& call, const rpc::Responder& responder) {
-  auto message = wire::decode<Message>(call.params);
-  if (message) return std::make_shared<Message>(std::move(*message));
-  responder.fail(message.error());
-  return nullptr;
-}
-
 // Takes out of a mover's records what the copy holds already, at that version or a newer one and durable: movers send
 // some things twice, and each would be one more entry of this log, to be offered to others in turn.
 void leave_out_known(store::Engine& engine, const model::PartitionId& log, model::BulkBlock& message) {
@@ -77,22 +69,26 @@ void leave_out_known(store::Engine& engine, const model::PartitionId& log, model
 }  // namespace
 
 void PeerRequests::add_handlers(rpc::Server& server) {
-  server.handle(kRpc.push_write, std::bind_front(&PeerRequests::serve_push_write, this));
-  // These serve the clients of other servers, so their replies must fit in the share for undelivered replies.
-  const auto refusable = [this](auto serve) {
-    return [this, serve](const rpc::Call& call, rpc::Responder responder) {
-      responder.set_refusable();
-      (this->*serve)(call, std::move(responder));
-    };
+  // The message is shared, because a request may wait for a partition map or for the disk.
+  const auto handle = [&]<class Message, class Reply>(const model::Method<Message, Reply>& method, auto serve,
+                                                      bool refusable) {
+    server.handle(method, [this, serve, refusable](const rpc::Call& call, rpc::Responder responder) {
+      if (refusable) responder.set_refusable();
+      auto message = wire::decode<Message>(call.params);
+      if (!message) return responder.fail(message.error());
+      (this->*serve)(std::make_shared<Message>(std::move(*message)), std::move(responder));
+    });
   };
-  server.handle(kRpc.push_read, refusable(&PeerRequests::serve_push_read));
-  server.handle(kRpc.push_reads, refusable(&PeerRequests::serve_push_reads));
-  server.handle(kRpc.push_scan, refusable(&PeerRequests::serve_push_scan));
-  server.handle(kRpc.bulk_begin, std::bind_front(&PeerRequests::serve_bulk_begin, this));
-  server.handle(kRpc.bulk_block, std::bind_front(&PeerRequests::serve_bulk_block, this));
-  server.handle(kRpc.bulk_end, std::bind_front(&PeerRequests::serve_bulk_end, this));
-  server.handle(kRpc.digest, std::bind_front(&PeerRequests::serve_digest, this));
-  server.handle(kRpc.epochs, std::bind_front(&PeerRequests::serve_epochs, this));
+  handle(kRpc.push_write, &PeerRequests::serve_push_write, false);
+  // These three serve the clients of other servers, so their replies must fit in the share for undelivered replies.
+  handle(kRpc.push_read, &PeerRequests::serve_push_read, true);
+  handle(kRpc.push_reads, &PeerRequests::serve_push_reads, true);
+  handle(kRpc.push_scan, &PeerRequests::push_scan, true);
+  handle(kRpc.bulk_begin, &PeerRequests::serve_bulk_begin, false);
+  handle(kRpc.bulk_block, &PeerRequests::serve_bulk_block, false);
+  handle(kRpc.bulk_end, &PeerRequests::serve_bulk_end, false);
+  handle(kRpc.digest, &PeerRequests::serve_digest, false);
+  handle(kRpc.epochs, &PeerRequests::serve_epochs, false);
   rpc::serve_notification(server, kRpc.beacon,
                           [this](const auto& beacon) { push_.input(push::BeaconArrived{beacon}); });
 }
@@ -123,9 +119,7 @@ void PeerRequests::received(std::shared_ptr<Message> message, push::Purpose purp
       [responder, error = admission.error] { responder.fail(error); });
 }
 
-void PeerRequests::serve_push_write(const rpc::Call& call, rpc::Responder responder) {
-  auto message = decode<model::PushWrite>(call, responder);
-  if (!message) return;
+void PeerRequests::serve_push_write(const std::shared_ptr<model::PushWrite>& message, rpc::Responder responder) {
   received(message, push::Purpose::write, responder, [this, message, responder] {
     if (guard_.filter(message->envelope, false, message->records, message->count))
       return responder.ok(
@@ -142,9 +136,7 @@ void PeerRequests::serve_push_write(const rpc::Call& call, rpc::Responder respon
   });
 }
 
-void PeerRequests::serve_bulk_block(const rpc::Call& call, rpc::Responder responder) {
-  auto message = decode<model::BulkBlock>(call, responder);
-  if (!message) return;
+void PeerRequests::serve_bulk_block(const std::shared_ptr<model::BulkBlock>& message, rpc::Responder responder) {
   if (message->kind == model::BulkKind::snapshot) return serve_snapshot(message, std::move(responder));
   if (message->kind != model::BulkKind::log)
     return responder.fail({Code::invalid, "kind must be 1 (log) or 2 (snapshot)"});
@@ -193,9 +185,7 @@ void PeerRequests::serve_snapshot(std::shared_ptr<model::BulkBlock> message, rpc
   });
 }
 
-void PeerRequests::serve_bulk_begin(const rpc::Call& call, rpc::Responder responder) {
-  auto message = decode<model::BulkBegin>(call, responder);
-  if (!message) return;
+void PeerRequests::serve_bulk_begin(const std::shared_ptr<model::BulkBegin>& message, rpc::Responder responder) {
   admitted(message, push::Purpose::bulk, responder, [this, message, responder](const model::PartitionId& log) {
     guard_.open_stream(*message, [this, message, responder, log](const base::Status& s) {
       if (!s) return responder.fail(s.error());
@@ -220,9 +210,7 @@ model::BulkBeginReply PeerRequests::begin_reply(const model::BulkBegin& message,
   return reply;
 }
 
-void PeerRequests::serve_bulk_end(const rpc::Call& call, rpc::Responder responder) {
-  auto message = decode<model::BulkEnd>(call, responder);
-  if (!message) return;
+void PeerRequests::serve_bulk_end(const std::shared_ptr<model::BulkEnd>& message, rpc::Responder responder) {
   admitted(message, push::Purpose::bulk_end, responder, [this, message, responder](const model::PartitionId& log) {
     push::BulkEndArrived in;
     in.message = message.get();
@@ -232,9 +220,7 @@ void PeerRequests::serve_bulk_end(const rpc::Call& call, rpc::Responder responde
   });
 }
 
-void PeerRequests::serve_digest(const rpc::Call& call, rpc::Responder responder) {
-  auto message = decode<model::Digest>(call, responder);
-  if (!message) return;
+void PeerRequests::serve_digest(const std::shared_ptr<model::Digest>& message, rpc::Responder responder) {
   if (message->entries.size() > model::kDigestEntriesMax)
     return responder.fail({Code::too_large, "more than " + std::to_string(model::kDigestEntriesMax) + " entries"});
   admitted(message, push::Purpose::digest, responder, [this, message, responder](const model::PartitionId& log) {
@@ -250,18 +236,14 @@ void PeerRequests::serve_digest(const rpc::Call& call, rpc::Responder responder)
   });
 }
 
-void PeerRequests::serve_epochs(const rpc::Call& call, rpc::Responder responder) {
-  auto message = decode<model::Epochs>(call, responder);
-  if (!message) return;
+void PeerRequests::serve_epochs(const std::shared_ptr<model::Epochs>& message, rpc::Responder responder) {
   admitted(message, push::Purpose::epochs, responder, [this, responder](const model::PartitionId& log) {
     const auto end = engine_.durable(log).value_or(model::LogPoint{});
     responder.ok(wire::encode(model::EpochsReply{identity_.incarnation, end, push_.machine().handed_over(log)}));
   });
 }
 
-void PeerRequests::serve_push_read(const rpc::Call& call, rpc::Responder responder) {
-  auto message = decode<model::PushRead>(call, responder);
-  if (!message) return;
+void PeerRequests::serve_push_read(const std::shared_ptr<model::PushRead>& message, rpc::Responder responder) {
   if (auto ok = wire::check_key(message->key); !ok) return responder.fail(ok.error());
   push_read(message, responder);
 }
@@ -281,9 +263,8 @@ void PeerRequests::push_read(const std::shared_ptr<model::PushRead>& message, co
   });
 }
 
-void PeerRequests::serve_push_reads(const rpc::Call& call, const rpc::Responder& responder) {
-  const auto message = decode<model::PushReadBatch>(call, responder);
-  if (!message) return;
+void PeerRequests::serve_push_reads(const std::shared_ptr<model::PushReadBatch>& message,
+                                    const rpc::Responder& responder) {
   size_t keys = 0;
   for (const auto& group : message->groups) keys += group.keys.size();
   if (keys > model::kReadBatchKeysMax)
@@ -319,10 +300,6 @@ void PeerRequests::push_reads(const std::shared_ptr<model::PushReadBatch>& messa
     }
   }
   responder.ok(wire::encode(reply));
-}
-
-void PeerRequests::serve_push_scan(const rpc::Call& call, rpc::Responder responder) {
-  if (const auto message = decode<model::PushScan>(call, responder)) push_scan(message, responder);
 }
 
 void PeerRequests::push_scan(const std::shared_ptr<model::PushScan>& message, const rpc::Responder& responder) {

@@ -26,21 +26,20 @@ class PeerRequests {
   uint64_t received_count() const { return received_; }
 
  private:
-  void serve_push_write(const rpc::Call& call, rpc::Responder responder);
-  void serve_push_read(const rpc::Call& call, rpc::Responder responder);
-  void serve_push_reads(const rpc::Call& call, const rpc::Responder& responder);
-  void serve_push_scan(const rpc::Call& call, rpc::Responder responder);
+  void serve_push_write(const std::shared_ptr<model::PushWrite>& message, rpc::Responder responder);
+  void serve_push_read(const std::shared_ptr<model::PushRead>& message, rpc::Responder responder);
+  void serve_push_reads(const std::shared_ptr<model::PushReadBatch>& message, const rpc::Responder& responder);
   void push_read(const std::shared_ptr<model::PushRead>& message, const rpc::Responder& responder, bool loaded = false);
   // The groups before `next` have had their records loaded from disk.
   void push_reads(const std::shared_ptr<model::PushReadBatch>& message, const rpc::Responder& responder, size_t next);
   void push_scan(const std::shared_ptr<model::PushScan>& message, const rpc::Responder& responder);
-  void serve_bulk_begin(const rpc::Call& call, rpc::Responder responder);
+  void serve_bulk_begin(const std::shared_ptr<model::BulkBegin>& message, rpc::Responder responder);
   model::BulkBeginReply begin_reply(const model::BulkBegin& message, const model::PartitionId& log);
-  void serve_bulk_block(const rpc::Call& call, rpc::Responder responder);
+  void serve_bulk_block(const std::shared_ptr<model::BulkBlock>& message, rpc::Responder responder);
   void serve_snapshot(std::shared_ptr<model::BulkBlock> message, rpc::Responder responder);
-  void serve_bulk_end(const rpc::Call& call, rpc::Responder responder);
-  void serve_digest(const rpc::Call& call, rpc::Responder responder);
-  void serve_epochs(const rpc::Call& call, rpc::Responder responder);
+  void serve_bulk_end(const std::shared_ptr<model::BulkEnd>& message, rpc::Responder responder);
+  void serve_digest(const std::shared_ptr<model::Digest>& message, rpc::Responder responder);
+  void serve_epochs(const std::shared_ptr<model::Epochs>& message, rpc::Responder responder);
   template <class Message>
   void admitted(std::shared_ptr<Message> message, push::Purpose purpose, rpc::Responder responder,
                 std::function<void(const model::PartitionId&)> act, bool parked = false);

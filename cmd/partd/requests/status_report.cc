@@ -13,7 +13,7 @@
 namespace cantle::partd {
 
 void StatusReport::add_handlers(rpc::Server& server) {
-  server.handle(kRpc.status, std::bind_front(&StatusReport::serve_status, this));
+  rpc::serve(server, kRpc.status, std::bind_front(&StatusReport::serve_status, this));
   rpc::serve(server, kRpc.servers, std::bind_front(&StatusReport::serve_servers, this));
   serve_process_list(loop_, server, peers_.servers());
   serve_link_check(loop_, server);
@@ -43,13 +43,11 @@ void StatusReport::serve_servers(const model::ServersRequest& request,
   responder.ok(reply);
 }
 
-void StatusReport::serve_status(const rpc::Call& call, rpc::Responder responder) {
-  const auto request = wire::decode<model::StatusRequest>(call.params);
-  if (!request) return responder.fail(request.error());
+void StatusReport::serve_status(const model::StatusRequest& request, const rpc::Responder& responder) {
   // zkctl table create polls this; look for the new map now rather than at the next poll.
-  if (maps_.gone(request->table)) maps_.hint(request->table, {});
-  auto reply = status(request->table);
-  if (request->sizes)
+  if (maps_.gone(request.table)) maps_.hint(request.table, {});
+  auto reply = status(request.table);
+  if (request.sizes)
     for (auto& table : reply.tables)
       for (auto& p : table.partitions) {
         const auto size = storage_.engine().size(p.id);

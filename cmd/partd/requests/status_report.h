@@ -32,7 +32,7 @@ class StatusReport {
   model::StatusReply status(const std::string& table);  // empty: all tables
 
  private:
-  void serve_status(const rpc::Call& call, rpc::Responder responder);
+  void serve_status(const model::StatusRequest& request, const rpc::Responder& responder);
   void serve_servers(const model::ServersRequest& request, const rpc::Reply<model::ServersReply>& responder);
   void add_problems(model::StatusReply& r, const store::EngineStatus& store, const std::string& table) const;
   void add_lag(model::StatusReply& r) const;

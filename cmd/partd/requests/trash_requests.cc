@@ -12,7 +12,7 @@ namespace cantle::partd {
 
 void TrashRequests::add_handlers(rpc::Server& server) {
   rpc::serve(server, kRpc.trash_list, std::bind_front(&TrashRequests::serve_list, this));
-  server.handle(kRpc.trash_read, std::bind_front(&TrashRequests::serve_read, this));
+  rpc::serve(server, kRpc.trash_read, std::bind_front(&TrashRequests::serve_read, this));
 }
 
 void TrashRequests::serve_list(const model::TrashListRequest& request,
@@ -24,10 +24,8 @@ void TrashRequests::serve_list(const model::TrashListRequest& request,
 }
 
 // The caller was authorized for the name in the request, so the UUID must be that of a dropped table of this name.
-void TrashRequests::serve_read(const rpc::Call& call, const rpc::Responder& responder) {
-  const auto request = wire::decode<model::TrashReadRequest>(call.params);
-  if (!request) return responder.fail(request.error());
-  const auto checked = lifetime_.guard([this, page = *request, responder](base::Result<coord::Node> node) {
+void TrashRequests::serve_read(const model::TrashReadRequest& request, const rpc::Responder& responder) {
+  const auto checked = lifetime_.guard([this, page = request, responder](base::Result<coord::Node> node) {
     if (!node && node.error().code != base::Code::not_found)
       return responder.fail({base::Code::unavailable, "cannot reach the coordination service: " + node.error().text});
     if (!node || coord::parse_dropped(node->value).value_or(coord::Dropped{}).table != page.table)
@@ -37,7 +35,7 @@ void TrashRequests::serve_read(const rpc::Call& call, const rpc::Responder& resp
       return wire::encode(reply);
     });
   });
-  session_.get(layout_.dropped(request->table_uuid), nullptr, checked);
+  session_.get(layout_.dropped(request.table_uuid), nullptr, checked);
 }
 
 void TrashRequests::respond_with(const rpc::Responder& responder,

@@ -25,7 +25,7 @@ class TrashRequests {
   static constexpr size_t kTrashReadsMax = 8;
 
   void serve_list(const model::TrashListRequest& request, const rpc::Reply<model::TrashListReply>& responder);
-  void serve_read(const rpc::Call& call, const rpc::Responder& responder);
+  void serve_read(const model::TrashReadRequest& request, const rpc::Responder& responder);
   // Runs `read` on a read thread, and responds with its encoded reply.
   void respond_with(const rpc::Responder& responder, std::function<base::Result<std::string>(store::Source&)> read);
 
