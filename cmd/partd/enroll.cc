@@ -22,7 +22,6 @@ Enrollment::Enrollment(io::Loop& loop, coord::Session& session, coord::Layout la
       spec_(std::move(spec)),
       done_(std::move(done)),
       retry_(loop, [this] { begin(); }) {}
-Enrollment::~Enrollment() = default;
 
 void Enrollment::begin() {
   if (running_ || over_) return;

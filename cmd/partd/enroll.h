@@ -42,7 +42,6 @@ class Enrollment {
   using Done = std::function<void(base::Result<Answer>)>;
 
   Enrollment(io::Loop& loop, coord::Session& session, coord::Layout layout, EnrollSpec spec, Done done);
-  ~Enrollment();
   void begin();
 
  private:

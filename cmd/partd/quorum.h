@@ -77,8 +77,6 @@ struct QuorumRequests {
 class Quorum {
  public:
   Quorum(const QuorumParts& parts, proto::quorum_tables::Self self, QuorumHooks hooks);
-  Quorum(const Quorum&) = delete;
-  Quorum& operator=(const Quorum&) = delete;
 
   void map_came(const std::string& name, std::shared_ptr<const model::Metadata> map);
   void table_dropped(const model::TableUuid& table);

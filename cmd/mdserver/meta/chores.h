@@ -45,8 +45,6 @@ constexpr size_t kRingsRemovedAtOnce = 500;
 class Chores {
  public:
   explicit Chores(Host& host) : host_(host) {}
-  Chores(const Chores&) = delete;
-  Chores& operator=(const Chores&) = delete;
 
   void tick(TableAgent& agent, TableAgent* group_primary = nullptr);
   void forget(const std::string& table) { tables_.erase(table); }

@@ -5,7 +5,6 @@
 namespace cantle::meta {
 
 ConfigReader::ConfigReader(Host& host, std::string path) : host_(host), path_(std::move(path)) {}
-ConfigReader::~ConfigReader() = default;
 
 void ConfigReader::read(Done done) {
   next_.push_back(std::move(done));

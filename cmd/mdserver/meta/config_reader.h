@@ -28,9 +28,6 @@ class ConfigReader {
   using Asked = std::optional<base::Instant>;
 
   ConfigReader(Host& host, std::string path);
-  ~ConfigReader();
-  ConfigReader(const ConfigReader&) = delete;
-  ConfigReader& operator=(const ConfigReader&) = delete;
 
   void read(Done done);
   void on_read(std::function<void(const proto::ConfigAnswer&, Asked)> fn) { on_read_ = std::move(fn); }

@@ -14,8 +14,6 @@ FetchJob::FetchJob(Host& host, std::string table, model::TableUuid uuid, wire::N
   if (base != nullptr && base->map) base_ = *base;
 }
 
-FetchJob::~FetchJob() = default;
-
 const std::string* FetchJob::lookup(const wire::NodeHash& hash) {
   if (const auto it = fetched_.find(hash); it != fetched_.end()) return it->second.get();
   auto& slot = here_[hash];

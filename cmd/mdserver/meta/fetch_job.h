@@ -26,9 +26,6 @@ class FetchJob {
   using Done = std::function<void(base::Result<FetchedFile>)>;
   FetchJob(Host& host, std::string table, model::TableUuid uuid, wire::NodeHash root, std::vector<model::ServerId> from,
            const wire::MetadataFile* base, Done done);
-  ~FetchJob();
-  FetchJob(const FetchJob&) = delete;
-  FetchJob& operator=(const FetchJob&) = delete;
   void start() { step(); }
 
  private:

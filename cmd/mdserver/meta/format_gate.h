@@ -23,8 +23,6 @@ class FormatGate {
   using Done = std::function<void(base::Status)>;
 
   FormatGate(coord::Session& session, coord::Layout layout, coord::Timers& timers);
-  FormatGate(const FormatGate&) = delete;
-  FormatGate& operator=(const FormatGate&) = delete;
 
   // Starts following the servers. `on_format` gets the content of /format after each read.
   void start(std::function<void(const coord::Format&)> on_format);

@@ -25,8 +25,6 @@ constexpr base::Duration kTaskGrace = std::chrono::milliseconds(200);
 class MoveRunner {
  public:
   MoveRunner(Host& host, TableAgent& agent) : host_(host), agent_(agent) {}
-  MoveRunner(const MoveRunner&) = delete;
-  MoveRunner& operator=(const MoveRunner&) = delete;
 
   // Call every kAgentTick. Notifications between two ticks share one round.
   void tick();

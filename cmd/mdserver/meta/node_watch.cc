@@ -9,7 +9,6 @@ namespace cantle::meta {
 
 NodeWatch::NodeWatch(coord::Session& session, coord::Layout layout, coord::Timers& timers)
     : session_(session), layout_(std::move(layout)), timers_(timers) {}
-NodeWatch::~NodeWatch() = default;
 
 void NodeWatch::start() { poll(); }
 

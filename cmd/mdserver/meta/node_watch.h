@@ -27,9 +27,6 @@ constexpr base::Duration kNodesPoll = std::chrono::seconds(2);
 class NodeWatch {
  public:
   NodeWatch(coord::Session& session, coord::Layout layout, coord::Timers& timers);
-  ~NodeWatch();
-  NodeWatch(const NodeWatch&) = delete;
-  NodeWatch& operator=(const NodeWatch&) = delete;
 
   void start();
   void refresh(std::function<void(bool read)> done);

@@ -26,8 +26,6 @@ base::Result<ObservedBy> await_observed(io::Task& task, Host& host, const std::s
 OpRunner::OpRunner(Host& host, TableAgent& agent, model::AttemptId attempt, proto::OpKind kind)
     : host_(host), agent_(agent), attempt_(attempt), kind_(kind), driver_(proto::make_driver(kind, attempt)) {}
 
-OpRunner::~OpRunner() = default;
-
 void OpRunner::start() {
   phase_ = Phase::taking;
   session_ = host_.session().session_id();

@@ -29,9 +29,6 @@ base::Result<ObservedBy> await_observed(io::Task& task, Host& host, const std::s
 class OpRunner {
  public:
   OpRunner(Host& host, TableAgent& agent, model::AttemptId attempt, proto::OpKind kind);
-  ~OpRunner();
-  OpRunner(const OpRunner&) = delete;
-  OpRunner& operator=(const OpRunner&) = delete;
 
   void start();
   void tick();

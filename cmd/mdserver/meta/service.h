@@ -38,8 +38,6 @@ class Service {
 
   explicit Service(Host& host);
   ~Service();
-  Service(const Service&) = delete;
-  Service& operator=(const Service&) = delete;
 
   void start();
   void on_event(coord::Event event);

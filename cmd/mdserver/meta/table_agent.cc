@@ -14,8 +14,6 @@ TableAgent::TableAgent(Host& host, std::string name)
     if (table.name == name_) replica(uuid);
 }
 
-TableAgent::~TableAgent() = default;
-
 // Machines are not stepped from inside their own effects: what an effect brings back at once waits here.
 void TableAgent::act(std::function<void()> fn) {
   todo_.push_back(std::move(fn));

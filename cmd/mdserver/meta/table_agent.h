@@ -49,9 +49,6 @@ class TableAgent {
   using Done = std::function<void(base::Result<T>)>;
 
   TableAgent(Host& host, std::string name);
-  ~TableAgent();
-  TableAgent(const TableAgent&) = delete;
-  TableAgent& operator=(const TableAgent&) = delete;
 
   void change(const model::MdChange& request, Done<model::MdChangeReply> done);
   void store(const model::MdStore& request, Done<model::MdStoreReply> done);

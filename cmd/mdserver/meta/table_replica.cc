@@ -31,8 +31,6 @@ TableReplica::TableReplica(Host& host, model::TableUuid uuid, std::string name)
   feed(std::move(opened));
 }
 
-TableReplica::~TableReplica() = default;
-
 void TableReplica::feed(Input input) {
   inputs_.push_back(std::move(input));
   if (pumping_) return;

@@ -29,9 +29,6 @@ class TableReplica {
   using StoreDone = std::function<void(base::Status)>;
 
   TableReplica(Host& host, model::TableUuid uuid, std::string name);
-  ~TableReplica();
-  TableReplica(const TableReplica&) = delete;
-  TableReplica& operator=(const TableReplica&) = delete;
 
   const model::TableUuid& uuid() const { return uuid_; }
   const std::string& name() const { return name_; }

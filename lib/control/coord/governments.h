@@ -48,8 +48,6 @@ class Governments {
 
   Governments(Session& session, Layout layout) : session_(session), layout_(std::move(layout)) {}
   ~Governments() { lifetime_.end(); }
-  Governments(const Governments&) = delete;
-  Governments& operator=(const Governments&) = delete;
 
   // Nothing: there is no such node. cancelled: it was asked for again before it was this one's turn.
   void read(const std::string& d, model::Region region, Done<std::optional<Read>> done);

@@ -53,8 +53,6 @@ class Multis {
 
   Multis(Session& session, std::string ring) : session_(session), ring_(std::move(ring)) {}
   ~Multis() { lifetime_.end(); }
-  Multis(const Multis&) = delete;
-  Multis& operator=(const Multis&) = delete;
 
   void add(Change change);
   bool idle() const { return !out_; }
