@@ -5,7 +5,7 @@
 #include "lib/client/await.h"
 #include "lib/client/marker.h"
 #include "lib/common/base/backoff.h"
-#include "lib/common/daemon/period.h"
+#include "lib/common/daemon/duration.h"
 #include "lib/common/model/messages/methods.h"
 #include "lib/common/wire/codec.h"
 

@@ -24,8 +24,8 @@ base::Result<std::optional<uint64_t>> parse_ttl_flag(const CommonFlags& flags) {
 RecordPrinter::RecordPrinter(Tool& tool, std::vector<std::string> columns, bool show_ttl)
     : tool_(tool),
       show_ttl_(show_ttl),
-      plain_(tool.flags().format, columns),
-      with_expiry_(tool.flags().format, with_expiry_columns(std::move(columns), show_ttl)) {}
+      plain_(tool.flags().format, columns, /*in_blocks=*/true),
+      with_expiry_(tool.flags().format, with_expiry_columns(std::move(columns), show_ttl), /*in_blocks=*/true) {}
 
 void RecordPrinter::row(std::vector<daemon::Cell> cells, std::optional<uint64_t> expires_ms) {
   if (!show_ttl_ && (!expires_ms || tool_.flags().format != daemon::Format::json)) return plain_.row(std::move(cells));

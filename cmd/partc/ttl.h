@@ -21,7 +21,7 @@ class RecordPrinter {
  private:
   Tool& tool_;
   bool show_ttl_;
-  daemon::StreamingPrinter plain_, with_expiry_;
+  daemon::Printer plain_, with_expiry_;
 };
 
 }  // namespace cantle::partc

@@ -1,5 +1,5 @@
 // replpush: moves data in bulk from one server to others, and proves what may be dropped.
-#include "cmd/replpush/push_metrics.h"
+#include "cmd/replpush/service.h"
 #include "cmd/replpush/verbs.h"
 #include "lib/common/base/ownership.h"
 #include "lib/common/daemon/access/access_control.h"
@@ -45,6 +45,19 @@ base::Result<Config> config_of(const Flags& flags) {
     return base::fail(base::Code::usage,
                       "--id is required to find the partition server through the coordination service");
   return config;
+}
+
+void collect_metrics(metrics::Scrape& scrape, const Service& service, base::Instant now) {
+  const auto& counters = service.mover().counters();
+  scrape.add("cantle_ready", service.trouble().empty());
+  scrape.add("cantle_push_records_total", counters.records);
+  scrape.add("cantle_push_bytes_total", counters.bytes);
+  scrape.add("cantle_push_snapshots_total", counters.snapshots);
+  scrape.add("cantle_push_failures_total", counters.failures);
+  for (const auto& stream : service.mover().streams(now)) {
+    scrape.add("cantle_push_streams", 1, {stream.target.table});
+    scrape.add("cantle_push_streams_behind", !stream.caught_up, {stream.target.table});
+  }
 }
 
 base::Result<int> serve(Flags& flags) {

@@ -140,17 +140,13 @@ base::Result<int> once(const daemon::GlobalFlags& global, const Config& config, 
   io::Loop loop;
   host::SystemHost host(loop, config.data_dir, config.index_dir);
   Service service(host, config);
-  bool failed = false, stopped = false;
-  base::Error error;
+  bool stopped = false;
+  std::optional<base::Error> failed;
   io::Signal term(loop, SIGTERM, [&] { stopped = true; }), interrupt(loop, SIGINT, [&] { stopped = true; });
-  service.start([] {},
-                [&](base::Error e) {
-                  failed = true;
-                  error = std::move(e);
-                });
-  if (failed && error.code == Code::conflict) return once_beside(flags, limit, json);
+  service.start([] {}, [&](base::Error e) { failed = std::move(e); });
+  if (failed && failed->code == Code::conflict) return once_beside(flags, limit, json);
   loop.run_for(limit, [&] { return failed || stopped || service.all_done(); });
-  if (failed) return base::fail(std::move(error));
+  if (failed) return base::fail(std::move(*failed));
   const bool done = service.all_done();
   const auto status = service.status_line();
   if (!done && !json) {

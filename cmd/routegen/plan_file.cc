@@ -60,17 +60,6 @@ std::string canonical(const Value& v, int depth = 0) {
   return v.IsArray() ? "[" + text + "]" : "{" + text + "}";
 }
 
-std::string digest(std::string_view text) {
-  const auto hash = base::sha256(text);
-  return base::to_hex({reinterpret_cast<const char*>(hash.data()), hash.size()});
-}
-
-void add_names(daemon::Json& j, std::string_view key, const route::ServerIds& servers) {
-  j.key(key).array();
-  for (const auto& id : servers) j.text(id.name);
-  j.end();
-}
-
 void add_server(daemon::Json& j, const route::Server& s) {
   j.member("server", s.id.name).member("state", state_name(s)).member("weight", s.weight);
   j.member("rack", s.rack).member("host", s.host);
@@ -126,7 +115,7 @@ std::string input_hash(const Proposal& p) {
     add_server(j.object(), load.server);
     j.member("live", load.server.live).member("number", load.server.number).end();
   }
-  return digest(j.end().str());
+  return base::sha256_hex(j.end().str());
 }
 
 rapidjson::Document document_of(const Proposal& p) {
@@ -147,8 +136,7 @@ rapidjson::Document document_of(const Proposal& p) {
   j.end().key("changes").array();
   for (const auto& change : p.plan.changes) {
     j.object().member("region", change.region.value);
-    add_names(j, "from", change.from);
-    add_names(j, "to", change.to);
+    j.texts("from", change.from, &model::ServerId::name).texts("to", change.to, &model::ServerId::name);
     if (!change.to_leader.name.empty()) j.member("leader", change.to_leader.name);
     j.end();
   }
@@ -186,7 +174,7 @@ std::string plan_text(const Proposal& proposal, bool one_line) {
       text += compact(m.value) + ",";
     }
   }
-  return text + line + R"("checksum": ")" + digest(canonical(document)) + (one_line ? "\"}" : "\"\n}");
+  return text + line + R"("checksum": ")" + base::sha256_hex(canonical(document)) + (one_line ? "\"}" : "\"\n}");
 }
 
 base::Result<PlanHeader> parse_plan(std::string_view text) {
@@ -209,7 +197,7 @@ base::Result<PlanHeader> parse_plan(std::string_view text) {
   const auto number = [&](const char* name) { return whole_number(field(name)).value_or(0); };
   const auto word = [&](const char* name) { return field(name).IsString() ? string_of(field(name)) : ""; };
   if (field("routegen_plan").IsNull()) return refuse(kInvalid, "not a routegen plan: it has no routegen_plan member");
-  if (number("routegen_plan") <= kPlanFormat && word("checksum") != digest(canonical(document)))
+  if (number("routegen_plan") <= kPlanFormat && word("checksum") != base::sha256_hex(canonical(document)))
     return refuse(kInvalid, "the plan was edited: its checksum does not match");
   if (number("routegen_plan") != kPlanFormat || number("algorithm") < kSingleTableAlgorithm ||
       number("algorithm") > route::kAlgorithm)
@@ -235,12 +223,12 @@ base::Status check_current(const PlanHeader& header, const Proposal& recomputed)
   if (header.input_hash != input_hash(recomputed))
     return refuse(kConflict, "the plan is stale: a server has joined, left, or changed its state, weight or rack");
   auto document = document_of(recomputed);
-  if (header.checksum == digest(canonical(document))) return base::ok();
+  if (header.checksum == base::sha256_hex(canonical(document))) return base::ok();
   document["algorithm"].SetUint(kRacksFirstAlgorithm);
-  if (header.checksum == digest(canonical(document))) return base::ok();
+  if (header.checksum == base::sha256_hex(canonical(document))) return base::ok();
   document["algorithm"].SetUint(kSingleTableAlgorithm);
   document.RemoveMember("background");
-  if (header.checksum != digest(canonical(document)))
+  if (header.checksum != base::sha256_hex(canonical(document)))
     return refuse(base::Code::invalid, "the plan was edited: the same inputs give a different plan");
   return base::ok();
 }

@@ -7,7 +7,7 @@
 #include "lib/common/base/log.h"
 #include "lib/common/daemon/access/token_reload.h"
 #include "lib/common/daemon/await_addresses.h"
-#include "lib/common/daemon/period.h"
+#include "lib/common/daemon/duration.h"
 #include "lib/common/daemon/supervisor.h"
 #include "lib/common/io/held_signal.h"
 #include "lib/common/metrics/endpoint.h"

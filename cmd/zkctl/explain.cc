@@ -35,9 +35,7 @@ class Story {
   int print(daemon::Format format) const {
     if (format == daemon::Format::json) {
       auto j = fields_;
-      j.key("explanation").array();
-      for (const auto& line : lines_) j.text(line);
-      daemon::print_line(j.end().end().str());
+      daemon::print_line(j.texts("explanation", lines_).end().str());
     } else {
       for (const auto& line : lines_) daemon::print_line(line);
     }
@@ -151,8 +149,7 @@ void tell_assignment(Story& story, const model::Metadata& map, const model::Part
 
 base::Status tell_government(Tool& tool, Story& story, const model::Metadata& map, model::Region region) {
   if (map.replication != model::Replication::quorum) return base::ok();
-  TRY_ASSIGN(auto* session, tool.coord());
-  const auto ruling = read_ruling(*session, tool.at(), coord::table_directory(map.name), region);
+  const auto ruling = read_ruling(tool.session(), tool.at(), coord::table_directory(map.name), region);
   for (auto& sentence : in_words(ruling)) story.say(std::move(sentence));
   return base::ok();
 }
@@ -218,21 +215,16 @@ void tell_what_it_makes(Story& story, const model::Partition& p, const proto::Wo
   if (p.merge) tell_target(story, *p.merge, world);
 }
 
-struct Found {
-  MapPtr map;
-  const model::Partition* partition = nullptr;
-};
-
-base::Result<int> tell_partition(Tool& tool, const Found& found, const std::string& about, base::Duration timeout) {
-  const auto& p = *found.partition;
+base::Result<int> tell_partition(Tool& tool, const model::Metadata& map, const model::Partition& p,
+                                 const std::string& about, base::Duration timeout) {
   TRY_ASSIGN(const auto nodes, tool.nodes());
-  TRY_ASSIGN(const auto world, world_of(tool, found.map->name, timeout));
+  TRY_ASSIGN(const auto world, world_of(tool, map.name, timeout));
   const auto* now = world.map->find(p.id);  // the newest map may have ended it meanwhile
   if (!now) return fail(Code::conflict, "partition " + to_string(p.id) + " was just split or merged; retry");
   Story story("partition", to_string(p.id));
   if (!about.empty()) story.say(about);
   story.say("Partition " + to_string(now->id) + " is region " + to_string(now->region) + " of table " +
-            found.map->name + " and holds " + model::key_mapping(*found.map).describe(now->interval) + ".");
+            map.name + " and holds " + model::key_mapping(map).describe(now->interval) + ".");
   const auto partds = ask_partds(tool, nodes, timeout);
   const bool fenced = is_fenced(ask_fences(tool, nodes, partds, timeout), *world.map);
   const auto reach = with_fence(reach_of(tool, *world.map, *now, nodes, partds), fenced);
@@ -297,10 +289,9 @@ base::Result<int> tell_attempt(Tool& tool, const model::AttemptId& attempt, base
 
 // A partition that the map names no more: its region is remembered for as long as the table is there.
 base::Result<std::optional<int>> tell_former(Tool& tool, const model::PartitionId& id) {
-  TRY_ASSIGN(auto* session, tool.coord());
   TRY_ASSIGN(const auto tables, tool.tables());
   for (const auto& t : tables) {
-    TRY_ASSIGN(const auto regions, client::read_children(*session, tool.at().regions(t.distribution)));
+    TRY_ASSIGN(const auto regions, client::read_children(tool.session(), tool.at().regions(t.distribution)));
     for (const auto& [name, text] : regions) {
       const auto node = coord::parse_region(text);
       if (!node || node->partition != id) continue;
@@ -451,13 +442,12 @@ base::Result<int> tell_table(Tool& tool, const std::string& name, base::Duration
 
 // One word: whatever it names.
 base::Result<int> explain_word(Tool& tool, std::string word, base::Duration timeout) {
-  TRY_ASSIGN(auto* session, tool.coord());
   if (word.starts_with("op-") && word.size() == 35) word = word.substr(3);
   if (word.size() == 32) {
     if (const auto id = model::parse_id<model::PartitionId>(word)) {
       TRY_ASSIGN(const auto maps, tool.maps(timeout));
       for (const auto& map : maps) {
-        if (const auto* p = map->find(*id)) return tell_partition(tool, {map, p}, "", timeout);
+        if (const auto* p = map->find(*id)) return tell_partition(tool, *map, *p, "", timeout);
         for (const auto& e : map->ended)
           if (e.id == *id) return tell_ended(tool, *map, e);
       }
@@ -468,7 +458,7 @@ base::Result<int> explain_word(Tool& tool, std::string word, base::Duration time
       return tell_attempt(tool, attempt, timeout);
     }
   }
-  if (const auto task = session->get(tool.at().task(word))) return tell_task(tool, word, *task);
+  if (const auto task = tool.session().get(tool.at().task(word))) return tell_task(tool, word, *task);
   TRY_ASSIGN(const auto nodes, tool.nodes());
   if (const auto it = nodes.find(ServerId{word}); it != nodes.end()) return tell_server(tool, it->second, timeout);
   const auto told = tell_table(tool, word, timeout);
@@ -487,7 +477,7 @@ base::Result<int> explain_in_table(Tool& tool, const std::string& table, const s
   TRY_ASSIGN(const auto named, model::resolve_partition_name(*map, word, model::PartitionShorthand::key));
   const auto hint = named.hint.empty() ? "" : " (" + named.hint + ")";
   const auto heading = named.key ? "Key \"" + base::escape(*named.key) + "\" of table " + table + hint + ":" : "";
-  return tell_partition(tool, {map, named.partition}, heading, timeout);
+  return tell_partition(tool, *map, *named.partition, heading, timeout);
 }
 
 }  // namespace

@@ -17,12 +17,6 @@ bool differ_on(const model::Metadata& primary, const model::Metadata& secondary,
 
 }  // namespace
 
-base::Result<std::unique_ptr<client::Groups>> open_groups(Tool& tool) {
-  TRY_ASSIGN(auto* md, tool.md());
-  TRY_ASSIGN(auto* session, tool.coord());
-  return std::make_unique<client::Groups>(*session, *md);
-}
-
 route::GroupMember member_of(const TableEntry& table) {
   if (!table.config || table.config->dropped) return {"", 0, table.name};
   return route::group_member(table.name, table.config->options);
@@ -72,7 +66,7 @@ base::Result<client::ChangeSpec> option_change(Tool& tool, const std::string& ta
   if (op.value) {
     TRY_ASSIGN(const auto map, tool.map(table, std::chrono::seconds(10)));
     if (route::group_member(*map).group == *op.value) return spec;
-    TRY_ASSIGN(const auto groups, open_groups(tool));
+    TRY_ASSIGN(const auto groups, tool.open<client::Groups>());
     TRY_ASSIGN(const auto members, groups->members(*op.value));
     if (!members.empty()) TRY(route::check_fits(*members.front(), *map));
     if (!members.empty() && members.front()->replicas != map->replicas)
@@ -89,12 +83,11 @@ base::Status await_secondaries(Tool& tool, const model::ServerId& server, const 
                                base::Instant deadline, bool progress) {
   TRY_ASSIGN(const auto tables, tool.tables());
   TRY_ASSIGN(auto* md, tool.md());
-  TRY_ASSIGN(auto* session, tool.coord());
   for (const auto& group : list_groups(tables)) {
     if (!only_table.empty() && std::ranges::count(group.second, only_table) == 0) continue;
     const auto remaining = [&]() -> base::Result<std::string> {
       if (tool.interrupted()) return base::fail(base::Code::cancelled, "detached; the moves continue");
-      TRY_ASSIGN(const auto maps, client::Groups(*session, *md).members(group.first));
+      TRY_ASSIGN(const auto maps, client::Groups(tool.session(), *md).members(group.first));
       for (size_t i = 1; i < maps.size(); i++) {
         TRY(route::check_fits(*maps.front(), *maps[i]));
         if (differ_on(*maps.front(), *maps[i], server))
@@ -102,7 +95,7 @@ base::Status await_secondaries(Tool& tool, const model::ServerId& server, const 
       }
       return "";
     };
-    TRY(client::Rebalancer(*session, *md).wait_until(remaining, deadline, progress));
+    TRY(client::Rebalancer(tool.session(), *md).wait_until(remaining, deadline, progress));
   }
   return base::ok();
 }

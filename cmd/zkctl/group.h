@@ -6,8 +6,6 @@
 
 namespace cantle::zkctl {
 
-base::Result<std::unique_ptr<client::Groups>> open_groups(Tool& tool);
-
 // The group is empty for a dropped or damaged table.
 route::GroupMember member_of(const TableEntry& table);
 // The tables of each group, the primary first.

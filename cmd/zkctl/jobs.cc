@@ -72,21 +72,20 @@ void find_table_problem(Overview& o, TableSummary& table) {
 
 // Creates the job, or gives it the problem. An error that the job reported itself says more, and is kept.
 base::Status store_job(Tool& tool, const model::Job& job) {
-  TRY_ASSIGN(auto* session, tool.coord());
   const auto directory = coord::jobs_path(tool.at()), path = directory + "/" + job.name;
-  const auto node = session->get(path);
+  const auto node = tool.session().get(path);
   if (node) {
     auto stored = coord::parse_job(job.name, node->value);
     if (job.problem.empty() || !stored.problem.empty()) return base::ok();
     stored.problem = job.problem;
-    TRY(session->set(path, coord::job_text(stored), node->stat.version));
+    TRY(tool.session().set(path, coord::job_text(stored), node->stat.version));
     return base::ok();
   }
   if (node.error().code != base::Code::not_found) return base::fail(node.error());
-  if (!session->exists(directory)) TRY(session->create(directory, ""));
-  TRY_ASSIGN(const auto names, session->children(directory));
+  if (!tool.session().exists(directory)) TRY(tool.session().create(directory, ""));
+  TRY_ASSIGN(const auto names, tool.session().children(directory));
   if (names.size() >= model::kJobsMax) return base::fail(coord::too_many_jobs());
-  TRY(session->create(path, coord::job_text(job)));
+  TRY(tool.session().create(path, coord::job_text(job)));
   return base::ok();
 }
 
@@ -111,12 +110,11 @@ base::Status record_job(Tool& tool, const std::string& argument, bool failed) {
 }  // namespace
 
 base::Result<std::vector<model::Job>> read_jobs(Tool& tool) {
-  TRY_ASSIGN(auto* session, tool.coord(true));
   const auto directory = coord::jobs_path(tool.at());
-  TRY_ASSIGN(const auto names, session->children_or_none(directory));
+  TRY_ASSIGN(const auto names, tool.session().children_or_none(directory));
   std::vector<model::Job> all;
   for (const auto& name : names) {
-    const auto node = session->get(directory + "/" + name);
+    const auto node = tool.session().get(directory + "/" + name);
     if (!node && node.error().code != base::Code::not_found) return base::fail(node.error());
     if (node) all.push_back(coord::parse_job(name, node->value));
   }
@@ -148,7 +146,6 @@ base::Result<int> jobs(Tool& tool, const JobsFlags& flags) {
     return daemon::kExitDone;
   }
   if (flags.remove.empty()) {
-    TRY(tool.coord(true));
     TRY(tool.cluster());
     TRY_ASSIGN(const auto all, read_jobs(tool));
     print_jobs(all, tool.loop().wall_ms(), tool.format(), "");

@@ -35,7 +35,7 @@ struct AllFlags {
   SetFlags set;
   TableCreateFlags create;
   TableFlags show;
-  TableChangeFlags table_set;
+  TableSetFlags table_set;
   TableDropFlags drop;
   undrop::UndropFlags undrop;
   WaitFlags wait;
@@ -45,10 +45,9 @@ struct AllFlags {
   NodeDrainFlags drain;
   NodeSetFlags node_set;
   NodeReplaceFlags replace;
-  QuorumShowFlags quorum_show;
-  RecoverPlanFlags recover_plan;
+  QuorumFlags quorum;
   RecoverApplyFlags recover_apply;
-  MdFlags join, leave;
+  MdFlags md;
   StatusFlags status;
   JobsFlags jobs;
   StorageFlags storage;
@@ -148,10 +147,10 @@ void add_table_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   show->footer("example: zkctl table show orders --json");
 
   auto* set = verbs.add(table, "set", "Set a table option or the replica count", f.table_set, zkctl::table_change);
-  set->add_option("name", f.table_set.set.name, "Table")->required();
-  set->add_option("option", f.table_set.set.option, "Option name, as listed by zkctl table show")->required();
-  set->add_option("value", f.table_set.set.value, "Value");
-  set->add_flag("--default", f.table_set.set.fallback, "Reset the option to its default");
+  set->add_option("name", f.table_set.name, "Table")->required();
+  set->add_option("option", f.table_set.option, "Option name, as listed by zkctl table show")->required();
+  set->add_option("value", f.table_set.value, "Value");
+  set->add_flag("--default", f.table_set.fallback, "Reset the option to its default");
   set->add_flag("--no-wait,--detach", f.table_set.no_wait, "replicas: return once the change is committed");
   set->add_flag("--progress", f.table_set.progress, "replicas: show progress even if stderr is not a terminal");
   set->add_option("--timeout", f.table_set.timeout, "How long to wait (default 15s; 24h for replicas)");
@@ -242,25 +241,25 @@ void add_node_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
 void add_quorum_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   auto* quorum = app.add_subcommand("quorum", "Partitions of quorum tables: show, recover");
   quorum->require_subcommand(1);
-  const auto about = [](cli::App* sub, std::string& table, std::string& partition, std::vector<std::string>& reports) {
-    sub->add_option("table", table, "Table")->required();
-    sub->add_option("partition", partition, "Partition ID, #REGION, or a key in the partition")->required();
-    sub->add_option("--report", reports, "File with partd report output for a stopped server; repeatable");
+  const auto about = [&f](cli::App* sub) {
+    sub->add_option("table", f.quorum.table, "Table")->required();
+    sub->add_option("partition", f.quorum.partition, "Partition ID, #REGION, or a key in the partition")->required();
+    sub->add_option("--report", f.quorum.reports, "File with partd report output for a stopped server; repeatable");
   };
-  auto* show = verbs.add(quorum, "show", "Show each replica's log position and whether it can vote", f.quorum_show,
+  auto* show = verbs.add(quorum, "show", "Show each replica's log position and whether it can vote", f.quorum,
                          zkctl::quorum_show);
-  about(show, f.quorum_show.table, f.quorum_show.partition, f.quorum_show.reports);
-  add_timeout(show, f.quorum_show.timeout);
+  about(show);
+  add_timeout(show, f.quorum.timeout);
   show->footer("example: zkctl quorum show orders '#1'");
 
   auto* recover = quorum->add_subcommand("recover", "Recover from the permanent loss of a majority: plan, apply");
   recover->require_subcommand(1);
   auto* plan = verbs.add(recover, "plan", "Print a recovery plan to stdout and report what would be lost",
-                         f.recover_plan, zkctl::recover_plan);
-  about(plan, f.recover_plan.table, f.recover_plan.partition, f.recover_plan.reports);
-  plan->add_option("--stay", f.recover_plan.stay,
+                         f.quorum, zkctl::recover_plan);
+  about(plan);
+  plan->add_option("--stay", f.quorum.stay,
                    "Voters after recovery, such as p1,p4; default: all eligible servers");
-  add_timeout(plan, f.recover_plan.timeout);
+  add_timeout(plan, f.quorum.timeout);
   plan->footer("example: zkctl quorum recover plan orders '#1' --stay p1 >FILE");
   auto* apply =
       verbs.add(recover, "apply", "Apply a plan if nothing has changed; if already applied, wait for it to finish",
@@ -277,17 +276,15 @@ void add_md_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   verbs.add(md, "list", "List the metadata servers and their tables", f.none, zkctl::md_list)
       ->footer("example: zkctl md list");
 
-  auto* join = verbs.add(md, "join", "Add a metadata server to a table", f.join, zkctl::md_join);
-  join->add_option("table", f.join.table, "Table")->required();
-  join->add_option("server", f.join.server, "Metadata server to add")->required();
-  add_timeout(join, f.join.timeout);
+  auto* join = verbs.add(md, "join", "Add a metadata server to a table", f.md, zkctl::md_join);
   join->footer("example: zkctl md join orders m4");
 
-  auto* leave = verbs.add(md, "leave", "Remove a metadata server from a table", f.leave, zkctl::md_leave);
-  leave->add_option("table", f.leave.table, "Table")->required();
-  leave->add_option("server", f.leave.server, "Metadata server to remove, live or down")->required();
-  add_timeout(leave, f.leave.timeout);
+  auto* leave = verbs.add(md, "leave", "Remove a metadata server from a table", f.md, zkctl::md_leave);
   leave->footer("example: zkctl md leave orders m1");
+  for (auto* sub : {join, leave}) sub->add_option("table", f.md.table, "Table")->required();
+  join->add_option("server", f.md.server, "Metadata server to add")->required();
+  leave->add_option("server", f.md.server, "Metadata server to remove, live or down")->required();
+  for (auto* sub : {join, leave}) add_timeout(sub, f.md.timeout);
 }
 
 void add_rebuild_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {

@@ -24,12 +24,6 @@ using model::ServerId;
 
 constexpr size_t kRackNameMax = 255;
 
-base::Result<std::unique_ptr<Rebalancer>> open_rebalancer(Tool& tool) {
-  TRY_ASSIGN(auto* md, tool.md());
-  TRY_ASSIGN(auto* session, tool.coord());
-  return std::make_unique<Rebalancer>(*session, *md);
-}
-
 base::Result<route::Server> partition_server(Rebalancer& cluster, const std::string& id) {
   TRY_ASSIGN(const auto servers, cluster.servers());
   for (const auto& s : servers)
@@ -176,16 +170,10 @@ class Evacuation {
       info.dead = true;
       info.timed_out = false;
     }));
-    const auto waits_for_it = [&](const model::EndedPartition& e) {
-      return std::any_of(e.parent_assignments.begin(), e.parent_assignments.end(),
-                         [&](const auto& a) { return a.server == id_; });
-    };
     TRY_ASSIGN(const auto maps, cluster_.maps());
     for (const auto& map : maps)
-      if (std::any_of(map->ended.begin(), map->ended.end(), waits_for_it))
-        TRY(cluster_.commit(map->name, {model::ops::RemoveDead{id_}}));
-    TRY_ASSIGN(auto* session, tool_.coord());
-    return session->settled_remove(tool_.at().info(id_), coord::kAnyVersion);
+      if (ended_waits_for(*map, id_)) TRY(cluster_.commit(map->name, {model::ops::RemoveDead{id_}}));
+    return tool_.session().settled_remove(tool_.at().info(id_), coord::kAnyVersion);
   }
 
   Tool& tool_;
@@ -200,17 +188,17 @@ class Evacuation {
 }  // namespace
 
 base::Result<int> node_drain(Tool& tool, const NodeDrainFlags& flags) {
-  TRY_ASSIGN(const auto cluster, open_rebalancer(tool));
+  TRY_ASSIGN(const auto cluster, tool.open<Rebalancer>());
   return Evacuation(tool, *cluster, flags).run(false);
 }
 
 base::Result<int> node_remove(Tool& tool, const NodeDrainFlags& flags) {
-  TRY_ASSIGN(const auto cluster, open_rebalancer(tool));
+  TRY_ASSIGN(const auto cluster, tool.open<Rebalancer>());
   return Evacuation(tool, *cluster, flags).run(true);
 }
 
 base::Result<int> node_undrain(Tool& tool, const NodeFlags& flags) {
-  TRY_ASSIGN(const auto cluster, open_rebalancer(tool));
+  TRY_ASSIGN(const auto cluster, tool.open<Rebalancer>());
   TRY_ASSIGN(const auto server, partition_server(*cluster, flags.id));
   if (server.dead && !server.live)
     return fail(Code::conflict, flags.id + " is marked dead and is down; start it first");
@@ -226,7 +214,7 @@ base::Result<int> node_undrain(Tool& tool, const NodeFlags& flags) {
 }
 
 base::Result<int> node_reserve(Tool& tool, const NodeFlags& flags) {
-  TRY_ASSIGN(const auto cluster, open_rebalancer(tool));
+  TRY_ASSIGN(const auto cluster, tool.open<Rebalancer>());
   TRY_ASSIGN(const auto server, partition_server(*cluster, flags.id));
   if (!server.live) return fail(Code::conflict, flags.id + " is down; start it first");
   TRY_ASSIGN(const auto maps, cluster->maps());
@@ -251,7 +239,7 @@ base::Result<int> node_set(Tool& tool, const NodeSetFlags& flags) {
     return fail(Code::usage,
                 "a rack name must be printable text of at most " + std::to_string(kRackNameMax) + " bytes");
   }
-  TRY_ASSIGN(const auto cluster, open_rebalancer(tool));
+  TRY_ASSIGN(const auto cluster, tool.open<Rebalancer>());
   TRY(partition_server(*cluster, flags.id));
   TRY(cluster->edit_server({flags.id}, [&](coord::NodeInfo& info) {
     (is_weight ? info.weight_set : info.rack_set) = !flags.fallback;
@@ -269,19 +257,17 @@ base::Result<int> node_set(Tool& tool, const NodeSetFlags& flags) {
   return daemon::kExitDone;
 }
 
-base::Result<int> table_change(Tool& tool, const TableChangeFlags& flags) {
-  auto set = flags.set;
-  if (set.option != "replicas") {
+base::Result<int> table_change(Tool& tool, const TableSetFlags& flags) {
+  if (flags.option != "replicas") {
     if (flags.no_wait || flags.progress) return fail(Code::usage, "--no-wait and --progress apply only to replicas");
-    if (!flags.timeout.empty()) set.timeout = flags.timeout;
-    return table_set(tool, set);
+    return table_set(tool, flags);
   }
-  if (set.fallback) return fail(Code::usage, "replicas needs a number, not --default");
-  TRY_ASSIGN(const auto replicas, positive_number("replicas", set.value, model::kReplicasMax));
+  if (flags.fallback) return fail(Code::usage, "replicas needs a number, not --default");
+  TRY_ASSIGN(const auto replicas, positive_number("replicas", flags.value, model::kReplicasMax));
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout.empty() ? "24h" : flags.timeout));
-  TRY_ASSIGN(const auto cluster, open_rebalancer(tool));
-  TRY_ASSIGN(const auto groups, open_groups(tool));
-  TRY_ASSIGN(const auto map, groups->primary(set.name));
+  TRY_ASSIGN(const auto cluster, tool.open<Rebalancer>());
+  TRY_ASSIGN(const auto groups, tool.open<client::Groups>());
+  TRY_ASSIGN(const auto map, groups->primary(flags.name));
   TRY(groups->check_replicas(*map, replicas));
   auto txnseq = map->txnseq;
   if (replicas != map->replicas) {
@@ -292,14 +278,14 @@ base::Result<int> table_change(Tool& tool, const TableChangeFlags& flags) {
                                                   {.replicas = replicas, .background = load.background(map->table)}));
     TRY_ASSIGN(txnseq, cluster->commit(map->name, {next.goals}));
   } else if (replicas < client::kReplicasDefault) {
-    TRY_ASSIGN(auto* session, tool.coord());
-    TRY(client::write_replica_choice(*session, tool.at(), map->name, client::ReplicaChoice::chosen));
+    TRY(client::write_replica_choice(tool.session(), tool.at(), map->name, client::ReplicaChoice::chosen));
   }
   if (!flags.no_wait)
-    TRY(cluster->wait_until([&] { return cluster->remaining(set.name); }, tool.loop().refresh_now() + timeout,
+    TRY(cluster->wait_until([&] { return cluster->remaining(flags.name); }, tool.loop().refresh_now() + timeout,
                             flags.progress));
-  daemon::print_object(tool.format(),
-                       {{"table", set.name}, {"option", set.option}, {"value", set.value}, {"txnseq", txnseq.value}});
+  daemon::print_object(
+      tool.format(),
+      {{"table", flags.name}, {"option", flags.option}, {"value", flags.value}, {"txnseq", txnseq.value}});
   return daemon::kExitDone;
 }
 

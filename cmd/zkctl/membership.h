@@ -13,12 +13,6 @@ struct NodeSetFlags {
   std::string id, property, value;
   bool fallback = false;
 };
-// Only the replica count uses the added flags. The default timeout depends on the option.
-struct TableChangeFlags {
-  TableSetFlags set;
-  std::string timeout;
-  bool no_wait = false, progress = false;
-};
 
 base::Result<int> node_drain(Tool& tool, const NodeDrainFlags& flags);
 base::Result<int> node_remove(Tool& tool, const NodeDrainFlags& flags);
@@ -26,6 +20,6 @@ base::Result<int> node_undrain(Tool& tool, const NodeFlags& flags);
 base::Result<int> node_reserve(Tool& tool, const NodeFlags& flags);
 base::Result<int> node_set(Tool& tool, const NodeSetFlags& flags);
 // `table set`: changes the replica count, or passes any other option to table_set.
-base::Result<int> table_change(Tool& tool, const TableChangeFlags& flags);
+base::Result<int> table_change(Tool& tool, const TableSetFlags& flags);
 
 }  // namespace cantle::zkctl

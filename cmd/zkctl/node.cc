@@ -135,9 +135,8 @@ base::Result<int> node_show(Tool& tool, const NodeFlags& flags) {
 
 base::Result<int> arrivals(Tool& tool, const NoFlags&) {
   TRY(tool.cluster());
-  TRY_ASSIGN(auto* session, tool.coord());
-  TRY(session->sync("/"));
-  TRY_ASSIGN(const auto events, client::read_children(*session, tool.at().arrivals()));
+  TRY(tool.session().sync("/"));
+  TRY_ASSIGN(const auto events, client::read_children(tool.session(), tool.at().arrivals()));
   const bool json = tool.format() == daemon::Format::json;  // for programs: milliseconds, as everywhere
   daemon::Printer out(tool.format(),
                       {"number", "event", "server", "rack", "weight", json ? "at_ms" : "at", "instance"});
@@ -198,13 +197,18 @@ base::Result<int> md_list(Tool& tool, const NoFlags&) {
 
 namespace {
 
-base::Result<int> print_members(Tool& tool, const std::string& table,
-                                const base::Result<model::MdMembersReply>& reply) {
-  if (!reply) return fail(reply.error());
-  daemon::print_object(
-      tool.format(),
-      {{"table", table}, {"metadata_servers", join(reply->metadata_servers)}, {"txnseq", reply->txnseq.value}});
+int print_members(Tool& tool, const std::string& table, const std::vector<ServerId>& servers, model::TxnSeq txnseq) {
+  daemon::print_object(tool.format(),
+                       {{"table", table}, {"metadata_servers", join(servers)}, {"txnseq", txnseq.value}});
   return daemon::kExitDone;
+}
+
+base::Result<int> change_members(Tool& tool, const MdFlags& flags, base::Duration timeout, auto method) {
+  TRY_ASSIGN(auto* md, tool.md());
+  const auto ask = [&](auto done) { (md->*method)(flags.table, ServerId{flags.server}, timeout, std::move(done)); };
+  TRY_ASSIGN(const auto reply,
+             client::wait_for<model::MdMembersReply>(tool.loop(), timeout + std::chrono::seconds(1), ask));
+  return print_members(tool, flags.table, reply.metadata_servers, reply.txnseq);
 }
 
 }  // namespace
@@ -212,12 +216,7 @@ base::Result<int> print_members(Tool& tool, const std::string& table,
 base::Result<int> md_join(Tool& tool, const MdFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY(tool.table(flags.table));
-  TRY_ASSIGN(auto* md, tool.md());
-  return print_members(
-      tool, flags.table,
-      client::wait_for<model::MdMembersReply>(tool.loop(), timeout + std::chrono::seconds(1), [&](auto done) {
-        md->join(flags.table, ServerId{flags.server}, timeout, std::move(done));
-      }));
+  return change_members(tool, flags, timeout, &client::MdClient::join);
 }
 
 base::Result<int> md_leave(Tool& tool, const MdFlags& flags) {
@@ -239,14 +238,9 @@ base::Result<int> md_leave(Tool& tool, const MdFlags& flags) {
   const size_t live = registered();
   if (model::is_member(*table.config, leaver) && !nodes[leaver].live() && live > 0 && 2 * live < members.size()) {
     TRY_ASSIGN(const auto config, recovery::remove_map_servers(tool, flags.table, {leaver}));
-    return print_members(tool, flags.table, model::MdMembersReply{config.metadata_servers, config.metadata_txnseq});
+    return print_members(tool, flags.table, config.metadata_servers, config.metadata_txnseq);
   }
-  TRY_ASSIGN(auto* md, tool.md());
-  return print_members(
-      tool, flags.table,
-      client::wait_for<model::MdMembersReply>(tool.loop(), timeout + std::chrono::seconds(1), [&](auto done) {
-        md->leave(flags.table, ServerId{flags.server}, timeout, std::move(done));
-      }));
+  return change_members(tool, flags, timeout, &client::MdClient::leave);
 }
 
 }  // namespace cantle::zkctl

@@ -91,4 +91,23 @@ base::Result<Overview> collect_overview(Tool& tool, base::Duration timeout);
 const char* table_state(const TableSummary& t);
 const char* server_state(const Overview& o, const NodeEntry& node);
 
+// A gateway that has reported to a partition server; see lib/gateway/status_reporter.h.
+struct GatewayEntry {
+  std::string host, program, address;
+  auto operator<=>(const GatewayEntry&) const = default;  // NOLINT(modernize-use-nullptr): false positive
+};
+
+inline std::set<GatewayEntry> list_gateways(const Overview& o) {
+  std::set<GatewayEntry> gateways;
+  for (const auto& [id, reply] : o.processes) {
+    if (!reply) continue;
+    for (const auto& report : reply->gateways) {
+      const size_t space = report.name.find(' ');
+      gateways.insert(
+          {report.host, report.name.substr(0, space), space == std::string::npos ? "" : report.name.substr(space + 1)});
+    }
+  }
+  return gateways;
+}
+
 }  // namespace cantle::zkctl

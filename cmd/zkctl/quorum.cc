@@ -69,15 +69,14 @@ struct Seen {
 };
 
 base::Status see_government(Tool& tool, Seen& seen) {
-  TRY_ASSIGN(auto* session, tool.coord());
-  TRY(session->sync(tool.at().root()));
+  TRY(tool.session().sync(tool.at().root()));
   const auto& region = seen.view.region;
-  TRY_ASSIGN(const auto node, session->get(tool.at().government(seen.distribution, region)));
+  TRY_ASSIGN(const auto node, tool.session().get(tool.at().government(seen.distribution, region)));
   auto government = coord::parse_government(node.value);
   if (!government) return fail(std::move(government).error().wrap("reading the leader record (run zkctl fsck)"));
   seen.view.government = std::move(*government);
   seen.view.version = node.stat.version;
-  const auto note = session->get(tool.at().recovered(seen.distribution, region));
+  const auto note = tool.session().get(tool.at().recovered(seen.distribution, region));
   if (!note && note.error().code != Code::not_found) return fail(note.error());
   if (!note) return base::ok();
   seen.recovered_version = note->stat.version;
@@ -204,9 +203,7 @@ void show_json(const Seen& seen, const proto::RecoveryState& state) {
         .member("promised", c.report.promised.value)
         .member("whole", c.report.whole)
         .end();
-  j.end().key("missing").array();
-  for (const auto& s : state.missing) j.text(s.name);
-  j.end().key("recovered");
+  j.end().texts("missing", state.missing, &ServerId::name).key("recovered");
   if (seen.recovered)
     j.object()
         .member("plan", to_string(seen.recovered->plan))
@@ -248,7 +245,7 @@ void show_table(Tool& tool, const Seen& seen, const proto::RecoveryState& state)
 
 }  // namespace
 
-base::Result<int> quorum_show(Tool& tool, const QuorumShowFlags& flags) {
+base::Result<int> quorum_show(Tool& tool, const QuorumFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto seen, see(tool, flags.table, flags.partition, flags.reports, timeout));
   const auto state = proto::assess(seen.view);
@@ -261,7 +258,7 @@ base::Result<int> quorum_show(Tool& tool, const QuorumShowFlags& flags) {
 
 // --- plan ------------------------------------------------------------------------------------------
 
-base::Result<int> recover_plan(Tool& tool, const RecoverPlanFlags& flags) {
+base::Result<int> recover_plan(Tool& tool, const QuorumFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(const auto stay, parse_servers(flags.stay));
   TRY_ASSIGN(const auto seen, see(tool, flags.table, flags.partition, flags.reports, timeout));
@@ -271,9 +268,8 @@ base::Result<int> recover_plan(Tool& tool, const RecoverPlanFlags& flags) {
   if (tool.format() == daemon::Format::json) {
     daemon::Json j;
     j.object().member("plan", to_string(plan.id)).member("loss", coord::loss_name(plan.loss.kind));
-    j.member("lsn", plan.loss.end.lsn.value).member("epoch", plan.epoch.value).key("says").array();
-    for (const auto& s : sentences) j.text(s);
-    daemon::print_line(j.end().member("text", text).end().str());
+    j.member("lsn", plan.loss.end.lsn.value).member("epoch", plan.epoch.value).texts("says", sentences);
+    daemon::print_line(j.member("text", text).end().str());
     return daemon::kExitDone;
   }
   for (const auto& s : sentences) text += "# " + s + "\n";
@@ -302,8 +298,7 @@ base::Status swap_government(Tool& tool, const model::RecoveryPlan& plan, const 
                                 coord::government_text(proto::government_of(plan)), plan.version});
   ops.emplace_back(coord::OpCreate{tool.at().ring_prefix(seen.distribution), coord::ring_line(plan.region),
                                    coord::CreateMode::persistent_sequential});
-  TRY_ASSIGN(auto* session, tool.coord());
-  auto done = session->settled_multi(std::move(ops), 0);
+  auto done = tool.session().settled_multi(std::move(ops), 0);
   if (done) return base::ok();
   auto error = std::move(done).error();
   if (error.code == Code::conflict || error.code == Code::exists || error.code == Code::not_found)
@@ -369,9 +364,8 @@ base::Result<proto::RecoveryView> read_logs(Tool& tool, const model::Metadata& m
 }
 
 base::Result<model::Timeline> start_recovery_timeline(Tool& tool, const model::Metadata& map, model::Epoch highest) {
-  TRY_ASSIGN(auto* session, tool.coord());
-  TRY_ASSIGN(auto* md, tool.md());
-  TRY_ASSIGN(const auto next, client::Timelines(*session, *md, kTimelineTimeout).start(map, {highest.value}));
+  TRY_ASSIGN(const auto timelines, tool.open<client::Timelines>(kTimelineTimeout));
+  TRY_ASSIGN(const auto next, timelines->start(map, {highest.value}));
   return timeline_of(*next);
 }
 

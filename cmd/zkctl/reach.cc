@@ -68,9 +68,7 @@ bool voters_joined(Tool& tool, const model::Metadata& map, const model::Partitio
   for (const auto& other : status.replicas)
     if (other.state == "joined") joined.insert(other.server);
   if (joined.size() >= model::majority(slots)) return true;
-  const auto session = tool.coord();
-  if (!session) return false;
-  const auto node = (*session)->get(tool.at().government(coord::table_directory(map.name), p.region));
+  const auto node = tool.session().get(tool.at().government(coord::table_directory(map.name), p.region));
   if (!node) return false;
   const auto record = coord::parse_government(node->value);
   return record && model::majority_of(record->voters, [&](const auto& voter) { return joined.contains(voter.server); });
@@ -125,6 +123,11 @@ const model::StatusPartition* copy_of(const Partds& partds, const model::Partiti
     for (const auto& held : t.partitions)
       if (held.id == p.id && held.assignment == a.id) return &held;
   return nullptr;
+}
+
+std::optional<uint64_t> status_count(const model::StatusReply& status, std::string_view name) {
+  const auto it = std::ranges::find(status.counts, name, &model::StatusCount::name);
+  return it == status.counts.end() ? std::nullopt : std::optional(it->value);
 }
 
 bool has_problem(const model::StatusReply& status, std::string_view kind) {
@@ -187,7 +190,8 @@ Reach reach_of(Tool& tool, const model::Metadata& map, const model::Partition& p
   return reach;
 }
 
-std::string level_words(const std::optional<Level>& highest) {
+// "at no level", "at one", "at one and majority", "at every level".
+static std::string level_words(const std::optional<Level>& highest) {
   if (!highest) return "at no level";
   return *highest == Level::all ? "at every level" : *highest == Level::majority ? "at one and majority" : "at one";
 }

@@ -24,6 +24,7 @@ Partds ask_again(Tool& tool, const Nodes& nodes, const Partds& earlier, const mo
                  base::Duration timeout);
 // What a server says of this tenure; null: it did not answer, or does not hold it.
 const model::StatusPartition* copy_of(const Partds& partds, const model::Partition& p, const model::Assignment& a);
+std::optional<uint64_t> status_count(const model::StatusReply& status, std::string_view name);
 bool has_problem(const model::StatusReply& status, std::string_view kind);
 // The only cause of `read_only` that also stops writes to quorum tables.
 bool out_of_space(const model::StatusReply& status);
@@ -46,8 +47,6 @@ struct Reach {
 Reach reach_of(Tool& tool, const model::Metadata& map, const model::Partition& p, const Nodes& nodes,
                const Partds& partds);
 
-// "at no level", "at one", "at one and majority", "at every level".
-std::string level_words(const std::optional<model::Level>& highest);
 std::string in_words(const Reach& reach);
 // Empty, or that nobody pushes what this server has, and for how long.
 std::string pusher_trouble(const model::StatusReply& status);

@@ -301,11 +301,7 @@ base::Status forget_in_tables(Tool& tool, const ServerId& dead, base::Duration t
   for (const auto& t : tables) {
     if (!t.config || t.config->dropped) continue;
     TRY_ASSIGN(const auto map, tool.map(t.name, timeout));
-    const bool waited_for = std::any_of(map->ended.begin(), map->ended.end(), [&](const auto& e) {
-      return std::any_of(e.parent_assignments.begin(), e.parent_assignments.end(),
-                         [&](const auto& a) { return a.server == dead; });
-    });
-    if (!waited_for) continue;
+    if (!ended_waits_for(*map, dead)) continue;
     const auto reply = tool.change({t.name, {model::ops::RemoveDead{dead}}}, timeout);
     if (!reply && reply.error().code != Code::conflict)
       return fail(reply.error());  // conflict: it still holds something
@@ -370,9 +366,8 @@ base::Result<int> cancel(Tool& tool, const NodeReplaceFlags& flags, base::Durati
 
 // Replaces a mark set by routegen watch, which would clear its own when the server returns.
 base::Status mark_dead(Tool& tool, const ServerId& id) {
-  TRY_ASSIGN(auto* md, tool.md());
-  TRY_ASSIGN(auto* session, tool.coord());
-  const auto marked = client::Rebalancer(*session, *md).edit_server(id, [](coord::NodeInfo& info) {
+  TRY_ASSIGN(const auto cluster, tool.open<client::Rebalancer>());
+  const auto marked = cluster->edit_server(id, [](coord::NodeInfo& info) {
     info.dead = true;
     info.timed_out = false;
   });

@@ -10,12 +10,11 @@ namespace cantle::zkctl {
 using base::Code;
 
 base::Result<StaleNodes> stale_nodes(Tool& tool, const std::map<model::ServerId, NodeEntry>& nodes) {
-  TRY_ASSIGN(auto* session, tool.coord());
   StaleNodes stale;
   for (const auto& [id, n] : nodes) {
     if (n.live() || !n.info || n.info->number.value == 0) continue;
     const auto path = coord::marker_path(tool.at(), n.info->number);
-    const auto node = session->get(path);
+    const auto node = tool.session().get(path);
     if (!node && node.error().code == Code::not_found) continue;
     if (!node) return base::fail(node.error());
     if (const auto marker = coord::parse_marker(node->value); marker && !marker->waiting.empty())
@@ -62,8 +61,7 @@ base::Result<int> node_accept(Tool& tool, const NodeAcceptFlags& flags) {
     return base::fail(
         daemon::unsafe("partitions held only by " + join(servers) + " lose all writes made since the copies were taken",
                        "--accept-loss"));
-  TRY_ASSIGN(auto* session, tool.coord());
-  TRY(session->multi(std::move(ops)));
+  TRY(tool.session().multi(std::move(ops)));
   // The tables cannot be marked, because their servers have yet to start.
   for (const auto& table : tool.tables().value_or(std::vector<TableEntry>()))
     if (table.config && !table.config->dropped &&

@@ -7,11 +7,11 @@
 #include "cmd/zkctl/fences.h"
 #include "cmd/zkctl/hosts/failover_links.h"
 #include "cmd/zkctl/hosts/few_replicas.h"
-#include "cmd/zkctl/hosts/gateways.h"
 #include "cmd/zkctl/hosts/host_groups.h"
 #include "cmd/zkctl/hosts/idle_servers.h"
 #include "cmd/zkctl/hosts/tolerance.h"
 #include "cmd/zkctl/jobs.h"
+#include "cmd/zkctl/overview.h"
 #include "cmd/zkctl/page/status_page.h"
 #include "cmd/zkctl/poll.h"
 #include "cmd/zkctl/problems.h"
@@ -58,10 +58,9 @@ void look_at_partitions(Tool& tool, TableSummary& t, const Nodes& nodes, const P
 // During a move, only the leader record says which replicas vote.
 base::Status read_voters(Tool& tool, TableSummary& t) {
   if (t.map->replication != model::Replication::quorum) return base::ok();
-  TRY_ASSIGN(auto* session, tool.coord());
   for (const auto& p : t.map->partitions) {
     if (p.moves.empty()) continue;
-    const auto node = session->get(tool.at().government(t.entry.distribution, p.region));
+    const auto node = tool.session().get(tool.at().government(t.entry.distribution, p.region));
     if (!node && node.error().code != base::Code::not_found) return base::fail(node.error());
     if (const auto record = coord::parse_government(node ? node->value : ""))
       for (const auto& voter : record->voters) t.voters[p.id].push_back(voter.server);
@@ -70,27 +69,24 @@ base::Status read_voters(Tool& tool, TableSummary& t) {
 }
 
 base::Result<hosts::Ensemble> read_ensemble(Tool& tool) {
-  TRY_ASSIGN(auto* session, tool.coord());
-  const auto config = session->get(hosts::kEnsembleConfigPath);
+  const auto config = tool.session().get(hosts::kEnsembleConfigPath);
   if (!config && config.error().code == base::Code::unavailable) return base::fail(config.error());
   return hosts::find_ensemble(tool.flags().coord, config ? config->value : "");
 }
 
 // routegen watch records in the value of the tasks directory that it has run.
 base::Result<bool> routegen_stopped(Tool& tool) {
-  TRY_ASSIGN(auto* session, tool.coord());
-  const auto tasks = session->get(tool.at().tasks());
+  const auto tasks = tool.session().get(tool.at().tasks());
   if (!tasks && tasks.error().code != base::Code::not_found) return base::fail(tasks.error());
   if (!tasks || coord::Lines::parse(tasks->value).get("expected") != kRoutegenTask) return false;
-  const auto task = session->exists(tool.at().task(kRoutegenTask));
+  const auto task = tool.session().exists(tool.at().task(kRoutegenTask));
   if (!task && task.error().code != base::Code::not_found) return base::fail(task.error());
   return !task;
 }
 
 base::Status find_skipped_hosts(Tool& tool, Overview& o) {
   if (o.ensemble.servers.empty()) return base::ok();
-  TRY_ASSIGN(auto* session, tool.coord());
-  const auto record = session->get(tool.at().root() + "/" + deploy::kSiteRecordPath);
+  const auto record = tool.session().get(tool.at().root() + "/" + deploy::kSiteRecordPath);
   if (!record) return record.error().code == base::Code::not_found ? base::ok() : base::fail(record.error());
   for (const auto& host : split_list(coord::Lines::parse(record->value).get(deploy::kSkippedKey)))
     o.problems.push_back({"host-skipped", "", "",
@@ -229,11 +225,8 @@ void add_hosts(daemon::Json& j, const Overview& o) {
   for (const auto& [rack, obstacle] : o.tolerance.racks)
     j.object().member("rack", rack).member("may_fail", obstacle.empty()).member("limit", obstacle).end();
   j.end().key("hosts").array();
-  for (const auto& [name, host] : summarize_hosts(o)) {
-    j.object().member("host", name).member("state", host.state()).key("processes").array();
-    for (const auto& process : host.processes) j.text(process);
-    j.end().end();
-  }
+  for (const auto& [name, host] : summarize_hosts(o))
+    j.object().member("host", name).member("state", host.state()).texts("processes", host.processes).end();
   j.end().key("zookeeper").array();
   for (const auto& server : o.ensemble.servers)
     j.object().member("address", to_string(server.address)).member("mode", server.mode).end();
@@ -290,11 +283,7 @@ daemon::Json& add_problem(daemon::Json& j, const Problem& p) {
 
 void add_causes(daemon::Json& j, const Overview& o) {
   for (const auto& [host, causes] : group_problems(o))
-    for (const auto& cause : causes) {
-      add_problem(j.object(), cause.problem).key("tables").array();
-      for (const auto& table : cause.tables) j.text(table);
-      j.end().end();
-    }
+    for (const auto& cause : causes) add_problem(j.object(), cause.problem).texts("tables", cause.tables).end();
 }
 
 void print_json(const Overview& o, const std::string& cluster, const std::vector<Problem>& advice) {
@@ -304,9 +293,7 @@ void print_json(const Overview& o, const std::string& cluster, const std::vector
       .member("uuid", to_string(o.format.cluster))
       .member("healthy", o.problems.empty());
   add_hosts(j, o);
-  j.key("problems").array();
-  for (const auto& p : o.problems) j.text(p.text);
-  j.end().key("findings").array();
+  j.texts("problems", o.problems, &Problem::text).key("findings").array();
   for (const auto& p : o.problems) add_problem(j.object(), p).end();
   add_causes(j.end().key("causes").array(), o);
   j.end().key("advice").array();

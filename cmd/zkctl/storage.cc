@@ -112,8 +112,7 @@ class StorageCommand {
   StorageCommand(Tool& tool, base::Instant deadline) : tool_(tool), deadline_(deadline) {}
 
   base::Status add_dropped(const std::string& selected) {
-    TRY_ASSIGN(auto* session, tool_.coord());
-    TRY_ASSIGN(const auto values, client::read_children(*session, tool_.at().dropped()));
+    TRY_ASSIGN(const auto values, client::read_children(tool_.session(), tool_.at().dropped()));
     for (const auto& [id, text] : values) {
       const auto uuid = model::parse_id<model::TableUuid>(id);
       const auto table = coord::parse_dropped(text);
@@ -134,14 +133,13 @@ class StorageCommand {
 };
 
 base::Status raise_cluster_format(Tool& tool) {
-  TRY_ASSIGN(auto* session, tool.coord());
   TRY_ASSIGN(const auto cluster, tool.cluster());
   TRY(coord::check_can_join(cluster));
   if (cluster.format == model::kFormatMax) return base::ok();
   const auto raised = std::make_shared<std::optional<base::Status>>();
-  coord::raise_format(session->session(), tool.at(), model::kFormatMax, coord::check_format,
+  coord::raise_format(tool.session().session(), tool.at(), model::kFormatMax, coord::check_format,
                       [raised](base::Status status) { raised->emplace(std::move(status)); });
-  if (!session->wait(kStorageCallTimeout, [&] { return raised->has_value(); }))
+  if (!tool.loop().run_for(kStorageCallTimeout, [&] { return raised->has_value(); }))
     return fail(Code::unavailable, "the coordination service does not answer");
   return **raised;
 }

@@ -7,16 +7,17 @@
 #include "cmd/zkctl/await_drop.h"
 #include "cmd/zkctl/create/defaults.h"
 #include "cmd/zkctl/group.h"
+#include "cmd/zkctl/reach.h"
 #include "cmd/zkctl/redis_upgrade.h"
 #include "cmd/zkctl/txn_drain.h"
 #include "cmd/zkctl/undrop/command.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/common/base/log.h"
 #include "lib/common/base/printable.h"
+#include "lib/common/daemon/duration.h"
 #include "lib/control/cluster/rebalancer.h"
 #include "lib/control/cluster/timelines.h"
 #include "lib/common/daemon/json.h"
-#include "lib/common/daemon/period.h"
 #include "lib/common/daemon/text_input.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/key_mapping.h"
@@ -81,12 +82,6 @@ base::Result<std::string> stored_value(const std::string& option, const std::str
   return std::to_string(*time / std::chrono::seconds(1));
 }
 
-uint64_t free_bytes(const model::StatusReply& status) {
-  for (const auto& count : status.counts)
-    if (count.name == "disk_free_bytes") return count.value;
-  return 0;
-}
-
 }  // namespace
 
 base::Result<std::vector<route::Candidate>> candidates(Tool& tool, base::Duration timeout) {
@@ -109,8 +104,8 @@ base::Result<std::vector<route::Candidate>> candidates(Tool& tool, base::Duratio
       base::log(base::Level::warn, "server-skipped", {{"server", id.name}, {"error", to_string(status.error())}});
       continue;
     }
-    list.push_back({id, info.rack, info.weight, assignments[id], free_bytes(*status), node.host,
-                    node.active->verdict.slow});
+    list.push_back({id, info.rack, info.weight, assignments[id], status_count(*status, "disk_free_bytes").value_or(0),
+                    node.host, node.active->verdict.slow});
   }
   return list;
 }
@@ -183,9 +178,8 @@ base::Result<uint32_t> initial_buckets(Tool& tool, const TableCreateFlags& flags
   const uint64_t per_server = model::number_option(map, model::kBucketsPerServerOption);
   if (per_server == 0) return kBucketsDefault;
   TRY(model::validate_option(model::kBucketsPerServerOption, map.options.at(model::kBucketsPerServerOption)));
-  TRY_ASSIGN(auto* session, tool.coord());
-  TRY_ASSIGN(auto* md, tool.md());
-  TRY_ASSIGN(const auto servers, client::Rebalancer(*session, *md).servers());
+  TRY_ASSIGN(const auto cluster, tool.open<client::Rebalancer>());
+  TRY_ASSIGN(const auto servers, cluster->servers());
   return static_cast<uint32_t>(route::buckets_for(route::count_members(servers), per_server));
 }
 
@@ -283,7 +277,7 @@ base::Result<std::vector<ServerId>> spread_buckets(Tool& tool, model::ops::Creat
 // Adds the partitions of a new table. Returns their live servers.
 base::Result<std::vector<ServerId>> lay_out(Tool& tool, const TableCreateFlags& flags, model::ops::CreateTable& op,
                                             base::Duration timeout) {
-  TRY_ASSIGN(const auto groups, open_groups(tool));
+  TRY_ASSIGN(const auto groups, tool.open<client::Groups>());
   TRY_ASSIGN(const auto members, groups->members(flags.group));
   if (members.empty()) {
     if (flags.grows) add_growth_options(flags, op);
@@ -400,9 +394,8 @@ base::Result<int> create_new(Tool& tool, const TableCreateFlags& flags, bool qui
     daemon::print_object(tool.format(), {{"table", flags.name}, {"servers", join(servers)}});
     return daemon::kExitDone;
   }
-  TRY_ASSIGN(auto* session, tool.coord());
-  TRY_ASSIGN(auto* md, tool.md());
-  TRY(client::Timelines(*session, *md, timeout).prepare_new(op));
+  TRY_ASSIGN(const auto timelines, tool.open<client::Timelines>(timeout));
+  TRY(timelines->prepare_new(op));
   client::ChangeSpec spec{.table = flags.name, .operations = {op}, .metadata_servers = metadata_servers};
   if (op.keyspace == model::Keyspace::hash && op.replication == model::Replication::quorum)
     spec.operations.emplace_back(prefer_first_servers(op));
@@ -547,9 +540,7 @@ std::string metadata_json(const model::Metadata& m, const model::TableConfig& co
       .member("hash", base::to_hex(config.metadata_hash))
       .member("dropped", m.dropped);
   j.member("timeline", model::timeline_of(m).value);
-  j.key("metadata_servers").array();
-  for (const auto& id : config.metadata_servers) j.text(id.name);
-  j.end().key("options").object();
+  j.texts("metadata_servers", config.metadata_servers, &ServerId::name).key("options").object();
   for (const auto& [name, value] : m.options) j.member(name, value);
   j.end().key("partitions").array();
   for (const auto& p : m.partitions) partition_json(j, p);
@@ -647,7 +638,7 @@ base::Result<int> table_show(Tool& tool, const TableFlags& flags) {
 }
 
 base::Result<int> table_set(Tool& tool, const TableSetFlags& flags) {
-  TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
+  TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout.empty() ? "15s" : flags.timeout));
   if (flags.value.empty() != flags.fallback) return fail(Code::usage, "give either a value or --default");
   TRY(tool.table(flags.name));
   model::ops::SetOption op{flags.option, std::nullopt};

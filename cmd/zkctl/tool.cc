@@ -6,7 +6,6 @@
 
 #include "lib/common/base/text.h"
 #include "lib/control/hosts/server_hosts.h"
-#include "lib/common/daemon/descriptor.h"
 #include "lib/common/model/messages/methods.h"
 #include "lib/common/rpc/peer.h"
 #include "lib/common/wire/codec.h"
@@ -108,16 +107,15 @@ base::Result<std::map<ServerId, NodeEntry>> Tool::nodes() {
     e.id = ServerId{name};
     return e;
   };
-  auto& session = cluster_.session();
-  TRY_ASSIGN(const auto actives, client::list_servers(session, at().active(), coord::parse_active));
+  TRY_ASSIGN(const auto actives, client::list_servers(session(), at().active(), coord::parse_active));
   for (const auto& [id, active] : actives) entry(id.name).active = active;
-  TRY_ASSIGN(auto infos, client::list_servers(session, at().infos(), coord::parse_info));
+  TRY_ASSIGN(auto infos, client::list_servers(session(), at().infos(), coord::parse_info));
   const auto located = hosts::locate(infos, actives);
   for (const auto& [id, info] : infos) {
     entry(id.name).info = info;
     entry(id.name).host = located.for_placement(id);
   }
-  TRY_ASSIGN(const auto versions, client::list_servers(session, at().versions(), coord::parse_version));
+  TRY_ASSIGN(const auto versions, client::list_servers(session(), at().versions(), coord::parse_version));
   for (const auto& [id, version] : versions) entry(id.name).version = version;
   return list;
 }
@@ -218,11 +216,6 @@ base::Result<std::vector<ServerId>> parse_servers(const std::string& list) {
     servers.push_back({std::move(name)});
   }
   return servers;
-}
-
-base::Result<std::string> read_value(const std::string& word) {
-  if (word != "-") return word;
-  return daemon::read_fully(STDIN_FILENO, "stdin", coord::kValueMax);
 }
 
 std::string_view name_of(model::PartitionState state) { return coord::region_state_name(coord::region_state(state)); }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -68,6 +69,14 @@ class Tool {
   base::Result<coord::Format> cluster();
   base::Result<client::MdClient*> md();
   base::Result<client::Servers*> servers();
+  // Only after a call that connects has succeeded, such as coord(), cluster(), tables() or nodes().
+  coord::SyncSession& session() { return cluster_.session(); }
+  // Connects, and creates a Rebalancer, Groups or Timelines.
+  template <class Service, class... Arguments>
+  base::Result<std::unique_ptr<Service>> open(Arguments... arguments) {
+    TRY(connect_servers());
+    return std::make_unique<Service>(session(), cluster_.md(), arguments...);
+  }
 
   base::Result<std::vector<TableEntry>> tables();
   base::Result<TableEntry> table(const std::string& name);  // no_such_table
@@ -106,7 +115,6 @@ class Tool {
 
 std::vector<std::string> split_list(const std::string& text);  // "a,b , c"
 base::Result<std::vector<model::ServerId>> parse_servers(const std::string& list);
-base::Result<std::string> read_value(const std::string& word);  // "-": stdin
 std::string_view name_of(model::PartitionState state);
 using model::join;
 

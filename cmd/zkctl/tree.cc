@@ -179,11 +179,8 @@ base::Status print_json(Tool& tool, coord::SyncSession& session, const std::vect
     j.end();
   }
   j.end().key("groups").array();
-  for (const auto& [group, members] : groups) {
-    j.object().member("group", group).member("primary", members.front()).key("tables").array();
-    for (const auto& member : members) j.text(member);
-    j.end().end();
-  }
+  for (const auto& [group, members] : groups)
+    j.object().member("group", group).member("primary", members.front()).texts("tables", members).end();
   j.end().key("tables").array();
   for (const auto& t : tables) {
     j.object().member("table", t.name).member("distribution", t.distribution);
@@ -236,11 +233,10 @@ base::Status print_json(Tool& tool, coord::SyncSession& session, const std::vect
 
 base::Result<int> tree(Tool& tool, const TreeFlags& flags) {
   TRY_ASSIGN(const auto format, tool.cluster());
-  TRY_ASSIGN(auto* session, tool.coord());
-  TRY(session->sync("/"));
+  TRY(tool.session().sync("/"));
   if (flags.raw) {
     daemon::print_line(tool.at().root());
-    TRY(draw_raw(*session, tool.at().root(), "  "));
+    TRY(draw_raw(tool.session(), tool.at().root(), "  "));
     return daemon::kExitDone;
   }
   TRY_ASSIGN(auto tables, tool.tables());
@@ -251,16 +247,16 @@ base::Result<int> tree(Tool& tool, const TreeFlags& flags) {
     if (tables.empty()) return base::fail(base::Code::no_such_table, "table " + flags.table + " does not exist");
   }
   TRY_ASSIGN(const auto nodes, tool.nodes());
-  TRY_ASSIGN(const auto tasks, client::read_children(*session, tool.at().tasks()));
+  TRY_ASSIGN(const auto tasks, client::read_children(tool.session(), tool.at().tasks()));
   if (tool.format() == daemon::Format::json) {
-    TRY(print_json(tool, *session, tables, nodes, tasks, groups));
+    TRY(print_json(tool, tool.session(), tables, nodes, tasks, groups));
     return daemon::kExitDone;
   }
   daemon::print_line(tool.flags().cluster + "  " + to_string(format.cluster));
   draw_nodes(nodes);
   draw_groups(tool, groups);
   daemon::print_line("tables");
-  for (const auto& t : tables) TRY(draw_table(tool, *session, t, flags.all));
+  for (const auto& t : tables) TRY(draw_table(tool, tool.session(), t, flags.all));
   if (!tasks.empty()) daemon::print_line("tasks");
   for (const auto& [name, text] : tasks) {
     const auto task = coord::parse_task(text);

@@ -1,6 +1,7 @@
 // The verbs of zkctl, each a function of the tool and its flags; the exit status or the error.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <string>
@@ -13,6 +14,12 @@ namespace cantle::zkctl {
 
 // The partition servers that can take a new replica now.
 base::Result<std::vector<route::Candidate>> candidates(Tool& tool, base::Duration timeout);
+// Whether a partition that was split or merged stays in the map for this server.
+inline bool ended_waits_for(const model::Metadata& map, const model::ServerId& id) {
+  return std::ranges::any_of(map.ended, [&](const model::EndedPartition& e) {
+    return std::ranges::count(e.parent_assignments, id, &model::Assignment::server) != 0;
+  });
+}
 // Records that the server is permanently lost.
 base::Status mark_dead(Tool& tool, const model::ServerId& id);
 // Fails as unsafe if replacing this server, which is down, could lose writes that a majority acknowledged.
@@ -73,8 +80,8 @@ struct TableFlags {
   std::string name, timeout = "15s";
 };
 struct TableSetFlags {
-  std::string name, option, value, timeout = "15s";
-  bool fallback = false;
+  std::string name, option, value, timeout;  // the default timeout depends on the option
+  bool fallback = false, no_wait = false, progress = false;
 };
 struct TableDropFlags {
   std::string name, timeout = "60s";
@@ -92,11 +99,7 @@ struct NodeReplaceFlags {
   std::string from, to, table, timeout = "10m";
   bool dry_run = false, detach = false, progress = false, force = false, cancel = false, accept_loss = false;
 };
-struct QuorumShowFlags {
-  std::string table, partition, timeout = "5s";
-  std::vector<std::string> reports;
-};
-struct RecoverPlanFlags {
+struct QuorumFlags {
   std::string table, partition, stay, timeout = "5s";
   std::vector<std::string> reports;
 };
@@ -134,8 +137,8 @@ base::Result<int> node_show(Tool& tool, const NodeFlags& flags);
 base::Result<int> node_dead(Tool& tool, const NodeDeadFlags& flags);
 base::Result<int> node_replace(Tool& tool, const NodeReplaceFlags& flags);
 
-base::Result<int> quorum_show(Tool& tool, const QuorumShowFlags& flags);
-base::Result<int> recover_plan(Tool& tool, const RecoverPlanFlags& flags);
+base::Result<int> quorum_show(Tool& tool, const QuorumFlags& flags);
+base::Result<int> recover_plan(Tool& tool, const QuorumFlags& flags);
 base::Result<int> recover_apply(Tool& tool, const RecoverApplyFlags& flags);
 
 base::Result<int> md_list(Tool& tool, const NoFlags& flags);

@@ -66,8 +66,7 @@ base::Result<std::vector<OpEntry>> all_operations(Tool& tool, base::Duration tim
 
 base::Result<std::vector<OpEntry>> operations_in(Tool& tool, const std::vector<MapPtr>& maps) {
   std::vector<OpEntry> all;
-  TRY_ASSIGN(auto* session, tool.coord());
-  TRY_ASSIGN(const auto tasks, client::read_children(*session, tool.at().tasks()));
+  TRY_ASSIGN(const auto tasks, client::read_children(tool.session(), tool.at().tasks()));
   for (const auto& map : maps) {
     for (auto& op : operations_of(*map)) {
       const auto task = tasks.find("op-" + to_string(op.attempt));
@@ -81,8 +80,7 @@ base::Result<std::vector<OpEntry>> operations_in(Tool& tool, const std::vector<M
 
 base::Result<proto::World> world_of(Tool& tool, const std::string& table, base::Duration timeout) {
   TRY_ASSIGN(const auto entry, tool.table(table));
-  TRY_ASSIGN(auto* session, tool.coord());
-  return client::read_world(*session, tool.at(), entry.distribution, [&] { return tool.map(table, timeout); });
+  return client::read_world(tool.session(), tool.at(), entry.distribution, [&] { return tool.map(table, timeout); });
 }
 
 namespace {

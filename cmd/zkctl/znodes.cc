@@ -1,11 +1,14 @@
 // init, ls, cat, set: the znodes as they are.
 
+#include <unistd.h>
+
 #include "cmd/zkctl/rebuild/tree_writer.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/log.h"
 #include "lib/common/coord/path.h"
 #include "lib/common/coord/settle.h"
+#include "lib/common/daemon/descriptor.h"
 #include "lib/common/daemon/json.h"
 
 namespace cantle::zkctl {
@@ -63,12 +66,11 @@ daemon::Cell owner_cell(uint64_t owner) {
 
 base::Result<int> ls(Tool& tool, const PathFlags& flags) {
   TRY_ASSIGN(const auto path, path_of(tool, flags.path));
-  TRY_ASSIGN(auto* session, tool.coord());
-  TRY(session->sync("/"));
-  TRY_ASSIGN(const auto names, session->children(path));
+  TRY(tool.session().sync("/"));
+  TRY_ASSIGN(const auto names, tool.session().children(path));
   daemon::Printer out(tool.format(), {"name", "bytes", "version", "changes", "owner"});
   for (const auto& name : names) {
-    const auto node = session->get(coord::join_path(path, name));
+    const auto node = tool.session().get(coord::join_path(path, name));
     if (!node) continue;  // gone meanwhile
     out.row(
         {name, node->value.size(), node->stat.version, node->stat.cversion, owner_cell(node->stat.ephemeral_owner)});
@@ -80,9 +82,8 @@ base::Result<int> cat(Tool& tool, const PathFlags& flags) {
   const bool bare = flags.path.find('/') == std::string::npos;
   if (bare && tool.cluster() && tool.table(flags.path)) return cat_metadata(tool, flags.path);
   TRY_ASSIGN(const auto path, path_of(tool, flags.path));
-  TRY_ASSIGN(auto* session, tool.coord());
-  TRY(session->sync("/"));
-  TRY_ASSIGN(const auto node, session->get(path));
+  TRY(tool.session().sync("/"));
+  TRY_ASSIGN(const auto node, tool.session().get(path));
   if (tool.format() == daemon::Format::json) {
     daemon::Json j;
     j.object().member("path", path).bytes("value", node.value).member("version", node.stat.version);
@@ -111,22 +112,22 @@ bool is_owned(const coord::Layout& at, const std::string& path) {
 
 base::Result<int> set(Tool& tool, const SetFlags& flags) {
   TRY_ASSIGN(const auto path, path_of(tool, flags.path));
-  TRY_ASSIGN(const auto value, read_value(flags.value));
+  TRY_ASSIGN(const auto value,
+             flags.value == "-" ? daemon::read_fully(STDIN_FILENO, "stdin", coord::kValueMax) : flags.value);
   if (is_owned(tool.at(), path) && !flags.force)
     return fail(
         daemon::unsafe(path + " is managed by the servers; a manual change may conflict with their state", "--force"));
-  TRY_ASSIGN(auto* session, tool.coord());
-  TRY(session->sync("/"));
-  const auto before = session->exists(path);
+  TRY(tool.session().sync("/"));
+  const auto before = tool.session().exists(path);
   if (!before && before.error().code != Code::not_found) return fail(before.error());
   if (!before && !flags.create) return fail(Code::not_found, "no znode " + path + "; pass --create to create it");
   if (!before) {
-    TRY(session->settled_create(path, value));
+    TRY(tool.session().settled_create(path, value));
     return daemon::kExitDone;
   }
   // At the version that was read, unless one is given: never over somebody's newer value.
-  TRY_ASSIGN(const auto stat,
-             session->settled_set(path, value, flags.version == coord::kAnyVersion ? before->version : flags.version));
+  const auto version = flags.version == coord::kAnyVersion ? before->version : flags.version;
+  TRY_ASSIGN(const auto stat, tool.session().settled_set(path, value, version));
   daemon::print_object(tool.format(), {{"path", path}, {"version", stat.version}});
   return daemon::kExitDone;
 }

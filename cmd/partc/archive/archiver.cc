@@ -9,7 +9,7 @@
 #include "cmd/partc/backup/table_backup.h"
 #include "cmd/partc/backup/time_text.h"
 #include "lib/common/base/backoff.h"
-#include "lib/common/daemon/period.h"
+#include "lib/common/daemon/duration.h"
 #include "lib/common/io/loop.h"
 
 namespace cantle::backup {

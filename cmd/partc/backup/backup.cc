@@ -6,7 +6,7 @@
 #include "cmd/partc/backup/meter.h"
 #include "cmd/partc/backup/table_backup.h"
 #include "cmd/partc/backup/time_text.h"
-#include "lib/common/daemon/period.h"
+#include "lib/common/daemon/duration.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/model/restore_marker.h"
 #include "lib/control/cluster/rebalancer.h"

@@ -17,13 +17,9 @@ using storage::Descriptor;
 using storage::file_reader;
 using storage::file_writer;
 using storage::is_damage;
-using storage::lock_directory;
 using storage::lock_file;
 using storage::make_directory;
-using storage::open_descriptor;
 using storage::open_scratch_file;
-using storage::read_file;
-using storage::remove_file;
 using storage::StoragePtr;
 
 // For the DIR and --timeout arguments. It does not access the storage yet.

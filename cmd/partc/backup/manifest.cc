@@ -15,10 +15,7 @@
 namespace cantle::backup {
 namespace {
 
-std::string checksum_line(std::string_view text) {
-  const auto sum = base::sha256(text);
-  return "sha256: " + base::to_hex(std::string(sum.begin(), sum.end())) + "\n";
-}
+std::string checksum_line(std::string_view text) { return "sha256: " + base::sha256_hex(text) + "\n"; }
 
 auto unsupported(const std::string& what) {
   return base::fail(base::Code::invalid, what + " is not supported by this version; use a newer partc");

@@ -8,12 +8,6 @@
 
 namespace cantle::backup {
 
-base::Result<SegmentReader> open_segment(const std::string& path) {
-  TRY_ASSIGN(const auto fd, open_descriptor(path, O_RDONLY));
-  TRY_ASSIGN(const auto file, storage::file_object(fd, path));
-  return SegmentReader::open(path, file.read, file.size);
-}
-
 base::Status write_segment(const std::string& path, Cut& cut) {
   const std::filesystem::path file(path);
   return write_segment(*storage::open_local(file.has_parent_path() ? file.parent_path() : "."), file.filename(), cut);

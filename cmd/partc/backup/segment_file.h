@@ -17,7 +17,6 @@ struct Cut {
   base::Instant taken{};           // the instant on this host's steady clock
 };
 
-base::Result<SegmentReader> open_segment(const std::string& path);
 // Replaces the file atomically, and sets the sizes and checksums in the segment.
 base::Status write_segment(const std::string& path, Cut& cut);
 base::Status write_segment(storage::Storage& folder, const std::string& name, Cut& cut);

@@ -50,7 +50,8 @@ bool MirrorDirectory::exists() const { return may_exist(state_path()); }
 base::Status MirrorDirectory::load() {
   if (!exists())
     return base::fail(base::Code::not_found, "no mirror in " + path_ + "; start one with partc mirror run --from URL");
-  TRY_ASSIGN(const auto text, backup::read_file(state_path(), kStateBytesMax));
+  TRY_ASSIGN(const auto file, storage::file_object(state_path()));
+  TRY_ASSIGN(const auto text, file.read(0, std::min<uint64_t>(file.size, kStateBytesMax)));
   auto state = parse_state(text);
   if (!state) return base::fail(std::move(state).error().wrap(state_path()));
   state_ = std::move(*state);
@@ -69,7 +70,8 @@ std::string MirrorDirectory::segment_path(size_t from_site) const {
 
 base::Result<std::optional<backup::SegmentReader>> MirrorDirectory::segment(size_t from_site) const {
   if (!may_exist(segment_path(from_site))) return std::nullopt;
-  TRY_ASSIGN(auto reader, backup::open_segment(segment_path(from_site)));
+  TRY_ASSIGN(const auto file, storage::file_object(segment_path(from_site)));
+  TRY_ASSIGN(auto reader, backup::SegmentReader::open(segment_path(from_site), file.read, file.size));
   return reader;
 }
 

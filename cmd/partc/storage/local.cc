@@ -5,7 +5,6 @@
 
 #include <cerrno>
 
-#include "cmd/partc/storage/faults.h"
 #include "cmd/partc/storage/storage.h"
 #include "lib/common/daemon/output_file.h"
 

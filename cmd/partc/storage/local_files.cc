@@ -89,12 +89,6 @@ base::Result<Object> file_object(const std::string& path) {
   return base::fail(base::errno_error("cannot open " + path, errno));
 }
 
-base::Result<std::string> read_file(const std::string& path, size_t limit) {
-  TRY_ASSIGN(const auto fd, open_descriptor(path, O_RDONLY));
-  TRY_ASSIGN(const auto file, file_object(fd, path));
-  return file.read(0, std::min(file.size, limit));
-}
-
 base::Status remove_file(const std::string& path) {
   if (::unlink(path.c_str()) == 0 || errno == ENOENT) return base::ok();
   return base::fail(base::errno_error("cannot remove " + path, errno));

@@ -35,8 +35,6 @@ WriteAt file_writer(int fd, const std::string& path);
 base::Result<Object> file_object(const Descriptor& fd, const std::string& path);
 // not_found: the file does not exist.
 base::Result<Object> file_object(const std::string& path);
-// At most `limit` bytes.
-base::Result<std::string> read_file(const std::string& path, size_t limit);
 // A missing file is no error.
 base::Status remove_file(const std::string& path);
 

@@ -7,12 +7,15 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "cmd/partc/storage/local_files.h"
+#include "lib/common/base/result.h"
 #include "lib/common/base/time.h"
 
 namespace cantle::io {
@@ -104,5 +107,9 @@ struct RemoteOptions {
 StoragePtr open_local(const std::string& path);
 // `path` is REMOTE:PATH.
 StoragePtr open_remote(const std::string& path, const RemoteOptions& options);
+
+// Lets tests fail the calls of local storage.
+// Called before "put", "get", "list" and "delete", and with "stored" after a put took effect. An error fails the call.
+inline std::function<base::Status(std::string_view call, const std::string& path)> fault_hook;
 
 }  // namespace cantle::storage

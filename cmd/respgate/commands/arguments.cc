@@ -1,5 +1,6 @@
 #include "cmd/respgate/commands/arguments.h"
 
+#include <absl/strings/ascii.h>
 #include <algorithm>
 #include <cmath>
 
@@ -10,8 +11,6 @@ namespace cantle::respgate {
 namespace {
 
 constexpr size_t kPatternMax = 1024;
-
-char lower_char(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
 
 // Consumes the pattern's first element, which is not a star, and reports whether it matches `c`.
 bool take_match(std::string_view& pattern, char c) {
@@ -44,14 +43,10 @@ bool take_match(std::string_view& pattern, char c) {
 
 }  // namespace
 
-std::string lower(std::string_view text) {
-  std::string out(text);
-  std::ranges::transform(out, out.begin(), lower_char);
-  return out;
-}
+std::string lower(std::string_view text) { return absl::AsciiStrToLower({text.data(), text.size()}); }
 
 bool is_word(std::string_view arg, std::string_view lower_case_word) {
-  return std::ranges::equal(arg, lower_case_word, {}, lower_char);
+  return std::ranges::equal(arg, lower_case_word, {}, absl::ascii_tolower);
 }
 
 bool glob_matches(std::string_view pattern, std::string_view text) {

@@ -1,8 +1,8 @@
 // Dispatch of subcommands, with HELP and the errors of Redis.
 #pragma once
 
+#include <absl/strings/ascii.h>
 #include <algorithm>
-#include <cctype>
 
 #include "cmd/respgate/commands/arguments.h"
 
@@ -25,8 +25,7 @@ Outcome dispatch_subcommand(const SubcommandRow<Handler> (&rows)[kCount], const 
     return row.handler(context...);
   }
   if (!is_word(args[1], "help")) {
-    auto name = args[0];
-    std::ranges::transform(name, name.begin(), [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
+    const auto name = absl::AsciiStrToUpper(args[0]);
     return refuse("unknown subcommand '" + args[1].substr(0, 128) + "'. Try " + name + " HELP.");
   }
   if (args.size() > 2) return wrong_arity();

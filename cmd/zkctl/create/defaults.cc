@@ -61,11 +61,10 @@ void add_growth_options(const TableCreateFlags& flags, model::ops::CreateTable& 
 }
 
 void record_replica_choice(Tool& tool, const TableCreateFlags& flags, const model::ops::CreateTable& op) {
-  const auto session = tool.coord();
-  if (!session || op.replicas >= client::kReplicasDefault) return;
+  if (op.replicas >= client::kReplicasDefault) return;
   const bool chosen = flags.has_replicas || !flags.servers.empty();
   // If this fails, zkctl status still reports the table once the cluster has grown.
-  (void)client::write_replica_choice(**session, tool.at(), op.name,
+  (void)client::write_replica_choice(tool.session(), tool.at(), op.name,
                                      chosen ? client::ReplicaChoice::chosen : client::ReplicaChoice::automatic);
 }
 

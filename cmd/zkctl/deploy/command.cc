@@ -14,6 +14,7 @@
 #include "cmd/zkctl/deploy/survey.h"
 #include "cmd/zkctl/setup/history.h"
 #include "cmd/zkctl/setup/host_files.h"
+#include "lib/common/base/bytes.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/daemon/duration.h"
 #include "lib/common/daemon/interrupt.h"
@@ -251,7 +252,7 @@ base::Result<std::string> lease_owner(const Site& site) {
   TRY_ASSIGN(const auto directory, site.absolute_path());
   TRY_ASSIGN(const auto name, daemon::read_text("/proc/sys/kernel/hostname", 256));
   const auto machine = daemon::read_text("/etc/machine-id", 256).value_or("");
-  return content_hash(machine).substr(0, 16) + " " +
+  return base::sha256_hex(machine).substr(0, 16) + " " +
          base::printable(directory + " on " + name.substr(0, name.find('\n')));
 }
 

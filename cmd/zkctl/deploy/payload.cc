@@ -70,7 +70,7 @@ base::Status read_package(Payload& payload, const std::string& path) {
   if (const size_t at = control.output.find(kSizeField); at != std::string::npos)
     payload.package_mib = std::strtoul(&control.output[at + kSizeField.size()], nullptr, 10) / 1024 + 1;
   payload.package_architecture = fields.second;
-  payload.package_hash = content_hash(payload.package);
+  payload.package_hash = base::sha256_hex(payload.package);
   return base::ok();
 }
 
@@ -82,11 +82,6 @@ void add_zookeeper_files(const State& state, const HostState& host, Payload::Fil
 }
 
 }  // namespace
-
-std::string content_hash(std::string_view bytes) {
-  const auto hash = base::sha256(bytes);
-  return base::to_hex(std::string(hash.begin(), hash.end()));
-}
 
 base::Result<Payload> Payload::load(const Site& site, const std::string& package_path) {
   Payload payload;

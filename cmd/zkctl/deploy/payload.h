@@ -9,8 +9,6 @@
 
 namespace cantle::deploy {
 
-std::string content_hash(std::string_view bytes);  // as sha256sum prints it
-
 constexpr const char* kPlanCopyFile = "site.plan";  // on each host, for recovering a lost directory
 
 struct Payload {

@@ -12,6 +12,7 @@
 #include "cmd/zkctl/deploy/logic/storage.h"
 #include "cmd/zkctl/setup/ensemble.h"
 #include "cmd/zkctl/setup/instances.h"
+#include "lib/common/base/bytes.h"
 #include "lib/common/daemon/text_input.h"
 #include "lib/common/model/series.h"
 
@@ -199,7 +200,7 @@ void find_leaving(const Remote& remote, const setup::Plan& plan, State& state) {
 void compare_files(const Payload& payload, const State& state, HostState& host) {
   const auto files = payload.files_for(host.number, state);
   for (const auto& [name, text] : files)
-    if (!host.facts.has("file", content_hash(text) + " " + name)) host.changed_files.insert(name);
+    if (!host.facts.has("file", base::sha256_hex(text) + " " + name)) host.changed_files.insert(name);
   if (!payload.host_files.contains(host.number)) return;
   for (const auto& name : host.facts.all("managed")) {
     const auto unit = name.substr(0, name.rfind(setup::kDropInSuffix));

@@ -10,11 +10,10 @@ using model::ServerId;
 
 base::Status Fsck::check_cluster() {
   TRY_ASSIGN(format_, tool_.cluster());
-  TRY_ASSIGN(auto* session, tool_.coord());
-  TRY(session->sync("/"));
+  TRY(tool_.session().sync("/"));
   for (const auto& path : tool_.at().skeleton()) {
     checked_++;
-    const auto there = session->exists(path);
+    const auto there = tool_.session().exists(path);
     if (!there && there.error().code != Code::not_found) return base::fail(there.error());
     if (!there) found(path, "is missing; create it with zkctl init");
   }
@@ -23,22 +22,20 @@ base::Status Fsck::check_cluster() {
 }
 
 base::Status Fsck::check_unknown(const std::string& directory, const std::set<std::string>& known) {
-  TRY_ASSIGN(auto* session, tool_.coord());
-  TRY_ASSIGN(const auto names, session->children_or_none(directory));
+  TRY_ASSIGN(const auto names, tool_.session().children_or_none(directory));
   for (const auto& name : names)
     if (!known.contains(name)) found(coord::join_path(directory, name), "is not known to this version");
   return base::ok();
 }
 
 base::Status Fsck::check_nodes() {
-  TRY_ASSIGN(auto* session, tool_.coord());
   const auto& at = tool_.at();
   const auto each = [&](const std::string& directory, bool ephemeral, auto parse) -> base::Status {
-    TRY_ASSIGN(const auto names, session->children_or_none(directory));
+    TRY_ASSIGN(const auto names, tool_.session().children_or_none(directory));
     for (const auto& name : names) {
       checked_++;
       const auto path = coord::join_path(directory, name);
-      const auto node = session->get(path);
+      const auto node = tool_.session().get(path);
       if (!node && node.error().code == Code::not_found) continue;
       if (!node) return base::fail(node.error());
       if (!model::validate_server_id(name)) found(path, "is not a valid server name");
@@ -52,7 +49,7 @@ base::Status Fsck::check_nodes() {
   TRY(each(at.versions(), true, coord::parse_version));
   TRY(each(at.infos(), false, coord::parse_info));
 
-  TRY_ASSIGN(const auto events, client::read_children(*session, at.arrivals()));
+  TRY_ASSIGN(const auto events, client::read_children(tool_.session(), at.arrivals()));
   std::map<uint32_t, coord::Arrival> arrived;
   for (const auto& [name, text] : events) {
     checked_++;
@@ -82,12 +79,11 @@ base::Status Fsck::check_nodes() {
 }
 
 base::Status Fsck::check_tasks() {
-  TRY_ASSIGN(auto* session, tool_.coord());
-  TRY_ASSIGN(const auto names, session->children_or_none(tool_.at().tasks()));
+  TRY_ASSIGN(const auto names, tool_.session().children_or_none(tool_.at().tasks()));
   for (const auto& name : names) {
     checked_++;
     const auto path = tool_.at().task(name);
-    const auto node = session->get(path);
+    const auto node = tool_.session().get(path);
     if (!node) continue;
     if (node->stat.ephemeral_owner == 0) found(path, "is not ephemeral: no other process can take over the task");
     if (auto task = coord::parse_task(node->value); !task) found(path, task.error().text);
@@ -98,8 +94,7 @@ base::Status Fsck::check_tasks() {
 }
 
 base::Status Fsck::check_dropped() {
-  TRY_ASSIGN(auto* session, tool_.coord());
-  TRY_ASSIGN(const auto dropped, client::read_children(*session, tool_.at().dropped()));
+  TRY_ASSIGN(const auto dropped, client::read_children(tool_.session(), tool_.at().dropped()));
   TRY_ASSIGN(const auto tables, tool_.tables());
   for (const auto& [uuid, text] : dropped) {
     checked_++;

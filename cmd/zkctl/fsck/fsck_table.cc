@@ -27,8 +27,7 @@ base::Status Fsck::check_table(const TableEntry& table) {
   if (!table.config) return found(at.config(table.distribution), table.damage), base::ok();
   TRY(check_unknown(at.table(table.distribution),
                     {"config", "replication", "nameprefixqueue", "observed", "bell", "regions"}));
-  TRY_ASSIGN(auto* session, tool_.coord());
-  if (const auto k = session->get(at.replication(table.distribution));
+  if (const auto k = tool_.session().get(at.replication(table.distribution));
       k && std::to_string(table.config->replicas) != k->value.substr(0, k->value.find('\n')))
     found(at.replication(table.distribution),
           "says " + k->value + ", TableConfig " + std::to_string(table.config->replicas));
@@ -134,12 +133,11 @@ std::string differs(const coord::RegionNode& is, const coord::RegionNode& should
 }  // namespace
 
 base::Status Fsck::check_regions(const TableEntry& table, const model::Metadata& map) {
-  TRY_ASSIGN(auto* session, tool_.coord());
   const auto& at = tool_.at();
   const auto& d = table.distribution;
   if (table.config->regions_behind) return base::ok();  // said to follow, and who finishes it is known
   auto expected = meta::region_nodes(map);
-  TRY_ASSIGN(const auto names, session->children_or_none(at.regions(d)));
+  TRY_ASSIGN(const auto names, tool_.session().children_or_none(at.regions(d)));
   for (const auto& name : names) {
     checked_++;
     const Region region{static_cast<uint32_t>(std::strtoul(name.c_str(), nullptr, 10))};
@@ -148,7 +146,7 @@ base::Status Fsck::check_regions(const TableEntry& table, const model::Metadata&
       found(path, "is not a region number");
       continue;
     }
-    const auto node = session->get(path);
+    const auto node = tool_.session().get(path);
     if (!node) continue;
     const auto is = coord::parse_region(node->value);
     if (!is) {
@@ -171,11 +169,10 @@ base::Status Fsck::check_regions(const TableEntry& table, const model::Metadata&
 }
 
 base::Status Fsck::check_systems(const TableEntry& table, const model::Metadata& map, Region region) {
-  TRY_ASSIGN(auto* session, tool_.coord());
   const auto& at = tool_.at();
   TRY(check_unknown(at.region(table.distribution, region), {"systems", "government", "quorums", "recovered"}));
   TRY(check_government(table, map, region));
-  TRY_ASSIGN(const auto systems, client::read_children(*session, at.systems(table.distribution, region)));
+  TRY_ASSIGN(const auto systems, client::read_children(tool_.session(), at.systems(table.distribution, region)));
   const auto* partition = map.partitions.get(region);
   for (const auto& [server, text] : systems) {
     checked_++;
@@ -197,22 +194,22 @@ base::Status Fsck::check_systems(const TableEntry& table, const model::Metadata&
 // A region of a quorum table got its government with itself. Its voters change only as the map says that they should:
 // each is the map's of its slot, or of the two there the one that is replaced or the one that replaces it.
 base::Status Fsck::check_government(const TableEntry& table, const model::Metadata& map, Region region) {
-  TRY_ASSIGN(auto* session, tool_.coord());
   const auto& at = tool_.at();
   const auto path = at.government(table.distribution, region), quorums = at.quorums(table.distribution, region);
   if (map.replication == model::Replication::push) {
     for (const auto& node : {path, quorums})
-      if (session->exists(node)) found(node, "is only valid in a quorum table: a push table has no leader records");
+      if (tool_.session().exists(node))
+        found(node, "is only valid in a quorum table: a push table has no leader records");
     return base::ok();
   }
   // A split's child gets its government when the split is finished; one that was aborted never does.
   const auto* p = map.partitions.get(region);
-  if (p == nullptr && !session->exists(path)) return base::ok();
+  if (p == nullptr && !tool_.session().exists(path)) return base::ok();
   checked_++;
-  if (const auto there = session->exists(quorums); !there && there.error().code == Code::not_found)
+  if (const auto there = tool_.session().exists(quorums); !there && there.error().code == Code::not_found)
     found(quorums, "is missing: replicas cannot vote");
   TRY(check_unknown(path, {}));
-  const auto node = session->get(path);
+  const auto node = tool_.session().get(path);
   if (!node && node.error().code != Code::not_found) return base::fail(node.error());
   if (!node) return found(path, "is missing: no leader can be elected"), base::ok();
   const auto is = coord::parse_government(node->value);  // which refuses epoch 0, and a leader that is no voter
@@ -231,12 +228,11 @@ base::Status Fsck::check_government(const TableEntry& table, const model::Metada
 }
 
 base::Status Fsck::check_votes(const std::string& quorums, const model::Government& government) {
-  TRY_ASSIGN(auto* session, tool_.coord());
-  TRY_ASSIGN(const auto names, session->children_or_none(quorums));
+  TRY_ASSIGN(const auto names, tool_.session().children_or_none(quorums));
   for (const auto& name : names) {
     checked_++;
     const auto path = quorums + "/" + name;
-    const auto node = session->get(path);
+    const auto node = tool_.session().get(path);
     if (!node) continue;
     if (node->stat.ephemeral_owner == 0) found(path, "is not ephemeral: it outlives its voter");
     const auto vote = coord::parse_vote(node->value);
@@ -251,8 +247,7 @@ base::Status Fsck::check_votes(const std::string& quorums, const model::Governme
 }
 
 base::Status Fsck::check_observed(const TableEntry& table, const model::Metadata& map) {
-  TRY_ASSIGN(auto* session, tool_.coord());
-  TRY_ASSIGN(const auto values, client::read_children(*session, tool_.at().observed(table.distribution)));
+  TRY_ASSIGN(const auto values, client::read_children(tool_.session(), tool_.at().observed(table.distribution)));
   for (const auto& [server, text] : values) {
     checked_++;
     const auto path = tool_.at().observed(table.distribution, ServerId{server});

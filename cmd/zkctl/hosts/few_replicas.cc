@@ -14,11 +14,10 @@ using client::ReplicaChoice;
 
 // The transaction in which the third of the usable servers joined. Empty if there are fewer.
 base::Result<std::optional<int64_t>> third_arrival(Tool& tool, const Nodes& nodes) {
-  TRY_ASSIGN(auto* session, tool.coord());
   std::vector<int64_t> arrivals;
   for (const auto& [id, node] : nodes) {
     if (!is_partd(node) || !node.info || node.info->dead || node.info->drain || node.info->reserve) continue;
-    const auto stat = session->exists(tool.at().info(id));
+    const auto stat = tool.session().exists(tool.at().info(id));
     if (!stat && stat.error().code != base::Code::not_found) return base::fail(stat.error());
     if (stat) arrivals.push_back(stat->czxid);
   }
@@ -59,10 +58,9 @@ base::Status find_few_replicas(Tool& tool, Overview& o) {
   if (maps.empty()) return base::ok();
   TRY_ASSIGN(const auto grown_at, third_arrival(tool, o.nodes));
   if (!grown_at) return base::ok();
-  TRY_ASSIGN(auto* session, tool.coord());
   for (const auto& map : maps) {
     if (route::primary_of(*map, maps) != nullptr) continue;
-    TRY_ASSIGN(const auto record, client::read_replica_choice(*session, tool.at(), map->name));
+    TRY_ASSIGN(const auto record, client::read_replica_choice(tool.session(), tool.at(), map->name));
     const bool older = map->replicas < kReplicasDefault && record.created_zxid <= *grown_at;
     if (record.choice == ReplicaChoice::automatic || (record.choice == ReplicaChoice::unknown && older))
       o.problems.push_back(few_replicas(*map, fewest_copies(*map), record.choice));

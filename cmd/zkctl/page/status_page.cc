@@ -6,9 +6,9 @@
 #include <array>
 #include <set>
 
-#include "cmd/zkctl/hosts/gateways.h"
 #include "cmd/zkctl/hosts/host_groups.h"
 #include "cmd/zkctl/hosts/tolerance.h"
+#include "cmd/zkctl/overview.h"
 #include "cmd/zkctl/page/html.h"
 #include "cmd/zkctl/page/style.h"
 #include "cmd/zkctl/page/units.h"
@@ -67,12 +67,6 @@ class Grid {
   size_t columns_, first_number_, rows_ = 0;
   Html head_, body_;
 };
-
-Number status_count(const model::StatusReply& status, std::string_view name) {
-  for (const auto& count : status.counts)
-    if (count.name == name) return count.value;
-  return std::nullopt;
-}
 
 void add_partd_cells(std::vector<Html>& cells, const model::StatusReply& status) {
   uint64_t replicas = 0, leaders = 0;

@@ -23,8 +23,7 @@ base::Result<Plan> plan_from(zkctl::Tool& tool, const RebuildFlags& flags) {
     if (!inventory) return base::fail(std::move(inventory).error().wrap(path));
     inventories.push_back(std::move(*inventory));
   }
-  TRY_ASSIGN(auto plan, make_plan(inventories, options));
-  return plan;
+  return make_plan(inventories, options);
 }
 
 void print_plan(daemon::Format format, const Plan& plan) {

@@ -274,12 +274,11 @@ class Recovery {
 
   // For the push cursors of older releases, which have no timeline.
   base::Status end_push_watches(const model::Metadata& map) {
-    TRY_ASSIGN(auto* session, tool_.coord());
     const auto add = [table = map.table, now_ms = tool_.loop().wall_ms()](coord::WatchHistory& history) {
       history.add_rollback(table, now_ms);
     };
     TRY(client::wait_for<coord::WatchHistory>(tool_.loop(), kRecoveryRequest, [&](auto done) {
-      coord::update_watch_history(session->session(), tool_.at(), add, done);
+      coord::update_watch_history(tool_.session().session(), tool_.at(), add, done);
     }));
     return base::ok();
   }
@@ -377,10 +376,8 @@ class Recovery {
 }  // namespace
 
 base::Result<int> run_recover(zkctl::Tool& tool, const RecoverFlags& flags) {
-  TRY_ASSIGN(auto* md, tool.md());
-  TRY_ASSIGN(auto* session, tool.coord());
-  client::Rebalancer cluster(*session, *md);
-  return Recovery(tool, cluster, flags).run();
+  TRY_ASSIGN(const auto cluster, tool.open<client::Rebalancer>());
+  return Recovery(tool, *cluster, flags).run();
 }
 
 void add_recover_verb(cli::App& app, zkctl::Verbs& verbs, RecoverFlags& f) {

@@ -37,8 +37,7 @@ base::Result<model::TableConfig> remove_map_servers(zkctl::Tool& tool, const std
       return base::fail(Code::unavailable, id.name + " does not have the current map of table " + table +
                                                "; retry, or run zkctl recover if the servers that had it are lost");
   config.writer = "zkctl/" + to_string(model::ChangeId::draw(tool.random()));
-  TRY_ASSIGN(auto* session, tool.coord());
-  TRY(session->set(tool.at().config(entry.distribution), to_text(config), entry.version));
+  TRY(tool.session().set(tool.at().config(entry.distribution), to_text(config), entry.version));
   return config;
 }
 

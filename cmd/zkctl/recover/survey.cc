@@ -42,8 +42,7 @@ base::Result<Observed> Survey::observe(const model::Metadata& map, const model::
     led |= report->leading.contains(partition.id);
   }
   if (!quorum || (led && !affected)) return observed;
-  TRY_ASSIGN(auto* session, tool_.coord());
-  auto ruling = zkctl::read_ruling(*session, tool_.at(), coord::table_directory(map.name), partition.region);
+  auto ruling = zkctl::read_ruling(tool_.session(), tool_.at(), coord::table_directory(map.name), partition.region);
   if (!ruling.government) return base::fail(base::Code::unavailable, "cannot read the leader record: " + ruling.damage);
   observed.government = std::move(*ruling.government);
   const auto& voters = observed.government.voters;

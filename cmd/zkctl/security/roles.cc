@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "cmd/zkctl/security/commands.h"
+#include "cmd/zkctl/setup/principals.h"
 #include "lib/common/daemon/access/access_control.h"
 #include "lib/common/daemon/access/roles_file.h"
 #include "lib/common/daemon/config_syntax.h"
@@ -20,8 +21,6 @@ namespace {
 
 using base::Code;
 using base::fail;
-
-constexpr size_t kTokenBytes = 32;
 
 base::Status need_roles_file(const SecurityFlags& flags) {
   if (flags.roles_file.empty()) return fail(Code::usage, "--roles-file or CANTLE_ROLES_FILE is required");
@@ -60,9 +59,7 @@ base::Result<std::shared_ptr<DIR>> lock_roles_file(Tool& tool, const std::string
 base::Result<int> token_create(Tool& tool, const SecurityFlags& flags) {
   TRY(need_roles_file(flags));
   TRY_ASSIGN(const auto section, section_of(flags));
-  std::string random;
-  while (random.size() < kTokenBytes) base::put_u64_be(random, tool.random().u64());
-  const auto token = "cantle_" + base::to_hex(random);
+  const auto token = "cantle_" + setup::random_secret(tool.random());
   const auto hash = model::access::hash_token(token);
 
   TRY_ASSIGN(const auto lock, lock_roles_file(tool, flags.roles_file));

@@ -7,7 +7,7 @@
 #include "cmd/zkctl/setup/certificates.h"
 #include "cmd/zkctl/setup/commands.h"
 #include "lib/common/base/utc_text.h"
-#include "lib/common/daemon/period.h"
+#include "lib/common/daemon/duration.h"
 
 namespace cantle::zkctl::setup {
 namespace {

@@ -1,5 +1,6 @@
 #include "cmd/zkctl/setup/plan.h"
 
+#include <absl/strings/str_join.h>
 #include <absl/strings/str_replace.h>
 
 #include <algorithm>
@@ -275,11 +276,7 @@ std::vector<std::string> Plan::unit_names(const Host& host) const {
   return list;
 }
 
-std::string Plan::units(size_t index) const {
-  std::string text;
-  for (const auto& unit : unit_names(numbered(hosts[index], index))) text.append(text.empty() ? "" : " ").append(unit);
-  return text;
-}
+std::string Plan::units(size_t index) const { return absl::StrJoin(unit_names(numbered(hosts[index], index)), " "); }
 
 std::string Plan::host_config(size_t index, std::string existing) const {
   const auto host = numbered(hosts[index], index);

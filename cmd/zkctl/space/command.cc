@@ -86,9 +86,8 @@ daemon::JsonValue holds_json(const std::vector<Hold>& holds) {
   daemon::Json json;
   json.array();
   for (const auto& hold : holds) {
-    json.object().member("space", hold.space).member("reason", hold.reason).key("tables").array();
-    for (const auto& table : hold.tables) json.text(table);
-    json.end().member("text", hold.text).member("fix", hold.fix).end();
+    json.object().member("space", hold.space).member("reason", hold.reason).texts("tables", hold.tables);
+    json.member("text", hold.text).member("fix", hold.fix).end();
   }
   return {json.end().str()};
 }

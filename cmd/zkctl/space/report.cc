@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cmd/zkctl/page/units.h"
+#include "cmd/zkctl/reach.h"
 #include "lib/common/model/horizon.h"
 #include "lib/common/model/map/table_config.h"
 
@@ -13,11 +14,6 @@ namespace {
 
 // Less than these is normal on a busy server.
 constexpr uint64_t kNotableLag = 1000, kNotableFreeBytes = uint64_t{4} << 20;
-
-Figure status_count(const model::StatusReply& status, std::string_view name) {
-  const auto it = std::ranges::find(status.counts, name, &model::StatusCount::name);
-  return it == status.counts.end() ? Figure{} : it->value;
-}
 
 template <class Item>
 uint64_t sum_of(const std::vector<Item>& items, uint64_t Item::*field) {

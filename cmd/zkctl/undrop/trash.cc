@@ -25,9 +25,8 @@ void add_to_list(std::string& list, const std::string& item) { list.append(list.
 
 base::Result<DroppedTables> dropped_as(Tool& tool, const std::string& table) {
   TRY(tool.cluster());
-  TRY_ASSIGN(auto* session, tool.coord());
-  TRY(session->sync(tool.at().root()));
-  TRY_ASSIGN(const auto values, client::read_children(*session, tool.at().dropped()));
+  TRY(tool.session().sync(tool.at().root()));
+  TRY_ASSIGN(const auto values, client::read_children(tool.session(), tool.at().dropped()));
   DroppedTables found;
   for (const auto& [name, text] : values) {
     const auto uuid = model::parse_id<model::TableUuid>(name);

@@ -112,6 +112,11 @@ uint32_t crc32c(std::string_view bytes, uint32_t crc) {
 // library may still be running.
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+std::string sha256_hex(std::string_view bytes) {
+  const auto hash = sha256(bytes);
+  return to_hex(std::string(hash.begin(), hash.end()));
+}
+
 Sha256 sha256(std::string_view bytes) {
   SHA256_CTX context;
   Sha256 out{};

@@ -33,6 +33,7 @@ uint32_t crc32c(std::string_view bytes, uint32_t crc = 0);
 // SHA-256 by libcrypto.
 using Sha256 = std::array<uint8_t, 32>;
 Sha256 sha256(std::string_view bytes);
+std::string sha256_hex(std::string_view bytes);  // as sha256sum prints it
 
 // XXH3 of 128 bits; content hashes add these modulo 2^128. Not for hostile input.
 struct Hash128 {

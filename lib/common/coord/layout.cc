@@ -1,3 +1,4 @@
+#include "lib/common/base/integer.h"
 #include "lib/common/coord/layout.h"
 
 namespace cantle::coord {
@@ -50,16 +51,12 @@ base::Status validate_cluster_name(std::string_view name) {
 
 base::Result<uint32_t> sequence_of(std::string_view path) {
   constexpr size_t kDigits = 10;
-  if (path.size() < kDigits) return fail(Code::invalid, "no sequence number: " + std::string(path));
-  uint64_t n = 0;
-  for (const char c : path.substr(path.size() - kDigits)) {
-    if (c < '0' || c > '9') return fail(Code::invalid, "no sequence number: " + std::string(path));
-    n = n * 10 + static_cast<uint64_t>(c - '0');
-  }
+  const auto n = base::parse_integer<uint64_t>(path.size() < kDigits ? "" : path.substr(path.size() - kDigits));
+  if (!n) return fail(Code::invalid, "no sequence number: " + std::string(path));
   // An exhausted counter repeats its maximum or turns negative, so these numbers are not unique.
-  if (n >= INT32_MAX || path.substr(0, path.size() - kDigits).ends_with("--"))
+  if (*n >= INT32_MAX || path.substr(0, path.size() - kDigits).ends_with("--"))
     return fail(Code::invalid, "ZooKeeper's sequence counter has overflowed at " + std::string(path));
-  return static_cast<uint32_t>(n);
+  return static_cast<uint32_t>(*n);
 }
 
 }  // namespace cantle::coord

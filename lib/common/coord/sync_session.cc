@@ -20,13 +20,11 @@ base::Result<std::unique_ptr<SyncSession>> SyncSession::open(io::Loop& loop, con
                                                              base::Duration patience) {
   TRY_ASSIGN(auto session, coord::open(loop, options));
   std::unique_ptr<SyncSession> sync(new SyncSession(loop, std::move(session)));
-  if (sync->wait(patience, [&] { return sync->session_->connected(); })) return sync;
+  if (loop.run_for(patience, [&] { return sync->session_->connected(); })) return sync;
   const auto text = "no connection to the coordination service at " + options.url;
   if (!zk::is_zookeeper_url(options.url)) return fail(Code::unavailable, text);
   return fail(zk::problem_code(), text + ": " + zk::library_said());
 }
-
-bool SyncSession::wait(base::Duration limit, const std::function<bool()>& done) { return loop_.run_for(limit, done); }
 
 template <class T, class Call>
 base::Result<T> SyncSession::call(Call begin) {

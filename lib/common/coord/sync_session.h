@@ -44,8 +44,6 @@ class SyncSession {
 
   // Children of a directory that may not be there: none then.
   base::Result<std::vector<std::string>> children_or_none(const std::string& path);
-  // Waits until `done` says so, with the loop turning; false at the deadline.
-  bool wait(base::Duration limit, const std::function<bool()>& done);
 
   Session& session() { return *session_; }
   io::Loop& loop() { return loop_; }

@@ -6,6 +6,7 @@
 #include <csignal>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <memory>
 
 #include "lib/common/base/log.h"
@@ -31,11 +32,6 @@ namespace cantle::daemon {
 namespace {
 
 constexpr rlim_t kDescriptorsWanted = 65536;
-
-std::string base_name(const char* path) {
-  const std::string text = path == nullptr ? "cantle" : path;
-  return text.substr(text.rfind('/') + 1);
-}
 
 void prepare_process() {
   io::reserve_standard_descriptors();
@@ -167,10 +163,10 @@ base::Error parse_failure(const CLI::ParseError& error, const CLI::App& app, con
     if (const auto verb = wrong_verb(app, arguments); !verb.empty()) return {base::Code::usage, verb + "; try --help"};
   bool in_file = error.get_exit_code() == static_cast<int>(CLI::ExitCodes::ConfigError);
   // CLI11 does not say whence a bad value came; the file wins only where the command line said nothing.
-  for (const auto& name : file.taken()) {
+  for (const auto& [name, line] : file.taken()) {
     if (in_file || text.find("--" + name) == std::string::npos) continue;
     in_file = true;
-    text.insert(0, "line " + std::to_string(file.line_of(name)) + ": ");
+    text.insert(0, "line " + std::to_string(line) + ": ");
   }
   if (!in_file) return {base::Code::usage, text + "; try --help"};
   const auto* config = app.get_config_ptr();
@@ -216,7 +212,7 @@ void print_error(const std::string& program, const base::Error& error, Format fo
 
 int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& body) {
   prepare_process();
-  const auto program = base_name(argc > 0 ? argv[0] : nullptr);
+  const auto program = std::filesystem::path(argc > 0 ? argv[0] : "cantle").filename().string();
   const std::vector<std::string> arguments(argv + std::min(argc, 1), argv + argc);
   const auto refuse = [&](base::Error error) {
     name_variables(error, app, arguments);

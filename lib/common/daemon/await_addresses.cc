@@ -1,13 +1,13 @@
 #include "lib/common/daemon/await_addresses.h"
 
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <thread>
 
+#include "lib/common/base/fd.h"
 #include "lib/common/base/log.h"
 #include "lib/common/daemon/supervisor.h"
 #include "lib/common/io/resolver.h"
@@ -20,12 +20,9 @@ constexpr int kChecksPerLogLine = 120;
 
 bool host_lacks(const std::string& ip) {
   const auto address = io::ip_socket_address(ip, 0);
-  const int fd = ::socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (fd < 0) return errno == EAFNOSUPPORT;
-  const bool lacks =
-      ::bind(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 && errno == EADDRNOTAVAIL;
-  ::close(fd);
-  return lacks;
+  const base::Fd fd(::socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  if (fd.get() < 0) return errno == EAFNOSUPPORT;
+  return ::bind(fd.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 && errno == EADDRNOTAVAIL;
 }
 
 // Empty if there is nothing to wait for.

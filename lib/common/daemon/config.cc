@@ -18,11 +18,6 @@ constexpr auto kSharedKeys = std::to_array<std::string_view>(
     {"coord", "cluster", "log-level", "output", "json", "token-file", "id", "data-dir", "listen", "socket", "advertise",
      "drain-seconds", "tcp-only", "endpoints", "slow-request-ms", "roles-file", "audit-log", "coord-auth-file"});
 
-template <size_t N>
-bool among(const std::array<std::string_view, N>& words, std::string_view word) {
-  return std::find(words.begin(), words.end(), word) != words.end();
-}
-
 bool set_in_environment(const std::string& variable) {
   const char* value = std::getenv(variable.c_str());
   return value != nullptr && *value != '\0';
@@ -100,7 +95,7 @@ std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const 
     }
     if (section == program_)
       setting.sections.erase(setting.sections.begin());
-    else if (among(kPrograms, section))
+    else if (std::ranges::count(kPrograms, section) != 0)
       continue;
     if (const auto* option = option_of(setting)) add_setting(section == program_ ? own : shared, *option, setting);
   }
@@ -109,10 +104,7 @@ std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const 
   std::vector<CLI::ConfigItem> result;
   for (const auto& [option, setting] : own) {
     if (!option->get_envname().empty() && set_in_environment(option->get_envname())) continue;
-    if (setting.sections.empty()) {
-      taken_.insert(setting.name);
-      lines_[setting.name] = setting.line;
-    }
+    if (setting.sections.empty()) lines_[setting.name] = setting.line;
     result.push_back({setting.sections, setting.name, setting.values});
   }
   return result;
@@ -128,15 +120,11 @@ const CLI::Option* ConfigFile::option_of(const ConfigLine& setting) const {
   }
   const auto* option = app->get_option_no_throw("--" + setting.name);
   if (option != nullptr && option->get_configurable()) return option;
-  if (setting.sections.empty() && among(kSharedKeys, setting.name)) return nullptr;
+  if (setting.sections.empty() && std::ranges::count(kSharedKeys, setting.name) != 0) return nullptr;
   // zkctl setup of 0.8.0 and 0.9.0 stored this in sites.
   if (setting.name == "scale-out" && setting.values == std::vector<std::string>{"true"}) return nullptr;
   if (const auto step = upgrade_step(program_, {"--" + setting.name}); !step.empty()) refuse_setting(setting, step);
   refuse_setting(setting, "unknown setting " + base::printable(setting.name) + "; see cantle.conf(5)");
-}
-
-bool overrides_file(const CLI::Option& option, const std::vector<std::string>& arguments) {
-  return on_command_line(option, arguments) || set_in_environment(option.get_envname());
 }
 
 Source source_of(const CLI::Option& option, const std::vector<std::string>& arguments) {

@@ -25,17 +25,14 @@ class ConfigFile final : public CLI::ConfigTOML {
   ConfigFile(CLI::App& app, std::string program) : app_(app), program_(std::move(program)) {}
   std::vector<CLI::ConfigItem> from_config(std::istream& input) const override;
 
-  // Options that got their value from the file.
-  const std::set<std::string>& taken() const { return taken_; }
-  // The line that set an option in taken().
-  uint64_t line_of(const std::string& name) const { return lines_.at(name); }
+  // Options that got their value from the file, with the line that set each.
+  const std::map<std::string, uint64_t>& taken() const { return lines_; }
 
  private:
   const CLI::Option* option_of(const ConfigLine& setting) const;
 
   CLI::App& app_;
   std::string program_;
-  mutable std::set<std::string> taken_;
   mutable std::map<std::string, uint64_t> lines_;
 };
 

@@ -16,6 +16,7 @@
 
 #include <concepts>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -52,6 +53,13 @@ class Json {
   template <std::integral T>
   requires(!std::same_as<T, bool>) Json& member(std::string_view name, T v) { return key(name).number(v); }
   Json& bytes(std::string_view name, std::string_view v);
+  // A member that is an array of text, one for each item.
+  template <class Items, class Text = std::identity>
+  Json& texts(std::string_view name, const Items& items, Text text_of = {}) {
+    key(name).array();
+    for (const auto& item : items) text(std::invoke(text_of, item));
+    return end();
+  }
 
   const std::string& str() const { return out_; }
 

@@ -1,5 +1,6 @@
 #include "lib/common/daemon/output.h"
 
+#include <absl/strings/str_replace.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -69,20 +70,8 @@ std::string shown(std::string_view bytes) {
 }
 
 std::string tsv(std::string_view text) {
-  std::string out;
-  for (const char c : text) {
-    if (c == '\t')
-      out += "\\t";
-    else if (c == '\n')
-      out += "\\n";
-    else if (c == '\r')
-      out += "\\r";
-    else if (c == '\\')
-      out += "\\\\";
-    else
-      out += c;
-  }
-  return out;
+  return absl::StrReplaceAll({text.data(), text.size()},
+                             {{"\t", "\\t"}, {"\n", "\\n"}, {"\r", "\\r"}, {"\\", "\\\\"}});
 }
 
 // Terminal columns, so that UTF-8 text aligns. Without the C.UTF-8 locale each character counts as one column.
@@ -197,7 +186,8 @@ bool Cell::numeric() const {
          std::holds_alternative<double>(v_);
 }
 
-Printer::Printer(Format format, std::vector<std::string> columns) : format_(format), columns_(std::move(columns)) {}
+Printer::Printer(Format format, std::vector<std::string> columns, bool in_blocks)
+    : format_(format), columns_(std::move(columns)), in_blocks_(in_blocks) {}
 Printer::~Printer() { flush(); }
 
 void Printer::row(std::vector<Cell> cells) {
@@ -205,9 +195,12 @@ void Printer::row(std::vector<Cell> cells) {
   ++count_;
   switch (format_) {
     case Format::table:
-      for (size_t i = 0; i < cells.size(); ++i)
+      for (size_t i = 0; i < cells.size(); ++i) {
         if (on_terminal() && columns_[i] == "value") shorten(cells[i]);
+        if (const auto* bytes = std::get_if<Bytes>(&cells[i].value())) waiting_bytes_ += bytes->value.size();
+      }
       waiting_.push_back(std::move(cells));
+      if (in_blocks_ && (waiting_.size() == kBlockRows || waiting_bytes_ >= kBlockBytes)) flush();
       return;
     case Format::json: {
       Json j;
@@ -226,29 +219,9 @@ void Printer::row(std::vector<Cell> cells) {
 
 void Printer::flush() {
   if (waiting_.empty()) return;
-  std::vector<size_t> widths;
-  print_table(columns_, std::exchange(waiting_, {}), widths);
-}
-
-StreamingPrinter::StreamingPrinter(Format format, std::vector<std::string> columns)
-    : format_(format), columns_(std::move(columns)), lines_(format, columns_) {}
-StreamingPrinter::~StreamingPrinter() { print_block(); }
-
-void StreamingPrinter::row(std::vector<Cell> cells) {
-  if (format_ != Format::table) return lines_.row(std::move(cells));
-  CHECK(cells.size() == columns_.size());
-  for (size_t i = 0; i < cells.size(); ++i) {
-    if (on_terminal() && columns_[i] == "value") shorten(cells[i]);
-    if (const auto* bytes = std::get_if<Bytes>(&cells[i].value())) block_bytes_ += bytes->value.size();
-  }
-  block_.push_back(std::move(cells));
-  if (block_.size() == kBlockRows || block_bytes_ >= kBlockBytes) print_block();
-}
-
-void StreamingPrinter::print_block() {
-  if (!block_.empty()) print_table(columns_, block_, widths_);
-  block_.clear();
-  block_bytes_ = 0;
+  if (!in_blocks_) widths_.clear();
+  waiting_bytes_ = 0;
+  print_table(columns_, std::exchange(waiting_, {}), widths_);
 }
 
 void continue_after_closed_output() { g_continue_after_close = true; }

@@ -61,7 +61,8 @@ class Cell {
 
 class Printer {
  public:
-  Printer(Format format, std::vector<std::string> columns);
+  // `in_blocks` prints a table in blocks of rows, so memory use is bounded. Its columns only ever widen.
+  Printer(Format format, std::vector<std::string> columns, bool in_blocks = false);
   ~Printer();
   Printer(const Printer&) = delete;
   Printer& operator=(const Printer&) = delete;
@@ -73,7 +74,9 @@ class Printer {
   Format format_;
   std::vector<std::string> columns_;
   std::vector<std::vector<Cell>> waiting_;  // table: until the widths are known
-  size_t count_ = 0;
+  std::vector<size_t> widths_;              // empty until the headings are printed
+  size_t count_ = 0, waiting_bytes_ = 0;
+  bool in_blocks_;
 };
 
 void print_object(Format format, const std::vector<std::pair<std::string, Cell>>& members);

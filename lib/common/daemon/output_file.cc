@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "lib/common/base/fd.h"
 #include "lib/common/base/random.h"
 #include "lib/common/daemon/descriptor.h"
 
@@ -89,11 +90,9 @@ base::Status OutputFile::commit() {
 
 base::Status sync_directory(const std::string& path) {
   const auto failure = [&] { return base::fail(base::errno_error("cannot sync directory " + path, errno)); };
-  const int fd = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  if (fd < 0) return errno == EACCES ? base::ok() : failure();
-  base::Status status = ::fsync(fd) == 0 || errno == EINVAL ? base::ok() : failure();
-  ::close(fd);
-  return status;
+  const base::Fd fd(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (fd.get() < 0) return errno == EACCES ? base::ok() : failure();
+  return ::fsync(fd.get()) == 0 || errno == EINVAL ? base::ok() : failure();
 }
 
 base::Status replace_file(const std::string& path, std::string_view content, unsigned mode) {

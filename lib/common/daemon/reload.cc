@@ -13,7 +13,8 @@ namespace cantle::daemon {
 Reloader::Reloader(CLI::App& app, std::string path, const std::vector<std::string>& arguments)
     : app_(app), path_(std::move(path)) {
   for (const auto* option : app.get_options())
-    if (option->get_configurable() && !option->get_lnames().empty() && !overrides_file(*option, arguments))
+    if (option->get_configurable() && !option->get_lnames().empty() &&
+        source_of(*option, arguments) == Source::file_or_default)
       at_start_[option->get_lnames().front()] = option->results();
 }
 

@@ -1,5 +1,6 @@
 #include "lib/common/daemon/supervisor.h"
 
+#include <absl/strings/str_replace.h>
 #include <sys/prctl.h>
 #include <systemd/sd-daemon.h>
 #include <unistd.h>
@@ -7,15 +8,12 @@
 #include <csignal>
 #include <cstdlib>
 #include <cstring>
-#include <ctime>
 #include <optional>
 #include <utility>
 
 #include "lib/common/base/heap.h"
 #include "lib/common/base/log.h"
 #include "lib/common/io/loop.h"
-#include "lib/common/io/signal.h"
-#include "lib/common/io/timer.h"
 
 namespace cantle::daemon {
 namespace {
@@ -30,55 +28,29 @@ base::Duration watchdog_interval() {
   return std::chrono::microseconds(usec) / 4;
 }
 
-// A STATUS is one line.
-std::string one_line(std::string text) {
-  for (auto& c : text)
-    if (c == '\n' || c == '\r') c = ' ';
-  return text;
-}
-
 }  // namespace
 
 bool notify_manager(const std::string& message) { return sd_notify(0, message.c_str()) > 0; }
 
-struct Supervisor::Core {
-  Core(io::Loop& l, Life h)
-      : loop(l),
-        life(std::move(h)),
-        term(l, SIGTERM, [this] { stop("SIGTERM"); }),
-        interrupt(l, SIGINT, [this] { stop("SIGINT"); }),
-        hangup(l, SIGHUP, [this] { reload(); }),
-        status_timer(l, [this] { tell_status(); }),
-        watchdog(l, [this] { feed_watchdog(); }),
-        drain_timer(l, [this] { drained(false); }),
-        heap_timer(l, [this] { release_heap_if_idle(); }) {
-    if (base::can_release_heap()) heap_timer.start(base::kHeapIdleTime, base::kHeapIdleTime);
-    if (life.status) status_timer.start(kStatusEvery, kStatusEvery);
-    if (const auto every = watchdog_interval(); every > base::Duration::zero()) watchdog.start(every, every);
-  }
-
-  void ready();
-  void stop(std::string_view why);
-  void drained(bool whole);
-  void reload();
-  void tell_status();
-  void feed_watchdog();
-  void release_heap_if_idle();
-
-  io::Loop& loop;
-  Life life;
-  io::Signal term, interrupt, hangup;
-  io::Timer status_timer, watchdog, drain_timer, heap_timer;
-  std::clock_t cpu_time = 0;
-  bool is_ready = false, stopping = false, ended = false;
-  std::optional<base::Error> error;
-  std::string last_status;
-};
+Supervisor::Supervisor(io::Loop& loop, Life life)
+    : loop_(loop),
+      life_(std::move(life)),
+      term_(loop, SIGTERM, [this] { stop("SIGTERM"); }),
+      interrupt_(loop, SIGINT, [this] { stop("SIGINT"); }),
+      hangup_(loop, SIGHUP, [this] { reload(); }),
+      status_timer_(loop, [this] { tell_status(); }),
+      watchdog_(loop, [this] { feed_watchdog(); }),
+      drain_timer_(loop, [this] { drained(false); }),
+      heap_timer_(loop, [this] { release_heap_if_idle(); }) {
+  if (base::can_release_heap()) heap_timer_.start(base::kHeapIdleTime, base::kHeapIdleTime);
+  if (life_.status) status_timer_.start(kStatusEvery, kStatusEvery);
+  if (const auto every = watchdog_interval(); every > base::Duration::zero()) watchdog_.start(every, every);
+}
 
 // A process that uses more than a tenth of a core would soon need the pages again.
-void Supervisor::Core::release_heap_if_idle() {
-  const auto before = std::exchange(cpu_time, std::clock());
-  const bool idle = cpu_time - before < base::kHeapIdleTime.count() * CLOCKS_PER_SEC / 10;
+void Supervisor::release_heap_if_idle() {
+  const auto before = std::exchange(cpu_time_, std::clock());
+  const bool idle = cpu_time_ - before < base::kHeapIdleTime.count() * CLOCKS_PER_SEC / 10;
   // The kernel would refill the released parts of huge pages. In a small heap, their speed is worth that.
   constexpr size_t kSmallHeapBytes = size_t{128} << 20;
   static const bool had_huge_pages = ::prctl(PR_GET_THP_DISABLE, 0L, 0L, 0L, 0L) == 0;
@@ -87,76 +59,69 @@ void Supervisor::Core::release_heap_if_idle() {
   if (idle) base::release_heap();
 }
 
-void Supervisor::Core::ready() {
-  if (is_ready || stopping) return;
-  is_ready = true;
-  base::log(base::Level::notice, "ready", {{"name", life.name}});
+void Supervisor::ready() {
+  if (is_ready_ || stopping_) return;
+  is_ready_ = true;
+  base::log(base::Level::notice, "ready", {{"name", life_.name}});
   notify_manager("READY=1");
   tell_status();
 }
 
-void Supervisor::Core::stop(std::string_view why) {
-  if (stopping) {
-    base::log(base::Level::warn, "stop-now", {{"name", life.name}, {"why", why}});
-    ended = true;
-    return loop.stop();
+void Supervisor::stop(std::string_view why) {
+  if (stopping_) {
+    base::log(base::Level::warn, "stop-now", {{"name", life_.name}, {"why", why}});
+    ended_ = true;
+    return loop_.stop();
   }
-  stopping = true;
-  base::log(base::Level::notice, "stopping", {{"name", life.name}, {"why", why}});
+  stopping_ = true;
+  base::log(base::Level::notice, "stopping", {{"name", life_.name}, {"why", why}});
   notify_manager("STOPPING=1\nSTATUS=draining");
-  if (!life.drain) return drained(true);
-  drain_timer.start(life.drain_limit);
-  life.drain([this] { drained(true); });
+  if (!life_.drain) return drained(true);
+  drain_timer_.start(life_.drain_limit);
+  life_.drain([this] { drained(true); });
 }
 
-void Supervisor::Core::drained(bool whole) {
-  if (ended) return;
-  ended = true;
-  drain_timer.stop();
+void Supervisor::drained(bool whole) {
+  if (ended_) return;
+  ended_ = true;
+  drain_timer_.stop();
   base::log(whole ? base::Level::notice : base::Level::warn, whole ? "stopped" : "drain-cut-short",
-            {{"name", life.name}});
-  loop.stop();
+            {{"name", life_.name}});
+  loop_.stop();
 }
 
-void Supervisor::Core::reload() {
-  if (!life.reload || stopping) return;
+void Supervisor::reload() {
+  if (!life_.reload || stopping_) return;
   notify_manager("RELOADING=1");
-  const auto status = life.reload();
+  const auto status = life_.reload();
   if (status)
-    base::log(base::Level::notice, "reloaded", {{"name", life.name}});
+    base::log(base::Level::notice, "reloaded", {{"name", life_.name}});
   else
-    base::log(base::Level::error, "reload-refused", {{"name", life.name}, {"error", status.error().text}});
-  if (is_ready) notify_manager("READY=1");
+    base::log(base::Level::error, "reload-refused", {{"name", life_.name}, {"error", status.error().text}});
+  if (is_ready_) notify_manager("READY=1");
 }
 
-void Supervisor::Core::tell_status() {
-  if (!life.status || stopping) return;
-  auto now = one_line(life.status());
-  if (now == last_status) return;
-  last_status = std::move(now);
-  notify_manager("STATUS=" + last_status);
+void Supervisor::tell_status() {
+  if (!life_.status || stopping_) return;
+  auto now = absl::StrReplaceAll(life_.status(), {{"\n", " "}, {"\r", " "}});  // a STATUS is one line
+  if (now == last_status_) return;
+  last_status_ = std::move(now);
+  notify_manager("STATUS=" + last_status_);
 }
 
-void Supervisor::Core::feed_watchdog() {
-  if (!life.healthy || life.healthy()) notify_manager("WATCHDOG=1");
+void Supervisor::feed_watchdog() {
+  if (!life_.healthy || life_.healthy()) notify_manager("WATCHDOG=1");
 }
-
-Supervisor::Supervisor(io::Loop& loop, Life life) : core_(std::make_unique<Core>(loop, std::move(life))) {}
-Supervisor::~Supervisor() = default;
-
-void Supervisor::ready() { core_->ready(); }
-void Supervisor::stop() { core_->stop("asked to"); }
-bool Supervisor::stopping() const { return core_->stopping; }
 
 void Supervisor::fail(base::Error error) {
-  if (!core_->error) core_->error = std::move(error);
-  core_->ended = true;
-  core_->loop.stop();
+  if (!error_) error_ = std::move(error);
+  ended_ = true;
+  loop_.stop();
 }
 
 base::Status Supervisor::run() {
-  core_->loop.run();
-  if (core_->error) return base::fail(std::move(*core_->error));
+  loop_.run();
+  if (error_) return base::fail(std::move(*error_));
   return base::ok();
 }
 

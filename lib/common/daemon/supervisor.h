@@ -15,16 +15,15 @@
 // Threads: the loop's.
 #pragma once
 
+#include <ctime>
 #include <functional>
-#include <memory>
+#include <optional>
 #include <string>
 
 #include "lib/common/base/result.h"
 #include "lib/common/base/time.h"
-
-namespace cantle::io {
-class Loop;
-}
+#include "lib/common/io/signal.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::daemon {
 
@@ -42,19 +41,30 @@ struct Life {
 class Supervisor {
  public:
   Supervisor(io::Loop& loop, Life life);
-  ~Supervisor();
   Supervisor(const Supervisor&) = delete;
   Supervisor& operator=(const Supervisor&) = delete;
 
   void ready();                  // serving: READY=1; more calls do nothing
   void fail(base::Error error);  // run() returns it; nothing is drained
-  void stop();                   // as SIGTERM
-  bool stopping() const;
+  void stop(std::string_view why = "asked to");  // as SIGTERM
+  bool stopping() const { return stopping_; }
   base::Status run();
 
  private:
-  struct Core;
-  std::unique_ptr<Core> core_;
+  void drained(bool whole);
+  void reload();
+  void tell_status();
+  void feed_watchdog();
+  void release_heap_if_idle();
+
+  io::Loop& loop_;
+  Life life_;
+  io::Signal term_, interrupt_, hangup_;
+  io::Timer status_timer_, watchdog_, drain_timer_, heap_timer_;
+  std::clock_t cpu_time_ = 0;
+  bool is_ready_ = false, stopping_ = false, ended_ = false;
+  std::optional<base::Error> error_;
+  std::string last_status_;
 };
 
 // One datagram to $NOTIFY_SOCKET: "READY=1\nSTATUS=…". False: nobody to tell.

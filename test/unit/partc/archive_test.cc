@@ -10,7 +10,7 @@
 #include "cmd/partc/archive/pin.h"
 #include "cmd/partc/archive/prune.h"
 #include "cmd/partc/archive/table_state.h"
-#include "cmd/partc/storage/faults.h"
+#include "cmd/partc/storage/storage.h"
 #include "lib/common/base/check.h"
 #include "lib/common/base/random.h"
 

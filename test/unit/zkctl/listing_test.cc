@@ -50,7 +50,7 @@ class TableListing : public testing::Test {
                               [this](const auto& result) { removed_ = result.has_value(); });
   }
   bool await_removal() {
-    return session_->wait(std::chrono::seconds(30), [this] { return removed_; });
+    return session_->loop().run_for(std::chrono::seconds(30), [this] { return removed_; });
   }
 
   std::string directory_ = testing::TempDir() + "listing-XXXXXX";

@@ -1,8 +1,9 @@
 #include "lib/common/daemon/cli/misspelt_variables.h"
 
+#include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
 #include <unistd.h>
 
-#include <cctype>
 #include <string_view>
 
 #include "lib/common/base/log.h"
@@ -15,10 +16,8 @@ constexpr size_t kOneTypoFrom = 4, kTwoTyposFrom = 8;  // letters of the known n
 
 // "CANTLE_Data_Dir" gives "DATADIR".
 std::string letters_of(std::string_view variable) {
-  std::string letters;
-  for (const char c : variable.substr(kVariablePrefix.size()))
-    if (c != '_' && c != '-') letters += static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-  return letters;
+  const std::string name(variable.substr(kVariablePrefix.size()));
+  return absl::AsciiStrToUpper(absl::StrReplaceAll(name, {{"_", ""}, {"-", ""}}));
 }
 
 // A typo is a letter that is added, missing, wrong or swapped with the next one.

@@ -14,7 +14,4 @@ namespace cantle::daemon {
 enum class Source { file_or_default, environment, command_line };
 Source source_of(const CLI::Option& option, const std::vector<std::string>& arguments);
 
-// True if the option was set on the command line or in the environment.
-bool overrides_file(const CLI::Option& option, const std::vector<std::string>& arguments);
-
 }  // namespace cantle::daemon

@@ -33,11 +33,7 @@ bool Principal::has_roles_of(const Principal& other) const {
   return is_server || (!other.is_server && reads.covers(other.reads) && writes.covers(other.writes));
 }
 
-std::string hash_token(std::string_view token) {
-  if (token.empty()) return {};
-  const auto hash = base::sha256(token);
-  return base::to_hex(std::string(hash.begin(), hash.end()));
-}
+std::string hash_token(std::string_view token) { return token.empty() ? "" : base::sha256_hex(token); }
 
 PrincipalPtr Policy::identify(const Credentials& credentials) const {
   if (!credentials.token_hash.empty()) {
