@@ -147,13 +147,9 @@ base::Result<Driven> drive(Cluster& cluster, const std::string& table, proto::Op
   const bool& stopped = cluster.interrupted();
   std::optional<driver::Ended> ended;
   Progress progress(cluster, attempt, options.progress);
-  client::OpDriverOptions how;
-  how.what = proto::op_name(kind);
-  how.who = client::this_process();
-  how.drive = options.drive || options.abort;
-  how.without_task = options.abort;
+  const client::OpDriverOptions how{.drive = options.drive || options.abort, .without_task = options.abort};
   const auto began = loop.refresh_now();
-  client::OpDriver op(loop, cluster.md(), table, attempt, proto::make_driver(kind, attempt), how,
+  client::OpDriver op(loop, cluster.md(), table, attempt, kind, how,
                       {.on_waiting = [&](const driver::Waiting& w) { progress.waiting(w); },
                        .on_ended = [&](const driver::Ended& e) { ended = e; },
                        .on_world = [&](const proto::World& w) { progress.world(w); }});

@@ -25,14 +25,9 @@ std::vector<base::Status> run_wave(Cluster& cluster, const std::string& table,
     const auto attempt =
         split != nullptr ? split->attempt : std::get<model::ops::MergePartitions>(operations[i]).attempt;
     attempts.push_back(attempt);
-    client::OpDriverOptions options;
-    options.what = proto::op_name(kind);
-    options.who = client::this_process();
     client::OpDriverEvents events;
     events.on_ended = [&, i](const proto::driver::Ended& ended) { outcomes.emplace(i, ended); };
-    drivers
-        .emplace_back(cluster.loop(), cluster.md(), table, attempt, proto::make_driver(kind, attempt), options, events)
-        .start();
+    drivers.emplace_back(cluster.loop(), cluster.md(), table, attempt, kind, client::OpDriverOptions{}, events).start();
   }
   cluster.loop().run_for(limit, [&] { return outcomes.size() == operations.size() || cluster.interrupted(); });
   drivers.clear();

@@ -2,16 +2,11 @@
 
 #include <unistd.h>
 
-#include <deque>
 #include <utility>
 
 #include "lib/common/base/testing.h"
 #include "lib/control/coord/governments.h"
 #include "lib/control/task/task_session.h"
-#include "lib/common/coord/watch_set.h"
-#include "lib/common/io/loop.h"
-#include "lib/common/io/timer.h"
-#include "lib/control/proto/reshape/drivers.h"
 
 namespace cantle::client {
 
@@ -21,6 +16,7 @@ namespace driver = proto::driver;
 namespace {
 constexpr base::Duration kTick = std::chrono::milliseconds(50);
 constexpr base::Duration kMapTimeout = std::chrono::seconds(8);
+constexpr base::Duration kOpChangeTimeout = std::chrono::seconds(12);
 }  // namespace
 
 std::string this_process() {
@@ -29,83 +25,49 @@ std::string this_process() {
   return std::string(host) + ":" + std::to_string(::getpid());
 }
 
-struct OpDriver::Core : std::enable_shared_from_this<OpDriver::Core> {
-  Core(io::Loop& l, MdClient& m, std::string t, model::AttemptId a, std::unique_ptr<proto::DriverBase> d,
-       OpDriverOptions o, OpDriverEvents e)
-      : loop(l),
-        md(m),
-        table(std::move(t)),
-        attempt(a),
-        machine(std::move(d)),
-        options(std::move(o)),
-        events(std::move(e)),
-        timer(l, [this] { feed(driver::Tick{loop.now()}); }) {}
+OpDriver::OpDriver(io::Loop& loop, MdClient& md, std::string table, model::AttemptId attempt, proto::OpKind kind,
+                   OpDriverOptions options, OpDriverEvents events)
+    : loop_(loop), md_(md), table_(std::move(table)), attempt_(attempt), kind_(kind), options_(options),
+      events_(std::move(events)) {}
 
-  coord::Session& session() { return md.session(); }
-  std::string task() const { return md.layout().op_task(attempt); }
+// A metadata server then sees that nobody drives the operation.
+OpDriver::~OpDriver() { let_go(); }
 
-  // A callback that does nothing once the driver is gone.
-  template <class... Args, class Fn>
-  std::function<void(Args...)> guarded(Fn fn) {
-    return [weak = weak_from_this(), fn = std::move(fn)](Args... args) mutable {
-      if (const auto self = weak.lock(); self && !self->gone) fn(*self, std::move(args)...);
-    };
+void OpDriver::start() {
+  timer_.start(kTick, kTick);
+  if (!options_.drive || options_.without_task) return feed_later(driver::Begin{loop_.now()});
+  tasks_.run(std::bind_front(&OpDriver::take, this), [this](const base::Status&) { feed(driver::Begin{loop_.now()}); });
+}
+
+void OpDriver::abort(const std::string& reason) { feed(driver::AbortAsked{loop_.now(), reason}); }
+
+void OpDriver::feed(driver::Input input) {
+  inputs_.push_back(std::move(input));
+  if (std::exchange(stepping_, true)) return;
+  while (!inputs_.empty()) {
+    const auto in = std::move(inputs_.front());
+    inputs_.pop_front();
+    for (const auto& e : machine_->step(in)) std::visit([&](const auto& x) { perform(x); }, e);
   }
+  stepping_ = false;
+}
 
-  void feed(driver::Input input) {
-    inputs.push_back(std::move(input));
-    if (std::exchange(stepping, true)) return;
-    const auto self = shared_from_this();
-    while (!inputs.empty() && !gone) {
-      auto in = std::move(inputs.front());
-      inputs.pop_front();
-      for (const auto& e : machine->step(in)) {
-        if (gone) break;
-        std::visit([&](const auto& x) { perform(x); }, e);
-      }
-    }
-    stepping = false;
-  }
+void OpDriver::feed_later(driver::Input input) {
+  loop_.defer(lifetime_.guard([this, input = std::move(input)] { feed(input); }));
+}
 
-  void perform(const driver::Look& e);
-  void perform(const driver::Submit& e);
-  void perform(const driver::Waiting& e) {
-    if (events.on_waiting) events.on_waiting(e);
-  }
-  void perform(const driver::Ended& e);
-  base::Result<proto::World> look(io::Task& fiber);
-  base::Status take(io::Task& fiber);
-  void send(const driver::Submit& e);
-  void let_go();
-
-  io::Loop& loop;
-  MdClient& md;
-  std::string table;
-  model::AttemptId attempt;
-  std::unique_ptr<proto::DriverBase> machine;
-  OpDriverOptions options;
-  OpDriverEvents events;
-  io::Timer timer;
-  std::deque<driver::Input> inputs;
-  bool stepping = false, gone = false;
-  coord::WatchSet watches{[this] { loop.defer(guarded<>([](Core& me) { me.feed(driver::Hint{me.loop.now()}); })); }};
-  uint64_t task_session = 0;  // whose ephemeral stands
-  io::Tasks tasks;
-};
-
-void OpDriver::Core::perform(const driver::Look& e) {
-  tasks.run<proto::World>(std::bind_front(&Core::look, this),
-                          guarded<base::Result<proto::World>>([number = e.number](Core& self, auto world) {
-                            if (world && self.events.on_world) self.events.on_world(*world);
-                            if (!self.gone) self.feed(driver::Looked{self.loop.now(), number, std::move(world)});
-                          }));
+void OpDriver::perform(const driver::Look& e) {
+  tasks_.run<proto::World>(std::bind_front(&OpDriver::look, this), [this, number = e.number](auto world) {
+    if (world && events_.on_world) events_.on_world(*world);
+    feed(driver::Looked{loop_.now(), number, std::move(world)});
+  });
 }
 
 // A sync; then who lives, what was observed, and last the map, so that it is the newest of the three; and behind it the
 // governments that the attempt waits for.
-base::Result<proto::World> OpDriver::Core::look(io::Task& fiber) {
+base::Result<proto::World> OpDriver::look(io::Task& fiber) {
   coord::TaskSession reader(fiber, session());
-  const auto& layout = md.layout();
+  const auto& layout = md_.layout();
   proto::World world;
   TRY(reader.sync(layout.distributions()));
   TRY_ASSIGN(const auto actives, reader.child_values(layout.active()));
@@ -114,48 +76,45 @@ base::Result<proto::World> OpDriver::Core::look(io::Task& fiber) {
       world.live.insert(model::ServerId{name});
 
   TRY_ASSIGN(const auto tables, reader.children(layout.distributions()));
-  TRY_ASSIGN(const auto distribution, coord::find_distribution(tables.names, table));
+  TRY_ASSIGN(const auto distribution, coord::find_distribution(tables.names, table_));
   // Hints only (S33): the slow timer looks again anyway.
-  watches.get(session(), layout.config(distribution), [](auto&&) {});
-  watches.children(session(), layout.observed(distribution), [](auto&&) {});
-  for (const auto& server : world.live) watches.get(session(), layout.observed(distribution, server), [](auto&&) {});
+  watches_.get(session(), layout.config(distribution), [](auto&&) {});
+  watches_.children(session(), layout.observed(distribution), [](auto&&) {});
+  for (const auto& server : world.live) watches_.get(session(), layout.observed(distribution, server), [](auto&&) {});
   TRY_ASSIGN(const auto reports, reader.child_values(layout.observed(distribution)));
   for (const auto& [name, text] : reports)
     if (const auto observed = coord::parse_observed(text)) world.observed[model::ServerId{name}] = observed->txnseq;
 
   TRY_ASSIGN(world.map,
-             fiber.await<base::Result<MdClient::MapPtr>>([&](auto done) { md.get(table, {}, kMapTimeout, done); }));
+             fiber.await<base::Result<MdClient::MapPtr>>([&](auto done) { md_.get(table_, {}, kMapTimeout, done); }));
 
-  const auto wanted = proto::governed_by(*world.map, attempt);  // empty for a push table
+  const auto wanted = proto::governed_by(*world.map, attempt_);  // empty for a push table
   const auto read = [&](auto done) {
-    coord::read_governments(session(), layout, coord::table_directory(table), wanted, done);
+    coord::read_governments(session(), layout, coord::table_directory(table_), wanted, done);
   };
   TRY_ASSIGN(auto governments, fiber.await<base::Result<coord::GovernmentsRead>>(read));
   for (auto& [id, r] : governments) world.governments[id] = {std::move(r.government), r.version};
   return world;
 }
 
-void OpDriver::Core::perform(const driver::Submit& e) {
-  if (!options.drive)
-    return loop.defer(guarded<>([number = e.number](Core& self) {
-      self.feed(driver::Changed{self.loop.now(), number,
-                                base::fail(Code::unavailable, "left to the process running the operation")});
-    }));
-  if (options.without_task) return send(e);
-  if (task_session != 0 && task_session == session().session_id()) return send(e);
-  tasks.run(std::bind_front(&Core::take, this), guarded<base::Status>([e](Core& self, base::Status taken) {
-    if (taken) return self.send(e);
-    self.feed(driver::Changed{self.loop.now(), e.number, taken});
-  }));
+void OpDriver::perform(const driver::Submit& e) {
+  if (!options_.drive)
+    return feed_later(driver::Changed{loop_.now(), e.number,
+                                      base::fail(Code::unavailable, "left to the process running the operation")});
+  if (options_.without_task) return send(e);
+  if (task_session_ != 0 && task_session_ == session().session_id()) return send(e);
+  tasks_.run(std::bind_front(&OpDriver::take, this), [this, e](const base::Status& taken) {
+    taken ? send(e) : feed(driver::Changed{loop_.now(), e.number, taken});
+  });
 }
 
-base::Status OpDriver::Core::take(io::Task& fiber) {
+base::Status OpDriver::take(io::Task& fiber) {
   coord::TaskSession writer(fiber, session());
   const uint64_t under = session().session_id();
-  const auto text = coord::task_text({options.who, table, options.what});
+  const auto text = coord::task_text({this_process(), table_, std::string(proto::op_name(kind_))});
   const auto made = writer.create(task(), text, coord::CreateMode::ephemeral);
   if (made) {
-    task_session = under;
+    task_session_ = under;
     return base::ok();
   }
   if (made.error().code != Code::exists) return base::fail(made.error());
@@ -163,57 +122,34 @@ base::Status OpDriver::Core::take(io::Task& fiber) {
   const auto node = writer.get(task());
   if (!node) return base::fail(Code::unavailable, node.error().text);
   if (node->stat.ephemeral_owner == session().session_id()) {
-    task_session = session().session_id();
+    task_session_ = session().session_id();
     return base::ok();
   }
   const auto other = coord::parse_task(node->value);
   return base::fail(Code::unavailable, (other ? other->driver : "another process") + " is running the operation");
 }
 
-void OpDriver::Core::send(const driver::Submit& e) {
+void OpDriver::send(const driver::Submit& e) {
   CRASH_POINT("driver.before_change");
-  ChangeSpec spec;
-  spec.table = table;
-  spec.operations = {e.operation};
-  md.change(std::move(spec), options.change_timeout,
-            guarded<base::Result<model::MdChangeReply>>([number = e.number](Core& self, auto reply) {
-              CRASH_POINT("driver.change_answered");
-              self.feed(driver::Changed{self.loop.now(), number,
-                                        reply ? base::ok() : base::Status(base::fail(reply.error()))});
-            }));
+  md_.change({table_, {e.operation}}, kOpChangeTimeout, lifetime_.guard([this, number = e.number](const auto& reply) {
+    CRASH_POINT("driver.change_answered");
+    feed(driver::Changed{loop_.now(), number, reply ? base::ok() : base::Status(base::fail(reply.error()))});
+  }));
 }
 
-void OpDriver::Core::perform(const driver::Ended& e) {
-  timer.stop();
+void OpDriver::perform(const driver::Waiting& e) {
+  if (events_.on_waiting) events_.on_waiting(e);
+}
+
+void OpDriver::perform(const driver::Ended& e) {
+  timer_.stop();
   let_go();
-  if (events.on_ended) events.on_ended(e);
+  if (events_.on_ended) events_.on_ended(e);
 }
 
-void OpDriver::Core::let_go() {
-  if (std::exchange(task_session, 0) == 0) return;
+void OpDriver::let_go() {
+  if (std::exchange(task_session_, 0) == 0) return;
   session().remove(task(), coord::kAnyVersion, [](base::Status) {});
 }
-
-OpDriver::OpDriver(io::Loop& loop, MdClient& md, std::string table, model::AttemptId attempt,
-                   std::unique_ptr<proto::DriverBase> driver, OpDriverOptions options, OpDriverEvents events)
-    : core_(std::make_shared<Core>(loop, md, std::move(table), attempt, std::move(driver), std::move(options),
-                                   std::move(events))) {}
-
-OpDriver::~OpDriver() {
-  core_->gone = true;
-  core_->tasks.cancel();
-  core_->timer.stop();
-  core_->let_go();  // detached: a metadata server sees that nobody drives it
-}
-
-void OpDriver::start() {
-  core_->timer.start(kTick, kTick);
-  const auto begin = [](OpDriver::Core& self) { self.feed(driver::Begin{self.loop.now()}); };
-  if (!core_->options.drive || core_->options.without_task) return core_->loop.defer(core_->guarded<>(begin));
-  core_->tasks.run(std::bind_front(&Core::take, core_.get()),
-                   core_->guarded<base::Status>([begin](Core& self, base::Status) { begin(self); }));
-}
-
-void OpDriver::abort(const std::string& reason) { core_->feed(driver::AbortAsked{core_->loop.now(), reason}); }
 
 }  // namespace cantle::client
