@@ -153,7 +153,8 @@ void Daemon::format_read(const coord::Format& format) {
     if (auto raised = dir_->raise_format(current.format); !raised)
       base::log(Level::warn, "format-not-recorded", {{"error", to_string(raised.error())}});
   });
-  clone_check_->run(active(), [this](const base::Status& alone) { alone ? register_self() : fail(alone.error()); });
+  tasks_.run([this](io::Task& task) { return clone_check_->run(task, active()); },
+             [this](const base::Status& alone) { alone ? register_self() : fail(alone.error()); });
 }
 
 base::Status Daemon::begin(const model::ClusterUuid& cluster) {

@@ -75,7 +75,7 @@ void DirectoryGuard::check() {
 
 DirectoryGuard::Round DirectoryGuard::compare(io::Task& task) {
   if (!claimed_) {
-    const auto alone = task.await<base::Status>([&](auto done) { clones_.run(own_, done); });
+    const auto alone = clones_.run(task, own_);
     if (!alone) return stop(task, alone.error());
   }
   // An outdated read is harmless: the write that follows is conditional on the version.

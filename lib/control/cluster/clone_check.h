@@ -6,38 +6,27 @@
 // Threads: the loop's. Ownership: loop and session outlive it.
 #pragma once
 
-#include <functional>
-#include <memory>
+#include <string>
 
-#include "lib/common/base/lifetime.h"
 #include "lib/common/coord/coord.h"
 #include "lib/common/coord/layout.h"
-#include "lib/common/io/timer.h"
 #include "lib/common/rpc/peer.h"
+#include "lib/control/task/task.h"
 
 namespace cantle::client {
 
 class CloneCheck {
  public:
   CloneCheck(io::Loop& loop, coord::Session& session, const coord::Layout& layout, rpc::Identity identity);
-  // `own` is the registration that this server would make. identity: a copy is running. One check at a time.
-  void run(coord::Active own, std::function<void(base::Status)> done);
+  // `own` is the registration that this server would make. identity: a copy is running.
+  base::Status run(io::Task& task, const coord::Active& own);
 
  private:
-  void read();
-  void probe(const coord::Active& registered);
-  void finish(base::Status status);
-
   io::Loop& loop_;
   coord::Session& session_;
   rpc::Identity identity_;
   std::string path_;
-  coord::Active own_;
-  std::function<void(base::Status)> done_;
-  std::unique_ptr<rpc::Peer> peer_;
-  io::Timer retry_{loop_, [this] { read(); }};
   bool logged_ = false;
-  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::client
