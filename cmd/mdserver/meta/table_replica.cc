@@ -217,25 +217,18 @@ void TableReplica::load(const model::TxnId& txnid, base::Duration limit, LoadDon
 void TableReplica::answer_loads() {
   std::vector<std::pair<LoadDone, base::Result<wire::MetadataFile>>> ready;
   const auto at = now();
+  const auto outcome = [&](const LoadWait& w) -> std::optional<base::Result<wire::MetadataFile>> {
+    if (const auto* file = current(); file != nullptr && file->map->txnid == w.txnid) return *file;
+    if (machine_.regressed()) return base::fail(base::Code::regressed, machine_.alarm());
+    if (const auto& config = machine_.config(); config && config->config.metadata_txnid != w.txnid)
+      return base::fail(base::Code::unavailable, "the current METADATA file has changed; retry");
+    if (at < w.until) return std::nullopt;
+    return base::fail(base::Code::unavailable, "the current METADATA file has not been fetched yet");
+  };
   std::erase_if(loads_, [&](LoadWait& w) {
-    if (const auto* file = current(); file != nullptr && file->map->txnid == w.txnid) {
-      ready.emplace_back(std::move(w.done), *file);
-      return true;
-    }
-    if (machine_.regressed()) {
-      ready.emplace_back(std::move(w.done), base::fail(base::Code::regressed, machine_.alarm()));
-      return true;
-    }
-    const auto& config = machine_.config();
-    if (config && config->config.metadata_txnid != w.txnid) {
-      ready.emplace_back(std::move(w.done),
-                         base::fail(base::Code::unavailable, "the current METADATA file has changed; retry"));
-      return true;
-    }
-    if (at < w.until) return false;
-    ready.emplace_back(std::move(w.done),
-                       base::fail(base::Code::unavailable, "the current METADATA file has not been fetched yet"));
-    return true;
+    auto result = outcome(w);
+    if (result) ready.emplace_back(std::move(w.done), std::move(*result));
+    return result.has_value();
   });
   if (loads_.empty()) machine_.set_needed(false);
   for (auto& [done, result] : ready) done(std::move(result));

@@ -105,24 +105,18 @@ void Gets::answer_with(std::string_view params, model::Level level, const store:
 
 void Gets::get_here(const wire::GetView& request, const push::Where& where, std::string_view params,
                     rpc::Responder responder) {
-  if (!engine_.needs_disk(where.log, request.key) && budget_.get_on_loop()) {
-    const auto found = engine_.get(where.log, request.key);
-    if (!found && store::is_record_damage(found.error())) return get(params, std::move(responder), true, true);
-    if (!found) return responder.fail(found.error());
-    if (!*found) return responder.fail(not_found({}));
-    if ((*found)->deleted) return responder.fail(not_found((*found)->version));
-    return answer_with(params, model::Level::one, **found, responder);
-  }
+  const auto answer = [this](std::string_view asked, const rpc::Responder& to, const auto& found) {
+    if (!found && store::is_record_damage(found.error())) return get(asked, to, true, true);
+    if (!found) return to.fail(found.error());
+    if (!*found) return to.fail(not_found({}));
+    const auto& record = **found;
+    if (record.deleted) return to.fail(not_found(record.version));
+    answer_with(asked, model::Level::one, {false, record.version, record.value, 0, record.expires_ms}, to);
+  };
+  if (!engine_.needs_disk(where.log, request.key) && budget_.get_on_loop())
+    return answer(params, responder, engine_.get(where.log, request.key));
   engine_.get_async(where.log, request.key,
-                    lifetime_.guard([this, responder, kept = std::string(params)](
-                                        base::Result<std::optional<store::Engine::Fetched>> found) {
-                      if (!found && store::is_record_damage(found.error())) return get(kept, responder, true, true);
-                      if (!found) return responder.fail(found.error());
-                      if (!*found) return responder.fail(not_found({}));
-                      if ((*found)->deleted) return responder.fail(not_found((*found)->version));
-                      answer_with(kept, model::Level::one,
-                                  {false, (*found)->version, (*found)->value, 0, (*found)->expires_ms}, responder);
-                    }));
+                    lifetime_.guard(std::bind_front(answer, std::string(params), std::move(responder))));
 }
 
 void Gets::get_many(const wire::GetView& request, const push::Where& where, std::string_view params,

@@ -1,6 +1,5 @@
 #include "cmd/zkctl/setup/certificates.h"
 
-#include <arpa/inet.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <sys/stat.h>
@@ -129,22 +128,6 @@ base::Status sign(const Certificate& certificate, const KeyPair& ca, base::Durat
   return check_openssl(X509_sign(signed_one, ca.key.get(), EVP_sha256()) > 0, "cannot sign the certificate");
 }
 
-std::vector<std::string> hosts_of(const Certificate& certificate) {
-  const std::shared_ptr<GENERAL_NAMES> names(
-      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate.get(), NID_subject_alt_name, nullptr, nullptr)),
-      GENERAL_NAMES_free);
-  std::vector<std::string> hosts;
-  for (int i = 0; names && i < sk_GENERAL_NAME_num(names.get()); ++i) {
-    const auto* name = sk_GENERAL_NAME_value(names.get(), i);
-    if (name->type == GEN_DNS)
-      hosts.emplace_back(reinterpret_cast<const char*>(name->d.dNSName->data), name->d.dNSName->length);
-    if (name->type != GEN_IPADD || (name->d.ip->length != 4 && name->d.ip->length != 16)) continue;
-    char text[INET6_ADDRSTRLEN] = {};
-    hosts.emplace_back(::inet_ntop(name->d.ip->length == 4 ? AF_INET : AF_INET6, name->d.ip->data, text, sizeof text));
-  }
-  return hosts;
-}
-
 base::Result<std::string> alternative_names(const std::vector<std::string>& hosts) {
   std::string names;
   for (const auto& host : hosts) {
@@ -155,7 +138,7 @@ base::Result<std::string> alternative_names(const std::vector<std::string>& host
 }
 
 base::Status add_hosts(const Certificate& certificate, const std::vector<std::string>& more) {
-  auto hosts = hosts_of(certificate);
+  auto hosts = io::alternative_names(certificate.get());
   hosts.insert(hosts.end(), more.begin(), more.end());
   TRY_ASSIGN(const auto names, alternative_names(hosts));
   const std::shared_ptr<X509_EXTENSION> extension(
@@ -196,7 +179,8 @@ base::Result<CertificateInfo> CertificateDirectory::inspect(const std::string& n
   TRY_ASSIGN(const auto certificate, read_certificate(certificate_path(name)));
   std::tm expiry{};
   TRY(check_openssl(ASN1_TIME_to_tm(X509_get0_notAfter(certificate.get()), &expiry) == 1, certificate_path(name)));
-  return CertificateInfo{name, X509_check_ca(certificate.get()) != 0, hosts_of(certificate), ::timegm(&expiry)};
+  return CertificateInfo{name, X509_check_ca(certificate.get()) != 0, io::alternative_names(certificate.get()),
+                         ::timegm(&expiry)};
 }
 
 base::Result<bool> CertificateDirectory::covers(const std::string& name, const std::string& host) const {

@@ -18,7 +18,6 @@ struct Attempt : MdRounds<Attempt> {
   bool creates = false;
   bool known = true;  // in the first round
   MdClient::Done<model::MdChangeReply> done;
-  size_t at = 0;
   std::set<model::ServerId> unsure;  // asked, and no answer came
 
   // The metadata server gates only the formats that a map records, and one of the previous release refuses a newer
@@ -35,15 +34,7 @@ struct Attempt : MdRounds<Attempt> {
     const auto c = core.lock();
     if (!c) return;
     auto got = [self = shared_from_this()](base::Result<std::vector<model::ServerId>> members) {
-      if (!self->core.lock()) return;
-      if (!members) {
-        if (!worth_asking_another(members.error().code)) return self->refused(std::move(members).error());
-        self->last = std::move(members).error();
-        return self->wait();
-      }
-      self->list = std::move(*members);
-      self->at = 0;
-      self->next();
+      if (self->core.lock()) self->ask_in_turn(std::move(members));
     };
     if (creates) return any_mdserver(*c, std::move(got));
     c->members(request.table, std::exchange(known, false), deadline, std::move(got));

@@ -195,24 +195,12 @@ namespace {
 struct Round : MdRounds<Round> {
   std::string table, method, params;
   MdClient::Done<std::string_view> done;
-  size_t at = 0;
   bool known = true;  // in the first round
 
   void begin() {
     const auto c = core.lock();
     if (!c) return;
-    c->members(table, std::exchange(known, false), deadline,
-               [self = shared_from_this()](base::Result<std::vector<model::ServerId>> members) {
-                 if (members) {
-                   self->list = std::move(*members);
-                   self->at = 0;
-                   return self->next();
-                 }
-                 if (!worth_asking_another(members.error().code))
-                   return self->done(base::fail(std::move(members).error()));
-                 self->last = std::move(members).error();
-                 self->wait();
-               });
+    c->members(table, std::exchange(known, false), deadline, std::bind_front(&Round::ask_in_turn, shared_from_this()));
   }
   void next() {
     const auto c = core.lock();
@@ -229,13 +217,14 @@ struct Round : MdRounds<Round> {
                 again->answered[self->table] = to;
                 return self->done(reply);
               }
-              if (!worth_asking_another(reply.error().code)) return self->done(base::fail(std::move(reply).error()));
+              if (!worth_asking_another(reply.error().code)) return self->refused(std::move(reply).error());
               self->last = std::move(reply).error().wrap(to.name);
               // A question that may have been heard was not answered: that is all there is to know of it.
               if (self->last.code == Code::outcome_unknown) self->last.code = Code::unavailable;
               self->next();
             });
   }
+  void refused(base::Error error) { done(base::fail(std::move(error))); }
   void out_of_time() { done(base::fail(last)); }
 };
 

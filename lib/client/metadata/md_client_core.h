@@ -84,12 +84,16 @@ struct MdClient::Core : std::enable_shared_from_this<MdClient::Core> {
   }
 };
 
+// Whether another server may answer better.
+bool worth_asking_another(base::Code code);
+
 // A request that goes to the metadata servers in rounds. `Self` has begin(), which starts a round, and out_of_time().
 template <class Self>
 struct MdRounds : std::enable_shared_from_this<Self> {
   std::weak_ptr<MdClient::Core> core;
   base::Instant deadline;
   std::vector<model::ServerId> list;  // of this round
+  size_t at = 0;  // the next one to ask
   base::Error last{base::Code::unavailable, "no metadata server responded"};
   base::Backoff backoff{kMdRetryFirst, kMdRetryMost};
 
@@ -97,6 +101,19 @@ struct MdRounds : std::enable_shared_from_this<Self> {
   base::Duration next_pause(base::Random& random) {
     const auto most = backoff.next();
     return most / 2 + base::Duration(static_cast<int64_t>(random.below(static_cast<uint64_t>(most.count() / 2 + 1))));
+  }
+
+  // Starts to ask `members` in order. This also needs next() and refused(error) in `Self`.
+  void ask_in_turn(base::Result<std::vector<model::ServerId>> members) {
+    auto& self = *static_cast<Self*>(this);
+    if (!members && !worth_asking_another(members.error().code)) return self.refused(std::move(members).error());
+    if (!members) {
+      last = std::move(members).error();
+      return wait();
+    }
+    list = std::move(*members);
+    at = 0;
+    self.next();
   }
 
   // Starts the next round after a pause, if there is time for it.
@@ -108,8 +125,5 @@ struct MdRounds : std::enable_shared_from_this<Self> {
     c->timers.after(pause, [self = this->shared_from_this()] { self->begin(); });
   }
 };
-
-// Whether another server may answer better.
-bool worth_asking_another(base::Code code);
 
 }  // namespace cantle::client

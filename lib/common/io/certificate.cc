@@ -33,24 +33,6 @@ std::string common_name(const X509_NAME* name) {
   return text;
 }
 
-// `type` is GEN_DNS or GEN_IPADD.
-std::vector<std::string> alternative_names(const X509* certificate, int type) {
-  std::vector<std::string> result;
-  auto* names = static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr));
-  for (int i = 0; i < sk_GENERAL_NAME_num(names); ++i) {
-    const auto* name = sk_GENERAL_NAME_value(names, i);
-    if (name->type != type) continue;
-    if (type == GEN_DNS) {
-      result.push_back(utf8_of(name->d.dNSName));
-    } else if (const auto* ip = name->d.iPAddress; ip->length == 4 || ip->length == 16) {
-      char text[INET6_ADDRSTRLEN] = "";
-      result.emplace_back(inet_ntop(ip->length == 4 ? AF_INET : AF_INET6, ip->data, text, sizeof text));
-    }
-  }
-  GENERAL_NAMES_free(names);
-  return result;
-}
-
 std::string for_message(const std::string& text) { return base::printable(text.substr(0, kQuotedMax)); }
 
 std::string valid_hosts(const X509* certificate) {
@@ -68,6 +50,23 @@ std::string date_of(const ASN1_TIME* time) {
 }
 
 }  // namespace
+
+std::vector<std::string> alternative_names(const X509* certificate, std::optional<int> type) {
+  std::vector<std::string> result;
+  auto* names = static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr));
+  for (int i = 0; i < sk_GENERAL_NAME_num(names); ++i) {
+    const auto* name = sk_GENERAL_NAME_value(names, i);
+    if ((name->type != GEN_DNS && name->type != GEN_IPADD) || (type && name->type != *type)) continue;
+    if (name->type == GEN_DNS) {
+      result.push_back(utf8_of(name->d.dNSName));
+    } else if (const auto* ip = name->d.iPAddress; ip->length == 4 || ip->length == 16) {
+      char text[INET6_ADDRSTRLEN] = "";
+      result.emplace_back(inet_ntop(ip->length == 4 ? AF_INET : AF_INET6, ip->data, text, sizeof text));
+    }
+  }
+  GENERAL_NAMES_free(names);
+  return result;
+}
 
 std::string certificate_name(const X509* certificate) {
   if (auto name = common_name(X509_get_subject_name(certificate)); !name.empty()) return name;

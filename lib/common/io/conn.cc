@@ -24,6 +24,7 @@
 #include "lib/common/io/file_range.h"
 #include "lib/common/io/log_gate.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/io/resolver.h"
 #include "lib/common/io/timer.h"
 #include "lib/common/io/tls_stream.h"
 
@@ -60,17 +61,7 @@ std::string name_of_peer(int fd) {
   sockaddr_storage address{};
   socklen_t size = sizeof address;
   if (getpeername(fd, reinterpret_cast<sockaddr*>(&address), &size) != 0) return "?";
-  char host[64] = "";
-  if (address.ss_family == AF_INET) {
-    const auto* v4 = reinterpret_cast<const sockaddr_in*>(&address);
-    uv_ip4_name(v4, host, sizeof host);
-    return std::string(host) + ":" + std::to_string(ntohs(v4->sin_port));
-  }
-  if (address.ss_family == AF_INET6) {
-    const auto* v6 = reinterpret_cast<const sockaddr_in6*>(&address);
-    uv_ip6_name(v6, host, sizeof host);
-    return "[" + std::string(host) + "]:" + std::to_string(ntohs(v6->sin6_port));
-  }
+  if (const auto tcp = tcp_address(address)) return to_string(*tcp);
   ucred who{};
   size = sizeof who;
   if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &who, &size) != 0) return "unix:?";

@@ -65,20 +65,9 @@ Address bound_address(int fd) {
   at.size = sizeof at.storage;
   Address address;
   if (getsockname(fd, at.get(), &at.size) != 0) return address;
-  char host[64] = "";
-  if (at.storage.ss_family == AF_INET) {
-    const auto* v4 = reinterpret_cast<const sockaddr_in*>(&at.storage);
-    uv_ip4_name(v4, host, sizeof host);
-    address.port = ntohs(v4->sin_port);
-  } else if (at.storage.ss_family == AF_INET6) {
-    const auto* v6 = reinterpret_cast<const sockaddr_in6*>(&at.storage);
-    uv_ip6_name(v6, host, sizeof host);
-    address.port = ntohs(v6->sin6_port);
-  } else {
-    address.kind = Address::Kind::local;
-    address.path = reinterpret_cast<const sockaddr_un*>(&at.storage)->sun_path;
-  }
-  address.host = host;
+  if (const auto tcp = tcp_address(at.storage)) return *tcp;
+  address.kind = Address::Kind::local;
+  address.path = reinterpret_cast<const sockaddr_un*>(&at.storage)->sun_path;
   return address;
 }
 

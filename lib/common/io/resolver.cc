@@ -56,6 +56,16 @@ Resolved resolve_host(const std::string& host) {
   return look_up(host, rc);
 }
 
+std::optional<Address> tcp_address(const sockaddr_storage& address) {
+  char ip[INET6_ADDRSTRLEN] = "";
+  if (uv_ip_name(reinterpret_cast<const sockaddr*>(&address), ip, sizeof ip) != 0) return std::nullopt;
+  static_assert(offsetof(sockaddr_in, sin_port) == offsetof(sockaddr_in6, sin6_port));
+  Address result;
+  result.host = ip;
+  result.port = ntohs(reinterpret_cast<const sockaddr_in*>(&address)->sin_port);
+  return result;
+}
+
 sockaddr_storage ip_socket_address(const std::string& ip, uint16_t port) {
   sockaddr_storage result{};
   const int rc = is_ipv4(ip) ? uv_ip4_addr(ip.c_str(), port, reinterpret_cast<sockaddr_in*>(&result))

@@ -23,6 +23,8 @@ using Resolved = base::Result<std::vector<std::string>>;  // at least one IP add
 Resolved resolve_host(const std::string& host);
 // `ip` must be numeric.
 sockaddr_storage ip_socket_address(const std::string& ip, uint16_t port);
+// The reverse. Empty unless the family is IPv4 or IPv6.
+std::optional<Address> tcp_address(const sockaddr_storage& address);
 
 constexpr size_t kLookupsMax = 256;  // names being resolved at once in a process
 

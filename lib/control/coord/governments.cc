@@ -12,46 +12,49 @@ using base::Code;
 using base::ok;
 using base::Result;
 
-void read_government(Session& session, const std::string& path, Done<std::optional<Governments::Read>> done) {
-  session.get(path, nullptr, [done = std::move(done)](Result<Node> node) {
-    if (!node && node.error().code == Code::not_found) return done(std::optional<Governments::Read>());
-    if (!node) return done(base::fail(std::move(node).error()));
-    auto government = parse_government(node->value);
-    if (!government) return done(base::fail(std::move(government).error()));
-    done(std::optional<Governments::Read>({std::move(*government), node->stat.version}));
-  });
+namespace {
+
+using Nodes = std::vector<Result<Node>>;
+
+// Reads the znodes in parallel. The results are in the order of `paths`.
+void get_all(Session& session, const std::vector<std::string>& paths, std::function<void(const Nodes&)> then) {
+  if (paths.empty()) return then({});
+  const auto done = std::make_shared<decltype(then)>(std::move(then));
+  const auto nodes = std::make_shared<Nodes>(paths.size());
+  const auto left = std::make_shared<size_t>(paths.size());
+  for (size_t i = 0; i < paths.size(); i++)
+    session.get(paths[i], nullptr, [nodes, left, i, done](Result<Node> node) {
+      (*nodes)[i] = std::move(node);
+      if (--*left == 0) (*done)(*nodes);
+    });
 }
+
+Result<std::optional<Governments::Read>> government_in(const Result<Node>& node) {
+  if (!node && node.error().code == Code::not_found) return std::nullopt;
+  if (!node) return base::fail(node.error());
+  TRY_ASSIGN(auto government, parse_government(node->value));
+  return Governments::Read{std::move(government), node->stat.version};
+}
+
+base::Error asked_again() { return {Code::cancelled, "superseded by a later request"}; }
+
+}  // namespace
 
 void read_governments(Session& session, const Layout& layout, const std::string& d, const PartitionRegions& wanted,
                       Done<GovernmentsRead> done) {
-  if (wanted.empty()) return done(GovernmentsRead{});
-  struct Round {
+  std::vector<std::string> paths;
+  for (const auto& [id, region] : wanted) paths.push_back(layout.government(d, region));
+  get_all(session, paths, [wanted, done = std::move(done)](const Nodes& nodes) {
     GovernmentsRead found;
-    size_t left = 0;
-    base::Status status = ok();
-    Done<GovernmentsRead> done;
-  };
-  const auto round = std::make_shared<Round>();
-  round->left = wanted.size();
-  round->done = std::move(done);
-  for (const auto& [id, region] : wanted)
-    read_government(session, layout.government(d, region),
-                    [round, id = id](Result<std::optional<Governments::Read>> read) {
-                      if (!read)
-                        round->status = base::fail(std::move(read).error());
-                      else if (*read)
-                        round->found[id] = std::move(**read);
-                      if (--round->left != 0) return;
-                      if (round->status)
-                        round->done(std::move(round->found));
-                      else
-                        round->done(base::fail(round->status.error()));
-                    });
+    auto node = nodes.begin();
+    for (const auto& [id, region] : wanted) {
+      auto read = government_in(*node++);
+      if (!read) return done(base::fail(read.error()));
+      if (*read) found[id] = std::move(**read);
+    }
+    done(std::move(found));
+  });
 }
-
-namespace {
-base::Error asked_again() { return {Code::cancelled, "superseded by a later request"}; }
-}  // namespace
 
 template <class Answer>
 void Governments::ask(Line<Answer>& line, const std::string& path, typename Line<Answer>::Question question) {
@@ -85,7 +88,7 @@ void Governments::ask_more(Line<Answer>& line) {
 }
 
 void Governments::start(const std::string& path, Done<std::optional<Read>> done) {
-  read_government(session_, path, std::move(done));
+  session_.get(path, nullptr, [done = std::move(done)](const Result<Node>& node) { done(government_in(node)); });
 }
 
 void Governments::read(const std::string& d, model::Region region, Done<std::optional<Read>> done) {
@@ -246,50 +249,26 @@ void Governments::forget(const std::string& path) {
   }));
 }
 
-namespace {
-// Votes that are being read.
-struct Gathered {
-  std::vector<model::Vote> votes;
-  size_t left = 1;
-  std::optional<base::Error> error;
-  Done<std::vector<model::Vote>> done;
-
-  // What was removed between two reads is not there.
-  void failed(const base::Error& e) {
-    if (e.code != Code::not_found) error = e;
-  }
-  void one_less() {
-    if (--left > 0) return;
-    if (error)
-      done(base::fail(std::move(*error)));
-    else
-      done(std::move(votes));
-  }
-};
-}  // namespace
-
 void Governments::read_votes(const std::string& d, model::Region region, std::function<bool()> wanted,
                              Done<std::vector<model::Vote>> done) {
   ask(reading_votes_, layout_.quorums(d, region), {std::move(wanted), std::move(done)});
 }
 
 void Governments::start(const std::string& path, Done<std::vector<model::Vote>> done) {
-  const auto all = std::make_shared<Gathered>();
-  all->done = std::move(done);
-  session_.children(path, nullptr, lifetime_.guard([this, all, path](Result<Children> names) {
-    if (!names) all->failed(names.error());
-    for (const auto& name : names ? names->names : std::vector<std::string>{}) {
-      ++all->left;
-      session_.get(path + "/" + name, nullptr, lifetime_.guard([all](Result<Node> node) {
-        auto vote = node ? parse_vote(node->value) : base::fail(std::move(node).error());
-        if (vote)
-          all->votes.push_back(std::move(*vote));
-        else
-          all->failed(vote.error());
-        all->one_less();
-      }));
+  const auto read = lifetime_.guard([done = std::move(done)](const Nodes& nodes) {
+    std::vector<model::Vote> votes;
+    for (const auto& node : nodes) {
+      auto vote = node ? parse_vote(node->value) : base::fail(node.error());
+      // A vote may be removed between the two reads.
+      if (!vote && vote.error().code != Code::not_found) return done(base::fail(vote.error()));
+      if (vote) votes.push_back(std::move(*vote));
     }
-    all->one_less();
+    done(std::move(votes));
+  });
+  session_.children(path, nullptr, lifetime_.guard([this, path, read](Result<Children> names) {
+    if (!names) return read(Nodes{base::fail(names.error())});
+    for (auto& name : names->names) name.insert(0, path + "/");
+    get_all(session_, names->names, read);
   }));
 }
 
@@ -368,24 +347,17 @@ void Governments::hear(const std::string& d, const std::vector<std::string>& rin
 }
 
 void Governments::read_rings(const std::string& d, const std::vector<std::string>& paths) {
-  struct Heard {
-    Ring ring;
-    bool any = false;
-    size_t left = 0;
-  };
-  const auto heard = std::make_shared<Heard>();
-  heard->left = paths.size();
-  for (const auto& path : paths)
-    session_.get(path, nullptr, lifetime_.guard([this, d, heard](const Result<Node>& node) {
-      auto ring = node ? parse_ring(node->value) : base::fail(node.error());
-      heard->any |= !ring || ring->any();
-      if (ring) {
-        auto& all = heard->ring;
-        all.votes.insert(all.votes.end(), ring->votes.begin(), ring->votes.end());
-        all.governments.insert(all.governments.end(), ring->governments.begin(), ring->governments.end());
-      }
-      if (--heard->left == 0 && listens(d)) bells_[d].rung(heard->any ? Ring{} : heard->ring);
-    }));
+  get_all(session_, paths, lifetime_.guard([this, d](const Nodes& nodes) {
+    if (!listens(d)) return;
+    Ring all;
+    for (const auto& node : nodes) {
+      const auto ring = node ? parse_ring(node->value) : base::fail(node.error());
+      if (!ring || ring->any()) return bells_[d].rung({});
+      all.votes.insert(all.votes.end(), ring->votes.begin(), ring->votes.end());
+      all.governments.insert(all.governments.end(), ring->governments.begin(), ring->governments.end());
+    }
+    bells_[d].rung(all);
+  }));
 }
 
 }  // namespace cantle::coord

@@ -24,6 +24,7 @@
 #include "lib/common/base/lmdb_environment.h"
 #include "lib/common/base/log.h"
 #include "lib/common/base/testing.h"
+#include "lib/store/disk/disk.h"
 #include "lib/store/index/checked_index.h"
 #include "lib/store/index/index_dir.h"
 #include "lib/store/index/lmdb/direct_io.h"
@@ -74,6 +75,17 @@ struct Env {
   Env& operator=(const Env&) = delete;
 
   base::Error error(std::string_view what, int rc) const;
+  MDB_envinfo info() const {
+    MDB_envinfo result{};
+    mdb_env_info(env, &result);
+    return result;
+  }
+  uint64_t used_bytes() const { return (info().me_last_pgno + 1) * page; }
+  int fd() const {
+    int file = -1;
+    mdb_env_get_fd(env, &file);
+    return file;
+  }
   // Only daemons mark the index, and only if it has not been replaced since they opened it.
   void condemn(std::string_view why) const {
     if (rebuildable && (write || watched) && lmdb_identity(dir) == identity) mark_suspect(dir, why);
@@ -135,9 +147,8 @@ template <class Pages>
 std::optional<Pages> Env::probe(MDB_txn* txn, MDB_dbi db) const {
   const LmdbCall call(watched);
   MDB_val name = val(kNames[static_cast<size_t>(std::ranges::find(dbi, db) - dbi.begin())]), tree{};
-  MDB_envinfo info{};
-  if (map == nullptr || mdb_get(txn, kMainDbi, &name, &tree) != 0 || mdb_env_info(env, &info) != 0) return std::nullopt;
-  return Pages({map, (info.me_last_pgno + 1) * page}, page, view(tree));
+  if (map == nullptr || mdb_get(txn, kMainDbi, &name, &tree) != 0) return std::nullopt;
+  return Pages({map, used_bytes()}, page, view(tree));
 }
 
 void Env::keep_spare() {
@@ -145,10 +156,10 @@ void Env::keep_spare() {
   const auto path = dir + "/spare";
   struct statvfs fs {};
   const bool room = ::statvfs(dir.c_str(), &fs) == 0 && fs.f_bavail * fs.f_frsize >= 4 * spare_bytes;
-  const int fd = ::open(path.c_str(), O_WRONLY | O_CLOEXEC | (room ? O_CREAT : 0), 0640);
-  if (fd < 0) return;
-  has_spare = ::posix_fallocate(fd, 0, static_cast<off_t>(spare_bytes)) == 0;
-  ::close(fd);
+  const int file = ::open(path.c_str(), O_WRONLY | O_CLOEXEC | (room ? O_CREAT : 0), 0640);
+  if (file < 0) return;
+  has_spare = ::posix_fallocate(file, 0, static_cast<off_t>(spare_bytes)) == 0;
+  ::close(file);
   if (!has_spare) ::unlink(path.c_str());
 }
 
@@ -181,14 +192,10 @@ base::Error Env::error(std::string_view what, int rc) const {
 }
 
 base::Status Env::keep_size() {
-  MDB_envinfo info{};
-  mdb_env_info(env, &info);
-  const uint64_t used = (info.me_last_pgno + 1) * page;
+  const uint64_t used = used_bytes();
   if (size >= used + kSizeSlack / 2) return ok();
-  int fd = -1;
-  mdb_env_get_fd(env, &fd);
   size = used + kSizeSlack;
-  if (::ftruncate(fd, static_cast<off_t>(size)) != 0) return fail(errno_error("growing " + dir + "/data.mdb", errno));
+  if (::ftruncate(fd(), static_cast<off_t>(size)) != 0) return fail(errno_error("growing " + dir + "/data.mdb", errno));
   return ok();
 }
 
@@ -421,17 +428,16 @@ class LmdbIndex final : public Index {
   }
   std::unique_ptr<Reader> reader() override { return std::make_unique<LmdbReader>(env_); }
   base::Result<IndexSpace> space(bool count_free) override {
-    MDB_envinfo info{};
-    mdb_env_info(env_->env, &info);
-    IndexSpace space{info.me_mapsize, (info.me_last_pgno + 1) * env_->page, 0};
+    IndexSpace space{env_->info().me_mapsize, env_->used_bytes(), 0};
     if (count_free) {
       TRY(each_free_list(0, [&](uint64_t, std::string_view pages) {
         space.free_bytes += pages.size() / sizeof(uint64_t) * env_->page;
         return true;
       }));
     }
-    if (struct stat st{}; ::fstat(fd(), &st) == 0) space.allocated_bytes = static_cast<uint64_t>(st.st_blocks) * 512;
-    if (struct statvfs fs{}; ::fstatvfs(fd(), &fs) == 0) {
+    if (struct stat st{}; ::fstat(env_->fd(), &st) == 0)
+      space.allocated_bytes = static_cast<uint64_t>(st.st_blocks) * 512;
+    if (struct statvfs fs{}; ::fstatvfs(env_->fd(), &fs) == 0) {
       space.disk_total = fs.f_blocks * fs.f_frsize;
       space.disk_free = fs.f_bavail * fs.f_frsize;
     }
@@ -443,9 +449,7 @@ class LmdbIndex final : public Index {
     return dead;
   }
   std::vector<ReaderInfo> readers() override {
-    MDB_envinfo info{};
-    mdb_env_info(env_->env, &info);
-    std::pair<uint64_t, std::vector<ReaderInfo>> found{info.me_last_txnid, {}};
+    std::pair<uint64_t, std::vector<ReaderInfo>> found{last_transaction(), {}};
     // The list is text, "pid thread txnid" a line after a heading; a slot without a snapshot has '-'.
     mdb_reader_list(
         env_->env,
@@ -492,7 +496,7 @@ class LmdbIndex final : public Index {
     std::sort(pages.begin(), pages.end());
     for (size_t i = 0, run = 0; i < pages.size(); i += run) {
       for (run = 1; i + run < pages.size() && pages[i + run] == pages[i] + run;) run++;
-      if (::fallocate(fd(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, static_cast<off_t>(pages[i] * env_->page),
+      if (::fallocate(env_->fd(), FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, static_cast<off_t>(pages[i] * env_->page),
                       static_cast<off_t>(run * env_->page)) != 0)
         return fail(Code::invalid, "cannot punch holes in " + env_->dir + "/data.mdb: " + std::strerror(errno));
     }
@@ -500,16 +504,7 @@ class LmdbIndex final : public Index {
   }
 
  private:
-  int fd() const {
-    int file = -1;
-    mdb_env_get_fd(env_->env, &file);
-    return file;
-  }
-  uint64_t last_transaction() const {
-    MDB_envinfo info{};
-    mdb_env_info(env_->env, &info);
-    return info.me_last_txnid;
-  }
+  uint64_t last_transaction() const { return env_->info().me_last_txnid; }
   // LMDB skips a commit that has touched no page.
   base::Status commit_nothing() {
     TRY_ASSIGN(const auto txn, begin());
@@ -591,14 +586,12 @@ base::Status open_dbs(Env& env, const std::vector<Db>& dbs) {
 
 base::Status check_size(Env& env) {
   MDB_stat stat{};
-  MDB_envinfo info{};
   mdb_env_stat(env.env, &stat);
-  mdb_env_info(env.env, &info);
   env.page = stat.ms_psize;
   struct stat st {};
   if (::stat((env.dir + "/data.mdb").c_str(), &st) != 0) return fail(errno_error(env.dir, errno));
   env.size = static_cast<uint64_t>(st.st_size);
-  const uint64_t needed = (info.me_last_pgno + 1) * env.page;
+  const uint64_t needed = env.used_bytes();
   // A fresh environment has two pages, and nothing behind them to lose.
   if (env.size < needed)
     return fail(Code::corrupt, "index " + env.dir + ": data.mdb has " + std::to_string(env.size) +
@@ -670,15 +663,9 @@ base::Result<std::unique_ptr<Env>> open_env(const std::string& dir, const LmdbOp
     return fail(std::move(error));
   }
   if (rc != 0) return fail(env->error("open", rc));
-  int fd = -1;
-  mdb_env_get_fd(env->env, &fd);
-  ::fcntl(fd, F_SETFD, FD_CLOEXEC);
+  ::fcntl(env->fd(), F_SETFD, FD_CLOEXEC);
   TRY(check_size(*env));
-  if (fresh) {
-    const int d = ::open(dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (d < 0 || ::fsync(d) != 0) return fail(errno_error("syncing " + dir, errno));
-    ::close(d);
-  }
+  if (fresh) TRY(RealDisk(dir).sync_dir(""));
   return env;
 }
 
