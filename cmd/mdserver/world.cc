@@ -15,7 +15,6 @@ World::World(io::Loop& loop, coord::Session& session, coord::Layout layout, meta
       self_(std::move(self)),
       timers_(loop),
       nodes_(session, layout, timers_) {}
-World::~World() = default;
 
 // Null when its address is not known.
 rpc::Peer* World::peer(const model::ServerId& to) {
@@ -37,8 +36,7 @@ void World::call(const model::ServerId& to, std::string_view method, std::string
     return;
   }
   p->transfer(method, params, timeout, [done = std::move(done)](base::Result<std::string_view> bytes) {
-    if (!bytes) return done(base::fail(std::move(bytes).error()));
-    done(wire::decode<Reply>(*bytes));
+    done(bytes.and_then(wire::decode<Reply>));
   });
 }
 

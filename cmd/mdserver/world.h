@@ -25,7 +25,6 @@ class World final : public meta::Host {
     rpc::Identity identity;
   };
   World(io::Loop& loop, coord::Session& session, coord::Layout layout, meta::FileStore& files, Self self);
-  ~World() override;
 
   const model::ServerId& self() const override { return self_.id; }
   model::Incarnation incarnation() const override { return self_.incarnation; }

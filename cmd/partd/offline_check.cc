@@ -126,8 +126,7 @@ base::Status verify_journal(store::Disk& disk, Findings& findings,
     else
       ends.clear();
   };
-  TRY(store::scan_offline(disk, frame, damage));
-  return base::ok();
+  return store::scan_offline(disk, frame, damage);
 }
 
 // The sums that the index keeps, against those of the records it has.

@@ -87,12 +87,9 @@ namespace {
 base::Result<std::optional<FoundAttempt>> past_attempt(Cluster& cluster, const model::AttemptId& attempt,
                                                        const std::string& table) {
   TRY_ASSIGN(const auto d, cluster.distribution(table));
-  TRY_ASSIGN(const auto names, cluster.coord().children_or_none(cluster.layout().regions(d)));
-  for (const auto& name : names) {
-    const auto node = cluster.coord().get(cluster.layout().regions(d) + "/" + name);
-    if (!node && node.error().code == Code::not_found) continue;
-    if (!node) return base::fail(node.error());
-    const auto region = coord::parse_region(node->value);
+  TRY_ASSIGN(const auto regions, client::read_children(cluster.coord(), cluster.layout().regions(d)));
+  for (const auto& [name, text] : regions) {
+    const auto region = coord::parse_region(text);
     if (!region || region->attempt != attempt) continue;
     if (region->state == coord::RegionState::split) return FoundAttempt{.table = table, .ended = true};
     if (region->state == coord::RegionState::merged)

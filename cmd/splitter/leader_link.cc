@@ -22,8 +22,7 @@ model::ServerId recorded_leader(Cluster& cluster, const std::string& table, cons
 std::set<model::ServerId> unreachable_from(Cluster& cluster, const model::ServerId& server, const std::string& table) {
   const auto reply =
       cluster.call(server, kRpc.status.c_str(), wire::encode(model::StatusRequest{table}), kLeaderStatusTimeout);
-  if (!reply) return {};
-  const auto status = wire::decode<model::StatusReply>(*reply);
+  const auto status = reply.and_then(wire::decode<model::StatusReply>);
   if (!status) return {};
   return {status->unreachable.begin(), status->unreachable.end()};
 }

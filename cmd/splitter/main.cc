@@ -125,9 +125,8 @@ int main(int argc, char** argv) {
     if (doubling->parsed()) return double_buckets(global, d);
     if (watch->parsed()) return run_auto(global, automatic);
     if (status->parsed()) return splitter::status(global, table);
-    if (wait->parsed()) return splitter::wait(global, a);
-    if (resume->parsed()) return splitter::resume(global, a);
-    if (abort->parsed()) return splitter::abort(global, a);
+    if (wait->parsed() || resume->parsed() || abort->parsed())
+      return follow(global, a, !wait->parsed(), abort->parsed());
     return base::fail(base::Code::usage, "a subcommand is required; see splitter --help");
   });
 }

@@ -28,11 +28,7 @@ namespace {
 constexpr base::Duration kSampleTimeout = std::chrono::seconds(30);
 constexpr uint32_t kQuantiles = 15;  // asked for; the one nearest the middle that will do is taken
 
-struct Sample {
-  std::vector<std::pair<std::string, uint64_t>> points;  // key, bytes below it
-  std::string first, last;
-  uint64_t bytes = 0, records = 0;
-};
+using Sample = model::SampleReply;
 
 // From whoever has it: AVAILABLE ones first, then those being replaced.
 base::Result<Sample> ask_servers(Cluster& cluster, const model::Metadata& map, const model::Partition& p) {
@@ -50,10 +46,7 @@ base::Result<Sample> ask_servers(Cluster& cluster, const model::Metadata& map, c
         last = base::Error(Code::unavailable, a.server.name + ": " + answer.error().text);
         continue;
       }
-      TRY_ASSIGN(auto reply, wire::decode<model::SampleReply>(*answer));
-      Sample sample{{}, std::move(reply.first), std::move(reply.last), reply.bytes, reply.records};
-      for (auto& point : reply.points) sample.points.emplace_back(std::move(point.key), point.bytes_below);
-      return sample;
+      return wire::decode<Sample>(*answer);
     }
   return base::fail(std::move(last).wrap("sampling " + name_of(p)));
 }
@@ -80,7 +73,7 @@ base::Result<Sample> ask_group(Cluster& cluster, const model::Metadata& map, con
     all.first = samples.empty() ? sample.first : std::min(all.first, sample.first);
     all.last = std::max(all.last, sample.last);
     all.bytes += sample.bytes;
-    for (const auto& point : sample.points) all.points.emplace_back(point.first, 0);
+    for (const auto& point : sample.points) all.points.push_back({point.key, 0});
     samples.push_back(std::move(sample));
   }
   for (auto& [key, below] : all.points)
@@ -112,7 +105,7 @@ base::Result<Sample> read_directory(const SplitFlags& flags, const model::Partit
     if (!tenure || !*tenure) continue;
     Sample sample;
     TRY_ASSIGN(auto keys, reader->sample(id, kQuantiles + 1));
-    for (size_t i = 0; i < keys.size(); ++i) sample.points.emplace_back(std::move(keys[i]), i + 1);
+    for (size_t i = 0; i < keys.size(); ++i) sample.points.push_back({std::move(keys[i]), i + 1});
     sample.bytes = sample.points.size() + 1;
     TRY_ASSIGN(sample.first, edge_key(*reader, id, p.interval, false));
     TRY_ASSIGN(sample.last, edge_key(*reader, id, p.interval, true));
@@ -176,9 +169,8 @@ base::Result<std::string> choose_point(Cluster& cluster, const SplitFlags& flags
     return base::fail(Code::invalid, name_of(p) + " covers a single hash value and cannot be split");
   }
   if (flags.at.empty()) {
-    auto sample = flags.data_dir.empty() ? ask_group(cluster, map, p) : read_directory(flags, p);
-    if (!sample) return base::fail(std::move(sample).error());
-    return median(p, *sample, model::dimensions(map.keyspace) != 0);
+    TRY_ASSIGN(const auto sample, flags.data_dir.empty() ? ask_group(cluster, map, p) : read_directory(flags, p));
+    return median(p, sample, model::dimensions(map.keyspace) != 0);
   }
   TRY_ASSIGN(const auto given, given_point(map, flags.at));
   if (given.point <= p.interval.begin || !p.interval.contains(given.point))

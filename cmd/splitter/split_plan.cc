@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "lib/common/base/bytes.h"
+#include "lib/common/base/text.h"
 #include "lib/common/coord/layout.h"
 #include "lib/common/model/record.h"
 
@@ -20,15 +21,11 @@ std::string child_text(const model::ops::NewChild& child) {
 
 base::Result<model::ops::NewChild> parse_child(std::string_view text) {
   model::ops::NewChild child;
-  bool first = true;
+  if (!text.empty()) {
+    TRY_ASSIGN(child.id, model::parse_id<model::PartitionId>(base::take_until(text, ' ')));
+  }
   while (!text.empty()) {
-    const size_t end = std::min(text.find(' '), text.size());
-    const auto word = text.substr(0, end);
-    text.remove_prefix(std::min(end + 1, text.size()));
-    if (std::exchange(first, false)) {
-      TRY_ASSIGN(child.id, model::parse_id<model::PartitionId>(word));
-      continue;
-    }
+    const auto word = base::take_until(text, ' ');
     const size_t equals = word.find('=');
     if (equals == std::string_view::npos)
       return base::fail(Code::invalid, "expected SERVER=ASSIGNMENT, not '" + base::escape(word) + "'");

@@ -146,36 +146,6 @@ base::Result<model::AttemptId> parse_attempt(const std::string& text) {
   return id;
 }
 
-base::Result<int> follow(const daemon::GlobalFlags& global, const AttemptFlags& flags, bool drives, bool aborts) {
-  TRY_ASSIGN(const auto attempt, parse_attempt(flags.attempt));
-  Cluster cluster(global);
-  TRY(cluster.connect());
-  TRY_ASSIGN(const auto found, find_attempt(cluster, attempt, flags.table));
-  Members members{{"table", found.table}, {"attempt", to_string(attempt)}};
-  const std::string what(found.aborted ? "operation" : proto::op_name(found.kind));  // an abort records no kind
-  if (aborts && found.ended)
-    return base::fail(Code::conflict, "the " + what + " is finished and can no longer be aborted");
-  const auto tell = [&](const Driven& driven) -> base::Result<int> {
-    TRY_ASSIGN(const auto all, await_group(cluster, found.table, attempt, driven, flags.timeout, flags.progress));
-    return report(global, std::move(members), all, to_string(attempt), what);
-  };
-  if (found.ended) return tell({DriveEnd::done, "", 0});
-  if (found.aborted && !aborts) return tell({DriveEnd::aborted, past_abort_reason(cluster, found.table), 0});
-  Driven driven{DriveEnd::aborted, "", 0};
-  if (!found.aborted) {
-    TRY_ASSIGN(driven,
-               drive(cluster, found.table, found.kind, attempt, {drives, aborts, flags.progress, flags.timeout}));
-  }
-  if (!aborts) return tell(driven);
-  if (driven.end == DriveEnd::done)
-    return base::fail(Code::conflict, "the " + what + " was finished before it could be aborted");
-  if (driven.end != DriveEnd::aborted) return tell(driven);
-  members.emplace_back("outcome", std::string("aborted"));
-  members.emplace_back("seconds", driven.seconds);
-  daemon::print_object(global.format, members);
-  return daemon::kExitDone;
-}
-
 // --- Status --------------------------------------------------------------------------------------------
 
 struct Going {
@@ -351,14 +321,34 @@ base::Result<int> status(const daemon::GlobalFlags& global, const std::string& t
   return daemon::kExitDone;
 }
 
-base::Result<int> wait(const daemon::GlobalFlags& global, const AttemptFlags& flags) {
-  return follow(global, flags, false, false);
-}
-base::Result<int> resume(const daemon::GlobalFlags& global, const AttemptFlags& flags) {
-  return follow(global, flags, true, false);
-}
-base::Result<int> abort(const daemon::GlobalFlags& global, const AttemptFlags& flags) {
-  return follow(global, flags, true, true);
+base::Result<int> follow(const daemon::GlobalFlags& global, const AttemptFlags& flags, bool drives, bool aborts) {
+  TRY_ASSIGN(const auto attempt, parse_attempt(flags.attempt));
+  Cluster cluster(global);
+  TRY(cluster.connect());
+  TRY_ASSIGN(const auto found, find_attempt(cluster, attempt, flags.table));
+  Members members{{"table", found.table}, {"attempt", to_string(attempt)}};
+  const std::string what(found.aborted ? "operation" : proto::op_name(found.kind));  // an abort records no kind
+  if (aborts && found.ended)
+    return base::fail(Code::conflict, "the " + what + " is finished and can no longer be aborted");
+  const auto tell = [&](const Driven& driven) -> base::Result<int> {
+    TRY_ASSIGN(const auto all, await_group(cluster, found.table, attempt, driven, flags.timeout, flags.progress));
+    return report(global, std::move(members), all, to_string(attempt), what);
+  };
+  if (found.ended) return tell({DriveEnd::done, "", 0});
+  if (found.aborted && !aborts) return tell({DriveEnd::aborted, past_abort_reason(cluster, found.table), 0});
+  Driven driven{DriveEnd::aborted, "", 0};
+  if (!found.aborted) {
+    TRY_ASSIGN(driven,
+               drive(cluster, found.table, found.kind, attempt, {drives, aborts, flags.progress, flags.timeout}));
+  }
+  if (!aborts) return tell(driven);
+  if (driven.end == DriveEnd::done)
+    return base::fail(Code::conflict, "the " + what + " was finished before it could be aborted");
+  if (driven.end != DriveEnd::aborted) return tell(driven);
+  members.emplace_back("outcome", std::string("aborted"));
+  members.emplace_back("seconds", driven.seconds);
+  daemon::print_object(global.format, members);
+  return daemon::kExitDone;
 }
 
 }  // namespace cantle::splitter

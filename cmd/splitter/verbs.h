@@ -19,8 +19,7 @@ base::Result<int> split(const daemon::GlobalFlags& global, SplitFlags flags);
 base::Result<int> merge(const daemon::GlobalFlags& global, MergeFlags flags);
 base::Result<int> apply(const daemon::GlobalFlags& global, const SplitFlags& flags);
 base::Result<int> status(const daemon::GlobalFlags& global, const std::string& table);
-base::Result<int> wait(const daemon::GlobalFlags& global, const AttemptFlags& flags);
-base::Result<int> resume(const daemon::GlobalFlags& global, const AttemptFlags& flags);
-base::Result<int> abort(const daemon::GlobalFlags& global, const AttemptFlags& flags);
+// The verbs wait, resume (which drives the operation) and abort (which drives and aborts it).
+base::Result<int> follow(const daemon::GlobalFlags& global, const AttemptFlags& flags, bool drives, bool aborts);
 
 }  // namespace cantle::splitter

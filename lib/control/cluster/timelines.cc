@@ -6,6 +6,7 @@
 #include "lib/common/base/check.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/model/fence.h"
+#include "lib/control/cluster/listing.h"
 #include "lib/control/cluster/rebalancer.h"
 #include "lib/control/coord/dropped_table.h"
 
@@ -19,11 +20,9 @@ base::Result<std::optional<model::Timeline>> Timelines::last_dropped(const std::
   md_.loop().refresh_now();
   TRY(coord_.sync(md_.layout().root()));
   std::optional<model::Timeline> last;
-  TRY_ASSIGN(const auto uuids, coord_.children_or_none(md_.layout().dropped()));
-  for (const auto& uuid : uuids) {
-    const auto node = coord_.get(md_.layout().dropped() + "/" + uuid);
-    if (!node && node.error().code != base::Code::not_found) return base::fail(node.error());
-    const auto table = coord::parse_dropped_table(node ? node->value : "");
+  TRY_ASSIGN(const auto records, read_children(coord_, md_.layout().dropped()));
+  for (const auto& [uuid, text] : records) {
+    const auto table = coord::parse_dropped_table(text);
     if (!table || table->name != name) continue;
     const auto& definition = table->definition;
     last = std::max(last.value_or(model::Timeline{}), definition ? timeline_of(*definition) : model::Timeline{});

@@ -3,6 +3,7 @@
 #include <semaphore.h>
 
 #include <algorithm>
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <deque>
@@ -142,22 +143,11 @@ struct ThreadExecutor::Impl {
   Impl(std::function<void(Fn)> post_fn, std::function<void(Fn)> defer_fn, int read_threads)
       : post(std::move(post_fn)),
         defer(std::move(defer_fn)),
-        journal(1, post),
-        apply(1, post),
-        background(1, post),
-        read(read_threads, post) {}
-  std::function<void(Fn)> post, defer;
-  Pool journal, apply, background, read;
+        pools{{{1, post}, {1, post}, {read_threads, post}, {1, post}}} {}
+  Pool& pool(Lane lane) { return pools[static_cast<size_t>(lane)]; }
 
-  Pool& pool(Lane lane) {
-    switch (lane) {
-      case Lane::journal: return journal;
-      case Lane::apply: return apply;
-      case Lane::background: return background;
-      case Lane::read: break;
-    }
-    return read;
-  }
+  std::function<void(Fn)> post, defer;
+  std::array<Pool, 4> pools;  // in the order of Lane
 };
 
 ThreadExecutor::ThreadExecutor(std::function<void(Fn)> post, std::function<void(Fn)> defer, int read_threads)
@@ -187,6 +177,8 @@ void ThreadExecutor::run_and_wait(Lane lane, Fn task, Fn done, base::Duration li
   if (handoff->one_arrived.exchange(true)) defer(std::exchange(handoff->work.done, nullptr));
 }
 
-void ThreadExecutor::after(base::Duration delay, Fn fn) { impl_->journal.at(Clock::now() + delay, std::move(fn)); }
+void ThreadExecutor::after(base::Duration delay, Fn fn) {
+  impl_->pool(Lane::journal).at(Clock::now() + delay, std::move(fn));
+}
 
 }  // namespace cantle::store

@@ -1,5 +1,6 @@
 #include "lib/store/index/position_store.h"
 
+#include <absl/cleanup/cleanup.h>
 #include <unistd.h>
 
 #include "lib/common/base/bytes.h"
@@ -13,7 +14,6 @@ namespace cantle::store {
 namespace {
 
 using base::Code;
-using base::ok;
 
 std::string key_of(const PositionKey& key) {
   std::string bytes(key.own.view());
@@ -77,16 +77,11 @@ PositionStore::~PositionStore() { impl_->reader.reset(); }
 
 base::Result<std::optional<Position>> PositionStore::get(const PositionKey& key) {
   TRY(impl_->reader->renew());
-  auto bytes = impl_->reader->get(Db::positions, key_of(key));
-  if (!bytes) return base::fail(std::move(bytes).error());
-  if (!*bytes) {
-    impl_->reader->reset();
-    return std::nullopt;
-  }
-  auto position = decode(**bytes);
-  impl_->reader->reset();
-  if (!position) return base::fail(std::move(position).error());
-  return std::move(*position);
+  const absl::Cleanup release = [this] { impl_->reader->reset(); };
+  TRY_ASSIGN(const auto bytes, impl_->reader->get(Db::positions, key_of(key)));
+  if (!bytes) return std::nullopt;
+  TRY_ASSIGN(auto position, decode(*bytes));
+  return position;
 }
 
 base::Status PositionStore::put(const PositionKey& key, const Position& position) { return put({{key, position}}); }
@@ -111,7 +106,7 @@ base::Result<std::map<PositionKey, Position>> PositionStore::all() {
     return base::fail(Code::unavailable, "positions: the file was replaced and must be opened again");
   std::map<PositionKey, Position> out;
   TRY(impl_->reader->renew());
-  const auto read = [&]() -> base::Status {
+  const absl::Cleanup release = [this] { impl_->reader->reset(); };
     TRY_ASSIGN(auto cursor, impl_->reader->cursor(Db::positions));
     TRY_ASSIGN(auto at, cursor->seek(""));
     while (at) {
@@ -121,17 +116,12 @@ base::Result<std::map<PositionKey, Position>> PositionStore::all() {
       TRY_ASSIGN(out[(PositionKey{own, target})], decode(at->value));
       TRY_ASSIGN(at, cursor->next());
     }
-    return ok();
-  };
-  auto s = read();
-  impl_->reader->reset();
-  if (!s) return base::fail(std::move(s).error());
   return out;
 }
 
 base::Result<uint64_t> PositionStore::fingerprint() {
   TRY(impl_->reader->renew());
-  auto sum = [&]() -> base::Result<uint64_t> {
+  const absl::Cleanup release = [this] { impl_->reader->reset(); };
     uint64_t checksums = 0;
     TRY_ASSIGN(auto cursor, impl_->reader->cursor(Db::positions));
     TRY_ASSIGN(auto at, cursor->seek(""));
@@ -140,9 +130,6 @@ base::Result<uint64_t> PositionStore::fingerprint() {
       TRY_ASSIGN(at, cursor->next());
     }
     return checksums;
-  }();
-  impl_->reader->reset();
-  return sum;
 }
 
 }  // namespace cantle::store
