@@ -1,4 +1,7 @@
-// Operations that take many requests: multi-get, count, range delete and the list of tables. None is atomic.
+// Operations that take many requests: multi-get, count, range delete and the list of tables.
+//
+// On a quorum table at a linearizable level, get_many() and count_range() return one instant, by the mechanisms of
+// scan/instant_scan.h. remove_range() is not atomic.
 //
 // As with Client, `done` is called once, from the loop, and not at all once the client is gone. Timeouts apply to each
 // request; 0 selects the client's default.

@@ -1,48 +1,73 @@
-// Consistent scans that read one instant: a mark leaves a snapshot at each leader, and all pages come from those.
+// Scans that return one instant. This applies to a quorum table at a linearizable level, which is its default. Other
+// scans are read as by read_ahead.h.
 //
-// InstantScan is for a caller that reads to the end, and scan_page() for one that keeps only a cursor.
+// The mechanism depends on the size of the read (logic/instant_plan.h): one reply needs nothing more, a small read is
+// validated, and a long one takes a snapshot at each leader. With `consistent`, a scan always takes snapshots.
+//
+// `done` is called once, from the loop, and not at all once the client is gone. A timeout of 0 selects the client's
+// default. A call that takes snapshots waits for its turn until the timeout, and can end up to kSnapshotGrace later.
 #pragma once
 
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 
-#include "lib/client/scan/logic/instant_cursor.h"
 #include "lib/client/scan/read_ahead.h"
-#include "lib/common/io/timer.h"
-#include "lib/common/model/messages/mark_messages.h"
 
 namespace cantle::client {
 
-class InstantScan {
- public:
-  // Null unless the request is a consistent, linearizable scan of a quorum table. `done` may be called from
-  // inside the call. `memory` limits the read-ahead.
-  static void open(Client& client, const MapPtr& map, const model::ScanRequest& request, base::Duration timeout,
-                   size_t memory, const Done<std::shared_ptr<InstantScan>>& done);
-  InstantScan(Client& client, MapPtr map, const model::Mark& mark, size_t memory);
+constexpr base::Duration kSnapshotGrace = std::chrono::seconds(20);
 
-  // As ReadAhead::scan().
-  void scan(model::ScanRequest request, base::Duration timeout, Done<model::ScanReply> done);
-  // Ends the scan. Otherwise the snapshots expire some time after this object is destroyed.
-  void release(const std::function<void()>& done);
-  // A standby can hold part of a transaction at any instant.
-  bool standby() const { return standby_; }
-
- private:
-  Client& client_;
-  const MapPtr map_;
-  const ScanSnapshots snapshots_;
-  const bool standby_;
-  ReadAhead pages_;
-  io::Timer keep_alive_;
+struct InstantScanOptions {
+  uint64_t limit = 0;               // the caller reads at most this many records in all; 0: to the end
+  size_t memory = kReadAheadBytes;  // for the read-ahead
 };
 
-// scan_full_page(), but a consistent scan reads one instant wherever InstantScan can.
+// For a caller that reads page after page. A timer keeps the snapshots alive, so the client's loop must run at least
+// every few seconds. They are released when the scan ends, reaches its limit, fails or is destroyed.
+//
+//   InstantScan scan(client);
+//   scan.scan(request, timeout, done);   // then again with the page's cursor; one call at a time
+//
+// Ownership: `done` may own this object. It is not called once this object is gone.
+class InstantScan {
+ public:
+  explicit InstantScan(Client& client, InstantScanOptions options = {});
+  ~InstantScan();
+  InstantScan(const InstantScan&) = delete;
+  InstantScan& operator=(const InstantScan&) = delete;
+
+  // The first request selects the records, and may have a cursor. Later ones may change only `limit`, the size of the
+  // page. A page can be empty. An object reads one scan: after an error, further calls fail.
+  void scan(model::ScanRequest request, base::Duration timeout, Done<model::ScanReply> done);
+  // Ends the scan and drops a pending callback. `done` may be null. It runs once the servers have released the
+  // snapshots, perhaps inside this call; a program that is about to exit waits for it.
+  void release(const std::function<void()>& done = {});
+  // Whether the snapshots are of a standby, which can hold part of a transaction. Known after the first page.
+  bool standby() const;
+
+ private:
+  class Stream;
+  const std::shared_ptr<Stream> stream_;
+};
+
+// One page from one instant, for a caller that keeps only a cursor. If the request has no limit or is `consistent`,
+// the cursor continues that instant: it names snapshots, which expire after model::kScanKeptIdle without a page or
+// keep_paged_scan(). Otherwise the cursor holds no server state.
 void scan_page(Client& client, const MapPtr& map, model::ScanRequest request, base::Duration timeout,
                const Done<model::ScanReply>& done);
-// release_scan() for a cursor of scan_page().
+// Whether a cursor of scan_page() names snapshots.
+bool names_snapshots(std::string_view cursor);
+// Restarts the idle time of those snapshots.
+void keep_paged_scan(Client& client, const std::string& table, const std::string& cursor);
+// Releases them. `done` is as for InstantScan::release().
 void end_paged_scan(Client& client, const std::string& table, const std::string& cursor,
                     const std::function<void()>& done);
+
+// The first `request.limit` records, from one instant. There are fewer only at the end of the range, or once their keys
+// and values have reached `bytes_max`. The cursor is empty only at the end of the range, and holds no server state.
+void scan_records(Client& client, model::ScanRequest request, size_t bytes_max, base::Duration timeout,
+                  Done<model::ScanReply> done);
 
 }  // namespace cantle::client
