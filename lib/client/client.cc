@@ -233,6 +233,11 @@ class ScanFlow final : public Flow {
   const model::Partition* locate(const model::Metadata& map) override {
     table_uuid_ = map.table;
     auto start = model::scan_start(model::key_mapping(map), request_);
+    // A 0.9.0 server does not keep a cursor inside the range by itself.
+    if (auto cursor = model::decode_cursor(request_.cursor); start && cursor && cursor->bound != start->bound) {
+      cursor->bound = start->bound;
+      request_.cursor = model::encode_cursor(*cursor);
+    }
     if (start)
       if (const auto box = model::enter_box(map, request_, *start); !box) start = base::fail(box.error());
     if (!start) {

@@ -13,4 +13,9 @@ inline Interval prefix_keys(const std::string& prefix) {
   return {prefix, end};
 }
 
+// The keys that start with `prefix` and lie in [begin, end). An empty argument sets no restriction.
+inline Interval select_keys(const std::string& prefix, const std::string& begin, const std::string& end) {
+  return prefix_keys(prefix).intersect({begin, end});
+}
+
 }  // namespace cantle::model

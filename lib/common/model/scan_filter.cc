@@ -27,7 +27,15 @@ std::optional<std::string_view> ScanFilter::accept(std::string_view routing_key)
   return key;
 }
 
+base::Status check_scan_order(const KeyMapping& mapping, const ScanRequest& request) {
+  if (!request.reverse || mapping.is_identity()) return base::ok();
+  return base::fail(base::Code::invalid, "cannot scan table " + request.table +
+                                             " in reverse: a hash table has no key order; scan forward and sort the "
+                                             "records, or use a table with keyspace range");
+}
+
 base::Result<ScanStart> scan_start(const KeyMapping& mapping, ScanRequest request) {
+  TRY(check_scan_order(mapping, request));
   const ScanFilter rewrite(mapping, request);
   return scan_start(request);
 }

@@ -41,6 +41,9 @@ class ScanFilter {
   std::optional<std::string> resume_;
 };
 
+// Refuses a reverse scan of a hash table. Servers accept one, because release_scan() sends it.
+base::Status check_scan_order(const KeyMapping& mapping, const ScanRequest& request);
+
 // scan_start() for a request whose bounds are user keys.
 base::Result<ScanStart> scan_start(const KeyMapping& mapping, ScanRequest request);
 

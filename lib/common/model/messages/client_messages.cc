@@ -1,5 +1,7 @@
 #include "lib/common/model/messages/client_messages.h"
 
+#include <algorithm>
+
 #include "lib/common/base/bytes.h"
 
 namespace cantle::model {
@@ -87,7 +89,9 @@ base::Result<ScanStart> scan_start(const ScanRequest& request) {
   TRY_ASSIGN(auto cursor, decode_cursor(request.cursor));
   if (cursor.reverse != request.reverse)
     return base::fail(base::Code::invalid, "the cursor belongs to a scan in the other direction");
-  return ScanStart{std::move(cursor.bound), request.reverse};
+  // A cursor can be forged, so it never widens the range.
+  if (!request.reverse) return ScanStart{std::max(cursor.bound, request.begin), false};
+  return ScanStart{request.end.empty() ? cursor.bound : std::min(cursor.bound, request.end), true};
 }
 
 const Partition* scan_partition(const Metadata& map, const ScanStart& start) {
