@@ -158,6 +158,16 @@ base::Status read_condition(const http::Request& request, Command& command) {
   return base::ok();
 }
 
+// Records have no modification time, and the response to any other read has no ETag. A read may ignore the headers with
+// which caches revalidate, because a full response is always correct.
+base::Status refuse_unchecked_conditions(const http::Request& request, const Command& command, bool writes) {
+  if (request.header("if-unmodified-since") || (writes && request.header("if-modified-since")))
+    return base::fail(Code::invalid, "records have no modification time; use If-Match with the record's ETag");
+  if (writes || command.operation == Operation::get) return base::ok();
+  if (!request.header("if-match") && request.header("if-none-match") != "*") return base::ok();
+  return base::fail(Code::invalid, std::string(command.name) + " cannot be conditional; use GET of one key");
+}
+
 base::Status read_sequence(const http::Request& request, Command& command) {
   // A misspelt header would silently turn deduplication off.
   for (const auto& [name, value] : request.headers)
@@ -267,7 +277,9 @@ base::Result<Command> parse_command(const http::Request& request) {
   TRY(read_body(request, command));
   if (command.operation == Operation::scan || command.operation == Operation::multi_get)
     command.one_object = prefers_one_object(request.header("accept").value_or(""));
-  if (command.is_write() || command.operation == Operation::delete_prefix) {
+  const bool writes = command.is_write() || command.operation == Operation::delete_prefix;
+  TRY(refuse_unchecked_conditions(request, command, writes));
+  if (writes) {
     TRY(read_sequence(request, command));
     TRY(read_condition(request, command));
   }

@@ -12,15 +12,6 @@ using base::Code;
 
 namespace {
 
-// Accepts `version` only as a scan prints it, so that the output of a scan is a valid batch.
-base::Result<bool> take_version(client::JsonFields& fields, model::Op op) {
-  const auto field = fields.extract("version");
-  if (!field) return false;
-  if (op == model::Op::del || !model::Version::from_bytes(base::from_hex(field.mapped().text).value_or("")))
-    return client::bad_json_field("version", "is not a condition; remove it, or use PUT or DELETE with If-Match");
-  return true;
-}
-
 base::Result<std::string> parse_key_item(std::string_view item, size_t dimensions) {
   TRY_ASSIGN(auto fields, client::parse_json_fields(item.starts_with('"') ? "{\"key\":" + std::string(item) + "}"
                                                                           : std::string(item)));
@@ -35,7 +26,7 @@ base::Result<std::string> parse_key_item(std::string_view item, size_t dimension
 }
 
 base::Result<model::BatchOp> parse_batch_line(std::string_view line, size_t dimensions, bool has_ttl,
-                                              bool& has_versions) {
+                                              std::optional<model::Version>& version) {
   TRY_ASSIGN(auto fields, client::parse_json_fields(line));
   model::BatchOp op;
   TRY_ASSIGN(const auto key, client::take_json_bytes(fields, "key"));
@@ -45,11 +36,14 @@ base::Result<model::BatchOp> parse_batch_line(std::string_view line, size_t dime
   if (deleted == true) op.op = model::Op::del;
   const bool dumped = fields.contains("expires_ms") && op.op == model::Op::put;
   TRY_ASSIGN(op.expires_ms, client::take_json_expiry(fields));
-  TRY_ASSIGN(const bool scanned, take_version(fields, op.op));
-  has_versions = has_versions || scanned;
+  if (const auto field = fields.extract("version")) {
+    TRY_ASSIGN(version, client::parse_expected_version(field.mapped().text));
+  }
+  const bool scanned = version && op.op == model::Op::put;
   if ((scanned || dumped) && !has_ttl && !op.expires_ms) op.expires_ms = 0;
   if (!fields.empty())
-    return client::bad_json_field(fields.begin()->first, "is unknown; use key, value, deleted, point, expires_ms");
+    return client::bad_json_field(fields.begin()->first,
+                                  "is unknown; use key, value, deleted, point, expires_ms, version");
   if (!key) return client::bad_json_field("key", "is missing");
   if (value.has_value() == (op.op == model::Op::del))
     return base::fail(Code::invalid, R"(a record needs either "value" or "deleted": true)");
@@ -68,7 +62,9 @@ base::Result<Batch> parse_batch(std::string_view body, size_t dimensions, bool h
   auto& ops = batch.ops;
   size_t bytes = 0;
   TRY(client::for_each_json_item(body, kJsonBodyHint, [&](const client::JsonItem& item) -> base::Status {
-    TRY_ASSIGN(auto op, parse_batch_line(item.text, dimensions, has_ttl, batch.has_versions));
+    std::optional<model::Version> version;
+    TRY_ASSIGN(auto op, parse_batch_line(item.text, dimensions, has_ttl, version));
+    if (version) batch.versions[ops.size()] = *version;
     bytes += op.key.size() + op.value.size();
     if (ops.size() == model::kBatchRecordsMax || bytes > model::kBatchBytesMax)
       return base::fail(Code::too_large, "the batch exceeds the limit of " + std::to_string(model::kBatchRecordsMax) +

@@ -1,6 +1,7 @@
 // Records as JSON lines, with the same fields as in the output of partc.
 #pragma once
 
+#include "lib/client/txn/checked_batch.h"
 #include "lib/common/model/messages/client_messages.h"
 #include "lib/common/model/watch_event.h"
 
@@ -11,7 +12,7 @@ constexpr std::string_view kJsonBodyHint =
 
 struct Batch {
   std::vector<model::BatchOp> ops;
-  bool has_versions = false;  // some records come from a scan
+  client::ExpectedVersions versions;
 };
 
 // A body is JSON lines or a JSON array. `dimensions` is 0 unless the table is spatial. An error names the first bad

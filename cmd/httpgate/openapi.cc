@@ -48,7 +48,7 @@ void add_responses(daemon::Json& json, const Route& route) {
   error(true, "408", "The request arrived too slowly.");
   error(is_write(op), "409", "The write cannot be deduplicated, or the table was recreated with another keyspace.");
   error(op == Operation::watch || op == Operation::scan, "410", "The cursor has expired.");
-  error(op == Operation::get || takes_condition(op), "412", "The condition failed.");
+  error(op == Operation::get || op == Operation::batch || takes_condition(op), "412", "The condition failed.");
   if (op == Operation::txn) add_reference(json.key("412"), "responses", "FailedCheck");
   error(true, "413", "The key or body is too large.");
   error((route.has_table() && op != Operation::watch) || op == Operation::txn, "429",

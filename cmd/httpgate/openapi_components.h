@@ -139,7 +139,7 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "deleted": {"type": "boolean"}, "point": {"$ref": "#/components/schemas/Point"},
     "expires_ms": {"type": "integer", "format": "int64", "nullable": true,
                    "description": "Unix time, or 0 for never. Null: never, unless the request has a ttl."},
-    "version": {"type": "string", "description": "Marks a record copied from a scan. It is not a condition."}}},
+    "version": {"type": "string", "description": "A condition: the key must have this version."}}},
   "TxnOperation": {"type": "object", "minProperties": 1, "maxProperties": 1, "properties": {
     "check": {"$ref": "#/components/schemas/TxnArguments"}, "put": {"$ref": "#/components/schemas/TxnArguments"},
     "delete": {"$ref": "#/components/schemas/TxnArguments"}, "incr": {"$ref": "#/components/schemas/TxnArguments"},
@@ -178,7 +178,6 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "version": {"type": "string"},
     "versions": {"type": "array", "items": {"type": "string"}, "description": "batch: of each record, in order."},
     "operations": {"type": "integer", "format": "int64", "description": "batch: the number of records."},
-    "warning": {"type": "string", "description": "batch: the records have version fields."},
     "value": {"type": "integer", "format": "int64", "description": "incr: the new value."},
     "length": {"type": "integer", "format": "int64", "description": "append: the new length."},
     "existed": {"type": "boolean", "description": "delete with report_existed."},

@@ -70,14 +70,22 @@ client::Done<client::Removed> removal_answerer(const CallPtr& call) {
 }
 
 client::Done<model::WriteReply> batch_answerer(const CallPtr& call, const Batch& batch) {
-  return [call, size = batch.ops.size(), warn = batch.has_versions](const base::Result<model::WriteReply>& reply) {
+  return [call, size = batch.ops.size()](const base::Result<model::WriteReply>& reply) {
     if (!reply) return call->fail(reply.error());
     auto json = start_result(*reply);
-    if (warn)
-      json.member("warning", "the version fields were not checked; for a conditional write, use PUT with If-Match");
     json.member("operations", size).key("versions").array();
     for (const auto& version : reply->versions.value_or(std::vector<model::Version>())) json.text(to_string(version));
     answer_write(*call, *reply, std::move(json.end()));
+  };
+}
+
+client::Done<bool> checked_batch_answerer(const CallPtr& call, const Batch& batch) {
+  return [call, size = batch.ops.size()](const base::Result<bool>& repeat) {
+    if (!repeat) return call->fail(repeat.error());
+    daemon::Json json;
+    json.object().member("operations", size);
+    if (call->command.sequence) json.member("repeat", *repeat);
+    call->respond({.body = json.end().str() + "\n"});
   };
 }
 
@@ -139,6 +147,11 @@ base::Status write_batch(const CallPtr& call) {
   TRY_ASSIGN(auto batch,
              parse_batch(std::exchange(call->exchange().request().body, {}), call->dimensions(), c.ttl_ms.has_value()));
   auto& ops = batch.ops;
+  if (!batch.versions.empty()) {
+    const auto done = checked_batch_answerer(call, batch);
+    client::checked_batch(call->client(), c.table, std::move(ops), batch.versions, write_options(*call), done);
+    return base::ok();
+  }
   const auto elsewhere = [&](const model::BatchOp& op) {
     return model::find_by_key(*call->map, op.key) != model::find_by_key(*call->map, ops.front().key);
   };

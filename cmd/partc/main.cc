@@ -193,7 +193,9 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   batch->add_flag("--per-partition", f.batch.per_partition,
                   "Allow keys from several partitions; atomic only within each");
   add_ttl(batch, f.batch, "the records");
-  batch->footer("example: printf 'a\\t1\\nb\\t2\\n' | partc batch orders --format tsv");
+  batch->footer(
+      "A record's version, as printed by get --json, is a condition: if it is outdated, the batch exits with status 4.\n"
+      "example: printf 'a\\t1\\nb\\t2\\n' | partc batch orders --format tsv");
 }
 
 void add_update_verbs(Verbs& verbs, AllFlags& f) {

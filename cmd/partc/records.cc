@@ -11,6 +11,7 @@
 #include "lib/common/base/bytes.h"
 #include "lib/client/await.h"
 #include "lib/client/refusals.h"
+#include "lib/client/txn/checked_batch.h"
 #include "lib/common/daemon/duration.h"
 #include "lib/common/daemon/json.h"
 #include "lib/common/io/loop.h"
@@ -107,20 +108,28 @@ base::Result<int> remove_existing(Tool& tool, const DeleteFlags& flags, const Co
   return status;
 }
 
+struct BatchInput {
+  std::vector<model::BatchOp> ops{};
+  client::ExpectedVersions versions{};
+  size_t dimensions = 0;
+};
+
 // All or nothing: one invalid record fails the batch.
-base::Result<std::vector<model::BatchOp>> read_batch(Tool& tool, BatchFlags flags) {
+base::Result<BatchInput> read_batch(Tool& tool, BatchFlags flags) {
   TRY(prepare_input(tool, flags, &flags));
-  std::vector<model::BatchOp> ops;
+  BatchInput input{.dimensions = flags.dimensions};
+  auto& ops = input.ops;
   size_t bytes = 0;
-  bool warned = false;
   base::Status status = base::ok();
   const auto refuse = [&](Code code, uint64_t line, const std::string& why) {
     if (status) status = base::fail(code, "line " + std::to_string(line) + ": " + why);
   };
   const auto add = [&](client::Entry&& e) {
-    if (e.has_version && !std::exchange(warned, true))
-      warn("warning: line " + std::to_string(e.line) +
-           ": 'version' is not a condition and is ignored; use partc cas --expect-version for a conditional write");
+    if (e.version) {
+      const auto version = client::parse_expected_version(*e.version);
+      if (!version) return refuse(Code::invalid, e.line, version.error().text);
+      input.versions[ops.size()] = *version;
+    }
     bytes += e.key.size() + e.value.size();
     if (ops.size() == model::kBatchRecordsMax || bytes > model::kBatchBytesMax)
       return refuse(Code::too_large, e.line,
@@ -136,7 +145,7 @@ base::Result<std::vector<model::BatchOp>> read_batch(Tool& tool, BatchFlags flag
   // A missing file exits with status 1 here; 3 means that the table is missing.
   if (!read)
     return base::fail(read.error().code == Code::not_found ? Code::io_error : read.error().code, read.error().text);
-  return ops;
+  return input;
 }
 
 base::Status get_value(Tool& tool, const GetFlags& flags, const Common& common, const std::string& key) {
@@ -236,20 +245,28 @@ base::Result<int> remove(Tool& tool, const DeleteFlags& flags) {
 
 base::Result<int> batch(Tool& tool, const BatchFlags& flags) {
   TRY_ASSIGN(const auto common, parse_common(flags));
-  TRY_ASSIGN(auto ops, read_batch(tool, flags));
+  TRY_ASSIGN(auto input, read_batch(tool, flags));
   tool.loop().refresh_now();  // the input may have been slow
   TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
-  for (const auto& op : ops) TRY(refuse_tree_record({*c, flags.table, common.timeout}, op.key, op.value));
-  const size_t count = ops.size();
-  TRY_ASSIGN(const auto reply, client::await<model::WriteReply>(tool.loop(), common.timeout + kSlack,
-                                                                [&](client::Done<model::WriteReply> done) {
-                                                                  c->batch(flags.table, std::move(ops),
-                                                                           {.level = common.level,
-                                                                            .timeout = common.timeout,
-                                                                            .may_divide = flags.per_partition,
-                                                                            .ttl_ms = common.ttl_ms},
-                                                                           std::move(done));
-                                                                }));
+  for (const auto& op : input.ops) TRY(refuse_tree_record({*c, flags.table, common.timeout}, op.key, op.value));
+  const size_t count = input.ops.size();
+  const client::WriteOptions options{.level = common.level,
+                                     .timeout = common.timeout,
+                                     .may_divide = flags.per_partition,
+                                     .ttl_ms = common.ttl_ms,
+                                     .dimensions = input.dimensions};
+  if (!input.versions.empty()) {
+    TRY(client::await<bool>(tool.loop(), common.timeout + kSlack, [&](const client::Done<bool>& done) {
+      client::checked_batch(*c, flags.table, std::move(input.ops), input.versions, options, done);
+    }));
+    if (tool.flags().format != daemon::Format::table)
+      daemon::print_object(tool.flags().format, {{"operations", count}});
+    return daemon::kExitDone;
+  }
+  const auto send = [&](client::Done<model::WriteReply> done) {
+    c->batch(flags.table, std::move(input.ops), options, std::move(done));
+  };
+  TRY_ASSIGN(const auto reply, client::await<model::WriteReply>(tool.loop(), common.timeout + kSlack, send));
   if (tool.flags().format == daemon::Format::json) {
     daemon::Json json;
     json.object().member("operations", count).member("version", to_string(reply.version));

@@ -108,13 +108,30 @@ field() { partc get "$1" "$2" --json | jq -r ".$3"; }
   done
 }
 
-# bats test_tags=full
-@test "batch warns that a version in its input is not a condition" {
-  partc put q copied v
-  run -0 partc batch q < <(partc get q copied --json)
-  assert_output --partial "line 1: 'version' is not a condition"
-  run -0 partc batch q <<<'{"key":"copied","value":"w"}'
-  assert_output ""
+@test "a version in a batch is a condition, and load ignores it" {
+  cd "$BATS_TEST_TMPDIR"
+  partc put q cash 100
+  partc get q cash --json | jq -c '.value = "90"' >edited
+  partc get q cash -o tsv --show-ttl >row
+  run -0 partc batch q --json < <(cat edited - <<<'{"key":"receipt","value":"10"}')
+  assert_equal "$(jq .operations <<<"$output")" 2
+  assert_equal "$(partc get q cash receipt --json | jq -r .value | xargs)" "90 10"
+
+  partc put q cash 600
+  run -4 partc batch q < <(cat edited - <<<'{"key":"receipt","deleted":true}')
+  assert_output --partial 'key cash does not have the version'
+  run -4 partc batch q row --format tsv
+  run -4 partc batch q < <(jq -c '{key, version, deleted: true}' edited)
+  run -1 partc batch q < <(jq -c '.version = 3' edited)
+  assert_output --partial "line 1: field 'version' must be 40 hexadecimal digits"
+  assert_equal "$(partc get q cash receipt --json | jq -r .value | xargs)" "600 10"
+  run -1 partc batch p edited
+  run -3 partc get p cash
+
+  partc batch q < <(partc get q receipt --json | jq -c '{key, version, deleted: true}')
+  run -3 partc get q receipt
+  partc load q edited
+  assert_equal "$(partc get q cash)" 90
 }
 
 # bats test_tags=full

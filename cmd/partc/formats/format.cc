@@ -137,7 +137,7 @@ void Parser::emit(Entry&& entry) {
   at_start_ = false;
   emitted_ = true;
   saw_ttl_ = saw_ttl_ || entry.ttl_ms;
-  if (options_.exports_are_permanent && (entry.has_version || entry.exported_without_expiry) && !entry.deleted &&
+  if (options_.exports_are_permanent && (entry.version || entry.exported_without_expiry) && !entry.deleted &&
       !entry.expires_ms && !entry.ttl_ms)
     entry.expires_ms = 0;
   sink_.entry(std::move(entry));

@@ -49,7 +49,7 @@ struct Entry {
   uint64_t line = 0;                     // where it begins, from 1
   std::optional<uint64_t> expires_ms{};  // as in model::BatchOp
   std::optional<uint64_t> ttl_ms{};      // from the TTL field; 0: never
-  bool has_version = false;              // as in the output of scan and get; the version itself is dropped
+  std::optional<std::string> version{};  // as in the output of scan and get; not validated
   bool exported_without_expiry = false;  // an export shows that the record has no expiry time
   // The expiry time for a write at `now`; none if the input leaves it to --ttl or the table.
   std::optional<uint64_t> expiry(uint64_t now_ms) const;

@@ -93,9 +93,9 @@ class TsvParser final : public Parser {
     const auto row = parse_scan_row(text, options().dimensions != 0);
     if (!row) return reject(line_number(), "expected a row of partc scan -o tsv, like the first line");
     if (!row->shows_expiry)
-      warn(line_number(),
-           "read as the output of partc scan -o tsv: the versions are dropped, and expiry times need scan --show-ttl");
-    Entry entry{.key = {}, .value = {}, .line = line_number(), .expires_ms = row->expires_ms, .has_version = true};
+      warn(line_number(), "read as the output of partc scan -o tsv: expiry times need scan --show-ttl");
+    Entry entry{.key = {}, .value = {}, .line = line_number(), .expires_ms = row->expires_ms};
+    entry.version = std::string(row->version);
     if (!unescape_tsv(row->key, &entry.key) || !unescape_tsv(row->value, &entry.value))
       return reject(line_number(), kBadEscape);
     emit_at(row->point, std::move(entry));

@@ -117,13 +117,13 @@ class ObjectReader {
   // {"key": …, "value": …}, as dump, scan and get write it.
   base::Status read_pair() {
     auto& entry = record_.entry;
-    entry.has_version =
-        std::any_of(members_.begin(), members_.end(), [](const auto& m) { return m.name == "version"; });
+    TRY_ASSIGN(const auto* version, find_field(members_, "version"));
+    if (version) entry.version = version->text;
     for (const auto& m : members_) {
       const std::string_view name = m.name;
       if (name == "key" || name == "value" || name == "key_b64" || name == "value_b64" || name == "version") continue;
       if ((name == "point" && options_.dimensions != 0) || (!name.empty() && name == options_.ttl_field)) continue;
-      if (entry.has_version && (name == "ttl_ms" || name == "lsn" || name == "lag_ms")) continue;
+      if (entry.version && (name == "ttl_ms" || name == "lsn" || name == "lag_ms")) continue;
       if (name == "expires_ms") {
         TRY(find_field(members_, name));
         entry.exported_without_expiry = m.kind == Kind::null;

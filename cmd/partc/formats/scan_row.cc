@@ -24,6 +24,7 @@ std::optional<ScanRow> parse_scan_row(std::string_view line, bool spatial) {
   const auto cells = base::split(line, '\t');
   if (!is_version(cells[version])) return std::nullopt;
   ScanRow row{.key = cells[0], .point = spatial ? cells[1] : std::string_view(), .value = cells[version - 1]};
+  row.version = cells[version];
   if (tabs == version) return row;
   const auto is_number = [](std::string_view cell) { return model::parse_number(cell).value_or(-1) >= 0; };
   const auto expiry = cells[tabs - 1], ttl = cells[tabs];

@@ -11,7 +11,8 @@ namespace cantle::client {
 
 struct ScanRow {
   std::string_view key{}, point{}, value{};  // still escaped
-  bool shows_expiry = false;                 // it was printed with --show-ttl
+  std::string_view version{};
+  bool shows_expiry = false;  // it was printed with --show-ttl
   std::optional<uint64_t> expires_ms{};
 };
 

@@ -72,6 +72,9 @@ raw() { socat -t 30 - "TCP:${1#http://}" | tr -d '\r'; }
   for method in GET PUT DELETE; do request 412 "$method" "$T/records/k" -H "If-Match: $first"; done
   request 412 PUT "$T/records/k" -H 'If-Match: "other"'
   request 400 POST "$T/append/k" -d x -H "If-Match: $second"
+  request 400 GET "$T/scan" -H "If-Match: $second"
+  request 400 GET "$T/count" -H 'If-None-Match: *'
+  request 400 PUT "$T/records/k" -d late -H 'If-Unmodified-Since: Sat, 01 Jan 2000 00:00:00 GMT'
   request 200 GET "$T/records/k" -H "If-None-Match: $first"
   assert_output two
   request 200 DELETE "$T/records/k" -H "If-Match: $second"
@@ -114,7 +117,7 @@ raw() { socat -t 30 - "TCP:${1#http://}" | tr -d '\r'; }
 
   request 200 GET "$T/records"
   partc scan "$NAME" --json | cmp - body
-  cp body all
+  jq -c 'del(.version)' body >all
   request 200 GET "$T/scan?prefix=k219&after=k2197"
   assert_json .key 'k2198 k2199'
   request 200 GET "$T/scan?begin=k1&end=k2201&reverse&keys_only&limit=2" --http1.0
@@ -255,13 +258,24 @@ takes_default_ttl() {
   request 200 GET "$T/scan"
   cp body before
   request 200 POST "$T/batch" --data-binary @before
-  assert_output --partial '"warning":"the version fields were not checked'
+  assert_json .operations 2
   request 200 GET "$T/scan"
   assert_equal "$(jq .expires_ms body)" "$(jq .expires_ms before)"
-  for edit in '.version = 3' '{key, version, deleted: true}'; do
-    request 400 POST "$T/batch" --data-binary @<(jq -c "$edit" before)
-    assert_output --partial 'is not a condition'
+  cp body current
+  for edit in '.value = "stale"' '{key, version, deleted: true}'; do
+    request 412 POST "$T/batch" --data-binary @<(jq -c "$edit" before)
+    assert_output --partial 'key a does not have the version'
   done
+  request 400 POST "$T/batch" --data-binary @<(jq -c '.version = 3' current)
+  assert_output --partial '40 hexadecimal digits'
+  request 200 GET "$T/scan"
+  cmp body current
+  jq -c '{key, version, deleted: true}' current >deletes
+  for repeat in false true; do
+    request 200 POST "$T/batch" --data-binary @deletes -H 'Cantle-Client: c' -H 'Cantle-Series: 1'
+    assert_json .repeat "$repeat"
+  done
+  request 404 GET "$T/records/a"
 }
 
 # bats test_tags=full
