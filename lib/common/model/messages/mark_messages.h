@@ -31,7 +31,8 @@ struct MarkRequest {
   bool snapshots = false;               // keep the marked state for consistent scans
   uint64_t fence = 0;                   // `fence` only: first raise every partition's fence to this
   uint32_t waited_ms = 0;               // since the first of the caller's consecutive OVERLOADED errors
-  CANTLE_FIELDS(tables, lapse_ms, snapshots, fence, waited_ms)
+  std::optional<uint32_t> sharers{};    // between servers: further readers of the snapshots
+  CANTLE_FIELDS(tables, lapse_ms, snapshots, fence, waited_ms, sharers)
 };
 
 // A change of one of these keys belongs to the mark if its LSN is at most end.lsn, even after later splits and merges.
@@ -43,7 +44,9 @@ struct MarkRange {
   ServerId server{};
   uint64_t snapshot = 0;  // ScanCursor::kept on that server
   Timeline timeline{};    // the same in all ranges of a table
-  CANTLE_FIELDS(table, keys, end, fence, server, snapshot, timeline)
+  // Between servers: a number like `snapshot` for each sharer. Release 0.9.0 returns none.
+  std::optional<std::vector<uint64_t>> shared{};
+  CANTLE_FIELDS(table, keys, end, fence, server, snapshot, timeline, shared)
 };
 
 struct Mark {
@@ -66,7 +69,8 @@ struct ScanKeepRequest {
   std::string table;
   std::vector<uint64_t> snapshots;
   bool release = false;
-  CANTLE_FIELDS(table, snapshots, release)
+  bool attach = false;  // drop them soon after this connection closes
+  CANTLE_FIELDS(table, snapshots, release, attach)
 };
 
 }  // namespace cantle::model
