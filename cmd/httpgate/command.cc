@@ -75,7 +75,7 @@ base::Status set_parameter(Command& c, std::string_view name, const std::string&
   if (name == "level") return assign(c.level, parse_level(value));
   if (name == "timeout") return assign(c.timeout, parse_timeout(value));
   if (name == "by") return assign(c.by, parse_integer<int64_t>(value));
-  if (name == "limit") return assign(c.limit, parse_integer<uint64_t>(value));
+  if (name == "limit" || name == "size") return assign(c.limit, parse_integer<uint64_t>(value));
   if (name == "reverse") return assign(c.reverse, parse_boolean(value));
   if (name == "keys_only") return assign(c.keys_only, parse_boolean(value));
   if (name == "consistent") return assign(c.consistent, parse_boolean(value));
@@ -95,6 +95,7 @@ base::Status set_parameter(Command& c, std::string_view name, const std::string&
   if (name == "after") c.after = value;
   if (name == "box") c.box = value;
   if (name == "cursor") return assign(c.cursor, client::from_token_text(value));
+  if (name == "token") c.token = value;
   if (name == "from") c.from = value;
   return base::ok();
 }

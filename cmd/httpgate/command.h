@@ -27,8 +27,8 @@ struct Command {
   bool per_partition = false, keep_ttl = false, report_existed = false, dry_run = false;
 
   // Scans and watches.
-  std::string prefix, begin, end, after, box, from, cursor;
-  uint64_t limit = 0;  // 0: none
+  std::string prefix, begin, end, after, box, from, cursor, token;
+  uint64_t limit = 0;  // or the size of a page; 0: none
   bool reverse = false, keys_only = false, consistent = false, initial = false;
   bool one_object = false;  // scans and multi-gets: the caller prefers application/json to JSON lines
   bool stored = false;      // reads return encoded Redis values as they are stored

@@ -106,6 +106,7 @@ base::Status Gateway::execute(const CallPtr& call) {
     case Operation::get: return get_record(call);
     case Operation::batch: return write_batch(call);
     case Operation::scan: return start_scan(call);
+    case Operation::page: return start_page(call);
     case Operation::watch: return watches_.start(call);
     case Operation::multi_get: return get_records(call);
     case Operation::count: return count_records(call);

@@ -18,6 +18,7 @@ enum class Operation : uint8_t {
   batch,
   txn,
   scan,
+  page,
   watch,
   multi_get,
   count,
@@ -52,7 +53,7 @@ struct Route {
 
 constexpr std::string_view kScanParameters =
     "prefix begin end after cursor point box limit reverse keys_only consistent stored level timeout";
-inline constexpr std::array<Route, 19> kRoutes{{
+inline constexpr std::array<Route, 20> kRoutes{{
     {"GET", "records/", Operation::get, "get", "key point stored level timeout", "", "Value", "Read a record"},
     {"PUT", "records/", Operation::put, "put", "key point ttl keep_ttl level timeout", "Value", "Written",
      "Write a record"},
@@ -69,6 +70,8 @@ inline constexpr std::array<Route, 19> kRoutes{{
     {"DELETE", "records", Operation::delete_prefix, "delete_prefix", "prefix dry_run level timeout", "", "Count",
      "Delete the records with a prefix"},
     {"GET", "scan", Operation::scan, "scan", kScanParameters, "", "Records", "Stream records"},
+    {"GET", "page", Operation::page, "page", "prefix begin end box size token reverse keys_only stored level timeout",
+     "", "Page", "Read one page of records"},
     {"GET", "count", Operation::count, "count", "prefix begin end box level timeout", "", "Count", "Count records"},
     {"GET", "watch", Operation::watch, "watch", "prefix box from initial stored timeout", "", "Events",
      "Stream changes"},

@@ -5,13 +5,14 @@
 #include <utility>
 
 #include "cmd/httpgate/json_lines.h"
-#include "lib/client/bulk.h"
 #include "lib/client/json/fields.h"
 #include "lib/client/scan/instant_scan.h"
-#include "lib/client/scan_release.h"
+#include "lib/client/scan/logic/bound_cursor.h"
+#include "lib/client/scan/pages.h"
 #include "lib/client/scanned_table.h"
 #include "lib/common/model/default_levels.h"
 #include "lib/common/model/key_mapping.h"
+#include "lib/common/model/prefix.h"
 #include "lib/common/model/scan_filter.h"
 
 namespace cantle::httpgate {
@@ -20,7 +21,8 @@ namespace {
 
 constexpr uint32_t kPageBytes = uint32_t{256} << 10;
 constexpr uint64_t kPageRecords = 2000;
-constexpr size_t kPageCursorMax = size_t{18} << 10;  // in base64, it must fit in a request line
+constexpr size_t kPageCursorMax = size_t{18} << 10;     // in base64, it must fit in a request line
+constexpr size_t kTokenPageBytesMax = size_t{8} << 20;  // the response is buffered whole
 
 base::Status check_page(Call& call, const base::Result<model::ScanReply>& page, bool first) {
   if (!page) return base::fail(page.error());
@@ -33,11 +35,11 @@ class ScanStream : public std::enable_shared_from_this<ScanStream> {
  public:
   ScanStream(CallPtr call, model::ScanRequest request) : call_(std::move(call)), request_(std::move(request)) {}
 
-  void start(const base::Result<std::shared_ptr<client::InstantScan>>& opened) {
-    if (!opened) return call_->fail(opened.error());
-    instant_ = *opened;
-    if (call_->exchange().closed()) return release();
-    if (request_.consistent) call_->exchange().on_closed(std::bind_front(&ScanStream::release, shared_from_this()));
+  void start() {
+    // Without a pending page, closing destroys this object, which releases the snapshots too.
+    call_->exchange().on_closed([weak = weak_from_this()] {
+      if (const auto self = weak.lock()) self->scan_.release();
+    });
     fetch();
   }
 
@@ -45,9 +47,7 @@ class ScanStream : public std::enable_shared_from_this<ScanStream> {
   void fetch() {
     request_.bytes = kPageBytes;
     request_.limit = static_cast<uint32_t>(std::min(left_, kPageRecords));
-    const auto done = std::bind_front(&ScanStream::send, shared_from_this());
-    const auto timeout = call_->command.timeout;
-    instant_ ? instant_->scan(request_, timeout, done) : pages_.scan(request_, timeout, done);
+    scan_.scan(request_, call_->command.timeout, std::bind_front(&ScanStream::send, shared_from_this()));
   }
 
   void send(const base::Result<model::ScanReply>& page) {
@@ -57,35 +57,57 @@ class ScanStream : public std::enable_shared_from_this<ScanStream> {
     left_ -= std::min<uint64_t>(left_, page->records.size());
     request_.cursor = page->cursor;
     call_->stream(lines);
-    if (call_->exchange().closed()) return release();
     if (left_ == 0 || page->cursor.empty()) return call_->exchange().end_stream();
     call_->exchange().when_writable(std::bind_front(&ScanStream::fetch, shared_from_this()));
-  }
-
-  // Frees the snapshots of a consistent scan that reaches its limit or loses its reader.
-  void release() {
-    instant_ ? instant_->release({}) : client::release_scan(call_->client(), request_.table, request_.cursor);
   }
 
   const CallPtr call_;
   model::ScanRequest request_;
   uint64_t left_ = call_->command.limit == 0 ? UINT64_MAX : call_->command.limit;
-  client::ReadAhead pages_{call_->client(), {.memory = client::kGatewayReadAhead}};
-  std::shared_ptr<client::InstantScan> instant_;
+  client::InstantScan scan_{call_->client(), {.limit = call_->command.limit, .memory = client::kGatewayReadAhead}};
 };
 
-void answer_page(const CallPtr& call, const base::Result<model::ScanReply>& page) {
-  const auto& c = call->command;
-  if (const auto valid = check_page(*call, page, c.cursor.empty()); !valid) return call->fail(valid.error());
-  const bool too_long = page->cursor.size() > kPageCursorMax;
-  if (too_long || call->exchange().closed()) client::end_paged_scan(call->client(), c.table, page->cursor, {});
-  if (too_long)
-    return call->fail(
-        {base::Code::too_large,
-         "the scan has too many partitions for consistent pages; stream it with Accept: application/x-ndjson"});
+void respond_with_page(Call& call, const model::ScanReply& page) {
   daemon::Json json;
-  client::add_json_page(json, *page, call->dimensions(), c.keys_only);
-  call->respond({.body = json.str() + "\n"});
+  client::add_json_page(json, page, call.dimensions(), call.command.keys_only);
+  call.respond({.body = json.str() + "\n"});
+}
+
+void answer_scan(const CallPtr& call, const base::Result<model::ScanReply>& page) {
+  const auto& c = call->command;
+  const auto valid = check_page(*call, page, c.cursor.empty());
+  const bool too_long = page && page->cursor.size() > kPageCursorMax;
+  if (page && (!valid || too_long || call->exchange().closed()))
+    client::end_paged_scan(call->client(), c.table, client::unbound_cursor(page->cursor), [] {});
+  if (!valid) return call->fail(valid.error());
+  if (too_long)
+    return call->fail({base::Code::too_large,
+                       "the scan has too many partitions for a cursor of one instant; set limit without consistent, "
+                       "or stream it with Accept: application/x-ndjson"});
+  respond_with_page(*call, *page);
+}
+
+void answer_token_page(const CallPtr& call, base::Result<model::ScanReply> page) {
+  if (const auto valid = check_page(*call, page, call->command.token.empty()); !valid) return call->fail(valid.error());
+  page->cursor = client::from_token_text(page->cursor).value_or("");  // add_json_page() encodes it again
+  respond_with_page(*call, *page);
+}
+
+base::Result<model::ScanRequest> scan_request(const Call& call) {
+  const auto& c = call.command;
+  TRY_ASSIGN(auto request, selected_range(call));
+  request.reverse = c.reverse;
+  request.keys_only = c.keys_only;
+  request.consistent = c.consistent;
+  request.level = c.level;
+  if (c.level == model::Level::unspecified)
+    request.level =
+        c.consistent ? model::Level::majority : model::default_read_level(*call.map, model::Level::majority);
+  if (c.consistent && !model::is_linearizable(request.level))
+    return base::fail(base::Code::invalid, "level " + std::string(to_string(request.level)) +
+                                               " cannot read one instant; omit level or consistent");
+  TRY(model::check_scan_order(model::key_mapping(*call.map), request));
+  return request;
 }
 
 }  // namespace
@@ -95,8 +117,9 @@ base::Result<model::ScanRequest> selected_range(const Call& call) {
   const bool range = !c.begin.empty() || !c.end.empty();
   if (call.dimensions() > 0 && (range || !c.prefix.empty()))
     return base::fail(base::Code::invalid, "a spatial table is not ordered by key; use the parameter box");
-  auto request = client::prefix_range(c.table, c.prefix);
-  const auto keys = model::Interval{request.begin, request.end}.intersect({c.begin, c.end});
+  const auto keys = model::select_keys(c.prefix, c.begin, c.end);
+  model::ScanRequest request;
+  request.table = c.table;
   request.begin = keys.begin;
   request.end = keys.end;
   if (!c.box.empty()) request.box = c.box;
@@ -108,26 +131,28 @@ base::Status start_scan(const CallPtr& call) {
   if (!c.point.empty() && c.after.empty())
     return base::fail(base::Code::invalid, "a scan takes point only together with after; use box to select points");
 
-  TRY_ASSIGN(auto request, selected_range(*call));
-  request.reverse = c.reverse;
-  request.keys_only = c.keys_only;
-  request.consistent = c.consistent;
-  request.level = c.level;
-  if (c.level == model::Level::unspecified)
-    request.level =
-        c.consistent ? model::Level::majority : model::default_read_level(*call->map, model::Level::majority);
+  TRY_ASSIGN(auto request, scan_request(*call));
   if (!c.after.empty()) {
     TRY_ASSIGN(const auto key, call->stored_key(c.after));
     request.cursor = model::cursor_after(model::key_mapping(*call->map), request, key);
   }
-  if (c.one_object) {
-    if (!c.cursor.empty()) request.cursor = c.cursor;
-    request.limit = static_cast<uint32_t>(std::min<uint64_t>(c.limit, model::kScanRecordsMax));
-    client::scan_page(call->client(), call->map, std::move(request), c.timeout, std::bind_front(answer_page, call));
+  if (!c.one_object) {
+    std::make_shared<ScanStream>(call, std::move(request))->start();
     return base::ok();
   }
-  client::InstantScan::open(call->client(), call->map, request, c.timeout, client::kGatewayReadAhead,
-                            std::bind_front(&ScanStream::start, std::make_shared<ScanStream>(call, request)));
+  request.cursor = c.cursor.empty() ? client::export_cursor(*call->map, request, request.cursor) : c.cursor;
+  request.limit = static_cast<uint32_t>(std::min<uint64_t>(c.limit, model::kScanRecordsMax));
+  client::scan_bound_page(call->client(), call->map, std::move(request), c.timeout, std::bind_front(answer_scan, call));
+  return base::ok();
+}
+
+base::Status start_page(const CallPtr& call) {
+  const auto& c = call->command;
+  TRY_ASSIGN(auto request, scan_request(*call));
+  request.cursor = c.token;
+  request.limit = static_cast<uint32_t>(std::min<uint64_t>(c.limit, UINT32_MAX));
+  client::read_token_page(call->client(), call->map, std::move(request), c.timeout,
+                          std::bind_front(answer_token_page, call), kTokenPageBytesMax);
   return base::ok();
 }
 

@@ -20,7 +20,7 @@ PORT, MANUAL, SERVER_PID, STALE_CURSOR = int(sys.argv[1]), sys.argv[2], int(sys.
 METHODS = {'GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'PATCH', 'OPTIONS'}
 AS_JSON = {'Accept': 'application/json'}
 VALUES = {'point': '1', 'box': '0:1', 'level': 'majority', 'timeout': '9s', 'ttl': '1h', 'by': '1', 'limit': '1',
-          'cursor': 'AAAA'}
+          'size': '1', 'cursor': 'AAAA'}
 
 
 def connect():
@@ -147,6 +147,10 @@ def provoke_statuses(op):
         assert send('PUT', '/v1/tables/t/records/k2')[0].status == 200
         cursor = json.loads(op.call(query={'consistent': 1, 'limit': 1}, headers=AS_JSON)[1])['next']
         assert [op.call(query={'consistent': 1, 'cursor': cursor}, headers=AS_JSON)[0] for _ in range(2)] == [200, 410]
+    if 'token' in op.query:
+        assert send('PUT', '/v1/tables/t/records/k2')[0].status == 200
+        token = json.loads(op.call(query={'size': 1})[1])['next']
+        assert [op.call(query={'token': token, 'prefix': prefix})[0] for prefix in 'kj'] == [200, 400]
     if 'watch' in op.id:
         op.call(**({'query': {'from': STALE_CURSOR}} if 'from' in op.query else {'body': STALE_CURSOR}))
 

@@ -133,7 +133,7 @@ base::Status add_txn_scan(JsonFields fields, TxnInput& input) {
   TRY_ASSIGN(const auto reverse, take_json_boolean(fields, "reverse"));
   TRY_ASSIGN(const auto keys_only, take_json_boolean(fields, "keys_only"));
   TRY(check_no_fields_left(fields, "scan takes table, prefix, begin, end, box, cursor, limit, reverse, keys_only"));
-  const auto keys = model::prefix_keys(prefix.value_or("")).intersect({begin.value_or(""), end.value_or("")});
+  const auto keys = model::select_keys(prefix.value_or(""), begin.value_or(""), end.value_or(""));
   request.begin = keys.begin;
   request.end = keys.end;
   request.limit = limit.value_or(0);
