@@ -190,6 +190,7 @@ class Client {
   // Calls `fn` after `delay`, unless the client is gone by then.
   void after(base::Duration delay, std::function<void()> fn);
   void defer(std::function<void()> fn);  // likewise, before the loop waits again
+  base::Lifetime::Token alive() const { return lifetime_.token(); }  // false once the client is being destroyed
   base::Duration default_timeout() const { return options_.retry.deadline; }
 
   const ClientCounts& counts() const { return counts_; }

@@ -249,6 +249,13 @@ void Reads::scan(const model::ScanRequest& request, const proto::quorum::KeyRang
     return waits_.add(r->partition, std::move(*blocked));
   }
   place.epoch = r->machine->election().leads().value_or(model::Epoch{});
+  if (request.brief == true) {
+    // It has not waited for locks that came after it, whose transactions may have committed by now.
+    auto keys = range;
+    keys.routing_keys = keys.routing_keys.intersect(place.interval);
+    if (engine_.txn_entries().empty() || keys.routing_keys.empty() || write_locks(r->partition, keys).empty())
+      place.unlocked_at = engine_.visible(r->partition);
+  }
   if (model::is_linearizable(request.level))
     place.may_answer = [this, alive = lifetime_.token(), id = r->assignment]() -> base::Status {
       auto* replica = alive ? replicas_.find(id) : nullptr;

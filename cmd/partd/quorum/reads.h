@@ -24,6 +24,8 @@ struct ScanPlace {
   std::function<base::Status()> may_answer;
   std::optional<uint64_t> lag_ms;
   model::Epoch epoch{};  // if this server leads
+  // For a brief scan: an LSN at which its range has no write lock.
+  std::optional<model::Lsn> unlocked_at{};
 };
 
 class Reads {

@@ -40,6 +40,7 @@ struct Scans::ScanPlan {
   base::WallMs as_of = 0;        // the time by which records expire
   proto::quorum::KeyRange keys;  // only its filter of user keys is set
   model::Epoch epoch;
+  std::optional<model::Lsn> unlocked_at;
   uint32_t wanted = 0;  // records; with a filter, more may be read
 
   // Covers the keys up to the page's cursor. Empty if the client wants no stamp.
@@ -115,6 +116,7 @@ class ScanAnswer {
       : keys_only_(keys_only), filter_(std::move(filter)), as_of_(as_of), tombstones_(tombstones) {}
   const model::ScanFilter& filter() const { return filter_; }
   void report_examined(uint64_t records) { examined_ = records; }
+  void report_whole(bool whole) { whole_ = whole; }
   Expiry::Rows& expired() { return expired_; }
   void add(std::string_view routing_key, std::string_view value, model::Version version, base::WallMs expires_ms,
            bool deleted = false) {
@@ -155,7 +157,11 @@ class ScanAnswer {
     std::string out;
     out.reserve(records_.size() + cursor.size() + 64);
     wire::Writer w(out);
-    w.map(4U + (lag_ms ? 1U : 0U) + (examined_ ? 1U : 0U) + (stamp.empty() ? 0U : 1U));
+    w.map(4U + (lag_ms ? 1U : 0U) + (examined_ ? 1U : 0U) + (stamp.empty() ? 0U : 1U) + (whole_ ? 1U : 0U));
+    if (whole_) {
+      w.str("whole");
+      w.boolean(true);
+    }
     if (!stamp.empty()) {
       w.str("stamp");
       w.bin(stamp);
@@ -189,6 +195,7 @@ class ScanAnswer {
   std::string records_;
   size_t count_ = 0;
   std::optional<uint64_t> examined_;
+  bool whole_ = false;
 };
 
 size_t page_bytes(const model::PushScanReply& page) {
@@ -312,11 +319,12 @@ void Scans::scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder r
                  plan.may_answer = place.may_answer;
                  plan.lag_ms = place.lag_ms;
                  plan.epoch = place.epoch;
+                 plan.unlocked_at = place.unlocked_at;
                  fit(plan, place.interval);
                  if (plan.nothing)
                    return to.ok(ScanAnswer(false).finish(plan.cursor(false, "", {}), {}, plan.txnseq, std::nullopt,
                                                          plan.stamp({}, {})));
-                 if (plan.request.with_stamp == true && !plan.keys.user_keys.empty())
+                 if (plan.request.with_stamp == true && plan.request.brief != true && !plan.keys.user_keys.empty())
                    quorum_.requests().hooks.stamp_issued(plan.log);
                  if (plan.request.consistent) return scan_anew(std::move(plan), std::move(to));
                  scan_one(plan, std::move(to));
@@ -395,6 +403,7 @@ void Scans::send_rows(const ScanPlan& plan, const rpc::Responder& responder,
     answer.add(row.key, row.record.value, row.record.version, row.record.expires_ms, row.record.deleted);
   const auto& end = rows->end;
   if (plan.box) answer.report_examined(end.examined);
+  answer.report_whole(plan.unlocked_at == end.at);
   if (plan.pin && !end.more && !answer.filter().resume()) kept_scans_.let_go(plan.kept);
   send_page(plan, answer.expired(),
             answer.finish(plan.cursor(answer.filter(), end.more, end.resume, end.at), end.at, plan.txnseq, plan.lag_ms,
@@ -413,6 +422,7 @@ void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
     if (!end) return read_failed(plan, end.error(), responder);
     if (plan.may_answer)
       if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
+    answer.report_whole(plan.unlocked_at == end->at);
     return send_page(plan, answer.expired(),
                      answer.finish(plan.cursor(answer.filter(), end->more, end->resume, end->at), end->at, plan.txnseq,
                                    plan.lag_ms, plan.stamp(answer.filter(), *end)),

@@ -262,8 +262,9 @@ struct ScanRequest {
   // For transactions: quorum tables at level linearizable, without `consistent`.
   std::optional<bool> with_stamp{};
   std::optional<Reservation> reservation{};
+  std::optional<bool> brief{};  // the stamp is checked at once or never, so it does not delay tombstone collection
   CANTLE_FIELDS(table, begin, end, reverse, limit, bytes, cursor, level, keys_only, txnseq, hop, deadline_ms, session,
-                consistent, backup, box, with_stamp, reservation)
+                consistent, backup, box, with_stamp, reservation, brief)
 };
 struct ScanRecord {
   std::string key, value;
@@ -280,7 +281,8 @@ struct ScanReply {
   std::optional<uint64_t> lag_ms{};    // as in GetReply
   std::optional<uint64_t> examined{};  // with a box: the records that all replicas read for this page
   std::optional<std::string> stamp{};  // with_stamp: for a check that this page's range is unchanged
-  CANTLE_FIELDS(records, cursor, lsn, txnseq, lag_ms, examined, stamp)
+  std::optional<bool> whole{};         // brief: true if the page is known to have no part of an unfinished transaction
+  CANTLE_FIELDS(records, cursor, lsn, txnseq, lag_ms, examined, stamp, whole)
 };
 
 // What a cursor says. Forward: go on at `bound`, inclusive. Reverse: go on below `bound` (empty: from the
