@@ -1,0 +1,94 @@
+#!/usr/bin/env bats
+# Every read of several keys, in every interface, returns a state that its table really had.
+# library/whole_reads.py has the list of reads and the checks.
+# bats file_tags=early
+load ../lib/cluster
+load ../lib/resp
+
+setup_file() {
+  local library=${CANTLE_LIBRARY:-$CANTLE_BIN/../lib/libcantle.so.1} api=$BATS_TEST_DIRNAME/../../lib/api
+  export CANTLE_LIBRARY=$library PYTHONPATH=$api/python READER=$BATS_FILE_TMPDIR/whole_reads
+  g++ -std=c++20 -I"$api" "$BATS_TEST_DIRNAME/../library/whole_reads.cc" "$library" -Wl,-rpath,"${library%/*}" -o "$READER"
+}
+setup() {
+  export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
+  cd "$BATS_TEST_TMPDIR" || return
+  GATEWAYS=()
+  CLIENTS=(/usr/bin/python3 -B "$BATS_TEST_DIRNAME/../library/whole_reads.py" "$READER")
+}
+teardown() {
+  kill "${GATEWAYS[@]}" ${CLIENTS_PID:+"$CLIENTS_PID"} 2>/dev/null || true
+  cat clients.log 2>/dev/null || true
+  own_cluster_down
+}
+
+# tables_up SERVERS [FLAG...]: the flags are those of zkctl table create. Each hash table gets a Redis gateway.
+tables_up() {
+  cluster_up --servers "$1" --mdservers 1 --http
+  local size
+  for size in small large; do
+    zkctl table create "range_$size" --timeout 120s "${@:2}" >/dev/null
+    wait_for 120 splitter split "range_$size" --at m/12000
+    zkctl table create "hash_$size" --keyspace hash --buckets 4 --timeout 120s "${@:2}" >/dev/null
+    resp_up --table "hash_$size"
+    GATEWAYS+=("$RESP_PID")
+    export "RESP_hash_$size=$RESP_URL"
+  done
+}
+
+# while_reading COMMAND...: waits until the command succeeds, and fails as soon as the readers have.
+while_reading() {
+  wait_for 240 succeeds_or_readers_ended "$@"
+  kill -0 "$CLIENTS_PID"
+}
+succeeds_or_readers_ended() { ! kill -0 "$CLIENTS_PID" || "$@"; }
+reads_reached() { (($(wc -c <reads) >= $1)); }
+more_reads() { while_reading reads_reached $(($(wc -c <reads) + 60)); }
+enough_reads() { ls enough.{range,hash}_{small,large}; }
+
+without_server() {
+  server kill "$1"
+  more_reads
+  server start "$1"
+}
+
+no_snapshots() {
+  local server
+  for server in "$@"; do
+    "$TEST_LIB/rpc.py" "$CLUSTER_DIR/run/$server.sock" status |
+      jq -e '[.counts[] | select(.name == "scans_kept").value] == [0]' || return
+  done
+}
+
+@test "every read shows whole transactions, and leaves no snapshot" {
+  tables_up 1
+  timeout 600 "${CLIENTS[@]}" 3>&-
+  wait_for 5 no_snapshots p1
+}
+
+# bats test_tags=full
+@test "every read shows whole transactions or fails, through kills, splits and moves" {
+  tables_up 4 --servers p1,p2,p3
+  touch reads
+  spawn clients.log "${CLIENTS[@]}" --faults
+  CLIENTS_PID=$SPAWN_PID
+  more_reads
+  without_server p1
+  local size turn=0
+  for size in small large; do
+    wait_for 120 splitter split "range_$size" key:a/10 --at a/10
+    wait_for 120 splitter split "hash_$size" key:a/10
+    more_reads
+  done
+  zkctl node replace p2 p4 --timeout 240s
+  without_server p3
+  # The faults continue until every read has succeeded several times.
+  until enough_reads >/dev/null 2>&1; do
+    ((turn < 30)) || fail "some reads never succeed"
+    without_server "p$((turn++ % 2 ? 1 : 4))"
+  done
+  touch stop
+  wait "$CLIENTS_PID"
+  CLIENTS_PID=
+  wait_for 60 no_snapshots p1 p3 p4
+}
