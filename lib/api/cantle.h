@@ -17,8 +17,8 @@
  * Fork: in the child, requests on inherited handles fail with CANTLE_CANCELLED. Free them and open a new client.
  *
  * In options, zero selects the default, and NULL selects all defaults. Times are in milliseconds.
- * Later releases may add fields to the end of cantle_result and of the five options structures; the others do not
- * change. So set `size` in options to the sizeof of the structure. 0 means the layout of release 1.0, which ends there.
+ * Later releases may add fields to the end of cantle_result and of the structures that have a `size` field; the others
+ * do not change. Set `size` to the sizeof of the structure. 0 means the layout of release 1.0, which ends there.
  */
 #ifndef CANTLE_H
 #define CANTLE_H
@@ -36,6 +36,7 @@ typedef struct cantle_client cantle_client;
 typedef struct cantle_future cantle_future;
 typedef struct cantle_lock cantle_lock;
 typedef struct cantle_queue cantle_queue;
+typedef struct cantle_scanner cantle_scanner;
 typedef struct cantle_txn cantle_txn;
 typedef struct cantle_watch cantle_watch;
 
@@ -262,7 +263,7 @@ typedef struct cantle_op {
 
 /* records[0], or CANTLE_NOT_FOUND. */
 cantle_future* cantle_get(cantle_client* client, const char* table, cantle_key key, const cantle_options* options);
-/* records: one for each key, in the same order. Not atomic. */
+/* records: one for each key, in the same order. On a quorum table, all are from one instant. */
 cantle_future* cantle_get_many(cantle_client* client, const char* table, const cantle_key* keys, size_t count,
                                const cantle_options* options);
 /* version; with keep_ttl, also expires_ms. */
@@ -292,7 +293,7 @@ cantle_future* cantle_touch(cantle_client* client, const char* table, cantle_key
 
 /* --- Scans --- */
 
-/* Select records with at most one of `prefix`, `begin` and `end`, or a box. Spatial tables accept only a box. */
+/* Selects the keys that have `prefix` and lie from `begin` to `end`. Spatial tables accept only a box. */
 typedef struct cantle_range {
   const char* table;
   cantle_bytes prefix;
@@ -301,17 +302,31 @@ typedef struct cantle_range {
   const double* low; /* the corners of a box: inclusive, and possibly infinite */
   const double* high;
   size_t dimensions;
-  cantle_bytes cursor; /* of the previous page */
+  cantle_bytes cursor; /* of the previous page, with the same table, selection and direction */
   uint32_t limit;      /* records per page; default: the server's maximum */
-  bool reverse;
+  bool reverse;        /* invalid on a hash table */
   bool keys_only;
-  bool consistent; /* quorum tables: all pages show one instant */
+  bool consistent; /* all pages show one instant, even with a limit; invalid where that is impossible */
 } cantle_range;
 
-/* records, which may be none, and cursor, which is empty once the scan is complete. */
+/* Reads a range from start to end, with read-ahead. On a quorum table, all records are from one instant, however
+ * slowly they are read. Here `limit` counts the records of the whole scan, and `cursor` is invalid. */
+cantle_scanner* cantle_scanner_open(cantle_client* client, const cantle_range* range, const cantle_options* options);
+/* records, which may be none; number: 1 if more may follow, or 0 at the end. Only one call may be pending. Freeing the
+ * future loses its records. */
+cantle_future* cantle_scanner_next(cantle_scanner* scanner);
+/* Releases the scan's snapshots, and cancels a pending cantle_scanner_next(). */
+void cantle_scanner_free(cantle_scanner* scanner);
+
+/* records, which may be none, and cursor, which is empty once the scan is complete. On a quorum table, a page is from
+ * one instant. Without a limit, or with `consistent`, its cursor continues that instant, and the client keeps the
+ * snapshots for up to 10 minutes. Otherwise the cursor holds no server state. */
 cantle_future* cantle_scan(cantle_client* client, const cantle_range* range, const cantle_options* options);
-/* Frees the snapshot of a consistent scan that stops before its last page. */
+/* Frees the snapshots of a scan that stops before its last page. */
 cantle_future* cantle_end_scan(cantle_client* client, const char* table, cantle_bytes cursor);
+/* A page for a web application. records: `limit` of them (default: 100; at most 10,000), or fewer on the last page;
+ * cursor: a URL-safe token for the next call, which never expires, or empty. `consistent` is invalid. */
+cantle_future* cantle_get_page(cantle_client* client, const cantle_range* range, const cantle_options* options);
 /* number: the records that a complete scan would return. */
 cantle_future* cantle_count(cantle_client* client, const cantle_range* range, const cantle_options* options);
 
@@ -343,6 +358,7 @@ typedef struct cantle_request {
   bool stamp;         /* return a stamp for CANTLE_OP_CHECK_UNCHANGED */
   cantle_bytes retry; /* with `stamp`: from the commit that failed last */
   int64_t timeout_ms;
+  size_t size;
 } cantle_request;
 
 /* Runs a list of operations as one transaction. records: one for each get or head; numbers: the result of each

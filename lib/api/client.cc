@@ -150,6 +150,14 @@ Result<Page> Client::scan(std::string table, const ScanOptions& options) {
   return impl_->thread->wait<Page>([&](auto done) { scan_async(std::move(table), options, done); });
 }
 
+void Client::page_async(std::string table, const ScanOptions& options, Callback<Page> done) {
+  impl_->thread->request(std::move(done), &api::Session::page, std::move(table), options);
+}
+
+Result<Page> Client::page(std::string table, const ScanOptions& options) {
+  return impl_->thread->wait<Page>([&](auto done) { page_async(std::move(table), options, done); });
+}
+
 void Client::end_scan_async(std::string table, std::string cursor, Callback<std::monostate> done) {
   impl_->thread->request(std::move(done), &api::Session::end_scan, std::move(table), std::move(cursor));
 }

@@ -44,12 +44,12 @@ ErrorCode public_code(Code code) {
   }
 }
 
-base::Result<model::ScanRequest> selected_records(const ScanOptions& options) {
-  const bool range = !options.begin.empty() || !options.end.empty(), prefix = !options.prefix.empty();
-  if (range && prefix) return base::fail(Code::invalid, "a scan takes a prefix or a key range, not both");
+base::Result<model::ScanRequest> selected_records(const std::string& table, const ScanOptions& options) {
+  auto keys = model::select_keys(options.prefix, options.begin, options.end);
   model::ScanRequest request;
-  request.begin = prefix ? options.prefix : options.begin;
-  request.end = prefix ? model::prefix_keys(options.prefix).end : options.end;
+  request.table = table;
+  request.begin = std::move(keys.begin);
+  request.end = std::move(keys.end);
   if (options.box) {
     if (options.box->low.empty() || options.box->low.size() != options.box->high.size())
       return base::fail(Code::invalid, "both corners of a box need one coordinate per dimension");
@@ -195,8 +195,9 @@ base::Result<std::optional<uint64_t>> to_ttl_ms(const std::optional<Duration>& t
   return static_cast<uint64_t>(ttl->count());
 }
 
-base::Result<model::ScanRequest> make_scan(const ScanOptions& options, const model::Metadata& map) {
-  TRY_ASSIGN(auto request, selected_records(options));
+base::Result<model::ScanRequest> make_scan(const std::string& table, const ScanOptions& options,
+                                           const model::Metadata& map) {
+  TRY_ASSIGN(auto request, selected_records(table, options));
   if (!(request.begin.empty() && request.end.empty()) && model::dimensions(map.keyspace) != 0)
     return base::fail(Code::invalid, "a spatial table cannot be scanned by prefix or key range; use a box");
   request.limit = std::min(options.limit, model::kScanRecordsMax);
@@ -204,6 +205,9 @@ base::Result<model::ScanRequest> make_scan(const ScanOptions& options, const mod
   request.level = options.level == Level::table_default ? model::default_read_level(map, model::Level::majority)
                                                         : to_internal(options.level);
   if (options.consistent && options.level == Level::table_default) request.level = model::Level::majority;
+  if (options.consistent && (map.replication != model::Replication::quorum || !model::is_linearizable(request.level)))
+    return base::fail(Code::invalid,
+                      "a consistent scan is for quorum tables at a linearizable level; omit consistent or the level");
   return request;
 }
 
@@ -232,9 +236,7 @@ base::Result<model::ScanRequest> make_txn_scan(const std::string& table, const S
   if (options.consistent || options.level != Level::table_default || options.timeout)
     return base::fail(Code::invalid,
                       "a scan in a transaction does not accept the options consistent, level and timeout");
-  TRY_ASSIGN(auto request, selected_records(options));
-  request.table = table;
-  return request;
+  return selected_records(table, options);
 }
 
 bool is_txn_read(const TxnOp& op) { return internal_kind(op.kind) == model::TxnOpKind::get; }

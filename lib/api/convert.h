@@ -20,7 +20,8 @@ base::Duration to_internal(Duration duration);
 model::Level to_internal(Level level);
 base::Result<model::Expect> to_internal(const Expect& expect);
 base::Result<std::optional<uint64_t>> to_ttl_ms(const std::optional<Duration>& ttl);
-base::Result<model::ScanRequest> make_scan(const ScanOptions& options, const model::Metadata& map);
+base::Result<model::ScanRequest> make_scan(const std::string& table, const ScanOptions& options,
+                                           const model::Metadata& map);
 base::Result<client::TxnBuilder> make_txn(const std::vector<TxnOp>& ops);
 base::Result<client::TxnBuilder> make_txn_request(const TxnRequest& request);
 base::Result<model::ScanRequest> make_txn_scan(const std::string& table, const ScanOptions& options);

@@ -1,32 +1,59 @@
-// OpenScans: the unfinished consistent scans of one public Client, each of which holds snapshots on servers.
+// OpenScans: the unfinished scans of one public Client, which hold snapshots on servers.
+//
+// A Scanner has an owner that closes it. A cursor has none, and the application may abandon it, so the renewal of its
+// snapshots is limited in time and number. Once it stops, they expire after model::kScanKeptIdle.
 // Threads: the loop's.
 #pragma once
 
+#include <chrono>
+#include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 
+#include "lib/api/scanner.h"
 #include "lib/client/client.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::api {
 
 class OpenScans {
  public:
-  explicit OpenScans(client::Client& client) : client_(client) {}
+  explicit OpenScans(client::Client& client);
 
-  // A page was read at the cursor `from`, and the scan continues at `next`.
+  // A page was read at the cursor `from`, and the scan continues at `next`. Cursors are as the application has them.
   void advance(const std::string& table, const std::string& from, const std::string& next);
-  void release(const std::string& table, const std::string& cursor, std::function<void()> done);
-  void release_all(const std::function<void()>& done);
+  void release(const std::string& table, const std::string& cursor, const std::function<void()>& done);
+
+  void open_scanner(uint64_t id, std::string table, ScanOptions options);
+  std::shared_ptr<Scanner> scanner(uint64_t id) const { return scanners_.at(id); }
+  void close_scanner(uint64_t id);
+
+  // Also waits for the releases that close_scanner() has started.
+  void release_all(std::function<void()> done);
 
  private:
-  struct Scan {
-    std::string table;
-    base::Instant expires;  // on the server
+  static constexpr base::Duration kRenewCursorFor = std::chrono::minutes(10);
+  static constexpr size_t kRenewedCursorsMax = 64;
+
+  struct Cursor {
+    std::string table, bytes;
+    base::Instant returned;
   };
 
+  void forget(const std::string& cursor);
+  void renew();
+  // Returns the function that reports the end of one more release.
+  std::function<void()> begin_release();
+
   client::Client& client_;
-  std::map<std::string, Scan> by_cursor_;
+  std::deque<Cursor> cursors_;  // oldest first
+  io::Timer renewal_;
+  std::map<uint64_t, std::shared_ptr<Scanner>> scanners_;
+  size_t releasing_ = 0;
+  std::function<void()> on_released_;
 };
 
 }  // namespace cantle::api

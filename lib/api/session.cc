@@ -5,7 +5,9 @@
 #include "lib/api/convert.h"
 #include "lib/api/table_admin.h"
 #include "lib/client/bulk.h"
-#include "lib/client/scan/instant_scan.h"
+#include "lib/client/scan/logic/bound_cursor.h"
+#include "lib/client/scan/logic/instant_cursor.h"
+#include "lib/client/scan/pages.h"
 #include "lib/client/scanned_table.h"
 #include "lib/client/transport/connections.h"
 #include "lib/client/txn/execute.h"
@@ -96,20 +98,45 @@ void Session::get(const std::string& table, Key key, const ReadOptions& options,
            });
 }
 
-void Session::scan(const std::string& table, const ScanOptions& options, const Callback<Page>& done) {
-  with_map(table, options.timeout, done, [=, this](const model::Metadata& map, base::Duration left) -> base::Status {
-    TRY_ASSIGN(auto request, make_scan(options, map));
-    request.table = table;
-    const auto convert = [=, this, uuid = map.table, keyspace = map.keyspace](model::ScanReply reply) -> Result<Page> {
-      if (options.consistent) scans_.advance(table, options.cursor, reply.cursor);
-      const auto same = client::check_scanned_table(client_, table, uuid, keyspace, options.cursor.empty());
+void Session::read_page(const std::string& table, const ScanOptions& options, const Callback<Page>& done,
+                        ReadPage read) {
+  auto send = [=, this, read = std::move(read)](const model::Metadata& map, base::Duration left) -> base::Status {
+    TRY_ASSIGN(auto request, make_scan(table, options, map));
+    const auto convert = [this, table, first = options.cursor.empty(), uuid = map.table,
+                          keyspace = map.keyspace](model::ScanReply reply) -> Result<Page> {
+      const auto same = client::check_scanned_table(client_, table, uuid, keyspace, first);
       if (!same) return to_public(same.error());
       return make_page(std::move(reply), model::dimensions(keyspace));
     };
-    client::scan_page(client_, std::make_shared<const model::Metadata>(map), std::move(request), left,
-                      converting(done, convert));
+    auto shared = client_.map_in_hand(table);
+    if (shared.get() != &map) shared = std::make_shared<const model::Metadata>(map);
+    read(shared, std::move(request), left, converting(done, convert));
     return base::ok();
-  });
+  };
+  with_map(table, options.timeout, done, std::move(send));
+}
+
+void Session::scan(const std::string& table, const ScanOptions& options, const Callback<Page>& done) {
+  const auto track = [this, table, from = options.cursor, done](Result<Page> result) {
+    if (result || result.error().code == ErrorCode::expired) scans_.advance(table, from, result ? result->cursor : "");
+    done(std::move(result));
+  };
+  read_page(table, options, track, std::bind_front(client::scan_bound_page, std::ref(client_)));
+}
+
+void Session::page(const std::string& table, const ScanOptions& options, const Callback<Page>& done) {
+  read_page(table, options, done,
+            [this, size = options.limit](const client::MapPtr& map, model::ScanRequest request, base::Duration left,
+                                         const client::Done<model::ScanReply>& read) {
+              request.limit = size;  // make_scan() would shorten a page that is too large, instead of refusing it
+              client::read_token_page(client_, map, std::move(request), left, read);
+            });
+}
+
+void Session::read_scanner(uint64_t id, const Callback<Page>& done) {
+  const auto scanner = scans_.scanner(id);
+  with_map(scanner->table(), scanner->timeout(), done,
+           [scanner, done](const model::Metadata& map, base::Duration left) { return scanner->next(map, left, done); });
 }
 
 void Session::end_scan(const std::string& table, const std::string& cursor, const Callback<std::monostate>& done) {
@@ -141,11 +168,11 @@ void Session::get_many(const std::string& table, std::vector<Key> keys, const Re
 }
 
 void Session::count(const std::string& table, const ScanOptions& options, const Callback<uint64_t>& done) {
-  if (options.limit != 0 || options.consistent)
-    return done(Error{ErrorCode::invalid, "count does not accept the options limit and consistent"});
+  if (options.limit != 0) return done(Error{ErrorCode::invalid, "count does not accept the option limit"});
   with_map(table, options.timeout, done, [=, this](const model::Metadata& map, base::Duration left) -> base::Status {
-    TRY_ASSIGN(auto range, make_scan(options, map));
-    range.table = table;
+    TRY_ASSIGN(auto range, make_scan(table, options, map));
+    TRY_ASSIGN(range.cursor, client::import_cursor(range, options.cursor));
+    if (const auto instant = client::decode_instant_cursor(range.cursor)) range.cursor = instant->position;
     client::count_range(client_, std::move(range), {.timeout = left}, converting(done, std::identity()));
     return base::ok();
   });
@@ -155,8 +182,7 @@ void Session::remove_prefix(const std::string& table, const std::string& prefix,
                             const Callback<uint64_t>& done) {
   if (prefix.empty()) return done(Error{ErrorCode::invalid, "the prefix must not be empty"});
   with_map(table, options.timeout, done, [=, this](const model::Metadata& map, base::Duration left) -> base::Status {
-    TRY_ASSIGN(auto range, make_scan({.prefix = prefix, .level = Level::majority}, map));
-    range.table = table;
+    TRY_ASSIGN(auto range, make_scan(table, {.prefix = prefix, .level = Level::majority}, map));
     client::remove_range(client_, std::move(range),
                          {.timeout = left, .dry_run = options.dry_run, .write_level = to_internal(options.level)},
                          converting(done, std::identity()));
@@ -321,6 +347,7 @@ void Session::txn(std::vector<TxnOp> ops, const TxnOptions& options, const Callb
 void Session::execute(const TxnRequest& request, const TxnOptions& options, const Callback<TxnResponse>& done) {
   auto built = make_txn_request(request);
   if (!built) return done(to_public(built.error()));
+  if (built->items == 0) return done(TxnResponse{{.committed = true}});
   const auto sent = std::make_shared<client::TxnBuilder>(std::move(*built));
   client::execute_shared_txn(
       client_, sent,

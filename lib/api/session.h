@@ -16,6 +16,7 @@ class Session {
   void connect(Callback<std::monostate> done);
   void get(const std::string& table, Key key, const ReadOptions& options, const Callback<Record>& done);
   void scan(const std::string& table, const ScanOptions& options, const Callback<Page>& done);
+  void page(const std::string& table, const ScanOptions& options, const Callback<Page>& done);
   void end_scan(const std::string& table, const std::string& cursor, const Callback<std::monostate>& done);
   void batch(const std::string& table, std::vector<Write> writes, const WriteOptions& options,
              const Callback<Version>& done);
@@ -48,6 +49,9 @@ class Session {
   }
   client::Client& internal() { return client_; }
 
+  OpenScans& scans() { return scans_; }
+  void read_scanner(uint64_t id, const Callback<Page>& done);
+
   void open_watch(uint64_t id, std::string table, const WatchOptions& options);
   WatchReader& watch(uint64_t id) { return watches_.at(id); }
   void close_watch(uint64_t id) { watches_.erase(id); }
@@ -73,6 +77,9 @@ class Session {
   using Failed = std::function<void(Error)>;
   struct Pending;
   void with_map(const std::string& table, std::optional<Duration> timeout, Failed failed, Send send);
+  using ReadPage = std::function<void(const client::MapPtr&, model::ScanRequest, base::Duration,
+                                      const client::Done<model::ScanReply>&)>;
+  void read_page(const std::string& table, const ScanOptions& options, const Callback<Page>& done, ReadPage read);
   void write_batch(const std::string& table, std::vector<Write> writes, const WriteOptions& options, Failed failed,
                    const client::Done<model::WriteReply>& done);
   // As with_map(), for a write to one key of a quorum table.

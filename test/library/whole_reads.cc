@@ -46,16 +46,20 @@ void read_with_cpp(cantle::Client& client, const Request& request) {
   }
 }
 
-// Prints the records or the count of a future, frees it, and returns its cursor.
-std::string print(cantle_future* future, bool is_count = false) {
+struct Rest {
+  std::string cursor;
+  int64_t number;
+};
+
+// Prints the records of a future, and frees it.
+Rest print(cantle_future* future) {
   const std::unique_ptr<cantle_future, decltype(&cantle_future_free)> owner(future, cantle_future_free);
   const auto* result = cantle_future_wait(future, CANTLE_FOREVER);
   if (result->code != CANTLE_OK) throw std::runtime_error(result->message);
-  if (is_count) std::cout << "count " << result->number << '\n';
   for (size_t i = 0; i < result->record_count; ++i)
     if (const auto& record = result->records[i]; record.state == CANTLE_RECORD_PRESENT)
       std::cout << record.key.name.data << ' ' << record.value.data << '\n';
-  return {result->cursor.data, result->cursor.size};
+  return {std::string(result->cursor.data, result->cursor.size), result->number};
 }
 
 void read_with_c(cantle_client* client, const Request& request) {
@@ -67,16 +71,17 @@ void read_with_c(cantle_client* client, const Request& request) {
     std::string cursor;
     do {
       range.cursor = {cursor.data(), cursor.size()};
-      cursor = print(cantle_scan(client, &range, nullptr));
+      cursor = print(cantle_scan(client, &range, nullptr)).cursor;
     } while (!cursor.empty());
   } else if (request.call == "page") {
     print(cantle_get_page(client, &range, nullptr));
   } else if (request.call == "scanner") {
     const std::unique_ptr<cantle_scanner, decltype(&cantle_scanner_free)> scanner(
         cantle_scanner_open(client, &range, nullptr), cantle_scanner_free);
-    while (!print(cantle_scanner_next(scanner.get())).empty()) continue;
+    while (print(cantle_scanner_next(scanner.get())).number != 0) continue;
   } else if (request.call == "count") {
-    print(cantle_count(client, &range, nullptr), true);
+    const auto count = print(cantle_count(client, &range, nullptr)).number;
+    std::cout << "count " << count << '\n';
   } else {
     std::vector<cantle_key> keys;
     keys.reserve(request.keys.size());

@@ -246,8 +246,7 @@ READS = {
         run("partc", "verify", t.name, "--deep", "--against", t.input, "--format", "tsv", "--json", accepted=(0, 2)))),
     "HTTP stream": (all_records, lambda t: json_lines(request(t, "scan"))),
     "HTTP pages without a limit": (all_records, http_pages),
-    "HTTP page": (first_page, lambda t: pairs(json.loads(
-        request(t, f"scan?limit={PAGE_SIZE}", accept="application/json"))["records"])),
+    "HTTP page": (first_page, lambda t: pairs(json.loads(request(t, f"page?size={PAGE_SIZE}"))["records"])),
     "HTTP count": (count, lambda t: json.loads(request(t, "count"))["count"]),
     "HTTP get": (wanted_records, lambda t: json_lines(request(t, "get", t.keys))),
     "Redis KEYS": (all_keys, lambda t: ask_redis(t, "KEYS", "*")),

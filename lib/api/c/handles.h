@@ -57,5 +57,5 @@ void free_handle(H* handle, const Finish& finish) noexcept {
 struct cantle_client : cantle::capi::Handle {
   static constexpr const char* kName = "the client";
   cantle::Duration timeout{0};
-  std::atomic<uint64_t> last_id = 0;  // of its watches and locks
+  std::atomic<uint64_t> last_id = 0;  // of its scanners, watches and locks
 };

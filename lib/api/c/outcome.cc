@@ -105,6 +105,11 @@ void Outcome::describe(const Page& page) {
   view_.cursor = view_of(page.cursor);
 }
 
+void Outcome::describe(const Scanned& scanned) {
+  describe(scanned.page);
+  describe(scanned.more);
+}
+
 void Outcome::describe(const Changes& changes) {
   for (const auto& event : changes.events) records_.push_back(record_view(event.record, state_after(event.type)));
   publish_records();

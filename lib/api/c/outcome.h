@@ -15,6 +15,12 @@ namespace cantle::capi {
 // The result of a commit that has to be repeated.
 struct Conflict {};
 
+// The result of cantle_scanner_next().
+struct Scanned {
+  Page page;
+  bool more = false;
+};
+
 class Outcome {
  public:
   Outcome();
@@ -45,6 +51,7 @@ class Outcome {
   void describe(const Records& records);
   void describe(const std::vector<std::optional<RecordHead>>& heads);
   void describe(const Page& page);
+  void describe(const Scanned& scanned);
   void describe(const Changes& changes);
   void describe(const std::vector<Table>& tables);
   void describe(const TxnResponse& response);

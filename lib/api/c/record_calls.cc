@@ -1,4 +1,4 @@
-// The reads, writes and scans of the C interface.
+// The reads and writes of the C interface.
 
 #include "lib/api/c/handles.h"
 
@@ -15,14 +15,6 @@ void write_record(api::IoThread& thread, const char* table, Write write, const R
   std::vector<Write> writes;
   writes.push_back(std::move(write));
   thread.request<Version>(done, &Session::batch, table_of(table), std::move(writes), options.write());
-}
-
-ScanOptions scan_of(const cantle_range* range, const cantle_options* options) {
-  auto scan = range_of(range);
-  const auto how = options_of(options, kLevel);
-  scan.level = how.level;
-  scan.timeout = how.timeout;
-  return scan;
 }
 
 }  // namespace
@@ -118,27 +110,6 @@ cantle_future* cantle_touch(cantle_client* client, const char* table, cantle_key
   return new_future([&](const Complete& done) {
     usable(client).thread->request<Written>(done, &Session::touch, table_of(table), key_of(key),
                                             options_of(options, kTtl).update());
-  });
-}
-
-cantle_future* cantle_scan(cantle_client* client, const cantle_range* range, const cantle_options* options) {
-  return new_future([&](const Complete& done) {
-    const auto scan = scan_of(range, options);
-    usable(client).thread->request<Page>(done, &Session::scan, table_of(range->table), scan);
-  });
-}
-
-cantle_future* cantle_end_scan(cantle_client* client, const char* table, cantle_bytes cursor) {
-  return new_future([&](const Complete& done) {
-    usable(client).thread->request<std::monostate>(done, &Session::end_scan, table_of(table),
-                                                   bytes_of(cursor, "the cursor"));
-  });
-}
-
-cantle_future* cantle_count(cantle_client* client, const cantle_range* range, const cantle_options* options) {
-  return new_future([&](const Complete& done) {
-    const auto scan = scan_of(range, options);
-    usable(client).thread->request<uint64_t>(done, &Session::count, table_of(range->table), scan);
   });
 }
 

@@ -88,7 +88,7 @@ void cantle_txn_free(cantle_txn* txn) {
 
 cantle_future* cantle_execute(cantle_client* client, const cantle_request* request) {
   return new_future([&](const Complete& done) {
-    const auto& given = required(request, "the request");
+    const auto given = or_defaults(&required(request, "the request"));
     TxnRequest txn{.ops = ops_of(given.ops, given.op_count),
                    .stamp = given.stamp,
                    .retry = bytes_of(given.retry, "the retry token")};

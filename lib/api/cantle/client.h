@@ -103,8 +103,13 @@ class Client {
   ~Client();  // waits for pending requests
 
   Result<Record> get(std::string table, Key key, const ReadOptions& options = {});
+  // On a quorum table, a page is from one instant. Without a limit, or with `consistent`, its cursor continues that
+  // instant, and the client keeps the snapshots for up to 10 minutes. Otherwise the cursor holds no server state.
   Result<Page> scan(std::string table, const ScanOptions& options = {});
-  // Frees the snapshot of a consistent scan that stops before its last page. `cursor` is that of the latest page.
+  // A page for a web application: `limit` records (0: 100; at most 10,000), or fewer on the last page. Its cursor is a
+  // URL-safe token for the next call, which never expires. `consistent` is invalid.
+  Result<Page> page(std::string table, const ScanOptions& options = {});
+  // Frees the snapshots of a scan that stops before its last page. `cursor` is that of the latest page.
   Status end_scan(std::string table, std::string cursor);
   Result<Version> put(std::string table, Key key, std::string value, const WriteOptions& options = {});
   Result<Version> remove(std::string table, Key key, const WriteOptions& options = {});
@@ -116,9 +121,9 @@ class Client {
   Result<int64_t> append(std::string table, Key key, std::string bytes, const UpdateOptions& options = {});
   Result<int64_t> increment(std::string table, Key key, int64_t by = 1, const UpdateOptions& options = {});
 
-  // One element per key, in the same order. Not atomic.
+  // One element per key, in the same order. On a quorum table, all are from one instant.
   Result<Records> get_many(std::string table, std::vector<Key> keys, const ReadOptions& options = {});
-  // Counts what a complete scan would return. `limit` and `consistent` are invalid.
+  // Counts what a complete scan would return. `limit` is invalid.
   Result<uint64_t> count(std::string table, const ScanOptions& options = {});
   // Returns the number of records. Not atomic; it can be repeated after an error.
   Result<uint64_t> remove_prefix(std::string table, std::string prefix, const RemovePrefixOptions& options = {});
@@ -146,6 +151,7 @@ class Client {
 
   void get_async(std::string table, Key key, const ReadOptions& options, Callback<Record> done);
   void scan_async(std::string table, const ScanOptions& options, Callback<Page> done);
+  void page_async(std::string table, const ScanOptions& options, Callback<Page> done);
   void end_scan_async(std::string table, std::string cursor, Callback<std::monostate> done);
   void put_async(std::string table, Key key, std::string value, const WriteOptions& options, Callback<Version> done);
   void remove_async(std::string table, Key key, const WriteOptions& options, Callback<Version> done);

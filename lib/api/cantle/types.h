@@ -123,16 +123,16 @@ struct Box {
   Point low, high;
 };
 
-// Select records with at most one of `prefix`, `begin` and `end`, or `box`. Spatial tables accept only `box`.
+// Selects the keys that have `prefix` and lie from `begin` to `end`. Spatial tables accept only `box`.
 struct ScanOptions {
   std::string prefix{};
   std::string begin{}, end{};  // `end` is exclusive; empty: no bound
   std::optional<Box> box{};
-  std::string cursor{};  // of the previous page
+  std::string cursor{};  // of the previous page, with the same table, selection and direction
   uint32_t limit = 0;    // records per page; 0: the server's maximum
-  bool reverse = false;
+  bool reverse = false;  // invalid on a hash table
   bool keys_only = false;
-  bool consistent = false;  // quorum tables: all pages show one instant
+  bool consistent = false;  // all pages show one instant, even with a limit; invalid where that is impossible
   Level level = Level::table_default;
   std::optional<Duration> timeout{};
 };

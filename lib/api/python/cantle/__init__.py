@@ -16,7 +16,7 @@ from ._errors import (Cancelled, ConditionFailed, CursorExpired, Denied, Error, 
 from ._lock import AsyncLock, Lock
 from ._op import Op
 from ._transaction import AsyncTransaction, Transaction
-from ._types import Event, Executed, Key, Page, Range, Record, Table
+from ._types import Event, Executed, Key, Page, Range, Record, Table, TokenPage
 from ._watch import AsyncWatch, Watch
 
 __version__: str = _native.version().decode()
@@ -25,7 +25,7 @@ __all__ = [
     "AsyncClient", "AsyncLock", "AsyncTransaction", "AsyncWatch", "Cancelled", "Client", "ConditionFailed",
     "CursorExpired", "Denied", "Error", "Event", "Executed", "InvalidArgument", "Key", "Lock", "LockBusy", "LockLost",
     "NoSuchTable", "NotFound", "Op", "OutcomeUnknown", "Overloaded", "Page", "Range", "Record", "ServerError", "Table",
-    "TooLarge", "Transaction", "Unavailable", "Watch", "transactional",
+    "TokenPage", "TooLarge", "Transaction", "Unavailable", "Watch", "transactional",
 ]
 
 # Tracebacks then show cantle.Unavailable instead of the private module.

@@ -133,7 +133,8 @@ def key_range(selected: Range) -> c.Range:
     if not isinstance(selected, Range):
         raise wrong_type("a scan", "a Range", selected)
     result = c.Range(text(selected.table), data(selected.prefix, "prefix"), data(selected.begin, "begin"),
-                     data(selected.end, "end"), cursor=data(selected.cursor, "cursor"),
+                     data(selected.end, "end"),
+                     cursor=data(b"" if selected.cursor is None else selected.cursor, "cursor"),
                      limit=optional_count(selected.limit, "limit"), reverse=selected.reverse,
                      keys_only=selected.keys_only)
     if selected.box is not None:

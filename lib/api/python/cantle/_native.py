@@ -57,7 +57,7 @@ class Range(Structure):
 
 class Request(Structure):
     _fields_ = [("ops", POINTER(Op)), ("op_count", c_size_t), ("scans", POINTER(Range)), ("scan_count", c_size_t),
-                ("stamp", c_bool), ("retry", Bytes), ("timeout_ms", c_int64)]
+                ("stamp", c_bool), ("retry", Bytes), ("timeout_ms", c_int64), ("size", c_size_t)]
 
 
 class WatchOptions(Structure):
@@ -121,7 +121,8 @@ def _handle_type(name: str) -> Any:
     return type("cantle_" + name, (c_void_p,), {"__del__": free, "__slots__": ()})
 
 
-_Client, _Future, _Lock, _Queue, _Txn, _Watch = map(_handle_type, ["client", "future", "lock", "queue", "txn", "watch"])
+_Client, _Future, _Lock, _Queue, _Scanner, _Txn, _Watch = map(
+    _handle_type, ["client", "future", "lock", "queue", "scanner", "txn", "watch"])
 _Options = POINTER(Options)
 
 version = _function("version", c_char_p)
@@ -152,7 +153,9 @@ append = _function("append", _Future, _Client, c_char_p, Key, Bytes, _Options)
 increment = _function("increment", _Future, _Client, c_char_p, Key, c_int64, _Options)
 touch = _function("touch", _Future, _Client, c_char_p, Key, _Options)
 scan = _function("scan", _Future, _Client, POINTER(Range), _Options)
-end_scan = _function("end_scan", _Future, _Client, c_char_p, Bytes)
+scanner_open = _function("scanner_open", _Scanner, _Client, POINTER(Range), _Options)
+scanner_next = _function("scanner_next", _Future, _Scanner)
+get_page = _function("get_page", _Future, _Client, POINTER(Range), _Options)
 count = _function("count", _Future, _Client, POINTER(Range), _Options)
 
 txn_begin = _function("txn_begin", _Txn, _Client, c_int64)

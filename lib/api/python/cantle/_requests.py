@@ -11,7 +11,7 @@ from . import _results as results
 from ._call import Call
 from ._connection import Connection
 from ._op import Op, native_ops
-from ._types import AnyKey, Box, Data, Executed, Level, Page, Range, Record, Seconds, Table
+from ._types import AnyKey, Box, Data, Executed, Level, Page, Range, Record, Seconds, Table, TokenPage
 
 
 def ping(self: Connection) -> Call[None]:
@@ -62,7 +62,7 @@ def get(self: Connection, table: str, key: AnyKey, *, level: Level | None = None
 
 def get_many(self: Connection, table: str, keys: Iterable[AnyKey], *, level: Level | None = None,
              timeout: Seconds | None = None) -> Call[list[Record | None]]:
-    """Returns a record or None for each of up to 10,000 keys. It is not atomic."""
+    """Returns a record or None for each of up to 10,000 keys. On a quorum table, all are from one instant."""
     wanted = arguments.array(c.Key, [arguments.key(key) for key in arguments.items(keys, "keys")])
     return Call(c.get_many(self._handle(), arguments.text(table), wanted, len(wanted),
                            arguments.options(timeout, level)), results.records)
@@ -147,15 +147,34 @@ def execute(self: Connection, ops: Iterable[Op] = (), *, scans: Iterable[Range] 
 
 
 def count(self: Connection, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"",
-          box: Box | None = None, level: Level | None = None, timeout: Seconds | None = None) -> Call[int]:
+          box: Box | None = None, consistent: bool = False, level: Level | None = None,
+          timeout: Seconds | None = None) -> Call[int]:
     """Counts the records that scan() would return."""
-    return Call(c.count(self._handle(), arguments.key_range(Range(table, prefix, begin, end, box)),
-                        arguments.options(timeout, level)), results.number)
+    selected = arguments.key_range(Range(table, prefix, begin, end, box))
+    selected.consistent = consistent
+    return Call(c.count(self._handle(), selected, arguments.options(timeout, level)), results.number)
 
 
 def scan_page(self: Connection, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"",
               box: Box | None = None, limit: int | None = None, reverse: bool = False, keys_only: bool = False,
-              cursor: Data = b"", level: Level | None = None, timeout: Seconds | None = None) -> Call[Page]:
-    """Returns one page of scan(), with at most `limit` records. Pass its cursor to get the next, until it is empty."""
+              cursor: Data | None = None, level: Level | None = None, timeout: Seconds | None = None) -> Call[Page]:
+    """Returns one page of scan(), with at most `limit` records. Pass its cursor to get the next, until it is empty.
+
+    With a limit, each page is from its own instant and the cursor never expires. Without one, all pages are from one
+    instant, and the cursor lasts for up to 10 minutes.
+    """
     selected = arguments.key_range(Range(table, prefix, begin, end, box, limit, reverse, keys_only, cursor))
     return Call(c.scan(self._handle(), selected, arguments.options(timeout, level)), results.page)
+
+
+def page(self: Connection, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"",
+         box: Box | None = None, size: int = 100, reverse: bool = False, keys_only: bool = False,
+         token: str | None = None, level: Level | None = None, timeout: Seconds | None = None) -> Call[TokenPage]:
+    """Returns `size` records for a web page, or fewer on the last one. Pass its `next` as the token of the next call.
+
+    A token is URL-safe and never expires. One from another table, range or direction raises InvalidArgument.
+    """
+    selected = arguments.key_range(Range(table, prefix, begin, end, box, None, reverse, keys_only))
+    selected.limit = arguments.integer(size, "size", 1, arguments.UINT32_MAX)
+    selected.cursor = arguments.data("" if token is None else token, "token")
+    return Call(c.get_page(self._handle(), selected, arguments.options(timeout, level)), results.token_page)

@@ -8,7 +8,7 @@ from typing import Literal
 
 from . import _native as c
 from ._errors import ConditionFailed, error_for
-from ._types import Event, Executed, Page, Record, Table
+from ._types import Event, Executed, Page, Record, Table, TokenPage
 
 _EVENT_TYPES: tuple[Literal["put", "delete", "expire"], ...] = ("put", "delete", "expire")
 
@@ -47,6 +47,16 @@ def record(result: c.Result) -> Record | None:
 def page(result: c.Result) -> Page:
     check(result)
     return _page(result)
+
+
+def token_page(result: c.Result) -> TokenPage:
+    read = page(result)
+    return TokenPage(read.records, read.cursor.decode() or None)
+
+
+def scanned(result: c.Result) -> tuple[list[Record], bool]:
+    """Returns a scanner's next records, and whether more may follow."""
+    return page(result).records, result.number != 0
 
 
 def version(result: c.Result) -> str:

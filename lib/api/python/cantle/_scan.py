@@ -1,80 +1,77 @@
-"""Scans as iterators that hold one page at a time."""
+"""Scans as iterators over a cantle_scanner."""
 
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Callable, Generator
-from typing import Concatenate, ParamSpec
+from typing import Any, Concatenate, ParamSpec
 
 from . import _arguments as arguments
 from . import _native as c
 from . import _results as results
 from ._call import Call
-from ._connection import Connection
+from ._connection import Connection, created
 from ._methods import documented_as
-from ._types import Box, Data, Level, Page, Range, Record, Seconds
+from ._types import Box, Data, Level, Range, Record, Seconds
 
 P = ParamSpec("P")
 
 
-class Pager:
+class Scanner:
+    """Dropping the handle releases the scan's snapshots. It is an attribute, so that no traceback keeps it alive."""
+
     def __init__(self, connection: Connection, selected: c.Range, options: c.Options) -> None:
         self._connection, self._range, self._options = connection, selected, options
-        self._limited = selected.limit != 0
-        self._complete = False
+        self._handle: Any = None
 
     def __iter__(self) -> Generator[Record, None, None]:
         try:
-            while not self._complete:
-                yield from self._advance(self._request().wait())
+            more = True
+            while more:
+                records, more = self._request().wait()
+                yield from records
+                del records  # before the next page is decoded
         finally:
-            self._release()
+            self._handle = None
 
     async def __aiter__(self) -> AsyncGenerator[Record, None]:
         try:
-            while not self._complete:
+            more = True
+            while more:
                 async with self._connection._slot():
-                    page = await self._request().wait_async()
-                for record in self._advance(page):
+                    records, more = await self._request().wait_async()
+                for record in records:
                     yield record
+                del records
         finally:
-            self._release()
+            self._handle = None
 
-    def _request(self) -> Call[Page]:
-        return Call(c.scan(self._connection._handle(), self._range, self._options), results.page)
-
-    def _advance(self, page: Page) -> list[Record]:
-        self._range.cursor = arguments.data(page.cursor, "cursor")
-        if self._limited:
-            self._range.limit -= len(page.records)
-        self._complete = not page.cursor or (self._limited and self._range.limit == 0)
-        return page.records
-
-    def _release(self) -> None:
-        if self._range.consistent and self._range.cursor.size and not self._connection._closed:
-            c.end_scan(self._connection._handle(), self._range.table, self._range.cursor)
+    def _request(self) -> Call[tuple[list[Record], bool]]:
+        if not self._handle:
+            self._handle = created(c.scanner_open(self._connection._handle(), self._range, self._options))
+        return Call(c.scanner_next(self._handle), results.scanned)
 
 
 def scan(self: Connection, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"",
          box: Box | None = None, limit: int | None = None, reverse: bool = False, keys_only: bool = False,
-         consistent: bool = False, level: Level | None = None, timeout: Seconds | None = None) -> Pager:
-    """Iterates over the records with a prefix, from begin to before end, or in a box; by default over all.
+         consistent: bool = False, level: Level | None = None, timeout: Seconds | None = None) -> Scanner:
+    """Iterates over the records that have the prefix and lie from begin to before end, or in a box; by default all.
 
-    A range table returns them in key order. With consistent, all records are from one instant.
-    The timeout applies to each page.
+    A range table returns them in key order. On a quorum table they are from one instant, however slowly you read;
+    consistent refuses a table or level that cannot guarantee that. The timeout applies to each page.
     """
     selected = arguments.key_range(Range(table, prefix, begin, end, box, limit, reverse, keys_only))
     selected.consistent = consistent
-    return Pager(self, selected, arguments.options(timeout, level))
+    return Scanner(self, selected, arguments.options(timeout, level))
 
 
-def iterating(start: Callable[Concatenate[Connection, P], Pager]
+def iterating(start: Callable[Concatenate[Connection, P], Scanner]
               ) -> Callable[Concatenate[Connection, P], Generator[Record, None, None]]:
     def method(self: Connection, /, *args: P.args, **kwargs: P.kwargs) -> Generator[Record, None, None]:
         return start(self, *args, **kwargs).__iter__()
     return documented_as(start, method, "Generator[Record, None, None]")
 
 
-def iterating_async(start: Callable[Concatenate[Connection, P], Pager]
+def iterating_async(start: Callable[Concatenate[Connection, P], Scanner]
                     ) -> Callable[Concatenate[Connection, P], AsyncGenerator[Record, None]]:
     def method(self: Connection, /, *args: P.args, **kwargs: P.kwargs) -> AsyncGenerator[Record, None]:
         return start(self, *args, **kwargs).__aiter__()

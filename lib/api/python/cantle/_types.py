@@ -52,6 +52,14 @@ class Page:
 
 
 @dataclass(frozen=True, slots=True)
+class TokenPage:
+    """What Client.page() returns."""
+
+    records: list[Record]
+    next: str | None  # the URL-safe token of the next page; None on the last page
+
+
+@dataclass(frozen=True, slots=True)
 class Table:
     name: str
     replication: str
@@ -72,7 +80,7 @@ class Range:
     limit: int | None = None
     reverse: bool = False
     keys_only: bool = False
-    cursor: Data = b""
+    cursor: Data | None = None
 
 
 @dataclass(frozen=True, slots=True)
