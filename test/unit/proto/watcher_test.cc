@@ -66,6 +66,25 @@ TEST_F(WatcherTest, there_is_no_cursor_until_every_partition_has_a_position) {
   EXPECT_EQ(parse_cursor(watcher.cursor()).value().positions.size(), 2U);
 }
 
+TEST_F(WatcherTest, the_cursor_of_a_hash_table_shows_no_key_without_the_prefix) {
+  map->keyspace = model::Keyspace::hash;
+  const auto exported = [&](const std::string& scan) {
+    model::WatchPosition position;
+    position.keys = {"", "1236"};
+    position.lsn = model::Lsn{5};
+    position.scan = scan;
+    model::WatchOptions options;
+    options.from = format_cursor({map->table, "bolt/", {position}});
+    Watcher resumed(2, "t", options);
+    resumed.on_map(map, {}, now);
+    return parse_cursor(resumed.cursor()).value().positions.at(0).scan.value_or("finished");
+  };
+  EXPECT_EQ(exported("1234acme/1"), "1234bolt/");
+  EXPECT_EQ(exported("1234bolt/1"), "1234bolt/1");
+  EXPECT_EQ(exported("1234cove/1"), "1235");
+  EXPECT_EQ(exported("1235cove/1"), "finished");
+}
+
 TEST_F(WatcherTest, a_paused_consumer_causes_no_requests_and_keeps_its_position) {
   sync();
   answer(polls.at(0), 7, 2);

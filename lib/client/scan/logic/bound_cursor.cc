@@ -56,15 +56,6 @@ base::Result<std::string> unbind_from_scan(char tag, const model::ScanRequest& s
   return std::move(payload.bytes);
 }
 
-// A hash table orders its keys by hash first, and then by key.
-std::string public_hash_position(const model::Interval& keys, const std::string& position) {
-  if (position.size() <= model::kKeyHashBytes) return position;
-  const auto hash = position.substr(0, model::kKeyHashBytes), key = position.substr(model::kKeyHashBytes);
-  if (keys.end.empty() || key < keys.end) return hash + std::max(key, keys.begin);
-  const auto next_hash = model::prefix_keys(hash).end;
-  return next_hash.empty() ? std::string(model::kRoutingKeyMax + 1, '\xff') : next_hash;
-}
-
 // A server stops wherever its page or partition ends, which can be at a key that the scan does not select. This moves
 // such a position onwards, past unselected keys only, so the scan misses nothing and always makes progress.
 std::string public_position(const model::Metadata& map, const model::ScanRequest& scan, std::string position,
@@ -93,6 +84,15 @@ std::string public_cursor(const model::Metadata& map, const model::ScanRequest& 
 }
 
 }  // namespace
+
+// A hash table orders its keys by hash first, and then by key.
+std::string public_hash_position(const model::Interval& keys, const std::string& position) {
+  if (position.size() <= model::kKeyHashBytes) return position;
+  const auto hash = position.substr(0, model::kKeyHashBytes), key = position.substr(model::kKeyHashBytes);
+  if (keys.end.empty() || key < keys.end) return hash + std::max(key, keys.begin);
+  const auto next_hash = model::prefix_keys(hash).end;
+  return next_hash.empty() ? std::string(model::kRoutingKeyMax + 1, '\xff') : next_hash;
+}
 
 std::string export_cursor(const model::Metadata& map, const model::ScanRequest& scan, std::string_view cursor) {
   return cursor.empty() ? std::string() : bind_to_scan(kBoundCursorTag, scan, public_cursor(map, scan, cursor));

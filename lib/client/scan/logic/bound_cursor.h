@@ -22,6 +22,9 @@ base::Result<std::string> import_cursor(const model::ScanRequest& scan, std::str
 // import_cursor() without the check, to renew or release the cursor's snapshots. Empty if it is damaged.
 std::string unbound_cursor(std::string_view exported);
 
+// Moves a routing key of a hash table forward, past user keys outside `keys` only, until it contains none of them.
+std::string public_hash_position(const model::Interval& keys, const std::string& position);
+
 // A page token holds only the binding and the last key that was returned.
 std::string encode_page_token(const model::ScanRequest& scan, std::string_view last_key);
 base::Result<std::string> decode_page_token(const model::ScanRequest& scan, std::string_view token);

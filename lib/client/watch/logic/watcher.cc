@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/client/scan/logic/bound_cursor.h"
 #include "lib/client/watch/logic/witness.h"
 #include "lib/common/model/key_mapping.h"
 #include "lib/common/model/messages/large_txn.h"
+#include "lib/common/model/prefix.h"
 #include "lib/common/model/record.h"
 #include "lib/common/model/space/point.h"
 
@@ -25,10 +27,7 @@ constexpr base::Duration kPartialWait = std::chrono::milliseconds(100);
 constexpr size_t kRecentKeysMax = 4096;
 
 model::Interval watched_keys(const model::Metadata& map, const std::string& prefix) {
-  if (map.keyspace != model::Keyspace::range) return {};
-  auto end = prefix.substr(0, prefix.find_last_not_of('\xff') + 1);
-  if (!end.empty()) end.back() = static_cast<char>(static_cast<unsigned char>(end.back()) + 1);
-  return {prefix, end};
+  return map.keyspace == model::Keyspace::range ? model::prefix_keys(prefix) : model::Interval{};
 }
 
 bool is_final(Code code) {
@@ -109,7 +108,17 @@ bool Watcher::started() const {
          std::all_of(ranges_.begin(), ranges_.end(), [](const auto& r) { return r.second.position.lsn.has_value(); });
 }
 
-std::string Watcher::cursor() const { return started() ? format_cursor(positions()) : options_.from; }
+std::string Watcher::cursor() const {
+  if (!started()) return options_.from;
+  auto now = positions();
+  // While a server reads the contents of a hash table, it can stop at a key that lacks the prefix.
+  for (auto& position : now.positions) {
+    if (!position.scan || !map_ || map_->keyspace != model::Keyspace::hash) continue;
+    position.scan = client::public_hash_position(model::prefix_keys(options_.prefix), *position.scan);
+    if (!position.keys.contains(*position.scan)) position.scan.reset();
+  }
+  return format_cursor(now);
+}
 
 Cursor Watcher::positions() const {
   Cursor now{uuid_, options_.prefix, {}, timeline_};
