@@ -92,6 +92,7 @@ base::Result<bool> Direct::peek(const std::string& key) {
 }
 
 base::Result<model::ScanReply> Direct::scan(model::ScanRequest request) {
+  TRY(model::check_scan_order(*mapping_, request));
   model::ScanFilter filter(*mapping_, request);
   TRY(reader_->refresh());
   TRY_ASSIGN(auto start, model::scan_start(request));

@@ -54,10 +54,13 @@ fill() {
     zkctl table create "$kind" --replication "$kind" --keyspace hash --buckets 32
     fill "$kind" 2000 1000
     partc scan "$kind" -o tsv >near
+    seq -f 'k%.0f' 11 41 >points
+    zkctl table create "$kind-ordered" --replication "$kind" --points points
+    fill "$kind-ordered" 2000 1000
     link_delay 10 c
     partc verify "$kind" --against "$PWD/input" --format tsv
     partc scan "$kind" -o tsv | cmp - near
-    partc scan "$kind" -o tsv --reverse | tac | cmp - near
+    partc scan "$kind-ordered" -o tsv --reverse | cmp - <(LC_ALL=C sort -r near)
     partc scan "$kind" -o tsv --limit 1234 | cmp - <(head -n 1234 near)
     partc backup "$kind" "$PWD/$kind"
     partc restore "$PWD/$kind" --as "$kind-copy"

@@ -7,6 +7,7 @@
 #include "cmd/httpgate/json_lines.h"
 #include "lib/client/json/json.h"
 #include "lib/client/json/txn_json.h"
+#include "lib/client/scan/logic/bound_cursor.h"
 #include "lib/client/scan/logic/instant_cursor.h"
 #include "lib/client/scan/logic/token.h"
 #include "lib/common/base/check.h"
@@ -44,9 +45,31 @@ void examine_token(std::string token) {
   base::put_u32_be(token, client::token_checksum(token));
   if (const auto cursor = client::decode_instant_cursor(token))
     CHECK(client::decode_instant_cursor(client::encode_instant_cursor(*cursor)) == cursor);
+  examine_bound_cursor(token);
   client::TxnBuilder txn;
   if (txn.add_unchanged(token) && model::check_txn(txn.ops)) CHECK(txn.origins.size() == txn.ops.size());
   CHECK(!txn.request_stamp(token) || txn.contention);
+}
+
+// Uses the input as a cursor, and as the contents of one that has a valid binding and checksum.
+void examine_bound_cursor(std::string_view bytes) {
+  model::ScanRequest scan;
+  scan.begin = "b";
+  scan.end = "c";
+  const model::Interval keys{scan.begin, scan.end};
+  for (const auto& token : {std::string(bytes), client::encode_page_token(scan, bytes)})
+    if (const auto key = client::decode_page_token(scan, token)) CHECK(keys.contains(*key));
+  (void)client::import_cursor(scan, bytes);
+  model::Metadata map;
+  for (const auto keyspace : {model::Keyspace::range, model::Keyspace::hash}) {
+    map.keyspace = keyspace;
+    const auto exported = client::export_cursor(map, scan, bytes);
+    const auto cursor = client::import_cursor(scan, exported);
+    CHECK(cursor && *cursor == client::unbound_cursor(exported));
+    CHECK(model::decode_cursor(*cursor).has_value() == model::decode_cursor(bytes).has_value());
+  }
+  scan.cursor = bytes;
+  if (const auto start = model::scan_start(scan)) CHECK(start->bound >= scan.begin);
 }
 
 }  // namespace
@@ -54,6 +77,7 @@ void examine_token(std::string token) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view all(reinterpret_cast<const char*>(data), size);
   examine_token(std::string(all));
+  examine_bound_cursor(all);
   http::Parser parser(kBodyMax);
   std::string input;
   for (size_t at = 1; at < size && parser.state() != http::Parser::State::rejected; at += data[0] + 1) {

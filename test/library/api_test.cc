@@ -305,7 +305,8 @@ TEST_F(Api, a_scan_in_a_transaction_shows_what_it_commits) {
       for (auto* names : {&forward, &backward}) {
         auto what = range;
         what.limit = 2;
-        what.reverse = what.keys_only = names == &backward;
+        what.keys_only = names == &backward;
+        what.reverse = what.keys_only && table != "ledger";  // a hash table has no order
         names->clear();
         do {
           const auto page = txn.scan(table, what).value();
@@ -317,7 +318,7 @@ TEST_F(Api, a_scan_in_a_transaction_shows_what_it_commits) {
     };
     client.transact(body).value();
     EXPECT_EQ(forward, scan(table, range)) << table;
-    EXPECT_EQ(forward, Names(backward.rbegin(), backward.rend())) << table;
+    EXPECT_EQ(forward, table == "ledger" ? backward : Names(backward.rbegin(), backward.rend())) << table;
   }
 }
 
@@ -348,18 +349,20 @@ TEST_F(Api, the_check_of_a_lock_survives_renewals_but_not_a_new_holder) {
 }
 
 TEST_F(Api, a_consistent_scan_reads_one_instant) {
-  std::vector<TxnOp> all;
-  for (const char name : std::string("abcdefghijkl"))
-    all.push_back(TxnOp::increment("ledger", std::string("instant/") + name));
-  ScanOptions what{.prefix = "instant/", .limit = 2, .reverse = true, .consistent = true};
-  Names values;
-  do {
-    EXPECT_TRUE(client.txn(all)->committed);
-    const auto page = client.scan("ledger", what).value();
-    for (const auto& record : page.records) values.push_back(record.value);
-    what.cursor = page.cursor;
-  } while (!what.cursor.empty());
-  EXPECT_EQ(values, Names(all.size(), "1"));
+  for (const std::string table : {"ledger", "orders"}) {
+    std::vector<TxnOp> all;
+    for (const char name : std::string("abcdefghijkl"))
+      all.push_back(TxnOp::increment(table, std::string("instant/") + name));
+    ScanOptions what{.prefix = "instant/", .limit = 2, .reverse = table == "orders", .consistent = true};
+    Names values;
+    do {
+      EXPECT_TRUE(client.txn(all)->committed);
+      const auto page = client.scan(table, what).value();
+      for (const auto& record : page.records) values.push_back(record.value);
+      what.cursor = page.cursor;
+    } while (!what.cursor.empty());
+    EXPECT_EQ(values, Names(all.size(), "1")) << table;
+  }
 }
 
 TEST_F(Api, rejects_bad_arguments) {

@@ -50,7 +50,8 @@ buckets() { zkctl table show "$1" --json | jq '.partitions | length'; }
     read -ra how <<<"$mode"
     all=$(keys "${how[@]}" --prefix k00001)
     assert_equal "$(sort <<<"$all")" "$(cut -f1 "$INPUT" | grep ^k00001)"
-    assert_equal "$(keys "${how[@]}" --prefix k00001 --reverse)" "$(tac <<<"$all")"
+    run ! keys "${how[@]}" --prefix k00001 --reverse
+    assert_output --partial 'a hash table has no key order'
     assert_equal "$(keys "${how[@]}" --prefix k00001 --limit 40)" "$(head -n 40 <<<"$all")"
   done
 }
@@ -110,7 +111,12 @@ buckets() { zkctl table show "$1" --json | jq '.partitions | length'; }
     rpc p2 put '{"table": "reused", "key": "'$keyspace'", "value": "v"}'
     assert_equal "$(keys reused)" "$keyspace"
     run -0 partc get reused "$keyspace"
-    assert_equal "$(keys reused --after a)$(keys reused --after a --reverse)" "$keyspace"
+    if [ "$keyspace" = range ]; then
+      assert_equal "$(keys reused --after a)$(keys reused --after a --reverse)" range
+    else
+      run ! keys reused --after a --reverse
+      assert_output --partial 'a hash table has no key order'
+    fi
     zkctl table drop reused --accept-loss
   done
 }
@@ -160,7 +166,6 @@ buckets() { zkctl table show "$1" --json | jq '.partitions | length'; }
     splitter double "$table"
     assert_equal "$(buckets "$table")" 8
     assert_equal "$(keys "$table" --after "$last")" "$(tail -n +701 <<<"$all")"
-    assert_equal "$(keys "$table" --after "$last" --reverse)" "$(head -n 699 <<<"$all" | tac)"
     intact "$table"
   done
   run -64 splitter double push --buckets 4
