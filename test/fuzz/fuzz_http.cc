@@ -40,17 +40,6 @@ void examine(const http::Request& request) {
   }
 }
 
-// Adds the checksum, which the fuzzer would never find.
-void examine_token(std::string token) {
-  base::put_u32_be(token, client::token_checksum(token));
-  if (const auto cursor = client::decode_instant_cursor(token))
-    CHECK(client::decode_instant_cursor(client::encode_instant_cursor(*cursor)) == cursor);
-  examine_bound_cursor(token);
-  client::TxnBuilder txn;
-  if (txn.add_unchanged(token) && model::check_txn(txn.ops)) CHECK(txn.origins.size() == txn.ops.size());
-  CHECK(!txn.request_stamp(token) || txn.contention);
-}
-
 // Uses the input as a cursor, and as the contents of one that has a valid binding and checksum.
 void examine_bound_cursor(std::string_view bytes) {
   model::ScanRequest scan;
@@ -70,6 +59,17 @@ void examine_bound_cursor(std::string_view bytes) {
   }
   scan.cursor = bytes;
   if (const auto start = model::scan_start(scan)) CHECK(start->bound >= scan.begin);
+}
+
+// Adds the checksum, which the fuzzer would never find.
+void examine_token(std::string token) {
+  base::put_u32_be(token, client::token_checksum(token));
+  if (const auto cursor = client::decode_instant_cursor(token))
+    CHECK(client::decode_instant_cursor(client::encode_instant_cursor(*cursor)) == cursor);
+  examine_bound_cursor(token);
+  client::TxnBuilder txn;
+  if (txn.add_unchanged(token) && model::check_txn(txn.ops)) CHECK(txn.origins.size() == txn.ops.size());
+  CHECK(!txn.request_stamp(token) || txn.contention);
 }
 
 }  // namespace

@@ -22,6 +22,10 @@ pytest() {
   pytest records transactions watches_and_locks arguments
 }
 
+@test "no record, cursor or page token shows a key outside its scan" {
+  pytest cursors
+}
+
 @test "Ctrl-C, fork and exit are safe" {
   pytest process
 }
