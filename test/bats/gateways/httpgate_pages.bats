@@ -69,6 +69,11 @@ read_pages() {
     request 400 GET "$TABLES/ordered/$kind=${next:4}&prefix=acme/" "${JSON[@]}"
     assert_output --partial 'exactly as it was returned'
   done
+  # The cursor of one instant lists its snapshots, and this partition begins at another tenant's key.
+  request 200 GET "$TABLES/ordered/scan?consistent&limit=1&prefix=cove/" "${JSON[@]}"
+  jq -er '.next | gsub("-"; "+") | gsub("_"; "/") | @base64d' body >decoded
+  grep -aq cove/10 decoded
+  run -1 grep -aq bolt/ decoded
   # A server's cursor is its format and direction, an LSN and a key.
   keys() { rpc scan '{"table": "pushed", "begin": "bolt/", "end": "bolt0", "limit": 1, '"$1}" | jq -r '.records[].key'; }
   assert_equal "$(keys '"cursor": {"hex": "02000000000000000061"}')" bolt/10

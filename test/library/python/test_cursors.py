@@ -14,10 +14,6 @@ def by_scan_page(db, table, cursor, **keys):
     return page.records, page.cursor
 
 
-def by_consistent_scan_page(db, table, cursor, **keys):
-    return by_scan_page(db, table, cursor, consistent=True, **keys)
-
-
 def by_execute(db, table, cursor, **keys):
     [page] = db.execute(scans=[cantle.Range(table, cursor=cursor or b"", limit=3, **keys)]).pages
     return page.records, page.cursor
@@ -37,7 +33,7 @@ def like(cursor, data):
     return data if isinstance(cursor, bytes) else base64.urlsafe_b64encode(data).decode().rstrip("=")
 
 
-@pytest.mark.parametrize("read", [by_scan_page, by_consistent_scan_page, by_execute, by_token])
+@pytest.mark.parametrize("read", [by_scan_page, by_execute, by_token])
 @pytest.mark.parametrize("table", ["plain", "hashed"])
 def test_no_record_or_cursor_shows_a_key_outside_the_range(db, key, table, read):
     rng = random.Random(1)
@@ -78,7 +74,7 @@ def test_a_hash_scan_passes_many_foreign_keys_without_showing_them(db, key):
                 for n in range(3000)])
     wanted = [f"{key}bolt/{n}" for n in range(8)]
     db.execute([cantle.Op.put("tenants", name, "") for name in wanted])
-    for read in by_scan_page, by_consistent_scan_page, by_execute, by_token:
+    for read in by_scan_page, by_execute, by_token:
         found, cursor = [], None
         while cursor is None or cursor:
             records, cursor = read(db, "tenants", cursor, prefix=key + "bolt/")
@@ -88,7 +84,7 @@ def test_a_hash_scan_passes_many_foreign_keys_without_showing_them(db, key):
         assert sorted(found) == wanted
 
 
-@pytest.mark.parametrize("read", [by_scan_page, by_consistent_scan_page, by_execute, by_token])
+@pytest.mark.parametrize("read", [by_scan_page, by_execute, by_token])
 def test_a_hash_table_refuses_a_reverse_scan(db, read):
     with pytest.raises(cantle.InvalidArgument, match="a hash table has no key order"):
         read(db, "hashed", None, reverse=True)
