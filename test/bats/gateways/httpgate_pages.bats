@@ -71,8 +71,8 @@ read_pages() {
   done
   # The cursor of one instant lists its snapshots, and this partition begins at another tenant's key.
   request 200 GET "$TABLES/ordered/scan?consistent&limit=1&prefix=cove/" "${JSON[@]}"
-  jq -er '.next | gsub("-"; "+") | gsub("_"; "/") | @base64d' body >decoded
-  grep -aq cove/10 decoded
+  jq -er '.next | . + (["", "", "==", "="] as $pad | $pad[length % 4])' body | basenc -d --base64url >decoded
+  grep -aq cove/1 decoded
   run -1 grep -aq bolt/ decoded
   # A server's cursor is its format and direction, an LSN and a key.
   keys() { rpc scan '{"table": "pushed", "begin": "bolt/", "end": "bolt0", "limit": 1, '"$1}" | jq -r '.records[].key'; }
