@@ -332,7 +332,7 @@ cantle_future* cantle_count(cantle_client* client, const cantle_range* range, co
 
 /* --- Transactions; see cantle-txn(7) --- */
 
-/* Reads go to the servers, and show the transaction's own writes. Writes and checks wait for the commit.
+/* Reads and checks see the transaction's earlier writes. Reads go to the servers; writes and checks are buffered.
  * Calls take effect in the order in which they are made. The timeout applies to each request, and no run starts after
  * it. After an error, the transaction cannot commit. */
 cantle_txn* cantle_txn_begin(cantle_client* client, int64_t timeout_ms);
@@ -340,8 +340,15 @@ cantle_txn* cantle_txn_begin(cantle_client* client, int64_t timeout_ms);
 cantle_future* cantle_txn_read(cantle_txn* txn, const cantle_op* ops, size_t count);
 /* records: all in the range, or the first `limit` and a cursor. */
 cantle_future* cantle_txn_scan(cantle_txn* txn, const cantle_range* range);
-/* Adds a write or a check. The commit reports its errors. */
-void cantle_txn_add(cantle_txn* txn, const cantle_op* op);
+/* Adds a write or a check. It fails for a wrong argument or at a limit; the commit reports all other errors. */
+cantle_code cantle_txn_add(cantle_txn* txn, const cantle_op* op);
+/* Savepoints form a stack of up to 1000. A release removes the latest. A rollback also undoes the writes and checks
+ * after it, but no error, and the commit still depends on all reads. */
+cantle_code cantle_txn_savepoint(cantle_txn* txn);
+cantle_code cantle_txn_release(cantle_txn* txn);
+cantle_code cantle_txn_rollback(cantle_txn* txn);
+/* Ready at once. After one of the four functions above has failed, it has the run's error and its message. */
+cantle_future* cantle_txn_error(cantle_txn* txn);
 /* CANTLE_CONFLICT: something that was read has changed. The transaction is empty again; repeat its reads and writes.
  * Any other result ends it. */
 cantle_future* cantle_txn_commit(cantle_txn* txn);
@@ -364,7 +371,7 @@ typedef struct cantle_request {
 /* Runs a list of operations as one transaction. records: one for each get or head; numbers: the result of each
  * increment; pages: one for each scan; stamp. With results_lost, it has committed but these are empty.
  * CANTLE_CONDITION_FAILED sets number: the index of the check, or -1 if that is not known; records: the checked record,
- * if it exists; and retry. */
+ * if it exists; and retry. A check or get after a write of its key is invalid. */
 cantle_future* cantle_execute(cantle_client* client, const cantle_request* request);
 
 /* --- Watches; see cantle-watch(7) --- */

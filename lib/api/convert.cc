@@ -77,6 +77,8 @@ model::TxnOpKind internal_kind(TxnOp::Kind kind) {
   return model::TxnOpKind::get;
 }
 
+}  // namespace
+
 base::Status add_txn_op(client::TxnBuilder& txn, const TxnOp& op) {
   if (op.kind == TxnOp::Kind::unchanged) return txn.add_unchanged(op.value);
   model::TxnOp internal{.op = internal_kind(op.kind),
@@ -98,8 +100,6 @@ base::Status add_txn_op(client::TxnBuilder& txn, const TxnOp& op) {
   }
   return txn.add(std::move(internal), op.key.point);
 }
-
-}  // namespace
 
 std::optional<Record> txn_record(const Key& key, model::TxnValue state) {
   if (!state.found) return std::nullopt;

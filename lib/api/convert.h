@@ -22,6 +22,7 @@ base::Result<model::Expect> to_internal(const Expect& expect);
 base::Result<std::optional<uint64_t>> to_ttl_ms(const std::optional<Duration>& ttl);
 base::Result<model::ScanRequest> make_scan(const std::string& table, const ScanOptions& options,
                                            const model::Metadata& map);
+base::Status add_txn_op(client::TxnBuilder& txn, const TxnOp& op);
 base::Result<client::TxnBuilder> make_txn(const std::vector<TxnOp>& ops);
 base::Result<client::TxnBuilder> make_txn_request(const TxnRequest& request);
 base::Result<model::ScanRequest> make_txn_scan(const std::string& table, const ScanOptions& options);

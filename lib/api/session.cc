@@ -12,6 +12,7 @@
 #include "lib/client/transport/connections.h"
 #include "lib/client/txn/execute.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/model/expiry.h"
 #include "lib/common/model/space/point.h"
 
 namespace cantle::api {
@@ -353,6 +354,13 @@ void Session::execute(const TxnRequest& request, const TxnOptions& options, cons
       client_, sent,
       {.timeout = to_internal(options.timeout.value_or(timeout_)), .timeout_is_default = !options.timeout},
       converting(done, [sent](client::TxnOutcome outcome) { return make_txn_response(*sent, std::move(outcome)); }));
+}
+
+void Session::default_ttl_ms(const std::string& table, Duration timeout, const Callback<uint64_t>& done) {
+  with_map(table, timeout, done, [done](const model::Metadata& map, base::Duration) {
+    done(model::default_ttl_ms(map));
+    return base::ok();
+  });
 }
 
 void Session::lock(const std::shared_ptr<const std::atomic<bool>>& cancelled, uint64_t id, const std::string& table,

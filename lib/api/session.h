@@ -44,6 +44,7 @@ class Session {
                          const Callback<Counter>& done);
   void txn(std::vector<TxnOp> ops, const TxnOptions& options, const Callback<TxnResult>& done);
   void execute(const TxnRequest& request, const TxnOptions& options, const Callback<TxnResponse>& done);
+  void default_ttl_ms(const std::string& table, Duration timeout, const Callback<uint64_t>& done);
   void pause(base::Duration time, const Callback<std::monostate>& done) {
     timers_.after(time, [done] { done(std::monostate()); });
   }

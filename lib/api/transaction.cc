@@ -15,6 +15,7 @@ struct Transaction::Impl {
   Result<api::RecordHeads> read(std::vector<TxnOp> gets) {
     return thread.wait<api::RecordHeads>([&](auto done) { runner.read(std::move(gets), done); });
   }
+  void add(const TxnOp& op) { runner.add(op).value(); }
 
   api::IoThread& thread;
   api::TxnRunner& runner;
@@ -47,28 +48,39 @@ Result<Page> Transaction::scan(const std::string& table, const ScanOptions& opti
 
 void Transaction::check(TxnOp condition) {
   if (api::is_txn_read(condition) || api::is_txn_write(condition))
-    return impl_.runner.reject({ErrorCode::invalid, "check() takes a check, not a read or a write"});
-  impl_.runner.add(std::move(condition));
+    impl_.runner.reject({ErrorCode::invalid, "check() takes a check, not a read or a write"}).value();
+  impl_.add(condition);
 }
 
 void Transaction::put(std::string table, Key key, std::string value, std::optional<Duration> ttl) {
-  impl_.runner.add(TxnOp::put(std::move(table), std::move(key), std::move(value), ttl));
+  impl_.add(TxnOp::put(std::move(table), std::move(key), std::move(value), ttl));
 }
 
 void Transaction::put_keep_ttl(std::string table, Key key, std::string value, std::optional<Duration> ttl) {
-  impl_.runner.add(TxnOp::put_keep_ttl(std::move(table), std::move(key), std::move(value), ttl));
+  impl_.add(TxnOp::put_keep_ttl(std::move(table), std::move(key), std::move(value), ttl));
 }
 
-void Transaction::remove(std::string table, Key key) {
-  impl_.runner.add(TxnOp::remove(std::move(table), std::move(key)));
-}
+void Transaction::remove(std::string table, Key key) { impl_.add(TxnOp::remove(std::move(table), std::move(key))); }
 
 void Transaction::increment(std::string table, Key key, int64_t by, std::optional<Duration> ttl) {
-  impl_.runner.add(TxnOp::increment(std::move(table), std::move(key), by, ttl));
+  impl_.add(TxnOp::increment(std::move(table), std::move(key), by, ttl));
 }
 
 void Transaction::append(std::string table, Key key, std::string bytes, std::optional<Duration> ttl) {
-  impl_.runner.add(TxnOp::append(std::move(table), std::move(key), std::move(bytes), ttl));
+  impl_.add(TxnOp::append(std::move(table), std::move(key), std::move(bytes), ttl));
+}
+
+// If the run has been refused, end_savepoint() fails, and Client::transact() reports that.
+Status Transaction::transact(const std::function<Status(Transaction&)>& body) {
+  if (auto saved = impl_.runner.begin_savepoint(); !saved) return saved;
+  try {
+    auto outcome = body(*this);
+    (void)impl_.runner.end_savepoint(!outcome);
+    return outcome;
+  } catch (...) {
+    (void)impl_.runner.end_savepoint(true);
+    throw;
+  }
 }
 
 Status Client::transact(const std::function<Status(Transaction&)>& body, const TxnOptions& options) {

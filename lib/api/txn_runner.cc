@@ -4,10 +4,11 @@
 #include <utility>
 
 #include "lib/api/convert.h"
+#include "lib/client/scan/logic/bound_cursor.h"
 #include "lib/common/base/backoff.h"
 #include "lib/common/base/random.h"
 #include "lib/common/model/messages/large_txn.h"
-#include "lib/common/model/space/point.h"
+#include "lib/common/model/scan_filter.h"
 
 namespace cantle::api {
 namespace {
@@ -28,11 +29,10 @@ std::string starvation_hint(base::Duration run_time) {
          std::to_string(model::kReservationMaxMs) + " ms for it; do slow work before the first read";
 }
 
-base::Error failed_check(const client::TxnBuilder& txn, size_t index) {
-  const auto& op = txn.ops.at(index);
-  const auto key = model::split_point_key(txn.dimensions.at(op.table), op.key).name;
-  return {base::Code::condition_failed, "the check of table " + op.table + (key.empty() ? "" : ", key ") +
-                                            std::string(key) + " failed; nothing was applied"};
+base::Result<model::ScanRequest> imported_txn_scan(const std::string& table, const ScanOptions& options) {
+  TRY_ASSIGN(auto request, make_txn_scan(table, options));
+  TRY_ASSIGN(request.cursor, client::import_cursor(request, request.cursor));
+  return request;
 }
 
 Error already_ended() { return {ErrorCode::invalid, "the transaction has ended; begin a new one"}; }
@@ -45,8 +45,6 @@ TxnRunner::TxnRunner(std::shared_ptr<IoThread> thread, Duration default_timeout,
       timeout_is_default_(!options.timeout) {}
 
 void TxnRunner::step(std::function<void()> body) {
-  // In a forked child, the queue may be locked or waiting for the parent's thread.
-  if (thread_->inherited()) return;
   steps_.add([self = shared_from_this(), body = std::move(body)] {
     if (!self->ended_) body();
     self->steps_.step_done();
@@ -55,7 +53,6 @@ void TxnRunner::step(std::function<void()> body) {
 
 template <class T>
 void TxnRunner::step(Callback<T> done, std::function<void(const Callback<T>&)> body) {
-  if (thread_->inherited()) return done(forked_error());
   steps_.add([self = shared_from_this(), done = std::move(done), body = std::move(body)] {
     const Callback<T> finished = [self, done](Result<T> result) {
       self->steps_.step_done();
@@ -83,86 +80,175 @@ Error TxnRunner::fail(const Error& error) {
 
 Error TxnRunner::fail(const base::Error& error) { return fail(to_public(error)); }
 
-void TxnRunner::reject(Error error) {
-  step([this, error = std::move(error)] { fail(error); });
+// In a forked child, the mutex and the queue may be locked, so every entry point tests inherited() first.
+Status TxnRunner::change(const std::function<base::Status()>& apply) {
+  if (thread_->inherited()) return forked_error();
+  const std::lock_guard lock(mutex_);
+  if (refusal_) return *refusal_;
+  if (const auto applied = apply(); !applied) refuse(to_public(applied.error()));
+  return refusal_ ? Status(*refusal_) : Status(std::monostate());
 }
 
-void TxnRunner::add(TxnOp op) {
-  step([this, op = std::move(op)]() mutable {
-    if (!is_txn_write(op)) return checks_.push_back(std::move(op));
-    const auto stored = make_txn({TxnOp::get(op.table, op.key)});
-    if (stored) return buffer_.add(stored->ops.front().key, std::move(op));
-    fail(stored.error());
+// The caller holds the mutex.
+void TxnRunner::refuse(const Error& error) {
+  refusal_ = error;
+  buffer_ = WriteBuffer();
+  step([this, error] { fail(error); });
+}
+
+Status TxnRunner::status() {
+  return change([] { return base::ok(); });
+}
+
+Status TxnRunner::reject(const Error& error) {
+  return change([&] {
+    refuse(error);
+    return base::ok();
+  });
+}
+
+Status TxnRunner::add(const TxnOp& op) {
+  const auto now = std::chrono::time_point_cast<Duration>(std::chrono::system_clock::now());
+  return change([&] { return buffer_.add(op, static_cast<base::WallMs>(now.time_since_epoch().count())); });
+}
+
+Status TxnRunner::begin_savepoint() {
+  return change([this] { return buffer_.begin_savepoint(); });
+}
+
+Status TxnRunner::end_savepoint(bool undo) {
+  return change([this, undo] {
+    if (undo) step([this] { scans_.clear(); });  // deleted records may be back
+    return buffer_.end_savepoint(undo);
   });
 }
 
 void TxnRunner::read(std::vector<TxnOp> gets, Callback<RecordHeads> done) {
-  step<RecordHeads>(std::move(done), [this, gets = std::move(gets)](const auto& then) { start_read(gets, then); });
+  if (thread_->inherited()) return done(forked_error());
+  const std::lock_guard lock(mutex_);
+  auto prepared = refusal_ ? base::Result<Read>(Read{}) : prepare_read(std::move(gets));
+  if (!prepared) refuse(to_public(prepared.error()));
+  const auto wanted = std::make_shared<const Read>(std::move(prepared).value_or(Read{}));
+  step<RecordHeads>(std::move(done), [this, wanted](const auto& then) { start_read(wanted, then); });
 }
 
-void TxnRunner::start_read(const std::vector<TxnOp>& gets, const Callback<RecordHeads>& done) {
+base::Result<TxnRunner::Read> TxnRunner::prepare_read(std::vector<TxnOp> gets) {
+  Read prepared{std::move(gets)};
+  TRY_ASSIGN(prepared.stored, make_txn(prepared.gets));
+  for (const auto& op : prepared.stored.ops) {
+    TRY(buffer_.add_read(op));
+    prepared.own.push_back(buffer_.find(op));
+  }
+  return prepared;
+}
+
+void TxnRunner::start_read(const std::shared_ptr<const Read>& wanted, const Callback<RecordHeads>& done) {
   if (failure_) return done(*failure_);
-  const auto wanted = make_txn(gets);
-  if (!wanted) return done(fail(wanted.error()));
-  auto needed = *wanted;
-  std::erase_if(needed.ops, [&](const auto& op) { return buffer_.replaces(op.table, op.key); });
-  for (auto& op : needed.ops)
-    if (buffer_.changes(op.table, op.key)) op.head.reset();
+  client::TxnBuilder needed{.dimensions = wanted->stored.dimensions};
+  for (size_t i = 0; i < wanted->own.size(); ++i) {
+    const auto& own = wanted->own[i];
+    if (own && !default_ttls_ms_.contains(own->op.table)) {
+      const auto resume = [this, wanted, table = own->op.table, done](const Result<uint64_t>& ttl_ms) {
+        if (!ttl_ms) return done(fail(ttl_ms.error()));
+        default_ttls_ms_[table] = ttl_ms.value();
+        start_read(wanted, done);
+      };
+      return thread_->request<uint64_t>(resume, &Session::default_ttl_ms, own->op.table,
+                                        std::chrono::duration_cast<Duration>(timeout_));
+    }
+    if (own && own->replaced) continue;
+    needed.ops.push_back(wanted->stored.ops[i]);
+    if (own) needed.ops.back().head.reset();
+  }
   call<std::vector<model::TxnValue>>(
       [this, needed = std::move(needed)](const auto& then) { reads_->get(needed, then); },
-      [this, gets, ops = wanted->ops, done](auto values) {
-        done(values ? with_own_writes(gets, ops, std::move(values).value()) : fail(values.error()));
+      [this, wanted, done](auto values) {
+        done(values ? with_own_writes(*wanted, std::move(values).value()) : fail(values.error()));
       });
 }
 
-// `wanted` is `gets` with stored keys. `values` lacks the keys whose value the transaction has replaced.
-Result<RecordHeads> TxnRunner::with_own_writes(const std::vector<TxnOp>& gets, const std::vector<model::TxnOp>& wanted,
-                                               std::vector<model::TxnValue> values) {
-  RecordHeads records(gets.size());
+// `values` lacks the records that the transaction has replaced.
+Result<RecordHeads> TxnRunner::with_own_writes(const Read& wanted, std::vector<model::TxnValue> values) {
+  RecordHeads records(wanted.gets.size());
   auto next = values.begin();
-  for (size_t i = 0; i < gets.size(); ++i) {
-    const auto& op = wanted[i];
-    model::TxnValue absent;
-    auto& state = buffer_.replaces(op.table, op.key) ? absent : *next++;
-    const bool has_length = state.length.has_value();
-    const auto stored_length = state.length.value_or(0);
-    auto visible = buffer_.apply(op.table, op.key, txn_record(gets[i].key, std::move(state)));
-    if (!visible) return fail(visible.error());
-    auto& record = *visible;
+  for (size_t i = 0; i < records.size(); ++i) {
+    const auto& op = wanted.stored.ops[i];
+    const auto& own = wanted.own[i];
+    auto state = own && own->replaced ? model::TxnValue{} : std::move(*next++);
+    const auto applied = own ? apply_own_writes(*own, default_ttls_ms_.at(op.table), state) : base::ok();
+    if (!applied) return fail(applied.error());
+    const auto length = state.length.value_or(state.value.size());
+    if (op.head && *op.head < state.value.size()) state.value.resize(*op.head);
+    auto record = txn_record(wanted.gets[i].key, std::move(state));
     if (!record) continue;
-    const auto length = has_length ? stored_length : record->value.size();
-    if (op.head && *op.head < record->value.size()) record->value.resize(*op.head);
+    if (own) record->version.clear();
     records[i] = RecordHead{std::move(*record), length};
   }
   return records;
 }
 
-void TxnRunner::scan(std::string table, ScanOptions options, Callback<Page> done) {
-  step<Page>(std::move(done), [this, table = std::move(table), options = std::move(options)](const auto& then) {
+void TxnRunner::scan(const std::string& table, const ScanOptions& options, Callback<Page> done) {
+  if (thread_->inherited()) return done(forked_error());
+  const auto request = imported_txn_scan(table, options);
+  const std::lock_guard lock(mutex_);
+  const auto own = std::make_shared<const WritesInRange>(request ? buffer_.select(*request) : WritesInRange{});
+  step<Page>(std::move(done), [this, request, own](const auto& then) {
     if (failure_) return then(*failure_);
-    const auto request = make_txn_scan(table, options);
-    if (!request) return then(fail(request.error()));
-    auto wider = *request;
-    wider.limit = buffer_.read_limit(*request);
-    call<client::TxnScanResult>([this, wider](const auto& read) { reads_->scan(wider, read); },
-                                [this, range = *request, then](auto stored) {
-                                  if (!stored) return then(fail(stored.error()));
-                                  auto page = buffer_.apply(*stored->map, range, std::move(stored->page));
-                                  page ? then(std::move(*page)) : then(fail(page.error()));
-                                });
+    request ? start_scan(*request, own, then) : then(fail(request.error()));
   });
 }
 
-void TxnRunner::finish(bool commit, Callback<bool> done) {
-  step<bool>(std::move(done), [this, commit](const auto& then) { start_finish(commit && !failure_, then); });
+void TxnRunner::start_scan(const model::ScanRequest& request, const std::shared_ptr<const WritesInRange>& own,
+                           const Callback<Page>& done) {
+  const ScanName name{request.table,  request.begin,  request.end, request.box.value_or(""),
+                      request.cursor, request.reverse};
+  const auto deleted = [own](std::string_view key) { return own->deletes(key); };
+  auto rest = request;
+  if (const auto known = scans_.find(name); known != scans_.end()) {
+    const auto& progress = known->second;
+    const auto live = std::ranges::find_if_not(progress.keys, deleted);
+    rest.cursor = live == progress.keys.begin()
+                      ? progress.cursor
+                      : model::cursor_after(model::key_mapping(*progress.map), request, *(live - 1));
+  }
+  call<client::TxnScanResult>([this, rest, deleted](const auto& then) { reads_->scan(rest, then, deleted); },
+                              [this, request, own, name, cursor = rest.cursor, done](auto stored) {
+                                if (!stored) return done(fail(stored.error()));
+                                if (request.limit != 0) {
+                                  ScanProgress progress{cursor, {}, stored->map};
+                                  for (const auto& record : stored->page.records)
+                                    if (progress.keys.size() < request.limit) progress.keys.push_back(record.key);
+                                  scans_[name] = std::move(progress);
+                                }
+                                auto page = own->merge(request, std::move(stored).value());
+                                page ? done(std::move(*page)) : done(fail(page.error()));
+                              });
 }
 
 // A failed run is confirmed too, because it may have failed only through reads from different states.
-void TxnRunner::start_finish(bool commit, const Callback<bool>& done) {
-  auto ops = std::exchange(checks_, {});
-  buffer_.take(ops);
-  if (!commit) ops.clear();
-  auto built = make_txn(std::exchange(ops, {}));
+void TxnRunner::finish(bool commit, Callback<bool> done) {
+  if (thread_->inherited()) return done(forked_error());
+  const std::lock_guard lock(mutex_);
+  const auto buffer = std::make_shared<WriteBuffer>(std::exchange(buffer_, WriteBuffer()));
+  refusal_.reset();
+  step<bool>(std::move(done), [this, commit, buffer](const auto& then) {
+    commit && !failure_ ? check_and_commit(buffer, then) : send_commit(client::TxnBuilder{}, then);
+  });
+}
+
+void TxnRunner::check_and_commit(const std::shared_ptr<WriteBuffer>& buffer, const Callback<bool>& done) {
+  auto gets = buffer->reads_for_checks();
+  if (gets.ops.empty()) return send_commit(buffer->take_commit({}), done);
+  call<std::vector<model::TxnValue>>(
+      [this, gets = std::move(gets)](const auto& then) { reads_->get_in_pieces(gets, then); },
+      [this, buffer, done](auto values) {
+        if (values) return send_commit(buffer->take_commit(std::move(values).value()), done);
+        fail(values.error());
+        send_commit(client::TxnBuilder{}, done);
+      });
+}
+
+void TxnRunner::send_commit(base::Result<client::TxnBuilder> built, const Callback<bool>& done) {
   if (!built) fail(built.error());
   const auto txn = std::make_shared<const client::TxnBuilder>(std::move(built).value_or(client::TxnBuilder{}));
   call<client::TxnReads::Verdict>([this, txn](const auto& then) { reads_->commit(*txn, then); },
@@ -170,7 +256,10 @@ void TxnRunner::start_finish(bool commit, const Callback<bool>& done) {
                                     if (!verdict) return done(end(fail(verdict.error())));
                                     const auto& reply = verdict.value();
                                     if (!reply) return start_next_run(done);
-                                    if (reply->failed) fail(failed_check(*txn, *reply->failed));
+                                    if (reply->failed) {
+                                      const auto& check = txn->ops.at(*reply->failed);
+                                      fail(failed_check(check, txn->dimensions.at(check.table)));
+                                    }
                                     done(end(true));
                                   });
 }
@@ -182,6 +271,7 @@ Result<bool> TxnRunner::end(Result<bool> outcome) {
 
 void TxnRunner::start_next_run(const Callback<bool>& done) {
   failure_.reset();
+  scans_.clear();
   const auto now = Clock::now();
   const auto run_time = now - run_began_;
   const bool large = reads_->is_large();
@@ -206,6 +296,7 @@ void TxnRunner::start_next_run(const Callback<bool>& done) {
 }
 
 void TxnRunner::abandon() {
+  if (thread_->inherited()) return;
   step([this] {
     ended_ = true;
     thread_->post([self = shared_from_this()](Session&) {

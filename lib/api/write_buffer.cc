@@ -1,109 +1,182 @@
 #include "lib/api/write_buffer.h"
 
-#include <algorithm>
-#include <iterator>
+#include <memory>
+#include <string_view>
 
 #include "lib/api/convert.h"
-#include "lib/common/model/map/table_config.h"
-#include "lib/common/model/scan_filter.h"
-#include "lib/common/model/series.h"
+#include "lib/common/base/printable.h"
 
 namespace cantle::api {
-
 namespace {
 
-// What `write` will make of a record. Only the server can assign its version and expiry time.
-base::Result<std::optional<Record>> preview_write(const std::optional<Record>& before, const TxnOp& write) {
-  if (write.kind == TxnOp::Kind::remove) return std::optional<Record>();
-  Record after{write.key, write.value, {}, {}};
-  if (write.kind == TxnOp::Kind::append && before) after.value.insert(0, before->value);
-  if (write.kind == TxnOp::Kind::increment) {
-    const auto old = before ? model::parse_number(before->value) : int64_t{0};
-    int64_t sum = 0;
-    if (!old || __builtin_add_overflow(*old, write.by, &sum))
-      return base::fail(base::Code::invalid, "cannot increment " + write.key.name + " in table " + write.table +
-                                                 ": the value or the sum is not a signed 64-bit number");
-    after.value = std::to_string(sum);
-  }
-  return std::optional(std::move(after));
+base::Result<model::TxnOp> validated_txn_op(model::TxnOp op) {
+  std::vector<model::TxnOp> alone;
+  alone.push_back(std::move(op));
+  auto valid = model::check_txn(alone);
+  if (valid) return std::move(alone.front());
+  constexpr std::string_view kPosition = "operation 1: ";
+  if (valid.error().text.starts_with(kPosition)) valid.error().text.erase(0, kPosition.size());
+  return base::fail(valid.error());
 }
 
-bool replaces_value(const TxnOp& write) { return write.kind == TxnOp::Kind::put || write.kind == TxnOp::Kind::remove; }
+void summarize_list(BufferedOp& last, const BufferedOp& earlier) {
+  const auto& op = last.op;
+  const bool check = model::is_check(op.op), blind = model::is_blind_write(op);
+  last.deleted = check ? earlier.deleted : op.op == model::TxnOpKind::del;
+  last.replaced = blind || earlier.replaced;
+  last.has_checks = check || earlier.has_checks;
+  last.checks_need_stored = (check && !last.replaced) || earlier.checks_need_stored;
+  last.least_value_size = op.value.size() + (check || op.op == model::TxnOpKind::append ? earlier.least_value_size : 0);
+  last.sent_ops = (check ? 0 : 1) + (blind ? 0 : earlier.sent_ops);
+  last.sent_bytes = (check ? 0 : model::txn_op_bytes(op)) + (blind ? 0 : earlier.sent_bytes);
+}
 
-bool in_scan_bounds(const model::ScanRequest& request, const std::pair<std::string, std::string>& name) {
-  return name.first == request.table && name.second >= request.begin &&
-         (request.end.empty() || name.second < request.end);
+// A large transaction cannot divide the operations on one key among requests.
+base::Status check_key_limits(const BufferedOp& last) {
+  const auto exceeded = [&](const char* what, size_t limit) {
+    return base::fail(base::Code::too_large,
+                      "table " + last.op.table + ", key " +
+                          base::excerpt(model::split_point_key(last.dimensions, last.op.key).name) + ": " + what +
+                          " would exceed the limit of " + std::to_string(limit) + "; write less to this key");
+  };
+  if (last.least_value_size > model::kValueMax) return exceeded("the bytes of the value", model::kValueMax);
+  if (last.sent_ops > model::kTxnOpsMax) return exceeded("the number of writes", model::kTxnOpsMax);
+  if (last.sent_bytes > model::kTxnBytesMax) return exceeded("the bytes of the writes", model::kTxnBytesMax);
+  return base::ok();
 }
 
 }  // namespace
 
-void WriteBuffer::add(const std::string& key, TxnOp write) {
-  auto& writes = writes_[{write.table, key}];
-  if (replaces_value(write) && !write.keep_ttl) writes.clear();
-  writes.push_back(std::move(write));
-}
-
-void WriteBuffer::take(std::vector<TxnOp>& ops) {
-  for (auto& [name, writes] : std::exchange(writes_, {})) std::ranges::move(writes, std::back_inserter(ops));
-}
-
-bool WriteBuffer::replaces(const std::string& table, const std::string& key) const {
-  return changes(table, key) && std::ranges::any_of(writes_.at({table, key}), replaces_value);
-}
-
-base::Result<std::optional<Record>> WriteBuffer::apply(const std::string& table, const std::string& key,
-                                                       std::optional<Record> record) const {
-  if (!changes(table, key)) return record;
-  for (const auto& write : writes_.at({table, key})) {
-    TRY_ASSIGN(record, preview_write(record, write));
+base::Status WriteBuffer::add(const TxnOp& given, base::WallMs now) {
+  const size_t first = txn_.ops.size();
+  TRY(add_txn_op(txn_, given));
+  txn_.origins.clear();
+  // A stamp is about the writes of others, so the servers always check it.
+  if (given.kind != TxnOp::Kind::unchanged) {
+    TRY_ASSIGN(auto op, validated_txn_op(std::move(txn_.ops.back())));
+    txn_.ops.pop_back();
+    if (auto earlier = find(op); earlier || model::is_write(op.op))
+      return add_to_key(std::move(op), std::move(earlier), now);
+    txn_.ops.push_back(std::move(op));
   }
-  return record;
-}
-
-uint32_t WriteBuffer::read_limit(const model::ScanRequest& request) const {
-  const auto deletes = std::ranges::count_if(writes_, [&](const auto& entry) {
-    return in_scan_bounds(request, entry.first) && entry.second.back().kind == TxnOp::Kind::remove;
-  });
-  return request.limit == 0 ? 0 : static_cast<uint32_t>(std::min<int64_t>(request.limit + deletes, UINT32_MAX));
-}
-
-base::Result<Page> WriteBuffer::apply(const model::Metadata& map, const model::ScanRequest& request,
-                                      model::ScanReply stored) const {
-  const auto& mapping = model::key_mapping(map);
-  TRY_ASSIGN(auto start, model::scan_start(mapping, request));
-  TRY_ASSIGN(const auto box, model::enter_box(map, request, start));
-  const auto rest = request.reverse ? model::Interval{"", start.bound} : model::Interval{start.bound, ""};
-
-  const auto in_order = [&](const std::string& a, const std::string& b) { return request.reverse ? b < a : a < b; };
-  std::map<std::string, std::optional<Record>, decltype(in_order)> rows(in_order);  // by routing key
-  for (auto& record : stored.records) {
-    const auto key = model::split_point_key(model::dimensions(map.keyspace), record.key);
-    rows[mapping.routing_key(record.key)] = make_record({std::string(key.name), key.point}, std::move(record.value),
-                                                        record.version, record.expires_ms.value_or(0));
+  for (size_t i = first; i < txn_.ops.size(); ++i) {
+    const auto& check = txn_.ops[i];
+    size_.add(check);
+    if (!check.key.empty()) entries_[{check.table, check.key}].read = true;
   }
-  for (const auto& [name, writes] : writes_)
-    if (const auto at = mapping.routing_key(name.second);
-        in_scan_bounds(request, name) && rest.contains(at) && (!box || box->contains(at)))
-      rows.try_emplace(at);
+  return check_size();
+}
 
-  Page page;
-  size_t left = rows.size();
-  for (auto& [at, record] : rows) {
-    --left;
-    const std::string key(mapping.user_key(at));
-    if (request.keys_only && changes(request.table, key)) {
-      const auto& last = writes_.at({request.table, key}).back();
-      record = last.kind == TxnOp::Kind::remove ? std::nullopt : std::optional(Record{last.key, {}, {}, {}});
-    } else {
-      TRY_ASSIGN(record, apply(request.table, key, std::move(record)));
+base::Status WriteBuffer::add_to_key(model::TxnOp op, BufferedOpPtr earlier, base::WallMs now) {
+  const auto dimensions = txn_.dimensions.at(op.table);
+  if (earlier && op.expect && !op.expect->value) {
+    // Existence follows from the last write, and no version matches a write that has not been committed.
+    if (failed_check_ || (!op.expect->version && op.expect->absent == earlier->deleted)) return base::ok();
+    failed_check_ = failed_check(op, dimensions);
+    if (op.expect->version) failed_check_->text += "; check a key's version before the transaction writes that key";
+    return base::ok();
+  }
+  const Name name{op.table, op.key};
+  if (!savepoints_.empty()) savepoints_.back().before.try_emplace(name, earlier);
+  if (earlier && model::is_blind_write(op) && !earlier->has_checks) {
+    for (const auto* dropped : writes_to_send(*earlier)) {
+      size_.ops--;
+      size_.bytes -= model::txn_op_bytes(dropped->op);
+      size_.increments -= dropped->op.op == model::TxnOpKind::incr ? 1 : 0;
     }
-    if (!record) continue;
-    page.records.push_back(std::move(*record));
-    if (page.records.size() != request.limit) continue;
-    if (left > 0 || !stored.cursor.empty()) page.cursor = model::cursor_after(mapping, request, key);
-    break;
+    earlier.reset();
   }
-  return page;
+  const auto last = std::make_shared<BufferedOp>();
+  last->op = std::move(op);
+  last->dimensions = dimensions;
+  last->added_ms = now;
+  last->earlier = std::move(earlier);
+  const BufferedOp none;
+  summarize_list(*last, last->earlier ? *last->earlier : none);
+  size_.add(last->op);
+  entries_[name].last = last;
+  TRY(check_key_limits(*last));
+  return check_size();
+}
+
+base::Status WriteBuffer::add_read(const model::TxnOp& get) {
+  auto& entry = entries_[{get.table, get.key}];
+  if ((entry.last && entry.last->replaced) || std::exchange(entry.read, true)) return base::ok();
+  read_size_.add(get);
+  return check_size();
+}
+
+base::Status WriteBuffer::check_size() const {
+  const model::LargeTxnSize total{.ops = size_.ops + read_size_.ops,
+                                  .keys = entries_.size(),
+                                  .bytes = size_.bytes + read_size_.bytes,
+                                  .increments = size_.increments};
+  return total.check();
+}
+
+base::Status WriteBuffer::begin_savepoint() {
+  if (savepoints_.size() == kSavepointsMax)
+    return base::fail(base::Code::too_large, "the transaction has more than " + std::to_string(kSavepointsMax) +
+                                                 " open savepoints or nested functions; nest fewer");
+  savepoints_.push_back({{}, txn_.dimensions, size_, txn_.ops.size(), failed_check_.has_value()});
+  return base::ok();
+}
+
+base::Status WriteBuffer::end_savepoint(bool undo) {
+  if (savepoints_.empty())
+    return base::fail(base::Code::invalid, "the transaction has no savepoint; set one before a rollback or release");
+  auto saved = std::move(savepoints_.back());
+  savepoints_.pop_back();
+  if (!undo) {
+    if (!savepoints_.empty()) savepoints_.back().before.merge(saved.before);
+    return base::ok();
+  }
+  for (auto& [name, before] : saved.before) {
+    auto& entry = entries_[name];
+    entry.last = std::move(before);
+    if (!entry.last && !entry.read) entries_.erase(name);
+  }
+  txn_.ops.resize(saved.checks);
+  txn_.dimensions = std::move(saved.dimensions);
+  size_ = saved.size;
+  if (!saved.check_failed) failed_check_.reset();
+  return base::ok();
+}
+
+BufferedOpPtr WriteBuffer::find(const model::TxnOp& op) const {
+  const auto found = entries_.find({op.table, op.key});
+  return found == entries_.end() ? nullptr : found->second.last;
+}
+
+WritesInRange WriteBuffer::select(const model::ScanRequest& request) const {
+  WritesInRange selected;
+  for (auto at = entries_.lower_bound({request.table, request.begin}); at != entries_.end(); ++at) {
+    if (at->first.first != request.table || (!request.end.empty() && at->first.second >= request.end)) break;
+    if (at->second.last) selected.keys.push_back(at->second.last);
+  }
+  return selected;
+}
+
+client::TxnBuilder WriteBuffer::reads_for_checks() const {
+  client::TxnBuilder gets{.dimensions = txn_.dimensions};
+  for (const auto& [name, entry] : entries_)
+    if (entry.last && entry.last->checks_need_stored) gets.ops.push_back({.table = name.first, .key = name.second});
+  return gets;
+}
+
+base::Result<client::TxnBuilder> WriteBuffer::take_commit(std::vector<model::TxnValue> stored) {
+  if (failed_check_) return base::fail(*failed_check_);
+  savepoints_.clear();
+  auto next = stored.begin();
+  for (auto& [name, entry] : entries_) {
+    const auto last = std::exchange(entry.last, nullptr);  // frees each value once it has been copied
+    if (!last) continue;
+    if (last->has_checks)
+      TRY(evaluate_own_checks(*last, last->checks_need_stored ? std::move(*next++) : model::TxnValue{}));
+    for (const auto* write : writes_to_send(*last)) txn_.ops.push_back(write->op);
+  }
+  entries_.clear();
+  return std::move(txn_);
 }
 
 }  // namespace cantle::api

@@ -1,4 +1,7 @@
-// WriteBuffer: the uncommitted writes of a Transaction, and their effect on what it reads. It does no I/O.
+// WriteBuffer: the writes and checks of one run of a transaction, with its savepoints and size limits. It does no I/O.
+//
+// A server evaluates every check before all writes. So a check of a key that the run has already written is not sent:
+// the client evaluates it.
 #pragma once
 
 #include <map>
@@ -7,32 +10,54 @@
 #include <utility>
 #include <vector>
 
-#include "lib/api/cantle/types.h"
-#include "lib/common/model/messages/client_messages.h"
+#include "lib/api/own_writes.h"
+#include "lib/common/model/messages/large_txn.h"
 
 namespace cantle::api {
 
-// Keys are in their stored form, in which equal points have equal bytes.
 class WriteBuffer {
  public:
-  void add(const std::string& key, TxnOp write);
-  // Moves all writes to the end of `ops`.
-  void take(std::vector<TxnOp>& ops);
+  static constexpr size_t kSavepointsMax = 1000;
 
-  bool changes(const std::string& table, const std::string& key) const { return writes_.contains({table, key}); }
-  // The key's new value does not depend on the stored one.
-  bool replaces(const std::string& table, const std::string& key) const;
-  base::Result<std::optional<Record>> apply(const std::string& table, const std::string& key,
-                                            std::optional<Record> record) const;
+  // Takes a write or a check. After an error from this or from add_read(), the run must not commit.
+  base::Status add(const TxnOp& given, base::WallMs now);
+  // Counts a key that is read, because the commit checks it.
+  base::Status add_read(const model::TxnOp& get);
 
-  // The limit to read with, so that the request's is reached in spite of deletes.
-  uint32_t read_limit(const model::ScanRequest& request) const;
-  // `stored` was read with read_limit().
-  base::Result<Page> apply(const model::Metadata& map, const model::ScanRequest& request,
-                           model::ScanReply stored) const;
+  // Savepoints form a stack. end_savepoint() removes the latest, and with `undo` also all that was added after it.
+  base::Status begin_savepoint();
+  base::Status end_savepoint(bool undo);
+
+  BufferedOpPtr find(const model::TxnOp& op) const;  // null: its key has not been written
+  WritesInRange select(const model::ScanRequest& request) const;
+
+  // The stored records that take_commit() needs.
+  client::TxnBuilder reads_for_checks() const;
+  // Returns what to send, or condition_failed. `stored` answers reads_for_checks(). Call it once.
+  base::Result<client::TxnBuilder> take_commit(std::vector<model::TxnValue> stored);
 
  private:
-  std::map<std::pair<std::string, std::string>, std::vector<TxnOp>> writes_;  // by table and key
+  using Name = std::pair<std::string, std::string>;  // table and stored key
+  struct Entry {
+    BufferedOpPtr last{};
+    bool read = false;  // by a get or by a server's check; it stays set after an undo
+  };
+  struct Savepoint {
+    std::map<Name, BufferedOpPtr> before{};  // the keys that changed after this savepoint and before the next
+    std::map<std::string, size_t> dimensions{};
+    model::LargeTxnSize size{};
+    size_t checks = 0;
+    bool check_failed = false;
+  };
+
+  base::Status add_to_key(model::TxnOp op, BufferedOpPtr earlier, base::WallMs now);
+  base::Status check_size() const;
+
+  std::map<Name, Entry> entries_;
+  client::TxnBuilder txn_;  // the checks for the servers, and the dimensions of all tables
+  std::optional<base::Error> failed_check_;
+  model::LargeTxnSize size_, read_size_;
+  std::vector<Savepoint> savepoints_;
 };
 
 }  // namespace cantle::api

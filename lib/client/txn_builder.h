@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -37,6 +38,7 @@ struct TxnBuilder {
     TRY_ASSIGN(const auto stamp, decode_read_stamp(bytes));
     for (const auto& [table, count] : stamp.dimensions) TRY(use_table(table, count));
     ops.insert(ops.end(), stamp.checks.begin(), stamp.checks.end());
+    stamps.insert(items);
     origins.resize(ops.size(), items++);
     continue_run(stamp.contention);
     return base::ok();
@@ -65,6 +67,7 @@ struct TxnBuilder {
   std::vector<model::ScanRequest> scans{};
   bool wants_stamp = false;
   std::optional<Contention> contention{};
+  std::set<size_t> stamps{};  // the calls of add_unchanged()
 
  private:
   base::Status use_table(const std::string& table, size_t count) {

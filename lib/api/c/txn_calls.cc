@@ -21,11 +21,24 @@ void with_runner(cantle_txn* txn, const Use& use) {
   try {
     use(runner);
   } catch (const Exception& refusal) {
-    runner.reject({refusal.code(), refusal.what()});
+    (void)runner.reject({refusal.code(), refusal.what()});
     throw;
   } catch (const std::bad_alloc&) {
-    runner.reject({ErrorCode::overloaded, "out of memory"});
+    (void)runner.reject({ErrorCode::overloaded, "out of memory"});
     throw;
+  }
+}
+
+// `change` returns a Status. cantle_txn_error() has the message.
+template <class Change>
+cantle_code change_txn(cantle_txn* txn, const Change& change) {
+  try {
+    with_runner(txn, [&](api::TxnRunner& runner) { change(runner).value(); });
+    return CANTLE_OK;
+  } catch (const Exception& refusal) {
+    return static_cast<cantle_code>(refusal.code());
+  } catch (const std::bad_alloc&) {
+    return CANTLE_OVERLOADED;
   }
 }
 
@@ -63,19 +76,34 @@ cantle_future* cantle_txn_read(cantle_txn* txn, const cantle_op* ops, size_t cou
 cantle_future* cantle_txn_scan(cantle_txn* txn, const cantle_range* range) {
   return new_future([&](const Complete& done) {
     with_runner(txn, [&](api::TxnRunner& runner) {
-      auto options = range_of(range);
-      runner.scan(table_of(range->table), std::move(options), done);
+      const auto options = range_of(range);
+      runner.scan(table_of(range->table), options, done);
     });
   });
 }
 
-void cantle_txn_add(cantle_txn* txn, const cantle_op* op) try {
-  with_runner(txn, [&](api::TxnRunner& runner) {
-    auto added = op_of(op);
+cantle_code cantle_txn_add(cantle_txn* txn, const cantle_op* op) {
+  return change_txn(txn, [&](api::TxnRunner& runner) {
+    const auto added = op_of(op);
     if (api::is_txn_read(added)) refuse("only writes and checks can be added to a transaction, not reads");
-    runner.add(std::move(added));
+    return runner.add(added);
   });
-} catch (const std::exception&) {  // the commit reports it
+}
+
+cantle_code cantle_txn_savepoint(cantle_txn* txn) {
+  return change_txn(txn, [](api::TxnRunner& runner) { return runner.begin_savepoint(); });
+}
+
+cantle_code cantle_txn_rollback(cantle_txn* txn) {
+  return change_txn(txn, [](api::TxnRunner& runner) { return runner.end_savepoint(true); });
+}
+
+cantle_code cantle_txn_release(cantle_txn* txn) {
+  return change_txn(txn, [](api::TxnRunner& runner) { return runner.end_savepoint(false); });
+}
+
+cantle_future* cantle_txn_error(cantle_txn* txn) {
+  return new_future([&](const Complete& done) { done(usable(txn).runner->status()); });
 }
 
 cantle_future* cantle_txn_commit(cantle_txn* txn) { return finish_run(txn, true); }

@@ -64,8 +64,8 @@ class Transaction {
   Transaction(const Transaction&) = delete;
   Transaction& operator=(const Transaction&) = delete;
 
-  // Unset: the key does not exist. Reads are repeatable and show this transaction's writes, without a version or an
-  // expiry time. After an error the transaction cannot commit.
+  // Unset: the key does not exist. Reads are repeatable and show this transaction's writes, with an empty version and an
+  // estimated expiry time. After an error the transaction cannot commit.
   Result<std::optional<Record>> get(const std::string& table, const Key& key);
   Result<Records> get_many(const std::string& table, const std::vector<Key>& keys);  // one request
   Result<std::optional<RecordHead>> head(const std::string& table, const Key& key, uint32_t bytes = 0);
@@ -73,15 +73,19 @@ class Transaction {
   // `consistent`, `level` and `timeout` are invalid.
   Result<Page> scan(const std::string& table, const ScanOptions& options = {});
 
-  // Adds a check, which sees the state before the writes. If it fails, transact() returns condition_failed.
+  // Adds a check, which sees the earlier writes. If it fails, Client::transact() returns condition_failed.
   void check(TxnOp condition);
 
-  // These send nothing and cause no conflicts. transact() reports their errors. `ttl` is as in UpdateOptions.
+  // These send nothing and cause no conflicts. Like check(), they throw Exception for a wrong argument or at a limit,
+  // and Client::transact() returns that error even if it is caught. `ttl` is as in UpdateOptions.
   void put(std::string table, Key key, std::string value, std::optional<Duration> ttl = {});
   void put_keep_ttl(std::string table, Key key, std::string value, std::optional<Duration> ttl = {});
   void remove(std::string table, Key key);
   void increment(std::string table, Key key, int64_t by = 1, std::optional<Duration> ttl = {});
   void append(std::string table, Key key, std::string bytes, std::optional<Duration> ttl = {});
+
+  // Runs `body` as a part of this transaction. If it returns an error or throws, its writes and checks are undone.
+  Status transact(const std::function<Status(Transaction&)>& body);
 
  private:
   friend class Client;
@@ -177,7 +181,7 @@ class Client {
                                Callback<Counter> done);
 
   // Applies checks, and either writes or gets, atomically in any quorum tables. A failed check is not an Error: test
-  // TxnResult::committed.
+  // TxnResult::committed. A check or get after a write of its key is invalid.
   Result<TxnResult> txn(std::vector<TxnOp> ops, const TxnOptions& options = {});
   void txn_async(std::vector<TxnOp> ops, const TxnOptions& options, Callback<TxnResult> done);
   // As txn(), but also with gets beside writes, the results of increments, scans and stamps.

@@ -1,11 +1,15 @@
 #include "lib/client/txn/execute.h"
 
 #include <algorithm>
+#include <map>
 #include <memory>
+#include <string_view>
 #include <utility>
 
+#include "lib/client/scan/logic/bound_cursor.h"
 #include "lib/client/txn/reads.h"
 #include "lib/common/base/backoff.h"
+#include "lib/common/base/printable.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/model/series.h"
 
@@ -26,6 +30,33 @@ base::Error renumbered(base::Error error, const std::vector<size_t>& origins) {
   const auto index = static_cast<size_t>(model::parse_number(digits).value_or(0)) - 1;
   if (index < origins.size()) error.text.replace(kWord.size(), digits.size(), std::to_string(origins[index] + 1));
   return error;
+}
+
+base::Status check_reads_precede_writes(const TxnBuilder& txn) {
+  const auto item = [&](size_t op) { return op < txn.origins.size() ? txn.origins[op] : op; };
+  std::map<std::pair<std::string_view, std::string_view>, size_t> later_reads;
+  for (size_t i = txn.ops.size(); i-- > 0;) {
+    const auto& op = txn.ops[i];
+    if (!model::is_write(op.op)) {
+      if (!txn.stamps.contains(item(i))) later_reads[{op.table, op.key}] = i;
+    } else if (const auto read = later_reads.find({op.table, op.key}); read != later_reads.end()) {
+      const auto name = model::split_point_key(txn.dimensions.at(op.table), op.key).name;
+      return base::fail(base::Code::invalid,
+                        "operation " + std::to_string(item(read->second) + 1) + " reads or checks key " +
+                            base::excerpt(name) + " of table " + op.table + " after operation " +
+                            std::to_string(item(i) + 1) +
+                            " writes it, but in a list it would not see that write; move it before the write to use "
+                            "the old value, or read the key first and compute the new value");
+    }
+  }
+  return base::ok();
+}
+
+base::Status import_scan_cursors(TxnBuilder& txn) {
+  for (auto& scan : txn.scans) {
+    TRY_ASSIGN(scan.cursor, import_cursor(scan, scan.cursor));
+  }
+  return base::ok();
 }
 
 class ReadOnlyTxn : public std::enable_shared_from_this<ReadOnlyTxn> {
@@ -54,6 +85,7 @@ class ReadOnlyTxn : public std::enable_shared_from_this<ReadOnlyTxn> {
       reads_->abandon();
       return done_(base::fail(result.error()));
     }
+    result->page.cursor = export_cursor(*result->map, txn_.scans[scans_.size()], result->page.cursor);
     scans_.push_back(std::move(*result));
     advance();
   }
@@ -109,8 +141,10 @@ void execute_txn(Client& client, TxnBuilder txn, TxnOptions options, const Done<
       return done(base::fail(base::Code::invalid,
                              "a transaction that writes cannot scan or return a stamp; read with a stamp first, then "
                              "write with the check unchanged"));
+    if (const auto imported = import_scan_cursors(txn); !imported) return done(base::fail(imported.error()));
     return std::make_shared<ReadOnlyTxn>(client, std::move(txn), options.timeout, done)->advance();
   }
+  if (const auto ordered = check_reads_precede_writes(txn); !ordered) return done(base::fail(ordered.error()));
   options.dimensions = std::move(txn.dimensions);
   if (txn.contention) options.reservation = txn.contention->for_commit(client.loop().wall_ms());
   client.txn(std::move(txn.ops), options,

@@ -8,6 +8,7 @@
 #include "lib/common/base/retryable.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/model/map/table_config.h"
+#include "lib/common/model/messages/large_txn.h"
 
 namespace cantle::client {
 
@@ -28,10 +29,29 @@ void TxnReads::get(const TxnBuilder& gets, const Done<std::vector<model::TxnValu
     std::vector<model::TxnValue> values;
     for (const auto& op : gets.ops) {
       auto& read = self->keys_.at({op.table, op.key, op.head});
-      read.used = true;
+      if (!std::exchange(read.used, true)) self->get_bytes_ += read.state.value.size();
       values.push_back(read.state);
     }
+    if (self->get_bytes_ > model::kLargeTxnBytesMax)
+      return done(base::fail(base::Code::too_large, "the transaction's gets exceed " +
+                                                        std::to_string(model::kLargeTxnBytesMax) +
+                                                        " bytes of values; read fewer keys, or use head"));
     done(std::move(values));
+  });
+}
+
+void TxnReads::get_in_pieces(const TxnBuilder& gets, const Done<std::vector<model::TxnValue>>& done) {
+  const auto send_piece = [self = shared_from_this(), dimensions = gets.dimensions](
+                              std::vector<model::TxnOp> piece, const Done<model::TxnReply>& then) {
+    self->client_.loop().defer([self, part = TxnBuilder{std::move(piece), dimensions}, then] {
+      self->get(part, [then](base::Result<std::vector<model::TxnValue>> values) {
+        if (!values) return then(base::fail(values.error()));
+        then(model::TxnReply{.committed = true, .values = std::move(*values)});
+      });
+    });
+  };
+  read_in_pieces(gets.ops, send_piece, [done](base::Result<model::TxnReply> reply) {
+    reply ? done(std::move(reply->values)) : done(base::fail(reply.error()));
   });
 }
 
@@ -81,32 +101,36 @@ void TxnReads::send(TxnBuilder txn, bool hold, const Done<model::TxnReply>& done
   });
 }
 
-void TxnReads::scan(model::ScanRequest request, const Done<TxnScanResult>& done) {
+void TxnReads::scan(model::ScanRequest request, const Done<TxnScanResult>& done, KeyTest omit) {
   request.level = model::Level::linearizable;
   request.consistent = false;
   request.with_stamp = true;
   request.reservation = contention_.for_read(client_.loop().wall_ms());
-  scan_pages(request, std::make_shared<TxnScanResult>(), done);
+  scan_pages(request, std::make_shared<Scan>(Scan{request.limit, std::move(omit)}), done);
 }
 
-void TxnReads::scan_pages(const model::ScanRequest& request, const std::shared_ptr<TxnScanResult>& result,
+void TxnReads::scan_pages(const model::ScanRequest& request, const std::shared_ptr<Scan>& progress,
                           const Done<TxnScanResult>& done) {
   client_.scan(request, timeout_,
-               [self = shared_from_this(), request, result, done](base::Result<model::ScanReply> page) {
+               [self = shared_from_this(), request, progress, done](base::Result<model::ScanReply> page) {
                  auto next = request;
                  if (!page && page.error().code == base::Code::denied && std::exchange(next.reservation, std::nullopt))
-                   return self->scan_pages(next, result, done);
+                   return self->scan_pages(next, progress, done);
                  if (!page) return done(base::fail(page.error()));
-                 next.cursor = result->page.cursor = page->cursor;
-                 next.limit -= std::min(next.limit, static_cast<uint32_t>(page->records.size()));
-                 if (const auto added = self->add_page(request, std::move(*page), *result); !added)
+                 next.cursor = progress->result.page.cursor = page->cursor;
+                 if (const auto added = self->add_page(request, std::move(*page), *progress); !added)
                    return done(base::fail(added.error()));
-                 if (next.cursor.empty() || (request.limit != 0 && next.limit == 0)) return done(std::move(*result));
-                 self->scan_pages(next, result, done);
+                 const size_t limit = progress->limit, found = progress->result.page.records.size();
+                 if (next.cursor.empty() || (limit != 0 && found >= limit)) return done(std::move(progress->result));
+                 // Pages grow with the omitted records, so that a long run of them takes few requests.
+                 if (limit != 0)
+                   next.limit = static_cast<uint32_t>(std::min<size_t>(limit - found + progress->omitted, UINT32_MAX));
+                 self->scan_pages(next, progress, done);
                });
 }
 
-base::Status TxnReads::add_page(const model::ScanRequest& request, model::ScanReply page, TxnScanResult& result) {
+base::Status TxnReads::add_page(const model::ScanRequest& request, model::ScanReply page, Scan& progress) {
+  auto& result = progress.result;
   result.map = client_.map_in_hand(request.table);
   if (!result.map) return base::fail(base::Code::no_such_table, "table " + request.table + " was dropped");
   result.dimensions = model::dimensions(result.map->keyspace);
@@ -118,7 +142,12 @@ base::Status TxnReads::add_page(const model::ScanRequest& request, model::ScanRe
   ranges_.push_back({.op = model::TxnOpKind::unchanged, .table = request.table, .stamp = page.stamp});
   if (renewer_ && request.reservation) renewer_->add({ranges_.back()});
   for (auto& record : page.records) {
-    scan_bytes_ += record.key.size() + record.value.size() + kScannedRecordOverhead;
+    if (progress.omit && progress.omit(record.key)) {
+      ++progress.omitted;
+      continue;
+    }
+    if (progress.limit == 0 || result.page.records.size() < progress.limit)
+      scan_bytes_ += record.key.size() + record.value.size() + kScannedRecordOverhead;
     result.page.records.push_back(std::move(record));
   }
   if (scan_bytes_ <= scan_bytes_max_) return base::ok();
@@ -205,7 +234,7 @@ void TxnReads::next_run() {
       expected_.push_back({.table = std::get<0>(name), .key = std::get<1>(name), .head = std::get<2>(name)});
   keys_.clear();
   ranges_.clear();
-  requests_ = scan_bytes_ = 0;
+  requests_ = scan_bytes_ = get_bytes_ = 0;
 }
 
 }  // namespace cantle::client

@@ -8,10 +8,12 @@
 // from different instants until commit() has confirmed them.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <tuple>
 #include <vector>
 
@@ -36,10 +38,14 @@ class TxnReads : public std::enable_shared_from_this<TxnReads> {
 
   void set_timeout_is_default(bool is_default) { timeout_is_default_ = is_default; }  // see TxnOptions
 
-  // Repeatable within a run.
+  // Repeatable within a run, which therefore keeps the values, up to model::kLargeTxnBytesMax.
   void get(const TxnBuilder& gets, const Done<std::vector<model::TxnValue>>& done);
-  // Reads all pages, up to `limit` records if that is not 0.
-  void scan(model::ScanRequest request, const Done<TxnScanResult>& done);
+  // The same for gets that may exceed the limits of one request.
+  void get_in_pieces(const TxnBuilder& gets, const Done<std::vector<model::TxnValue>>& done);
+  // Reads all pages, up to `limit` records if that is not 0. Keys for which `omit` is true are left out and count
+  // towards no limit; if there are any, the result can have more than `limit` records.
+  using KeyTest = std::function<bool(std::string_view)>;
+  void scan(model::ScanRequest request, const Done<TxnScanResult>& done, KeyTest omit = {});
   // Applies `txn`, which may be empty, if the reads are unchanged.
   void commit(const TxnBuilder& txn, const Done<Verdict>& done);
   // The same without writes. If it succeeds, the run and its reservations continue.
@@ -57,13 +63,19 @@ class TxnReads : public std::enable_shared_from_this<TxnReads> {
     model::TxnValue state{};
     bool used = false;
   };
+  struct Scan {
+    uint32_t limit = 0;
+    KeyTest omit{};
+    size_t omitted = 0;
+    TxnScanResult result{};
+  };
 
   void fetch(const TxnBuilder& gets, bool must_reserve, const Done<base::Nothing>& done);
   void reserve(const TxnBuilder& reads, const Done<model::TxnReply>& done);
   void send(TxnBuilder txn, bool hold, const Done<model::TxnReply>& done);
-  void scan_pages(const model::ScanRequest& request, const std::shared_ptr<TxnScanResult>& result,
+  void scan_pages(const model::ScanRequest& request, const std::shared_ptr<Scan>& progress,
                   const Done<TxnScanResult>& done);
-  base::Status add_page(const model::ScanRequest& request, model::ScanReply page, TxnScanResult& result);
+  base::Status add_page(const model::ScanRequest& request, model::ScanReply page, Scan& progress);
   void finish(const TxnBuilder& txn, bool hold, const Done<Verdict>& done);
   void check_large(std::vector<model::TxnOp> ops, const Done<model::TxnReply>& done);
   void conclude(model::TxnReply reply, size_t own_ops, const Done<Verdict>& done);
@@ -79,7 +91,7 @@ class TxnReads : public std::enable_shared_from_this<TxnReads> {
   std::map<Name, Read> keys_;
   std::vector<model::TxnOp> ranges_;    // a check for each page
   std::vector<model::TxnOp> expected_;  // the previous run's gets, to reserve together
-  size_t requests_ = 0, scan_bytes_ = 0;
+  size_t requests_ = 0, scan_bytes_ = 0, get_bytes_ = 0;
 };
 
 }  // namespace cantle::client

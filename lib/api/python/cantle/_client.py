@@ -147,20 +147,26 @@ def transactional(function: Callable[Concatenate[AsyncTransaction, P], Awaitable
 def transactional(function: Callable[..., Any]) -> Callable[..., Any]:
     """Makes a function whose first parameter is a transaction callable with a client instead; see Client.transact().
 
-    Called with a transaction, the function becomes a part of that one.
+    Called with a transaction, the function becomes a part of that one. If it raises, its writes and checks are undone.
     """
-    is_async = inspect.iscoroutinefunction(function)
+    is_async, name = inspect.iscoroutinefunction(function), getattr(function, "__name__", "function")
     client, transaction = (AsyncClient, AsyncTransaction) if is_async else (Client, Transaction)
+
+    @functools.wraps(function)
+    async def run_nested(txn: AsyncTransaction, /, *args: Any, **kwargs: Any) -> Any:
+        with txn._nesting.call(name):
+            return await function(txn, *args, **kwargs)
 
     @functools.wraps(function)
     def run(target: Any, /, *args: Any, **kwargs: Any) -> Any:
         if isinstance(target, client):
             return getattr(target, "transact")(lambda txn: function(txn, *args, **kwargs))
         if not isinstance(target, transaction):
-            raise arguments.wrong_type(f"the first argument of {function.__name__}()",
+            raise arguments.wrong_type(f"the first argument of {name}()",
                                        f"{client.__name__} or {transaction.__name__}", target)
         if isinstance(target, AsyncTransaction):
-            return target._must_await(function, args, kwargs)
-        return function(target, *args, **kwargs)
+            return target._must_await(run_nested, args, kwargs)
+        with target._nesting.call(name):
+            return function(target, *args, **kwargs)
 
     return run

@@ -56,7 +56,7 @@ class Op:
     @staticmethod
     def check(table: str, key: AnyKey, *, exists: bool | None = None, value: Data | None = None,
               version: str | None = None) -> Op:
-        """Give exactly one condition. A check sees the state before the transaction's writes."""
+        """Give exactly one condition. No version matches a key that the transaction has already written."""
         expect, operand = arguments.condition(exists, value, version)
         if not expect:
             raise InvalidArgument("a check needs one of exists, value and version")

@@ -137,7 +137,8 @@ def execute(self: Connection, ops: Iterable[Op] = (), *, scans: Iterable[Range] 
             retry: bytes = b"", timeout: Seconds | None = None) -> Call[Executed]:
     """Runs a list of operations on any keys of quorum tables as one transaction.
 
-    Raises ConditionFailed if a check does not hold. For scans, stamp and retry, see cantle-txn(7).
+    Raises ConditionFailed if a check does not hold, and InvalidArgument if a check or get follows a write of its key.
+    For scans, stamp and retry, see cantle-txn(7).
     """
     listed = native_ops(ops)
     ranges = arguments.array(c.Range, [arguments.key_range(scan) for scan in arguments.items(scans, "scans")])

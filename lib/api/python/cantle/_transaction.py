@@ -14,6 +14,7 @@ from ._call import Call
 from ._connection import Connection, created
 from ._errors import Error, InvalidArgument
 from ._methods import awaitable, blocking, documented_as
+from ._nesting import Nesting
 from ._op import Op, native_op, native_ops
 from ._types import AnyKey, Box, Data, Range, Record, Seconds
 
@@ -22,10 +23,10 @@ T = TypeVar("T")
 
 
 class BaseTransaction:
-    """One run of a transaction's function. Writes send nothing; the commit reports their errors."""
+    """One run of a transaction's function. Writes and checks send nothing, but raise TooLarge at a limit."""
 
     def __init__(self, connection: Connection, handle: Any) -> None:
-        self._connection, self._txn = connection, handle
+        self._connection, self._nesting = connection, Nesting(handle)
 
     def put(self, table: str, key: AnyKey, value: Data, *, ttl: Seconds | None = None, keep_ttl: bool = False) -> None:
         self._add(Op.put(table, key, value, ttl=ttl, keep_ttl=keep_ttl))
@@ -34,25 +35,32 @@ class BaseTransaction:
         self._add(Op.delete(table, key))
 
     def increment(self, table: str, key: AnyKey, by: int = 1, *, ttl: Seconds | None = None) -> None:
-        """Adds to a decimal value without reading it, so it never makes the function run again."""
+        """Adds to a decimal value without reading it, so it causes no conflict unless a read or check follows."""
         self._add(Op.increment(table, key, by, ttl=ttl))
 
     def append(self, table: str, key: AnyKey, value: Data, *, ttl: Seconds | None = None) -> None:
         self._add(Op.append(table, key, value, ttl=ttl))
 
     def check(self, condition: Op) -> None:
-        """Makes the commit raise ConditionFailed unless this holds. Pass Op.check() or a lock's check()."""
+        """Makes the commit raise ConditionFailed unless this holds after the earlier writes.
+
+        Pass Op.check(), Op.check_number() or a lock's check().
+        """
         if native_op(condition).kind < c.OP_CHECK_ABSENT:
             raise InvalidArgument("check() takes a check, not a read or a write")
         self._add(condition)
 
     def _add(self, op: Op) -> None:
-        c.txn_add(self._handle(), native_op(op))
+        native = native_op(op)
+        with self._nesting.use(writes=True) as handle:
+            refusal = c.txn_add(handle, native) and Call(c.txn_error(handle), results.check)
+        del handle  # a traceback would keep it
+        if refusal:
+            refusal.result()
 
-    def _handle(self) -> Any:
-        if self._txn is None:
-            raise InvalidArgument("this run of the transaction has ended; use it only inside its function")
-        return self._txn
+    def _read(self, gets: Any, count: int) -> Any:
+        with self._nesting.use() as handle:
+            return c.txn_read(handle, gets, count)
 
     def _slot(self) -> asyncio.Semaphore:
         return self._connection._slot()
@@ -60,18 +68,18 @@ class BaseTransaction:
 
 def get(self: BaseTransaction, table: str, key: AnyKey) -> Call[Record | None]:
     """Returns the record, or None. Reads are repeatable, and show the transaction's own writes."""
-    return Call(c.txn_read(self._handle(), native_op(Op.get(table, key)), 1), results.record)
+    return Call(self._read(native_op(Op.get(table, key)), 1), results.record)
 
 
 def get_many(self: BaseTransaction, table: str, keys: Iterable[AnyKey]) -> Call[list[Record | None]]:
     """Reads several keys in one request."""
     gets = native_ops([Op.get(table, key) for key in arguments.items(keys, "keys")])
-    return Call(c.txn_read(self._handle(), gets, len(gets)), results.records)
+    return Call(self._read(gets, len(gets)), results.records)
 
 
 def head(self: BaseTransaction, table: str, key: AnyKey, size: int = 0) -> Call[Record | None]:
     """Reads only the first `size` bytes. The record's length is that of the whole value."""
-    return Call(c.txn_read(self._handle(), native_op(Op.head(table, key, size)), 1), results.record)
+    return Call(self._read(native_op(Op.head(table, key, size)), 1), results.record)
 
 
 def scan(self: BaseTransaction, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"",
@@ -79,7 +87,8 @@ def scan(self: BaseTransaction, table: str, *, prefix: Data = b"", begin: Data =
          keys_only: bool = False) -> Call[list[Record]]:
     """Returns a list of the selected records. Any later write in their range is a conflict."""
     selected = arguments.key_range(Range(table, prefix, begin, end, box, limit, reverse, keys_only))
-    return Call(c.txn_scan(self._handle(), selected), lambda result: results.page(result).records)
+    with self._nesting.use() as handle:
+        return Call(c.txn_scan(handle, selected), lambda result: results.page(result).records)
 
 
 class Transaction(BaseTransaction):
@@ -152,12 +161,13 @@ def transact(connection: Connection, body: Callable[[Transaction], T], timeout: 
             try:
                 value = body(run)
                 _check_has_run(value)
+                run._nesting.check_undone()
             except Exception as raised:
                 if _confirm(handle, raised).wait():
                     raise
                 continue
             finally:
-                run._txn = None
+                run._nesting.close()
             if Call(c.txn_commit(handle), results.is_final).wait():
                 return value
     finally:
@@ -176,6 +186,7 @@ async def transact_async(connection: Connection, body: Callable[[AsyncTransactio
                     raise TypeError("a transaction function of an AsyncClient must be defined with async def")
                 value: T = await running
                 _check_has_run(value)
+                run._nesting.check_undone()
                 if run._unfinished:
                     raise TypeError(f"the transaction did not await {run._unfinished[0]}(); nothing was written")
             except Exception as raised:
@@ -184,7 +195,7 @@ async def transact_async(connection: Connection, body: Callable[[AsyncTransactio
                         raise
                 continue
             finally:
-                run._txn = None
+                run._nesting.close()
             async with connection._slot():
                 if await Call(c.txn_commit(handle), results.is_final).wait_async():
                     return value

@@ -24,7 +24,7 @@ class Record:
     value: bytes
     version: str  # a later version of the key compares greater; empty for a transaction's own write
     point: tuple[float, ...]  # empty unless the table is spatial
-    expires: float | None  # Unix time
+    expires: float | None  # Unix time; an estimate for a transaction's own write
     length: int  # of the whole value, which a head shortens
 
     @property

@@ -1,0 +1,156 @@
+#include "lib/api/own_writes.h"
+
+#include <algorithm>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "lib/api/convert.h"
+#include "lib/client/scan/logic/bound_cursor.h"
+#include "lib/common/model/expiry.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/scan_filter.h"
+#include "lib/common/model/series.h"
+
+namespace cantle::api {
+namespace {
+
+std::string describe_txn_key(const model::TxnOp& op, size_t dimensions) {
+  if (op.key.empty()) return "table " + op.table;
+  return "table " + op.table + ", key " + std::string(model::split_point_key(dimensions, op.key).name);
+}
+
+base::Result<int64_t> own_number(const BufferedOp& at, const model::TxnValue& state) {
+  if (!state.found) return 0;
+  if (const auto number = model::parse_number(state.value)) return *number;
+  return base::fail(base::Code::invalid,
+                    describe_txn_key(at.op, at.dimensions) + ": the value is not a signed 64-bit decimal integer");
+}
+
+base::Status write_own_value(const BufferedOp& write, model::TxnValue& state) {
+  const auto& op = write.op;
+  if (op.op == model::TxnOpKind::append) {
+    if (state.value.size() + op.value.size() > model::kValueMax)
+      return base::fail(base::Code::too_large, describe_txn_key(op, write.dimensions) +
+                                                   ": appending would grow the value past the limit of " +
+                                                   std::to_string(model::kValueMax) + " bytes");
+    state.value += op.value;
+  } else if (op.op == model::TxnOpKind::incr) {
+    TRY_ASSIGN(const auto number, own_number(write, state));
+    int64_t sum = 0;
+    if (__builtin_add_overflow(number, op.by, &sum))
+      return base::fail(base::Code::invalid,
+                        describe_txn_key(op, write.dimensions) + ": the sum does not fit in a signed 64-bit integer");
+    state.value = std::to_string(sum);
+  } else {
+    state.value = op.value;
+  }
+  return base::ok();
+}
+
+void write_own_header(const BufferedOp& write, uint64_t default_ttl_ms, model::TxnValue& state) {
+  if (!state.found || model::is_blind_write(write.op))
+    state.expires_ms = model::expiry_after(write.op.ttl_ms.value_or(default_ttl_ms), write.added_ms);
+  state.found = !write.deleted;
+}
+
+base::Result<bool> own_check_holds(const BufferedOp& check, const model::TxnValue& state) {
+  const auto& op = check.op;
+  if (op.expect) return state.found && op.expect->value == state.value;
+  TRY_ASSIGN(const auto number, own_number(check, state));
+  return number >= op.min.value_or(INT64_MIN) && number <= op.max.value_or(INT64_MAX);
+}
+
+}  // namespace
+
+// A loop instead of recursion, because a list can have millions of operations.
+BufferedOp::~BufferedOp() {
+  for (auto next = std::move(earlier); next.use_count() == 1;) next = BufferedOpPtr(next->earlier);
+}
+
+std::vector<const BufferedOp*> writes_to_send(const BufferedOp& last) {
+  std::vector<const BufferedOp*> writes;
+  for (const auto* at = &last; writes.size() < last.sent_ops; at = at->earlier.get())
+    if (model::is_write(at->op.op)) writes.push_back(at);
+  std::ranges::reverse(writes);
+  return writes;
+}
+
+base::Status apply_own_writes(const BufferedOp& last, uint64_t default_ttl_ms, model::TxnValue& state) {
+  for (const auto* write : writes_to_send(last)) {
+    TRY(write_own_value(*write, state));
+    write_own_header(*write, default_ttl_ms, state);
+  }
+  return base::ok();
+}
+
+base::Status evaluate_own_checks(const BufferedOp& last, model::TxnValue state) {
+  std::vector<const BufferedOp*> pending;
+  for (const auto* at = &last; at != nullptr; at = at->earlier.get())
+    if (!pending.empty() || model::is_check(at->op.op)) pending.push_back(at);
+  std::ranges::reverse(pending);
+  for (const auto* at : pending) {
+    if (model::is_write(at->op.op)) {
+      TRY(write_own_value(*at, state));
+      state.found = !at->deleted;
+      continue;
+    }
+    TRY_ASSIGN(const bool holds, own_check_holds(*at, state));
+    if (!holds) return base::fail(failed_check(at->op, at->dimensions));
+  }
+  return base::ok();
+}
+
+base::Error failed_check(const model::TxnOp& check, size_t dimensions) {
+  return {base::Code::condition_failed,
+          "the check of " + describe_txn_key(check, dimensions) + " failed; nothing was applied"};
+}
+
+bool WritesInRange::deletes(std::string_view key) const {
+  const auto found = std::ranges::partition_point(keys, [key](const BufferedOpPtr& last) { return last->op.key < key; });
+  return found != keys.end() && (*found)->op.key == key && (*found)->deleted;
+}
+
+base::Result<Page> WritesInRange::merge(const model::ScanRequest& request, client::TxnScanResult stored) const {
+  const auto& map = *stored.map;
+  const auto& mapping = model::key_mapping(map);
+  TRY_ASSIGN(auto start, model::scan_start(mapping, request));
+  TRY_ASSIGN(const auto box, model::enter_box(map, request, start));
+  const auto rest = request.reverse ? model::Interval{"", start.bound} : model::Interval{start.bound, ""};
+
+  struct Row {
+    model::TxnValue state{};
+    const BufferedOp* last = nullptr;
+  };
+  const auto in_order = [&](const std::string& a, const std::string& b) { return request.reverse ? b < a : a < b; };
+  std::map<std::string, Row, decltype(in_order)> rows(in_order);  // by routing key
+  for (auto& record : stored.page.records)
+    rows[mapping.routing_key(record.key)].state = {true, std::move(record.value), record.version, record.expires_ms};
+  for (const auto& last : keys) {
+    if (last->deleted) continue;
+    const auto at = mapping.routing_key(last->op.key);
+    if (rest.contains(at) && (!box || box->contains(at))) rows[at].last = last.get();
+  }
+
+  const auto default_ttl_ms = model::default_ttl_ms(map);
+  Page page;
+  for (auto& [at, row] : rows) {
+    if (row.last != nullptr && request.keys_only) {
+      for (const auto* write : writes_to_send(*row.last)) write_own_header(*write, default_ttl_ms, row.state);
+    } else if (row.last != nullptr) {
+      TRY(apply_own_writes(*row.last, default_ttl_ms, row.state));
+    }
+    const auto key = mapping.user_key(at);
+    auto parts = model::split_point_key(stored.dimensions, key);
+    page.records.push_back(make_record({std::string(parts.name), std::move(parts.point)}, std::move(row.state.value),
+                                       row.state.version, row.state.expires_ms.value_or(0)));
+    if (row.last != nullptr) page.records.back().version.clear();
+    if (page.records.size() != request.limit) continue;
+    if (rows.size() > request.limit || !stored.page.cursor.empty())
+      page.cursor = client::export_cursor(map, request, model::cursor_after(mapping, request, key));
+    break;
+  }
+  return page;
+}
+
+}  // namespace cantle::api
