@@ -107,7 +107,8 @@ base::Error failed_check(const model::TxnOp& check, size_t dimensions) {
 }
 
 bool WritesInRange::deletes(std::string_view key) const {
-  const auto found = std::ranges::partition_point(keys, [key](const BufferedOpPtr& last) { return last->op.key < key; });
+  const auto found =
+      std::ranges::partition_point(keys, [key](const BufferedOpPtr& last) { return last->op.key < key; });
   return found != keys.end() && (*found)->op.key == key && (*found)->deleted;
 }
 

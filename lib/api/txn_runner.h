@@ -88,8 +88,8 @@ class TxnRunner : public std::enable_shared_from_this<TxnRunner> {
   std::mutex mutex_;  // guards the next two members, and keeps steps in the order of their calls; no step takes it
   WriteBuffer buffer_;
   std::optional<Error> refusal_;
-  SerialQueue steps_;                        // only the current step uses the members below
-  std::shared_ptr<client::TxnReads> reads_;  // for all runs; used only on the client's thread
+  SerialQueue steps_;                                // only the current step uses the members below
+  std::shared_ptr<client::TxnReads> reads_;          // for all runs; used only on the client's thread
   std::map<std::string, uint64_t> default_ttls_ms_;  // by table
   std::map<ScanName, ScanProgress> scans_;
   std::optional<Error> failure_;

@@ -81,14 +81,17 @@ assert_absent() { run -3 partc get "$@"; }
   assert_output --partial INVALID
   assert_absent a unchecked
   assert_absent h unchecked
-  txn "${writes[@]}" "$(op check h checked "\"version\": \"$new\"")" "$(op check h checked '"value": "new"')" \
-    "$(op check a unchecked '"absent": true')"
+  run -1 txn "${writes[@]}" "$(op check a unchecked '"absent": true')"
+  assert_output --partial 'after operation 1 writes it'
+  post 400 "[${writes[1]}, $(op get h unchecked)]"
+  txn "$(op check a unchecked '"absent": true')" "${writes[@]}" \
+    "$(op check h checked "\"version\": \"$new\"")" "$(op check h checked '"value": "new"')"
   assert_equal "$(partc get h unchecked)" 1
 }
 
 @test "numeric checks guard increments, which return their results beside gets" {
   local sale once=(-H 'Cantle-Client: sale-test' -H 'Cantle-Series: 1')
-  sale=$(op check a pear '"min": 1' && op incr a pear '"by": -6' && op incr h sale && op get a pear '"head": 1')
+  sale=$(op check a pear '"min": 1' && op get a pear '"head": 1' && op incr a pear '"by": -6' && op incr h sale)
   run -4 txn "$sale"
   partc put a pear 12
   run -0 txn "$(jq . <<<"$sale")" --json

@@ -135,12 +135,13 @@ TEST_F(Api, reads_counts_and_deletes_many_keys) {
 TEST_F(Api, runs_transactions_across_tables) {
   const Key far{"txn", {900, 900}};
   const auto version = client.put("orders", "txn", "10").value();
-  const std::vector<TxnOp> ops{TxnOp::increment("orders", "txn", -3), TxnOp::put("places", far, "here", 1h),
-                               TxnOp::check("orders", "txn", Expect::version(version))};
+  const std::vector<TxnOp> ops{TxnOp::put("places", far, "here", 1h),
+                               TxnOp::check("orders", "txn", Expect::version(version)),
+                               TxnOp::increment("orders", "txn", -3)};
   EXPECT_TRUE(client.txn(ops)->committed);
   const auto again = client.txn(ops).value();
   EXPECT_FALSE(again.committed);
-  EXPECT_EQ(again.failed, 2U);
+  EXPECT_EQ(again.failed, 1U);
   EXPECT_EQ(again.current.value().value, "7");
   const auto read = client.txn({TxnOp::get("places", far), TxnOp::get("ledger", "none")}).value();
   EXPECT_EQ(read.records.at(0).value().key.point, far.point);
@@ -197,6 +198,53 @@ TEST_F(Api, a_transaction_reads_its_own_writes) {
   EXPECT_EQ(client.get("ledger", "own/n")->value, "70");
   EXPECT_EQ(client.get("ledger", "own/new")->value, "ab");
   EXPECT_EQ(code(client.get("ledger", "own/gone")), ErrorCode::not_found);
+}
+
+TEST_F(Api, a_nested_body_that_fails_is_undone) {
+  client.put("ledger", "nested/cash", "100").value();
+  const auto withdraw = [](Transaction& txn) -> Status {
+    txn.check(TxnOp::check_number("ledger", "nested/cash", 80));
+    txn.increment("ledger", "nested/cash", -80);
+    return std::monostate();
+  };
+  const auto fails = [&](Transaction& txn) -> Status {
+    txn.transact(withdraw).value();
+    return Error{ErrorCode::not_found, "no payee"};
+  };
+  const auto throws = [&](Transaction& txn) -> Status { return fails(txn).value(); };
+  const auto twice = [&](Transaction& txn) {
+    withdraw(txn).value();
+    return withdraw(txn);
+  };
+  EXPECT_EQ(code(client.transact(twice)), ErrorCode::condition_failed);
+  const auto once = [&](Transaction& txn) {
+    EXPECT_EQ(code(txn.transact(fails)), ErrorCode::not_found);
+    EXPECT_THROW((void)txn.transact(throws), Exception);
+    return txn.transact(withdraw);
+  };
+  EXPECT_TRUE(client.transact(once));
+  EXPECT_EQ(client.get("ledger", "nested/cash")->value, "20");
+}
+
+TEST_F(Api, a_write_past_a_limit_throws_and_prevents_the_commit) {
+  const auto body = [](Transaction& txn) -> Status {
+    txn.put("ledger", "limit/small", "v");
+    EXPECT_THROW(txn.put("ledger", "limit/large", std::string(size_t{2} << 20, 'x')), Exception);
+    return std::monostate();
+  };
+  EXPECT_EQ(code(client.transact(body)), ErrorCode::too_large);
+  EXPECT_EQ(code(client.get("ledger", "limit/small")), ErrorCode::not_found);
+}
+
+TEST_F(Api, a_transaction_refuses_the_cursor_of_another_scan) {
+  const auto body = [](Transaction& txn) -> Status {
+    for (const char* key : {"bound/a1", "bound/a2"}) txn.put("orders", key, "v");
+    const auto cursor = txn.scan("orders", {.prefix = "bound/a", .limit = 1})->cursor;
+    EXPECT_EQ(txn.scan("orders", {.prefix = "bound/a", .cursor = cursor})->records.size(), 1U);
+    EXPECT_EQ(code(txn.scan("orders", {.prefix = "bound/b", .cursor = cursor})), ErrorCode::invalid);
+    return std::monostate();
+  };
+  EXPECT_EQ(code(client.transact(body)), ErrorCode::invalid);
 }
 
 TEST_F(Api, no_outcome_of_a_transaction_rests_on_inconsistent_reads) {
@@ -262,8 +310,8 @@ TEST_F(Api, concurrent_transactions_lose_no_update) {
 
 TEST_F(Api, execute_compares_numbers_and_returns_results) {
   client.put("ledger", "stock", "10").value();
-  const TxnRequest sale{.ops = {TxnOp::check_number("ledger", "stock", 7), TxnOp::increment("ledger", "stock", -7),
-                                TxnOp::head("ledger", "stock", 1)}};
+  const TxnRequest sale{.ops = {TxnOp::check_number("ledger", "stock", 7), TxnOp::head("ledger", "stock", 1),
+                                TxnOp::increment("ledger", "stock", -7)}};
   const auto sold = client.execute(sale).value();
   EXPECT_EQ(sold.results.at(0), 3);
   EXPECT_EQ(sold.records.at(0).value().value, "1");

@@ -104,7 +104,10 @@ TEST_F(CInterface, null_handles_and_pointers_are_errors) {
     EXPECT_EQ(code_of(future), CANTLE_INVALID);
   EXPECT_EQ(code_of(cantle_put(client, "orders", key, {"v", static_cast<size_t>(-1)}, nullptr)), CANTLE_TOO_LARGE);
   EXPECT_EQ(code_of(cantle_get_many(client, "orders", &key, static_cast<size_t>(-1), nullptr)), CANTLE_TOO_LARGE);
-  cantle_txn_add(nullptr, nullptr);
+  EXPECT_EQ(cantle_txn_add(nullptr, nullptr), CANTLE_INVALID);
+  for (const auto call : {cantle_txn_savepoint, cantle_txn_release, cantle_txn_rollback})
+    EXPECT_EQ(call(nullptr), CANTLE_INVALID);
+  EXPECT_EQ(code_of(cantle_txn_error(nullptr)), CANTLE_INVALID);
   EXPECT_FALSE(cantle_lock_held(nullptr));
   EXPECT_EQ(cantle_lock_check(nullptr), nullptr);
   EXPECT_EQ(cantle_queue_fd(nullptr), -1);
@@ -177,13 +180,39 @@ TEST_F(CInterface, a_refused_operation_prevents_the_commit) {
   const auto put = op(CANTLE_OP_PUT, "c/refused"), get = op(CANTLE_OP_GET, "c/key"), unknown = op(99, "c/key");
   for (const auto* bad : {&get, &unknown, static_cast<const cantle_op*>(nullptr)}) {
     auto* txn = cantle_txn_begin(client, 0);
-    cantle_txn_add(txn, &put);
-    cantle_txn_add(txn, bad);
+    EXPECT_EQ(cantle_txn_add(txn, &put), CANTLE_OK);
+    EXPECT_EQ(code_of(cantle_txn_error(txn)), CANTLE_OK);
+    EXPECT_EQ(cantle_txn_add(txn, bad), CANTLE_INVALID);
+    EXPECT_EQ(code_of(cantle_txn_error(txn)), CANTLE_INVALID);
     EXPECT_EQ(code_of(cantle_txn_commit(txn)), CANTLE_INVALID);
     EXPECT_EQ(code_of(cantle_txn_commit(txn)), CANTLE_INVALID);
     cantle_txn_free(txn);
   }
   EXPECT_EQ(code_of(cantle_get(client, "orders", put.key, nullptr)), CANTLE_NOT_FOUND);
+}
+
+TEST_F(CInterface, a_rollback_undoes_later_writes_but_no_pending_read_of_them) {
+  const auto get = op(CANTLE_OP_GET, "c/saved"), append = op(CANTLE_OP_APPEND, "c/saved", "x");
+  auto* txn = cantle_txn_begin(client, 0);
+  for (int i = 0; i < 3; i++) {
+    EXPECT_EQ(cantle_txn_savepoint(txn), CANTLE_OK);
+    cantle_txn_add(txn, &append);
+  }
+  auto* before = cantle_txn_read(txn, &get, 1);
+  EXPECT_EQ(cantle_txn_release(txn), CANTLE_OK);
+  EXPECT_EQ(cantle_txn_rollback(txn), CANTLE_OK);
+  EXPECT_EQ(code_of(cantle_txn_commit(txn)), CANTLE_OK);
+  cantle_txn_free(txn);
+  auto* after = cantle_get(client, "orders", get.key, nullptr);
+  EXPECT_STREQ(cantle_future_wait(before, CANTLE_FOREVER)->records[0].value.data, "xxx");
+  EXPECT_STREQ(cantle_future_wait(after, CANTLE_FOREVER)->records[0].value.data, "x");
+  cantle_future_free(before);
+  cantle_future_free(after);
+
+  txn = cantle_txn_begin(client, 0);
+  EXPECT_EQ(cantle_txn_rollback(txn), CANTLE_INVALID);
+  EXPECT_EQ(code_of(cantle_txn_commit(txn)), CANTLE_INVALID);
+  cantle_txn_free(txn);
 }
 
 TEST_F(CInterface, transaction_calls_apply_in_order_without_waiting) {

@@ -64,8 +64,8 @@ class Transaction {
   Transaction(const Transaction&) = delete;
   Transaction& operator=(const Transaction&) = delete;
 
-  // Unset: the key does not exist. Reads are repeatable and show this transaction's writes, with an empty version and an
-  // estimated expiry time. After an error the transaction cannot commit.
+  // Unset: the key does not exist. Reads are repeatable and show this transaction's writes, with an empty version and
+  // an estimated expiry time. After an error the transaction cannot commit.
   Result<std::optional<Record>> get(const std::string& table, const Key& key);
   Result<Records> get_many(const std::string& table, const std::vector<Key>& keys);  // one request
   Result<std::optional<RecordHead>> head(const std::string& table, const Key& key, uint32_t bytes = 0);

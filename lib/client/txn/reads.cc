@@ -41,8 +41,8 @@ void TxnReads::get(const TxnBuilder& gets, const Done<std::vector<model::TxnValu
 }
 
 void TxnReads::get_in_pieces(const TxnBuilder& gets, const Done<std::vector<model::TxnValue>>& done) {
-  const auto send_piece = [self = shared_from_this(), dimensions = gets.dimensions](
-                              std::vector<model::TxnOp> piece, const Done<model::TxnReply>& then) {
+  const auto send_piece = [self = shared_from_this(), dimensions = gets.dimensions](std::vector<model::TxnOp> piece,
+                                                                                    const Done<model::TxnReply>& then) {
     self->client_.loop().defer([self, part = TxnBuilder{std::move(piece), dimensions}, then] {
       self->get(part, [then](base::Result<std::vector<model::TxnValue>> values) {
         if (!values) return then(base::fail(values.error()));

@@ -26,6 +26,10 @@ pytest() {
   pytest cursors
 }
 
+@test "random transaction bodies match an in-memory model" {
+  pytest transaction_model
+}
+
 @test "Ctrl-C, fork and exit are safe" {
   pytest process
 }

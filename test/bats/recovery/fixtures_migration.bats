@@ -204,7 +204,7 @@ changes_roles() {
   fixture_up 0.1.0
   partc put push expiring value --ttl 1h
   partc watch push --until-synced
-  partc txn --timeout 60s <<<'[{"incr": {"table": "quorum", "key": "n"}}, {"get": {"table": "quorum", "key": "n"}}]'
+  partc txn --timeout 60s <<<'[{"get": {"table": "quorum", "key": "n"}}, {"incr": {"table": "quorum", "key": "n"}}]'
   assert_equal "$(partc get quorum n)" 1
 }
 
