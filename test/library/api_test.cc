@@ -74,6 +74,12 @@ TEST_F(Api, reads_writes_and_scans_binary_records) {
     client.batch(table, {{"a1", ""}, {"a2", "x"}, {"b", "y"}, {"a3", std::nullopt}}).value();
     EXPECT_EQ(scan(table, {.prefix = "a", .limit = 1}), (Names{"a1", "a2", bytes}));
     EXPECT_EQ(scan(table, {.prefix = "a\xff"}), Names{bytes});
+    EXPECT_EQ(scan(table, {.prefix = "a", .begin = "a2", .end = "c"}), (Names{"a2", bytes}));
+    const auto first = client.page(table, {.prefix = "a", .limit = 2}).value();
+    const auto last = client.page(table, {.prefix = "a", .cursor = first.cursor, .limit = 2}).value();
+    EXPECT_EQ(first.records.size(), 2U);
+    EXPECT_EQ(last.records.at(0).key.name, bytes);
+    EXPECT_EQ(last.cursor, "");
     EXPECT_EQ(scan(table, {.begin = "a2", .end = "b", .reverse = true}), (Names{bytes, "a2"}));
     EXPECT_EQ(client.scan(table, {.prefix = "b", .keys_only = true})->records.at(0).value, "");
     EXPECT_GT(client.remove(table, bytes).value(), version);
@@ -424,7 +430,7 @@ TEST_F(Api, rejects_bad_arguments) {
   EXPECT_EQ(code(client.put("orders", "k", "v", {.ttl = Duration::max()})), ErrorCode::invalid);
   EXPECT_EQ(code(client.batch("orders", {})), ErrorCode::invalid);
   EXPECT_EQ(code(client.cas("orders", {"k", "v"}, Expect::version("12"))), ErrorCode::invalid);
-  EXPECT_EQ(code(client.scan("orders", {.prefix = "a", .end = "b"})), ErrorCode::invalid);
+  EXPECT_EQ(code(client.scan("pushed", {.consistent = true})), ErrorCode::invalid);
   EXPECT_EQ(code(client.increment("pushed", "k")), ErrorCode::invalid);
   EXPECT_EQ(code(client.get("pushed", "k", {.level = Level::linearizable})), ErrorCode::invalid);
 }

@@ -47,12 +47,13 @@ TEST_F(CInterface, every_function_refuses_a_null_or_failed_client) {
   const auto put = op(CANTLE_OP_PUT, "c/key");
   cantle_range range{};
   range.table = "orders";
-  const cantle_request request{&put, 1, nullptr, 0, false, {}, 0};
+  const cantle_request request{&put, 1, nullptr, 0, false, {}, 0, 0};
   for (auto* bad : {static_cast<cantle_client*>(nullptr), cantle_open(nullptr), open_client("no port:x")}) {
     const char* message = nullptr;
     EXPECT_EQ(cantle_open_error(bad, &message), CANTLE_INVALID);
     EXPECT_STRNE(message, "");
     auto* txn = cantle_txn_begin(bad, 0);
+    auto* scanner = cantle_scanner_open(bad, &range, nullptr);
     auto* watch = cantle_watch_open(bad, "orders", nullptr);
     auto* lock = cantle_lock_new(bad, "orders", key, nullptr);
     for (auto* future : {cantle_connect(bad),
@@ -72,6 +73,8 @@ TEST_F(CInterface, every_function_refuses_a_null_or_failed_client) {
                          cantle_touch(bad, "orders", key, nullptr),
                          cantle_scan(bad, &range, nullptr),
                          cantle_end_scan(bad, "orders", value),
+                         cantle_get_page(bad, &range, nullptr),
+                         cantle_scanner_next(scanner),
                          cantle_count(bad, &range, nullptr),
                          cantle_execute(bad, &request),
                          cantle_txn_scan(txn, &range),
@@ -82,6 +85,7 @@ TEST_F(CInterface, every_function_refuses_a_null_or_failed_client) {
                          cantle_lock_release(lock)})
       EXPECT_EQ(code_of(future), CANTLE_INVALID);
     cantle_client_free(bad);
+    cantle_scanner_free(scanner);
     cantle_txn_free(txn);
     cantle_watch_free(watch);
     cantle_lock_free(lock);
@@ -113,6 +117,39 @@ TEST_F(CInterface, null_handles_and_pointers_are_errors) {
   EXPECT_EQ(cantle_queue_fd(nullptr), -1);
   EXPECT_EQ(cantle_queue_add(nullptr, nullptr, 0), CANTLE_INVALID);
   EXPECT_EQ(cantle_queue_take(nullptr, nullptr, 1), 0U);
+}
+
+TEST_F(CInterface, a_scanner_ends_at_its_limit_and_can_be_freed_at_any_time) {
+  for (const char* name : {"c/scan/1", "c/scan/2", "c/scan/3"})
+    ASSERT_EQ(code_of(cantle_put(client, "orders", cantle_text_key(name), value, nullptr)), CANTLE_OK);
+  cantle_range range{};
+  range.table = "orders";
+  range.prefix = cantle_text("c/scan/");
+  range.limit = 2;
+  auto* scanner = cantle_scanner_open(client, &range, nullptr);
+  size_t records = 0;
+  for (bool more = true; more;) {
+    auto* future = cantle_scanner_next(scanner);
+    const auto* result = cantle_future_wait(future, CANTLE_FOREVER);
+    EXPECT_EQ(result->code, CANTLE_OK);
+    records += result->record_count;
+    more = result->number != 0;
+    cantle_future_free(future);
+  }
+  EXPECT_EQ(records, 2U);
+  cantle_scanner_free(scanner);
+
+  range.consistent = true;
+  scanner = cantle_scanner_open(client, &range, nullptr);
+  auto* pending = cantle_scanner_next(scanner);
+  cantle_scanner_free(scanner);
+  const auto code = code_of(pending);
+  EXPECT_TRUE(code == CANTLE_CANCELLED || code == CANTLE_OK) << code;
+
+  range.cursor = value;
+  scanner = cantle_scanner_open(client, &range, nullptr);
+  EXPECT_EQ(code_of(cantle_scanner_next(scanner)), CANTLE_INVALID);
+  cantle_scanner_free(scanner);
 }
 
 TEST_F(CInterface, an_option_is_never_ignored) {
@@ -161,6 +198,7 @@ TEST_F(CInterface, options_of_a_later_release_are_accepted_unless_they_set_an_un
   check_option_sizes(cantle_options{}, [&](const auto* options) {
     return code_of(cantle_put(client, "orders", cantle_text_key("c/sized"), value, options));
   });
+  check_option_sizes(cantle_request{}, [&](const auto* request) { return code_of(cantle_execute(client, request)); });
   check_option_sizes(cantle_watch_options{}, [&](const auto* options) {
     auto* watch = cantle_watch_open(client, "orders", options);
     const auto code = code_of(cantle_watch_next(watch, 0));

@@ -1,4 +1,6 @@
-"""Runs every read of several keys, in every interface, beside transfers and renames. See test/faults/whole_reads.bats.
+"""Runs every read of several keys, in every interface, beside transfers and renames.
+
+test/bats/clients/whole_reads.bats starts the cluster.
 
 usage: whole_reads.py READER [--faults]
 
@@ -276,7 +278,12 @@ def read_all(table):
     names = [name for name in READS if table.gateway or not name.startswith("Redis")]
     rng, successes, overlaps = random.Random(table.name), collections.Counter(), 0
     rounds = sys.maxsize if with_faults else 1 if table.filler else 4
-    for name in (name for _ in range(rounds) for name in rng.sample(names, len(names))):
+
+    def next_round():
+        lacking = [name for name in names if not with_faults or successes[name] < SUCCESSES]
+        return rng.sample(lacking or names, len(lacking or names))
+
+    for name in (name for _ in range(rounds) for name in next_round()):
         if ended.is_set() or os.path.exists("stop"):
             break
         try:

@@ -30,6 +30,16 @@ pytest() {
   pytest transaction_model
 }
 
+@test "scans read one instant and release their snapshots" {
+  pytest scans
+}
+
+# A server drops a snapshot after 10 idle seconds.
+# bats test_tags=full
+@test "a scan keeps its snapshot while its reader pauses" {
+  PAUSE_SECONDS=15 PYTEST_ADDOPTS='-k long_scan' pytest scans
+}
+
 @test "Ctrl-C, fork and exit are safe" {
   pytest process
 }

@@ -62,7 +62,7 @@ class OutcomeUnknown(Error):
 
 
 class CursorExpired(Error):
-    """A watch or a consistent scan cannot continue from its cursor. Start again without one."""
+    """A watch or a scan cannot continue from its cursor. Start again without one."""
 
 
 class Cancelled(Error):

@@ -1,20 +1,20 @@
 #!/usr/bin/env bats
 # Every read of several keys, in every interface, returns a state that its table really had.
-# library/whole_reads.py has the list of reads and the checks.
+# test/library/whole_reads.py has the list of reads and the checks.
 # bats file_tags=early
-load ../lib/cluster
-load ../lib/resp
+load ../../lib/cluster
+load ../../lib/resp
 
 setup_file() {
-  local library=${CANTLE_LIBRARY:-$CANTLE_BIN/../lib/libcantle.so.1} api=$BATS_TEST_DIRNAME/../../lib/api
+  local library=${CANTLE_LIBRARY:-$CANTLE_BIN/../lib/libcantle.so.1} api=$TEST_LIB/../../lib/api
   export CANTLE_LIBRARY=$library PYTHONPATH=$api/python READER=$BATS_FILE_TMPDIR/whole_reads
-  g++ -std=c++20 -I"$api" "$BATS_TEST_DIRNAME/../library/whole_reads.cc" "$library" -Wl,-rpath,"${library%/*}" -o "$READER"
+  g++ -std=c++20 -I"$api" "$TEST_LIB/../library/whole_reads.cc" "$library" -Wl,-rpath,"${library%/*}" -o "$READER"
 }
 setup() {
   export CLUSTER_DIR=$BATS_TEST_TMPDIR/c
   cd "$BATS_TEST_TMPDIR" || return
   GATEWAYS=()
-  CLIENTS=(/usr/bin/python3 -B "$BATS_TEST_DIRNAME/../library/whole_reads.py" "$READER")
+  CLIENTS=(/usr/bin/python3 -B "$TEST_LIB/../library/whole_reads.py" "$READER")
 }
 teardown() {
   kill "${GATEWAYS[@]}" ${CLIENTS_PID:+"$CLIENTS_PID"} 2>/dev/null || true
@@ -62,7 +62,7 @@ no_snapshots() {
 
 @test "every read shows whole transactions, and leaves no snapshot" {
   tables_up 1
-  timeout 600 "${CLIENTS[@]}" 3>&-
+  timeout 280 "${CLIENTS[@]}" 3>&-
   wait_for 5 no_snapshots p1
 }
 
@@ -74,7 +74,7 @@ no_snapshots() {
   CLIENTS_PID=$SPAWN_PID
   more_reads
   without_server p1
-  local size turn=0
+  local size turn=0 deadline=$((SECONDS + 600))
   for size in small large; do
     wait_for 120 splitter split "range_$size" key:a/10 --at a/10
     wait_for 120 splitter split "hash_$size" key:a/10
@@ -84,8 +84,9 @@ no_snapshots() {
   without_server p3
   # The faults continue until every read has succeeded several times.
   until enough_reads >/dev/null 2>&1; do
-    ((turn < 30)) || fail "some reads never succeed"
+    ((SECONDS < deadline)) || fail "some reads never succeed"
     without_server "p$((turn++ % 2 ? 1 : 4))"
+    more_reads
   done
   touch stop
   wait "$CLIENTS_PID"
