@@ -1,53 +1,78 @@
-// KeptScans: the states that consistent scans go on in from page to page, each of one partition, by a number that
-// stands in the scan's cursor (model/client_messages.h). A state keeps pages of the index from being used again, so
-// each is let go of kScanKeptIdle after its last page, `lifetime` after its first, and when the index has grown by
-// kGrowthMost since: what comes later is SNAPSHOT_TOO_OLD. There are store::kPinsMax at most.
+// KeptScans: the snapshots that scans read from page to page. See "Snapshots" in partd(8).
+//
+// Each reader has its own random number for each partition, which its cursors name. The readers of one mark share the
+// pins, which last until the last of their numbers is dropped. A number is dropped when its reader releases it, falls
+// silent or disconnects, or when the index has grown too much: a pin keeps the index from reusing pages.
 //
 // Threads: the loop's.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 
+#include "cmd/partd/engine/engine.h"
 #include "lib/common/base/random.h"
 #include "lib/common/base/result.h"
 #include "lib/common/base/time.h"
 #include "lib/common/model/messages/client_messages.h"
-#include "cmd/partd/engine/engine.h"
+#include "lib/common/model/messages/mark_messages.h"
 
 namespace cantle::partd {
 
-constexpr uint64_t kGrowthMost = uint64_t{512} << 20;  // of the index's file
-
 class KeptScans {
  public:
+  static constexpr size_t kPrincipalShare = 320;  // of store::kPinsMax
+  static constexpr uint64_t kMemoryMax = uint64_t{512} << 20;
+  static constexpr uint64_t kGrowthMin = uint64_t{16} << 20, kGrowthMax = uint64_t{8} << 30;
+  // Longer than a client's pause between two keep-alives, so that it can reconnect.
+  static constexpr base::Duration kReconnectGrace = std::chrono::seconds(3);
+
   struct Kept {
-    store::Engine::Pin pin;
-    std::string table;
-    model::TxnSeq txnseq;  // of the map that its first page was answered by
-    base::Instant since{}, used{};
-    uint64_t index_bytes = 0;  // when it was taken
-    base::Duration lifetime = model::kScanKeptMost;
+    std::optional<store::Engine::Pin> pin{};
+    std::string table{};
+    model::TxnSeq txnseq{};  // of the map when the snapshot was taken
     base::WallMs as_of = 0;  // records expire by this time on every page
     std::string principal{};
     uint64_t mark = 0;  // if not 0, the entries of this mark share one snapshot
   };
 
   explicit KeptScans(base::Random& random) : random_(random) {}
-  // overloaded: the principal has its share of the snapshots. Without roles, all callers have the empty name.
-  base::Status admit(const std::string& principal) const;
-  uint64_t keep(Kept kept);
-  // snapshot_too_old: it is not kept any more.
-  base::Result<Kept*> find(uint64_t number, const std::string& table, base::Instant now);
+  void limit_memory(uint64_t bytes) { memory_max_ = std::min(bytes, kMemoryMax); }
+
+  // overloaded: there is no room for another snapshot. Without roles, all callers have the empty name.
+  base::Status admit(const std::string& principal, const store::EngineStatus& engine);
+  uint64_t keep(Kept kept, const store::EngineStatus& engine, base::Instant now);
+  // Restarts the idle time. snapshot_too_old: the number was dropped.
+  base::Result<const Kept*> find(uint64_t number, const std::string& table, base::Instant now);
+  void renew(const model::ScanKeepRequest& request, uint64_t connection, base::Instant now);
+
+  // The last page was read, but its reply may be lost. The reader of a mark releases its numbers itself. Others do not,
+  // so theirs are dropped when idle, or when another scan needs the room.
+  void finish(uint64_t number);
   void let_go(uint64_t number) { kept_.erase(number); }
+  void cancel_mark(uint64_t mark);
+  void disconnected(uint64_t connection, base::Instant now);
   void expire(base::Instant now, uint64_t index_bytes);
+
   size_t count() const { return kept_.size(); }
   bool empty() const { return kept_.empty(); }
+  uint64_t memory(const store::EngineStatus& engine) const;
 
  private:
+  struct Lease {
+    Kept kept;
+    uint64_t index_bytes_max = 0;
+    base::Instant used{};
+    std::optional<uint64_t> connection{};  // of the last keep-alive, if it was attached
+    bool disconnected = false, finished = false;
+  };
+
   base::Random& random_;
-  std::map<uint64_t, Kept> kept_;
+  uint64_t memory_max_ = kMemoryMax;
+  std::map<uint64_t, Lease> kept_;
 };
 
 }  // namespace cantle::partd

@@ -127,6 +127,7 @@ void Serving::start() {
   quorum_.limit_kept_bytes(config_.memory.kept_blocks);
   quorum_.limit_partial_blocks(config_.memory.partial_blocks);
   quorum_.limit_reservations(config_.memory.reservations);
+  scans_.kept().limit_memory(config_.memory.snapshots);
   quorum_.add_handlers(server_);
   writes_.add_handlers(server_);
   transactions_.add_handlers(server_);
@@ -177,8 +178,8 @@ void Serving::add_counts(model::StatusReply& r) const {
                                      {"forwarded", peers_.forwarded()},
                                      {"async_reads", budget_.async_reads()},
                                      {"requests_waiting", push_.unanswered()},
-                                     {"requests_parked", parked_.count()},
-                                     {"scans_kept", scans_.kept_count()}});
+                                     {"requests_parked", parked_.count()}});
+  marks_.report(r);
 }
 
 void Serving::follow_cluster_format() {

@@ -21,11 +21,14 @@ uint32_t mark_lapse_ms(unsigned failures) {
   return std::min(model::kMarkLapseMinMs << std::min(failures / 2, 4U), model::kMarkLapseMaxMs);
 }
 
-base::Duration mark_time_limit(uint32_t lapse_ms) {
-  base::Duration limit = std::chrono::seconds(2);
-  for (const auto step : {model::MarkStep::quiet, model::MarkStep::hold, model::MarkStep::release})
-    limit += model::mark_round_limit(lapse_ms, step);
-  return limit;
+// The readers of a table can share marks only if they ask the same server.
+std::optional<model::ServerId> snapshot_coordinator(Client& client, const std::string& table) {
+  const auto map = client.map_in_hand(table);
+  if (!map || map->partitions.empty()) return std::nullopt;
+  for (const auto& replica : map->partitions.front().assignments)
+    if (const auto* server = client.servers().find(replica.server); server && server->live && suits_clients(*server))
+      return replica.server;
+  return std::nullopt;
 }
 
 }  // namespace
@@ -63,7 +66,7 @@ base::Result<model::Mark> Marker::attempt(model::MarkRequest request) {
     (void)await<base::Nothing>(client_.loop(), kMapTimeout,
                                [&](const auto& done) { client_.servers().refresh([done] { done(base::ok()); }); });
   const auto begin = [&](const auto& done) { send(std::move(request), done); };
-  return conclude(await<model::Mark>(client_.loop(), 2 * mark_time_limit(lapse_ms_), begin), now, time_only);
+  return conclude(await<model::Mark>(client_.loop(), 2 * model::mark_time_limit(lapse_ms_), begin), now, time_only);
 }
 
 void Marker::attempt_async(model::MarkRequest request, const Done<model::Mark>& done) {
@@ -80,9 +83,13 @@ void Marker::send(model::MarkRequest request, const Done<model::Mark>& done) con
   const auto now = client_.loop().now();
   request.waited_ms =
       static_cast<uint32_t>(std::min<int64_t>(base::to_ms(now - refused_since_.value_or(now)), UINT32_MAX));
-  const auto server = any_server(client_);
+  auto server = any_server(client_);
+  // A reader that is waiting for its turn stays with the shared coordinator, but now and then tries another.
+  if (request.snapshots && !request.tables.empty() && (failures_ == 0 || (refused_since_ && failures_ % 4 != 0)))
+    if (const auto shared = snapshot_coordinator(client_, request.tables.front().name)) server = *shared;
   if (!server) return done(base::fail(server.error()));
-  client_.call(*server, request.fence != 0 ? kRpc.fence : kRpc.mark, wire::encode(request), mark_time_limit(lapse_ms_),
+  client_.call(*server, request.fence != 0 ? kRpc.fence : kRpc.mark, wire::encode(request),
+               model::mark_time_limit(lapse_ms_),
                [done](const auto& bytes) { done(bytes.and_then(wire::decode<model::Mark>)); });
 }
 

@@ -93,6 +93,7 @@ full_cluster() {
     "$BATS_TEST_DIRNAME/full_disk_clients.py" "127.0.0.1:$(awk '$1 == "p1" { print $2 }' "$CLUSTER_DIR/ports")"
   done
   partc dump q --format tsv --timeout 60s | cmp - rows
+  partc dump q --format tsv --consistent --timeout 60s | cmp - rows
   assert_equal "$(partc get t k --timeout 60s)" old
   assert_equal "$(http scan | grep -c '"key"')" 2000
   assert_equal "$(redis get k)" old

@@ -206,12 +206,13 @@ base::Result<std::vector<uint32_t>> Engine::lacking(const model::PartitionId& pa
   return impl_->readers.lacking(partition, offers);
 }
 
-// What is durable goes into the index first, so that little of the overlay has to be kept.
+// What is durable goes into the index first, if there is room, so that little of the overlay has to be kept.
 void Engine::pin(const model::PartitionId& partition, std::function<void(base::Result<Pin>)> done) {
-  impl_->applier.drain([self = impl_.get(), partition, done = std::move(done)](base::Status drained) {
+  const auto take = [self = impl_.get(), partition, done = std::move(done)](base::Status drained) {
     if (!drained) return done(base::fail(std::move(drained).error()));
     done(self->pins.pin_now(partition));
-  });
+  };
+  impl_->applier.drain(take, /*or_full=*/true);
 }
 
 base::Result<std::vector<Engine::Pin>> Engine::pin_together(const std::vector<model::PartitionId>& partitions) {

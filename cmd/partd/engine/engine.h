@@ -87,7 +87,7 @@ struct StorageUsage;
 namespace cantle::store {
 
 constexpr size_t kSweepPageRows = 1024;
-constexpr size_t kPinsMax = 10;
+constexpr size_t kPinsMax = 384;  // of the index's 512 reader slots
 constexpr uint32_t kPinRetryMs = 200;
 
 struct EngineConfig {
@@ -126,7 +126,6 @@ struct EngineConfig {
 
 constexpr size_t kSnapshotsMax = 4;                                 // of quorum tables' copies, open at once
 constexpr base::Duration kSnapshotIdle = std::chrono::seconds(10);  // no part of it was asked for
-constexpr base::Duration kSnapshotMost = std::chrono::hours(1);     // of a backup's scan
 constexpr base::Duration kSnapshotLog = std::chrono::seconds(60);   // the log behind it is kept longer than itself
 
 struct EngineParts {
@@ -202,6 +201,8 @@ struct EngineStatus {
   Space disk;
   IndexSpace index;
   size_t snapshots = 0;            // of quorum tables' copies that are open for others
+  size_t pins = 0;                 // those taken together count once
+  uint64_t pinned_bytes = 0;       // memory that only pins keep
   uint64_t reader_lag = 0;         // transactions that the oldest snapshot of any reader is behind
   std::vector<int> stale_readers;  // PIDs of other processes that have held one snapshot for a minute
   bool index_map_full = false;
@@ -464,9 +465,9 @@ class Engine {
     std::shared_ptr<State> state_;
   };
   void pin(const model::PartitionId& partition, std::function<void(base::Result<Pin>)> done);
-  // The visible states of several partitions now. They count as one pin, and are read one page at a time in all.
+  // The visible states of several partitions now. They count as one pin.
   base::Result<std::vector<Pin>> pin_together(const std::vector<model::PartitionId>& partitions);
-  // A page of it; one at a time, conflict otherwise.
+  // A page of it. The pages of pins that were taken together are read one after another.
   void scan_async(const Pin& pin, const ScanRange& range, std::function<void(base::Result<ScanRows>)> done);
   // Which of the entries this tenure does not hold at that version or a newer one, durable. Indexes, ascending.
   struct Offer {

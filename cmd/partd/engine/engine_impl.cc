@@ -159,6 +159,7 @@ EngineStatus Engine::Impl::status() const {
   s.stale_readers = health.stale_pids();
   s.index_map_full = health.map_full();
   compactor.report(s);
+  pins.report(s);
   return s;
 }
 

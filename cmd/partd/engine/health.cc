@@ -121,7 +121,8 @@ void Health::set_read_only() {
   if (read_only_fn_) read_only_fn_(read_only_, read_only_reason_);
 }
 
-// A snapshot that does not move keeps LMDB from using pages again: it is logged, and later shown in the status.
+// A snapshot that does not move keeps LMDB from reusing pages. Another process's is logged, and later shown in the
+// status. The server limits its own (cmd/partd/kept_scans.h).
 void Health::check_readers() {
   const auto now = env_.clock.now();
   if (now - last_readers_ >= kReadersEvery) {
@@ -138,7 +139,7 @@ void Health::check_readers() {
     auto& reader = still[{r.pid, r.transaction}];
     const auto known = stale_readers_.find({r.pid, r.transaction});
     reader = known == stale_readers_.end() ? StaleReader{now, false} : known->second;
-    if (!reader.told && now - reader.since >= kReaderNamed) {
+    if (r.other_process && !reader.told && now - reader.since >= kReaderNamed) {
       reader.told = true;
       base::log(base::Level::warn, "stale-reader", {{"pid", r.pid}, {"transactions_behind", r.behind}});
     }

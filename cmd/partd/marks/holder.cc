@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cmd/partd/marks/logic/reader_queue.h"
 #include "lib/common/model/fence.h"
 #include "lib/common/model/messages/mark_lapse.h"
 
@@ -31,6 +32,8 @@ void Holder::step(const model::MarkStepRequest& request, Done done, const std::s
   const auto it = attempts_.find(request.id);
   if (it == attempts_.end()) {
     if (request.step == MarkStep::quiet) return open(request, std::move(done), principal);
+    // The mark may have failed at another server after this one had kept its snapshots.
+    if (request.step == MarkStep::cancel) scans_.cancel_mark(request.id);
     return done(base::fail(Code::unavailable, "the servers took too long to agree on an instant"));
   }
   if (request.step == MarkStep::cancel) {
@@ -99,6 +102,7 @@ base::Status Holder::check_large_locks(const std::vector<model::PartitionId>& pa
 }
 
 base::Status Holder::admit(const model::MarkRequest& request, const std::string& principal) {
+  if (request.snapshots) TRY(scans_.admit(principal, engine_.status()));
   const auto waited = turns_.asked(principal, std::chrono::milliseconds(request.waited_ms), loop_.now());
   for (const auto& [id, attempt] : attempts_)
     for (const auto& busy : attempt.request.tables)
@@ -186,14 +190,17 @@ void Holder::check_all() {
 base::Status Holder::keep_snapshots(uint64_t id, const Attempt& attempt, model::Mark& mark) {
   const auto map = tables_.by_uuid(mark.ranges.front().table);
   if (!map) return base::fail(Code::no_such_table, "the table was dropped");
-  TRY(scans_.admit(attempt.principal));
+  const auto status = engine_.status();
+  TRY(scans_.admit(attempt.principal, status));
   TRY_ASSIGN(const auto pins, engine_.pin_together(attempt.partitions));
-  const auto now = loop_.now();
-  const auto index_bytes = engine_.status().index.file_bytes;
   const auto as_of = quorum_.hooks.expiry_time();
-  for (size_t i = 0; i < pins.size(); i++)
-    mark.ranges[i].snapshot = scans_.keep(
-        {pins[i], map->name, map->txnseq, now, now, index_bytes, store::kSnapshotMost, as_of, attempt.principal, id});
+  const auto sharers = std::min<size_t>(attempt.request.sharers.value_or(0), proto::marks::ReaderQueue::kNumbersMax);
+  for (size_t i = 0; i < pins.size(); i++) {
+    const KeptScans::Kept kept{pins[i], map->name, map->txnseq, as_of, attempt.principal, id};
+    mark.ranges[i].snapshot = scans_.keep(kept, status, loop_.now());
+    if (sharers == 0) continue;
+    for (auto& number : mark.ranges[i].shared.emplace(sharers)) number = scans_.keep(kept, status, loop_.now());
+  }
   return base::ok();
 }
 

@@ -1,5 +1,6 @@
 #include "cmd/partd/marks/marks.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "cmd/partd/marks/fenced_tables.h"
@@ -19,15 +20,18 @@ using base::Code;
 namespace {
 
 constexpr base::Duration kStepGrace = std::chrono::milliseconds(100);
+constexpr size_t kQueuedReadersMax = 16384;
 
 void answer(const rpc::Responder& responder, const base::Result<model::Mark>& mark) {
   mark ? responder.ok(wire::encode(*mark)) : responder.fail(mark.error());
 }
 
-base::Result<model::Mark> for_client(const model::MarkRequest& request, base::Result<model::Mark> mark) {
-  if (mark && !request.tables.front().timeline)
-    for (auto& range : mark->ranges) range.end.lsn = shift_lsn(range.end.epoch, range.end.lsn);
-  return mark;
+Holder::Done answer_to(const model::MarkRequest& request, const rpc::Responder& responder) {
+  return [responder, shift = !request.tables.front().timeline](base::Result<model::Mark> mark) {
+    if (mark && shift)
+      for (auto& range : mark->ranges) range.end.lsn = shift_lsn(range.end.epoch, range.end.lsn);
+    answer(responder, mark);
+  };
 }
 
 base::Status check_request(const model::MarkRequest& request, const rpc::Caller& caller) {
@@ -63,6 +67,7 @@ void Marks::add_handlers(rpc::Server& server) {
   handle(kRpc.fence, &Marks::take);
   handle(kRpc.mark_step, &Marks::step);
   handle(kRpc.scan_keep, &Marks::keep);
+  server.on_gone(lifetime_.guard([this](uint64_t connection) { scans_.disconnected(connection, loop_.now()); }));
   server.handle(kRpc.table_access, [this](const rpc::Call& call, const rpc::Responder& responder) {
     const auto request = wire::decode<model::TableAccessRequest>(call.params);
     if (!request) return responder.fail(request.error());
@@ -81,6 +86,14 @@ void Marks::add_handlers(rpc::Server& server) {
              [this](const auto& reply) { reply.ok(fenced_tables(storage_.engine(), tables_)); });
 }
 
+void Marks::report(model::StatusReply& status) const {
+  const auto engine = storage_.engine().status();
+  status.counts.push_back({"scans_kept", scans_.count()});
+  status.counts.push_back({"snapshots_open", engine.pins});
+  status.counts.push_back({"snapshot_memory_bytes", scans_.memory(engine)});
+  status.counts.push_back({"snapshot_marks", snapshot_marks_});
+}
+
 base::Status Marks::take(const rpc::Call& call, const rpc::Responder& responder) {
   TRY_ASSIGN(auto request, wire::decode<model::MarkRequest>(call.params));
   TRY(check_request(request, call.caller));
@@ -91,11 +104,63 @@ base::Status Marks::take(const rpc::Call& call, const rpc::Responder& responder)
     answer(responder, model::Mark{clock_.time(now).value_or(now.wall)});
     return base::ok();
   }
-  TRY_ASSIGN(auto servers, servers_of(request));
-  const auto taking = std::make_shared<Taking>(Taking{
-      {request.tables, std::move(servers)}, loop_.random().u64(), request, responder, principal_name(call.caller)});
-  send(taking, taking->taker.start());
+  request.sharers.reset();
+  if (request.snapshots && request.fence == 0) return enqueue(std::move(request), call, responder);
+  coordinate(request, principal_name(call.caller), answer_to(request, responder));
   return base::ok();
+}
+
+void Marks::coordinate(const model::MarkRequest& request, const std::string& principal, Holder::Done done) {
+  auto servers = servers_of(request);
+  if (!servers) return done(base::fail(servers.error()));
+  const auto taking = std::make_shared<Taking>(
+      Taking{{request.tables, std::move(*servers)}, loop_.random().u64(), request, principal, std::move(done)});
+  send(taking, taking->taker.start());
+}
+
+base::Status Marks::enqueue(model::MarkRequest request, const rpc::Call& call, const rpc::Responder& responder) {
+  TRY(servers_of(request));  // checks the table
+  if (readers_.size() >= kQueuedReadersMax)
+    return base::fail(Code::overloaded, "too many readers are waiting for snapshots on this server (limit " +
+                                            std::to_string(kQueuedReadersMax) + "); retry later");
+  const auto table = request.tables.front();
+  readers_.emplace(++last_reader_, answer_to(request, responder));
+  proto::marks::ReaderQueue::Reader reader{last_reader_, std::move(request), principal_name(call.caller), {}, 0,
+                                           loop_.now()};
+  const auto map = tables_.installed(table.name);
+  for (const auto& partition : map->partitions) {
+    if (partition.interval.intersect(table.keys).empty()) continue;
+    if (reader.partitions++ == 0) reader.span.begin = partition.interval.begin;
+    reader.span.end = partition.interval.end;
+  }
+  queues_[table.uuid].add(std::move(reader));
+  serve_readers();
+  return base::ok();
+}
+
+void Marks::serve_readers() {
+  const auto now = loop_.refresh_now();
+  std::erase_if(queues_, [now](const auto& entry) { return entry.second.idle(now); });
+  std::optional<base::Instant> wake_at;
+  for (auto& entry : queues_) {
+    auto& queue = entry.second;
+    reply(queue.refuse_overdue(now));
+    if (const auto next = queue.start(now)) {
+      snapshot_marks_++;
+      const auto finish = [this, table = entry.first, id = next->id](const base::Result<model::Mark>& mark) {
+        if (const auto it = queues_.find(table); it != queues_.end())
+          reply(it->second.finish(id, mark, loop_.refresh_now()));
+        loop_.defer(lifetime_.guard([this] { serve_readers(); }));
+      };
+      coordinate(next->request, next->principal, finish);
+    }
+    if (const auto at = queue.wake_at()) wake_at = std::min(wake_at.value_or(*at), *at);
+  }
+  if (wake_at) timer_.start(std::max<base::Duration>(*wake_at - now, std::chrono::milliseconds(1)));
+}
+
+void Marks::reply(const Replies& replies) {
+  for (const auto& each : replies) readers_.extract(each.id).mapped()(each.mark);
 }
 
 base::Result<std::set<model::ServerId>> Marks::servers_of(const model::MarkRequest& request) {
@@ -107,7 +172,8 @@ base::Result<std::set<model::ServerId>> Marks::servers_of(const model::MarkReque
     if (map->replication != model::Replication::quorum)
       return base::fail(Code::invalid, "marks are for quorum tables, and " + table.name + " is a push table");
     for (const auto& partition : map->partitions)
-      for (const auto& replica : partition.assignments) servers.insert(replica.server);
+      if (!partition.interval.intersect(table.keys).empty())
+        for (const auto& replica : partition.assignments) servers.insert(replica.server);
   }
   return servers;
 }
@@ -119,7 +185,7 @@ void Marks::send(const std::shared_ptr<Taking>& taking, const std::vector<proto:
     const auto done = lifetime_.guard([this, taking, each](base::Result<model::Mark> reply) {
       if (taking->taker.result()) return;
       send(taking, taking->taker.on_reply(each, std::move(reply)));
-      if (const auto& result = taking->taker.result()) answer(taking->responder, for_client(taking->request, *result));
+      if (const auto& result = taking->taker.result()) taking->done(*result);
     });
     if (each.to == peers_.self())
       loop_.defer(lifetime_.guard([this, taking, request, done] { holder_.step(request, done, taking->principal); }));
@@ -140,8 +206,7 @@ base::Status Marks::step(const rpc::Call& call, const rpc::Responder& responder)
 
 base::Status Marks::keep(const rpc::Call& call, const rpc::Responder& responder) {
   TRY_ASSIGN(const auto request, wire::decode<model::ScanKeepRequest>(call.params));
-  for (const auto snapshot : request.snapshots)
-    if (scans_.find(snapshot, request.table, loop_.now()) && request.release) scans_.let_go(snapshot);
+  scans_.renew(request, call.caller.connection, loop_.now());
   responder.ok();
   return base::ok();
 }

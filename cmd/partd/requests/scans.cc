@@ -35,6 +35,7 @@ struct Scans::ScanPlan {
   uint64_t kept = 0;
   model::ServerId server;
   std::string principal;
+  bool opened = false;  // this page took the snapshot, so its reader does not know the number yet
   bool tombstones = false, quorum = false;
   bool guarded = false;          // refuse a page with an encoded Redis string
   base::WallMs as_of = 0;        // the time by which records expire
@@ -338,7 +339,9 @@ void Scans::scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder r
 void Scans::scan_anew(ScanPlan plan, rpc::Responder responder) {
   const auto log = plan.log;
   plan.principal = principal_field(plan.params);
-  if (const auto room = kept_scans_.admit(plan.principal); !room) return responder.fail(room.error());
+  // Without roles, backups count as a principal of their own, so that other readers cannot block them.
+  if (plan.principal.empty() && plan.backup()) plan.principal = "backup";
+  if (const auto room = kept_scans_.admit(plan.principal, engine_.status()); !room) return responder.fail(room.error());
   engine_.pin(
       log, lifetime_.guard([this, plan = std::move(plan), responder](base::Result<store::Engine::Pin> pin) mutable {
         if (!pin && pin.error().code == Code::not_found)  // divided, or set aside, since the map was looked at
@@ -350,11 +353,12 @@ void Scans::scan_anew(ScanPlan plan, rpc::Responder responder) {
           if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
         plan.may_answer = nullptr;
         // Its other scans may have started meanwhile.
-        if (const auto room = kept_scans_.admit(plan.principal); !room) return responder.fail(room.error());
-        const auto now = loop_.now();
+        auto status = engine_.status();
+        status.pins--;  // this one
+        if (const auto room = kept_scans_.admit(plan.principal, status); !room) return responder.fail(room.error());
         plan.kept =
-            kept_scans_.keep({*pin, plan.request.table, plan.txnseq, now, now, engine_.status().index.file_bytes,
-                              plan.backup() ? store::kSnapshotMost : model::kScanKeptMost, plan.as_of, plan.principal});
+            kept_scans_.keep({*pin, plan.request.table, plan.txnseq, plan.as_of, plan.principal}, status, loop_.now());
+        plan.opened = true;
         plan.pin = std::move(*pin);
         plan.server = peers_.self();
         // A division between the question and the state: what is not in this state any more is another partition's.
@@ -382,11 +386,18 @@ void Scans::scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::strin
   plan.kept = cursor.kept;
   plan.server = peers_.self();
   fit(plan, plan.pin->interval());
-  if (plan.nothing) {
-    kept_scans_.let_go(plan.kept);
+  // No key sorts below "\0". A reverse page from there releases the snapshot (lib/client/scan_release.h).
+  const bool release = cursor.reverse && cursor.bound == std::string(1, '\0');
+  if (release) kept_scans_.let_go(plan.kept);
+  if (plan.nothing || release) {
+    end_snapshot(plan);
     return responder.ok(ScanAnswer(false).finish(plan.cursor(false, "", {}), plan.pin->at(), plan.txnseq));
   }
   scan_page(plan, std::move(responder));
+}
+
+void Scans::end_snapshot(const ScanPlan& plan) {
+  plan.opened ? kept_scans_.let_go(plan.kept) : kept_scans_.finish(plan.kept);
 }
 
 void Scans::scan_page(const ScanPlan& plan, rpc::Responder responder) {
@@ -404,7 +415,7 @@ void Scans::send_rows(const ScanPlan& plan, const rpc::Responder& responder,
   const auto& end = rows->end;
   if (plan.box) answer.report_examined(end.examined);
   answer.report_whole(plan.unlocked_at == end.at);
-  if (plan.pin && !end.more && !answer.filter().resume()) kept_scans_.let_go(plan.kept);
+  if (plan.pin && !end.more && !answer.filter().resume()) end_snapshot(plan);
   send_page(plan, answer.expired(),
             answer.finish(plan.cursor(answer.filter(), end.more, end.resume, end.at), end.at, plan.txnseq, plan.lag_ms,
                           plan.stamp(answer.filter(), end)),
@@ -434,17 +445,20 @@ void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
 void Scans::send_page(const ScanPlan& plan, const Expiry::Rows& expired, std::string page,
                       const rpc::Responder& responder) {
   const auto& request = plan.request;
+  const auto refuse = [&](const base::Error& error) {
+    if (plan.opened) kept_scans_.let_go(plan.kept);
+    responder.fail(error);
+  };
   if (const auto readable = plan.guarded ? check_redis_page(page) : base::ok(); !readable) {
-    if (plan.pin) kept_scans_.let_go(plan.kept);
+    if (plan.pin) end_snapshot(plan);
     return responder.fail(readable.error());
   }
-  // There are few snapshots, and each serves one page at a time.
-  const size_t bytes = plan.pin ? 0 : page.size();
-  if (const auto room = values_.admit_reply(bytes); !room) return responder.fail(room.error());
+  const size_t bytes = page.size();
+  if (const auto room = values_.admit_reply(bytes); !room) return refuse(room.error());
   // A quorum table is read without its leader at levels session and any.
   if (expired.empty() || (plan.quorum && !model::is_linearizable(request.level))) return responder.ok(page);
   const auto hold = std::make_shared<ValueBudget::Hold>();
-  if (const auto room = values_.take(*hold, bytes); !room) return responder.fail(room.error());
+  if (const auto room = values_.take(*hold, bytes); !room) return refuse(room.error());
   // The deletes invalidate the page's stamp, so it is read again. On a full disk, nothing is deleted.
   const auto is_stale = [this, stamped = request.with_stamp == true, log = plan.log, row = expired.front()] {
     if (!stamped) return false;

@@ -35,7 +35,6 @@ class Scans {
   void expire();
   KeptScans& kept() { return kept_scans_; }
   uint64_t count() const { return count_; }
-  size_t kept_count() const { return kept_scans_.count(); }
 
  private:
   void serve_scan(const rpc::Call& call, rpc::Responder responder);
@@ -43,6 +42,8 @@ class Scans {
   void scan_one(const ScanPlan& plan, rpc::Responder responder);
   void scan_anew(ScanPlan plan, rpc::Responder responder);
   void scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::string_view params, rpc::Responder responder);
+  // The reader has no further page to request from the plan's snapshot.
+  void end_snapshot(const ScanPlan& plan);
   void scan_page(const ScanPlan& plan, rpc::Responder responder);
   void send_rows(const ScanPlan& plan, const rpc::Responder& responder,
                  const base::Result<store::Engine::ScanRows>& rows);

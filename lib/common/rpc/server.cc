@@ -99,7 +99,7 @@ void Server::Core::closed(Session& session) {
   inflight -= session.inflight;
   const auto number = session.caller.connection;
   sessions.erase(number);
-  if (gone) gone(number);
+  for (const auto& fn : gone) fn(number);
   check_drained();
 }
 
@@ -204,7 +204,7 @@ const Server::Handler* Server::handler(std::string_view method) const {
 void Server::handle_notify(std::string method, NotifyHandler handler) {
   core_->notify_handlers[std::move(method)] = std::move(handler);
 }
-void Server::on_gone(std::function<void(uint64_t)> fn) { core_->gone = std::move(fn); }
+void Server::on_gone(std::function<void(uint64_t)> fn) { core_->gone.push_back(std::move(fn)); }
 void Server::observe(std::function<void(const Answered&)> fn) { core_->observer = std::move(fn); }
 void Server::set_identity(Identity identity) {
   core_->token_replaced();  // one may be pending

@@ -152,7 +152,7 @@ class Server {
   void handle(std::string method, Handler handler);
   const Handler* handler(std::string_view method) const;          // null: none
   void handle_notify(std::string method, NotifyHandler handler);  // unknown notifications are ignored
-  // Called when a connection is gone: for what was kept for it.
+  // Adds a function that is called when a connection is gone, to drop what was kept for it.
   void on_gone(std::function<void(uint64_t connection)> fn);
   // Called for every answered request except hello. One observer; null removes it.
   void observe(std::function<void(const Answered&)> fn);

@@ -38,7 +38,7 @@ struct Server::Core {
   std::shared_ptr<void> token_watch;
   MethodMap<Handler> handlers;
   MethodMap<NotifyHandler> notify_handlers;
-  std::function<void(uint64_t)> gone;
+  std::vector<std::function<void(uint64_t)>> gone;
   std::function<void(const Answered&)> observer;
   std::vector<std::unique_ptr<io::Listener>> listeners;
   std::map<uint64_t, std::shared_ptr<Session>> sessions;

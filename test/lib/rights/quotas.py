@@ -29,7 +29,10 @@ def snapshots(*partds):
     mark = {"tables": [{"name": "plain", "uuid": uuid}], "snapshots": True, "lapse_ms": 2000, "principal": "modest"}
     codes = [code(Client(partd, who), *request) for who in ("greedy", "greedy2") * 2 for partd in partds
              for request in (("scan", scan), ("mark", mark))]
-    assert codes.count(None) == 8 and "OVERLOADED" in codes, codes
+    clients = [Client(partd, who) for who in ("greedy", "greedy2") for partd in partds]
+    codes += [code(client, "scan", scan) for _ in range(90) for client in clients]
+    assert codes.count(None) == 320 and "OVERLOADED" in codes, codes
+    assert None not in [code(client, "mark", mark) for client in clients]
     for partd in partds:
         assert Client(partd, "modest").ok("scan", scan)["cursor"]
 

@@ -24,6 +24,7 @@ struct MemoryPlan {
   uint64_t requests = UINT64_MAX, values = UINT64_MAX, replies = UINT64_MAX, connections = UINT64_MAX;
   uint64_t watches = UINT64_MAX, watch_cache = UINT64_MAX;
   uint64_t reservations = UINT64_MAX, partial_blocks = UINT64_MAX, delayed_blocks = UINT64_MAX;
+  uint64_t snapshots = UINT64_MAX;
 };
 
 constexpr MemoryPlan plan_memory(uint32_t budget_mib) {
@@ -50,7 +51,8 @@ constexpr MemoryPlan plan_memory(uint32_t budget_mib) {
           .watch_cache = budget / 32,
           .reservations = budget / 16,
           .partial_blocks = std::max(budget / 16, kTwoFrames),
-          .delayed_blocks = budget / 16};
+          .delayed_blocks = budget / 16,
+          .snapshots = budget / 4};
 }
 
 // What a client's request takes until it is answered: its bytes as parameters, decoded and in a block, and the state

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <set>
 #include <utility>
 
 #include "lib/store/index/scan.h"
@@ -12,15 +13,19 @@ using base::Code;
 
 namespace {
 
-// The part of a page: what of the overlay's rows lies in it, in the order of the scan.
-OverlayRows rows_in(const OverlayRows& all, const model::Interval& interval, bool reverse) {
+// The overlay's rows that a page of `range` can reach in `interval`, in the order of the scan.
+OverlayRows rows_in(const OverlayRows& all, const model::Interval& interval, const ScanRange& range) {
   const auto at = [&](const std::string& key) {
     return std::lower_bound(all.entries.begin(), all.entries.end(), key,
                             [](const Entry* e, const std::string& k) { return e->key() < k; });
   };
+  const auto begin = at(interval.begin), end = interval.end.empty() ? all.entries.end() : at(interval.end);
+  constexpr std::ptrdiff_t kSkippedRowsMax = 16384;  // deleted or outside the box; more make the page short
+  const auto count = std::min<std::ptrdiff_t>(end - begin, range.records_max + kSkippedRowsMax);
   OverlayRows rows;
-  rows.entries.assign(at(interval.begin), interval.end.empty() ? all.entries.end() : at(interval.end));
-  if (reverse) std::reverse(rows.entries.begin(), rows.entries.end());
+  rows.entries.assign(range.reverse ? end - count : begin, range.reverse ? end : begin + count);
+  if (range.reverse) std::reverse(rows.entries.begin(), rows.entries.end());
+  if (count < end - begin) rows.bound = std::string(rows.entries.back()->key());
   return rows;
 }
 
@@ -45,12 +50,12 @@ void run_pinned_reads(Executor& executor, const base::Lifetime& lifetime, const 
 struct PinnedIndex {
   std::shared_ptr<Index> index;
   std::unique_ptr<Reader> reader;
-  std::weak_ptr<PinnedReads> reads;  // at most one per pin; the reader serves one thread at a time
-  std::shared_ptr<size_t> count;
+  std::weak_ptr<PinnedReads> reads;  // the reader serves one thread at a time
+  std::set<std::shared_ptr<Half>> held;
+  uint64_t row_bytes = 0;  // of the pins' lists of entries
 
   ~PinnedIndex() {
     if (reader) reader->reset();
-    (*count)--;
   }
 };
 
@@ -60,10 +65,8 @@ struct Engine::Pin::State {
   std::shared_ptr<PinnedIndex> shared;
   std::vector<Part> parts;
   std::vector<OverlayRows> overlay;  // one a part
-  std::vector<std::shared_ptr<Half>> held;
   model::Interval interval;
   model::Lsn at;
-  bool reading = false;
 };
 
 model::Lsn Engine::Pin::at() const { return state_->at; }
@@ -80,15 +83,15 @@ base::Result<std::vector<Engine::Pin>> Pins::pin_together(const std::vector<mode
   for (const auto& partition : partitions) {
     TRY_ASSIGN(logs.emplace_back(), catalog_.readable(partition));
   }
-  if (*pins_ >= kPinsMax) {
-    base::Error full(Code::overloaded, "too many consistent scans open on this server (limit " +
-                                           std::to_string(kPinsMax) + "); retry later");
+  std::erase_if(open_, [](const auto& pinned) { return pinned.expired(); });
+  if (open_.size() >= kPinsMax) {
+    base::Error full(Code::overloaded,
+                     "too many snapshots open on this server (limit " + std::to_string(kPinsMax) + "); retry later");
     full.retry_after_ms = kPinRetryMs;
     return base::fail(full);
   }
   auto shared = std::make_shared<PinnedIndex>();
-  ++*pins_;
-  shared->count = pins_;
+  open_.push_back(shared);
   shared->index = catalog_.index();
   shared->reader = catalog_.index()->reader();
   TRY(shared->reader->renew());
@@ -100,36 +103,46 @@ base::Result<std::vector<Engine::Pin>> Pins::pin_together(const std::vector<mode
   for (const auto* log : logs) {
     auto plan = plan_scan(log->row().parts, all);
     collect(plan, memtable_.overlay());
+    shared->held.insert(plan.held.begin(), plan.held.end());
+    for (const auto& rows : plan.overlay) shared->row_bytes += rows.entries.capacity() * sizeof(void*);
     pins.push_back(Engine::Pin(std::make_shared<Engine::Pin::State>(
-        Engine::Pin::State{shared, std::move(plan.parts), std::move(plan.overlay), std::move(plan.held),
-                           log->row().interval, log->seen()})));
+        Engine::Pin::State{shared, std::move(plan.parts), std::move(plan.overlay), log->row().interval, log->seen()})));
   }
   return pins;
+}
+
+void Pins::report(EngineStatus& status) const {
+  if (open_.empty()) return;
+  std::set<const Half*> counted{memtable_.overlay().active().get(), memtable_.overlay().sealed().get()};
+  for (const auto& each : open_) {
+    const auto pinned = each.lock();
+    if (!pinned) continue;
+    status.pins++;
+    status.pinned_bytes += pinned->row_bytes;
+    for (const auto& half : pinned->held)
+      if (counted.insert(half.get()).second) status.pinned_bytes += half->bytes();
+  }
 }
 
 void Pins::scan_pin(const Engine::Pin& pin, const ScanRange& range,
                     std::function<void(base::Result<Engine::ScanRows>)> done) {
   struct Work {
     std::shared_ptr<Engine::Pin::State> state;
-    ScanPlan plan;
     base::Result<Engine::ScanRows> rows = Engine::ScanRows{};
   };
   auto work = std::make_shared<Work>();
   work->state = pin.state_;
-  auto& state = *pin.state_;
-  if (std::exchange(state.reading, true))
-    return env_.executor.defer(env_.lifetime.guard([done = std::move(done)] {
-      done(base::fail(Code::conflict, "another page of this scan is being read; request one page at a time"));
-    }));
-  work->plan = plan_scan(state.parts, range);
-  for (const auto& part : work->plan.parts) {
-    const auto whole = std::find_if(state.parts.begin(), state.parts.end(),
-                                    [&](const Part& p) { return p.interval.contains(part.interval.begin); });
-    const auto& rows = state.overlay[static_cast<size_t>(whole - state.parts.begin())];
-    work->plan.overlay.push_back(rows_in(rows, part.interval, range.reverse));
-  }
-  auto task = [work] {
-    auto end = merge(*work->state->shared->reader, work->plan, [&](std::string_view key, const Found& f) {
+  // The plan is made on the read thread, so a page takes no memory while it waits.
+  auto task = [work, range] {
+    const auto& state = *work->state;
+    auto plan = plan_scan(state.parts, range);
+    for (const auto& part : plan.parts) {
+      const auto whole = std::find_if(state.parts.begin(), state.parts.end(),
+                                      [&](const Part& p) { return p.interval.contains(part.interval.begin); });
+      const auto& rows = state.overlay[static_cast<size_t>(whole - state.parts.begin())];
+      plan.overlay.push_back(rows_in(rows, part.interval, plan.range));
+    }
+    auto end = merge(*state.shared->reader, plan, [&](std::string_view key, const Found& f) {
       work->rows->rows.push_back(
           {std::string(key), {f.deleted, f.version, std::string(f.value), f.flags, f.expires_ms}});
       return true;
@@ -140,13 +153,13 @@ void Pins::scan_pin(const Engine::Pin& pin, const ScanRange& range,
       work->rows = base::fail(std::move(end).error());
   };
   auto finish = [work, done] {
-    work->state->reading = false;
     if (work->rows) work->rows->end.at = work->state->at;
     work->state.reset();
     done(std::move(work->rows));
   };
-  auto reads = state.shared->reads.lock();
-  if (!reads) state.shared->reads = reads = std::make_shared<PinnedReads>();
+  auto& shared = *pin.state_->shared;
+  auto reads = shared.reads.lock();
+  if (!reads) shared.reads = reads = std::make_shared<PinnedReads>();
   reads->push_back({std::move(task), std::move(finish)});
   if (reads->size() == 1) run_pinned_reads(env_.executor, env_.lifetime, reads);
 }

@@ -3,12 +3,15 @@
 
 #include <functional>
 #include <memory>
+#include <vector>
 
 #include "cmd/partd/engine/catalog.h"
 #include "cmd/partd/engine/environment.h"
 #include "cmd/partd/engine/index/memtable.h"
 
 namespace cantle::store {
+
+struct PinnedIndex;
 
 class Pins {
  public:
@@ -19,13 +22,14 @@ class Pins {
   base::Result<std::vector<Engine::Pin>> pin_together(const std::vector<model::PartitionId>& partitions);
   void scan_pin(const Engine::Pin& pin, const ScanRange& range,
                 std::function<void(base::Result<Engine::ScanRows>)> done);
+  void report(EngineStatus& status) const;
 
  private:
   const Environment& env_;
   Catalog& catalog_;
   Memtable& memtable_;
 
-  std::shared_ptr<size_t> pins_ = std::make_shared<size_t>(0);  // there are now
+  std::vector<std::weak_ptr<PinnedIndex>> open_;
 };
 
 }  // namespace cantle::store

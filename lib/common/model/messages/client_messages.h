@@ -240,9 +240,9 @@ struct Reservation {
 //
 // A consistent scan of a quorum table sees one state of each partition, as of the `lsn` of the answers: at level
 // linearizable, with all that was acknowledged before the first of them was asked for. The server that gave that keeps
-// it for kScanKeptIdle from page to page, kScanKeptMost in all; the cursor names it, and it alone goes on:
+// it for kScanKeptIdle after each page or keep-alive; the cursor names it, and it alone goes on:
 // SNAPSHOT_TOO_OLD once it does not have it any more.
-constexpr base::Duration kScanKeptIdle = std::chrono::seconds(10), kScanKeptMost = std::chrono::seconds(50);
+constexpr base::Duration kScanKeptIdle = std::chrono::seconds(10);
 struct ScanRequest {
   std::string table, begin, end;
   bool reverse = false;
@@ -256,7 +256,7 @@ struct ScanRequest {
   uint32_t deadline_ms = 0;
   std::optional<uint64_t> session;  // as in GetRequest
   bool consistent = false;
-  // With `consistent`: kScanKeptMost does not apply, and a push table returns one replica's snapshot with tombstones.
+  // With `consistent`: a push table returns one replica's snapshot with tombstones.
   std::optional<bool> backup{};
   std::optional<std::string> box{};  // spatial tables: only records inside it, as "5:15,47:55" (space/box.h)
   // For transactions: quorum tables at level linearizable, without `consistent`.

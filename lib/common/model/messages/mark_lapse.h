@@ -26,6 +26,14 @@ inline base::Duration mark_round_limit(uint32_t lapse_ms, MarkStep step) {
   return std::chrono::milliseconds(step == MarkStep::quiet ? ms : std::clamp(kMarkLapseMaxMs, ms / 2, ms));
 }
 
+// How long to wait for the result of a mark.
+inline base::Duration mark_time_limit(uint32_t lapse_ms) {
+  base::Duration limit = std::chrono::seconds(2);
+  for (const auto step : {MarkStep::quiet, MarkStep::hold, MarkStep::release})
+    limit += mark_round_limit(lapse_ms, step);
+  return limit;
+}
+
 // 0 if the error names none.
 inline uint32_t needed_lapse_ms(const base::Error& error) {
   if (!error.detail.starts_with(kNeededLapsePrefix)) return 0;

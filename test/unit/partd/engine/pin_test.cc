@@ -10,7 +10,8 @@ namespace {
 using base::Code;
 
 struct Pinning : QuorumStore {
-  Pinning() {
+  explicit Pinning(uint64_t overlay_bytes = 0) {
+    if (overlay_bytes != 0) config.overlay_bytes = overlay_bytes;
     EXPECT_TRUE(open());
     EXPECT_TRUE(create_quorum(1, 1));
     EXPECT_TRUE(begin_epoch(1));
@@ -113,19 +114,57 @@ TEST(Pin, there_are_so_many_and_not_one_more_until_one_is_let_go) {
   EXPECT_TRUE(s.pin());
 }
 
-TEST(Pin, gives_one_page_at_a_time) {
+TEST(Pin, serves_the_pages_of_several_readers_in_turn) {
   Pinning s;
   s.put("a", "1");
+  s.put("b", "2");
   const auto pin = s.pin();
   ASSERT_TRUE(pin);
-  std::vector<Code> codes;
-  bool first = false;
-  s.engine->scan_async(*pin, {}, [&](auto rows) { first = rows.has_value(); });
-  s.engine->scan_async(*pin, {}, [&](auto rows) { codes.push_back(rows ? Code::malformed : rows.error().code); });
+  std::vector<std::string> first_keys;
+  for (const auto* from : {"b", "a", "b"}) {
+    ScanRange range;
+    range.from = from;
+    s.engine->scan_async(*pin, range, [&](auto rows) { first_keys.push_back(rows ? rows->rows.at(0).key : "error"); });
+  }
   s.run();
-  EXPECT_TRUE(first);
-  EXPECT_EQ(codes, std::vector<Code>{Code::conflict});
-  EXPECT_EQ(s.read(*pin, 1).size(), 1U);
+  EXPECT_EQ(first_keys, (std::vector<std::string>{"b", "a", "b"}));
+  EXPECT_EQ(s.read(*pin, 1).size(), 2U);
+}
+
+TEST(Pin, reads_a_memtable_that_is_larger_than_what_one_page_looks_at) {
+  Pinning s(uint64_t{64} << 20);
+  Rows expected;
+  for (int block = 0; block < 40; block++) {
+    std::vector<std::pair<std::string, std::string>> puts;
+    for (int i = 0; i < 500; i++) puts.emplace_back("k" + std::to_string((block * 500) + i), "v");
+    expected.insert(puts.begin(), puts.end());
+    ASSERT_TRUE(s.engine->build(partition(1), {model::BlockKind::data, {1}, s.log().commit},
+                                quorum_payload({1}, s.log().end.lsn.next(), puts), nullptr));
+    s.run();
+    ASSERT_TRUE(s.commit(s.log().durable.lsn.value));
+  }
+  ASSERT_EQ(s.engine->status().applied_records, 0U);
+  const auto pins = s.engine->pin_together({partition(1)});
+  ASSERT_TRUE(pins);
+  EXPECT_EQ(s.read(pins->front(), 1000), expected);
+  EXPECT_EQ(s.read(pins->front(), 1000, true), expected);
+}
+
+TEST(Pin, reports_a_flushed_memtable_once_however_many_pins_keep_it) {
+  constexpr size_t kValueBytes = 900;
+  Pinning s;
+  for (int i = 0; i < 10; i++) s.put("k" + std::to_string(i), std::string(kValueBytes, 'x'));
+  auto first = s.engine->pin_together({partition(1)}), second = s.engine->pin_together({partition(1)});
+  ASSERT_TRUE(first && second);
+  EXPECT_EQ(s.engine->status().pins, 2U);
+  EXPECT_LT(s.engine->status().pinned_bytes, kValueBytes);
+  s.settle();
+  EXPECT_GT(s.engine->status().pinned_bytes, 10 * kValueBytes);
+  EXPECT_LT(s.engine->status().pinned_bytes, 20 * kValueBytes);
+  first->clear();
+  second->clear();
+  EXPECT_EQ(s.engine->status().pins, 0U);
+  EXPECT_EQ(s.engine->status().pinned_bytes, 0U);
 }
 
 }  // namespace
