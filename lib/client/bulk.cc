@@ -5,9 +5,13 @@
 #include <utility>
 
 #include "lib/client/endpoints/endpoints.h"
-#include "lib/client/scan/read_ahead.h"
+#include "lib/client/scan/instant_scan.h"
+#include "lib/client/scan/snapshot_get.h"
 #include "lib/client/transport/connections.h"
 #include "lib/client/transport/hedge.h"
+#include "lib/client/txn/logic/read_stamp.h"
+#include "lib/client/txn/read_pieces.h"
+#include "lib/common/base/retryable.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/model/default_levels.h"
 #include "lib/common/model/map/redis_guard.h"
@@ -26,6 +30,7 @@ constexpr size_t kBulkGetBytes = size_t{256} << 10;
 constexpr uint32_t kKeysPerDelete = 1000;
 constexpr size_t kCountReadAhead = size_t{8} << 20;
 
+// Gets each key by itself.
 class MultiGet : public std::enable_shared_from_this<MultiGet> {
  public:
   MultiGet(Client& client, std::string table, std::vector<std::string> keys, ReadOptions options, Done<Values> done)
@@ -52,10 +57,8 @@ class MultiGet : public std::enable_shared_from_this<MultiGet> {
       bytes_ += reply->value.size();
       values_[index] = std::move(*reply);
     }
-    if (bytes_ > kGetManyBytesMax)
-      return std::exchange(done_, nullptr)(base::fail(
-          Code::too_large,
-          "the values exceed the limit of " + std::to_string(kGetManyBytesMax) + " bytes; request fewer keys"));
+    if (const auto fits = check_get_many_bytes(bytes_); !fits)
+      return std::exchange(done_, nullptr)(base::fail(fits.error()));
     options_.bulk = options_.bulk || bytes_ >= kBulkGetBytes;
     received_++;
     send_more();
@@ -68,6 +71,90 @@ class MultiGet : public std::enable_shared_from_this<MultiGet> {
   Done<Values> done_;  // null once it has been called
   Values values_;
   size_t sent_ = 0, received_ = 0, bytes_ = 0;
+};
+
+// Gets keys from one instant. One read-only transaction does that for most reads. If it fails, usually because of its
+// size, the keys are read one by one, which also reports errors as a get does, and validated as InstantPlan decides.
+class InstantGet : public std::enable_shared_from_this<InstantGet> {
+ public:
+  InstantGet(Client& client, std::string table, std::vector<std::string> keys, const ReadOptions& options,
+             Done<Values> done)
+      : client_(client),
+        table_(std::move(table)),
+        keys_(std::move(keys)),
+        options_(options),
+        deadline_(client, options.timeout),
+        done_(std::move(done)) {}
+
+  void find_map() {
+    with_table_map(client_, table_, deadline_, std::bind_front(&InstantGet::begin, shared_from_this()));
+  }
+
+ private:
+  void begin(base::Result<MapPtr> map) {
+    if (!map) return done_(base::fail(std::move(map).error()));
+    map_ = std::move(*map);
+    if (!reads_one_instant(*map_, options_.level)) return read_each();
+    std::vector<model::TxnOp> gets;
+    gets.reserve(keys_.size());
+    for (const auto& key : keys_) gets.push_back({.table = table_, .key = key});
+    client_.txn(std::move(gets), {.timeout = deadline_.left(), .fail_fast = true},
+                std::bind_front(&InstantGet::take_txn, shared_from_this()));
+  }
+
+  void take_txn(base::Result<model::TxnReply> reply) {
+    if (!reply && deadline_.passed() && base::is_retryable(reply.error().code))
+      return done_(base::fail(std::move(reply).error()));
+    if (!reply || reply->values.size() != keys_.size()) return read_each();
+    Values values(keys_.size());
+    for (size_t i = 0; i < values.size(); i++)
+      if (auto& got = reply->values[i]; got.found)
+        values[i] = model::GetReply{std::move(got.value), got.version, {}, {}, got.expires_ms};
+    done_(std::move(values));
+  }
+
+  void read_each() {
+    auto options = options_;
+    options.timeout = deadline_.left();
+    std::make_shared<MultiGet>(client_, table_, keys_, options,
+                               std::bind_front(&InstantGet::validate, shared_from_this()))
+        ->send_more();
+  }
+
+  void validate(base::Result<Values> values) {
+    if (auto other = map_with_other_replication(client_, *map_)) map_ = std::move(other);
+    if (!values || !reads_one_instant(*map_, options_.level)) return done_(std::move(values));
+    values_ = std::move(*values);
+    std::vector<model::TxnOp> checks;
+    checks.reserve(keys_.size());
+    for (size_t i = 0; i < keys_.size(); i++) {
+      const auto& value = values_[i];
+      checks.push_back(check_of_read(
+          table_, keys_[i], {.found = value.has_value(), .version = value ? value->version : model::Version{}}));
+    }
+    const auto self = shared_from_this();
+    const auto send = [self](std::vector<model::TxnOp> piece, const Done<model::TxnReply>& then) {
+      self->client_.txn(std::move(piece), {.timeout = self->deadline_.left() / 2, .fail_fast = true}, then);
+    };
+    check_in_pieces(std::move(checks), send, std::bind_front(&InstantGet::validated, self));
+  }
+
+  void validated(const base::Result<model::TxnReply>& reply) {
+    const auto step = plan_.validated(validation_verdict(reply));
+    if (step == InstantPlan::Step::deliver) return done_(std::move(values_));
+    values_.clear();
+    step == InstantPlan::Step::read ? read_each() : get_from_snapshots(client_, map_, keys_, deadline_, done_);
+  }
+
+  Client& client_;
+  const std::string table_;
+  const std::vector<std::string> keys_;
+  const ReadOptions options_;
+  const ReadDeadline deadline_;
+  const Done<Values> done_;
+  MapPtr map_;
+  InstantPlan plan_;
+  Values values_;  // until they are validated
 };
 
 // Reads the keys of a range page by page, and counts or deletes them.
@@ -84,7 +171,8 @@ class RangeWalk : public std::enable_shared_from_this<RangeWalk> {
   }
 
   void read_page() {
-    pages_.scan(range_, options_.timeout, std::bind_front(&RangeWalk::take_page, shared_from_this()));
+    const auto done = std::bind_front(&RangeWalk::take_page, shared_from_this());
+    deletes_ ? pages_.scan(range_, options_.timeout, done) : instant_.scan(range_, options_.timeout, done);
   }
 
  private:
@@ -117,7 +205,8 @@ class RangeWalk : public std::enable_shared_from_this<RangeWalk> {
   }
 
   Client& client_;
-  ReadAhead pages_{client_, {.memory = kCountReadAhead}};
+  ReadAhead pages_{client_, {.memory = kCountReadAhead}};  // for deleting, which needs no instant
+  InstantScan instant_{client_, {.memory = kCountReadAhead}};
   model::ScanRequest range_;
   const RangeOptions options_;
   const bool deletes_;
@@ -181,6 +270,12 @@ class TableSearch : public std::enable_shared_from_this<TableSearch> {
 
 }  // namespace
 
+base::Status check_get_many_bytes(size_t bytes) {
+  if (bytes <= kGetManyBytesMax) return base::ok();
+  return base::fail(Code::too_large, "the values exceed the limit of " + std::to_string(kGetManyBytesMax) +
+                                         " bytes; request fewer keys");
+}
+
 void get_many(Client& client, const std::string& table, std::vector<std::string> keys, const ReadOptions& options,
               Done<Values> done) {
   if (keys.size() > kGetManyKeysMax)
@@ -189,7 +284,9 @@ void get_many(Client& client, const std::string& table, std::vector<std::string>
                                            std::to_string(kGetManyKeysMax)));
     });
   if (keys.empty()) return client.loop().defer([done = std::move(done)] { done(Values{}); });
-  std::make_shared<MultiGet>(client, table, std::move(keys), options, std::move(done))->send_more();
+  if (keys.size() == 1)
+    return std::make_shared<MultiGet>(client, table, std::move(keys), options, std::move(done))->send_more();
+  std::make_shared<InstantGet>(client, table, std::move(keys), options, std::move(done))->find_map();
 }
 
 model::ScanRequest prefix_range(const std::string& table, const std::string& prefix) {

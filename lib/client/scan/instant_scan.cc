@@ -1,126 +1,203 @@
 #include "lib/client/scan/instant_scan.h"
 
 #include <algorithm>
-#include <map>
+#include <cstdint>
+#include <optional>
 #include <utility>
-#include <vector>
 
-#include "lib/client/marker.h"
+#include "lib/client/scan/small_scan.h"
+#include "lib/client/scan/snapshots.h"
 #include "lib/client/scan_release.h"
-#include "lib/common/base/backoff.h"
-#include "lib/common/io/loop.h"
-#include "lib/common/model/fence.h"
-#include "lib/common/model/messages/methods.h"
 #include "lib/common/model/scan_filter.h"
-#include "lib/common/wire/codec.h"
 
 namespace cantle::client {
 
 namespace {
 
-constexpr base::Duration kKeepSnapshotsEvery = model::kScanKeptIdle / 5;
 constexpr uint64_t kCursorRenewalMs = 250;
 
-bool wants_instant(const model::Metadata& map, const model::ScanRequest& request) {
-  return request.consistent && map.replication == model::Replication::quorum && model::is_linearizable(request.level);
+// The same position without its snapshots. An invalid cursor is left for the read to report.
+std::string stateless_cursor(std::string cursor) {
+  if (cursor.empty()) return cursor;
+  if (is_instant_cursor(cursor))
+    if (auto instant = decode_instant_cursor(cursor)) cursor = std::move(instant->position);
+  const auto position = model::decode_cursor(cursor);
+  if (!position || position->kept == 0) return cursor;
+  return model::encode_cursor({position->reverse, position->bound, position->lsn});
 }
 
-// Takes the mark of a scan.
-class ScanMarker : public std::enable_shared_from_this<ScanMarker> {
+}  // namespace
+
+// --- streams ------------------------------------------------------------------------------------------
+
+// The caller's callback travels with the requests, so that one that owns the scan forms no cycle.
+class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
  public:
-  using Marked = std::function<void(const MapPtr&, const base::Result<model::Mark>&)>;
+  using PageDone = Done<model::ScanReply>;
 
-  ScanMarker(Client& client, MapPtr map, const model::ScanRequest& request, base::Duration timeout, Marked done)
-      : client_(client),
-        map_(std::move(map)),
-        keys_{request.begin, request.end},
-        deadline_(client.loop().refresh_now() + timeout),
-        done_(std::move(done)) {}
+  Stream(Client& client, const InstantScanOptions& options)
+      : client_(client), options_(options), left_(options.limit != 0 ? options.limit : UINT64_MAX) {}
 
-  void attempt() {
-    auto wanted = mark_request({map_});
-    wanted.snapshots = true;
-    if (const auto keys = model::key_mapping(*map_).scan_interval(keys_); !keys.empty())
-      wanted.tables.front().keys = keys;
-    marker_.attempt_async(std::move(wanted), std::bind_front(&ScanMarker::answered, shared_from_this()));
+  void next(model::ScanRequest request, base::Duration timeout, PageDone done) {
+    deadline_.emplace(client_, timeout);
+    if (ended_ || (map_ && request.cursor != request_.cursor)) {
+      const base::Error error(base::Code::invalid, "the request does not continue the scan; start a new scan");
+      return client_.defer([done = std::move(done), error, weak = weak_from_this()] {
+        if (!weak.expired()) done(base::fail(error));
+      });
+    }
+    if (map_) {
+      request_.limit = request.limit;
+      return read(done);
+    }
+    request_ = std::move(request);
+    if (!request_.consistent || is_instant_cursor(request_.cursor))
+      request_.cursor = stateless_cursor(std::move(request_.cursor));
+    with_table_map(client_, request_.table, *deadline_, then(&Stream::begin, std::move(done)));
   }
+
+  void release(const std::function<void()>& done) {
+    ended_ = released_ = true;
+    small_.reset();
+    if (pages_) pages_->stop();
+    if (held_) return held_->release(done);
+    if (done) done();
+  }
+
+  bool standby() const { return held_ && held_->set().standby; }
 
  private:
-  void answered(const base::Result<model::Mark>& mark) {
-    if (mark || client_.loop().now() >= deadline_) return done_(map_, mark);
-    // The table may have been created again since its map was cached.
-    client_.maps().fetch(map_->name, map_, {}, kMapTimeout,
-                         std::bind_front(&ScanMarker::retry, shared_from_this(), mark.error()));
+  template <class T>
+  Done<T> then(void (Stream::*step)(const PageDone&, base::Result<T>), PageDone done) {
+    return [weak = weak_from_this(), step, done = std::move(done)](base::Result<T> result) {
+      if (const auto self = weak.lock(); self && !self->released_) (self.get()->*step)(done, std::move(result));
+    };
   }
 
-  void retry(const base::Error& error, const base::Result<MapPtr>& fresh) {
-    if (!fresh && !is_transient(fresh.error())) return done_(map_, base::fail(fresh.error()));
-    if (!is_transient(error) && (!fresh || (*fresh)->table == map_->table)) return done_(map_, base::fail(error));
-    if (fresh) map_ = *fresh;
-    const auto pause = backoff_.next();
-    client_.after(pause + base::Duration(client_.loop().random().below(pause.count())),
-                  std::bind_front(&ScanMarker::attempt, shared_from_this()));
+  void begin(const PageDone& done, base::Result<MapPtr> map) {
+    if (!map) return deliver(done, base::fail(std::move(map).error()));
+    map_ = std::move(*map);
+    small_.reset();
+    held_.reset();
+    is_instant_ = reads_one_instant(*map_, request_.level);
+    if (!is_instant_) {
+      pages_.emplace(client_, ReadAheadOptions{.memory = options_.memory});
+      return read(done);
+    }
+    if (request_.consistent) return take_small(done, SmallPage());
+    scan_small(client_, *map_, request_, options_.limit, {.bytes = SIZE_MAX, .exact = true}, *deadline_,
+               then(&Stream::take_small, done));
+  }
+
+  void take_small(const PageDone& done, base::Result<SmallPage> page) {
+    if (!page) return deliver(done, base::fail(std::move(page).error()));
+    small_ = std::move(*page);
+    if (small_) return deliver(done, next_of_small());
+    HeldSnapshots::take(client_, map_, {request_.begin, request_.end}, *deadline_, then(&Stream::take_held, done));
+  }
+
+  void take_held(const PageDone& done, base::Result<HeldSnapshots::Ptr> held) {
+    if (!held) return deliver(done, base::fail(std::move(held).error()));
+    held_ = std::move(*held);
+    pages_.emplace(client_, held_->source(options_.memory));
+    read(done);
+  }
+
+  uint32_t page_records() const {
+    const auto most = static_cast<uint32_t>(std::min<uint64_t>(left_, model::kScanRecordsMax));
+    return request_.limit != 0 ? std::min(request_.limit, most) : most;
+  }
+
+  void read(const PageDone& done) {
+    if (small_)
+      return client_.defer(
+          [deliver = then(&Stream::deliver, done), page = next_of_small()]() mutable { deliver(std::move(page)); });
+    auto request = request_;
+    request.limit = page_records();
+    pages_->scan(std::move(request), deadline_->timeout(), then(&Stream::deliver, done));
+  }
+
+  model::ScanReply next_of_small() {
+    auto& all = small_->records;
+    model::ScanReply page{{}, small_->cursor, small_->lsn, small_->txnseq, {}, std::exchange(small_->examined, {})};
+    const size_t bytes_max = request_.bytes != 0 ? request_.bytes : model::kScanBytesMax;
+    const size_t end = std::min(all.size(), small_taken_ + page_records());
+    page.records.reserve(end - small_taken_);
+    for (size_t bytes = 0; small_taken_ < end && bytes < bytes_max; small_taken_++) {
+      bytes += all[small_taken_].key.size() + all[small_taken_].value.size();
+      page.records.push_back(std::move(all[small_taken_]));
+    }
+    if (small_taken_ < all.size())
+      page.cursor = model::cursor_after(model::key_mapping(*map_), request_, page.records.back().key);
+    return page;
+  }
+
+  void deliver(const PageDone& done, base::Result<model::ScanReply> page) {
+    if (auto other = map_ && !has_delivered_ ? map_with_other_replication(client_, *map_) : nullptr) {
+      small_taken_ = 0;
+      return begin(done, std::move(other));
+    }
+    has_delivered_ = true;
+    if (page) {
+      request_.cursor = page->cursor;
+      left_ -= std::min<uint64_t>(left_, page->records.size());
+      if (!is_instant_ && request_.consistent) hold_snapshot_of(page->cursor);
+    }
+    ended_ = !page || page->cursor.empty() || left_ == 0;
+    if (ended_ && pages_) pages_->stop();
+    if (!ended_ || !held_) return done(std::move(page));
+    // The caller may exit as soon as it has the last page.
+    held_->release(
+        [last = then(&Stream::deliver_last, done), page = std::move(page)]() mutable { last(std::move(page)); });
+  }
+
+  void deliver_last(const PageDone& done, base::Result<model::ScanReply> page) { done(std::move(page)); }
+
+  // At a weaker level, a consistent scan has a snapshot of one partition at a time.
+  void hold_snapshot_of(const std::string& cursor) {
+    const auto position = model::decode_cursor(cursor);
+    if (!position || position->kept == 0) return held_.reset();
+    if (!held_ || held_->set().snapshots.front().number != position->kept)
+      held_ = HeldSnapshots::hold(client_, {map_, {ScanSnapshot{"", position->server, position->kept}}});
   }
 
   Client& client_;
+  const InstantScanOptions options_;
+  model::ScanRequest request_;            // with the cursor and the limit of the next page
+  std::optional<ReadDeadline> deadline_;  // of the current call
+  uint64_t left_;                         // records
   MapPtr map_;
-  const model::Interval keys_;
-  const base::Instant deadline_;
-  const Marked done_;
-  Marker marker_{client_};
-  base::Backoff backoff_{std::chrono::milliseconds(10), std::chrono::milliseconds(400)};
+  SmallPage small_;  // all records of a small read
+  size_t small_taken_ = 0;
+  HeldSnapshots::Ptr held_;
+  std::optional<ReadAhead> pages_;
+  bool is_instant_ = false, has_delivered_ = false, ended_ = false, released_ = false;
 };
 
-ScanSnapshots snapshots_of(const model::Mark& mark) {
-  ScanSnapshots snapshots;
-  for (const auto& range : mark.ranges) snapshots.push_back({range.keys.begin, range.server, range.snapshot});
-  return snapshots;
+InstantScan::InstantScan(Client& client, InstantScanOptions options)
+    : stream_(std::make_shared<Stream>(client, options)) {}
+InstantScan::~InstantScan() = default;
+
+void InstantScan::scan(model::ScanRequest request, base::Duration timeout, Done<model::ScanReply> done) {
+  stream_->next(std::move(request), timeout, std::move(done));
 }
 
-base::Result<std::string> snapshot_cursor(const model::Metadata& map, const ScanSnapshots& snapshots,
-                                          const model::ScanRequest& request) {
-  TRY_ASSIGN(auto start, model::scan_start(model::key_mapping(map), request));
-  TRY(model::enter_box(map, request, start));
-  // A cursor cannot have an empty bound.
-  if (start.bound.empty())
-    start.bound = start.below ? std::string(model::kRoutingKeyMax + 1, '\xff') : std::string(1, 0);
-  const auto snapshot = snapshot_at(snapshots, start);
-  return model::encode_cursor({request.reverse, start.bound, {}, snapshot->number, snapshot->server});
+void InstantScan::release(const std::function<void()>& done) {
+  const auto stream = stream_;  // dropping a callback may destroy this object
+  stream->release(done);
 }
 
-// Without `memory`, nothing is read ahead.
-ReadAheadOptions snapshot_source(Client& client, const MapPtr& map, const ScanSnapshots& snapshots, size_t memory) {
-  ReadAheadOptions options{.map = map, .memory = memory};
-  options.source = [&client, map, snapshots](model::ScanRequest request, base::Duration timeout,
-                                             const Done<model::ScanReply>& done) {
-    const auto cursor = snapshot_cursor(*map, snapshots, request);
-    if (!cursor) return client.defer([done, cursor] { done(base::fail(cursor.error())); });
-    request.cursor = *cursor;
-    client.scan(std::move(request), timeout, done);
-  };
-  if (memory != 0)
-    for (const auto& snapshot : snapshots) options.snapshot_bounds.push_back(snapshot.begin);
-  return options;
-}
+bool InstantScan::standby() const { return stream_->standby(); }
 
-// A failure is ignored: idle snapshots expire, and the next page reports that.
-void send_scan_keep(Client& client, const std::string& table, const ScanSnapshots& snapshots, bool release,
-                    const std::function<void()>& done = {}) {
-  std::map<model::ServerId, std::vector<uint64_t>> by_server;
-  for (const auto& snapshot : snapshots) by_server[snapshot.server].push_back(snapshot.number);
-  const auto pending = std::make_shared<size_t>(by_server.size());
-  for (const auto& [server, numbers] : by_server)
-    client.call(server, kRpc.scan_keep, wire::encode(model::ScanKeepRequest{table, numbers, release}),
-                kKeepSnapshotsEvery, [pending, done](const base::Result<std::string_view>&) {
-                  if (--*pending == 0 && done) done();
-                });
-}
+// --- single pages -------------------------------------------------------------------------------------
+
+namespace {
 
 void renew_snapshots(Client& client, const std::string& table, InstantCursor& cursor) {
   const auto now = client.loop().wall_ms();
   if (now >= cursor.renewed_ms && now - cursor.renewed_ms < kCursorRenewalMs) return;
   cursor.renewed_ms = now;
-  send_scan_keep(client, table, cursor.snapshots, false);
+  send_scan_keep(client, table, cursor.snapshots, KeepAction::keep);
 }
 
 // Returns the cursor that continues at `position`. A box can skip snapshots, so those before it are released.
@@ -131,7 +208,7 @@ std::string advance_instant(Client& client, const std::string& table, InstantCur
   const auto next = model::decode_cursor(position);
   if (next && next->reverse) first = snapshot_at(all, {next->bound, true}) + 1;
   if (next && !next->reverse) last = snapshot_at(all, {next->bound, false});
-  send_scan_keep(client, table, ScanSnapshots(first, last), true);
+  send_scan_keep(client, table, ScanSnapshots(first, last), KeepAction::release);
   if (!next) return {};
   cursor.snapshots.erase(first, last);
   cursor.position = position;
@@ -143,70 +220,135 @@ void read_instant_page(Client& client, const MapPtr& map, InstantCursor cursor, 
                        base::Duration timeout, const Done<model::ScanReply>& done) {
   const bool first = !is_instant_cursor(request.cursor);
   request.cursor = cursor.position;
+  request.consistent = true;
   renew_snapshots(client, map->name, cursor);
   scan_full_page(client, snapshot_source(client, map, cursor.snapshots, 0), std::move(request), timeout,
                  [&client, map, cursor, first, done](base::Result<model::ScanReply> page) {
                    if (page) page->cursor = advance_instant(client, map->name, cursor, page->cursor);
-                   if (!page && first) send_scan_keep(client, map->name, cursor.snapshots, true);
+                   if (!page && first) send_scan_keep(client, map->name, cursor.snapshots, KeepAction::release);
                    done(std::move(page));
                  });
 }
 
+// One call of scan_page() or scan_records() that starts a new instant.
+class InstantPage : public std::enable_shared_from_this<InstantPage> {
+ public:
+  // `continues`: the page's cursor belongs to the same instant.
+  InstantPage(Client& client, model::ScanRequest request, PageSize size, bool continues, base::Duration timeout,
+              Done<model::ScanReply> done)
+      : client_(client),
+        request_(std::move(request)),
+        size_(size),
+        continues_(continues),
+        deadline_(client, timeout),
+        done_(std::move(done)) {}
+
+  void find_map() {
+    with_table_map(client_, request_.table, deadline_, [self = shared_from_this()](base::Result<MapPtr> map) {
+      map ? self->begin(std::move(*map)) : self->done_(base::fail(std::move(map).error()));
+    });
+  }
+
+  void begin(MapPtr map) {
+    map_ = std::move(map);
+    const auto position = model::decode_cursor(request_.consistent ? request_.cursor : std::string());
+    const bool one_instant = reads_one_instant(*map_, request_.level) && !(position && position->kept != 0);
+    if (request_.consistent)
+      return one_instant ? take_small(SmallPage()) : client_.scan(request_, deadline_.timeout(), finisher());
+    if (!one_instant)
+      return scan_full_page(client_, {.memory = kGatewayReadAhead}, request_, deadline_.timeout(), finisher(), size_);
+    auto size = size_;
+    size.exact = size.exact || continues_;
+    scan_small(client_, *map_, request_, request_.limit, size, deadline_,
+               std::bind_front(&InstantPage::take_small, shared_from_this()));
+  }
+
+ private:
+  Done<model::ScanReply> finisher() { return std::bind_front(&InstantPage::finish, shared_from_this()); }
+
+  void take_small(base::Result<SmallPage> page) {
+    if (!page) return finish(base::fail(std::move(page).error()));
+    if (auto& small = *page) return finish(std::move(*small));
+    const model::Interval keys{request_.begin, request_.end};
+    if (continues_)
+      take_snapshots(client_, map_, keys, deadline_, std::bind_front(&InstantPage::read_first, shared_from_this()));
+    else
+      HeldSnapshots::take(client_, map_, keys, deadline_, std::bind_front(&InstantPage::read_once, shared_from_this()));
+  }
+
+  void read_first(const base::Result<SnapshotSet>& set) {
+    if (!set) return finish(base::fail(set.error()));
+    read_instant_page(client_, set->map, {request_.cursor, client_.loop().wall_ms(), set->snapshots}, request_,
+                      deadline_.timeout(), finisher());
+  }
+
+  void read_once(const base::Result<HeldSnapshots::Ptr>& held) {
+    if (!held) return finish(base::fail(held.error()));
+    const auto was_read = [self = shared_from_this(), snapshots = *held](base::Result<model::ScanReply> page) {
+      if (page) page->cursor = stateless_cursor(std::move(page->cursor));
+      snapshots->release([self, page = std::move(page)]() mutable { self->finish(std::move(page)); });
+    };
+    scan_full_page(client_, (*held)->source(kGatewayReadAhead), request_, deadline_.timeout(), was_read, size_);
+  }
+
+  void finish(base::Result<model::ScanReply> page) {
+    if (auto other = map_with_other_replication(client_, *map_)) return begin(std::move(other));
+    done_(std::move(page));
+  }
+
+  Client& client_;
+  const model::ScanRequest request_;
+  const PageSize size_;
+  const bool continues_;
+  const ReadDeadline deadline_;
+  const Done<model::ScanReply> done_;
+  MapPtr map_;
+};
+
 }  // namespace
-
-void InstantScan::open(Client& client, const MapPtr& map, const model::ScanRequest& request, base::Duration timeout,
-                       size_t memory, const Done<std::shared_ptr<InstantScan>>& done) {
-  if (!wants_instant(*map, request)) return done(nullptr);
-  const auto marked = [&client, memory, done](const MapPtr& table, const base::Result<model::Mark>& mark) {
-    if (!mark) return done(base::fail(mark.error()));
-    done(std::make_shared<InstantScan>(client, table, *mark, memory));
-  };
-  std::make_shared<ScanMarker>(client, map, request, timeout, marked)->attempt();
-}
-
-InstantScan::InstantScan(Client& client, MapPtr map, const model::Mark& mark, size_t memory)
-    : client_(client),
-      map_(std::move(map)),
-      snapshots_(snapshots_of(mark)),
-      standby_(std::ranges::any_of(mark.ranges, model::is_closed, &model::MarkRange::fence)),
-      pages_(client, snapshot_source(client, map_, snapshots_, memory)),
-      keep_alive_(client.loop(), [this] { send_scan_keep(client_, map_->name, snapshots_, false); }) {
-  keep_alive_.start(kKeepSnapshotsEvery, kKeepSnapshotsEvery);
-}
-
-void InstantScan::scan(model::ScanRequest request, base::Duration timeout, Done<model::ScanReply> done) {
-  pages_.scan(std::move(request), timeout, std::move(done));
-}
-
-void InstantScan::release(const std::function<void()>& done) {
-  keep_alive_.stop();
-  send_scan_keep(client_, map_->name, snapshots_, true, done);
-  pages_.stop();
-}
 
 void scan_page(Client& client, const MapPtr& map, model::ScanRequest request, base::Duration timeout,
                const Done<model::ScanReply>& done) {
+  if (timeout.count() <= 0) timeout = client.default_timeout();
+  const bool continues = request.consistent || request.limit == 0;
   if (is_instant_cursor(request.cursor)) {
     const auto cursor = decode_instant_cursor(request.cursor);
     if (!cursor) return client.defer([done, cursor] { done(base::fail(cursor.error())); });
-    if (request.consistent) return read_instant_page(client, map, *cursor, std::move(request), timeout, done);
-    request.cursor = cursor->position;
+    if (request.consistent || (continues && reads_one_instant(*map, request.level)))
+      return read_instant_page(client, map, *cursor, std::move(request), timeout, done);
   }
-  const auto position = model::decode_cursor(request.cursor);
-  if (!wants_instant(*map, request) || (position && position->kept != 0))
-    return scan_full_page(client, std::move(request), timeout, done);
-  const auto marked = [&client, request, timeout, done](const MapPtr& table, const base::Result<model::Mark>& mark) {
-    if (!mark) return done(base::fail(mark.error()));
-    read_instant_page(client, table, {request.cursor, client.loop().wall_ms(), snapshots_of(*mark)}, request, timeout,
-                      done);
-  };
-  std::make_shared<ScanMarker>(client, map, request, timeout, marked)->attempt();
+  if (!request.consistent) request.cursor = stateless_cursor(std::move(request.cursor));
+  request.limit = std::min(request.limit, model::kScanRecordsMax);
+  std::make_shared<InstantPage>(client, std::move(request), PageSize{}, continues, timeout, done)->begin(map);
+}
+
+bool names_snapshots(std::string_view cursor) {
+  if (is_instant_cursor(cursor)) return true;
+  const auto position = model::decode_cursor(cursor);
+  return position && position->kept != 0;
+}
+
+void keep_paged_scan(Client& client, const std::string& table, const std::string& cursor) {
+  if (const auto instant = decode_instant_cursor(cursor))
+    send_scan_keep(client, table, instant->snapshots, KeepAction::keep);
+  else if (const auto position = model::decode_cursor(cursor); position && position->kept != 0)
+    send_scan_keep(client, table, {ScanSnapshot{"", position->server, position->kept}}, KeepAction::keep);
 }
 
 void end_paged_scan(Client& client, const std::string& table, const std::string& cursor,
                     const std::function<void()>& done) {
   const auto instant = decode_instant_cursor(cursor);
-  instant ? send_scan_keep(client, table, instant->snapshots, true, done) : release_scan(client, table, cursor, done);
+  if (!instant) return release_scan(client, table, cursor, done);
+  send_scan_keep(client, table, instant->snapshots, KeepAction::release, done);
+}
+
+void scan_records(Client& client, model::ScanRequest request, size_t bytes_max, base::Duration timeout,
+                  Done<model::ScanReply> done) {
+  request.consistent = false;
+  request.cursor = stateless_cursor(std::move(request.cursor));
+  if (request.limit == 0) request.limit = model::kScanRecordsMax;
+  std::make_shared<InstantPage>(client, std::move(request), PageSize{bytes_max, true}, false, timeout, std::move(done))
+      ->find_map();
 }
 
 }  // namespace cantle::client

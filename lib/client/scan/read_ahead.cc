@@ -220,36 +220,45 @@ namespace {
 class FullPage : public std::enable_shared_from_this<FullPage> {
  public:
   FullPage(Client& client, ReadAheadOptions options, model::ScanRequest request, base::Duration timeout,
-           Done<model::ScanReply> done)
+           Done<model::ScanReply> done, PageSize size, PageObserver observer)
       : loop_(client.loop()),
         pages_(client, std::move(options)),
         request_(std::move(request)),
         timeout_(timeout),
-        done_(std::move(done)) {
-    request_.limit = scan_limit(request_.limit, model::kScanRecordsMax);
+        done_(std::move(done)),
+        size_(size),
+        observer_(std::move(observer)) {
+    if (request_.limit == 0) request_.limit = model::kScanRecordsMax;
+    if (size_.bytes == 0) size_.bytes = (scan_limit(request_.bytes, model::kScanBytesMax) + 1) / 2;
   }
 
   void read() {
-    pages_.scan(request_, timeout_ - (loop_.now() - begun_), std::bind_front(&FullPage::add, shared_from_this()));
+    pages_.scan(request_, size_.exact ? timeout_ : timeout_ - (loop_.now() - begun_),
+                std::bind_front(&FullPage::add, shared_from_this()));
   }
 
  private:
   void add(base::Result<model::ScanReply> part) {
-    if (!part && (page_.records.empty() || part.error().code == base::Code::conflict)) return done_(std::move(part));
+    if (!part && (size_.exact || page_.records.empty() || part.error().code == base::Code::conflict))
+      return done_(std::move(part));
     if (!part) return done_(std::move(page_));  // the next call meets the error again
     request_.limit -= std::min(request_.limit, static_cast<uint32_t>(part->records.size()));
-    for (auto& record : part->records) {
-      bytes_ += record.key.size() + record.value.size();
-      page_.records.push_back(std::move(record));
-    }
+    size_t bytes = 0;
+    for (const auto& record : part->records) bytes += record.key.size() + record.value.size();
+    bytes_ += bytes;
+    const bool late = !size_.exact && loop_.now() - begun_ >= std::min(timeout_ / 2, kFullPageTimeMax);
+    const bool full = request_.limit == 0 || bytes_ >= size_.bytes || late;
+    const bool wanted = !observer_ || observer_(*part, bytes, full);
+    if (page_.records.empty())
+      page_.records = std::move(part->records);
+    else
+      std::ranges::move(part->records, std::back_inserter(page_.records));
     request_.cursor = page_.cursor = part->cursor;
     page_.lsn = part->lsn;
     page_.txnseq = part->txnseq;
     page_.lag_ms = std::max(page_.lag_ms, part->lag_ms);
     if (const auto examined = part->examined) page_.examined = page_.examined.value_or(0) + *examined;
-    const bool full = request_.limit == 0 || 2 * bytes_ >= scan_limit(request_.bytes, model::kScanBytesMax);
-    const bool late = loop_.now() - begun_ >= std::min(timeout_ / 2, kFullPageTimeMax);
-    if (full || late || page_.cursor.empty()) return done_(std::move(page_));
+    if (full || !wanted || page_.cursor.empty()) return done_(std::move(page_));
     read();
   }
 
@@ -259,21 +268,19 @@ class FullPage : public std::enable_shared_from_this<FullPage> {
   const base::Duration timeout_;
   const base::Instant begun_ = loop_.now();
   Done<model::ScanReply> done_;
+  PageSize size_;
+  const PageObserver observer_;
   model::ScanReply page_;
   size_t bytes_ = 0;
 };
 
 }  // namespace
 
-void scan_full_page(Client& client, model::ScanRequest request, base::Duration timeout, Done<model::ScanReply> done) {
-  if (request.consistent) return client.scan(std::move(request), timeout, std::move(done));
-  if (timeout.count() <= 0) timeout = client.default_timeout();
-  scan_full_page(client, {.memory = kGatewayReadAhead}, std::move(request), timeout, std::move(done));
-}
-
 void scan_full_page(Client& client, ReadAheadOptions options, model::ScanRequest request, base::Duration timeout,
-                    Done<model::ScanReply> done) {
-  std::make_shared<FullPage>(client, std::move(options), std::move(request), timeout, std::move(done))->read();
+                    Done<model::ScanReply> done, PageSize size, PageObserver observer) {
+  std::make_shared<FullPage>(client, std::move(options), std::move(request), timeout, std::move(done), size,
+                             std::move(observer))
+      ->read();
 }
 
 }  // namespace cantle::client

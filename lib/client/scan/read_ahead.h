@@ -57,11 +57,17 @@ class ReadAhead {
   base::Lifetime lifetime_;
 };
 
-// Client::scan() for a caller that keeps only a cursor between pages. It fills the page from several partitions, unless
-// the scan is consistent. The page can hold 1.5 times the requested bytes.
-void scan_full_page(Client& client, model::ScanRequest request, base::Duration timeout, Done<model::ScanReply> done);
-// The same from another source, which may be consistent. `timeout` is positive.
+struct PageSize {
+  size_t bytes = 0;  // the page ends once its keys and values reach this; 0: half of the request's `bytes`
+  // Otherwise the page also ends after 2 s or before a reply that fails, and the timeout applies to all of it.
+  bool exact = false;
+};
+// Sees each reply with the size of its keys and values, and whether it fills the page. False ends the page.
+using PageObserver = std::function<bool(const model::ScanReply& reply, size_t bytes, bool fills_page)>;
+
+// Client::scan() for a caller that keeps only a cursor between pages. It fills the page from several replies, so by
+// default the page can hold 1.5 times the requested bytes. `timeout` is positive.
 void scan_full_page(Client& client, ReadAheadOptions options, model::ScanRequest request, base::Duration timeout,
-                    Done<model::ScanReply> done);
+                    Done<model::ScanReply> done, PageSize size = {}, PageObserver observer = {});
 
 }  // namespace cantle::client

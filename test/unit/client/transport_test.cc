@@ -215,7 +215,9 @@ TEST_F(TransportTest, pages_that_were_read_ahead_obey_a_lowered_limit) {
 TEST_F(TransportTest, a_full_page_spans_partitions_up_to_its_limit) {
   auto request = alphabet();
   const auto read = [&] {
-    return await<model::ScanReply>(loop, 20s, [&](auto done) { scan_full_page(client, request, {}, done); });
+    return await<model::ScanReply>(loop, 20s, [&](auto done) {
+      scan_full_page(client, {.memory = kGatewayReadAhead}, request, client.default_timeout(), done);
+    });
   };
   request.limit = 10;
   const auto first = read().value();

@@ -1,0 +1,20 @@
+// Reads a range from one instant without snapshots, as logic/instant_plan.h decides. Internal to lib/client.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "lib/client/scan/instant_read.h"
+#include "lib/client/scan/read_ahead.h"
+
+namespace cantle::client {
+
+// Empty: the read needs snapshots.
+using SmallPage = std::optional<model::ScanReply>;
+
+// Reads up to `limit` records as one page of `size`. With a limit of 0, the page is the whole range, and `size` must be
+// exact. `request.limit` is ignored.
+void scan_small(Client& client, const model::Metadata& map, model::ScanRequest request, uint64_t limit, PageSize size,
+                const ReadDeadline& deadline, Done<SmallPage> done);
+
+}  // namespace cantle::client
