@@ -95,7 +95,12 @@ keeps() { [ "$(kept_by "$1")" = "$2" ]; }
   fill old
   begin_scan --consistent
   wait_for 10 keeps "$(leader)" 1
-  wait_for 30 keeps "$(leader)" 0
+  # A stopped reader is like a silent host: its connection stays open, and no keep-alive arrives.
+  local reader
+  reader=$(pgrep -P "$SPAWN_PID")
+  kill -STOP "$reader"
+  wait_for 30 keeps "$(leader)" 0 || { kill -CONT "$reader" && false; }
+  kill -CONT "$reader"
   end_scan
   grep -q 'snapshot has expired.*SNAPSHOT_TOO_OLD' "$BATS_TEST_TMPDIR/scan.err"
   zkctl table create p --keyspace range --replication push --replicas 1

@@ -130,7 +130,7 @@ void TableReader::keep_snapshot(const model::ScanCursor& cursor) {
                kKeepSnapshotEvery, [](const base::Result<std::string_view>&) {});
 }
 
-// A server has few snapshot slots. Any that are not released in time expire by themselves.
+// Snapshots that are not released in time expire by themselves.
 void TableReader::stop_readers() {
   client_.loop().refresh_now();
   for (auto& [index, reader] : readers_) reader.stop();

@@ -397,7 +397,8 @@ void Scans::scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::strin
 }
 
 void Scans::end_snapshot(const ScanPlan& plan) {
-  plan.opened ? kept_scans_.let_go(plan.kept) : kept_scans_.finish(plan.kept);
+  // After a lost reply, a backup reads the whole partition again.
+  plan.opened || plan.backup() ? kept_scans_.let_go(plan.kept) : kept_scans_.finish(plan.kept);
 }
 
 void Scans::scan_page(const ScanPlan& plan, rpc::Responder responder) {
