@@ -6,7 +6,6 @@
 #include "lib/api/table_admin.h"
 #include "lib/client/bulk.h"
 #include "lib/client/scan/logic/bound_cursor.h"
-#include "lib/client/scan/logic/instant_cursor.h"
 #include "lib/client/scan/pages.h"
 #include "lib/client/scanned_table.h"
 #include "lib/client/transport/connections.h"
@@ -173,7 +172,6 @@ void Session::count(const std::string& table, const ScanOptions& options, const 
   with_map(table, options.timeout, done, [=, this](const model::Metadata& map, base::Duration left) -> base::Status {
     TRY_ASSIGN(auto range, make_scan(table, options, map));
     TRY_ASSIGN(range.cursor, client::import_cursor(range, options.cursor));
-    if (const auto instant = client::decode_instant_cursor(range.cursor)) range.cursor = instant->position;
     client::count_range(client_, std::move(range), {.timeout = left}, converting(done, std::identity()));
     return base::ok();
   });
