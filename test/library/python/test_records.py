@@ -79,7 +79,7 @@ def test_scans_agree_with_a_sorted_list(db, key):
 
 def test_an_abandoned_consistent_scan_frees_its_snapshot(db, key):
     db.execute(Op.put("plain", f"{key}{i}", "v" * 600_000) for i in range(4))
-    for _ in range(20):
+    for _ in range(330):  # more than a server holds for one principal
         assert next(db.scan("plain", prefix=key, consistent=True, timeout=6)).name == key + "0"
 
 
