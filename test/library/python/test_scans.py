@@ -110,7 +110,7 @@ def test_a_cancelled_task_releases_its_snapshot(cluster, client):
 
 @pytest.mark.filterwarnings("ignore:This process")
 def test_a_child_does_not_end_its_parents_scan(client):
-    scan = client.scan("long")
+    scan = client.scan("long", consistent=True)
     first = next(scan)
     if (child := os.fork()) == 0:
         try:
