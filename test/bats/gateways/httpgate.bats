@@ -283,9 +283,9 @@ takes_default_ttl() {
   table
   request 200 POST "$T/batch" --data-binary @<(seq -f '{"key":"k%g","value":"v"}' 3)
   for _ in $(seq 30); do request 200 GET "$T/scan?consistent&limit=1&timeout=5s"; done
-  for name in p1 p2 p3; do "$TEST_LIB/rpc.py" "$CLUSTER_DIR/run/$name.sock" status; done >status
+  for name in p1 p2 p3; do "$TEST_LIB/rpc.py" "$CLUSTER_DIR/run/$name.sock" status; done >counts.json
   # The last release may be on its way, and earlier tests may have left a cursor open.
-  jq -es '[.[].counts[] | select(.name == "scans_kept").value] | add < 10' status
+  jq -es '[.[].counts[] | select(.name == "scans_kept").value] | add < 10' counts.json
 }
 
 # bats test_tags=full

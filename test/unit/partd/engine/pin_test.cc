@@ -10,8 +10,11 @@ namespace {
 using base::Code;
 
 struct Pinning : QuorumStore {
-  explicit Pinning(uint64_t overlay_bytes = 0) {
-    if (overlay_bytes != 0) config.overlay_bytes = overlay_bytes;
+  explicit Pinning(bool large = false) {
+    if (large) {
+      config.overlay_bytes = uint64_t{64} << 20;
+      config.segment_bytes = uint64_t{4} << 20;
+    }
     EXPECT_TRUE(open());
     EXPECT_TRUE(create_quorum(1, 1));
     EXPECT_TRUE(begin_epoch(1));
@@ -132,7 +135,7 @@ TEST(Pin, serves_the_pages_of_several_readers_in_turn) {
 }
 
 TEST(Pin, reads_a_memtable_that_is_larger_than_what_one_page_looks_at) {
-  Pinning s(uint64_t{64} << 20);
+  Pinning s(/*large=*/true);
   Rows expected;
   for (int block = 0; block < 40; block++) {
     std::vector<std::pair<std::string, std::string>> puts;
