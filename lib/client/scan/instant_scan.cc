@@ -92,6 +92,7 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
   void take_small(const PageDone& done, base::Result<SmallPage> page) {
     if (!page) return deliver(done, base::fail(std::move(page).error()));
     small_ = std::move(*page);
+    small_replies_ = small_records_ = 0;
     if (small_) return deliver(done, next_of_small());
     HeldSnapshots::take(client_, map_, {request_.begin, request_.end}, *deadline_, then(&Stream::take_held, done));
   }
@@ -117,26 +118,24 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
     pages_->scan(std::move(request), deadline_->timeout(), then(&Stream::deliver, done));
   }
 
+  // The next reply, or as much of it as the caller wants.
   model::ScanReply next_of_small() {
-    auto& all = small_->records;
-    model::ScanReply page{{}, small_->cursor, small_->lsn, small_->txnseq, {}, std::exchange(small_->examined, {})};
-    const size_t bytes_max = request_.bytes != 0 ? request_.bytes : model::kScanBytesMax;
-    const size_t end = std::min(all.size(), small_taken_ + page_records());
-    page.records.reserve(end - small_taken_);
-    for (size_t bytes = 0; small_taken_ < end && bytes < bytes_max; small_taken_++) {
-      bytes += all[small_taken_].key.size() + all[small_taken_].value.size();
-      page.records.push_back(std::move(all[small_taken_]));
-    }
-    if (small_taken_ < all.size())
+    auto& all = small_->page;
+    const auto& reply = small_->replies[small_replies_];
+    const size_t end = std::min(reply.end, small_records_ + page_records());
+    model::ScanReply page{{}, reply.cursor, reply.lsn, all.txnseq, {}, std::exchange(all.examined, {})};
+    page.records.reserve(end - small_records_);
+    for (; small_records_ < end; small_records_++) page.records.push_back(std::move(all.records[small_records_]));
+    if (end == reply.end)
+      small_replies_++;
+    else
       page.cursor = model::cursor_after(model::key_mapping(*map_), request_, page.records.back().key);
     return page;
   }
 
   void deliver(const PageDone& done, base::Result<model::ScanReply> page) {
-    if (auto other = map_ && !has_delivered_ ? map_with_other_replication(client_, *map_) : nullptr) {
-      small_taken_ = 0;
+    if (auto other = map_ && !has_delivered_ ? map_with_other_replication(client_, *map_) : nullptr)
       return begin(done, std::move(other));
-    }
     has_delivered_ = true;
     if (page) {
       request_.cursor = page->cursor;
@@ -167,8 +166,8 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
   std::optional<ReadDeadline> deadline_;  // of the current call
   uint64_t left_;                         // records
   MapPtr map_;
-  SmallPage small_;  // all records of a small read
-  size_t small_taken_ = 0;
+  SmallPage small_;
+  size_t small_replies_ = 0, small_records_ = 0;  // that the caller has
   HeldSnapshots::Ptr held_;
   std::optional<ReadAhead> pages_;
   bool is_instant_ = false, has_delivered_ = false, ended_ = false, released_ = false;
@@ -268,7 +267,7 @@ class InstantPage : public std::enable_shared_from_this<InstantPage> {
 
   void take_small(base::Result<SmallPage> page) {
     if (!page) return finish(base::fail(std::move(page).error()));
-    if (auto& small = *page) return finish(std::move(*small));
+    if (auto& small = *page) return finish(std::move(small->page));
     const model::Interval keys{request_.begin, request_.end};
     if (continues_)
       take_snapshots(client_, map_, keys, deadline_, std::bind_front(&InstantPage::read_first, shared_from_this()));

@@ -27,6 +27,7 @@ class SmallScan : public std::enable_shared_from_this<SmallScan> {
 
   void read() {
     stamps_.clear();
+    result_ = {};
     // The second callback keeps this object alive for the first.
     scan_full_page(client_, {.memory = kGatewayReadAhead}, request_, deadline_.left(),
                    std::bind_front(&SmallScan::was_read, shared_from_this()), size_,
@@ -38,13 +39,15 @@ class SmallScan : public std::enable_shared_from_this<SmallScan> {
 
   bool replied(const model::ScanReply& reply, size_t bytes, bool fills_page) {
     stamps_.push_back(reply.stamp.value_or(""));
+    const size_t earlier = result_.replies.empty() ? 0 : result_.replies.back().end;
+    result_.replies.push_back({earlier + reply.records.size(), reply.cursor, reply.lsn});
     step_ = plan_.replied({bytes, reply.whole == true, reply.cursor.empty(), fills_page});
     return step_ == Step::read;
   }
 
   void was_read(base::Result<model::ScanReply> page) {
     if (!page) return done_(base::fail(std::move(page).error()));
-    page_ = std::move(*page);
+    result_.page = std::move(*page);
     advance(step_ == Step::read ? Step::validate : step_);  // an error can end a page early
   }
 
@@ -64,7 +67,7 @@ class SmallScan : public std::enable_shared_from_this<SmallScan> {
     switch (step) {
       case Step::read: return read();
       case Step::validate: return validate();
-      case Step::deliver: return done_(SmallPage(std::move(page_)));
+      case Step::deliver: return done_(SmallPage(std::move(result_)));
       case Step::take_snapshots: return done_(SmallPage());
     }
   }
@@ -77,7 +80,7 @@ class SmallScan : public std::enable_shared_from_this<SmallScan> {
   const Done<SmallPage> done_;
   Step step_ = Step::read;  // after the last reply
   std::vector<std::string> stamps_;
-  model::ScanReply page_;
+  SmallRead result_;
 };
 
 }  // namespace
