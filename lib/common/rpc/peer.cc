@@ -358,16 +358,10 @@ void Peer::Core::reject_socket(const std::string& why) {
 void Peer::Core::greeted(base::Result<std::string_view> reply) {
   if (!reply) {
     if (reply.error().code == base::Code::unavailable) return fail_and_skip_socket(reply.error());
-    if (probing && reply.error().detail == kUnauthenticated) {
-      // Up to release 0.9.0, a server with a shared secret refuses a probe over TCP. It has answered in plaintext.
-      if (target().kind == io::Address::Kind::tcp) {
-        skip_probe = true;
-        return begin(over_tcp);
-      }
-      // Up to release 0.8.0, a server with a shared secret answers a probe like this, after checking the cluster.
-      if (options.identity.cluster.none()) return reject_socket("does not say which server it belongs to");
+    // Release 0.9.0 with a shared secret refuses a probe over TCP. It has answered in plaintext.
+    if (probing && reply.error().detail == kUnauthenticated && target().kind == io::Address::Kind::tcp) {
       skip_probe = true;
-      return begin();
+      return begin(over_tcp);
     }
     // Every server of the cluster would refuse this token.
     if (!over_tcp && reply.error().detail == kUnauthenticated) return lost(reply.error());
