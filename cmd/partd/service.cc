@@ -35,6 +35,7 @@ uint64_t preload_bytes(const Config& config) {
 
 rpc::ServerLimits Service::server_limits() const {
   rpc::ServerLimits limits;
+  limits.waiting = 65536;  // more than the queues for locks, maps and leaders hold
   limits.input_total = std::min(limits.input_total, config_.memory.partial_frames);
   limits.output_total = config_.memory.replies;
   limits.connection_memory = config_.memory.connections;

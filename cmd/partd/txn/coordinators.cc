@@ -23,12 +23,18 @@ using proto::txn::Step;
 
 namespace {
 
-constexpr uint32_t kTxnRetryMs = 20;
+constexpr uint32_t kTxnRetryMs = 20, kReserveRetryMs = 100;
 constexpr base::Duration kResolvePoll = std::chrono::milliseconds(5);
 constexpr size_t kWaitedForAll = SIZE_MAX;  // for the tables, and for the map version of the client
 
 bool takes_reservation(const model::TxnRequest& request) {
   return request.reservation && request.reservation->hold_ms != 0;
+}
+
+// A read that may have to wait for older reservations. Renewals and checks come from runs that already hold theirs.
+bool joins_queue(const model::TxnRequest& request) {
+  return takes_reservation(request) && request.renew != true &&
+         std::ranges::none_of(request.ops, model::is_check, &model::TxnOp::op);
 }
 
 base::Status check_request(const model::TxnRequest& request) {
@@ -120,6 +126,7 @@ struct Coordinators::Request {
   }
   ~Request() {
     load->requests--;
+    if (reserving) load->reserving--;
     load->bytes -= params.size();
   }
   Request(const Request&) = delete;
@@ -132,6 +139,7 @@ struct Coordinators::Request {
   base::Instant deadline{};
   base::WallMs started_ms = 0;
   uint32_t conflicts = 0;
+  bool reserving = false;          // counted in Load::reserving
   bool guarded = false;            // see TxnPartRequest
   std::shared_ptr<Upload> upload;  // of a large transaction; `txn` then has only the operations on its home key
   size_t releases = 0;             // of a large transaction's locks, in progress
@@ -257,12 +265,21 @@ void Coordinators::receive(std::string_view params, const rpc::Responder& respon
     full.retry_after_ms = kTxnRetryMs;
     return responder.fail(full);
   }
+  const bool reserving = joins_queue(*txn);
+  if (reserving && load_->reserving >= kReservingReadsMax) {
+    base::Error full(Code::overloaded, "too many transactions are waiting to reserve keys (limit " +
+                                           std::to_string(kReservingReadsMax) + "); lower the concurrency");
+    full.retry_after_ms = kReserveRetryMs + static_cast<uint32_t>(parts_.loop.random().below(kReserveRetryMs));
+    return responder.fail(full);
+  }
   auto upload = is_piece ? add_piece(*txn, params, responder) : nullptr;
   if (is_piece && !upload) return;
   // Without its parameters, a request is neither forwarded nor held for a leader.
   const auto request = std::make_shared<Request>(load_, is_piece ? std::string_view() : params);
   request->upload = std::move(upload);
   request->guarded = *guarded;
+  request->reserving = reserving;
+  if (reserving) load_->reserving++;
   request->responder = responder;
   // A little early, so that a server that forwarded the request still gets the answer.
   request->deadline = parts_.loop.now() + timeout_of(*txn) * 9 / 10;

@@ -17,6 +17,9 @@
 namespace cantle::partd::txn {
 
 constexpr size_t kTxnsMax = 16384;  // in progress on a server
+// Of those, reads that reserve keys. They must fill neither the write window of FairQueue nor the calls of an
+// rpc::Peer, because the commits that they wait for need both.
+constexpr size_t kReservingReadsMax = 3072;
 constexpr size_t kTxnsBytesMax = size_t{128} << 20;
 
 // Fails if a large transaction may not make the table larger.
@@ -85,7 +88,7 @@ class Coordinators {
   Uploads uploads_{parts_.upload_bytes, parts_.lock_bytes};
   proto::txn::SeenPositions seen_;
   struct Load {
-    size_t requests = 0, bytes = 0;
+    size_t requests = 0, bytes = 0, reserving = 0;
   };
   std::shared_ptr<Load> load_ = std::make_shared<Load>();  // a request can outlive this object
   model::AttemptId last_attempt_;

@@ -13,7 +13,8 @@
 //     whose last Responder is dropped without one is answered FAULTED.
 //   * A malformed frame is answered MALFORMED and ends that connection only. An unknown method, or params that
 //     are not one map, is answered INVALID.
-//   * Reading from a connection stops while it has inflight_max requests or kOutputHigh bytes of answers waiting.
+//   * Reading from a connection stops while it has `inflight` requests or kOutputHigh bytes of answers waiting.
+//   * Requests that stay unanswered stop counting, up to `waiting`: the next request may be the one that releases them.
 //   * Nothing is allocated on the word of a peer; half a frame ends its connection after frame_timeout.
 // Ownership: destroy it before the loop; Responders may outlive it and then do nothing.
 // Threads: the loop's. A Responder may travel through another thread, but is used, copied and dropped on the loop's.
@@ -49,7 +50,8 @@ struct Session;
 struct ServerLimits {
   size_t connections = 10000;              // of clients; fewer where descriptors run short (io/listener.h)
   size_t inflight = 1024;                  // requests of one connection not yet answered
-  size_t output = size_t{64} << 20;        // answers of one connection waiting: it does not read; closed
+  size_t waiting = 0;                      // up to this many, a stalled connection is read beyond `inflight`
+  size_t output = size_t{64} << 20;        // unsent answers of one connection: large ones fail; closed at twice this
   size_t input_total = size_t{128} << 20;  // bytes of unfinished frames, all connections together
   base::Duration frame_timeout = std::chrono::seconds(30);  // for a frame to arrive, plus a second for each 64 KiB
   base::Duration eof_grace = std::chrono::seconds(3);       // for answers, once a peer has shut down its sending side

@@ -22,6 +22,8 @@ constexpr size_t kOutputPiece = size_t{2} << 20;
 // What TLS and the kernel may copy of a large reply before the connection is next measured.
 constexpr size_t kTransitBytes = size_t{256} << 10;
 constexpr base::Duration kIdentifyWithin = std::chrono::seconds(3);
+// For half of a connection's requests to be answered. Far below the time for which a transaction reserves its keys.
+constexpr base::Duration kStalledAfter = std::chrono::milliseconds(25);
 
 // A connection usually repeats its last method. Handlers are never removed, so `last` stays valid.
 template <class Map>
@@ -40,8 +42,8 @@ Responder::Pending::~Pending() {
   session->answer_error(msgid, error);
 }
 
-void Responder::Pending::report(size_t bytes_out, const base::Error* error) const {
-  if (queued) --session->queued;
+void Responder::Pending::report(size_t bytes_out, const base::Error* error) {
+  session->set_active(*this, false);
   if (on_answer) on_answer();
   if (auditor) auditor->audit_result(audit_id, error);
   if (session->core && session->core->observer)
@@ -55,10 +57,7 @@ void Responder::set_partition(const model::PartitionId& partition) const {
 const Caller& Responder::caller() const { return pending_->session->caller; }
 void Responder::on_answer(std::function<void()> fn) const { pending_->on_answer = std::move(fn); }
 
-void Responder::set_queued(bool queued) const {
-  if (std::exchange(pending_->queued, queued) == queued) return;
-  queued ? ++pending_->session->queued : --pending_->session->queued;
-}
+void Responder::set_queued(bool queued) const { pending_->session->set_active(*pending_, !queued); }
 
 Responder Responder::local(std::function<void(base::Status)> done) {
   return local_with_result([done = std::move(done)](const base::Result<std::string_view>& result) {
@@ -110,6 +109,12 @@ Session::Session(Server::Core& server, uint64_t number, std::unique_ptr<io::Conn
   caller.local = conn_->kind() == io::Address::Kind::local;
   caller.peer = conn_->peer();
   accepted_at_ = core->loop.now();
+}
+
+void Session::set_active(Responder::Pending& request, bool counts) {
+  if (request.round == round) --active;
+  request.round = counts ? round : 0;
+  if (counts) ++active;
 }
 
 void Session::set_slot(Slot slot) {
@@ -254,7 +259,11 @@ size_t Session::consume(std::string_view bytes) {
 
 // Backpressure: the limits of one connection.
 bool Session::must_wait() {
-  if (inflight - queued >= core->limits.inflight || conn_->unsent() >= io::kOutputHigh) return true;
+  if (active >= core->limits.inflight) {
+    await_answers();
+    return true;
+  }
+  if (conn_->unsent() >= io::kOutputHigh) return true;
   // Even its errors would pile up. review_output() resumes it.
   if (progress_.unread() >= kLargeReply && !caller.server && !core->replies.has_room(core->replies.limit())) {
     core->plan_review();
@@ -279,9 +288,25 @@ void Session::hold() {
   conn_->pause();
 }
 
+// Requests that wait for a lock, a leader or another server are limited where they wait.
+void Session::await_answers() {
+  if (core->limits.waiting == 0) return;
+  if (!stall_timer_)
+    stall_timer_.emplace(core->loop, [this] {
+      if (inflight < core->limits.waiting) {
+        ++round;
+        active = 0;
+      }
+      resume_later();
+    });
+  if (!stall_timer_->active()) stall_timer_->start(kStalledAfter);
+}
+
 void Session::resume() {
   if (!held_ || consuming_ || !core || !connected()) return;
-  if (inflight - queued > core->limits.inflight / 2 || conn_->unsent() >= io::kOutputHigh) return;
+  if (active > core->limits.inflight / 2) return await_answers();
+  if (stall_timer_) stall_timer_->stop();
+  if (conn_->unsent() >= io::kOutputHigh) return;
   held_ = false;
   const auto alive = shared_from_this();
   consume_pending();
@@ -354,6 +379,7 @@ void Session::request(const wire::Frame& frame) {
   ++core->inflight;
   if (frame.method == "hello") return hello(frame);
   const Responder responder(std::make_shared<Responder::Pending>(shared_from_this(), frame.msgid));
+  set_active(*responder.pending_, true);
   responder.pending_->arrived = read_at_;
   responder.pending_->bytes_in = frame.size;
   const Call call{frame.method, frame.params, caller, read_at_};
@@ -437,11 +463,16 @@ void Session::say_last(const base::Error& error) {
 }
 
 base::Status Session::admit_large_reply(bool refusable) {
-  if (!core || !core->replies.limited() || (!refusable && slot_ == Slot::reserve)) return base::ok();
+  if (!core) return base::ok();
+  const auto code = refusable ? base::Code::overloaded : base::Code::outcome_unknown;
+  // Many requests can finish at once. Closing the connection would fail all the others too.
+  if (conn_->unsent() >= core->limits.output)
+    return base::fail(code, "server " + core->identity.id + " dropped the reply: this connection has " +
+                                std::to_string(core->limits.output >> 20) + " MiB unread; lower the concurrency");
+  if (!core->replies.limited() || (!refusable && slot_ == Slot::reserve)) return base::ok();
   if (core->replies.has_room(core->replies.limit() * (refusable ? 1 : 2))) return base::ok();
-  return base::fail(refusable ? base::Code::overloaded : base::Code::outcome_unknown,
-                    "server " + core->identity.id +
-                        " is short of memory and dropped the reply; lower the concurrency, or raise its --memory-mib");
+  return base::fail(code, "server " + core->identity.id + " is short of memory and dropped the reply; " +
+                              "lower the concurrency, or raise its --memory-mib");
 }
 
 void Session::answer(uint32_t msgid, std::string_view result) { answer(msgid, result, {}); }
@@ -528,13 +559,13 @@ void Session::answer_error(uint32_t msgid, const base::Error& error) {
 void Session::answered() {
   if (!core) return;
   --inflight;
-  if (connected() && conn_->unsent() > core->limits.output) {
+  if (connected() && conn_->unsent() > 2 * core->limits.output) {
     ++core->counters.slow_readers;
     base::log(base::Level::warn, "slow-reader", {{"peer", caller.peer}, {"unsent", conn_->unsent()}});
     core->loop.defer([weak = weak_from_this()] {
       if (const auto session = weak.lock()) session->drop();
     });
-  } else if (held_ && !consuming_ && inflight - queued <= core->limits.inflight / 2) {
+  } else if (held_ && !consuming_ && active <= core->limits.inflight / 2) {
     resume_later();
   }
   core->answered();
@@ -577,6 +608,7 @@ void Session::drop() {
   if (!conn_) return;
   const auto alive = shared_from_this();
   conn_.reset();
+  stall_timer_.reset();
   if (core && slot_ == Slot::unidentified) core->count_refusal();
   if (core) set_slot(Slot::reserve);
   auto* server = std::exchange(core, nullptr);

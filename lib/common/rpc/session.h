@@ -9,9 +9,11 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "lib/common/io/conn.h"
+#include "lib/common/io/timer.h"
 #include "lib/common/rpc/access/guard.h"
 #include "lib/common/rpc/logic/read_progress.h"
 #include "lib/common/rpc/reply_budget.h"
@@ -25,8 +27,8 @@ struct Responder::Pending {
   Pending(const Pending&) = delete;
   Pending& operator=(const Pending&) = delete;
   ~Pending();
-  void report(size_t bytes_out, const base::Error* error) const;  // to the server's observer
-  std::shared_ptr<Session> session;                               // null once answered
+  void report(size_t bytes_out, const base::Error* error);  // to the server's observer
+  std::shared_ptr<Session> session;                         // null once answered
   uint32_t msgid;
   std::string_view method;  // a key of the server's handlers
   base::Instant arrived;
@@ -36,7 +38,7 @@ struct Responder::Pending {
   uint64_t audit_id = 0;
   std::function<void(base::Result<std::string_view>)> local;  // instead of a session
   std::function<void()> on_answer;
-  bool queued = false;
+  uint64_t round = 0;  // it counts in Session::active while this is the session's round
   bool refusable = false;
 };
 
@@ -78,7 +80,9 @@ struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
   Server::Core* core;
   Caller caller;
   size_t inflight = 0;
-  size_t queued = 0;  // of those; see Responder::set_queued()
+  size_t active = 0;   // of those, the ones that count against ServerLimits::inflight
+  uint64_t round = 1;  // advances when the active requests have stalled
+  void set_active(Responder::Pending& request, bool counts);
 
  private:
   size_t consume(std::string_view bytes);  // how many bytes of whole frames were taken
@@ -86,6 +90,7 @@ struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
   void keep(std::string_view rest);
   bool must_wait();
   void hold();
+  void await_answers();
   void resume();
   void resume_later();
   void dispatch(const wire::Frame& frame);
@@ -118,6 +123,7 @@ struct Session final : io::ConnHandler, std::enable_shared_from_this<Session> {
   size_t accounted_capacity_ = 0;
   ReplyBudget::Charge charge_;
   ReadProgress progress_;
+  std::optional<io::Timer> stall_timer_;
   base::Instant read_at_{}, eof_since_{};
   base::Instant partial_since_{};  // when the frame in pending_ began to arrive
   bool partial_ = false;

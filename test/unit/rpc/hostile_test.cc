@@ -286,6 +286,63 @@ TEST_F(Hostile, more_requests_than_may_be_in_flight_wait_for_their_turn) {
   EXPECT_EQ(server->inflight(), 0u);
 }
 
+TEST_F(Hostile, waiting_requests_do_not_block_the_one_that_releases_them) {
+  // With the larger limit, reading first stops at kCallsPerTurn.
+  for (const size_t inflight : {size_t{100}, kCallsPerTurn + 100}) {
+    serve({.inflight = inflight, .waiting = 1000});
+    std::vector<Responder> kept;
+    server->handle("keep", [&](const Call&, const Responder& r) { kept.push_back(r); });
+    server->handle("release", [&](const Call&, const Responder& r) {
+      for (const auto& waiting : kept) waiting.ok();
+      r.ok();
+    });
+    Raw raw(loop, address);
+    std::string many;
+    for (uint32_t i = 0; i < 900; ++i) wire::append_request(many, i, "keep", {});
+    wire::append_request(many, 900, "release", {});
+    raw.send(many);
+    EXPECT_TRUE(wait([&] { return answers_in(raw.got()) == 901; })) << inflight;
+  }
+}
+
+TEST_F(Hostile, waiting_requests_have_a_limit) {
+  serve({.inflight = 4, .waiting = 12});
+  std::vector<Responder> kept;
+  server->handle("keep", [&](const Call&, const Responder& r) { kept.push_back(r); });
+  Raw raw(loop, address);
+  std::string many;
+  for (uint32_t i = 0; i < 14; ++i) wire::append_request(many, i, "keep", {});
+  raw.send(many);
+  ASSERT_TRUE(wait([&] { return kept.size() >= 12; }));
+  loop.run_for(100ms, [] { return false; });
+  ASSERT_EQ(kept.size(), 12U);
+  kept[0].ok();
+  EXPECT_TRUE(wait([&] { return kept.size() == 14; }));
+}
+
+TEST_F(Hostile, large_replies_beyond_the_output_limit_fail_and_the_connection_stays) {
+  serve({.output = size_t{4} << 20});
+  std::vector<Responder> kept;
+  server->handle("keep", [&](const Call&, const Responder& r) { kept.push_back(r); });
+  Peer peer(loop, address);
+  size_t delivered = 0, dropped = 0;
+  for (int i = 0; i < 40; ++i)
+    peer.call("keep", {}, 60s, [&](const base::Result<std::string_view>& reply) {
+      if (reply) return void(++delivered);
+      EXPECT_EQ(reply.error().code, Code::outcome_unknown);
+      EXPECT_NE(reply.error().text.find("4 MiB unread"), std::string::npos) << reply.error().text;
+      ++dropped;
+    });
+  ASSERT_TRUE(wait([&] { return kept.size() == 40; }));
+  std::string result = "\x81\xa1k";
+  wire::Writer(result).bin(std::string(1 << 20, 'x'));
+  for (const auto& responder : kept) responder.ok(result);
+  ASSERT_TRUE(wait([&] { return delivered + dropped == 40; }));
+  EXPECT_GE(delivered, 4U);
+  EXPECT_GT(dropped, 0U);
+  EXPECT_TRUE(peer.connected());
+}
+
 TEST_F(Hostile, thousands_of_pipelined_requests_in_one_write_are_all_answered) {
   serve();
   Raw raw(loop, address);
