@@ -384,6 +384,7 @@ typedef struct cantle_watch_options {
   size_t size;
 } cantle_watch_options;
 
+/* Does not block, but the watch reports every later write of this client. */
 cantle_watch* cantle_watch_open(cantle_client* client, const char* table, const cantle_watch_options* options);
 /* records: up to 1024 changes, or none after `wait_ms`; cursor, which resumes after them; synced: the watch has
  * started, and any initial contents have been delivered. Only one call may be pending. Freeing the future loses its

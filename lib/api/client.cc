@@ -22,9 +22,7 @@ Watch& Watch::operator=(Watch&&) noexcept = default;
 Watch::~Watch() = default;
 
 void Watch::next_async(Duration wait, Callback<Changes> done) {
-  impl_->thread->request(std::move(done), [id = impl_->id, wait](api::Session& session, Callback<Changes> reply) {
-    session.watch(id).next(wait, std::move(reply));
-  });
+  impl_->thread->next_changes(impl_->id, wait, std::move(done));
 }
 
 Result<Changes> Watch::next(Duration wait) {

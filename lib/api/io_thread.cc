@@ -115,7 +115,7 @@ std::thread IoThread::begin_close() {
   ++pending_;
   loop_->post([this] {
     session_->cancel_waits();
-    release();
+    release(false);
   });
   return std::move(thread_);
 }
@@ -160,20 +160,28 @@ void IoThread::post(Task task) {
   if (!closed_) loop_->post([this, task = std::move(task)] { task(*session_); });
 }
 
-std::optional<Error> IoThread::admit(Task task) {
+void IoThread::next_changes(uint64_t watch, Duration wait, Callback<Changes> done) {
+  submit<false>(std::move(done), [watch, wait](Session& session, Callback<Changes> reply) {
+    session.watch(watch).next(wait, std::move(reply));
+  });
+}
+
+std::optional<Error> IoThread::admit(bool limited, Task task) {
   if (inherited()) return forked_error();
   const std::lock_guard lock(mutex_);
   if (closed_) return Error{ErrorCode::cancelled, "the client is closed"};
-  if (pending_ >= max_pending_)
+  if (limited && limited_ >= max_pending_)
     return Error{ErrorCode::overloaded, "too many pending requests (limit " + std::to_string(max_pending_) +
                                             "); wait for some to finish, or raise max_pending"};
   ++pending_;
+  if (limited) ++limited_;
   loop_->post([this, task = std::move(task)] { task(*session_); });
   return std::nullopt;
 }
 
-void IoThread::release() {
+void IoThread::release(bool limited) {
   const std::lock_guard lock(mutex_);
+  if (limited) --limited_;
   if (--pending_ == 0 && closed_) loop_->post([this] { session_->release_all([this] { loop_->stop(); }); });
 }
 

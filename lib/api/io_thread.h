@@ -41,17 +41,10 @@ class IoThread {
   // Runs std::invoke(method, session, args..., done) on the thread.
   template <class T, class Method, class... Args>
   void request(Callback<T> done, Method method, Args... args) {
-    // Shared, so that passing the callback along never copies what it has captured.
-    const auto shared = std::make_shared<Callback<T>>(done ? std::move(done) : [](const Result<T>&) {});
-    const auto reply = [this, shared](Result<T> result) noexcept {
-      release();
-      std::exchange(*shared, nullptr)(std::move(result));
-    };
-    auto refusal = admit([method, reply, ... args = std::move(args)](Session& session) mutable {
-      std::invoke(method, session, std::move(args)..., Callback<T>(reply));
-    });
-    if (refusal) (*shared)(std::move(*refusal));
+    submit<true>(std::move(done), std::move(method), std::move(args)...);
   }
+  // Waits for the next changes of a watch. Watches have their own limit, so this does not count against max_pending.
+  void next_changes(uint64_t watch, Duration wait, Callback<Changes> done);
 
   // Calls begin(callback) and returns what the callback gets.
   template <class T, class Begin>
@@ -64,6 +57,20 @@ class IoThread {
   }
 
  private:
+  template <bool limited, class T, class Method, class... Args>
+  void submit(Callback<T> done, Method method, Args... args) {
+    // Shared, so that passing the callback along never copies what it has captured.
+    const auto shared = std::make_shared<Callback<T>>(done ? std::move(done) : [](const Result<T>&) {});
+    const auto reply = [this, shared](Result<T> result) noexcept {
+      release(limited);
+      std::exchange(*shared, nullptr)(std::move(result));
+    };
+    auto refusal = admit(limited, [method, reply, ... args = std::move(args)](Session& session) mutable {
+      std::invoke(method, session, std::move(args)..., Callback<T>(reply));
+    });
+    if (refusal) (*shared)(std::move(*refusal));
+  }
+
   static Result<std::shared_ptr<IoThread>> launch(std::vector<io::Address> addresses, const ClientOptions& options,
                                                   std::shared_ptr<io::Tls> tls);
   void run(std::vector<io::Address> addresses, const ClientOptions& options, std::promise<Status> started,
@@ -71,8 +78,8 @@ class IoThread {
   std::thread begin_close();
   void report_end();
   bool is_current() const;
-  std::optional<Error> admit(Task task);
-  void release();
+  std::optional<Error> admit(bool limited, Task task);
+  void release(bool limited);
 
   const pid_t process_ = ::getpid();
   io::Loop* loop_ = nullptr;  // these two live on the thread's stack
@@ -84,6 +91,7 @@ class IoThread {
   std::thread thread_;
   std::shared_ptr<io::Tls> tls_;  // until close()
   size_t pending_ = 0;
+  size_t limited_ = 0;  // of those, the ones that count against max_pending_
   std::vector<std::function<void()>> on_end_;
   bool closed_ = false, finished_ = false;
 };

@@ -25,7 +25,10 @@ WatchReader::WatchReader(client::Client& client, std::string table, const WatchO
               .initial = options.initial,
               .timeout = to_internal(options.timeout)},
              [this] { deliver(false); }),
-      timer_(client.loop(), [this] { deliver(true); }) {}
+      timer_(client.loop(), [this] { deliver(true); }),
+      starts_now_(options.from.empty() && !options.initial) {
+  watch_.start_before_writes();
+}
 
 WatchReader::~WatchReader() {
   if (done_) done_(Error{ErrorCode::cancelled, "the watch is closed"});
@@ -53,7 +56,10 @@ void WatchReader::deliver(bool even_if_empty) {
                                                "read; call next() again to continue after this change; to read the "
                                                "stored record, use a client from Client::connect_stored()")));
     }
-    if ((*next)->type == model::WatchEvent::Type::synced) synced_ = true;
+    if ((*next)->type == model::WatchEvent::Type::synced) {
+      synced_ = true;
+      if (starts_now_) break;  // so that the first cursor is that of the start
+    }
     if ((*next)->is_change()) changes_.events.push_back(make_event(std::move(**next)));
   }
   const bool empty = changes_.events.empty() && synced_ == delivered_synced_;

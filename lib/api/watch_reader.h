@@ -21,6 +21,7 @@ class WatchReader {
 
   client::Watch watch_;
   io::Timer timer_;
+  const bool starts_now_;
   Callback<Changes> done_;
   std::optional<Error> error_;
   Changes changes_;  // not delivered yet

@@ -8,6 +8,7 @@
 #include <chrono>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -149,6 +150,17 @@ class TxnFlow : public NumberedFlow {
     return std::ranges::any_of(request_.ops, [](const model::TxnOp& op) {
       return model::is_write(op.op) && !model::check_redis_write(op.key, op.value, op.op != model::TxnOpKind::del);
     });
+  }
+  StartGate::Ranges written_ranges(const model::Partition&) const override {
+    StartGate::Ranges ranges;
+    std::set<const model::Partition*> seen;
+    for (const auto& op : request_.ops) {
+      if (!model::is_write(op.op)) continue;
+      const auto map = client_.map_in_hand(op.table);  // locate() has just found it
+      const auto* partition = map->find(model::txn_routing_key(*map, op));
+      if (partition != nullptr && seen.insert(partition).second) ranges.push_back({op.table, partition->interval});
+    }
+    return ranges;
   }
   bool is_transaction() const override { return true; }
   std::string_view method() const override { return batch_ ? kRpc.batch.name() : kRpc.txn.name(); }

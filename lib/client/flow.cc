@@ -46,7 +46,8 @@ Flow::Flow(Client& client, std::string table, Purpose purpose, base::Duration ti
       purpose_(purpose),
       attempts_({.deadline = timeout.count() > 0 ? timeout : client.options_.retry.deadline,
                  .repeat_unknown = client.options_.retry.repeat_unknown},
-                client.loop_.now()) {
+                client.loop_.now()),
+      last_watch_(client.connections().watches().starts().last()) {
   if (purpose == Purpose::read) attempts_.read_only();
 }
 
@@ -93,7 +94,20 @@ void Flow::attempt(const MapPtr& map) {
   of_quorum_ = map->replication == model::Replication::quorum;
   replicated_ = partition->assignments.size() > 1;
   lane_ = partition_.hash() + (!has_send_window() ? 0 : purpose_ == Purpose::read ? 1 : 2);
-  client_.connections().throttle().try_start(lane_) ? route(*partition) : wait_for_turn(*partition);
+  const bool may_wait = purpose_ == Purpose::write && client_.connections().watches().starts().starting(last_watch_);
+  may_wait ? wait_for_watches(*partition) : take_turn(*partition);
+}
+
+void Flow::wait_for_watches(const model::Partition& partition) {
+  client_.connections().watches().starts().pass(
+      last_watch_, written_ranges(partition), attempts_.deadline(),
+      [self = shared_from_this(), &partition](const base::Status& started) {
+        started ? self->take_turn(partition) : self->give_up(started.error());  // map_ keeps the partition alive
+      });
+}
+
+void Flow::take_turn(const model::Partition& partition) {
+  client_.connections().throttle().try_start(lane_) ? route(partition) : wait_for_turn(partition);
 }
 
 void Flow::wait_for_turn(const model::Partition& partition) {

@@ -14,6 +14,7 @@
 
 #include "lib/client/client.h"
 #include "lib/client/transport/logic/key_order.h"
+#include "lib/client/watch/start_gate.h"
 #include "lib/common/model/default_levels.h"
 
 namespace cantle::client {
@@ -45,6 +46,10 @@ class Flow : public std::enable_shared_from_this<Flow> {
   virtual bool needs_redis_guard() const { return purpose_ != Purpose::read; }
   // Requests that share one of these stay in order.
   virtual KeyHashes key_hashes() const { return {spread()}; }
+  // Of a write: the ranges that it may change. `partition` is the one that takes the request.
+  virtual StartGate::Ranges written_ranges(const model::Partition& partition) const {
+    return {{table_, partition.interval}};
+  }
   virtual std::string_view method() const = 0;
   virtual std::string encode(model::TxnSeq txnseq, uint32_t deadline_ms) = 0;
   // malformed: cannot be read.
@@ -92,6 +97,8 @@ class Flow : public std::enable_shared_from_this<Flow> {
  private:
   bool has_send_window() const;
   void map_failed(base::Error error);
+  void wait_for_watches(const model::Partition& partition);
+  void take_turn(const model::Partition& partition);
   void wait_for_turn(const model::Partition& partition);
   void route(const model::Partition& partition);
   std::optional<std::vector<model::ServerId>> rank_servers(const model::Partition& partition);
@@ -107,6 +114,7 @@ class Flow : public std::enable_shared_from_this<Flow> {
   base::Duration attempt_limit_ = client_.options_.attempt;
   unsigned timeouts_ = 0;
   uint64_t lane_ = 0;  // in the client's Throttle
+  uint64_t last_watch_;  // the last one that was opened before this request
   std::unique_ptr<base::Error> last_error_;
   bool awaited_distances_ = false;
   model::ServerId snapshot_server_;

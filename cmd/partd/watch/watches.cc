@@ -17,9 +17,7 @@ using base::Code;
 
 namespace {
 
-// Below rpc::ServerLimits::inflight, so that waiting watches never block a connection's other requests.
-constexpr size_t kConnectionPollsMax = 768;
-constexpr size_t kPollBytesMax = size_t{64} << 20;  // of all requests in progress
+constexpr size_t kPollBytesMax = size_t{256} << 20;  // of all requests in progress
 constexpr size_t kDiskReadsMax = 4;
 constexpr base::Duration kDiskTime = std::chrono::milliseconds(200);  // a poll starts no further reads after this
 constexpr base::Duration kCheckInterval = std::chrono::milliseconds(50);
@@ -62,6 +60,7 @@ struct Watches::Impl : Parts {
   struct Poll {
     uint64_t number = 0, connection = 0, id = 0;
     std::string principal;
+    base::Quota* quota = nullptr;
     size_t bytes = 0;
     rpc::Responder responder;
     watch::Page page;
@@ -109,6 +108,8 @@ struct Watches::Impl : Parts {
   size_t disk_reads = 0;
   size_t poll_bytes_max = std::min(kPollBytesMax, storage.config().memory.watches);
   base::Quota memory{poll_bytes_max};
+  // For requests that neither start a watch nor wait, so that running watches can still poll when `memory` is full.
+  base::Quota spare_memory{poll_bytes_max / 8};
   rpc::ReplyBudget* replies = nullptr;
   std::deque<Poll*> room_queue;
   io::Timer room_timer{loop, [this] { resume_queued(); }};
@@ -139,22 +140,29 @@ base::Status Watches::Impl::accept(const rpc::Caller& caller, std::string_view p
   if (const auto known = connections.find(connection); known != connections.end()) {
     const auto& own = known->second;
     for (auto it = own.lower_bound({request.id, 0}); request.id != 0 && it != own.end() && it->first == request.id;
-         ++it)
+         ++it) {
+      polls.at(it->second).may_wait = false;
       wake(it->second);
-    if (own.size() >= kConnectionPollsMax)
-      return base::fail(Code::overloaded, "too many watches on this connection (limit " +
-                                              std::to_string(kConnectionPollsMax) + "); use another connection");
+    }
   }
   const size_t size =
       sizeof(Poll) + params.size() + request.positions.size() * (sizeof(model::WatchResult) + request.prefix.size());
-  if (!memory.take(principal_name(caller), size))
-    return base::fail(Code::overloaded, "too many watches on this server (limit " +
-                                            std::to_string(poll_bytes_max >> 20) + " MiB of requests); retry later");
+  const bool continues =
+      request.wait_ms == 0 && std::ranges::all_of(request.positions, [](const auto& p) { return p.lsn.has_value(); });
+  auto* quota = &memory;
+  if (!quota->take(principal_name(caller), size))
+    quota = continues && spare_memory.take(principal_name(caller), size) ? &spare_memory : nullptr;
+  if (quota == nullptr)
+    return base::fail(Code::overloaded, "too many watches on server " + storage.identity().server.name + " (limit " +
+                                            std::to_string(poll_bytes_max >> 20) +
+                                            " MiB of requests); close some, or see cantle-watch(7)");
+  responder.set_queued(true);
   auto& poll = polls[++poll_count];
   poll.number = poll_count;
   poll.connection = connection;
   poll.id = request.id;
   poll.principal = principal_name(caller);
+  poll.quota = quota;
   poll.bytes = size;
   poll.responder = responder;
   poll.may_wait = request.wait_ms > 0 && !request.positions.empty();
@@ -326,7 +334,7 @@ void Watches::Impl::answer(Poll& poll) {
 
 rpc::Responder Watches::Impl::remove(Poll& poll) {
   const auto node = polls.extract(poll.number);
-  memory.release(poll.principal, poll.bytes);
+  poll.quota->release(poll.principal, poll.bytes);
   auto& own = connections.at(poll.connection);
   own.erase({poll.id, poll.number});
   if (own.empty()) connections.erase(poll.connection);

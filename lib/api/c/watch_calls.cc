@@ -29,9 +29,7 @@ cantle_future* cantle_watch_next(cantle_watch* watch, int64_t wait_ms) {
   return new_future([&](const Complete& done) {
     const auto& thread = usable(watch).thread;
     const auto wait = duration_of(wait_ms, "the wait").value_or(Duration::zero());
-    thread->request<Changes>(done, [id = watch->id, wait](api::Session& session, Callback<Changes> reply) {
-      session.watch(id).next(wait, std::move(reply));
-    });
+    thread->next_changes(watch->id, wait, done);
   });
 }
 

@@ -195,7 +195,7 @@ class Client {
   Result<Lock> lock(std::string table, Key key, const LockOptions& options = {});
   void lock_async(std::string table, Key key, const LockOptions& options, Callback<Lock> done);
 
-  // Does not block. Errors are reported by Watch::next().
+  // Does not block, but reports every later write of this client. Errors are reported by Watch::next().
   Watch watch(std::string table, const WatchOptions& options = {});
 
   // Reads the TLS files again, for new connections. A failure changes nothing.

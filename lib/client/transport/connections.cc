@@ -44,6 +44,10 @@ base::Result<rpc::Peer*> Connections::peer(const model::ServerId& server, Channe
   auto& connection = links_[server].peers[static_cast<size_t>(channel)];
   if (connection && connection->connected()) return connection.get();
   TRY_ASSIGN(const auto address, entry->address());
+  // A closed watch has two more calls pending until the server has answered them.
+  if (!connection && channel == Channel::watch)
+    connection = std::make_unique<rpc::Peer>(
+        loop_, address, rpc::PeerOptions{.identity = identity(), .inflight_max = 4 * WatchGroup::kWatchesMax});
   return &rpc::pooled_peer(connection, loop_, address, identity());
 }
 

@@ -1,6 +1,7 @@
 // Connections: a client's connections to the partition servers, and its distance to each.
 //
-// Each server has one connection for small requests and one for bulk transfers, both opened on first use.
+// Each server has one connection for small requests, one for bulk transfers and one for watches, whose long polls would
+// otherwise use up the limit on pending calls. Each is opened on first use.
 //
 // Invariants
 //   * Calls that share a key reach their server in the order in which they were made.
@@ -22,6 +23,7 @@
 #include "lib/client/transport/logic/key_order.h"
 #include "lib/client/transport/logic/silence.h"
 #include "lib/client/transport/throttle.h"
+#include "lib/client/watch/watch_group.h"
 #include "lib/common/base/backoff.h"
 #include "lib/common/base/lifetime.h"
 #include "lib/common/coord/timers.h"
@@ -57,6 +59,7 @@ class Connections {
   std::vector<model::ServerId> partition_servers() const;
   coord::Timers& timers() { return timers_; }
   Throttle& throttle() { return throttle_; }
+  WatchGroup& watches() { return watches_; }
   WriteOrder& write_order() { return write_order_; }
   // For a client that serves applications: the servers apply lib/common/model/map/redis_guard.h to its requests.
   void guard_redis_values() { guards_redis_values_ = true; }
@@ -72,7 +75,7 @@ class Connections {
     rpc::Peer::Done done;
   };
   struct Link {
-    std::array<std::unique_ptr<rpc::Peer>, 2> peers;  // by channel
+    std::array<std::unique_ptr<rpc::Peer>, 3> peers;  // by channel
     KeyOrder order;
     std::map<uint64_t, Held> held;  // in order; the first has keys in flight on both channels
     Silence silence;
@@ -118,6 +121,7 @@ class Connections {
   base::Instant review_at_;
   coord::LoopTimers timers_{loop_};
   io::Timer silence_timer_{loop_, [this] { check_silence(); }};
+  WatchGroup watches_{loop_};
   base::Lifetime lifetime_;
 };
 

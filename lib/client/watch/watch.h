@@ -13,7 +13,7 @@
 // Backpressure: stop calling next(), and call it again when there is room. A paused watch sends no requests and holds
 // at most one reply per server.
 //
-// Ownership: the client outlives it. Destroying it cancels the watch, and is allowed inside on_ready.
+// Ownership: the client outlives it. Destroying it ends its polls on the servers, and is allowed inside on_ready.
 // Threads: the loop's. on_ready is never called from inside a method, and may be called when nothing is new.
 #pragma once
 
@@ -41,11 +41,15 @@ class Watch {
   //   no_such_table  the table does not exist or was dropped
   //   invalid        a bad cursor or prefix
   //   denied
+  //   overloaded     the client or a server has too many watches to start another
   //   unavailable    WatchOptions::timeout has passed; resume from cursor()
   base::Result<std::optional<model::WatchEvent>> next();
   // Resumes after the last event that next() returned. URL-safe text whose size grows with the number of partitions.
   // Before the first event it is WatchOptions::from.
   std::string cursor() const;
+  // Makes the client's later writes to the table wait until the watch has started, so that it reports them. The watch
+  // then starts without calls of next(). Call it right after the constructor.
+  void start_before_writes();
   // Asks the servers at once how far their logs go. Another `synced` event follows when the watch has caught up.
   void resync();
   // Quorum tables: whether next() has returned all changes of the key up to this LSN, such as that of a read's stamp.

@@ -104,6 +104,7 @@ class FakeCluster : public Servers, public MapSource {
     entry.active.unix_socket = dir_ + "/" + name;
   }
   void stop(const std::string& name) { nodes_[{name}].reset(); }
+  rpc::Server& server(const std::string& name) { return *nodes_.at({name}); }
   model::ServerVerdict& verdict(const std::string& name) { return entries_[{name}].active.verdict; }
 
   // --- what a test sets

@@ -61,7 +61,7 @@ class Client(Connection):
         """
         watch = Watch(self, table, prefix, cursor, initial, timeout)
         while watch._is_starting():
-            watch.poll()
+            watch._read(None, 0)
         return watch
 
     def lock(self, table: str, key: AnyKey, *, ttl: Seconds = 15, wait: Seconds | None = None,

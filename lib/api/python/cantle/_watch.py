@@ -19,7 +19,7 @@ from ._connection import Connection, created
 from ._errors import Error, InvalidArgument
 from ._types import Data, Event, Seconds
 
-IDLE_CURSOR_MS = 1000  # how often the cursor advances while there are no events
+IDLE_CURSOR_MS = 3000  # how often the cursor advances while there are no events; the servers report no more often
 
 Changes = tuple[list[Event], bytes, bool]
 
@@ -77,14 +77,13 @@ class _Reader:
             if self._handle:
                 raise
             return
-        self._events = deque(() if self._is_starting() else events)
+        self._events = deque(events)
         self._after_events = cursor, synced
         self._pending = None
         self._note_progress()
 
     def _is_starting(self) -> bool:
-        """watch() has not returned yet, so changes precede the start."""
-        return self._starts_now and not self.synced and bool(self._handle)
+        return self._starts_now and not self.synced and not self._events and bool(self._handle)
 
     def _note_progress(self) -> None:
         if not self._events:
@@ -149,7 +148,7 @@ class AsyncWatch(_Reader):
 
     async def __aenter__(self) -> AsyncWatch:
         while self._is_starting():
-            await self.poll()
+            await self._read(None, 0)
         return self
 
     def __await__(self) -> Generator[Any, None, AsyncWatch]:

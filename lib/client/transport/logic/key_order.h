@@ -10,7 +10,7 @@
 
 namespace cantle::client {
 
-enum class Channel : uint8_t { small, bulk };
+enum class Channel : uint8_t { small, bulk, watch };  // requests with keys use only the first two
 using KeyHashes = absl::InlinedVector<uint64_t, 1>;
 
 class KeyOrder {

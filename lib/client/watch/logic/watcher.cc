@@ -108,6 +108,15 @@ bool Watcher::started() const {
          std::all_of(ranges_.begin(), ranges_.end(), [](const auto& r) { return r.second.position.lsn.has_value(); });
 }
 
+std::vector<model::Interval> Watcher::unstarted() const {
+  std::vector<model::Interval> keys;
+  if (error_) return keys;
+  if (ranges_.empty()) keys.emplace_back();
+  for (const auto& [begin, range] : ranges_)
+    if (!range.position.lsn) keys.push_back(range.position.keys);
+  return keys;
+}
+
 std::string Watcher::cursor() const {
   if (!started()) return options_.from;
   auto now = positions();
@@ -184,9 +193,7 @@ Effects Watcher::step(base::Instant now) {
   }
   if (!map_) return effects;
 
-  if (std::exchange(interrupt_, false))
-    for (auto& [server, poll] : polls_)
-      if (std::exchange(poll.interruptible, false)) effects.interrupts.push_back({server, request()});
+  if (std::exchange(interrupt_, false)) effects.interrupts = interrupt_polls();
   const bool starting = !started();
   std::map<model::ServerId, std::vector<Range*>> ready;
   for (auto& [begin, range] : ranges_) {
@@ -202,6 +209,13 @@ Effects Watcher::step(base::Instant now) {
       effects.interrupts.push_back({server, request()});
   }
   return effects;
+}
+
+std::vector<Send> Watcher::interrupt_polls() {
+  std::vector<Send> sends;
+  for (auto& [server, poll] : polls_)
+    if (std::exchange(poll.interruptible, false)) sends.push_back({server, request()});
+  return sends;
 }
 
 model::WatchRequest Watcher::request() const { return {table_, uuid_, options_.prefix, {}, 0, id_, timeline_}; }
@@ -392,6 +406,7 @@ void Watcher::failed(Range& range, const base::Error& error, const Poll& poll) {
   if (!error_ && is_final(error.code)) error_ = error;
   if (error_) return;
   auto& retry = range.retry;
+  if (!poll.reply && error.code == Code::overloaded) retry.full = error;
   // The wait of a long poll is not an outage.
   if (!std::exchange(range.caught_up, std::nullopt)) retry.spent += poll.received - poll.sent;
   const auto& source = range.position.source;
@@ -427,11 +442,13 @@ void Watcher::end_round(Range& range, const base::Error& error, base::Instant no
   const bool certain = !retry.unreachable && retry.spent > 2 * kMapInterval;
   if (retry.lost && (certain || timed_out))
     error_ = lost(range, *retry.lost);
+  else if (retry.full && !range.position.lsn)  // a running watch goes on, with polls that do not wait
+    error_ = *retry.full;
   else if (timed_out)
     error_ = {Code::unavailable, place(range) + "no replica has served the watch for " +
                                      std::to_string(base::to_ms(options_.timeout)) + " ms (" + error.text +
                                      "); resume from the last cursor"};
-  const auto backoff = std::clamp(retry.spent / 4, kBackoffMin, kBackoffMax);
+  const auto backoff = retry.full ? kBackoffMax : std::clamp(retry.spent / 4, kBackoffMin, kBackoffMax);
   retry = {.tried = {}, .lost = {}, .spent = retry.spent + backoff, .at = now + backoff};
   map_wanted_ = true;
 }

@@ -56,6 +56,11 @@ class Watcher {
   std::string cursor() const;
   // Ends the waiting polls, and returns another `synced` event when every range has caught up again.
   void resync();
+  // The routing keys whose changes it could still miss, because they have no starting LSN yet. None after an error.
+  std::vector<model::Interval> unstarted() const;
+  void fail(base::Error error) { error_ = std::move(error); }
+  // Requests that end the waiting polls. Ignore their replies.
+  std::vector<Send> interrupt_polls();
   // Quorum tables: whether next() has returned all changes of the key up to this LSN.
   bool has_passed(std::string_view key, model::Lsn lsn) const;
 
@@ -67,6 +72,7 @@ class Watcher {
     std::optional<base::Error> lost;  // one of them reported FEED_LOST
     base::Duration spent{};           // excludes the time in which the consumer was paused
     base::Instant at{};
+    std::optional<base::Error> full{};  // a server of this round reported OVERLOADED
   };
   // A range has reached the end of its log at `lsn`, but locks from up to there remain.
   struct LockWait {
