@@ -161,7 +161,7 @@ void IoThread::post(Task task) {
 }
 
 void IoThread::next_changes(uint64_t watch, Duration wait, Callback<Changes> done) {
-  submit<false>(std::move(done), [watch, wait](Session& session, Callback<Changes> reply) {
+  request_unlimited(std::move(done), [watch, wait](Session& session, Callback<Changes> reply) {
     session.watch(watch).next(wait, std::move(reply));
   });
 }

@@ -43,7 +43,12 @@ class IoThread {
   void request(Callback<T> done, Method method, Args... args) {
     submit<true>(std::move(done), std::move(method), std::move(args)...);
   }
-  // Waits for the next changes of a watch. Watches have their own limit, so this does not count against max_pending.
+  // The same, but it does not count against max_pending. For a request that others may be waiting for.
+  template <class T, class Method, class... Args>
+  void request_unlimited(Callback<T> done, Method method, Args... args) {
+    submit<false>(std::move(done), std::move(method), std::move(args)...);
+  }
+  // Waits for the next changes of a watch. Watches have their own limit, so this does not count either.
   void next_changes(uint64_t watch, Duration wait, Callback<Changes> done);
 
   // Calls begin(callback) and returns what the callback gets.

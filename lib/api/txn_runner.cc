@@ -65,12 +65,15 @@ void TxnRunner::step(Callback<T> done, std::function<void(const Callback<T>&)> b
 // Runs `begin` on the client's thread. `done` must keep this object alive.
 template <class T>
 void TxnRunner::call(std::function<void(const client::Done<T>&)> begin, Callback<T> done) {
-  thread_->request(std::move(done), [this, begin = std::move(begin)](Session& session, const Callback<T>& reply) {
+  auto run = [this, begin = std::move(begin)](Session& session, const Callback<T>& reply) {
     if (!reads_) reads_ = std::make_shared<client::TxnReads>(session.internal(), timeout_);
     reads_->set_timeout_is_default(timeout_is_default_);
     const auto alive = shared_from_this();  // the reply may come from inside begin()
     begin([reply](base::Result<T> result) { result ? reply(std::move(*result)) : reply(to_public(result.error())); });
-  });
+  };
+  // The pending requests may all be waiting for this run's reservations.
+  finishing_ ? thread_->request_unlimited(std::move(done), std::move(run))
+             : thread_->request(std::move(done), std::move(run));
 }
 
 Error TxnRunner::fail(const Error& error) {
@@ -232,6 +235,7 @@ void TxnRunner::finish(bool commit, Callback<bool> done) {
   const auto buffer = std::make_shared<WriteBuffer>(std::exchange(buffer_, WriteBuffer()));
   refusal_.reset();
   step<bool>(std::move(done), [this, commit, buffer](const auto& then) {
+    finishing_ = true;
     commit && !failure_ ? check_and_commit(buffer, then) : send_commit(client::TxnBuilder{}, then);
   });
 }
@@ -270,6 +274,7 @@ Result<bool> TxnRunner::end(Result<bool> outcome) {
 }
 
 void TxnRunner::start_next_run(const Callback<bool>& done) {
+  finishing_ = false;
   failure_.reset();
   scans_.clear();
   const auto now = Clock::now();
@@ -291,8 +296,8 @@ void TxnRunner::start_next_run(const Callback<bool>& done) {
   if ((large || runs_ >= client::kConflictsBeforeReserving) &&
       runs_ < client::kConflictsBeforeReserving + kUnpausedRuns)
     return begin(std::monostate());
-  thread_->request(begin, &Session::pause,
-                   std::min<base::Duration>(deadline - now, pause_after_conflict(run_time, runs_, timeout_)));
+  thread_->request_unlimited(begin, &Session::pause,
+                             std::min<base::Duration>(deadline - now, pause_after_conflict(run_time, runs_, timeout_)));
 }
 
 void TxnRunner::abandon() {

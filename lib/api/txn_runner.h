@@ -89,6 +89,7 @@ class TxnRunner : public std::enable_shared_from_this<TxnRunner> {
   WriteBuffer buffer_;
   std::optional<Error> refusal_;
   SerialQueue steps_;                                // only the current step uses the members below
+  bool finishing_ = false;                           // the run's commit has begun
   std::shared_ptr<client::TxnReads> reads_;          // for all runs; used only on the client's thread
   std::map<std::string, uint64_t> default_ttls_ms_;  // by table
   std::map<ScanName, ScanProgress> scans_;

@@ -538,7 +538,20 @@ TEST_F(Api, limits_pending_requests) {
   auto watch = client.watch("orders", {.prefix = "quiet"});
   next_events(watch, 0);
   watch.next_async(1h, nullptr);
+  EXPECT_EQ(code(client.get("orders", "quiet")), ErrorCode::not_found) << "a watch does not count";
+  const auto held = client.lock("orders", "pending").value();
+  client.lock_async("orders", "pending", {}, [](const auto&) {});
   EXPECT_EQ(code(client.get("orders", "k")), ErrorCode::overloaded);
+}
+
+TEST_F(Api, a_watch_reports_the_write_that_follows_its_opening) {
+  for (int round = 0; round < 10; ++round) {
+    const auto name = "opened/" + std::to_string(round);
+    client.put("orders", "opened", "caches the map").value();
+    auto watch = client.watch("orders", {.prefix = name});
+    client.put("orders", name, "v").value();
+    ASSERT_EQ(next_events(watch, 1).events.size(), 1U);
+  }
 }
 
 TEST_F(Api, a_callback_cannot_block_but_may_destroy_its_client) {

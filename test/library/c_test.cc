@@ -43,6 +43,22 @@ class CInterface : public testing::Test {
   const cantle_bytes value = cantle_text("1");
 };
 
+TEST_F(CInterface, a_watch_reports_the_write_that_follows_its_opening) {
+  ASSERT_EQ(code_of(cantle_put(client, "orders", key, value, nullptr)), CANTLE_OK);  // caches the map
+  cantle_watch_options options{};
+  options.prefix = cantle_text("c/watched");
+  auto* watch = cantle_watch_open(client, "orders", &options);
+  EXPECT_EQ(code_of(cantle_put(client, "orders", cantle_text_key("c/watched"), value, nullptr)), CANTLE_OK);
+  size_t changes = 0;
+  for (int calls = 0; calls < 2 && changes == 0; ++calls) {  // the first result reports the start
+    auto* future = cantle_watch_next(watch, 60000);
+    changes = cantle_future_wait(future, CANTLE_FOREVER)->record_count;
+    cantle_future_free(future);
+  }
+  EXPECT_EQ(changes, 1U);
+  cantle_watch_free(watch);
+}
+
 TEST_F(CInterface, every_function_refuses_a_null_or_failed_client) {
   const auto put = op(CANTLE_OP_PUT, "c/key");
   cantle_range range{};

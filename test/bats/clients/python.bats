@@ -40,6 +40,15 @@ pytest() {
   PAUSE_SECONDS=15 PYTEST_ADDOPTS='-k long_scan' pytest scans
 }
 
+@test "one client has many watches, and its commits pass its waiting requests" {
+  PYTEST_ADDOPTS='-k "not thousands"' pytest concurrency
+}
+
+# bats test_tags=full
+@test "one client has 10,000 watches, or 2,000 conflicting transactions" {
+  WATCHES=10000 PYTEST_ADDOPTS='-k "thousands or many_watches"' pytest concurrency
+}
+
 @test "Ctrl-C, fork and exit are safe" {
   pytest process
 }

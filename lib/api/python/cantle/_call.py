@@ -76,12 +76,13 @@ class Completions:
         self._tags = itertools.count()
         self._taken = (c_uint64 * 256)()
         self._waiting: dict[int, asyncio.Future[None]] = {}
-        self._slots: weakref.WeakKeyDictionary[object, asyncio.Semaphore] = weakref.WeakKeyDictionary()
+        self._slots: weakref.WeakKeyDictionary[object, dict[str, asyncio.Semaphore]] = weakref.WeakKeyDictionary()
         loop.add_reader(c.queue_fd(self._queue), self._wake_ready)
 
-    def slots(self, client: object, count: int) -> asyncio.Semaphore:
-        """Limits the requests that this loop's tasks have pending on a client."""
-        return self._slots.get(client) or self._slots.setdefault(client, asyncio.Semaphore(count))
+    def slots(self, client: object, kind: str, count: int) -> asyncio.Semaphore:
+        """Limits the requests of one kind that this loop's tasks have pending on a client."""
+        kinds = self._slots.setdefault(client, {})
+        return kinds.get(kind) or kinds.setdefault(kind, asyncio.Semaphore(count))
 
     async def wait(self, future: Any, timeout: float) -> None:
         tag = next(self._tags)

@@ -96,8 +96,14 @@ class Connection:
         return self._handles.setdefault(os.getpid(), handle)
 
     def _slot(self) -> asyncio.Semaphore:
-        """Makes tasks take turns instead of failing. The rest is for watches, locks and cancelled requests."""
-        return Completions.of_running_loop().slots(self, max(1, self._options.max_pending // 2))
+        """Makes tasks take turns instead of failing. The last quarter is for locks and cancelled requests."""
+        return Completions.of_running_loop().slots(self, "any", max(1, self._options.max_pending // 2))
+
+    def _holder_slot(self) -> asyncio.Semaphore:
+        """For reads of runs that may have reserved keys. Requests that wait for those can fill the other slots."""
+        if self._options.max_pending < 2:
+            return self._slot()
+        return Completions.of_running_loop().slots(self, "holder", max(1, self._options.max_pending // 4))
 
     def _close(self) -> Call[None] | None:
         self._closed = True

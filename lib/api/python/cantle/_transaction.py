@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import inspect
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from typing import Any, Concatenate, ParamSpec, TypeVar
@@ -117,9 +118,20 @@ class AsyncTransaction(BaseTransaction):
     head = _awaited_read(head)
     scan = _awaited_read(scan)
 
-    def __init__(self, connection: Connection, handle: Any) -> None:
+    def __init__(self, connection: Connection, handle: Any, is_retry: bool) -> None:
         super().__init__(connection, handle)
         self._unfinished: list[str] = []
+        self._is_retry = is_retry
+        self._may_hold_keys = False  # a run that follows a conflict may reserve what it reads
+
+    def _slot(self) -> asyncio.Semaphore:
+        return self._connection._holder_slot() if self._may_hold_keys else super()._slot()
+
+    def _commit_slot(self) -> contextlib.AbstractAsyncContextManager[None]:
+        """A commit that releases keys must not queue behind the requests that wait for them."""
+        if self._may_hold_keys:
+            return contextlib.nullcontext()
+        return self._slot()
 
     def _must_await(self, function: Callable[..., Awaitable[T]], args: Any, kwargs: Any) -> Coroutine[Any, Any, T]:
         """A forgotten await would otherwise commit only a part of the transaction."""
@@ -127,6 +139,7 @@ class AsyncTransaction(BaseTransaction):
             try:
                 return await function(self, *args, **kwargs)
             finally:
+                self._may_hold_keys = self._is_retry
                 self._unfinished.remove(function.__name__)
         self._unfinished.append(function.__name__)
         return call()
@@ -177,9 +190,11 @@ def transact(connection: Connection, body: Callable[[Transaction], T], timeout: 
 async def transact_async(connection: Connection, body: Callable[[AsyncTransaction], Awaitable[T]],
                          timeout: Seconds | None) -> T:
     handle = created(c.txn_begin(connection._handle(), arguments.positive_ms(timeout, "timeout")))
+    is_retry = False
     try:
         while True:
-            run = AsyncTransaction(connection, handle)
+            run = AsyncTransaction(connection, handle, is_retry)
+            is_retry = True
             try:
                 running = body(run)
                 if not inspect.isawaitable(running):
@@ -190,13 +205,13 @@ async def transact_async(connection: Connection, body: Callable[[AsyncTransactio
                 if run._unfinished:
                     raise TypeError(f"the transaction did not await {run._unfinished[0]}(); nothing was written")
             except Exception as raised:
-                async with connection._slot():
+                async with run._commit_slot():
                     if await _confirm(handle, raised).wait_async():
                         raise
                 continue
             finally:
                 run._nesting.close()
-            async with connection._slot():
+            async with run._commit_slot():
                 if await Call(c.txn_commit(handle), results.is_final).wait_async():
                     return value
     finally:
