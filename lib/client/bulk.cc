@@ -33,11 +33,13 @@ constexpr size_t kCountReadAhead = size_t{8} << 20;
 // Gets each key by itself.
 class MultiGet : public std::enable_shared_from_this<MultiGet> {
  public:
-  MultiGet(Client& client, std::string table, std::vector<std::string> keys, ReadOptions options, Done<Values> done)
+  MultiGet(Client& client, std::string table, std::vector<std::string> keys, ReadOptions options, size_t bytes_max,
+           Done<Values> done)
       : client_(client),
         table_(std::move(table)),
         keys_(std::move(keys)),
         options_(options),
+        bytes_max_(bytes_max),
         done_(std::move(done)),
         values_(keys_.size()) {}
 
@@ -57,7 +59,7 @@ class MultiGet : public std::enable_shared_from_this<MultiGet> {
       bytes_ += reply->value.size();
       values_[index] = std::move(*reply);
     }
-    if (const auto fits = check_get_many_bytes(bytes_); !fits)
+    if (const auto fits = check_get_many_bytes(bytes_, bytes_max_); !fits)
       return std::exchange(done_, nullptr)(base::fail(fits.error()));
     options_.bulk = options_.bulk || bytes_ >= kBulkGetBytes;
     received_++;
@@ -68,6 +70,7 @@ class MultiGet : public std::enable_shared_from_this<MultiGet> {
   const std::string table_;
   std::vector<std::string> keys_;
   ReadOptions options_;
+  const size_t bytes_max_;
   Done<Values> done_;  // null once it has been called
   Values values_;
   size_t sent_ = 0, received_ = 0, bytes_ = 0;
@@ -78,11 +81,12 @@ class MultiGet : public std::enable_shared_from_this<MultiGet> {
 class InstantGet : public std::enable_shared_from_this<InstantGet> {
  public:
   InstantGet(Client& client, std::string table, std::vector<std::string> keys, const ReadOptions& options,
-             Done<Values> done)
+             size_t bytes_max, Done<Values> done)
       : client_(client),
         table_(std::move(table)),
         keys_(std::move(keys)),
         options_(options),
+        bytes_max_(bytes_max),
         deadline_(client, options.timeout),
         done_(std::move(done)) {}
 
@@ -116,7 +120,7 @@ class InstantGet : public std::enable_shared_from_this<InstantGet> {
   void read_each() {
     auto options = options_;
     options.timeout = deadline_.left();
-    std::make_shared<MultiGet>(client_, table_, keys_, options,
+    std::make_shared<MultiGet>(client_, table_, keys_, options, bytes_max_,
                                std::bind_front(&InstantGet::validate, shared_from_this()))
         ->send_more();
   }
@@ -150,6 +154,7 @@ class InstantGet : public std::enable_shared_from_this<InstantGet> {
   const std::string table_;
   const std::vector<std::string> keys_;
   const ReadOptions options_;
+  const size_t bytes_max_;
   const ReadDeadline deadline_;
   const Done<Values> done_;
   MapPtr map_;
@@ -270,14 +275,14 @@ class TableSearch : public std::enable_shared_from_this<TableSearch> {
 
 }  // namespace
 
-base::Status check_get_many_bytes(size_t bytes) {
-  if (bytes <= kGetManyBytesMax) return base::ok();
-  return base::fail(Code::too_large, "the values exceed the limit of " + std::to_string(kGetManyBytesMax) +
-                                         " bytes; request fewer keys");
+base::Status check_get_many_bytes(size_t bytes, size_t bytes_max) {
+  if (bytes <= bytes_max) return base::ok();
+  return base::fail(Code::too_large,
+                    "the values exceed the limit of " + std::to_string(bytes_max) + " bytes; request fewer keys");
 }
 
 void get_many(Client& client, const std::string& table, std::vector<std::string> keys, const ReadOptions& options,
-              Done<Values> done) {
+              Done<Values> done, size_t bytes_max) {
   if (keys.size() > kGetManyKeysMax)
     return client.loop().defer([count = keys.size(), done = std::move(done)] {
       done(base::fail(Code::too_large, "the request has " + std::to_string(count) + " keys; the limit is " +
@@ -285,8 +290,8 @@ void get_many(Client& client, const std::string& table, std::vector<std::string>
     });
   if (keys.empty()) return client.loop().defer([done = std::move(done)] { done(Values{}); });
   if (keys.size() == 1)
-    return std::make_shared<MultiGet>(client, table, std::move(keys), options, std::move(done))->send_more();
-  std::make_shared<InstantGet>(client, table, std::move(keys), options, std::move(done))->find_map();
+    return std::make_shared<MultiGet>(client, table, std::move(keys), options, bytes_max, std::move(done))->send_more();
+  std::make_shared<InstantGet>(client, table, std::move(keys), options, bytes_max, std::move(done))->find_map();
 }
 
 model::ScanRequest prefix_range(const std::string& table, const std::string& prefix) {

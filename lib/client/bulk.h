@@ -19,13 +19,13 @@ namespace cantle::client {
 
 constexpr size_t kGetManyKeysMax = 10000;
 constexpr size_t kGetManyBytesMax = size_t{64} << 20;  // of values
-base::Status check_get_many_bytes(size_t bytes);
+base::Status check_get_many_bytes(size_t bytes, size_t bytes_max = kGetManyBytesMax);
 
 // One element per key, in the order of `keys`; empty if the key does not exist.
 using Values = std::vector<std::optional<model::GetReply>>;
-// too_large: over one of the limits above.
+// too_large: over one of the limits above. A caller with little memory can lower the second.
 void get_many(Client& client, const std::string& table, std::vector<std::string> keys, const ReadOptions& options,
-              Done<Values> done);
+              Done<Values> done, size_t bytes_max = kGetManyBytesMax);
 
 // Selects the keys that start with `prefix`; all keys if it is empty.
 model::ScanRequest prefix_range(const std::string& table, const std::string& prefix);

@@ -1,0 +1,50 @@
+// TableSnapshot: one instant of a quorum table, for a reader whose next read depends on the previous one. For example,
+// an export reads the head of a Redis list and then the pages that it names.
+//
+// It is kept while this object exists and the client's loop runs. A server of release 0.9.0 cannot serve such reads: it
+// drops a snapshot at the end of its range, so later reads fail.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "lib/client/bulk.h"
+#include "lib/client/scan/snapshots.h"
+
+namespace cantle::client {
+
+// Calls `done` from the loop, with not_found for an absent key. `bulk` is as in ReadOptions.
+using GetOne = std::function<void(const std::string& key, bool bulk, Done<model::GetReply> done)>;
+// Reads keys concurrently until their values have `bytes_max` bytes. The result belongs to the first keys, at least
+// one. `keys` is not empty.
+void get_leading(GetOne get, std::vector<std::string> keys, size_t bytes_max, Done<Values> done);
+
+class TableSnapshot;
+using TableSnapshotPtr = std::shared_ptr<TableSnapshot>;
+
+class TableSnapshot : public std::enable_shared_from_this<TableSnapshot> {
+ public:
+  static void open(Client& client, const std::string& table, base::Duration timeout,
+                   const Done<TableSnapshotPtr>& done);
+  TableSnapshot(Client& client, HeldSnapshots::Ptr held);
+
+  // As get_leading(). The timeout applies to each request.
+  void get(std::vector<std::string> keys, size_t bytes_max, base::Duration timeout, Done<Values> done);
+  // As Client::scan(), for any range and cursor.
+  void scan(model::ScanRequest request, base::Duration timeout, Done<model::ScanReply> done) const;
+  // As InstantScan::release() and InstantScan::standby().
+  void release(const std::function<void()>& done) const { held_->release(done); }
+  bool standby() const { return held_->set().standby; }
+
+ private:
+  void get_one(const std::string& key, bool keys_only, base::Duration timeout, const Done<model::GetReply>& done);
+
+  Client& client_;
+  const HeldSnapshots::Ptr held_;
+  const ReadAheadOptions pages_;
+};
+
+}  // namespace cantle::client
