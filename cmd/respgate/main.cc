@@ -274,7 +274,7 @@ void add_import_command(cli::App& app, transfer::Flags& f) {
 }
 
 void add_export_command(cli::App& app, transfer::Flags& f) {
-  auto& sub = *app.add_subcommand("export", "Write a gateway's table as an RDB file that Redis can load");
+  auto& sub = *app.add_subcommand("export", "Write a snapshot of a gateway's table as an RDB file for Redis");
   sub.add_option("file", f.path, "Output file, or - for stdout")->required();
   add_transfer_flags(sub, f);
   sub.add_option("--target", f.target, "Server that will load the file; needed for field TTLs and rare stream entries")

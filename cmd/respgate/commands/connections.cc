@@ -31,6 +31,7 @@ Outcome quit(Caller& caller, const Args&) {
 Outcome reset(Caller& caller, const Args&) {
   caller.unwatch();
   caller.multi.reset();
+  caller.snapshot.reset();
   caller.table.reset();
   caller.name.clear();
   caller.token.clear();

@@ -2,8 +2,10 @@
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/data/value_items.h"
 #include "cmd/respgate/rdb/payload.h"
+#include "cmd/respgate/server/caller.h"
 #include "cmd/respgate/txn/errors.h"
 #include "cmd/respgate/txn/workspace.h"
+#include "lib/client/scan/table_snapshot.h"
 
 namespace cantle::respgate {
 
@@ -119,6 +121,17 @@ Outcome dump_part(const Call& call) {
   return reply;
 }
 
+// The snapshot ends at RESET, or when the connection closes.
+void dump_snapshot(const std::shared_ptr<Caller>& caller, const Args&, const Respond& done) {
+  const auto& table = *caller->table;
+  client::TableSnapshot::open(table.client(), table.name(), table.timeout(),
+                              [caller, done](const base::Result<client::TableSnapshotPtr>& snapshot) {
+                                if (!snapshot) return done(base::fail(resp_error(snapshot.error(), false)));
+                                caller->snapshot = *snapshot;
+                                done(Reply::ok());
+                              });
+}
+
 base::Status append_part(View& view, const std::string& key, Value& value, std::string_view part) {
   std::vector<rdb::Item> items;
   TRY(rdb::read_part(part, [&](const rdb::Item& item) -> base::Status {
@@ -198,6 +211,7 @@ Commands dump_commands() {
   return {
       {"dump", 2, kRead, kOneKey, dump_key},
       {"dumppart", -2, kRead, kOneKey, dump_part},
+      {"dumpsnapshot", 1, kRead, kNoKeys, dump_snapshot},
       {"expiryclock", 1, kRead, kNoKeys, expiry_clock},
       {"restore", -4, kWrite | Command::metadata | Command::overwrites, kOneKey, restore_key, WriteKind::adds,
        result_event('g', "restore")},

@@ -1,4 +1,6 @@
-// Commands that scan the table. They are atomic in MULTI and in scripts; SWAPDB always is.
+// Commands that scan the table. They are atomic in MULTI and in scripts; KEYS, DBSIZE and SWAPDB always are.
+#include <absl/functional/function_ref.h>
+
 #include <algorithm>
 
 #include "cmd/respgate/commands/arguments.h"
@@ -57,23 +59,38 @@ Outcome scan_keyspace(const Call& call) {
   return finish(0);
 }
 
+// Passes a scan of one instant to `read`. The record of a long name holds that name, so if such a key is deleted during
+// the scan, a second scan reads the records too.
+Outcome read_keyspace(View& view, uint32_t page_records, absl::FunctionRef<Outcome(KeyScan&)> read) {
+  auto options = scan_of(view, view.db, 0, page_records);
+  options.instant = view.standalone;
+  KeyScan keys(view.workspace, options);
+  if (auto outcome = read(keys); !options.instant || !keys.missed_key()) return outcome;
+  options.with_values = true;
+  KeyScan records(view.workspace, options);
+  return read(records);
+}
+
 Outcome matching_keys(const Call& call) {
   TRY(check_pattern(call.args[1]));
-  auto found = Reply::array();
-  for (KeyScan keys(call.view.workspace, scan_of(call.view, call.view.db)); !keys.at_end();)
-    for (auto& key : keys.next_page()) {
-      call.view.check_time();
-      if (glob_matches(call.args[1], key.name) && !found.add(Reply::bulk(std::move(key.name))))
-        return refuse("the reply is larger than 64 MiB; use SCAN");
-    }
-  return found;
+  return read_keyspace(call.view, 1000, [&](KeyScan& keys) -> Outcome {
+    auto found = Reply::array();
+    while (!keys.at_end())
+      for (auto& key : keys.next_page()) {
+        call.view.check_time();
+        if (glob_matches(call.args[1], key.name) && !found.add(Reply::bulk(std::move(key.name))))
+          return refuse("the reply is larger than 64 MiB; use SCAN");
+      }
+    return found;
+  });
 }
 
 Outcome dbsize(const Call& call) {
-  size_t count = 0;
-  KeyScan keys(call.view.workspace, scan_of(call.view, call.view.db, 0, model::kScanRecordsMax));
-  while (!keys.at_end()) count += keys.next_page().size();
-  return Reply::integer(count);
+  return read_keyspace(call.view, model::kScanRecordsMax, [](KeyScan& keys) -> Outcome {
+    size_t count = 0;
+    while (!keys.at_end()) count += keys.next_page().size();
+    return Reply::integer(count);
+  });
 }
 
 Outcome randomkey(const Call& call) {

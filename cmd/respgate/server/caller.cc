@@ -1,6 +1,7 @@
 #include "cmd/respgate/server/caller.h"
 
 #include <algorithm>
+#include <array>
 
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/commands/clients.h"
@@ -24,6 +25,11 @@ size_t multi_limit(const Caller& caller) {
 // In RESP2, other replies could not be told from messages.
 bool only_receives(const Caller& caller) { return !caller.resp3 && caller.subscribed(); }
 
+bool is_allowed_in_snapshot(const Command& command) {
+  constexpr std::array<std::string_view, 6> kNames{"dumppart", "ping", "quit", "reset", "scan", "select"};
+  return std::ranges::count(kNames, command.name) != 0;
+}
+
 base::Status check_request(const Caller& caller, const Command* command, const Args& args) {
   if (command == nullptr) {
     std::string quoted;
@@ -36,6 +42,8 @@ base::Status check_request(const Caller& caller, const Command* command, const A
   if (only_receives(caller) && !command->has(Command::when_subscribed))
     return refuse("Can't execute '" + std::string(command->name) +
                   "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context");
+  if (caller.snapshot && !is_allowed_in_snapshot(*command))
+    return refuse("only SCAN, DUMPPART and SELECT can read after DUMPSNAPSHOT; use RESET or another connection");
   if (!caller.db && command->uses_data()) return no_database_error();
   if (caller.cluster) TRY(check_slot(caller, *command, args));
   if (awaits_tracking(caller, *command))

@@ -33,7 +33,8 @@ struct Caller {
   TokenId token_id{};
   bool is_operator = false;  // as of the last refresh_access()
 
-  std::optional<uint8_t> db = 0;  // none after a refused SELECT; see no_database_error()
+  std::optional<uint8_t> db = 0;                      // none after a refused SELECT; see no_database_error()
+  std::shared_ptr<client::TableSnapshot> snapshot{};  // from DUMPSNAPSHOT
   std::optional<Multi> multi{};
   Snapshot watched{};          // without values
   bool watch_failed = false;   // a WATCH got an error, so the next EXEC must not commit

@@ -49,7 +49,7 @@ void Executor::submit(const Table& table, std::vector<Unit*> units, std::functio
     for (auto* unit : units)
       if (may_write(*unit) && !unit->steps[0].command->has(Command::internal)) unit->event_classes = event_classes;
   UnitJob job{table, std::move(units), table.client().loop().now() + table.timeout(), std::move(done)};
-  if (std::ranges::any_of(job.units, &Unit::unshared)) return start(std::move(job));
+  if (table.snapshot() || std::ranges::any_of(job.units, &Unit::unshared)) return start(std::move(job));
   const bool divides = (order_by_slot || job.units[0]->by_slot) && event_classes.empty();
   if (const auto map = divides && job.units.size() > 1 ? table.client().map_in_hand(table.name()) : nullptr)
     if (auto parts = divide_by_slot(*map, job.units);

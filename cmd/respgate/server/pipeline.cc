@@ -195,7 +195,10 @@ void Pipeline::submit(size_t count) {
   busy_ = true;
   std::function<void()> done = [self = shared_from_this()] { self->batch_ran(); };
   if (caller_.tracking) done = [this, units, done] { caller_.gateway.tracker.ran(caller_, units, done); };
-  caller_.gateway.executor.submit(*caller_.table, std::move(units), std::move(done));
+  auto& executor = caller_.gateway.executor;
+  if (caller_.snapshot)
+    return executor.submit(caller_.table->with_snapshot(caller_.snapshot), std::move(units), std::move(done));
+  executor.submit(*caller_.table, std::move(units), std::move(done));
 }
 
 void Pipeline::batch_ran() {

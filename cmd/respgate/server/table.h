@@ -3,9 +3,15 @@
 // Callbacks are never called from inside the call.
 #pragma once
 
+#include <memory>
+
 #include "cmd/respgate/data/view.h"
 #include "cmd/respgate/txn/errors.h"
 #include "lib/gateway/sessions.h"
+
+namespace cantle::client {
+class TableSnapshot;
+}
 
 namespace cantle::respgate {
 
@@ -38,6 +44,13 @@ class Table {
   const std::string& name() const { return name_; }
   base::Duration timeout() const { return timeout_; }
   Table with_timeout(base::Duration limit) const { return {session_, name_, limit}; }
+  // If set, ClusterStore reads it instead of the current records; see DUMPSNAPSHOT.
+  const std::shared_ptr<client::TableSnapshot>& snapshot() const { return snapshot_; }
+  Table with_snapshot(std::shared_ptr<client::TableSnapshot> taken) const {
+    auto table = *this;
+    table.snapshot_ = std::move(taken);
+    return table;
+  }
 
  private:
   void read_each(model::TxnOp get, std::vector<std::string> keys, const client::TxnOptions& options,
@@ -48,6 +61,7 @@ class Table {
   gateway::Session::Lease lease_;
   std::string name_;
   base::Duration timeout_;
+  std::shared_ptr<client::TableSnapshot> snapshot_;
 };
 
 }  // namespace cantle::respgate

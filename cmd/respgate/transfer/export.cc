@@ -39,6 +39,7 @@ class Exporter {
       rdb::put_tag(out_, rdb::Tag::function);
       rdb::put_text(out_, code);
     }
+    TRY(take_snapshot(gateway_, reporter_));
     for (unsigned db = 0; db < kDatabases; ++db) {
       auto status = gateway_.select(db);
       // A table that needs the upgrade has only database 0.

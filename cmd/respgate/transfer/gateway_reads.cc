@@ -33,7 +33,7 @@ base::Result<std::optional<int64_t>> deliver(RedisClient& gateway, const Reply& 
 base::Result<std::optional<int64_t>> read_large(RedisClient& gateway, const std::string& key,
                                                 const ValueReceiver& receiver) {
   for (int attempt = 0; attempt < kValueReadAttempts; ++attempt) {
-    TRY(gateway.call({"watch", key}));
+    if (!gateway.has_snapshot) TRY(gateway.call({"watch", key}));
     TRY_ASSIGN(auto part, gateway.call({"dumppart", key, ""}));
     const auto revision = revision_of(part);
     bool atomic = !has_next_part(part) || !revision.empty();
@@ -43,6 +43,7 @@ base::Result<std::optional<int64_t>> read_large(RedisClient& gateway, const std:
       atomic = atomic && revision_of(part) == revision;
       expiry = deliver(gateway, part, receiver);
     }
+    if (gateway.has_snapshot) return expiry;
     TRY(gateway.call({"multi"}));
     gateway.send({"exec"});
     TRY_ASSIGN(const auto executed, gateway.receive());
@@ -89,6 +90,16 @@ base::Result<bool> stores_field_ttls(RedisClient& gateway) {
   return info.text.find("redis_version:7.0.") == std::string::npos;
 }
 
+base::Status take_snapshot(RedisClient& gateway, Reporter& reporter) {
+  const Args command{"dumpsnapshot"};
+  TRY_ASSIGN(const auto replies, gateway.pipeline({&command, 1}));
+  gateway.has_snapshot = !is_error(replies[0], "ERR unknown command");
+  if (gateway.has_snapshot) return gateway.check(replies[0]);
+  reporter.problem(base::Code::invalid,
+                   "warning: this gateway reads each key at its own time; upgrade it to 1.0, or stop the writers");
+  return base::ok();
+}
+
 base::Status read_values(RedisClient& gateway, std::span<const std::string> keys, const ValueReceiver& receiver) {
   for (size_t index = 0; index < keys.size();) {
     std::vector<Args> commands;
@@ -99,7 +110,7 @@ base::Status read_values(RedisClient& gateway, std::span<const std::string> keys
       receiver.begin();
       auto expiry = has_next_part(part) ? read_large(gateway, keys[index], receiver) : deliver(gateway, part, receiver);
       if (!expiry && receiver.damaged && reports_damage(expiry.error())) {
-        TRY(gateway.call({"unwatch"}));
+        if (!gateway.has_snapshot) TRY(gateway.call({"unwatch"}));
         receiver.damaged(index++);
         continue;
       }

@@ -41,6 +41,8 @@ class RedisClient final : private io::ConnHandler {
   rdb::Input& input() { return input_; }
   const std::string& name() const { return endpoint_.url; }
 
+  bool has_snapshot = false;  // it has sent DUMPSNAPSHOT
+
  private:
   RedisClient(Endpoint endpoint, base::Duration timeout);
   base::Result<std::string> wait_for_bytes();

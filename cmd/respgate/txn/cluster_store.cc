@@ -5,7 +5,9 @@
 #include "cmd/respgate/protocol/reply.h"
 #include "cmd/respgate/server/access.h"
 #include "lib/client/marker.h"
+#include "lib/client/scan/instant_scan.h"
 #include "lib/client/scan/read_ahead.h"
+#include "lib/client/scan/table_snapshot.h"
 #include "lib/common/base/log.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/model/messages/methods.h"
@@ -128,11 +130,46 @@ base::Result<model::TxnReply> ClusterStore::transact(std::vector<model::TxnOp> o
 base::Result<model::TxnReply> ClusterStore::commit(std::vector<model::TxnOp> ops, const Reserve& reservation,
                                                    bool drain) {
   TRY_ASSIGN(auto timeout, time_left());
+  if (table_.snapshot()) return read_snapshot(ops, timeout);
   if (ops[0].op != model::TxnOpKind::get) timeout = std::max(timeout, table_.timeout() / kCommitMarginDivisor);
   if (!reservation && !drain && is_single_swap(ops)) return compare_and_swap(ops[0], ops[1], timeout);
   const client::TxnOptions options{
       .timeout = timeout, .reservation = reservation, .drain = drain, .piece_ops = resources_.piece_ops};
   return await<model::TxnReply>([&](auto done) { table_.transact(std::move(ops), options, std::move(done)); });
+}
+
+// Checks always hold, because a snapshot does not change.
+base::Result<model::TxnReply> ClusterStore::read_snapshot(const std::vector<model::TxnOp>& ops,
+                                                          base::Duration timeout) {
+  std::vector<std::string> keys;
+  std::vector<std::optional<uint32_t>> heads;
+  for (const auto& op : ops) {
+    if (model::is_write(op.op)) return base::fail(Code::invalid, "a snapshot cannot be written");
+    if (op.op != model::TxnOpKind::get) continue;
+    keys.push_back(op.key);
+    heads.push_back(op.head);
+  }
+  model::TxnReply reply{.committed = true};
+  for (size_t bytes = 0; reply.values.size() < keys.size();) {
+    if (bytes > model::kTxnReadBytesMax) return base::fail(Code::too_large, "the values exceed the limit of one read");
+    const auto send = [&](auto done) {
+      table_.snapshot()->get({keys.begin() + std::ssize(reply.values), keys.end()}, model::kTxnReadBytesMax, timeout,
+                             std::move(done));
+    };
+    TRY_ASSIGN(auto values, await<client::Values>(send));
+    for (auto& value : values) {
+      const auto head = heads[reply.values.size()];
+      auto& state = reply.values.emplace_back();
+      if (!value) continue;
+      state = {true, head ? value->value.substr(0, *head) : "", value->version, value->expires_ms};
+      if (head)
+        state.length = value->value.size();
+      else
+        state.value = std::move(value->value);
+      bytes += state.value.size();
+    }
+  }
+  return reply;
 }
 
 void ClusterStore::renew(const std::vector<model::TxnOp>& reads, const model::Reservation& reservation) {
@@ -162,11 +199,19 @@ base::Result<model::ScanReply> ClusterStore::scan(model::ScanRequest request) {
   request.level = model::Level::linearizable;
   return await<model::ScanReply>([&](auto done) {
     if (request.with_stamp) return table_.client().scan(std::move(request), timeout, std::move(done));
+    if (table_.snapshot()) return table_.snapshot()->scan(std::move(request), timeout, std::move(done));
+    if (instant_) return instant_->scan(std::move(request), timeout, std::move(done));
     if (!pages_)
       pages_ = std::make_unique<client::ReadAhead>(table_.client(),
                                                    client::ReadAheadOptions{.memory = client::kGatewayReadAhead});
     pages_->scan(std::move(request), timeout, std::move(done));
   });
+}
+
+void ClusterStore::begin_instant_scan() {
+  if (fiber_.cancelled()) return;
+  instant_ = std::make_unique<client::InstantScan>(table_.client(),
+                                                   client::InstantScanOptions{.memory = client::kGatewayReadAhead});
 }
 
 base::Status ClusterStore::write(std::vector<model::BatchOp> ops) {

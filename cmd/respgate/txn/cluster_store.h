@@ -15,8 +15,9 @@
 #include "cmd/respgate/txn/store.h"
 
 namespace cantle::client {
+class InstantScan;
 class ReadAhead;
-}
+}  // namespace cantle::client
 
 namespace cantle::respgate {
 
@@ -64,6 +65,7 @@ class ClusterStore final : public Store {
   base::Result<model::TxnReply> commit(std::vector<model::TxnOp> ops, const Reserve& reservation, bool drain) override;
   void renew(const std::vector<model::TxnOp>& reads, const model::Reservation& reservation) override;
   base::Result<model::ScanReply> scan(model::ScanRequest request) override;
+  void begin_instant_scan() override;
   base::Status write(std::vector<model::BatchOp> ops) override;
   base::Result<int64_t> clock_offset_ms(const std::string& key, bool required) override;
   void extend_deadline() override;
@@ -82,6 +84,7 @@ class ClusterStore final : public Store {
   base::Result<T> await(const Start& start);
   base::Result<base::Duration> time_left();
   base::Result<model::TxnReply> compare_and_swap(model::TxnOp& change, model::TxnOp& check, base::Duration timeout);
+  base::Result<model::TxnReply> read_snapshot(const std::vector<model::TxnOp>& ops, base::Duration timeout);
   base::Result<base::WallMs> read_server_time(const std::string& key);
   base::Status sample_clock(const std::string& key, bool required);
   base::Status wait_for_heavy_slot();
@@ -97,6 +100,7 @@ class ClusterStore final : public Store {
   size_t reserved_bytes_ = 0;  // for the runs after a refusal
   bool large_ = false, heavy_ = false, sent_ = false;
   std::unique_ptr<client::ReadAhead> pages_;
+  std::unique_ptr<client::InstantScan> instant_;
 };
 
 }  // namespace cantle::respgate

@@ -39,7 +39,8 @@ KeyScan::KeyScan(Workspace& workspace, const Options& options) : run_(workspace)
   cursor.bound = bound_;
   request_.cursor = model::encode_cursor(cursor);
   request_.limit = options.page_records;
-  request_.keys_only = !options.with_types;
+  request_.keys_only = !options.with_types && !options.with_values;
+  if (options.instant) run_.store.begin_instant_scan();
 }
 
 uint32_t KeyScan::next_hash() const { return leading_hash(bound_); }
@@ -50,7 +51,7 @@ std::vector<ScannedKey> KeyScan::next_page() {
   auto page = options_.atomic ? run_.scans().read(run_, request_) : run_.require(run_.store.scan(request_));
   run_.check_format();
   run_.scanned += page.records.size();
-  request_.cursor = skip_pages(run_.store.mapping(), page.cursor);
+  request_.cursor = options_.instant ? page.cursor : skip_pages(run_.store.mapping(), page.cursor);
   const auto begin = std::exchange(bound_, at_end() ? "" : run_.require(model::decode_cursor(request_.cursor)).bound);
 
   std::vector<ScannedKey> keys;
@@ -78,6 +79,7 @@ bool KeyScan::describe(ScannedKey& key, std::string record) {
   if (request_.keys_only && is_digest_key(key.stored)) {
     if (!options_.atomic) run_.store.renew_deadline();
     auto reply = run_.require(run_.store.transact({get_op(run_.store.table(), {key.stored, false})}, {}));
+    missed_key_ = missed_key_ || !reply.values[0].found;
     if (!reply.values[0].found) return false;
     record = std::move(reply.values[0].value);
   }

@@ -1,7 +1,8 @@
 // KeyScan: lists Redis keys in the order of their hashes, and hides internal records.
 //
-// An atomic scan includes the run's own writes, and the commit checks that its ranges are unchanged. Any other scan is
-// linearizable only for each key, and each of its pages gets a new deadline.
+// An atomic scan includes the run's own writes, and the commit checks that its ranges are unchanged. Any other scan
+// gets a new deadline for each page. It lists the keys of one instant if it is `instant`, and is otherwise linearizable
+// only for each key.
 #pragma once
 
 #include "cmd/respgate/txn/workspace.h"
@@ -25,6 +26,8 @@ class KeyScan {
     bool with_types = false;
     const SlotMap* slots = nullptr;  // if not null, only the keys of this gateway's slots
     bool with_ended = false;         // also the hashes whose fields have all expired
+    bool instant = false;
+    bool with_values = false;  // read them, so that long names need no second read
   };
 
   // These throw RunStopped.
@@ -32,6 +35,8 @@ class KeyScan {
   std::vector<ScannedKey> next_page();  // may be empty before the end
   bool at_end() const { return request_.cursor.empty(); }
   uint32_t next_hash() const;  // no later page has a lower one
+  // A key with a long name was deleted before its name could be read, and is missing.
+  bool missed_key() const { return missed_key_; }
 
  private:
   std::optional<ScannedKey> select(const std::string& stored) const;
@@ -43,6 +48,7 @@ class KeyScan {
   const Options options_;
   model::ScanRequest request_;
   std::string bound_;  // the routing key at which the next page starts
+  bool missed_key_ = false;
 };
 
 }  // namespace cantle::respgate

@@ -54,6 +54,9 @@ class Store {
   }
   virtual void renew(const std::vector<model::TxnOp>& /*reads*/, const model::Reservation&) {}
   virtual base::Result<model::ScanReply> scan(model::ScanRequest request) = 0;
+  // The next scan without stamps reads all its pages from one instant. Its requests may differ only in limit and
+  // cursor.
+  virtual void begin_instant_scan() {}
   virtual base::Status write(std::vector<model::BatchOp> ops) = 0;  // not atomic
   // The servers' clock minus the gateway's, or 0 if that is small. May ask the partition of `key`. Unless the answer is
   // `required`, it waits only briefly, and then returns the last known offset.

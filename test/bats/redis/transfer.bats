@@ -319,13 +319,28 @@ aof_command() {
 has_keys() { [ "$(cli dbsize)" -gt 0 ]; }
 
 # bats test_tags=full
-@test "an export reads a large key again if it changes, and fails if it keeps changing" {
+@test "an export shows one instant while keys change and are renamed" {
   cli setrange big 5000000 x
+  cli get big >before
+  cli -n 1 mset todo:1 a todo:2 b
   resp_python resp/export_race.py "$CANTLE_RESP" 2 new.rdb
+  assert_equal "$(cli -n 1 keys '*' | sort | xargs)" 'done:1 done:2'
+  redis_up new
+  cmp before <(redis-cli -s new.sock get big)
+  assert_equal "$(redis-cli -s new.sock -n 1 keys '*' | sort | xargs)" 'todo:1 todo:2'
+  run -0 cli < <(printf '%s\n' dumpsnapshot 'set k v' reset 'exists k')
+  assert_output --regexp '^OK.*only SCAN, DUMPPART and SELECT.*RESET.*0$'
+}
+
+# bats test_tags=full
+@test "through a gateway without snapshots, an export reads a changed key again, and fails if it keeps changing" {
+  cli setrange big 5000000 x
+  run -0 resp_python resp/export_race.py "$CANTLE_RESP" 2 new.rdb old
+  assert_output --partial 'reads each key at its own time'
   redis_up new
   cmp <(cli get big) <(redis-cli -s new.sock get big)
   cp new.rdb before.rdb
-  run -4 resp_python resp/export_race.py "$CANTLE_RESP" 1000 new.rdb
+  run -4 resp_python resp/export_race.py "$CANTLE_RESP" 1000 new.rdb old
   assert_output --regexp "key 'big'.*keeps changing.*new.rdb was not written"
   cmp before.rdb new.rdb
 }

@@ -11,7 +11,7 @@ import redis8
 from resp import Connection
 
 LATER_ARITY = {"zrank": -3, "zrevrank": -3}  # they take WITHSCORE, as in Redis 7.2
-EXTENSIONS = {"dumppart", "expiryclock", "ready", "restorepart", "sentinel"}
+EXTENSIONS = {"dumppart", "dumpsnapshot", "expiryclock", "ready", "restorepart", "sentinel"}
 # Redis 7.0 lacks these. test/bats/redis/field_ttls.bats compares them with Valkey.
 LATER = set(generators.field_ttls.ELSEWHERE)
 

@@ -97,6 +97,19 @@ TEST_F(RespCommands, TheStoredKeysAreStable) {
   EXPECT_NE(show({"get", name}).find("is damaged"), std::string::npos);
 }
 
+TEST_F(RespCommands, KeysAndDbsizeKeepALongNameThatIsRenamedDuringTheScan) {
+  const std::string before(500, 'a'), after(500, 'b');
+  for (const auto& command : {Args{"dbsize"}, Args{"keys", "*"}}) {
+    store_.records.clear();
+    store_.put(stored_key(0, before), name_header(before) + "v");
+    store_.on_scan = [&](const model::ScanReply&) {
+      if (store_.records.erase(stored_key(0, before)) != 0) store_.put(stored_key(0, after), name_header(after) + "v");
+    };
+    EXPECT_EQ(show(command), command.size() == 1 ? "1" : "[" + after + "]");
+  }
+  store_.on_scan = nullptr;
+}
+
 TEST_F(RespCommands, AnyNameWorksInAnyDatabase) {
   std::set<std::string> names{"", "a", stored_key(1, "a"), message_key(1), std::string(kReservedPrefix)};
   for (const size_t length : {471U, 472U, 480U, 481U, 65536U}) names.emplace(length, 'n');

@@ -26,6 +26,7 @@ WORDS = {
 }
 NORMALISE = {"dump": shape}
 ELSEWHERE = {"dumppart": "test/unit/respgate/rdb_test.cc", "restorepart": "test/unit/respgate/rdb_test.cc",
+             "dumpsnapshot": "test/bats/redis/transfer.bats",
              "expiryclock": "test/bats/redis/transfer.bats", "ready": "test/bats/gateways/readiness.bats"}
 
 
