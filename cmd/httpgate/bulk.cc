@@ -1,7 +1,7 @@
 #include "cmd/httpgate/bulk.h"
 
-#include <algorithm>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -9,36 +9,39 @@
 #include "cmd/httpgate/json_lines.h"
 #include "cmd/httpgate/scans.h"
 #include "lib/client/bulk.h"
+#include "lib/client/scan/instant_gets.h"
 #include "lib/common/daemon/json.h"
 
 namespace cantle::httpgate {
 
 namespace {
 
-// Values can have 1 MiB each, and a group is buffered whole.
-constexpr ptrdiff_t kKeysPerGroup = 8;
+struct KeyList {
+  KeyList(Call& call, std::vector<std::string> list)
+      : keys(std::move(list)),
+        gets(call.client(), call.command.table, {.level = call.command.level, .timeout = call.command.timeout}) {}
 
-using SharedKeys = std::shared_ptr<const std::vector<std::string>>;
+  const std::vector<std::string> keys;
+  client::InstantGets gets;
+};
 
-void get_group(const CallPtr& call, const SharedKeys& keys, std::vector<std::string>::const_iterator first) {
-  const auto& c = call->command;
-  const auto last = first + std::min(kKeysPerGroup, keys->end() - first);
-  client::get_many(call->client(), c.table, std::vector(first, last), {.level = c.level, .timeout = c.timeout},
-                   [call, keys, first, last](base::Result<client::Values> values) {
-                     if (!values) return call->fail(values.error());
-                     const bool object = call->command.one_object;
-                     std::string lines = object && first == keys->begin() ? "{\"records\":[" : "";
-                     auto key = first;
-                     for (auto& value : *values) {
-                       if (object && key != keys->begin()) lines += ',';
-                       lines += lookup_line(*key++, std::move(value), call->dimensions());
-                       if (object) lines.pop_back();
-                     }
-                     if (object && last == keys->end()) lines += "]}\n";
-                     call->stream(lines);
-                     if (last == keys->end()) return call->exchange().end_stream();
-                     call->exchange().when_writable([call, keys, last] { get_group(call, keys, last); });
-                   });
+void get_group(const CallPtr& call, const std::shared_ptr<KeyList>& list, size_t first) {
+  list->gets.get(std::span(list->keys).subspan(first), false, [call, list, first](base::Result<client::Values> values) {
+    if (!values) return call->fail(values.error());
+    const bool object = call->command.one_object;
+    std::string lines = object && first == 0 ? "{\"records\":[" : "";
+    size_t next = first;
+    for (auto& value : *values) {
+      if (object && next != 0) lines += ',';
+      lines += lookup_line(list->keys[next++], std::move(value), call->dimensions());
+      if (object) lines.pop_back();
+    }
+    const bool ended = next == list->keys.size();
+    if (object && ended) lines += "]}\n";
+    call->stream(lines);
+    if (ended) return call->exchange().end_stream();
+    call->exchange().when_writable([call, list, next] { get_group(call, list, next); });
+  });
 }
 
 client::RangeOptions range_options(const CallPtr& call) {
@@ -53,8 +56,7 @@ client::RangeOptions range_options(const CallPtr& call) {
 base::Status get_records(const CallPtr& call) {
   const auto body = std::exchange(call->exchange().request().body, {});
   TRY_ASSIGN(auto parsed, parse_keys(body, call->dimensions(), client::kGetManyKeysMax));
-  const auto keys = std::make_shared<const std::vector<std::string>>(std::move(parsed));
-  get_group(call, keys, keys->begin());
+  get_group(call, std::make_shared<KeyList>(*call, std::move(parsed)), 0);
   return base::ok();
 }
 

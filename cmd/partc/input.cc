@@ -106,15 +106,15 @@ base::Result<std::vector<std::string>> read_keys(const std::vector<std::string>&
 }
 
 base::Status read_key_chunks(const std::vector<std::string>& arguments, const CommonFlags& flags,
-                             const std::function<base::Status(std::vector<std::string>)>& each) {
+                             const std::function<base::Status(std::vector<std::string>, bool more)>& each) {
   constexpr size_t kChunkKeys = 10'000;
   std::vector<std::string> keys;
   base::Status taken = base::ok();  // kept apart, so that it is not reported as an error in a line
   const auto add = [&](std::string_view text) -> base::Status {
     TRY_ASSIGN(auto key, parse_key(std::string(text), flags));
     TRY(wire::check_key(key));
+    if (keys.size() == kChunkKeys) taken = each(std::exchange(keys, {}), true);
     keys.push_back(std::move(key));
-    if (keys.size() == kChunkKeys) taken = each(std::exchange(keys, {}));
     return daemon::output_closed() ? base::fail(base::Code::cancelled, "stdout is closed") : taken;
   };
   for (const auto& argument : arguments) {
@@ -123,7 +123,7 @@ base::Status read_key_chunks(const std::vector<std::string>& arguments, const Co
     if (daemon::output_closed()) return base::ok();
     TRY(read);
   }
-  return each(std::move(keys));
+  return each(std::move(keys), false);
 }
 
 }  // namespace cantle::partc

@@ -47,6 +47,6 @@ base::Result<std::vector<std::string>> read_keys(const std::vector<std::string>&
 // The same for lists of any length: passes the keys on in chunks. Only a list of one key gives a first chunk of one.
 // Stops after the chunk during which stdout is closed.
 base::Status read_key_chunks(const std::vector<std::string>& arguments, const CommonFlags& flags,
-                             const std::function<base::Status(std::vector<std::string>)>& each);
+                             const std::function<base::Status(std::vector<std::string>, bool more)>& each);
 
 }  // namespace cantle::partc

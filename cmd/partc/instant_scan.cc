@@ -4,12 +4,13 @@
 
 #include "cmd/partc/tool.h"
 #include "lib/client/await.h"
-#include "lib/common/base/check.h"
+#include "lib/client/scanned_table.h"
+#include "lib/common/daemon/descriptor.h"
 #include "lib/common/daemon/output_stream.h"
 
 namespace cantle::partc {
 
-constexpr base::Duration kLastMarkAttempt = std::chrono::seconds(20);  // which may start just before the timeout
+constexpr base::Duration kBlockedLoopInterval = std::chrono::milliseconds(200);
 
 SnapshotGuard::SnapshotGuard(io::Loop& loop, Release release) {
   release_and_wait_ = [&loop, release = std::move(release)] {
@@ -17,37 +18,33 @@ SnapshotGuard::SnapshotGuard(io::Loop& loop, Release release) {
     (void)client::await<base::Nothing>(loop, kSlack, [&](const auto& done) { release([done] { done(base::ok()); }); });
   };
   daemon::before_closed_output_exit(release_and_wait_);
+  daemon::while_blocked([&loop, due = loop.refresh_now() + kBlockedLoopInterval]() mutable {
+    if (loop.refresh_now() < due) return;
+    loop.run_for(std::chrono::milliseconds(2), [] { return false; });
+    due = loop.now() + kBlockedLoopInterval;
+  });
 }
 
 SnapshotGuard::~SnapshotGuard() {
+  daemon::while_blocked(nullptr);
   daemon::before_closed_output_exit(nullptr);
   release_and_wait_();
 }
 
-base::Result<std::unique_ptr<InstantScan>> InstantScan::open(client::Client& client, const client::MapPtr& map,
-                                                             const model::ScanRequest& request,
-                                                             base::Duration timeout) {
-  const auto begin = [&](const auto& done) {
-    client::InstantScan::open(client, map, request, timeout, client::kReadAheadBytes, done);
-  };
-  TRY_ASSIGN(auto opened,
-             client::await<std::shared_ptr<client::InstantScan>>(client.loop(), timeout + kLastMarkAttempt, begin));
-  CHECK(opened != nullptr);
-  if (opened->standby())
-    warn("warning: table " + map->name +
-         " is a standby, so the scan can hold part of a transaction; scan the primary for a consistent result");
-  return std::make_unique<InstantScan>(client.loop(), std::move(opened), timeout);
-}
-
-InstantScan::InstantScan(io::Loop& loop, std::shared_ptr<client::InstantScan> scan, base::Duration timeout)
-    : loop_(loop),
-      scan_(std::move(scan)),
+InstantScan::InstantScan(client::Client& client, base::Duration timeout, uint64_t limit)
+    : client_(client),
+      scan_(client, {.limit = limit}),
       timeout_(timeout),
-      guard_(loop, std::bind_front(&client::InstantScan::release, scan_.get())) {}
+      guard_(client.loop(), [this](const std::function<void()>& done) { scan_.release(done); }) {}
 
 base::Result<model::ScanReply> InstantScan::page(const model::ScanRequest& request) {
-  return client::await<model::ScanReply>(loop_, timeout_ + model::kScanKeptIdle,
-                                         [&](const auto& done) { scan_->scan(request, timeout_, done); });
+  const auto before = client_.map_in_hand(request.table);
+  client_.loop().refresh_now();  // the output may have been slow
+  auto reply = client::await<model::ScanReply>(client_.loop(), timeout_ + client::kSnapshotGrace + kSlack,
+                                               [&](const auto& done) { scan_.scan(request, timeout_, done); });
+  if (reply && before)
+    TRY(client::check_scanned_table(client_, request.table, before->table, before->keyspace, request.cursor.empty()));
+  return reply;
 }
 
 }  // namespace cantle::partc

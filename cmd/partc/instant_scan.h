@@ -1,15 +1,17 @@
-// Blocking calls for consistent scans, which release their snapshots even if stdout is closed.
+// Blocking reads of one instant. They keep their snapshots while stdin or the output is slow, and release them before
+// partc exits. After a fatal signal, the servers release them when the connections close.
 #pragma once
 
-#include <memory>
+#include <functional>
+#include <string>
 
 #include "cmd/partc/bulk/pages.h"
 #include "lib/client/scan/instant_scan.h"
 
 namespace cantle::partc {
 
-// Calls `release(done)` and waits for `done` when a consistent scan ends: at its limit, on an error, or when stdout is
-// closed. Only one guard may exist at a time.
+// While it exists, the loop also runs whenever partc waits for stdin or its output. At its end, or if a write to stdout
+// fails, it calls `release(done)` and waits for `done`. Only one guard may exist at a time.
 class SnapshotGuard {
  public:
   using Release = std::function<void(const std::function<void()>& done)>;
@@ -22,19 +24,20 @@ class SnapshotGuard {
   std::function<void()> release_and_wait_;
 };
 
+// One scan, of any table and level; see client::InstantScan.
 class InstantScan {
  public:
-  // `request` must be a consistent, linearizable scan of a quorum table.
-  static base::Result<std::unique_ptr<InstantScan>> open(client::Client& client, const client::MapPtr& map,
-                                                         const model::ScanRequest& request, base::Duration timeout);
-  InstantScan(io::Loop& loop, std::shared_ptr<client::InstantScan> scan, base::Duration timeout);
+  InstantScan(client::Client& client, base::Duration timeout, uint64_t limit = 0);
 
-  base::Result<model::ScanReply> page(const model::ScanRequest& request);
-  bool standby() const { return scan_->standby(); }
+  // It refers to this object.
+  client::PageSource pages() { return std::bind_front(&InstantScan::page, this); }
+  bool standby() const { return scan_.standby(); }  // known after the first page
 
  private:
-  io::Loop& loop_;
-  const std::shared_ptr<client::InstantScan> scan_;
+  base::Result<model::ScanReply> page(const model::ScanRequest& request);
+
+  client::Client& client_;
+  client::InstantScan scan_;
   const base::Duration timeout_;
   const SnapshotGuard guard_;
 };

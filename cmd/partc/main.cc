@@ -265,10 +265,10 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
 
 void add_range(cli::App* sub, ScanFlags& f) {
   add_table(sub, f);
-  sub->add_option("--prefix", f.prefix, "Select only keys with this prefix");
+  sub->add_option("--prefix", f.prefix, "Select only keys with this prefix, within the range");
   sub->add_option("--after", f.after, "Resume after this key, in the order of the scan");
   sub->add_option("--limit", f.limit, "Maximum number of records (0: no limit)")->capture_default_str();
-  sub->add_flag("--consistent", f.consistent, "Read all partitions at one instant and report their LSNs (quorum tables)");
+  sub->add_flag("--consistent", f.consistent, "Fail unless the read is from one instant, and report the LSNs on stderr");
   add_direct(sub, f.direct, f.index_only);
   add_read_level(sub, f);
   add_timeout(sub, f, "10s");
@@ -280,7 +280,7 @@ void add_range(cli::App* sub, ScanFlags& f) {
 void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
   auto* scan = verbs.add("scan", "Print the records in a key range", f.scan, partc::scan);
   add_range(scan, f.scan);
-  scan->add_flag("--reverse", f.scan.reverse, "Read in reverse order");
+  scan->add_flag("--reverse", f.scan.reverse, "Read in reverse order (not in hash tables)");
   scan->add_option("begin", f.scan.begin, "First key");
   scan->add_option("end", f.scan.end, "End key (exclusive)");
   scan->add_flag("--keys-only", f.scan.keys_only, "Omit the values");
@@ -299,7 +299,7 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
 
   auto* dump = verbs.add("dump", "Write all records to a file or stdout", f.dump, partc::dump);
   add_range(dump, f.dump);
-  dump->add_flag("--reverse", f.dump.reverse, "Read in reverse order");
+  dump->add_flag("--reverse", f.dump.reverse, "Read in reverse order (not in hash tables)");
   dump->add_option("file", f.dump.file, "Output file, replaced atomically; - for stdout")->capture_default_str();
   dump->add_option("--begin", f.dump.begin, "First key");
   dump->add_option("--end", f.dump.end, "End key (exclusive)");

@@ -1,5 +1,6 @@
 // get, put, delete, batch.
 #include "cmd/partc/direct.h"
+#include "cmd/partc/instant_scan.h"
 #include "cmd/partc/key_spelling.h"
 #include "cmd/partc/pipeline.h"
 #include "cmd/partc/points.h"
@@ -11,9 +12,12 @@
 #include "lib/common/base/bytes.h"
 #include "lib/client/await.h"
 #include "lib/client/refusals.h"
+#include "lib/client/scan/instant_gets.h"
+#include "lib/client/transport/connections.h"
 #include "lib/client/txn/checked_batch.h"
 #include "lib/common/daemon/duration.h"
 #include "lib/common/daemon/json.h"
+#include "lib/common/daemon/output_stream.h"
 #include "lib/common/io/loop.h"
 
 namespace cantle::partc {
@@ -50,6 +54,50 @@ base::Status get_each(Tool& tool, const GetFlags& flags, const Common& common, c
   };
   return pipeline<model::GetReply>(tool.loop(), common.timeout, keys.size(), send, take);
 }
+
+// Reads a list of keys, which may arrive in chunks, at one instant.
+class KeyListReader {
+ public:
+  KeyListReader(client::Client& client, const std::string& table, const Common& common)
+      : client_(client),
+        table_(table),
+        timeout_(common.timeout),
+        guarded_(client.connections().guards_redis_values()),
+        gets_(client, table, {.level = common.level, .timeout = common.timeout}),
+        guard_(client.loop(), [this](const std::function<void()>& done) { gets_.release(done); }) {
+    client.connections().allow_stored_reads();  // or one encoded Redis value would fail all keys
+  }
+
+  base::Status read(const std::vector<std::string>& keys, bool more, const TakeValue& take) {
+    for (size_t next = 0; next < keys.size() && !daemon::output_closed();) {
+      client_.loop().refresh_now();  // the output may have been slow
+      const auto send = [&](const auto& done) { gets_.get(std::span(keys).subspan(next), more, done); };
+      // Each of its requests has a deadline.
+      TRY_ASSIGN(auto values, client::await<client::Values>(client_.loop(), timeout_ + std::chrono::hours(1), send));
+      for (auto& value : values) {
+        TRY(take(next, result_of(keys[next], std::move(value))));
+        ++next;
+      }
+    }
+    return base::ok();
+  }
+
+ private:
+  base::Result<model::GetReply> result_of(const std::string& key, std::optional<model::GetReply> value) const {
+    if (!value) return base::fail(Code::not_found, "no such key");
+    const auto map = guarded_ && model::is_redis_encoded(value->value) ? client_.map_in_hand(table_) : nullptr;
+    if (map && model::is_redis_table(*map))
+      return base::fail(client::with_refused_key(model::redis_encoded_error(), key));
+    return std::move(*value);
+  }
+
+  client::Client& client_;
+  const std::string table_;
+  const base::Duration timeout_;
+  const bool guarded_;
+  client::InstantGets gets_;
+  const SnapshotGuard guard_;
+};
 
 base::Error key_not_found(base::Error error, const GetFlags& flags, const std::string& key) {
   if (!flags.literal && flags.keys.front().find('%') != std::string::npos)
@@ -166,14 +214,15 @@ base::Result<int> get(Tool& tool, const GetFlags& flags) {
   std::vector<std::string> columns{"value", "version"};
   if (aged) columns.insert(columns.end(), {"lsn", "lag_ms"});
   std::optional<RecordPrinter> out;
-  const auto get_chunk = [&](std::vector<std::string> keys) -> base::Status {
+  std::optional<KeyListReader> list;
+  const auto get_chunk = [&](std::vector<std::string> keys, bool more) -> base::Status {
     tool.loop().refresh_now();  // the input may have been slow
     TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, keys));
     if (!out && keys.size() == 1 && !flags.show_ttl && (flags.raw || tool.flags().format == daemon::Format::table))
       return get_value(tool, flags, common, keys.front());
     const KeyColumns key_columns{dimensions, tool.flags().format};
     if (!out) out.emplace(tool, key_columns.header(columns), flags.show_ttl);
-    return get_each(tool, flags, common, keys, [&](size_t i, const auto& reply) -> base::Status {
+    const auto print = [&](size_t i, const base::Result<model::GetReply>& reply) -> base::Status {
       if (!reply && client::is_encoded_value_error(reply.error())) {
         daemon::print_error("partc", client::with_stored_hint(reply.error(), "--stored"), tool.flags().format);
         status = daemon::kExitFailed;
@@ -189,7 +238,11 @@ base::Result<int> get(Tool& tool, const GetFlags& flags) {
       if (aged) row.insert(row.end(), {reply->lsn.value_or(0), reply->lag_ms.value_or(0)});
       out->row(key_columns.row(keys[i], std::move(row)), reply->expires_ms);
       return base::ok();
-    });
+    };
+    if (aged || !flags.direct.empty() || (!list && keys.size() <= 1)) return get_each(tool, flags, common, keys, print);
+    TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
+    if (!list) list.emplace(*c, flags.table, common);
+    return list->read(keys, more, print);
   };
   TRY(read_key_chunks(flags.keys, flags, get_chunk));
   return status;

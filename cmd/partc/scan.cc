@@ -14,8 +14,10 @@
 #include "cmd/partc/verbs.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/text.h"
+#include "lib/client/await.h"
 #include "lib/client/bulk.h"
-#include "lib/client/scan_release.h"
+#include "lib/client/scan/instant_read.h"
+#include "lib/client/scan/table_snapshot.h"
 #include "lib/common/daemon/duration.h"
 #include "lib/common/daemon/output_stream.h"
 #include "lib/common/io/loop.h"
@@ -38,13 +40,12 @@ base::Result<model::ScanRequest> request_of(const ScanFlags& flags) {
   request.box = flags.box;
   request.consistent = flags.consistent;
   TRY_ASSIGN(request.level, parse_level(flags.level));
-  TRY_ASSIGN(request.begin, parse_key(flags.begin, flags));
-  TRY_ASSIGN(request.end, parse_key(flags.end, flags));
-  if (flags.prefix.empty()) return request;
-  if (!flags.begin.empty() || !flags.end.empty())
-    return base::fail(base::Code::usage, "--prefix cannot be combined with a key range");
-  TRY_ASSIGN(request.begin, parse_key(flags.prefix, flags));
-  request.end = model::prefix_keys(request.begin).end;
+  TRY_ASSIGN(const auto prefix, parse_key(flags.prefix, flags));
+  TRY_ASSIGN(const auto begin, parse_key(flags.begin, flags));
+  TRY_ASSIGN(const auto end, parse_key(flags.end, flags));
+  const auto keys = model::select_keys(prefix, begin, end);
+  request.begin = keys.begin;
+  request.end = keys.end;
   return request;
 }
 
@@ -95,65 +96,49 @@ client::PageSource naming(client::PageSource pages) {
   };
 }
 
-// Keeps the cursor of the last page in `cursor`.
-client::PageSource following(client::PageSource pages, std::string& cursor) {
-  return [&cursor, pages = std::move(pages)](const model::ScanRequest& request) {
-    auto page = pages(request);
-    if (page) cursor = page->cursor;
-    return page;
-  };
+// Adds the level and the position of --after.
+base::Result<model::ScanRequest> first_request(Tool& tool, const ScanFlags& flags, base::Duration timeout) {
+  TRY_ASSIGN(auto request, request_of(flags));
+  if (!flags.direct.empty() && flags.consistent)
+    return base::fail(base::Code::usage, "--consistent cannot be combined with --direct");
+  TRY_ASSIGN(const auto map, tool.map(flags.table, timeout));
+  if (request.level == model::Level::unspecified)  // the client library would default to level one
+    request.level = flags.consistent ? model::Level::majority : model::default_read_level(*map, model::Level::majority);
+  if (flags.consistent && !model::is_linearizable(request.level))
+    return base::fail(base::Code::usage, "--level " + flags.level + " cannot read one instant; omit it or --consistent");
+  if (flags.after.empty()) return request;
+  TRY_ASSIGN(auto key, parse_key(flags.after, flags));
+  TRY(add_point(tool, flags, {&key, 1}));
+  TRY(wire::check_key(key));
+  request.cursor = model::cursor_after(model::key_mapping(*map), request, key);
+  return request;
 }
 
-// Null if the scan has to take a snapshot of each partition as it reaches it.
-base::Result<std::unique_ptr<InstantScan>> open_instant(Tool& tool, client::Client& client,
-                                                        const model::ScanRequest& request, base::Duration timeout) {
-  TRY_ASSIGN(const auto map, tool.map(request.table, timeout));
-  if (map->replication != model::Replication::quorum) return nullptr;
-  if (model::is_linearizable(request.level)) return InstantScan::open(client, map, request, timeout);
-  if (map->partitions.size() > 1) warn("warning: each partition is read at its own instant; use --level linearizable");
-  return nullptr;
+base::Status walk_pages(client::PageSource pages, const model::ScanRequest& first, const ScanFlags& flags,
+                        const client::EachRecord& each) {
+  if (flags.consistent) pages = naming(std::move(pages));
+  return flags.stats ? walk_with_stats(pages, first, flags.limit, each) : client::walk(pages, first, flags.limit, each);
+}
+
+void warn_of_standby(const std::string& table) {
+  warn("warning: table " + table +
+       " is a standby, so the scan can hold part of a transaction; scan the primary for a consistent result");
 }
 
 // Calls `each` for every record until it says no or `limit` records were given (0: all).
 base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& each) {
-  TRY_ASSIGN(auto request, request_of(flags));
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
-  client::PageSource pages;
-  std::unique_ptr<Direct> direct;
-  std::string cursor;
-  std::optional<SnapshotGuard> snapshot;
-  std::unique_ptr<InstantScan> instant;
-  if (!flags.direct.empty() && flags.consistent)
-    return base::fail(base::Code::usage, "--consistent cannot be combined with --direct");
+  TRY_ASSIGN(const auto request, first_request(tool, flags, timeout));
   if (!flags.direct.empty()) {
-    TRY_ASSIGN(direct, Direct::open(tool, flags.table, flags.direct, {flags.level == "any", flags.index_only}));
-    pages = [&](const model::ScanRequest& page) { return direct->scan(page); };
-  } else {
-    TRY_ASSIGN(auto* c, tool.client({.deadline = timeout}));
-    if (request.level == model::Level::unspecified) {  // the client library would default to level one
-      TRY_ASSIGN(const auto map, tool.map(flags.table, timeout));
-      request.level = model::default_read_level(*map, model::Level::majority);
-    }
-    pages = client::pages_of(*c, timeout);
-    if (flags.consistent) {
-      TRY_ASSIGN(instant, open_instant(tool, *c, request, timeout));
-    }
-    if (instant) {
-      pages = naming(std::bind_front(&InstantScan::page, instant.get()));
-    } else if (flags.consistent) {
-      snapshot.emplace(c->loop(), [&, c](const auto& done) { client::release_scan(*c, flags.table, cursor, done); });
-      pages = naming(following(std::move(pages), cursor));
-    }
+    TRY_ASSIGN(const auto direct,
+               Direct::open(tool, flags.table, flags.direct, {flags.level == "any", flags.index_only}));
+    return walk_pages([&](const model::ScanRequest& page) { return direct->scan(page); }, request, flags, each);
   }
-  if (!flags.after.empty()) {
-    TRY_ASSIGN(auto key, parse_key(flags.after, flags));
-    TRY(add_point(tool, flags, {&key, 1}));
-    TRY(wire::check_key(key));
-    TRY_ASSIGN(const auto map, tool.map(flags.table, timeout));
-    request.cursor = model::cursor_after(model::key_mapping(*map), request, key);
-  }
-  if (flags.stats) return walk_with_stats(pages, request, flags.limit, each);
-  return client::walk(pages, std::move(request), flags.limit, each);
+  TRY_ASSIGN(auto* c, tool.client({.deadline = timeout}));
+  InstantScan instant(*c, timeout, flags.limit);
+  TRY(walk_pages(instant.pages(), request, flags, each));
+  if (instant.standby()) warn_of_standby(flags.table);
+  return base::ok();
 }
 
 // deb822 has no place for the key, so the value must be one stanza that has the key as the value of a field.
@@ -177,26 +162,37 @@ bool selects_redis_pages(const model::ScanRequest& range) {
          (range.end.empty() || range.end > model::kRedisOwnerPrefix);
 }
 
-// A large Redis value spans records, which must all be from one instant.
-base::Status walk_redis_keys(Tool& tool, ScanFlags flags, base::Duration timeout, const client::EachRecord& each) {
-  TRY_ASSIGN(const auto range, request_of(flags));
-  if (!flags.direct.empty() || model::is_redis_tree_key(range.begin)) {
+// A large Redis value spans records, so a partial dump adds the pages of each key.
+base::Status walk_redis_keys(Tool& tool, ScanFlags flags, const client::MapPtr& map, base::Duration timeout,
+                             const client::EachRecord& each) {
+  TRY_ASSIGN(const auto request, first_request(tool, flags, timeout));
+  if (!flags.direct.empty() || model::is_redis_tree_key(request.begin)) {
     warn("warning: a partial dump of pages, or one with --direct, may lack parts of large Redis values");
     return walk(tool, flags, each);
   }
-  if (flags.limit == 0 && (range.begin + range.end + flags.after).empty()) {
-    flags.consistent = true;
-    return walk(tool, flags, each);
-  }
+  const bool instant = client::reads_one_instant(*map, request.level);
+  if (instant && flags.limit == 0 && (request.begin + request.end + flags.after).empty()) return walk(tool, flags, each);
   TRY_ASSIGN(auto* c, tool.client());
-  const client::RedisTable table{*c, flags.table, timeout};
+  client::RedisTable table{*c, flags.table, timeout};
   const uint64_t limit = std::exchange(flags.limit, 0);
   uint64_t keys = 0;
-  return walk(tool, flags, [&](const model::ScanRecord& record) -> base::Result<bool> {
+  const auto each_key = [&](const model::ScanRecord& record) -> base::Result<bool> {
     if (model::is_redis_tree_key(record.key)) return true;
-    TRY_ASSIGN(const bool more, read_whole_key(table, record, flags.consistent, each));
+    TRY_ASSIGN(const bool more, read_whole_key(table, record, each));
     return more && ++keys != limit;
-  });
+  };
+  if (!instant) return walk(tool, flags, each_key);
+  const auto open = [&](const auto& done) { client::TableSnapshot::open(*c, flags.table, timeout, done); };
+  TRY_ASSIGN(table.snapshot,
+             client::await<client::TableSnapshotPtr>(tool.loop(), timeout + client::kSnapshotGrace + kSlack, open));
+  const SnapshotGuard guard(tool.loop(), [&](const auto& done) { table.snapshot->release(done); });
+  if (table.snapshot->standby()) warn_of_standby(flags.table);
+  const auto pages = [&](const model::ScanRequest& page) {
+    tool.loop().refresh_now();  // the output may have been slow
+    return client::await<model::ScanReply>(tool.loop(), timeout + kSlack,
+                                           [&](const auto& done) { table.snapshot->scan(page, timeout, done); });
+  };
+  return walk_pages(pages, request, flags, each_key);
 }
 
 void print_count(Tool& tool, const char* name, uint64_t count) {
@@ -296,7 +292,7 @@ base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
     return !out.gone();
   };
   if (format == client::Format::csv) TRY(out.write(client::csv_dump_header(columns.dimensions != 0)));
-  TRY(client::has_redis_pages(*map) ? walk_redis_keys(tool, flags, timeout, each) : walk(tool, flags, each));
+  TRY(client::has_redis_pages(*map) ? walk_redis_keys(tool, flags, map, timeout, each) : walk(tool, flags, each));
   TRY(out.flush());
   progress.end();
   const bool keeps_expiry = format == client::Format::jsonl || format == client::Format::csv;

@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "cmd/partc/bulk/pages.h"
+#include "cmd/partc/instant_scan.h"
 #include "cmd/partc/points.h"
 #include "cmd/partc/redis/verify_keys.h"
 #include "cmd/partc/repair.h"
@@ -189,7 +190,7 @@ base::Status check_values(client::Client& client, const VerifyFlags& flags, base
       count(*difference, flags.dimensions, findings);
     return true;
   };
-  TRY(client::walk(client::pages_of(client, timeout), request, 0, each));
+  TRY(client::walk(InstantScan(client, timeout).pages(), request, 0, each));
   for (const auto& difference : expected.missing(client.loop().wall_ms()))
     count(difference, flags.dimensions, findings);
   findings->records = records;

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# scan --consistent: all pages of a partition of a quorum table show one state, whatever is written between them.
+# partc's long reads of a quorum table show one instant, whatever is written while they run.
 # bats file_tags=san
 load ../lib/cluster
 
@@ -43,7 +43,7 @@ rpc() {
 kept_by() { rpc "$1" status '{}' | jq '.counts[] | select(.name == "scans_kept") | .value'; }
 keeps() { [ "$(kept_by "$1")" = "$2" ]; }
 
-@test "pages of a consistent scan show one state; those of another show each its own" {
+@test "all pages of a scan show one instant, unless its level is weaker" {
   scale_time
   quorum_up
   fill old
@@ -55,11 +55,17 @@ keeps() { [ "$(kept_by "$1")" = "$2" ]; }
   grep -qx 'from "": as of LSN [0-9]*' "$BATS_TEST_TMPDIR/scan.err"
   grep -qx 'status=0' "$BATS_TEST_TMPDIR/scan.err"
   keeps "$(leader)" 0
-  fill old
   begin_scan
+  fill old
+  end_scan
+  assert_equal "$WORDS" "new=40"
+  run -1 grep "as of LSN" "$BATS_TEST_TMPDIR/scan.err"
+  keeps "$(leader)" 0
+  begin_scan --level session
   fill new
   end_scan
   [[ $WORDS == *new=* ]]
+  run -64 partc scan q --consistent --level session
   # Downwards, and what was just written is in it.
   begin_scan --consistent --reverse
   fill old
@@ -132,6 +138,52 @@ keeps() { [ "$(kept_by "$1")" = "$2" ]; }
   for command in "scan q --limit 2" "scan q --limit 2 --reverse" "count q --limit 2" "scan q" "scan q --json" "dump q"; do
     # shellcheck disable=SC2086
     partc $command --consistent | head -c 10 >/dev/null
+    keeps "$(leader)" 0
+    # shellcheck disable=SC2086
+    partc $command | head -c 10 >/dev/null
+    keeps "$(leader)" 0
+  done
+}
+
+# Snapshots that nobody renews expire after 10 seconds.
+# bats test_tags=full
+@test "a scan keeps its snapshot while its output is blocked, and loses it when it is killed" {
+  quorum_up
+  fill old
+  begin_scan
+  fill new
+  run ! wait_for 14 keeps "$(leader)" 0
+  end_scan
+  assert_equal "$WORDS" "old=40"
+  grep -qx 'status=0' "$BATS_TEST_TMPDIR/scan.err"
+  begin_scan
+  keeps "$(leader)" 1
+  kill -TERM "$(pgrep -P "$SPAWN_PID")"
+  wait_for 30 keeps "$(leader)" 0
+  end_scan
+  grep -qx 'status=143' "$BATS_TEST_TMPDIR/scan.err"
+}
+
+# bats test_tags=full
+@test "a get of more than one piece shows one instant" {
+  quorum_up
+  cd "$BATS_TEST_TMPDIR"
+  # 16 MB of values, and an absent key in the first piece.
+  { echo k10x; for _ in 1 2 3 4; do seq -f k%g 10 49; done; } >large
+  # More keys than partc reads at a time.
+  { seq -f absent%g 10001; seq -f k%g 10 49; } | sed '1i k10' >long
+  local list
+  for list in large long; do
+    fill old
+    # shellcheck disable=SC2016
+    spawn scan.err bash -c 'partc get q - -o tsv <"$1" >"$0" 2>/dev/null; echo "status=$?" >&2' "$FIFO" "$list"
+    exec 7<"$FIFO"
+    wait_for 30 keeps "$(leader)" 1
+    fill new
+    IFS= read -r -u 7 FIRST
+    end_scan
+    assert_equal "$WORDS" "old=$(grep -cx 'k[0-9]*' "$list")"
+    grep -qx 'status=3' scan.err
     keeps "$(leader)" 0
   done
 }

@@ -108,7 +108,10 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
   assert_equal "$output" $'k0002499\nk0002498\nk0002497'
   run -0 partc scan scans --reverse --keys-only -o name
   assert_equal "$(sort -r <<<"$output")" "$output"
-  run -64 partc scan scans a b --prefix k
+  run -0 partc scan scans k0000198 l --prefix k00001 -o name
+  assert_equal "$output" $'k0000198\nk0000199'
+  assert_equal "$(partc count scans a k0000103 --prefix k00001)" 3
+  assert_equal "$(partc count scans a b --prefix k)" 0
 }
 
 @test "batch: all or nothing, one version" {

@@ -84,7 +84,7 @@ END
 # bats test_tags=full
 @test "a box query skips partitions and gaps" {
   for direction in --keys-only --reverse; do
-    run -0 partc scan quorum --box -3:3,-7:-3 --stats "$direction"
+    run -0 partc scan quorum --box -3:3,-7:-3 --stats --level session "$direction"
     [[ $output =~ requests=2\ examined=([0-9]+)\ returned=([0-9]+) ]]
     ((BASH_REMATCH[1] > BASH_REMATCH[2] && BASH_REMATCH[1] < 3 * BASH_REMATCH[2]))
   done
@@ -97,7 +97,8 @@ END
   partc load eight eight.tsv
   wanted=$(grep -P ',1\.0\t' eight.tsv | cut -f1 | sort)
   for direction in --keys-only --reverse --keys-only; do
-    assert_equal "$(partc scan eight --box :,:,:,:,:,:,:,1:1 -o name --stats "$direction" 2>stats | sort)" "$wanted"
+    assert_equal "$(partc scan eight --box :,:,:,:,:,:,:,1:1 -o name "$direction" | sort)" "$wanted"
+    partc scan eight --box :,:,:,:,:,:,:,1:1 -o name --stats --level session "$direction" 2>stats >/dev/null
     run -1 grep 'requests=1 ' stats
     verified eight # flushes the memtables
   done

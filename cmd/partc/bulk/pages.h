@@ -14,7 +14,7 @@
 namespace cantle::client {
 
 using PageSource = std::function<base::Result<model::ScanReply>(const model::ScanRequest&)>;
-// Reads ahead (lib/client/scan/read_ahead.h).
+// Reads ahead (lib/client/scan/read_ahead.h), each page at its own time. For one instant, see instant_scan.h.
 PageSource pages_of(Client& client, base::Duration timeout);
 
 using EachRecord = std::function<base::Result<bool>(const model::ScanRecord&)>;  // false: enough

@@ -50,7 +50,7 @@ base::Status TreeWalk::pass_on(respgate::TreeId tree, const respgate::PageRef& r
   return base::ok();
 }
 
-base::Result<bool> read_whole_key(const client::RedisTable& table, model::ScanRecord record, bool exact,
+base::Result<bool> read_whole_key(const client::RedisTable& table, model::ScanRecord record,
                                   const client::EachRecord& each) {
   TreeWalk pages(table, each);
   for (int attempt = 1;; ++attempt) {
@@ -65,8 +65,8 @@ base::Result<bool> read_whole_key(const client::RedisTable& table, model::ScanRe
     TRY_ASSIGN(const auto now, table.get(record.key));
     if (now && now->version == record.version)
       return base::fail(base::Code::corrupt, name + " lacks a page; run partc verify " + table.name + " --deep");
-    if (exact || attempt == kWholeKeyAttempts)
-      return base::fail(base::Code::conflict, name + " changed while it was read; dump the whole table");
+    if (attempt == kWholeKeyAttempts)
+      return base::fail(base::Code::conflict, name + " changed while it was read; use --level linearizable");
     if (!now) return true;
     record.value = now->value;
     record.version = now->version;

@@ -28,8 +28,8 @@ class TreeWalk {
 };
 
 // Passes the record to `each`, after its pages and owner if it is a head. If the key changes meanwhile, it passes the
-// changed pages again and then the newer head, or fails if the record must be `exact`.
-base::Result<bool> read_whole_key(const client::RedisTable& table, model::ScanRecord record, bool exact,
+// changed pages again and then the newer head.
+base::Result<bool> read_whole_key(const client::RedisTable& table, model::ScanRecord record,
                                   const client::EachRecord& each);
 
 }  // namespace cantle::partc

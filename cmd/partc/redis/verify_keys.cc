@@ -1,5 +1,7 @@
 #include "cmd/partc/redis/verify_keys.h"
 
+#include <memory>
+
 #include "cmd/partc/instant_scan.h"
 #include "cmd/partc/record_counter.h"
 #include "cmd/partc/tool.h"
@@ -26,18 +28,19 @@ base::Result<DamagedKeys> verify_redis_keys(const client::RedisTable& table, con
   request.table = table.name;
   request.level = model::Level::linearizable;
   request.consistent = true;
-  TRY_ASSIGN(auto scan, InstantScan::open(table.client, map, request, table.timeout));
-  if (scan->standby()) return base::fail(base::Code::read_only, "the table is a standby; verify the primary");
+  auto scan = std::make_unique<InstantScan>(table.client, table.timeout);
   KeyAudit audit(*map);
   RecordCounter counter(progress, "checked");
   std::map<std::string_view, std::string> notes{{respgate::kDamageListKey, ""}, {respgate::kUncheckedKey, ""}};
   const auto each = [&](const model::ScanRecord& record) -> base::Result<bool> {
+    if (scan->standby()) return false;
     counter.add();
     if (const auto note = notes.find(record.key); note != notes.end()) note->second = record.value;
     TRY(audit.add(record.key, record.value));
     return true;
   };
-  TRY(client::walk(std::bind_front(&InstantScan::page, scan.get()), request, 0, each));
+  TRY(client::walk(scan->pages(), request, 0, each));
+  if (scan->standby()) return base::fail(base::Code::read_only, "the table is a standby; verify the primary");
   scan.reset();
   counter.hide();
   TRY_ASSIGN(auto damaged, audit.finish());

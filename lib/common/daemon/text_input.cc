@@ -17,6 +17,7 @@
 #include "lib/common/base/printable.h"
 #include "lib/common/base/text.h"
 #include "lib/common/daemon/decompress.h"
+#include "lib/common/daemon/descriptor.h"
 
 namespace cantle::daemon {
 namespace {
@@ -260,6 +261,7 @@ class ReadDescriptor {
     std::string bytes(kReadBytes, '\0');
     while (true) {
       if (before_read_) TRY(before_read_(fd_.get()));
+      act_until_ready(fd_.get(), POLLIN);
       if (const auto n = ::read(fd_.get(), bytes.data(), bytes.size()); n >= 0) {
         bytes.resize(static_cast<size_t>(n));
         return bytes;

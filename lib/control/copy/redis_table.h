@@ -1,12 +1,14 @@
 // RedisTable: blocking access to single records of a table that respgate serves, for tools. Every call runs the loop.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "lib/client/await.h"
 #include "lib/client/bulk.h"
+#include "lib/client/scan/table_snapshot.h"
 #include "lib/common/model/map/redis_format.h"
 #include "lib/redis/damage_list.h"
 
@@ -23,11 +25,13 @@ inline std::string redis_check_advice(const std::string& table) {
 struct RedisTable {
   Client& client;
   std::string name;
-  base::Duration timeout;  // of each request
+  base::Duration timeout;       // of each request
+  TableSnapshotPtr snapshot{};  // if set, it serves the reads
 
   base::Result<Values> read(std::vector<std::string> keys) const {
     if (keys.empty()) return Values();
     return wait<Values>([&](const auto& done) {
+      if (snapshot) return snapshot->get(std::move(keys), SIZE_MAX, timeout, done);
       get_many(client, name, std::move(keys), {.level = model::Level::linearizable, .timeout = timeout}, done);
     });
   }

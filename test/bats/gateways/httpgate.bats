@@ -249,6 +249,21 @@ takes_default_ttl() {
 }
 
 # bats test_tags=full
+@test "a multi-get that is larger than the gateway's buffer shows one instant" {
+  table
+  fill() { for key in a z; do { printf %s "$1"; head -c 1000000 /dev/zero | tr '\0' x; } | partc put "$NAME" "$key" -; done; }
+  fill old
+  { for _ in $(seq 40); do echo '"a"'; done; printf '"%s"\n' none z; } >keys
+  curl -fsS --data-binary @keys "$T/get" | {
+    IFS= read -r -n 1 first
+    fill new </dev/null
+    printf %s "$first"
+    cat
+  } | jq -r '.value // "absent" | .[:3]' | uniq -c | xargs >seen
+  assert_equal "$(<seen)" '40 old 1 abs 1 old'
+}
+
+# bats test_tags=full
 @test "a scan copied to a batch keeps its expiry, and a version is never ignored silently" {
   table
   zkctl table set "$NAME" ttl 12h

@@ -213,7 +213,7 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
   create loaded --option redis_format=4
   serve dumped
   fill list
-  run -0 partc dump dumped all.jsonl
+  run -0 partc dump dumped all.jsonl --consistent
   assert_output --partial 'as of LSN'
   run -0 partc dump dumped pages.jsonl --prefix $'\xff\xfeRESPp'
   assert_output --partial 'a partial dump'

@@ -101,6 +101,24 @@ other_up() {
   cli lrange list 0 -1 | sort | cmp - <(elements)
 }
 
+@test "a partial dump shows all its keys at one instant" {
+  create steady
+  create steady_copy
+  serve steady
+  fill list1
+  fill list2
+  fill list3
+  partc dump steady --prefix list | {
+    IFS= read -r -n 1 first
+    cli del list1 list2 list3 </dev/null >/dev/null
+    printf %s "$first"
+    cat
+  } >lists.jsonl
+  partc load steady_copy lists.jsonl
+  serve steady_copy
+  for n in 1 2 3; do intact "list$n"; done
+}
+
 @test "every check names a damaged key, gateways stop changing it, and it can be deleted" {
   create broken
   serve broken
