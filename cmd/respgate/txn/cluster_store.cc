@@ -197,7 +197,7 @@ base::Result<model::ScanReply> ClusterStore::scan(model::ScanRequest request) {
   TRY_ASSIGN(const auto timeout, time_left());
   request.table = table();
   request.level = model::Level::linearizable;
-  return await<model::ScanReply>([&](auto done) {
+  auto page = await<model::ScanReply>([&](auto done) {
     if (request.with_stamp) return table_.client().scan(std::move(request), timeout, std::move(done));
     if (table_.snapshot()) return table_.snapshot()->scan(std::move(request), timeout, std::move(done));
     if (instant_) return instant_->scan(std::move(request), timeout, std::move(done));
@@ -206,6 +206,9 @@ base::Result<model::ScanReply> ClusterStore::scan(model::ScanRequest request) {
                                                    client::ReadAheadOptions{.memory = client::kGatewayReadAhead});
     pages_->scan(std::move(request), timeout, std::move(done));
   });
+  // The client can repeat the command, which takes a new snapshot.
+  if (!page && instant_ && page.error().code == Code::snapshot_too_old) page.error().code = Code::unavailable;
+  return page;
 }
 
 void ClusterStore::begin_instant_scan() {
