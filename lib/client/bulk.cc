@@ -6,7 +6,7 @@
 
 #include "lib/client/endpoints/endpoints.h"
 #include "lib/client/scan/instant_scan.h"
-#include "lib/client/scan/snapshot_get.h"
+#include "lib/client/scan/table_snapshot.h"
 #include "lib/client/transport/connections.h"
 #include "lib/client/transport/hedge.h"
 #include "lib/client/txn/logic/read_stamp.h"
@@ -29,6 +29,12 @@ constexpr size_t kGetsInFlight = 64;
 constexpr size_t kBulkGetBytes = size_t{256} << 10;
 constexpr uint32_t kKeysPerDelete = 1000;
 constexpr size_t kCountReadAhead = size_t{8} << 20;
+
+base::Status check_get_many_bytes(size_t bytes, size_t bytes_max) {
+  if (bytes <= bytes_max) return base::ok();
+  return base::fail(Code::too_large,
+                    "the values exceed the limit of " + std::to_string(bytes_max) + " bytes; request fewer keys");
+}
 
 // Gets each key by itself.
 class MultiGet : public std::enable_shared_from_this<MultiGet> {
@@ -114,7 +120,7 @@ class InstantGet : public std::enable_shared_from_this<InstantGet> {
     for (size_t i = 0; i < values.size(); i++)
       if (auto& got = reply->values[i]; got.found)
         values[i] = model::GetReply{std::move(got.value), got.version, {}, {}, got.expires_ms};
-    done_(std::move(values));
+    finish(std::move(values));
   }
 
   void read_each() {
@@ -147,7 +153,27 @@ class InstantGet : public std::enable_shared_from_this<InstantGet> {
     const auto step = plan_.validated(validation_verdict(reply));
     if (step == InstantPlan::Step::deliver) return done_(std::move(values_));
     values_.clear();
-    step == InstantPlan::Step::read ? read_each() : get_from_snapshots(client_, map_, keys_, deadline_, done_);
+    if (step == InstantPlan::Step::read) return read_each();
+    const model::Interval range{*std::ranges::min_element(keys_), *std::ranges::max_element(keys_) + '\0'};
+    HeldSnapshots::take(client_, map_, range, deadline_,
+                        std::bind_front(&InstantGet::read_snapshot, shared_from_this()));
+  }
+
+  void read_snapshot(const base::Result<HeldSnapshots::Ptr>& held) {
+    if (!held) return done_(base::fail(held.error()));
+    const auto was_read = [self = shared_from_this(), snapshots = *held](base::Result<Values> values) {
+      snapshots->release([self, values = std::move(values)]() mutable { self->finish(std::move(values)); });
+    };
+    std::make_shared<TableSnapshot>(client_, *held)->get(keys_, bytes_max_ + 1, deadline_.timeout(), was_read);
+  }
+
+  // A snapshot returns fewer values than keys only if they exceed the limit.
+  void finish(base::Result<Values> values) {
+    if (!values) return done_(std::move(values));
+    size_t bytes = 0;
+    for (const auto& value : *values) bytes += value ? value->value.size() : 0;
+    if (const auto fits = check_get_many_bytes(bytes, bytes_max_); !fits) return done_(base::fail(fits.error()));
+    done_(std::move(values));
   }
 
   Client& client_;
@@ -274,12 +300,6 @@ class TableSearch : public std::enable_shared_from_this<TableSearch> {
 };
 
 }  // namespace
-
-base::Status check_get_many_bytes(size_t bytes, size_t bytes_max) {
-  if (bytes <= bytes_max) return base::ok();
-  return base::fail(Code::too_large,
-                    "the values exceed the limit of " + std::to_string(bytes_max) + " bytes; request fewer keys");
-}
 
 void get_many(Client& client, const std::string& table, std::vector<std::string> keys, const ReadOptions& options,
               Done<Values> done, size_t bytes_max) {

@@ -19,7 +19,6 @@ namespace cantle::client {
 
 constexpr size_t kGetManyKeysMax = 10000;
 constexpr size_t kGetManyBytesMax = size_t{64} << 20;  // of values
-base::Status check_get_many_bytes(size_t bytes, size_t bytes_max = kGetManyBytesMax);
 
 // One element per key, in the order of `keys`; empty if the key does not exist.
 using Values = std::vector<std::optional<model::GetReply>>;

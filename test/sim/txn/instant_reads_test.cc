@@ -9,7 +9,7 @@
 #include <array>
 #include <map>
 
-#include "lib/client/scan/snapshot_get.h"
+#include "lib/client/scan/table_snapshot.h"
 #include "lib/common/model/key_mapping.h"
 #include "test/sim/txn/instant_reader.h"
 #include "test/sim/txn/txn_clients.h"
@@ -212,8 +212,11 @@ class InstantReadWorld {
       case Method::get:
         return client::get_many(library, map->name, keys, {.timeout = timeout}, values_as_records(keys, done));
       case Method::snapshot_get:
-        return client::get_from_snapshots(library, map, keys, client::ReadDeadline(library, timeout),
-                                          values_as_records(keys, done));
+        return client::TableSnapshot::open(library, map->name, timeout,
+                                           [keys, timeout, done](const base::Result<client::TableSnapshotPtr>& opened) {
+                                             if (!opened) return done(base::fail(opened.error()));
+                                             (*opened)->get(keys, SIZE_MAX, timeout, values_as_records(keys, done));
+                                           });
     }
   }
 
