@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import inspect
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any, Concatenate, ParamSpec, TypeVar, overload
+from typing import Any, Concatenate, ParamSpec, TypeVar, cast, overload
 
 from . import _arguments as arguments
 from . import _requests as requests
@@ -166,7 +166,7 @@ def transactional(function: Callable[..., Any]) -> Callable[..., Any]:
                                        f"{client.__name__} or {transaction.__name__}", target)
         if isinstance(target, AsyncTransaction):
             return target._must_await(run_nested, args, kwargs)
-        with target._nesting.call(name):
+        with cast(Transaction, target)._nesting.call(name):
             return function(target, *args, **kwargs)
 
     return run
