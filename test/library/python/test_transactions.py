@@ -185,8 +185,8 @@ def test_a_check_sees_earlier_writes(db, key):
     assert db.get("plain", key).text == "0"
 
 
-@pytest.mark.parametrize("least, runs, value", [(None, 1, "21"), (21, 2, "21"), (22, 2, "20")])
-def test_an_increment_conflicts_only_if_a_check_follows(db, key, least, runs, value):
+@pytest.mark.parametrize("least, other, runs, value", [(None, "20", 1, "21"), (11, "20", 2, "21"), (11, "5", 2, "5")])
+def test_an_increment_conflicts_only_if_a_check_follows(db, key, least, other, runs, value):
     db.put("plain", key, "10")
     begun = []
 
@@ -197,9 +197,9 @@ def test_an_increment_conflicts_only_if_a_check_follows(db, key, least, runs, va
             txn.get("plain", key)  # the check uses this read, which the put below outdates
             txn.check(Op.check_number("plain", key, least=least))
         if len(begun) == 1:
-            db.put("plain", key, "20")
+            db.put("plain", key, other)
 
-    with pytest.raises(cantle.ConditionFailed) if least == 22 else contextlib.nullcontext():
+    with pytest.raises(cantle.ConditionFailed) if other == "5" else contextlib.nullcontext():
         db.transact(body)
     assert (len(begun), db.get("plain", key).text) == (runs, value)
 
