@@ -55,7 +55,7 @@ fill() {
     fill "$kind" 2000 1000
     partc scan "$kind" -o tsv >near
     seq -f 'k%.0f' 11 41 >points
-    zkctl table create "$kind-ordered" --replication "$kind" --points points
+    zkctl table create "$kind-ordered" --replication "$kind" --points "$PWD/points"
     fill "$kind-ordered" 2000 1000
     link_delay 10 c
     partc verify "$kind" --against "$PWD/input" --format tsv
