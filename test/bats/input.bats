@@ -234,7 +234,14 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
     partc $source >exported
     for subcommand in load batch; do
       create "copy$((++n))" quorum --option ttl=12h
-      partc "$subcommand" "copy$n" exported
+      cp exported records
+      # To a batch, a version is a condition.
+      if [[ $subcommand == batch && $source != *csv ]] && grep -qE '[0-9a-f]{40}' exported; then
+        run -4 partc batch "copy$n" exported
+        [[ $source != *tsv* ]] || continue
+        jq -c 'del(.version, .ttl_ms) | .expires_ms //= null' exported >records
+      fi
+      partc "$subcommand" "copy$n" records
       assert_equal "$(partc dump "copy$n")" "$(cat want)"
     done
   done

@@ -141,6 +141,8 @@ def provoke_statuses(op):
                                         '{"get": {"table": "t", "key": "k", "head": 0}}]')[1])['stamp']
         commit = json.dumps([{'check': {'unchanged': stamp}}, {'incr': {'table': 't', 'key': 'k'}}])
         assert [op.call(body=commit)[0] for _ in range(2)] == [200, 412]
+    if op.id == 'batch':
+        assert op.call(body=json.dumps([{'key': 'k', 'value': '1', 'version': '1' * 40}]))[0] == 412
     if op.id == 'multi_get':
         assert len(json.loads(op.call(headers=AS_JSON)[1])['records']) == 2
     if 'cursor' in op.query:
