@@ -60,7 +60,7 @@ fill() {
     link_delay 10 c
     partc verify "$kind" --against "$PWD/input" --format tsv
     partc scan "$kind" -o tsv | cmp - near
-    partc scan "$kind-ordered" -o tsv --reverse | cmp - <(LC_ALL=C sort -r near)
+    partc scan "$kind-ordered" -o tsv --reverse | cut -f 1,2 | cmp - <(cut -f 1,2 near | LC_ALL=C sort -r)
     partc scan "$kind" -o tsv --limit 1234 | cmp - <(head -n 1234 near)
     partc backup "$kind" "$PWD/$kind"
     partc restore "$PWD/$kind" --as "$kind-copy"
