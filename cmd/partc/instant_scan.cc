@@ -40,7 +40,8 @@ InstantScan::InstantScan(client::Client& client, base::Duration timeout, uint64_
 base::Result<model::ScanReply> InstantScan::page(const model::ScanRequest& request) {
   const auto before = client_.map_in_hand(request.table);
   client_.loop().refresh_now();  // the output may have been slow
-  auto reply = client::await<model::ScanReply>(client_.loop(), timeout_ + client::kSnapshotGrace + kSlack,
+  const auto limit = timeout_ * client::kStreamPatience + client::kSnapshotGrace + kSlack;
+  auto reply = client::await<model::ScanReply>(client_.loop(), limit,
                                                [&](const auto& done) { scan_.scan(request, timeout_, done); });
   if (reply && before)
     TRY(client::check_scanned_table(client_, request.table, before->table, before->keyspace, request.cursor.empty()));

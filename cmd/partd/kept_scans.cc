@@ -32,12 +32,15 @@ base::Status KeptScans::admit(const std::string& principal, const store::EngineS
     if (lease.kept.principal == principal) own.insert(lease.kept.mark != 0 ? lease.kept.mark : number);
   // A principal's first snapshot may exceed the limit, so that the others cannot lock it out.
   const uint64_t memory_max = memory_max_ + (own.empty() ? memory_max_ / 4 : 0);
+  // A new snapshot may come to retain the memtable, and has a list of its rows. Counting that now leaves room for cheap
+  // snapshots after the next flush.
+  const uint64_t cost = engine.pins == 0 ? 0 : engine.overlay_bytes + engine.overlay_bytes / 2;
   std::string limit;
   if (own.size() >= kPrincipalShare)
     limit = std::to_string(kPrincipalShare) + (principal.empty() ? "" : " for principal " + principal);
   else if (engine.pins >= store::kPinsMax)
     limit = std::to_string(store::kPinsMax);
-  else if (memory(engine) >= memory_max)
+  else if (memory(engine) + cost >= memory_max)
     limit = std::to_string(memory_max_ >> 20) + " MiB of memory";
   if (limit.empty()) return base::ok();
   std::erase_if(kept_, [](const auto& entry) { return entry.second.finished; });

@@ -29,6 +29,8 @@ class Marker {
   base::Result<model::Mark> take(const model::MarkRequest& request, base::Duration timeout);
   // Gives all partitions one new fence, which every range of the result has. After an error, some may have it.
   base::Result<model::Mark> fence(const std::vector<MapPtr>& tables, bool closed, base::Duration timeout);
+  // Whether the last attempt only has to wait for its turn.
+  bool is_queued() const { return refused_since_.has_value(); }
 
  private:
   void send(model::MarkRequest request, const Done<model::Mark>& done) const;

@@ -213,8 +213,8 @@ base::Result<model::ScanReply> ClusterStore::scan(model::ScanRequest request) {
 
 void ClusterStore::begin_instant_scan() {
   if (fiber_.cancelled()) return;
-  instant_ = std::make_unique<client::InstantScan>(table_.client(),
-                                                   client::InstantScanOptions{.memory = client::kGatewayReadAhead});
+  instant_ = std::make_unique<client::InstantScan>(
+      table_.client(), client::InstantScanOptions{.memory = client::kGatewayReadAhead, .patience = 1});
 }
 
 base::Status ClusterStore::write(std::vector<model::BatchOp> ops) {

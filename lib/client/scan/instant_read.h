@@ -14,21 +14,23 @@ namespace cantle::client {
 // The time limit of a read that takes several steps.
 class ReadDeadline {
  public:
-  // A timeout of 0 selects the client's default.
-  ReadDeadline(Client& client, base::Duration timeout)
+  // A timeout of 0 selects the client's default. The read waits for its turn to take snapshots for `patience` timeouts.
+  ReadDeadline(Client& client, base::Duration timeout, int patience = 1)
       : loop_(&client.loop()),
         timeout_(timeout.count() > 0 ? timeout : client.default_timeout()),
-        end_(loop_->refresh_now() + timeout_) {}
+        end_(loop_->refresh_now() + timeout_),
+        queue_end_(loop_->now() + timeout_ * patience) {}
 
   base::Duration timeout() const { return timeout_; }
   bool passed() const { return loop_->now() >= end_; }
+  bool may_queue() const { return loop_->now() < queue_end_; }
   // A late step still gets enough time to succeed.
   base::Duration left() const { return std::max(end_ - loop_->now(), timeout_ / 4); }
 
  private:
   io::Loop* loop_;
   base::Duration timeout_;
-  base::Instant end_;
+  base::Instant end_, queue_end_;
 };
 
 bool reads_one_instant(const model::Metadata& map, model::Level level);

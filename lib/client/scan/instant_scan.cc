@@ -39,7 +39,7 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
       : client_(client), options_(options), left_(options.limit != 0 ? options.limit : UINT64_MAX) {}
 
   void next(model::ScanRequest request, base::Duration timeout, PageDone done) {
-    deadline_.emplace(client_, timeout);
+    deadline_.emplace(client_, timeout, options_.patience);
     if (ended_ || (map_ && request.cursor != request_.cursor)) {
       const base::Error error(base::Code::invalid, "the request does not continue the scan; start a new scan");
       return client_.defer([done = std::move(done), error, weak = weak_from_this()] {

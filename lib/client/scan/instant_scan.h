@@ -18,10 +18,13 @@
 namespace cantle::client {
 
 constexpr base::Duration kSnapshotGrace = std::chrono::seconds(20);
+// Other readers can hold a server's snapshots for much longer than one request may take.
+constexpr int kStreamPatience = 60;
 
 struct InstantScanOptions {
   uint64_t limit = 0;               // the caller reads at most this many records in all; 0: to the end
   size_t memory = kReadAheadBytes;  // for the read-ahead
+  int patience = kStreamPatience;   // it waits for its turn to take snapshots for this many timeouts
 };
 
 // For a caller that reads page after page. A timer keeps the snapshots alive, so the client's loop must run at least

@@ -35,7 +35,7 @@ class ScanMarker : public std::enable_shared_from_this<ScanMarker> {
  private:
   void answered(const base::Result<model::Mark>& mark) {
     if (mark) return finish(*mark);
-    if (deadline_.passed()) return fail(mark.error());
+    if (deadline_.passed() && !(marker_.is_queued() && deadline_.may_queue())) return fail(mark.error());
     // The table may have been created again since its map was cached.
     client_.maps().fetch(map_->name, map_, {}, kMapTimeout,
                          std::bind_front(&ScanMarker::retry, shared_from_this(), mark.error()));

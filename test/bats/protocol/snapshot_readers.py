@@ -97,4 +97,31 @@ def disconnected():
     keep(clients, detached, release=True)
 
 
+def queued():
+    """Holds the principal's whole share for several of a scan's timeouts."""
+    client, clients, held = Client(sys.argv[2], "reader"), connect_all(), []
+    request = {"tables": [{"name": "q", "uuid": client.ok("route", {"table": "q"})["table_uuid"]}], "snapshots": True}
+
+    def keep_all(**flags):
+        for name, server in clients.items():
+            numbers = [part[b"snapshot"] for part in held if part[b"server"] == name]
+            server.ok("scan.keep", {"table": "q", "snapshots": numbers, **flags})
+
+    while True:
+        client.socket.sendall(msgpack.packb([0, 1, "mark", [request]]))
+        _, _, error, mark = next(client.replies)
+        if error and "too many snapshots" in repr(error):
+            break
+        held += [] if error else mark[b"ranges"]
+        keep_all()
+    command = ["partc", "--token-file", "reader.token", "scan", "q", "--consistent", "-o", "tsv", "--timeout", "1s"]
+    scan = subprocess.Popen(command, stdout=subprocess.PIPE)
+    for _ in range(4):
+        time.sleep(1)
+        keep_all()
+    assert scan.poll() is None
+    keep_all(release=True)
+    assert len(scan.communicate(timeout=60)[0].splitlines()) == 2000 and scan.returncode == 0
+
+
 globals()[sys.argv[1]]()

@@ -65,6 +65,12 @@ scans_return() {
 }
 
 # bats test_tags=full
+@test "a scan waits for its turn beyond its timeout while other readers hold all snapshots" {
+  start_with_roles
+  check queued
+}
+
+# bats test_tags=full
 @test "200 scans of a million records finish beside writes, within the memory budget" {
   cluster_up --servers 1 --mdservers 1 --partd-arg --memory-mib=256
   zkctl table create q --keyspace range --replicas 1

@@ -252,6 +252,17 @@ TEST_F(SnapshotLeases, full_memory_delays_new_readers_and_ends_none) {
   EXPECT_TRUE(readable(number));
 }
 
+TEST_F(SnapshotLeases, a_large_memtable_leaves_room_for_readers_after_its_flush) {
+  scans.limit_memory(uint64_t{64} << 20);
+  engine.overlay_bytes = uint64_t{48} << 20;
+  EXPECT_TRUE(scans.admit("", engine));
+  keep(1);
+  engine.pins = 1;
+  EXPECT_FALSE(scans.admit("", engine));
+  engine.pinned_bytes = std::exchange(engine.overlay_bytes, 0);
+  EXPECT_TRUE(scans.admit("", engine));
+}
+
 TEST_F(SnapshotLeases, end_when_the_index_has_grown_by_a_quarter_of_the_free_space) {
   const std::vector<std::pair<uint64_t, uint64_t>> growth_by_free_space{
       {uint64_t{4} << 30, uint64_t{1} << 30}, {0, KeptScans::kGrowthMin}, {uint64_t{1} << 40, KeptScans::kGrowthMax}};
