@@ -239,7 +239,7 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
       if [[ $subcommand == batch && $source != *csv ]] && grep -qE '[0-9a-f]{40}' exported; then
         run -4 partc batch "copy$n" exported
         [[ $source != *tsv* ]] || continue
-        jq -c 'del(.version, .ttl_ms) | .expires_ms //= null' exported >records
+        jq -c '{expires_ms} + with_entries(select(.key | test("^(key|value)")))' exported >records
       fi
       partc "$subcommand" "copy$n" records
       assert_equal "$(partc dump "copy$n")" "$(cat want)"
