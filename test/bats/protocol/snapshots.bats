@@ -70,7 +70,7 @@ scans_return() {
   check queued
 }
 
-# bats test_tags=full
+# bats test_tags=slow
 @test "200 scans of a million records finish beside writes, within the memory budget" {
   cluster_up --servers 1 --mdservers 1 --partd-arg --memory-mib=256
   zkctl table create q --keyspace range --replicas 1

@@ -46,10 +46,10 @@ def watches(*partds):
             break
     request.update(positions=[reply[b"results"][0][b"position"]], padding="x" * (1 << 20))
     greedy = Client(partd, "greedy")
-    for _ in range(64):
+    for _ in range(256):
         greedy.send("watch", {**request, "wait_ms": 60000})
     assert plain(next(greedy.replies))[2]["code"] == "OVERLOADED"
-    assert code(Client(partd, "greedy2"), "watch", request) == "OVERLOADED"
+    assert code(Client(partd, "greedy2"), "watch", {**request, "wait_ms": 1}) == "OVERLOADED"
     Client(partd, "modest").ok("watch", request)
 
 
