@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/common/base/bytes.h"
+#include "lib/common/model/messages/txn_messages.h"
 #include "lib/common/model/space/point.h"
 
 namespace cantle::client {
