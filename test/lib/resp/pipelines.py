@@ -109,9 +109,12 @@ def behind(pipeline, commands):
 
 
 def refused_writes():
-    """The table is full. Each pipeline ends with a pop, so the elements show the order of completion."""
+    """The table is full. Each pipeline ends with a pop, so the elements show the order of completion.
+
+    A push is longer than all elements, because it would be accepted in one commit with a pop that frees as much.
+    """
     pop = ["lpop", "queue"]
-    (*pushes, _), popped = behind([["rpush", "queue", "job"]] * 80 + [pop], [pop])
+    (*pushes, _), popped = behind([["rpush", "queue", "job" * 20]] * 80 + [pop], [pop])
     assert all(kind == "-" and text.startswith(b"OOM") for kind, text in pushes), pushes
     assert popped == [("$", b"first")], popped
 
