@@ -72,12 +72,13 @@ base::Result<State> parse_state(std::string_view text) {
   TRY_ASSIGN(state.roles.phase, proto::mirror::parse_phase(lines.get("phase")));
   TRY_ASSIGN(state.selected, split_names(lines.get("selected")));
   TRY_ASSIGN(state.tables, split_names(lines.get("tables")));
-  // Earlier releases wrote none or only some of the rest.
-  TRY_ASSIGN(state.roles.failback_to, lines.number_or("failback_to", 0));
-  TRY_ASSIGN(state.lost_records, lines.number_or("lost_records", 0));
+  if (lines.get("failback_to").empty()) return state;  // written by release 0.5
+  TRY_ASSIGN(state.roles.failback_to, lines.need_number("failback_to"));
+  TRY_ASSIGN(state.lost_records, lines.need_number("lost_records"));
   state.roles.unreported = lines.get("unreported") == "1";
   state.old_primary_fenced = lines.get("old_primary_fenced") == "1";
-  TRY_ASSIGN(state.switched_ms, lines.number_or("switched_ms", 0));
+  if (lines.get("switched_ms").empty()) return state;
+  TRY_ASSIGN(state.switched_ms, lines.need_number("switched_ms"));
   std::istringstream unpromoted{std::string(lines.get("unpromoted"))};
   for (std::string word; unpromoted >> word;) {
     TRY_ASSIGN(const auto table, model::parse_id<model::TableUuid>(word));
