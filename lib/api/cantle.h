@@ -175,6 +175,8 @@ typedef struct cantle_client_options {
 cantle_client* cantle_open(const cantle_client_options* options);
 /* Returns that error, or CANTLE_OK. Unless `message` is NULL, it gets a text that lives as long as the client. */
 cantle_code cantle_open_error(const cantle_client* client, const char** message);
+/* True in a forked child of the process that opened the client. The child needs a new client. */
+bool cantle_inherited(const cantle_client* client);
 /* Succeeds once an endpoint has answered. Call it to find wrong settings at startup. */
 cantle_future* cantle_connect(cantle_client* client);
 /* Reads the TLS files again, for new connections. A failure changes nothing. */

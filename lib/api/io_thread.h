@@ -8,13 +8,12 @@
 // Threads: any.
 #pragma once
 
-#include <unistd.h>
-
 #include <future>
 #include <mutex>
 #include <thread>
 
 #include "lib/api/fork_guard.h"
+#include "lib/api/origin.h"
 #include "lib/api/session.h"
 #include "lib/common/io/tls.h"
 
@@ -34,7 +33,7 @@ class IoThread {
   // Does not wait. `ended`, which may be empty, is called once the thread has nothing left to do.
   void close_async(std::function<void()> ended);
   Status reload_tls();
-  bool inherited() const { return ::getpid() != process_; }
+  bool inherited() const { return origin_.inherited(); }
   // Dropped after close().
   void post(Task task);
 
@@ -86,7 +85,7 @@ class IoThread {
   std::optional<Error> admit(bool limited, Task task);
   void release(bool limited);
 
-  const pid_t process_ = ::getpid();
+  const Origin origin_{};
   io::Loop* loop_ = nullptr;  // these two live on the thread's stack
   Session* session_ = nullptr;
   size_t max_pending_ = 0;

@@ -31,6 +31,8 @@ cantle_code cantle_open_error(const cantle_client* client, const char** message)
   return error != nullptr ? static_cast<cantle_code>(error->code) : CANTLE_OK;
 }
 
+bool cantle_inherited(const cantle_client* client) { return client != nullptr && client->inherited(); }
+
 cantle_future* cantle_connect(cantle_client* client) {
   return new_future(
       [&](const Complete& done) { usable(client).thread->request<std::monostate>(done, &api::Session::connect); });

@@ -5,8 +5,6 @@
 // Threads: any.
 #pragma once
 
-#include <unistd.h>
-
 #include <atomic>
 #include <condition_variable>
 #include <functional>
@@ -15,6 +13,7 @@
 #include <utility>
 
 #include "lib/api/c/outcome.h"
+#include "lib/api/origin.h"
 
 namespace cantle::capi {
 
@@ -29,12 +28,12 @@ class FutureState {
   const cantle_result* wait(int64_t wait_ms);
   // Replaces an earlier callback. It runs at once if the result is ready.
   void on_ready(std::function<void()> callback);
-  bool inherited() const { return ::getpid() != process_; }
+  bool inherited() const { return origin_.inherited(); }
 
  private:
   void publish();
 
-  const pid_t process_ = ::getpid();
+  const api::Origin origin_{};
   Outcome outcome_;
   std::atomic<bool> ready_ = false;
   std::mutex mutex_;

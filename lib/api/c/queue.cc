@@ -1,7 +1,6 @@
 // cantle_queue: the tags of ready futures, behind a descriptor that an event loop can poll.
 
 #include <sys/eventfd.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <deque>
@@ -43,10 +42,10 @@ class TagQueue {
 
 struct cantle_queue {
   // A forked child shares the descriptor, so it must not read or write it.
-  bool usable() const { return process == ::getpid(); }
+  bool usable() const { return !origin.inherited(); }
 
   std::shared_ptr<cantle::capi::TagQueue> tags = std::make_shared<cantle::capi::TagQueue>();
-  pid_t process = ::getpid();
+  cantle::api::Origin origin;
 };
 
 cantle_queue* cantle_queue_new(void) try {
