@@ -7,6 +7,7 @@
 
 #include "lib/api/convert.h"
 #include "lib/api/exit_hook.h"
+#include "lib/api/libuv_pipe.h"
 #include "lib/client/transport/connections.h"
 #include "lib/common/base/log.h"
 #include "lib/common/io/loop.h"
@@ -91,6 +92,7 @@ void IoThread::run(std::vector<io::Address> addresses, const ClientOptions& opti
   current_thread = this;
   std::optional<io::Loop> loop;
   try {
+    guard_libuv_pipe();
     loop.emplace();
   } catch (const std::system_error& error) {
     return started.set_value(out_of_resources(error));

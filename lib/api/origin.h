@@ -14,19 +14,13 @@ namespace cantle::api {
 class Origin {
  public:
   // Whether this process is a forked descendant of the creator.
-  bool inherited() const { return forks_ != forks(); }
+  bool inherited() const { return forks_ != count_; }
 
  private:
-  // Only a new child changes it, while it has a single thread.
-  static uint64_t& forks() {
-    static uint64_t count = [] {
-      pthread_atfork(nullptr, nullptr, [] { ++forks(); });
-      return uint64_t{0};
-    }();
-    return count;
-  }
+  static inline uint64_t count_ = 0;  // only a new child changes it, while it has a single thread
+  static inline const int counting_ = pthread_atfork(nullptr, nullptr, [] { ++count_; });
 
-  uint64_t forks_ = forks();
+  uint64_t forks_ = count_;
 };
 
 }  // namespace cantle::api

@@ -30,7 +30,10 @@ constexpr size_t kSpareFunctionsMax = 4096;  // a queue that grew beyond this is
 using Functions = std::vector<std::function<void()>>;
 
 // A peer that closes is an error of one write, never the end of the process: no program with a loop wants SIGPIPE.
+// A thread that blocks the signal, as the client library's does, is safe already.
 void ignore_broken_pipes() {
+  sigset_t blocked;
+  if (pthread_sigmask(SIG_BLOCK, nullptr, &blocked) == 0 && sigismember(&blocked, SIGPIPE) == 1) return;
   struct sigaction now {};
   if (sigaction(SIGPIPE, nullptr, &now) == 0 && now.sa_handler == SIG_DFL) signal(SIGPIPE, SIG_IGN);
 }
