@@ -30,7 +30,10 @@ class TableChange : public std::enable_shared_from_this<TableChange> {
   virtual ~TableChange() = default;
 
   void start() {
-    client_.servers().refresh([self = shared_from_this()] { self->find(false); });
+    client_.servers().refresh([self = shared_from_this()] {
+      const auto* denial = self->client_.servers().denial();
+      denial ? self->fail(*denial) : self->find(false);
+    });
   }
 
  protected:

@@ -4,7 +4,6 @@
 #include <memory>
 #include <utility>
 
-#include "lib/client/endpoints/endpoints.h"
 #include "lib/client/scan/instant_scan.h"
 #include "lib/client/scan/table_snapshot.h"
 #include "lib/client/transport/connections.h"
@@ -252,13 +251,9 @@ class TableSearch : public std::enable_shared_from_this<TableSearch> {
       : client_(client), deadline_(client.loop().now() + timeout), done_(std::move(done)) {}
 
   void start_round() {
-    const auto ask_all = [self = shared_from_this()] { self->ask_servers(); };
-    auto* endpoints = dynamic_cast<Endpoints*>(&client_.servers());
-    if (endpoints == nullptr) return client_.servers().refresh(ask_all);
-    // refresh() would hide that the endpoints refuse the caller's credentials.
-    endpoints->discover([self = shared_from_this(), ask_all](const base::Status& found) {
-      if (!found && found.error().code == Code::denied) return self->done_(base::fail(found.error()));
-      ask_all();
+    client_.servers().refresh([self = shared_from_this()] {
+      const auto* denial = self->client_.servers().denial();
+      denial ? self->done_(base::fail(*denial)) : self->ask_servers();
     });
   }
 

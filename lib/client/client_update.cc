@@ -70,6 +70,8 @@ model::UpdateRequest update_request(std::string key, model::Expect expect, const
 
 void Client::cas(const std::string& table, std::string key, model::Expect expect, std::optional<std::string> value,
                  const UpdateOptions& options, Done<model::WriteReply> done) {
+  if (value && value->size() > model::kValueMax)
+    return loop_.defer([done = std::move(done), error = large_value_error(*value)] { done(base::fail(error)); });
   // An older server would ignore these fields in a cas, but refuses the method update.
   if (options.keep_ttl || expect.present.value_or(false)) {
     auto request = update_request(std::move(key), std::move(expect), options);
@@ -109,6 +111,8 @@ void Client::remove_existing(const std::string& table, std::string key, const Up
 
 void Client::append(const std::string& table, std::string key, std::string bytes, const UpdateOptions& options,
                     Done<model::WriteReply> done) {
+  if (bytes.size() > model::kValueMax)
+    return loop_.defer([done = std::move(done), error = large_value_error(bytes)] { done(base::fail(error)); });
   model::AppendRequest request;
   request.key = std::move(key);
   request.value = std::move(bytes);

@@ -231,6 +231,9 @@ void Client::batch(const std::string& table, std::vector<model::BatchOp> ops, co
   if (options.keep_ttl)
     return loop_.defer(
         [done = std::move(done)] { done(base::fail(Code::invalid, "only a put or a cas can keep a TTL")); });
+  for (const auto& op : ops)
+    if (op.value.size() > model::kValueMax)
+      return loop_.defer([done = std::move(done), error = large_value_error(op.value)] { done(base::fail(error)); });
   std::make_shared<BatchFlow>(*this, table, std::move(ops), options, std::move(done))->begin();
 }
 

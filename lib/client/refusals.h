@@ -9,6 +9,7 @@
 #include "lib/common/base/result.h"
 #include "lib/common/model/map/redis_guard.h"
 #include "lib/common/model/messages/error_phrases.h"
+#include "lib/common/model/record.h"
 
 namespace cantle::client {
 
@@ -16,6 +17,12 @@ constexpr std::string_view kQuorumTableHint = "; use a table created with zkctl 
 
 inline base::Error push_table_error(const std::string& requirement, const std::string& table) {
   return {base::Code::invalid, requirement + "; " + table + " is a push table" + std::string(kQuorumTableHint)};
+}
+
+// The server's own refusal, without sending the value.
+inline base::Error large_value_error(std::string_view value) {
+  return {base::Code::too_large,
+          "value has " + std::to_string(value.size()) + " bytes; the limit is " + std::to_string(model::kValueMax)};
 }
 
 // Servers report encoded Redis values without a code or detail of their own, so these two compare the text.

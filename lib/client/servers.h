@@ -40,6 +40,8 @@ class Servers {
   virtual std::vector<ServerEntry> all() const = 0;                      // by id
   // Asks anew; `done` also when nothing could be learnt. Soon after the last time it is done at once.
   virtual void refresh(std::function<void()> done) = 0;
+  // The error of the last refresh, if the servers refused the caller's credentials.
+  virtual const base::Error* denial() const { return nullptr; }
   // The cluster that the servers belong to, for a client that was created before it was known.
   virtual model::ClusterUuid cluster() const { return {}; }
 };

@@ -65,6 +65,7 @@ void Endpoints::discover(Done<base::Nothing> done) {
   if (waiting_.size() > 1) return;
   list({}, [this](const base::Result<model::ServersReply>& reply) {
     if (reply) learn(*reply);
+    denial_ = !reply && reply.error().code == Code::denied ? std::optional(reply.error()) : std::nullopt;
     next_discovery_ = loop_.now() + kServersRefreshMin;
     if (!known_.empty()) periodic_.start(kDiscoverEvery);
     for (auto& waiter : std::exchange(waiting_, {})) waiter(reply ? base::ok() : base::fail(reply.error()));

@@ -30,6 +30,7 @@ class Endpoints final : public Servers, public MapSource {
   const ServerEntry* find(const model::ServerId& id) const override;
   std::vector<ServerEntry> all() const override;
   void refresh(std::function<void()> done) override;
+  const base::Error* denial() const override { return denial_ ? &*denial_ : nullptr; }
   model::ClusterUuid cluster() const override { return pool_.cluster(); }
   void fetch(const std::string& table, MapPtr have, model::TxnSeq at_least, base::Duration timeout,
              Done<MapPtr> done) override;
@@ -53,6 +54,7 @@ class Endpoints final : public Servers, public MapSource {
   std::string cluster_name_;
   std::map<model::ServerId, ServerEntry> known_;
   std::vector<Done<base::Nothing>> waiting_;
+  std::optional<base::Error> denial_;
   base::Instant next_discovery_;
   coord::LoopTimers timers_{loop_};
   io::Timer periodic_{loop_, [this] { refresh([] {}); }};

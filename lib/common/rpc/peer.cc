@@ -172,11 +172,11 @@ void Peer::Core::call(std::string_view method, std::string_view params, Tail tai
   };
   const auto backlog = (conn ? conn->unsent() : 0) + queue_bytes;
   const auto size = params.size() + (tail ? tail->size() : 0);
-  if (waiting.size() >= options.inflight_max || backlog + size > options.output_max)
-    return refuse({base::Code::overloaded, "too many pending calls to " + to_string(target()) + "; retry later"});
   if (size + method.size() + 32 > wire::kFrameMax)
     return refuse({base::Code::too_large, "request has " + std::to_string(size) + " bytes; the frame limit is " +
                                               std::to_string(wire::kFrameMax)});
+  if (waiting.size() >= options.inflight_max || backlog + size > options.output_max)
+    return refuse({base::Code::overloaded, "too many pending calls to " + to_string(target()) + "; retry later"});
   if (state == State::backoff && token_refusal) return refuse(*token_refusal);
   if (state == State::backoff) return refuse(not_sent("not connected to " + to_string(target()) + ": " + last_failure));
   if (state == State::idle) begin();
