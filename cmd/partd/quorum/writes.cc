@@ -226,6 +226,10 @@ Writes::Batching& Writes::batching(const Replica& r) {
     const auto* map = tables_.map_of(table);
     return map != nullptr && model::is_redis_table(*map);
   };
+  state.is_hash_table = [this, table = r.name] {
+    const auto* map = tables_.map_of(table);
+    return map != nullptr && map->keyspace == model::Keyspace::hash;
+  };
   state.stamp_issued = hooks_.stamp_issued;
   entry = std::make_unique<Batching>(std::move(state));
   return *entry;

@@ -120,6 +120,25 @@ address() { zkctl cat nodes/active/p1 | sed -n 's/^tcp: //p'; }
   grep '"put"' events | jq -es "$omitted"
 }
 
+@test "a collection in a table without redis_format is safe from appends" {
+  create unmarked
+  serve unmarked
+  cli hset hash f v
+  cli rpush list a
+  cli sadd set a
+  cli zadd sorted 1 a
+  cli set string a
+  for key in hash list set sorted; do
+    refused partc append unmarked "$key" x
+    refused partc txn - <<<'{"append": {"table": "unmarked", "key": "'"$key"'", "value": "x"}}'
+    run ! partc incr unmarked "$key"
+  done
+  partc append unmarked string b
+  serve unmarked
+  assert_equal "$(cli hget hash f) $(cli lindex list 0) $(cli smembers set) $(cli zscore sorted a) $(cli get string)" \
+    'v a a 1 ab'
+}
+
 @test "an ordinary table may use the reserved prefix" {
   create ordinary
   local key=%FF%FERESPp value=$'\xff\xfeRESPS'

@@ -67,6 +67,14 @@ bool Judge::is_redis_encoded(std::string_view value) const {
   return model::is_redis_encoded(value) && state_.is_redis_table && state_.is_redis_table();
 }
 
+// A gateway can serve any hash table, and lacks the right to mark it. Without redis_format, only the value can tell.
+bool Judge::refuses_append(std::string_view result) const {
+  constexpr std::string_view kCollectionLetters = "hlez";  // see FLAT VALUES in cantle-redis-format(5)
+  if (!model::is_redis_encoded(result)) return false;
+  const bool collection = result.substr(model::kRedisReservedPrefix.size(), 1).find_first_of(kCollectionLetters) == 0;
+  return is_redis_encoded(result) || (collection && state_.is_hash_table && state_.is_hash_table());
+}
+
 Lsn Judge::last_uncommitted(std::string_view key) const {
   const auto* newest = newest_of_key(key);
   return std::max(newest == nullptr ? Lsn{} : newest->lsn, txns_.overlay(key, {}).after);
@@ -235,7 +243,7 @@ Verdict Judge::judge_append(const Write& write, const Key& key, model::Epoch epo
                                                     " bytes; the limit is " + std::to_string(model::kValueMax)),
                    key.after};
   value += op.value;
-  if (is_redis_encoded(value)) return Refusal{model::redis_append_error(key.held ? key.held->value : ""), key.after};
+  if (refuses_append(value)) return Refusal{model::redis_append_error(key.held ? key.held->value : ""), key.after};
   const model::WriteOp put{model::Op::put, op.key, value, kept_expiry(key.held)};
   return add(write, {&put, 1}, model::ResultKind::length, epoch, first);
 }

@@ -84,7 +84,7 @@ struct CommittedState {
   std::function<base::Result<model::Lsn>(std::string_view key)> last_write{};
   model::PartitionId partition{};
   std::function<void(const model::PartitionId&)> stamp_issued{};  // for an absent key; optional
-  std::function<bool()> is_redis_table{};
+  std::function<bool()> is_redis_table{}, is_hash_table{};
 };
 
 // A request whose fields were checked (lib/wire/client_request.h).
@@ -157,6 +157,7 @@ class Judge {
   base::Result<Key> look(std::string_view key) const;
   KeyLocks locks(std::string_view key) const;
   bool is_redis_encoded(std::string_view value) const;  // never on an ordinary table
+  bool refuses_append(std::string_view result) const;   // it would damage or forge an encoded Redis value
   // The last uncommitted record of all, or of the key and its locks. Zero: none.
   model::Lsn last_uncommitted() const { return pending_.empty() ? model::Lsn{} : pending_.back().lsn; }
   model::Lsn last_uncommitted(std::string_view key) const;

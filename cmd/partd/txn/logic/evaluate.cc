@@ -300,7 +300,7 @@ class PartEvaluator {
       }
       const size_t old_size = record.value.size();
       auto applied = apply_op(op, record, now_, reply);
-      if (op.op == TxnOpKind::append && slot_.judge.is_redis_encoded(record.value))
+      if (op.op == TxnOpKind::append && slot_.judge.refuses_append(record.value))
         applied = base::fail(model::redis_append_error(std::string_view(record.value).substr(0, old_size)));
       bytes += record.value.size();
       if (applied && bytes > model::kTxnBytesMax)
