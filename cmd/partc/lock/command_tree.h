@@ -1,40 +1,42 @@
-// CommandTree: a child command and all its descendants.
+// CommandTree: a command and all its descendants, which run below a guard process (guard.h).
 //
-// The command stays in our process group, so the terminal and job control work as usual. This process becomes a
-// subreaper, so orphaned descendants can still be found. One per process: it reaps every child.
+// This process becomes a subreaper too, so it inherits them if the guard is killed. One per process: it reaps every
+// child. The destructor removes the guard and leaves the other processes running.
 #pragma once
 
 #include <sys/types.h>
 
-#include <array>
-#include <csignal>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "cmd/partc/lock/guard.h"
 #include "lib/common/base/result.h"
 
 namespace cantle::partc {
 
-inline constexpr std::array kCrashSignals{SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS, SIGTRAP};
-
 class CommandTree {
  public:
-  // A command that cannot be executed exits with status 126, or 127 if it does not exist. If this process dies, the
-  // command gets SIGKILL; after a crash signal such as SIGSEGV or SIGABRT, so do its descendants.
+  CommandTree();
+  ~CommandTree();
+  CommandTree(const CommandTree&) = delete;
+  CommandTree& operator=(const CommandTree&) = delete;
+
+  // All processes get SIGKILL at this time_since_boot(), or when this process dies. Set it before start().
+  void set_deadline(base::Duration deadline) { state_->deadline = deadline; }
+  // A command that cannot be executed exits with status 126, or 127 if it does not exist.
   base::Status start(std::vector<std::string> arguments);
-  // Collects the processes that have ended. Returns whether any are left.
+  // Call it after SIGCHLD. Returns whether any processes are left.
   bool reap();
   void signal_command(int number) const;
   void signal_all(int number) const;
   // As a shell reports it; absent while the command runs.
-  std::optional<int> exit_status() const { return exit_status_; }
-  bool killed() const { return killed_; }
+  std::optional<int> exit_status() const;
+  bool killed() const;
 
  private:
-  pid_t command_ = 0;
-  std::optional<int> exit_status_;
-  bool killed_ = false;
+  GuardState* state_;
+  pid_t guard_ = 0;
 };
 
 }  // namespace cantle::partc

@@ -21,7 +21,7 @@
 namespace cantle::partc {
 namespace {
 
-constexpr base::Duration kKillWait = std::chrono::seconds(10), kKillRepeat = std::chrono::milliseconds(50);
+constexpr base::Duration kKillRepeat = std::chrono::milliseconds(50);
 constexpr base::Duration kQuietLockWait = std::chrono::seconds(3);
 constexpr base::Duration kSuspendGrace = std::chrono::milliseconds(100);  // for the command to restore the terminal
 
@@ -69,8 +69,11 @@ bool came_from_terminal(int number) {
 }
 
 // Returns false if a process survives, for example because it belongs to another user.
-bool stop_tree(io::Loop& loop, CommandTree& tree, base::Duration grace) {
-  const auto ended = [&] { return !tree.reap(); };
+bool stop_tree(io::Loop& loop, CommandTree& tree, base::Duration grace, const std::function<void()>& each_turn) {
+  const auto ended = [&] {
+    each_turn();
+    return !tree.reap();
+  };
   tree.signal_all(SIGTERM);
   if (loop.run_for(grace, ended)) return true;
   for (const auto deadline = loop.now() + kKillWait; loop.now() < deadline;) {
@@ -140,11 +143,23 @@ base::Result<int> supervise(io::Loop& loop, const LockFlags& flags, const client
     suspend_by = 0;
     suspend.stop();
   });
+  // If this process stalls, the guard sends SIGKILL at the time at which stop_tree() would have.
+  base::Instant held_until{};
+  const auto follow_renewals = [&] {
+    if (lock.held_until()->load() <= held_until) return;
+    held_until = lock.held_until()->load();
+    const auto now = time_since_boot();  // read first, so that a stall here makes the deadline earlier
+    tree.set_deadline(now + (held_until - loop.refresh_now()) + grace);
+  };
+  follow_renewals();
   TRY(tree.start(flags.command));
-  run_until(loop, [&] { return lost || tree.exit_status(); });
+  run_until(loop, [&] {
+    follow_renewals();
+    return lost || tree.exit_status();
+  });
   // A command that ends normally may leave background processes on purpose.
-  if ((lost || interrupted || tree.killed()) && !stop_tree(loop, tree, grace))
-    return base::fail(base::Code::io_error, "cannot stop all processes of the command; they run without the lock");
+  if ((lost || interrupted || tree.killed()) && !stop_tree(loop, tree, grace, follow_renewals))
+    return base::fail(base::Code::io_error, kSurvivorsText);
   return tree.exit_status().value_or(daemon::kExitFailed);
 }
 
@@ -152,7 +167,7 @@ base::Result<int> supervise(io::Loop& loop, const LockFlags& flags, const client
 
 base::Result<int> run_locked(Tool& tool, const LockFlags& flags) {
   TRY_ASSIGN(const auto options, parse_lock_options(flags));
-  TRY_ASSIGN(auto key, parse_key(flags.key, flags));
+  auto key = flags.key;
   TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, {&key, 1}));
   TRY_ASSIGN(auto* client, tool.client({.deadline = options.timeout}));
   auto& loop = tool.loop();

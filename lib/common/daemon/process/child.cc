@@ -38,6 +38,7 @@ base::Result<pid_t> spawn_process(std::vector<std::string> command, const ChildO
     return base::fail(base::errno_error("cannot start " + base::excerpt(command[0]), error));
   }
   if (options.restore_sigpipe) std::signal(SIGPIPE, SIG_DFL);
+  if (options.signal_mask != nullptr) ::sigprocmask(SIG_SETMASK, options.signal_mask, nullptr);
   // The parent may have ended before the death signal was requested.
   if (::prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && ::getppid() == parent &&
       (!options.streams || redirect_streams(*options.streams)))

@@ -11,6 +11,7 @@
 #include <sys/types.h>
 
 #include <array>
+#include <csignal>
 #include <functional>
 #include <optional>
 #include <string>
@@ -27,6 +28,7 @@ struct ChildOptions {
   std::optional<std::array<int, 3>> streams{};                 // its stdin, stdout and stderr; default: ours
   std::function<bool(std::string_view variable)> withholds{};  // gets NAME=VALUE; true hides it from the child
   bool restore_sigpipe = false;                                // otherwise it inherits an ignored SIGPIPE
+  const sigset_t* signal_mask = nullptr;                       // default: ours
   // Runs in the child, with errno, if the program cannot be executed. Returns the exit status to use instead of
   // kExitNotExecuted.
   std::function<int(int error)> on_exec_error{};

@@ -1,0 +1,39 @@
+#include "cmd/partc/lock/descendants.h"
+
+#include <cstdlib>
+#include <filesystem>
+#include <fstream>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace cantle::partc {
+namespace {
+
+// Returns 0 if the process is gone.
+pid_t parent_process(const std::filesystem::path& directory) {
+  std::string stat;  // "PID (NAME) STATE PARENT ..."; the name may contain any character
+  std::getline(std::ifstream(directory / "stat"), stat, '\0');
+  const size_t name_end = stat.rfind(')');
+  return name_end != std::string::npos && name_end + 4 < stat.size() ? std::atoi(&stat[name_end + 4]) : 0;
+}
+
+}  // namespace
+
+std::set<pid_t> descendants_of(pid_t root) {
+  std::multimap<pid_t, pid_t> children;
+  std::error_code error;
+  for (std::filesystem::directory_iterator entry("/proc", error), end; !error && entry != end; entry.increment(error))
+    if (const pid_t pid = std::atoi(entry->path().filename().c_str()); pid > 0)
+      children.emplace(parent_process(entry->path()), pid);
+  std::set<pid_t> found;
+  for (std::vector<pid_t> parents{root}; !parents.empty();) {
+    const auto [first, last] = children.equal_range(parents.back());
+    parents.pop_back();
+    for (auto it = first; it != last; ++it)
+      if (it->second != root && found.insert(it->second).second) parents.push_back(it->second);
+  }
+  return found;
+}
+
+}  // namespace cantle::partc
