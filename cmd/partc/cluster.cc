@@ -72,7 +72,7 @@ base::Result<int> route(Tool& tool, const RouteFlags& flags) {
   TRY_ASSIGN(auto* c, tool.client());
   daemon::Printer out(tool.flags().format, {"region", "partition", "state", "min_txnseq", "servers"});
   if (!flags.key.empty() || flags.point) {
-    TRY_ASSIGN(auto key, parse_key(flags.key, flags));
+    auto key = flags.key;
     TRY(add_point(tool, flags, {&key, 1}));
     TRY(model::check_point_key(model::dimensions(map->keyspace), key));
     const auto* partition = model::find_by_key(*map, key);

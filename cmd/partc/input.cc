@@ -7,17 +7,11 @@
 #include "cmd/partc/points.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/daemon/duration.h"
-#include "lib/common/daemon/output_stream.h"
 #include "lib/common/daemon/text_input.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/map/redis_format.h"
-#include "lib/common/wire/client_request.h"
 
 namespace cantle::partc {
-
-constexpr size_t kKeyLineMax = 3 * model::kKeyMax;  // every byte as %XX
-constexpr size_t kListedKeysMax = 8'000'000;
-constexpr size_t kKeyListBytesMax = size_t{256} << 20;
 
 base::Status prepare_input(Tool& tool, const CommonFlags& flags, InputFlags* input) {
   TRY_ASSIGN(input->dimensions, table_dimensions(tool, flags));
@@ -83,47 +77,6 @@ base::Status read_records(const std::string& path, const InputFlags& flags, clie
   if (status && check) status = check();
   if (!status) return base::fail(std::move(status).error().wrap(daemon::input_name(path)));
   return status;
-}
-
-base::Result<std::vector<std::string>> read_keys(const std::vector<std::string>& arguments, const CommonFlags& flags,
-                                                 const std::function<void(std::string_view)>& spelling) {
-  std::vector<std::string> keys;
-  size_t bytes = 0;
-  const auto add = [&](std::string_view text) -> base::Status {
-    TRY_ASSIGN(auto key, parse_key(std::string(text), flags));
-    TRY(wire::check_key(key));
-    if (spelling) spelling(text);
-    bytes += key.size();
-    if (keys.size() == kListedKeysMax || bytes > kKeyListBytesMax)
-      return base::fail(base::Code::too_large, "the key list exceeds the limit of " + std::to_string(kListedKeysMax) +
-                                                   " keys or " + std::to_string(kKeyListBytesMax) + " bytes; split it");
-    keys.push_back(std::move(key));
-    return base::ok();
-  };
-  for (const auto& argument : arguments)
-    TRY(argument == "-" ? daemon::read_lines("-", kKeyLineMax, add) : add(argument));
-  return keys;
-}
-
-base::Status read_key_chunks(const std::vector<std::string>& arguments, const CommonFlags& flags,
-                             const std::function<base::Status(std::vector<std::string>, bool more)>& each) {
-  constexpr size_t kChunkKeys = 10'000;
-  std::vector<std::string> keys;
-  base::Status taken = base::ok();  // kept apart, so that it is not reported as an error in a line
-  const auto add = [&](std::string_view text) -> base::Status {
-    TRY_ASSIGN(auto key, parse_key(std::string(text), flags));
-    TRY(wire::check_key(key));
-    if (keys.size() == kChunkKeys) taken = each(std::exchange(keys, {}), true);
-    keys.push_back(std::move(key));
-    return daemon::output_closed() ? base::fail(base::Code::cancelled, "stdout is closed") : taken;
-  };
-  for (const auto& argument : arguments) {
-    const auto read = argument == "-" ? daemon::read_lines("-", kKeyLineMax, add) : add(argument);
-    TRY(taken);
-    if (daemon::output_closed()) return base::ok();
-    TRY(read);
-  }
-  return each(std::move(keys), false);
 }
 
 }  // namespace cantle::partc

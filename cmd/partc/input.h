@@ -1,4 +1,4 @@
-// The input options shared by load, batch and verify, and key lists.
+// The input options shared by load, batch and verify.
 #pragma once
 
 #include <cstdint>
@@ -38,15 +38,5 @@ base::Result<client::ParserOptions> parser_options(const InputFlags& flags);
 // Parses a whole file, or stdin for "-". `check` runs between pieces and may end the input with an error.
 base::Status read_records(const std::string& path, const InputFlags& flags, client::Sink sink,
                           const std::function<base::Status()>& check = {});
-
-// Decodes and validates key arguments; "-" stands for the lines of stdin. All keys are read before any is used, so
-// a bad list deletes nothing. `spelling` receives each key as it was written.
-base::Result<std::vector<std::string>> read_keys(const std::vector<std::string>& arguments, const CommonFlags& flags,
-                                                 const std::function<void(std::string_view)>& spelling = {});
-
-// The same for lists of any length: passes the keys on in chunks. Only a list of one key gives a first chunk of one.
-// Stops after the chunk during which stdout is closed.
-base::Status read_key_chunks(const std::vector<std::string>& arguments, const CommonFlags& flags,
-                             const std::function<base::Status(std::vector<std::string>, bool more)>& each);
 
 }  // namespace cantle::partc

@@ -36,18 +36,21 @@ void add_read_level(cli::App* sub, CommonFlags& f) {
   sub->add_option("--level", f.level, "Read consistency (default: the table's read_level, or majority)")
       ->type_name("TEXT:{one,majority,all,linearizable,session,any}");
 }
-void add_hex(cli::App* sub, CommonFlags& f) {
-  auto* hex = sub->add_flag("--hex", f.hex, "Read keys as hexadecimal");
-  sub->add_flag("--literal", f.literal, "Read keys exactly as written (by default %XX is one byte)")->excludes(hex);
-  daemon::group_options(*sub, "Key options", "--hex --literal");
-}
 // For an option whose empty value differs from its absence.
 cli::Option* add_optional(cli::App* sub, const char* name, std::optional<std::string>& value, const std::string& says) {
   return sub->add_option_function<std::string>(name, [&value](const std::string& text) { value = text; }, says);
 }
 
-void add_key_options(cli::App* sub, CommonFlags& f) {
-  add_hex(sub, f);
+cli::Option* add_value(cli::App* sub, ValueFlags& f, const std::string& what) {
+  auto* value = add_optional(sub, "value", f.value, what + "; - for stdin, unless it follows --")->accepts_stdin();
+  add_optional(sub, "--value-file", f.value_file, "Read the value from this file; - for stdin")->excludes(value);
+  return value;
+}
+cli::Option* add_key_list(cli::App* sub, std::vector<std::string>& keys) {
+  return sub->add_option("key", keys, "Keys; - reads one per line from stdin, unless it follows --")->accepts_stdin();
+}
+void add_key_options(cli::App* sub, CommonFlags& f, std::initializer_list<const char*> keys = {"key"}) {
+  sub->add_escaped_flag(keys)->group("Key options");
   add_optional(sub, "--point", f.point, "Coordinates of the key in a spatial table (13.4,52.52)")->group("Key options");
 }
 cli::Option* add_ttl(cli::App* sub, CommonFlags& f, const std::string& what) {
@@ -137,12 +140,12 @@ struct AllFlags {
 void add_record_verbs(Verbs& verbs, AllFlags& f) {
   auto* get = verbs.add("get", "Print the value of one key, or the records of several keys", f.get, partc::get);
   add_table(get, f.get);
-  get->add_option("key", f.get.keys, "Keys; - reads them from stdin, one per line")->required();
-  get->add_flag("--raw", f.get.raw, "Print the value without adding a newline");
+  add_key_list(get, f.get.keys)->required();
+  get->add_flag("--raw", f.get.raw, "Print only the value, without a newline even on a terminal");
   add_direct(get, f.get.direct, f.get.index_only);
   add_read_level(get, f.get);
   add_timeout(get, f.get, "10s");
-  add_key_options(get, f.get);
+  add_key_options(get, f.get, {});
   add_show_ttl(get, f.get)->excludes("--raw");
   get->add_flag("--stored", f.stored, "Print encoded Redis values as they are stored");
   get->footer("example: partc get packages bash\nexample: partc get packages bash zsh --json");
@@ -150,7 +153,7 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   auto* put = verbs.add("put", "Write a record", f.put, partc::put);
   add_table(put, f.put);
   put->add_option("key", f.put.key, "Key")->required();
-  put->add_option("value", f.put.value, "Value; - for stdin")->required();
+  add_value(put, f.put, "Value");
   add_level(put, f.put);
   add_timeout(put, f.put, "10s");
   add_key_options(put, f.put);
@@ -162,15 +165,12 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
 
   auto* remove = verbs.add("delete", "Delete records", f.remove, partc::remove);
   add_table(remove, f.remove);
-  auto* keys = remove->add_option("key", f.remove.keys, "Keys; - reads them from stdin, one per line");
+  auto* keys = add_key_list(remove, f.remove.keys);
   remove->add_option("--prefix", f.remove.prefix, "Delete all keys with this prefix and print their number")
       ->excludes(keys);
   add_level(remove, f.remove);
   add_timeout(remove, f.remove, "10s");
-  add_key_options(remove, f.remove);
-  remove->add_flag("--escaped", f.remove.escaped, "Read %XX as one byte even if a key exists exactly as written")
-      ->needs(keys)
-      ->excludes("--literal", "--hex");
+  add_key_options(remove, f.remove, {"--prefix"});
   add_optional(remove, "--box", f.remove.box, "Delete all records in this box and print their number")->excludes(keys);
   remove
       ->add_flag("--must-exist", f.remove.must_exist,
@@ -202,13 +202,13 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
   auto* cas = verbs.add("cas", "Write or delete a record if a condition holds (quorum tables)", f.cas, partc::cas);
   add_table(cas, f.cas);
   cas->add_option("key", f.cas.key, "Key")->required();
-  auto* value = add_optional(cas, "value", f.cas.value, "New value; - for stdin");
+  auto* value = add_value(cas, f.cas, "New value");
   auto* expect = cas->add_option_group("expect", "Condition");
   add_optional(expect, "--expect-value", f.cas.expect_value, "The key has this value");
   add_optional(expect, "--expect-version", f.cas.expect_version, "The key has this version, as printed by get --json");
   expect->add_flag("--expect-absent", f.cas.expect_absent, "The key does not exist");
   expect->require_option(1);
-  cas->add_flag("--delete", f.cas.remove, "Delete the key instead of writing a value")->excludes(value);
+  cas->add_flag("--delete", f.cas.remove, "Delete the key instead of writing a value")->excludes(value, "--value-file");
   add_timeout(cas, f.cas, "10s");
   add_key_options(cas, f.cas);
   add_ttl(cas, f.cas, "the record")->excludes("--delete");
@@ -233,7 +233,7 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
       verbs.add("append", "Append to a value and print its new length (quorum tables)", f.append, partc::append);
   add_table(append, f.append);
   append->add_option("key", f.append.key, "Key; a missing key counts as empty")->required();
-  append->add_option("value", f.append.value, "Bytes to append; - for stdin")->required();
+  add_value(append, f.append, "Bytes to append");
   add_timeout(append, f.append, "10s");
   add_key_options(append, f.append);
   add_ttl(append, f.append, "a new record");
@@ -263,8 +263,10 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
       R"(example: echo '{"incr": {"table": "accounts", "key": "ann", "by": -50}}' | partc txn)");
 }
 
-void add_range(cli::App* sub, ScanFlags& f) {
+void add_range(cli::App* sub, ScanFlags& f, const char* begin = "begin", const char* end = "end") {
   add_table(sub, f);
+  sub->add_option(begin, f.begin, "First key");
+  sub->add_option(end, f.end, "End key (exclusive)");
   sub->add_option("--prefix", f.prefix, "Select only keys with this prefix, within the range");
   sub->add_option("--after", f.after, "Resume after this key, in the order of the scan");
   sub->add_option("--limit", f.limit, "Maximum number of records (0: no limit)")->capture_default_str();
@@ -272,7 +274,7 @@ void add_range(cli::App* sub, ScanFlags& f) {
   add_direct(sub, f.direct, f.index_only);
   add_read_level(sub, f);
   add_timeout(sub, f, "10s");
-  add_key_options(sub, f);
+  add_key_options(sub, f, {begin, end, "--prefix", "--after"});
   auto* box = add_optional(sub, "--box", f.box, "Select only points within these inclusive bounds (5:15,47:55)");
   sub->add_flag("--stats", f.stats, "Report the requests made and the records examined on stderr")->needs(box);
 }
@@ -281,8 +283,6 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
   auto* scan = verbs.add("scan", "Print the records in a key range", f.scan, partc::scan);
   add_range(scan, f.scan);
   scan->add_flag("--reverse", f.scan.reverse, "Read in reverse order (not in hash tables)");
-  scan->add_option("begin", f.scan.begin, "First key");
-  scan->add_option("end", f.scan.end, "End key (exclusive)");
   scan->add_flag("--keys-only", f.scan.keys_only, "Omit the values");
   add_show_ttl(scan, f.scan);
   scan->add_flag("--stored", f.stored, "Print encoded Redis values as they are stored");
@@ -292,17 +292,13 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
 
   auto* count = verbs.add("count", "Print the number of records in a table or range", f.count, partc::count_records);
   add_range(count, f.count);
-  count->add_option("begin", f.count.begin, "First key");
-  count->add_option("end", f.count.end, "End key (exclusive)");
   count->add_flag("--progress", f.count.progress, "Show progress even if stderr is not a terminal");
   count->footer("example: partc count packages --prefix lib");
 
   auto* dump = verbs.add("dump", "Write all records to a file or stdout", f.dump, partc::dump);
-  add_range(dump, f.dump);
+  add_range(dump, f.dump, "--begin", "--end");
   dump->add_flag("--reverse", f.dump.reverse, "Read in reverse order (not in hash tables)");
   dump->add_option("file", f.dump.file, "Output file, replaced atomically; - for stdout")->capture_default_str();
-  dump->add_option("--begin", f.dump.begin, "First key");
-  dump->add_option("--end", f.dump.end, "End key (exclusive)");
   dump->add_option("--format", f.dump.format, "Output format")
       ->type_name("TEXT:{jsonl,csv,tsv,deb822}")
       ->capture_default_str();
@@ -380,7 +376,7 @@ void add_watch_verb(Verbs& verbs, WatchFlags& f) {
   f.timeout = "30s";
   watch->add_option("--timeout", f.timeout, "Fail when a partition has been unreachable for this long")
       ->capture_default_str();
-  add_hex(watch, f);
+  watch->add_escaped_flag({"--prefix"});
   watch->footer("example: partc watch orders --prefix eu/ --initial --json");
 }
 
@@ -573,7 +569,7 @@ void add_backup_verbs(Verbs& verbs, AllFlags& f) {
   restore->add_option("--table", f.restore.tables, "Restore this table of an archive; may be repeated (default: all)")
       ->allow_extra_args(false);
   add_optional(restore, "--prefix", f.restore.prefix, "Restore only keys with this prefix");
-  add_hex(restore, f.restore);
+  restore->add_escaped_flag({"--prefix"});
   restore->add_option("--replicas", f.restore.replicas, "Replica count (default: as in the backup)")
       ->check(cli::Range(1, 9));
   restore->add_option("--replication", f.restore.replication, "Replication mode (default: as in the backup)")
@@ -710,7 +706,11 @@ int main(int argc, char** argv) {
     if (runs_unattended(app, flags) && flags.mirror.action != "run") TRY(daemon::adopt_token(global));
     const auto reload = runs_unattended(app, flags) ? reload_on_hangup(tool) : nullptr;
     daemon::set_interrupt_note(interrupt_note(app.get_subcommands().front()->get_name(), flags));
+    flags.get.escaped = flags.remove.escaped = app.get_subcommands().front()->has_escaped_keys();
+    bool omitted_keys = false;
+    if (!flags.get.escaped) print_literal_keys(tool, &omitted_keys);
     auto status = verbs.run();
+    if (status && omitted_keys) return daemon::kExitFailed;
     const bool reads = app.got_subcommand("get") || app.got_subcommand("scan") || app.got_subcommand("txn");
     if (!status && reads && !flags.txn.stored) return base::fail(client::with_stored_hint(status.error(), "--stored"));
     return status;

@@ -1,7 +1,6 @@
 // get, put, delete, batch.
 #include "cmd/partc/direct.h"
 #include "cmd/partc/instant_scan.h"
-#include "cmd/partc/key_spelling.h"
 #include "cmd/partc/pipeline.h"
 #include "cmd/partc/points.h"
 #include "cmd/partc/record_counter.h"
@@ -100,17 +99,15 @@ class KeyListReader {
 };
 
 base::Error key_not_found(base::Error error, const GetFlags& flags, const std::string& key) {
-  if (!flags.literal && flags.keys.front().find('%') != std::string::npos)
-    error.text += "; %XX was read as an escape, use --literal if it is part of the key";
   return std::move(error).wrap("table " + flags.table + ", key " +
                                (flags.point ? model::describe_point_key(key) : base::escape(key)));
 }
 
-// One value as it is, for people and scripts: `partc get t k >file`.
+// A file or pipe gets exactly the value. On a terminal, a newline keeps the prompt off its last line.
 base::Status print_value(const model::GetReply& reply, bool raw) {
   TRY_ASSIGN(auto out, Stream::open("-"));
   TRY(out.write(reply.value));
-  if (!raw && !reply.value.ends_with('\n')) TRY(out.write("\n"));
+  if (out.terminal() && !raw && !reply.value.ends_with('\n')) TRY(out.write("\n"));
   return out.flush();
 }
 
@@ -244,7 +241,7 @@ base::Result<int> get(Tool& tool, const GetFlags& flags) {
     if (!list) list.emplace(*c, flags.table, common);
     return list->read(keys, more, print);
   };
-  TRY(read_key_chunks(flags.keys, flags, get_chunk));
+  TRY(read_key_chunks(flags, get_chunk));
   return status;
 }
 
@@ -254,8 +251,8 @@ base::Result<int> put(Tool& tool, const PutFlags& flags) {
     TRY(check_quorum_level(common.level));
     return put_existing(tool, flags);
   }
-  TRY_ASSIGN(auto key, parse_key(flags.key, flags));
-  TRY_ASSIGN(auto value, parse_value(flags.value));
+  auto key = flags.key;
+  TRY_ASSIGN(auto value, read_value(flags));
   TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, {&key, 1}));
   TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
   TRY(refuse_tree_record({*c, flags.table, common.timeout}, key, value));
@@ -276,7 +273,7 @@ base::Result<int> remove(Tool& tool, const DeleteFlags& flags) {
     return base::fail(Code::usage, "delete requires keys or a non-empty --prefix");
   if (flags.keys.empty()) return remove_prefix(tool, flags);
   TRY_ASSIGN(const auto common, parse_common(flags));
-  TRY_ASSIGN(auto keys, read_keys_to_delete(tool, flags));
+  TRY_ASSIGN(auto keys, read_keys(flags));
   TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, keys));
   if (flags.must_exist) return remove_existing(tool, flags, common, keys, dimensions);
   TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));

@@ -40,10 +40,7 @@ base::Result<model::ScanRequest> request_of(const ScanFlags& flags) {
   request.box = flags.box;
   request.consistent = flags.consistent;
   TRY_ASSIGN(request.level, parse_level(flags.level));
-  TRY_ASSIGN(const auto prefix, parse_key(flags.prefix, flags));
-  TRY_ASSIGN(const auto begin, parse_key(flags.begin, flags));
-  TRY_ASSIGN(const auto end, parse_key(flags.end, flags));
-  const auto keys = model::select_keys(prefix, begin, end);
+  const auto keys = model::select_keys(flags.prefix, flags.begin, flags.end);
   request.begin = keys.begin;
   request.end = keys.end;
   return request;
@@ -107,7 +104,7 @@ base::Result<model::ScanRequest> first_request(Tool& tool, const ScanFlags& flag
   if (flags.consistent && !model::is_linearizable(request.level))
     return base::fail(base::Code::usage, "--level " + flags.level + " cannot read one instant; omit it or --consistent");
   if (flags.after.empty()) return request;
-  TRY_ASSIGN(auto key, parse_key(flags.after, flags));
+  auto key = flags.after;
   TRY(add_point(tool, flags, {&key, 1}));
   TRY(wire::check_key(key));
   request.cursor = model::cursor_after(model::key_mapping(*map), request, key);

@@ -1,11 +1,7 @@
 #include "cmd/partc/tool.h"
 
-#include <unistd.h>
-
-#include <cerrno>
 #include <cstdio>
 
-#include "lib/common/base/bytes.h"
 #include "lib/common/base/printable.h"
 #include "lib/client/await.h"
 #include "lib/client/cluster/cluster.h"
@@ -18,7 +14,6 @@
 #include "lib/common/coord/layout.h"
 #include "lib/common/coord/sync_session.h"
 #include "lib/common/coord/zookeeper/zk_hosts.h"
-#include "lib/common/daemon/descriptor.h"
 #include "lib/common/io/loop.h"
 
 namespace cantle::partc {
@@ -163,20 +158,6 @@ base::Result<model::Level> parse_level(const std::string& word) {
     if (word == to_string(level)) return level;
   return base::fail(Code::usage, "unknown level " + base::excerpt(word) +
                                      "; use one, majority or all, or for reads linearizable, session or any");
-}
-
-base::Result<std::string> parse_key(const std::string& text, const CommonFlags& flags) {
-  if (flags.literal) return text;
-  auto key = flags.hex ? base::from_hex(text) : base::unescape(text);
-  if (!key)
-    return base::fail(Code::usage, "key " + base::excerpt(text) + ": " + key.error().text +
-                                       (flags.hex ? "" : "; write % as %25, or use --literal"));
-  return key;
-}
-
-base::Result<std::string> parse_value(const std::string& text) {
-  if (text != "-") return text;
-  return daemon::read_fully(STDIN_FILENO, "stdin", model::kValueMax);
 }
 
 void Tool::report(base::Code code, const std::string& text) const {

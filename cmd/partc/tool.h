@@ -29,8 +29,6 @@ struct CommonFlags {
   std::string table;
   std::string level;  // empty: the table's default
   std::string timeout = "10s";
-  bool hex = false;                    // keys on the command line are hexadecimal
-  bool literal = false;                // keys on the command line have no %XX escapes
   std::optional<std::string> point{};  // of the keys on the command line, in a spatial table
   std::optional<std::string> ttl{};
   bool show_ttl = false;
@@ -77,9 +75,6 @@ class Tool {
 };
 
 base::Result<model::Level> parse_level(const std::string& word);
-// A key from the command line: %XX stands for a byte, unless `hex` or `literal` is set.
-base::Result<std::string> parse_key(const std::string& text, const CommonFlags& flags);
-base::Result<std::string> parse_value(const std::string& text);  // as it is; "-": all of stdin
 // Reports a problem that does not end the command, as one printable line on stderr.
 void warn(std::string_view text);
 // "12.3 MB", "1.2 s": for people.

@@ -24,14 +24,13 @@ struct Update {
   client::UpdateOptions options;
   size_t dimensions = 0;
 
-  static base::Result<Update> of(Tool& tool, const CommonFlags& flags, const std::string& key, bool keep_ttl = false) {
+  static base::Result<Update> of(Tool& tool, const CommonFlags& flags, std::string key, bool keep_ttl = false) {
     TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
     TRY_ASSIGN(const auto ttl_ms, parse_ttl_flag(flags));
-    TRY_ASSIGN(auto bytes, parse_key(key, flags));
-    TRY_ASSIGN(const size_t coordinates, add_point(tool, flags, {&bytes, 1}));
+    TRY_ASSIGN(const size_t coordinates, add_point(tool, flags, {&key, 1}));
     TRY_ASSIGN(auto* client, tool.client({.deadline = timeout}));
     return Update{
-        tool, *client, std::move(bytes), {.timeout = timeout, .ttl_ms = ttl_ms, .keep_ttl = keep_ttl}, coordinates};
+        tool, *client, std::move(key), {.timeout = timeout, .ttl_ms = ttl_ms, .keep_ttl = keep_ttl}, coordinates};
   }
   base::Result<model::WriteReply> await(const std::function<void(client::Done<model::WriteReply>)>& begin) const {
     return client::await<model::WriteReply>(tool.loop(), options.timeout + kSlack, begin);
@@ -98,12 +97,12 @@ base::Result<int> report(const Update& u, const std::string& table, bool has_con
 }  // namespace
 
 base::Result<int> cas(Tool& tool, const CasFlags& flags) {
-  if (flags.value.has_value() == flags.remove)
+  if ((flags.value || flags.value_file) == flags.remove)
     return base::fail(Code::usage, "cas requires either a value or --delete");
   TRY_ASSIGN(const auto expect, parse_expect(flags));
   std::optional<std::string> value;
-  if (flags.value) {
-    TRY_ASSIGN(value, parse_value(*flags.value));
+  if (!flags.remove) {
+    TRY_ASSIGN(value, read_value(flags));
   }
   TRY_ASSIGN(const auto u, Update::of(tool, flags, flags.key, flags.keep_ttl));
   if (value) TRY(refuse_tree_record({u.client, flags.table, u.options.timeout}, u.key, *value));
@@ -120,7 +119,7 @@ base::Result<int> touch(Tool& tool, const CasFlags& flags) {
 }
 
 base::Result<int> put_existing(Tool& tool, const PutFlags& flags) {
-  TRY_ASSIGN(const auto value, parse_value(flags.value));
+  TRY_ASSIGN(const auto value, read_value(flags));
   TRY_ASSIGN(const auto u, Update::of(tool, flags, flags.key, flags.keep_ttl));
   model::Expect expect;
   expect.present = true;
@@ -130,7 +129,7 @@ base::Result<int> put_existing(Tool& tool, const PutFlags& flags) {
 }
 
 base::Result<int> append(Tool& tool, const AppendFlags& flags) {
-  TRY_ASSIGN(const auto value, parse_value(flags.value));
+  TRY_ASSIGN(const auto value, read_value(flags));
   TRY_ASSIGN(const auto u, Update::of(tool, flags, flags.key));
   TRY(refuse_tree_record({u.client, flags.table, u.options.timeout}, u.key, value));
   TRY_ASSIGN(const auto reply,

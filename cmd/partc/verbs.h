@@ -5,31 +5,30 @@
 #include <string>
 #include <vector>
 
+#include "cmd/partc/arguments.h"
 #include "cmd/partc/input.h"
 #include "cmd/partc/tool.h"
 
 namespace cantle::partc {
 
 // --- records.cc
-struct GetFlags : CommonFlags {
-  std::vector<std::string> keys;
-  bool raw = false;    // the value and nothing behind it
+struct GetFlags : CommonFlags, KeyListFlags {
+  bool raw = false;    // print only the value, in any format and on a terminal
   std::string direct;  // a data directory of this host
   bool index_only = false;
 };
 base::Result<int> get(Tool& tool, const GetFlags& flags);
 
-struct PutFlags : CommonFlags {
-  std::string key, value;
+struct PutFlags : CommonFlags, ValueFlags {
+  std::string key;
   bool keep_ttl = false, must_exist = false;
 };
 base::Result<int> put(Tool& tool, const PutFlags& flags);
 
-struct DeleteFlags : CommonFlags {
-  std::vector<std::string> keys;
+struct DeleteFlags : CommonFlags, KeyListFlags {
   std::string prefix;
   std::optional<std::string> box{};
-  bool must_exist = false, dry_run = false, progress = false, escaped = false;
+  bool must_exist = false, dry_run = false, progress = false;
 };
 base::Result<int> remove(Tool& tool, const DeleteFlags& flags);
 
@@ -40,17 +39,17 @@ struct BatchFlags : CommonFlags, InputFlags {
 base::Result<int> batch(Tool& tool, const BatchFlags& flags);
 
 // --- update.cc: quorum tables only
-struct CasFlags : CommonFlags {
+struct CasFlags : CommonFlags, ValueFlags {
   std::string key;
-  std::optional<std::string> value{}, expect_value{}, expect_version{};
+  std::optional<std::string> expect_value{}, expect_version{};
   bool expect_absent = false, remove = false, keep_ttl = false;
 };
 base::Result<int> cas(Tool& tool, const CasFlags& flags);
 base::Result<int> touch(Tool& tool, const CasFlags& flags);
 base::Result<int> put_existing(Tool& tool, const PutFlags& flags);  // put --must-exist
 
-struct AppendFlags : CommonFlags {
-  std::string key, value;
+struct AppendFlags : CommonFlags, ValueFlags {
+  std::string key;
 };
 base::Result<int> append(Tool& tool, const AppendFlags& flags);
 

@@ -32,7 +32,7 @@ void stop_watching(int) {
 
 base::Result<model::WatchOptions> watch_options(const WatchFlags& flags) {
   model::WatchOptions options{.from = flags.from.value_or(""), .initial = flags.initial};
-  TRY_ASSIGN(options.prefix, parse_key(flags.prefix, flags));
+  options.prefix = flags.prefix;
   TRY_ASSIGN(options.timeout, daemon::parse_duration(flags.timeout));
   if (options.from.starts_with('@')) {
     TRY_ASSIGN(options.from, daemon::read_text(options.from.substr(1), proto::watch::kCursorTextMax));

@@ -210,7 +210,8 @@ int main(int argc, char** argv) {
   restore->get_option("--partition")->required();
   restore->add_flag("--include-old", offline.include_old,
                     "Also restore records whose tombstones may have been collected");
-  snapshot->add_option("--after", offline.after, "Resume after this key (%XX for unprintable bytes)");
+  snapshot->add_option("--after", offline.after, "Resume after this key");
+  snapshot->add_escaped_flag({"--after"});
   describe(app);
   return daemon::run(app, argc, argv, flags, [&]() -> base::Result<int> {
     const base::OwnershipScope data_files(config.own.data_dir), index_files(config.index_dir);

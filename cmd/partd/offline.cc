@@ -171,7 +171,7 @@ base::Status write_out(std::string& bytes) {
 base::Result<int> snapshot(const Offline& what) {
   if (::isatty(STDOUT_FILENO) != 0)
     return base::fail(Code::usage, "stdout is a terminal: send the snapshot to a file or a pipe");
-  TRY_ASSIGN(const auto after, base::unescape(what.after));
+  const auto& after = what.after;
   store::RealDisk disk(what.data_dir);
   TRY_ASSIGN(const auto identity, store::DataDir::read(disk));
   TRY_ASSIGN(auto reader, open_current(what));

@@ -67,8 +67,7 @@ class Cluster {
 };
 
 std::string name_of(const model::Partition& partition);  // for messages
-// The one partition that a word names: an id or at least four digits of one, a region number, or key:K (%XX for a
-// byte).
+// The one partition that a word names: an id or at least four digits of one, a region number, or key:K.
 base::Result<const model::Partition*> find_partition(const model::Metadata& map, const std::string& word);
 
 // Where an attempt stands: its table's map tells as long as that names it, after that the region nodes of the family,

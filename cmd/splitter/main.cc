@@ -17,7 +17,8 @@ void add_choice(cli::App* sub, SplitFlags& f) {
   sub->add_option("partition", f.partition,
                   "Partition: ID, '#REGION', key:KEY or point:X,Y; default: the one that contains --at");
   sub->add_option("--at", f.at,
-                  "Key or point at which the high child begins (%XX for a byte); default: the median by bytes");
+                  "Key or point at which the high child begins; default: the median by bytes");
+  sub->add_escaped_flag({"partition", "--at"});
   sub->add_option("--low", f.low, "Servers of the low child in slot order; default: the parent's")->delimiter(',');
   sub->add_option("--high", f.high, "Servers of the high child in slot order; default: the parent's")->delimiter(',');
   sub->add_option("--data-dir", f.data_dir, "Sample this local data directory instead of asking a server");
@@ -86,6 +87,7 @@ int main(int argc, char** argv) {
   merge->add_option("low", m.low, "First partition: ID, '#REGION', key:KEY or point:X,Y")
       ->required();
   merge->add_option("high", m.high, "Second partition; moved to the servers of the first if necessary")->required();
+  merge->add_escaped_flag({"low", "high"});
   add_following(merge, m);
   merge->footer("Ctrl-C detaches; the merge continues.\nexample: splitter merge packages key:libc6 key:libm");
   auto* doubling = app.add_subcommand("double", "Double the number of buckets of a hash table");

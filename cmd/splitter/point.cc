@@ -143,7 +143,7 @@ struct GivenPoint {
 
 base::Result<GivenPoint> given_point(const model::Metadata& map, const std::string& at) {
   const size_t dimensions = model::dimensions(map.keyspace);
-  auto key = dimensions != 0 ? model::parse_point_code(dimensions, at) : base::unescape(at);
+  auto key = dimensions != 0 ? model::parse_point_code(dimensions, at) : base::Result<std::string>(at);
   if (!key) return base::fail(Code::usage, "--at " + at + ": " + key.error().text);
   if (key->size() > model::kKeyMax)
     return base::fail(Code::too_large,

@@ -17,7 +17,7 @@ struct FollowFlags {
 
 struct SplitFlags : FollowFlags {
   std::string table, partition;
-  std::string at;                      // a key, %XX for a byte; empty: the median by bytes
+  std::string at;                      // a key or point; empty: the median by bytes
   std::vector<std::string> low, high;  // servers in slot order; empty: the parent's
   std::string data_dir;                // sample here instead of asking a server
   std::string index_dir;

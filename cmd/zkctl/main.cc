@@ -244,6 +244,7 @@ void add_quorum_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   const auto about = [&f](cli::App* sub) {
     sub->add_option("table", f.quorum.table, "Table")->required();
     sub->add_option("partition", f.quorum.partition, "Partition ID, #REGION, or a key in the partition")->required();
+    sub->add_escaped_flag({"partition"});
     sub->add_option("--report", f.quorum.reports, "File with partd report output for a stopped server; repeatable");
   };
   auto* show = verbs.add(quorum, "show", "Show each replica's log position and whether it can vote", f.quorum,
@@ -471,8 +472,9 @@ void add_checks(cli::App& app, Verbs& verbs, AllFlags& f) {
   explain->add_option("what", f.explain.what, "PARTITION | ATTEMPT | TASK | SERVER | TABLE | TABLE {ID,#REGION,KEY}")
       ->required()
       ->expected(1, 2);
+  explain->add_escaped_flag({"what"});
   add_timeout(explain, f.explain.timeout);
-  explain->footer("Keys are written with %XX for a byte.\nexample: zkctl explain packages bash");
+  explain->footer("example: zkctl explain packages bash");
 }
 
 // The caller's shell may be set up for another cluster, which must not affect a site directory.

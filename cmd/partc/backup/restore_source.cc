@@ -252,7 +252,7 @@ base::Result<Sources> open_sources(partc::Tool& tool, const RestoreFlags& flags)
   if (flags.at) {
     TRY_ASSIGN(time, RestoreTime::resolve(tool, flags));
   }
-  TRY_ASSIGN(const auto prefix, partc::parse_key(flags.prefix.value_or(""), flags));
+  const auto prefix = flags.prefix.value_or("");
   if (flags.prefix && prefix.empty())
     return base::fail(base::Code::usage, "--prefix is empty; omit it to restore all records");
   TRY_ASSIGN(auto archive, Archive::find(folder));

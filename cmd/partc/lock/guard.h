@@ -1,8 +1,8 @@
 // The guard: a process between partc and the command, which kills the command and all its descendants if partc dies or
 // lets a deadline pass, for example because it got SIGSTOP.
 //
-// The guard is a subreaper, so a descendant that daemonizes stays below it. That needs no privileges, unlike a cgroup or
-// a PID namespace. It starts the command in partc's process group and then moves to a session of its own, so the
+// The guard is a subreaper, so a descendant that daemonizes stays below it. That needs no privileges, unlike a cgroup
+// or a PID namespace. It starts the command in partc's process group and then moves to a session of its own, so the
 // terminal and job control work as usual, and a signal to the group does not reach it.
 #pragma once
 

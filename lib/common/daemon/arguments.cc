@@ -13,6 +13,7 @@
 #include <sstream>
 
 #include "lib/common/base/printable.h"
+#include "lib/common/daemon/cli/app.h"
 #include "lib/common/daemon/duration.h"
 
 namespace cantle::daemon {
@@ -74,8 +75,9 @@ void add_value_filters(CLI::App& app) {
   for (auto* option : app.get_options()) {
     if (option->get_items_expected_max() == 0) continue;
     const auto type = option->get_type_name();
-    const auto filter = [type = type.substr(0, type.find(':')), name = option->get_name(),
-                         unit = unit_of(*option)](std::string& value) -> std::string {
+    const auto filter = [type = type.substr(0, type.find(':')), name = option->get_name(), unit = unit_of(*option),
+                         accepts_stdin = type.ends_with(":stdin")](std::string& value) -> std::string {
+      if (accepts_stdin && value == "-") value = cli::kStdinArgument;  // after "--" it has the mark
       if (value.starts_with(kDataMark)) value.erase(0, 1);
       if (unit != base::Duration::zero())
         if (auto error = normalize_duration(value, unit); !error.empty()) return error;
@@ -204,7 +206,7 @@ std::vector<std::string> mark_data(const CLI::App* app, const std::vector<std::s
       } else if (help_verb && !subcommands.empty()) {
         throw CLI::ParseError("unknown subcommand " + base::excerpt(word), CLI::ExitCodes::ExtrasError);
       }
-      marked.push_back(subcommands.empty() ? kDataMark + word : word);
+      marked.push_back(subcommands.empty() && (only_data || word != "-") ? kDataMark + word : word);
     } else if (const auto [option, value_at] = split_option(app, word); option != nullptr) {
       in_list = option->get_allow_extra_args();
       const bool takes_value = option->get_items_expected_min() > 0, attached = value_at != std::string::npos;

@@ -14,6 +14,8 @@
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/check.h"
 #include "lib/common/base/printable.h"
+#include "lib/common/base/text.h"
+#include "lib/common/base/utf8.h"
 #include "lib/common/daemon/descriptor.h"
 #include "lib/common/daemon/exit.h"
 #include "lib/common/daemon/json.h"
@@ -29,6 +31,8 @@ std::function<void()>& closed_output_action() {
   static std::function<void()> action;
   return action;
 }
+
+std::function<void(std::string_view)> g_name_omitted;  // null: names are escaped
 
 constexpr size_t kValueCharactersShown = 60;
 constexpr size_t kBlockRows = 1000, kBlockBytes = size_t{1} << 20;
@@ -118,6 +122,18 @@ std::string table_cell(const Cell& cell) {
     if (c == '%') text += "25";
   }
   return base::printable(text);
+}
+
+bool is_text_line(std::string_view bytes) {
+  const auto is_control = [](unsigned char c) { return c < ' ' && c != '\t'; };
+  return base::is_utf8(bytes) && std::ranges::none_of(bytes, is_control) && !base::trim_blanks(bytes).empty() &&
+         !bytes.starts_with("\xef\xbb\xbf");
+}
+
+void print_name(const Cell& cell) {
+  const auto* bytes = std::get_if<Bytes>(&cell.value());
+  if (bytes == nullptr || !g_name_omitted) return print_line(on_terminal() ? table_cell(cell) : cell.plain());
+  is_text_line(bytes->value) ? print_line(bytes->value) : g_name_omitted(bytes->value);
 }
 
 void shorten(Cell& cell) {
@@ -213,7 +229,7 @@ void Printer::row(std::vector<Cell> cells) {
       for (size_t i = 0; i < cells.size(); ++i) line += (i == 0 ? "" : "\t") + tsv_cell(cells[i]);
       return print_line(line);
     }
-    case Format::name: return print_line(on_terminal() ? table_cell(cells.front()) : cells.front().plain());
+    case Format::name: return print_name(cells.front());
   }
 }
 
@@ -229,6 +245,8 @@ bool output_closed() { return g_output_closed; }
 
 void before_closed_output_exit(std::function<void()> action) { closed_output_action() = std::move(action); }
 
+void print_literal_names(std::function<void(std::string_view)> omitted) { g_name_omitted = std::move(omitted); }
+
 void print_object(Format format, const std::vector<std::pair<std::string, Cell>>& members) {
   switch (format) {
     case Format::json: {
@@ -238,7 +256,7 @@ void print_object(Format format, const std::vector<std::pair<std::string, Cell>>
       return print_line(j.end().str());
     }
     case Format::name:
-      if (!members.empty()) print_line(members.front().second.plain());
+      if (!members.empty()) print_name(members.front().second);
       return;
     case Format::tsv:
       for (const auto& [name, cell] : members) print_line(tsv(name) + "\t" + tsv_cell(cell));

@@ -8,8 +8,8 @@
 //
 // table: aligned columns under headings (an object: "name  value" lines); json: one object a line; tsv: no
 // headings, tab, newline and backslash as \t \n \\; name: the first column alone, for `xargs` and `-`.
-// In Bytes, a table shows '%' and unprintable characters as %XX; a name does the same for all non-ASCII bytes, unless
-// stdout is a terminal. A terminal never receives control characters, and its tables shorten the column "value".
+// In Bytes, a table shows '%' and unprintable characters as %XX; for a name, see print_literal_names().
+// A terminal never receives control characters, and its tables shorten the column "value".
 #pragma once
 
 #include <concepts>

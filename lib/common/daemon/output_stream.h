@@ -1,7 +1,8 @@
-// What happens when stdout is closed. Implemented in output.cc.
+// What happens when stdout is closed, and how -o name prints keys. Implemented in output.cc.
 #pragma once
 
 #include <functional>
+#include <string_view>
 
 #include "lib/common/daemon/output.h"
 
@@ -15,5 +16,9 @@ bool output_closed();
 
 // Sets what runs before the program exits because a write to stdout failed. Null: nothing.
 void before_closed_output_exit(std::function<void()> action);
+
+// Makes -o name print Bytes unchanged instead of with %XX. Bytes that read_lines() would not return unchanged, such as
+// a line break, are passed to `omitted` and not printed.
+void print_literal_names(std::function<void(std::string_view)> omitted);
 
 }  // namespace cantle::daemon

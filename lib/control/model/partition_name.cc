@@ -53,12 +53,10 @@ base::Result<NamedPartition> named_by_id(const Metadata& map, const std::string&
                                      "; give more digits");
 }
 
-base::Result<NamedPartition> named_by_key(const Metadata& map, const std::string& text) {
-  auto key = base::unescape(text);
-  if (!key) return base::fail(Code::usage, "key " + base::excerpt(text) + ": " + key.error().text);
-  const auto* p = find_by_key(map, *key);
-  if (p == nullptr) return base::fail(Code::not_found, "no partition holds the key " + base::excerpt(text));
-  return NamedPartition{p, std::move(*key)};
+base::Result<NamedPartition> named_by_key(const Metadata& map, const std::string& key) {
+  const auto* p = find_by_key(map, key);
+  if (p == nullptr) return base::fail(Code::not_found, "no partition holds the key " + base::excerpt(key));
+  return NamedPartition{p, key};
 }
 
 base::Result<NamedPartition> named_by_point(const Metadata& map, const std::string& word) {

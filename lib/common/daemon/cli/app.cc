@@ -2,6 +2,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "lib/common/base/bytes.h"
 #include "lib/common/base/printable.h"
 
 namespace cantle::cli {
@@ -140,6 +141,18 @@ template Option* App::add_option_function(std::string_view, const std::function<
 Option* App::add_flag(std::string_view name, bool& variable, std::string_view help) {
   return wrap(app_.add_flag(std::string(name), variable, std::string(help)));
 }
+Option* App::add_escaped_flag(std::initializer_list<const char*> keys) {
+  auto* flag = app_.add_flag("--escaped")->description("Keys are percent-encoded: %XX is a byte, and %25 is %");
+  const auto decode = [this](std::string& key) -> std::string {
+    if (!has_escaped_keys()) return "";
+    const auto bytes = base::unescape(key);
+    if (!bytes) return base::excerpt(key) + ": " + bytes.error().text + "; write % as %25, or omit --escaped";
+    key = *bytes;
+    return "";
+  };
+  for (const char* name : keys) app_.get_option(name)->transform(CLI::Validator(decode, ""));
+  return wrap(flag);
+}
 void App::remove_option(Option* option) {
   CLI::Option& removed = *option;
   options_.erase(&removed);
@@ -185,6 +198,10 @@ std::vector<App*> App::all_subcommands() const { return wrap(app_.get_subcommand
 
 size_t App::count(std::string_view option) const { return app_.count(std::string(option)); }
 bool App::got_subcommand(std::string_view name) const { return app_.got_subcommand(std::string(name)); }
+bool App::has_escaped_keys() const {
+  const auto* flag = app_.get_option_no_throw("--escaped");
+  return flag != nullptr && flag->count() > 0 && flag->as<bool>();
+}
 bool App::parsed() const { return app_.parsed(); }
 const std::vector<CLI::Option*>& App::parse_order() const { return app_.parse_order(); }
 

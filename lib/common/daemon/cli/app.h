@@ -28,6 +28,9 @@ class Validator;
 
 namespace cantle::cli {
 
+// What an option with accepts_stdin() receives for a "-" before "--". No argument can contain a NUL byte.
+inline constexpr std::string_view kStdinArgument{"\0", 1};
+
 struct Validator {
   std::shared_ptr<const CLI::Validator> wrapped;
 };
@@ -45,6 +48,7 @@ class Option {
   explicit Option(CLI::Option& option) : option_(option) {}
   operator CLI::Option&() const { return option_; }
 
+  Option* accepts_stdin() { return type_name("TEXT:stdin"); }
   Option* allow_extra_args(bool allow);
   Option* capture_default_str();
   Option* check(const Validator& validator);
@@ -90,6 +94,8 @@ class App {
   template <class T>
   Option* add_option_function(std::string_view name, const std::function<void(const T&)>& set, std::string_view help);
   Option* add_flag(std::string_view name, bool& variable, std::string_view help);
+  // Adds --escaped, with which each %XX in the values of the options `keys` is decoded to a byte.
+  Option* add_escaped_flag(std::initializer_list<const char*> keys);
   void remove_option(Option* option);
   App* add_option_group(std::string_view name, std::string_view help);
   App* add_subcommand(std::string_view name, std::string_view help);
@@ -111,6 +117,7 @@ class App {
 
   size_t count(std::string_view option) const;
   bool got_subcommand(std::string_view name) const;
+  bool has_escaped_keys() const;
   bool parsed() const;
   const std::vector<CLI::Option*>& parse_order() const;
 

@@ -10,6 +10,8 @@ struct RemovedWord {
 };
 
 constexpr std::array kRemovedWords{
+    RemovedWord{"partc", "--literal", "keys are always literal, so delete it"},
+    RemovedWord{"partc", "--hex", "use --escaped, and write each byte as %XX"},
     RemovedWord{"zkctl", "profile", "every cluster has the defaults of profile 1, so delete the call"},
     RemovedWord{"zkctl", "--scale-out",
                 "new tables always grow with the cluster; delete it, or choose with --option, --buckets and --hash"},
