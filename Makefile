@@ -90,7 +90,7 @@ ALONE += lib/control/cluster/op_driver.cc
 ALONE += cmd/zkctl/deploy/host_script.cc
 $(call obj,cmd/zkctl/deploy/host_script.cc): cmd/zkctl/deploy/host_script.sh cmd/zkctl/setup/zoo.sh etc/prometheus/alerts.yml
 $(call obj,cmd/zkctl/deploy/host_script.cc): private CCACHE :=
-GROUPED := $(sort $(filter-out test/fuzz/% test/tools/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc $(d)/*/*/*/*.cc $(d)/*/*/*/*/*.cc))))
+GROUPED := $(sort $(filter-out test/fuzz/% test/tools/% lib/api/python/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc $(d)/*/*/*/*.cc $(d)/*/*/*/*/*.cc))))
 UNITY_DIR := build/unity$(UNITY)
 $(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk .build/groups Makefile
 	@mkdir -p $(@D)
@@ -116,7 +116,7 @@ CORE_PROGRAMS := $(filter-out httpgate respgate,$(BINARIES)) $(SCRIPTS)
 UNIT_DIRS := $(sort $(patsubst %/,%,$(dir $(filter test/unit/%,$(GROUPED)))))
 
 .PHONY: all programs deps demo-deps lint-deps clang-deps peers-deps queue-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-queues test-soak test-mutants test-long bench bench-aging bench-scale bench-peers lint fmt clean help
-all: ## build every binary
+all: ## build the programs, libcantle and the Python package
 	+@$(BUILD) programs
 programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS))
 	@:
@@ -126,7 +126,7 @@ help: ## list the targets
 
 # .build/deps.sh lists the packages of each group.
 deps: ## install what is needed to build, run and test (apt, as root or through sudo)
-	@.build/deps.sh build run zookeeper test
+	@.build/deps.sh build python run zookeeper test
 lint-deps clang-deps peers-deps: %-deps: deps
 	@.build/deps.sh $*
 NODE_DEPS := bullmq@6.9.0 ioredis@6.2.0
@@ -358,17 +358,17 @@ lint-base: lint ## lint, then record HEAD as the commit that later runs compare 
 lint_cxx = .build/lint_cxx.py --base '$(LINT_BASE)' --jobs $(JOBS) --files '$(filter $(1),$(NEW_FILES))'
 # One file at a time: a unity group can hide a missing #include.
 typecheck:
-	@$(call lint_cxx,lib/%.cc cmd/%.cc) -- $(CXX) $(CPPFLAGS) $(filter-out -Werror,$(CXXFLAGS)) -Werror -fsyntax-only {}
+	@$(call lint_cxx,lib/%.cc cmd/%.cc) -- $(CXX) $(CPPFLAGS) $(PYTHON_CPPFLAGS) $(filter-out -Werror,$(CXXFLAGS)) -Werror -fsyntax-only {}
 # The static analyzer looks into included .cc files only if the main file's path contains "UnifiedSource".
 tidy:
-	@$(call lint_cxx,%.cc) --group "awk -v strict=1 -v out=build/UnifiedSource -v limit=$(UNITY) -v alone='$(ALONE) $(wildcard test/fuzz/*.cc)' -f .build/unity.awk" -- \
+	@$(call lint_cxx,%.cc) --group "awk -v strict=1 -v out=build/UnifiedSource -v limit=$(UNITY) -v alone='$(ALONE) $(wildcard test/fuzz/*.cc lib/api/python/native/*.cc)' -f .build/unity.awk" -- \
 	  clang-tidy --quiet --checks=-bugprone-suspicious-include \
-	    --header-filter="$$(tr ' ' '|' <<<'$(filter %.h %.cc,$(NEW_FILES))')" {} -- $(CPPFLAGS) -Ilib/api -std=c++20 -fno-caret-diagnostics \
+	    --header-filter="$$(tr ' ' '|' <<<'$(filter %.h %.cc,$(NEW_FILES))')" {} -- $(CPPFLAGS) $(PYTHON_CPPFLAGS) -Ilib/api -std=c++20 -fno-caret-diagnostics \
 	    -Xclang -analyzer-config -Xclang mode=shallow
 fmt: lint-deps ## format new files in place
 	@$(call on,clang-format -i,%.h %.cc)
 
-include .build/fuzz.mk .build/packaging.mk
+include .build/fuzz.mk .build/python.mk .build/packaging.mk
 
 clean: ## remove what was built
 	rm -rf build

@@ -29,7 +29,7 @@ declare -A groups=(
   [lint]='mandoc shellcheck clang-format clang-tidy flake8 mypy'
   [clang]='clang libclang-rt-dev='
   [bundle]='patchelf'
-  [wheel]='python3'
+  [python]='python3 python3-dev=python3-config'
   [wheel-test]='git python3-venv=py:ensurepip'
   [image]='mmdebstrap uidmap='
   [roots]='debootstrap'
@@ -119,9 +119,9 @@ status=0 list=''
 for entry in "${missing[@]}"; do
   is_present "$entry" && continue
   list+=$(printf '\n  %-28s%s' "${entry%%=*}" "${entry#*=}")
-  [[ " ${groups[test]} ${groups[zookeeper]} " == *[[:space:]]"$entry"[[:space:]]* ]] || status=1
+  [[ " ${groups[test]} ${groups[zookeeper]} ${groups[python]} " == *[[:space:]]"$entry"[[:space:]]* ]] || status=1
 done
 [ -n "$list" ] || exit 0
 echo "deps: cannot install packages without apt and root or sudo. These are missing (Debian package, what it provides):$list" >&2
 [ $status = 0 ] || die "install them, or your system's equivalents, and run make again"
-echo "deps: continuing, because only tests and ZooKeeper need them" >&2
+echo "deps: continuing, because only tests, ZooKeeper and the Python package need them" >&2

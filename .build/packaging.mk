@@ -42,7 +42,7 @@ WHEEL = $(B)/cantle-$(VERSION)-py3-none-linux_$(shell uname -m).whl
 library: ## build only libcantle
 	+@$(BUILD) $(B)/lib/$(LIBRARY)
 wheel: ## build the Python package, with libcantle inside, as a wheel in build/release
-	@.build/deps.sh build bundle wheel
+	@.build/deps.sh build bundle python
 	+@$(MAKE) --no-print-directory library
 	@$(PYTHON_PACKAGE) $(B) --wheel $(B)/lib/$(LIBRARY)
 

@@ -107,8 +107,8 @@ probe() {
 
 # change_tables SERVER: creates, uses and drops a table with the Python client, which knows only that server at first.
 change_tables() {
-  CANTLE_LIBRARY=$CANTLE_BIN/../lib/libcantle.so.1 PYTHONPATH=$BATS_TEST_DIRNAME/../../lib/api/python \
-    on c /usr/bin/python3 -B - "$(net_ip "$1"):7410" <<'END'
+  use_python_package
+  on c /usr/bin/python3 -B - "$(net_ip "$1"):7410" <<'END'
 import sys, cantle
 with cantle.Client(sys.argv[1], timeout=30) as db:
     for _ in range(2):

@@ -9,9 +9,8 @@ source "$(dirname "$0")/../bench/lib.bash"
 # shellcheck source=test/bench/etcd.bash
 source "$here/../bench/etcd.bash"
 here=$(realpath "$here")
-export PYTHONPATH=$here/../../lib/api/python PYTHONDONTWRITEBYTECODE=1
-CANTLE_LIBRARY=$(dirname "$(command -v partd)")/../lib/libcantle.so.1
-export CANTLE_LIBRARY
+PYTHONPATH=$(dirname "$(command -v partd)")/../python
+export PYTHONPATH PYTHONDONTWRITEBYTECODE=1
 read -ra thread_counts <<<"${THREADS:-1 8}"
 
 cd "$work"

@@ -7,8 +7,8 @@ TESTS=$BATS_TEST_DIRNAME/../../library/python
 
 setup() {
   cd "$BATS_TEST_TMPDIR" || return
-  export CANTLE_LIBRARY=$CANTLE_BIN/../lib/libcantle.so.1 PYTHONPATH=$BATS_TEST_DIRNAME/../../../lib/api/python
-  export PYTHONDONTWRITEBYTECODE=1 PYTEST_PLUGINS=cantle.pytest_plugin PYTEST_DISABLE_PLUGIN_AUTOLOAD=1
+  use_python_package
+  export PYTEST_PLUGINS=cantle.pytest_plugin PYTEST_DISABLE_PLUGIN_AUTOLOAD=1
   export TMPDIR=$BATS_TEST_TMPDIR
 }
 

@@ -6,8 +6,9 @@ load ../../lib/cluster
 load ../../lib/resp
 
 setup_file() {
-  local library=${CANTLE_LIBRARY:-$CANTLE_BIN/../lib/libcantle.so.1} api=$TEST_LIB/../../lib/api
-  export CANTLE_LIBRARY=$library PYTHONPATH=$api/python READER=$BATS_FILE_TMPDIR/whole_reads
+  local library=$CANTLE_BIN/../lib/libcantle.so.1 api=$TEST_LIB/../../lib/api
+  use_python_package
+  export READER=$BATS_FILE_TMPDIR/whole_reads
   g++ -std=c++20 -I"$api" "$TEST_LIB/../library/whole_reads.cc" "$library" -Wl,-rpath,"${library%/*}" -o "$READER"
 }
 setup() {

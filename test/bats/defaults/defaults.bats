@@ -78,7 +78,7 @@ range_mib() { sed -n 's/^range_mib: //p' "$1"/*.manifest; }
   create_from_python() {
     /usr/bin/python3 -c 'import sys, cantle; cantle.Client().create_table(sys.argv[1], replicas=1)' "$1"
   }
-  export PYTHONPATH=$TEST_LIB/../../lib/api/python CANTLE_LIBRARY=$CANTLE_BIN/../lib/libcantle.so.1 PYTHONDONTWRITEBYTECODE=1
+  use_python_package
   : >server.conf
   cluster_up --servers 1 --mdservers 3 --mdserver-arg --map-copies=0 --partd-arg "--config=$PWD/server.conf"
   zkctl table create lost --metadata-servers m3

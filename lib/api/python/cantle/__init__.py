@@ -19,7 +19,9 @@ from ._transaction import AsyncTransaction, Transaction
 from ._types import Event, Executed, Key, Page, Range, Record, Table, TokenPage
 from ._watch import AsyncWatch, Watch
 
-__version__: str = _native.version().decode()
+_native.bind()
+
+__version__: str = _native.library_version()
 
 __all__ = [
     "AsyncClient", "AsyncLock", "AsyncTransaction", "AsyncWatch", "Cancelled", "Client", "ConditionFailed",

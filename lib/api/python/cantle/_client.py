@@ -7,9 +7,9 @@ import inspect
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast, overload
 
-from . import _arguments as arguments
 from . import _requests as requests
 from ._connection import Connection
+from ._errors import wrong_type
 from ._lock import AsyncLock, Lock
 from ._methods import awaitable, blocking
 from ._scan import iterating, iterating_async, scan
@@ -162,8 +162,8 @@ def transactional(function: Callable[..., Any]) -> Callable[..., Any]:
         if isinstance(target, client):
             return getattr(target, "transact")(lambda txn: function(txn, *args, **kwargs))
         if not isinstance(target, transaction):
-            raise arguments.wrong_type(f"the first argument of {name}()",
-                                       f"{client.__name__} or {transaction.__name__}", target)
+            raise wrong_type(f"the first argument of {name}()",
+                             f"{client.__name__} or {transaction.__name__}", target)
         if isinstance(target, AsyncTransaction):
             return target._must_await(run_nested, args, kwargs)
         with cast(Transaction, target)._nesting.call(name):

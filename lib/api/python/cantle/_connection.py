@@ -3,33 +3,18 @@
 from __future__ import annotations
 
 import asyncio
-import atexit
 import os
-import time
-import weakref
 from collections.abc import Iterable
-from ctypes import c_char_p
-from typing import Any, TypeAlias
+from typing import TypeAlias
 
-from . import _arguments as arguments
 from . import _native as c
-from . import _results as results
 from ._call import Call, Completions
-from ._errors import Cancelled, InvalidArgument, error_for
+from ._errors import Cancelled, InvalidArgument
 from ._types import Seconds
 
 Path: TypeAlias = "str | os.PathLike[str]"
 
-EXIT_WAIT_SECONDS = 2.0
 TOKEN_FILE_BYTES_MAX = 4096
-
-_connections: weakref.WeakSet[Connection] = weakref.WeakSet()
-
-
-def created(handle: Any) -> Any:
-    if not handle:
-        raise MemoryError
-    return handle
 
 
 def _endpoint_list(endpoints: str | Iterable[str] | None) -> str:
@@ -38,7 +23,7 @@ def _endpoint_list(endpoints: str | Iterable[str] | None) -> str:
         if not endpoints:
             raise InvalidArgument('no endpoints; pass them, as in Client("db1:7410,db2:7410"), set CANTLE_ENDPOINTS, '
                                   'or for a local cluster run eval "$(cantle-local env)"')
-    return endpoints if isinstance(endpoints, str) else ",".join(arguments.items(endpoints, "endpoints"))
+    return endpoints if isinstance(endpoints, str) else ",".join(c.to_list(endpoints, "endpoints"))
 
 
 def _token_from_environment() -> str | None:
@@ -52,10 +37,10 @@ def _token_from_environment() -> str | None:
         raise InvalidArgument(f"cannot read the file that CANTLE_TOKEN_FILE names: {error}") from None
 
 
-def _tls_file(path: Path | None, name: str) -> bytes | None:
+def _tls_file(path: Path | None, name: str) -> str | None:
     given = os.environ.get("CANTLE_" + name.upper()) if path is None else os.fspath(path)
     # A forked child reads the file again, possibly from another directory.
-    return arguments.text(os.path.abspath(given), name) if given else None
+    return os.path.abspath(given) if given else None
 
 
 class Connection:
@@ -71,50 +56,35 @@ class Connection:
         max_pending: the limit on unfinished requests.
         stored: return encoded Redis values as they are stored, instead of raising InvalidArgument.
         """
-        self._options = c.ClientOptions(
-            arguments.text(_endpoint_list(endpoints), "endpoints"),
-            arguments.optional_text(_token_from_environment() if token is None else token, "token"),
-            _tls_file(tls_ca, "tls_ca"), _tls_file(tls_cert, "tls_cert"), _tls_file(tls_key, "tls_key"),
-            arguments.positive_ms(timeout, "timeout"), arguments.integer(max_pending, "max_pending", 1), stored)
-        self._handles: dict[int, Any] = {}  # by process ID
+        self._settings = (_endpoint_list(endpoints), _token_from_environment() if token is None else token,
+                          _tls_file(tls_ca, "tls_ca"), _tls_file(tls_cert, "tls_cert"), _tls_file(tls_key, "tls_key"),
+                          timeout, max_pending, stored)
+        self._max_pending = max_pending
+        self._client = c.open_client(*self._settings)
+        self._successors: dict[c.Client, c.Client] = {}  # of inherited handles, so that a child's threads agree on one
         self._closed = False
-        self._handle()
 
     def __reduce__(self) -> str:
         raise TypeError("a cantle client cannot be pickled or copied; use a global one, or create one in each process")
 
-    def _handle(self) -> Any:
+    def _handle(self) -> c.Client:
         if self._closed:
             raise Cancelled("the client is closed")
-        return self._handles.get(os.getpid()) or self._open()
-
-    def _open(self) -> Any:
-        handle, message = created(c.open_client(self._options)), c_char_p()
-        if code := c.open_error(handle, message):
-            raise error_for(code, message.value)
-        _connections.add(self)
-        return self._handles.setdefault(os.getpid(), handle)
+        client = self._client
+        if c.inherited(client):
+            client = self._client = self._successors.setdefault(client, c.open_client(*self._settings))
+        return client
 
     def _slot(self) -> asyncio.Semaphore:
         """Makes tasks take turns instead of failing. The last quarter is for locks and cancelled requests."""
-        return Completions.of_running_loop().slots(self, "any", max(1, self._options.max_pending // 2))
+        return Completions.of_running_loop().slots(self, "any", max(1, self._max_pending // 2))
 
     def _holder_slot(self) -> asyncio.Semaphore:
         """For reads of runs that may have reserved keys. Requests that wait for those can fill the other slots."""
-        if self._options.max_pending < 2:
+        if self._max_pending < 2:
             return self._slot()
-        return Completions.of_running_loop().slots(self, "holder", max(1, self._options.max_pending // 4))
+        return Completions.of_running_loop().slots(self, "holder", max(1, self._max_pending // 4))
 
     def _close(self) -> Call[None] | None:
         self._closed = True
-        handle = self._handles.get(os.getpid())
-        return Call(c.close(handle), results.check) if handle else None
-
-
-@atexit.register
-def _close_all() -> None:
-    """Releases the locks that are still held, without delaying the exit for long."""
-    deadline = time.monotonic() + EXIT_WAIT_SECONDS
-    for closing in [connection._close() for connection in list(_connections)]:
-        if closing:
-            closing.ready(max(0, deadline - time.monotonic()))
+        return None if c.inherited(self._client) else Call(c.close(self._client), c.as_none)

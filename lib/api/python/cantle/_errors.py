@@ -85,6 +85,10 @@ _HINTS = {
 }
 
 
-def error_for(code: int, message: bytes | None) -> Error:
-    text = (message or b"").decode(errors="replace")
+def wrong_type(what: str, expected: str, value: object) -> TypeError:
+    return TypeError(f"{what} must be {expected}, not {type(value).__name__}")
+
+
+def error_for(code: int, message: bytes) -> Error:
+    text = message.decode(errors="replace")
     return _BY_CODE.get(code, ServerError)("; ".join([text, *(hint for cue, hint in _HINTS.items() if cue in text)]))

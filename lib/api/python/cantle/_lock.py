@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-import math
 import threading
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, cast
 
-from . import _arguments as arguments
 from . import _native as c
-from . import _results as results
 from ._call import Call
-from ._connection import Connection, created
+from ._connection import Connection
 from ._errors import ConditionFailed, Error, InvalidArgument, LockBusy, LockLost
 from ._op import Op
 from ._types import AnyKey, Seconds
@@ -24,10 +21,9 @@ class _Holder:
 
     def __init__(self, connection: Connection, table: str, key: AnyKey, ttl: Seconds, wait: Seconds | None,
                  owner: str | None, request_timeout: Seconds | None) -> None:
-        self._connection, self._table, self._key = connection, arguments.text(table), arguments.key(key)
-        self._options = c.LockOptions(arguments.positive_ms(ttl, "ttl"), arguments.optional_text(owner, "owner"),
-                                      arguments.positive_ms(request_timeout, "request_timeout"))
-        self._wait_ms = arguments.wait_ms(wait, "wait")
+        self._connection, self._arguments = connection, (table, key, ttl, owner, request_timeout)
+        c.lock_new(None, *self._arguments)  # only checks the arguments
+        self._wait = c.to_seconds(wait, "wait")
         self._handle: Any = None
         self._in_use = threading.Lock()
         self.token = ""
@@ -39,8 +35,7 @@ class _Holder:
 
     def check(self) -> Op:
         """Returns a check for Transaction.check() or execute(). It fails once the servers no longer have this lock."""
-        handle = self._acquired()
-        return Op(c.Op.from_address(c.lock_check(handle)), owner=handle)
+        return cast(Op, c.lock_check(self._acquired()))
 
     def _acquired(self) -> Any:
         handle = self._handle
@@ -53,8 +48,8 @@ class _Holder:
         if not self._in_use.acquire(blocking=False):
             raise InvalidArgument("this lock object is in use; call lock() once for each thread or task")
         try:
-            self._handle = created(c.lock_new(self._connection._handle(), self._table, self._key, self._options))
-            yield Call(c.lock_acquire(self._handle, self._wait_ms), results.version)
+            self._handle = c.lock_new(self._connection._handle(), *self._arguments)
+            yield Call(c.lock_acquire(self._handle, self._wait), c.as_version)
         except BaseException as error:
             self._forget()
             if isinstance(error, ConditionFailed):
@@ -64,7 +59,7 @@ class _Holder:
     @contextlib.contextmanager
     def _releasing(self) -> Iterator[Call[None]]:
         was_held = self.held
-        call = Call(c.lock_release(self._acquired()), results.check)
+        call = Call(c.lock_release(self._acquired()), c.as_none)
         try:
             yield call
         except Error as error:
@@ -79,8 +74,8 @@ class _Holder:
         self._in_use.release()
 
     def _ending(self, timeout: Seconds | None) -> tuple[Call[bool], float]:
-        wait = math.inf if timeout is None else arguments.seconds(timeout, "timeout")
-        return Call(c.lock_ended(self._acquired()), lambda result: bool(result.code)), wait
+        wait = c.to_seconds(timeout, "timeout")
+        return Call(c.lock_ended(self._acquired()), lambda future: bool(c.as_code(future))), wait
 
 
 class Lock(_Holder):

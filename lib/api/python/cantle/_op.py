@@ -2,90 +2,66 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import Any
+from dataclasses import dataclass
 
-from . import _arguments as arguments
 from . import _native as c
-from ._errors import InvalidArgument
 from ._types import AnyKey, Data, Seconds
 
-_CHECKS = {c.EXPECT_ABSENT: c.OP_CHECK_ABSENT, c.EXPECT_PRESENT: c.OP_CHECK_PRESENT,
-           c.EXPECT_VALUE: c.OP_CHECK_VALUE, c.EXPECT_VERSION: c.OP_CHECK_VERSION}
 
-
+@dataclass(frozen=True, slots=True, init=False)
 class Op:
     """One operation for Client.execute(), Client.batch() or Transaction.check(). Create it with a static method."""
 
-    __slots__ = ("_native", "_owner")
+    # The fields of cantle_op. The compiled module sets and reads them.
+    _kind: int
+    _table: str | None
+    _key: bytes
+    _point: tuple[float, ...]
+    _value: bytes
+    _number: int
+    _most: int
+    _ttl_ms: int
 
-    def __init__(self, native: c.Op, owner: object = None) -> None:
-        if not isinstance(native, c.Op):
-            raise TypeError("create an Op with one of its static methods, such as Op.put()")
-        self._native = native
-        self._owner = owner  # of the memory that `native` points to
+    def __init__(self) -> None:
+        raise TypeError("create an Op with one of its static methods, such as Op.put()")
 
     @staticmethod
     def put(table: str, key: AnyKey, value: Data, *, ttl: Seconds | None = None, keep_ttl: bool = False) -> Op:
-        return _op(c.OP_PUT_KEEP_TTL if keep_ttl else c.OP_PUT, table, key, value=arguments.data(value, "the value"),
-                   ttl_ms=arguments.positive_ms(ttl, "ttl"))
+        return (c.op_put_keep_ttl if keep_ttl else c.op_put)(table, key, value, ttl)
 
     @staticmethod
     def delete(table: str, key: AnyKey) -> Op:
-        return _op(c.OP_DELETE, table, key)
+        return c.op_delete(table, key)
 
     @staticmethod
     def increment(table: str, key: AnyKey, by: int = 1, *, ttl: Seconds | None = None) -> Op:
-        return _op(c.OP_INCREMENT, table, key, number=arguments.integer(by, "by"),
-                   ttl_ms=arguments.positive_ms(ttl, "ttl"))
+        return c.op_increment(table, key, by, ttl)
 
     @staticmethod
     def append(table: str, key: AnyKey, value: Data, *, ttl: Seconds | None = None) -> Op:
-        return _op(c.OP_APPEND, table, key, value=arguments.data(value, "the value"),
-                   ttl_ms=arguments.positive_ms(ttl, "ttl"))
+        return c.op_append(table, key, value, ttl)
 
     @staticmethod
     def get(table: str, key: AnyKey) -> Op:
-        return _op(c.OP_GET, table, key)
+        return c.op_get(table, key)
 
     @staticmethod
     def head(table: str, key: AnyKey, size: int = 0) -> Op:
         """A get of only the first `size` bytes. The record's length is that of the whole value."""
-        return _op(c.OP_HEAD, table, key, number=arguments.integer(size, "size", 0))
+        return c.op_head(table, key, size)
 
     @staticmethod
     def check(table: str, key: AnyKey, *, exists: bool | None = None, value: Data | None = None,
               version: str | None = None) -> Op:
         """Give exactly one condition. No version matches a key that the transaction has already written."""
-        expect, operand = arguments.condition(exists, value, version)
-        if not expect:
-            raise InvalidArgument("a check needs one of exists, value and version")
-        return _op(_CHECKS[expect], table, key, value=operand)
+        return c.op_check(table, key, exists, value, version)
 
     @staticmethod
     def check_number(table: str, key: AnyKey, *, least: int = -2**63, most: int = 2**63 - 1) -> Op:
         """The value is a decimal number within these inclusive bounds. A missing key counts as 0."""
-        return _op(c.OP_CHECK_NUMBER, table, key, number=arguments.integer(least, "least"),
-                   most=arguments.integer(most, "most"))
+        return c.op_check_number(table, key, least, most)
 
     @staticmethod
     def unchanged(stamp: bytes) -> Op:
         """Nothing has been written to what the execute() that returned `stamp` has read."""
-        return Op(c.Op(c.OP_CHECK_UNCHANGED, value=arguments.data(stamp, "stamp")))
-
-
-def _op(kind: int, table: str, key: AnyKey, **fields: object) -> Op:
-    return Op(c.Op(kind, arguments.text(table), arguments.key(key), **fields))
-
-
-def native_op(op: Op) -> c.Op:
-    if not isinstance(op, Op):
-        raise arguments.wrong_type("an operation", "an Op", op)
-    return op._native
-
-
-def native_ops(ops: Iterable[Op]) -> Any:
-    given = arguments.items(ops, "ops")
-    array = arguments.array(c.Op, [native_op(op) for op in given])
-    array.owners = given
-    return array
+        return c.op_unchanged(stamp)

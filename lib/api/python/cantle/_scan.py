@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Callable, Generator
-from typing import Any, Concatenate, ParamSpec
+from typing import Concatenate, ParamSpec
 
-from . import _arguments as arguments
 from . import _native as c
-from . import _results as results
 from ._call import Call
-from ._connection import Connection, created
+from ._connection import Connection
 from ._methods import documented_as
 from ._types import Box, Data, Level, Range, Record, Seconds
 
@@ -19,9 +17,12 @@ P = ParamSpec("P")
 class Scanner:
     """Dropping the handle releases the scan's snapshots. It is an attribute, so that no traceback keeps it alive."""
 
-    def __init__(self, connection: Connection, selected: c.Range, options: c.Options) -> None:
-        self._connection, self._range, self._options = connection, selected, options
-        self._handle: Any = None
+    def __init__(self, connection: Connection, selected: Range, consistent: bool, level: Level | None,
+                 timeout: Seconds | None) -> None:
+        self._connection, self._arguments = connection, (selected, consistent, level, timeout)
+        self._handle: c.Scanner | None = None
+        # This only checks the arguments. The scan starts with the iteration, which may be in a forked child.
+        c.scanner_open(None, *self._arguments)
 
     def __iter__(self) -> Generator[Record, None, None]:
         try:
@@ -47,8 +48,8 @@ class Scanner:
 
     def _request(self) -> Call[tuple[list[Record], bool]]:
         if not self._handle:
-            self._handle = created(c.scanner_open(self._connection._handle(), self._range, self._options))
-        return Call(c.scanner_next(self._handle), results.scanned)
+            self._handle = c.scanner_open(self._connection._handle(), *self._arguments)
+        return Call(c.scanner_next(self._handle), c.as_scanned)
 
 
 def scan(self: Connection, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"",
@@ -59,9 +60,7 @@ def scan(self: Connection, table: str, *, prefix: Data = b"", begin: Data = b"",
     A range table returns them in key order. On a quorum table they are from one instant, however slowly you read;
     consistent refuses a table or level that cannot guarantee that. The timeout applies to each page.
     """
-    selected = arguments.key_range(Range(table, prefix, begin, end, box, limit, reverse, keys_only))
-    selected.consistent = consistent
-    return Scanner(self, selected, arguments.options(timeout, level))
+    return Scanner(self, Range(table, prefix, begin, end, box, limit, reverse, keys_only), consistent, level, timeout)
 
 
 def iterating(start: Callable[Concatenate[Connection, P], Scanner]

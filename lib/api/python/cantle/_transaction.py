@@ -8,15 +8,13 @@ import inspect
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
-from . import _arguments as arguments
 from . import _native as c
-from . import _results as results
 from ._call import Call
-from ._connection import Connection, created
+from ._connection import Connection
 from ._errors import Error, InvalidArgument
 from ._methods import awaitable, blocking, documented_as
 from ._nesting import Nesting
-from ._op import Op, native_op, native_ops
+from ._op import Op
 from ._types import AnyKey, Box, Data, Range, Record, Seconds
 
 P = ParamSpec("P")
@@ -47,21 +45,20 @@ class BaseTransaction:
 
         Pass Op.check(), Op.check_number() or a lock's check().
         """
-        if native_op(condition).kind < c.OP_CHECK_ABSENT:
+        if not c.op_is_check(condition):
             raise InvalidArgument("check() takes a check, not a read or a write")
         self._add(condition)
 
     def _add(self, op: Op) -> None:
-        native = native_op(op)
         with self._nesting.use(writes=True) as handle:
-            refusal = c.txn_add(handle, native) and Call(c.txn_error(handle), results.check)
+            refusal = c.txn_add(handle, op) and Call(c.txn_error(handle), c.as_none)
         del handle  # a traceback would keep it
         if refusal:
             refusal.result()
 
-    def _read(self, gets: Any, count: int) -> Any:
+    def _read(self, gets: list[Op]) -> c.Future:
         with self._nesting.use() as handle:
-            return c.txn_read(handle, gets, count)
+            return c.txn_read(handle, gets)
 
     def _slot(self) -> asyncio.Semaphore:
         return self._connection._slot()
@@ -69,27 +66,26 @@ class BaseTransaction:
 
 def get(self: BaseTransaction, table: str, key: AnyKey) -> Call[Record | None]:
     """Returns the record, or None. Reads are repeatable, and show the transaction's own writes."""
-    return Call(self._read(native_op(Op.get(table, key)), 1), results.record)
+    return Call(self._read([Op.get(table, key)]), c.as_record)
 
 
 def get_many(self: BaseTransaction, table: str, keys: Iterable[AnyKey]) -> Call[list[Record | None]]:
     """Reads several keys in one request."""
-    gets = native_ops([Op.get(table, key) for key in arguments.items(keys, "keys")])
-    return Call(self._read(gets, len(gets)), results.records)
+    return Call(self._read([Op.get(table, key) for key in c.to_list(keys, "keys")]), c.as_records)
 
 
 def head(self: BaseTransaction, table: str, key: AnyKey, size: int = 0) -> Call[Record | None]:
     """Reads only the first `size` bytes. The record's length is that of the whole value."""
-    return Call(self._read(native_op(Op.head(table, key, size)), 1), results.record)
+    return Call(self._read([Op.head(table, key, size)]), c.as_record)
 
 
 def scan(self: BaseTransaction, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"",
          box: Box | None = None, limit: int | None = None, reverse: bool = False,
          keys_only: bool = False) -> Call[list[Record]]:
     """Returns a list of the selected records. Any later write in their range is a conflict."""
-    selected = arguments.key_range(Range(table, prefix, begin, end, box, limit, reverse, keys_only))
+    selected = Range(table, prefix, begin, end, box, limit, reverse, keys_only)
     with self._nesting.use() as handle:
-        return Call(c.txn_scan(handle, selected), lambda result: results.page(result).records)
+        return Call(c.txn_scan(handle, selected), lambda future: c.as_page(future).records)
 
 
 class Transaction(BaseTransaction):
@@ -147,9 +143,9 @@ class AsyncTransaction(BaseTransaction):
 
 def _confirm(handle: Any, raised: Exception) -> Call[bool]:
     """A function may have raised only because its reads were from different states. It then runs again."""
-    def is_final(result: c.Result) -> bool:
+    def is_final(future: c.Future) -> bool:
         try:
-            return results.is_final(result)
+            return c.as_final(future)
         except Error as error:
             # The library repeats the error of a failed read, whose traceback is the more useful one.
             if type(error) is type(raised) and error.args == raised.args:
@@ -167,7 +163,7 @@ def _check_has_run(returned: object) -> None:
 
 
 def transact(connection: Connection, body: Callable[[Transaction], T], timeout: Seconds | None) -> T:
-    handle = created(c.txn_begin(connection._handle(), arguments.positive_ms(timeout, "timeout")))
+    handle = c.txn_begin(connection._handle(), timeout)
     try:
         while True:
             run = Transaction(connection, handle)
@@ -181,7 +177,7 @@ def transact(connection: Connection, body: Callable[[Transaction], T], timeout: 
                 continue
             finally:
                 run._nesting.close()
-            if Call(c.txn_commit(handle), results.is_final).wait():
+            if Call(c.txn_commit(handle), c.as_final).wait():
                 return value
     finally:
         del handle  # a traceback would keep it, and the keys that it has reserved
@@ -189,7 +185,7 @@ def transact(connection: Connection, body: Callable[[Transaction], T], timeout: 
 
 async def transact_async(connection: Connection, body: Callable[[AsyncTransaction], Awaitable[T]],
                          timeout: Seconds | None) -> T:
-    handle = created(c.txn_begin(connection._handle(), arguments.positive_ms(timeout, "timeout")))
+    handle = c.txn_begin(connection._handle(), timeout)
     is_retry = False
     try:
         while True:
@@ -212,7 +208,7 @@ async def transact_async(connection: Connection, body: Callable[[AsyncTransactio
             finally:
                 run._nesting.close()
             async with run._commit_slot():
-                if await Call(c.txn_commit(handle), results.is_final).wait_async():
+                if await Call(c.txn_commit(handle), c.as_final).wait_async():
                     return value
     finally:
         del handle

@@ -94,6 +94,8 @@ class Executed:
     results_lost: bool  # it committed, but the response with the results was lost
 
 
+EVENT_TYPES = ("put", "delete", "expire")  # by cantle_state
+
 Data: TypeAlias = str | bytes | bytearray | memoryview  # text is stored as UTF-8
 AnyKey: TypeAlias = Data | Key | Record
 Seconds: TypeAlias = float | timedelta

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import math
 import sys
 import threading
 import time
@@ -11,11 +10,9 @@ from collections import deque
 from collections.abc import Generator, Iterator
 from typing import Any
 
-from . import _arguments as arguments
 from . import _native as c
-from . import _results as results
 from ._call import Call
-from ._connection import Connection, created
+from ._connection import Connection
 from ._errors import Error, InvalidArgument
 from ._types import Data, Event, Seconds
 
@@ -32,12 +29,10 @@ class _Reader:
 
     def __init__(self, connection: Connection, table: str, prefix: Data, cursor: Data | None, initial: bool,
                  timeout: Seconds | None) -> None:
-        self.cursor, self.synced = b"" if cursor is None else arguments.to_bytes(cursor, "cursor"), False
+        self.cursor, self.synced = c.to_bytes(cursor, "cursor"), False
         self._starts_now = not self.cursor and not initial
-        options = c.WatchOptions(arguments.data(prefix, "prefix"), arguments.data(self.cursor, "cursor"), initial,
-                                 arguments.positive_ms(timeout, "timeout"))
         self._connection = connection
-        self._handle: Any = created(c.watch_open(connection._handle(), arguments.text(table), options))
+        self._handle: c.Watch | None = c.watch_open(connection._handle(), table, prefix, self.cursor, initial, timeout)
         self._pending: Call[Changes] | None = None  # kept after an interrupted wait, so that no event is lost
         self._events: deque[Event] = deque()
         self._after_events = self.cursor, False
@@ -58,10 +53,10 @@ class _Reader:
 
     def _requests(self, timeout: Seconds | None) -> Iterator[tuple[Call[Changes], float]]:
         """Yields a call and the time to wait for it, until there is something to report."""
-        deadline = time.monotonic() + (math.inf if timeout is None else arguments.seconds(timeout, "timeout"))
+        deadline = time.monotonic() + c.to_seconds(timeout, "timeout")
         was_synced = self.synced
         while self._handle and not self._events and self.synced == was_synced:
-            call = self._pending = self._pending or Call(c.watch_next(self._handle, IDLE_CURSOR_MS), results.changes)
+            call = self._pending = self._pending or Call(c.watch_next(self._handle, IDLE_CURSOR_MS), c.as_changes)
             yield call, max(0, deadline - time.monotonic())
             if not call.ready(0):
                 return

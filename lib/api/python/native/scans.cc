@@ -1,0 +1,38 @@
+// Scans, pages and counts.
+
+#include "lib/api/python/native/arguments.h"
+
+namespace cantle::python {
+namespace {
+
+template <auto Start>
+auto start_scan(Arguments& in) {
+  const auto [client, selected, consistent, level, timeout] = in.take<5>();
+  auto range = in.range(selected);
+  range.consistent = flag(consistent);
+  const auto options = options_of(timeout, level);
+  return Start(handle<cantle_client>(client), &range, &options);
+}
+
+Ref scan(Arguments& in) { return future(start_scan<cantle_scan>(in)); }
+Ref count(Arguments& in) { return future(start_scan<cantle_count>(in)); }
+Ref scanner_open(Arguments& in) { return own<cantle_scanner_free>(start_scan<cantle_scanner_open>(in)); }
+Ref scanner_next(Arguments& in) { return future(cantle_scanner_next(handle<cantle_scanner>(in.take<1>()[0]))); }
+
+Ref get_page(Arguments& in) {
+  const auto [client, selected, size, token, level, timeout] = in.take<6>();
+  auto range = in.range(selected);
+  range.limit = static_cast<uint32_t>(integer(size, "size", 1, UINT32_MAX));
+  range.cursor = in.optional_data(token, "token");
+  const auto options = options_of(timeout, level);
+  return future(cantle_get_page(handle<cantle_client>(client), &range, &options));
+}
+
+const Exports kScanExports{{"scan", scan},
+                           {"count", count},
+                           {"scanner_open", scanner_open},
+                           {"scanner_next", scanner_next},
+                           {"get_page", get_page}};
+
+}  // namespace
+}  // namespace cantle::python
