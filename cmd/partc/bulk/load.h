@@ -6,12 +6,10 @@
 //   … loader.add(std::move(portion)) whenever loader.hungry() … with portion.last the input ends
 //
 // Invariants
-//   * The records of one key are written in the order of the input: the last one wins (cmd/partc/bulk/write_queue.h).
+//   * Those of BulkWriter (lib/client/writes/bulk_writer.h), which does the writing.
 //   * Every record ends up acknowledged, rejected (with its line and why), or as the reason why the load failed.
 //   * An input that begins with kHopeless entries, none of which can be read, is of another format: the load fails,
 //     and only the first of them is named.
-//   * At most `window` records are under way. A batch is never larger than that.
-//   * A base::Transfer limits the bytes in flight. Input is read only while less than its largest window is waiting.
 // Threads: the loop's.
 #pragma once
 
@@ -20,10 +18,8 @@
 
 #include "cmd/partc/bulk/input_feed.h"
 #include "cmd/partc/bulk/stats.h"
-#include "cmd/partc/bulk/write_queue.h"
 #include "lib/common/base/lifetime.h"
-#include "lib/common/base/transfer.h"
-#include "lib/client/client.h"
+#include "lib/client/writes/bulk_writer.h"
 
 namespace cantle::client {
 
@@ -33,7 +29,7 @@ struct LoadOptions {
   std::string table;
   model::Level level = model::Level::unspecified;
   base::Duration timeout = std::chrono::seconds(60);  // of one write, all its attempts together
-  size_t window = 2048;                               // records under way
+  size_t window = kBulkWindow;                        // records under way
   WriteQueue::Limits group;                           // one request
   double rate = 0;                                    // records a second; 0: no limit
   bool keep_going = false;                            // whatever the input begins with
@@ -73,25 +69,20 @@ class Loader {
   void stop(base::Error why);  // sends nothing more; finished() when what is under way has ended
 
   const LoadFigures& figures() const { return figures_; }
-  size_t under_way() const { return queue_.out(); }
+  size_t under_way() const { return writer_.in_flight(); }
 
  private:
-  void pump();
-  void send(WriteQueue::Group&& group);
-  void ended(WriteQueue::Group&& group, base::Instant sent, const base::Result<model::WriteReply>& result);
-  void refused(WriteQueue::Group&& group, const base::Error& error);
+  BulkWriter::Hooks writer_hooks();
+  size_t allowance();
+  void changed();
   void feed();
   bool reject(std::vector<Rejected>&& rejected, bool more);
   void finish_if_over();
-  uint64_t partition_of(std::string_view key) const;
 
   Client& client_;
   const LoadOptions options_;
   LoadHooks hooks_;
-  WriteQueue queue_;
-  base::Transfer transfer_;
-  WriteQueue::PartitionOf partition_of_;
-  MapPtr map_;
+  BulkWriter writer_;
   Pacer pacer_;
   GapMeter gaps_;
   LoadFigures figures_;
@@ -99,7 +90,6 @@ class Loader {
   bool asked_ = false, input_over_ = false, finished_ = false;
   bool hopeless_ = false, read_any_ = false;  // an entry that could be read
   std::vector<Rejected> held_back_;           // until one could, or there is no hope
-  std::optional<base::Error> failed_;
   base::Lifetime lifetime_;
 };
 

@@ -1,4 +1,4 @@
-#include "cmd/partc/bulk/write_queue.h"
+#include "lib/client/writes/logic/write_queue.h"
 
 #include <gtest/gtest.h>
 
@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 uint64_t by_first(std::string_view key) { return static_cast<uint64_t>(key[0]); }
 uint64_t all_one(std::string_view) { return 0; }
 
-Entry write(std::string key, std::string value) { return {.key = std::move(key), .value = std::move(value)}; }
+BulkWrite write(std::string key, std::string value) { return {{.key = std::move(key), .value = std::move(value)}}; }
 std::string text(const WriteQueue::Group& group) {
   std::string t;
   for (const auto& w : group.writes) t += w.key + "=" + w.value + " ";

@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <list>
 #include <map>
 #include <optional>
 #include <string>
@@ -22,9 +23,15 @@
 #include <unordered_map>
 #include <vector>
 
-#include "cmd/partc/formats/format.h"
+#include "lib/common/model/messages/client_messages.h"
 
 namespace cantle::client {
+
+struct BulkWrite : model::BatchOp {
+  std::optional<uint64_t> ttl_ms{};  // without `expires_ms`: counts from when the write is sent; 0: never expires
+  uint64_t number = 0;               // identifies the write in errors, such as its line in a file
+  uint64_t position = 0;             // in the input, from 0; BulkWriter sets it
+};
 
 class WriteQueue {
  public:
@@ -35,11 +42,11 @@ class WriteQueue {
     size_t bytes = size_t{256} << 10;  // of keys and values; one record always fits
   };
   struct Group {
-    std::vector<Entry> writes;
+    std::vector<BulkWrite> writes;
     size_t bytes = 0;
   };
 
-  void add(Entry&& entry, const PartitionOf& partition_of);
+  void add(BulkWrite&& entry, const PartitionOf& partition_of);
   std::optional<Group> next(const Limits& limits);
   void done(Group&& group, const PartitionOf& partition_of);
   // The group is to be sent again, each record by itself: to find the one that is refused.
@@ -53,14 +60,14 @@ class WriteQueue {
 
  private:
   struct Key {
-    std::deque<Entry> later;  // behind the one that is ready or out
+    std::list<BulkWrite> later;  // behind the one that is ready or out
   };
-  void make_ready(Entry&& entry, const PartitionOf& partition_of);
+  void make_ready(BulkWrite&& entry, const PartitionOf& partition_of);
 
   std::unordered_map<std::string, Key> keys_;    // those ready or out
-  std::map<uint64_t, std::deque<Entry>> ready_;  // by partition; no empty deques
+  std::map<uint64_t, std::deque<BulkWrite>> ready_;  // by partition; no empty deques
   uint64_t turn_ = 0;                            // partitions take turns
-  std::deque<Entry> alone_;
+  std::deque<BulkWrite> alone_;
   size_t waiting_ = 0, waiting_bytes_ = 0, out_ = 0;
 };
 

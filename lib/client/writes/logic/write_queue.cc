@@ -1,13 +1,13 @@
-#include "cmd/partc/bulk/write_queue.h"
+#include "lib/client/writes/logic/write_queue.h"
 
 namespace cantle::client {
 namespace {
 
-size_t bytes_of(const Entry& entry) { return entry.key.size() + entry.value.size(); }
+size_t bytes_of(const BulkWrite& entry) { return entry.key.size() + entry.value.size(); }
 
 }  // namespace
 
-void WriteQueue::add(Entry&& entry, const PartitionOf& partition_of) {
+void WriteQueue::add(BulkWrite&& entry, const PartitionOf& partition_of) {
   ++waiting_;
   waiting_bytes_ += bytes_of(entry);
   const auto [it, fresh] = keys_.try_emplace(entry.key);
@@ -17,14 +17,14 @@ void WriteQueue::add(Entry&& entry, const PartitionOf& partition_of) {
     it->second.later.push_back(std::move(entry));
 }
 
-void WriteQueue::make_ready(Entry&& entry, const PartitionOf& partition_of) {
+void WriteQueue::make_ready(BulkWrite&& entry, const PartitionOf& partition_of) {
   const uint64_t partition = partition_of(entry.key);
   ready_[partition].push_back(std::move(entry));
 }
 
 std::optional<WriteQueue::Group> WriteQueue::next(const Limits& limits) {
   Group group;
-  const auto take = [&](std::deque<Entry>& from) {
+  const auto take = [&](std::deque<BulkWrite>& from) {
     const size_t bytes = bytes_of(from.front());
     group.bytes += bytes;
     waiting_bytes_ -= bytes;
