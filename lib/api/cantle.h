@@ -39,6 +39,7 @@ typedef struct cantle_queue cantle_queue;
 typedef struct cantle_scanner cantle_scanner;
 typedef struct cantle_txn cantle_txn;
 typedef struct cantle_watch cantle_watch;
+typedef struct cantle_writer cantle_writer;
 
 /* As a TTL: the record never expires. As a wait: no limit. */
 #define CANTLE_FOREVER INT64_MAX
@@ -141,6 +142,44 @@ typedef struct cantle_result {
   cantle_bytes retry;
 } cantle_result;
 
+/* --- Tuple keys; see cantle(7) --- */
+
+typedef int32_t cantle_element_type;
+enum {
+  CANTLE_ELEMENT_NULL,
+  CANTLE_ELEMENT_BYTES,       /* bytes */
+  CANTLE_ELEMENT_TEXT,        /* bytes, in UTF-8 */
+  CANTLE_ELEMENT_TUPLE,       /* elements, count */
+  CANTLE_ELEMENT_INTEGER,     /* integer */
+  CANTLE_ELEMENT_BIG_INTEGER, /* bytes: the magnitude, most significant byte first; integer: -1 if it is negative */
+  CANTLE_ELEMENT_FLOAT,       /* real, stored in 32 bits */
+  CANTLE_ELEMENT_DOUBLE,      /* real */
+  CANTLE_ELEMENT_BOOL,        /* integer: 0 or 1 */
+  CANTLE_ELEMENT_UUID         /* bytes: 16 of them */
+};
+
+typedef struct cantle_element {
+  cantle_element_type type;
+  int64_t integer;
+  double real;
+  cantle_bytes bytes;
+  const struct cantle_element* elements;
+  size_t count;
+} cantle_element;
+
+typedef struct cantle_tuple {
+  cantle_code code;
+  const char* message;            /* never NULL */
+  cantle_bytes packed;            /* a key, bound or tuple prefix. After an error, every request refuses it */
+  const cantle_element* elements; /* only from cantle_unpack() */
+  size_t count;
+} cantle_tuple;
+
+cantle_tuple* cantle_pack(const cantle_element* elements, size_t count);
+/* An integer is a CANTLE_ELEMENT_BIG_INTEGER only if it does not fit in int64_t. */
+cantle_tuple* cantle_unpack(cantle_bytes key);
+void cantle_tuple_free(cantle_tuple* tuple);
+
 /* --- Futures --- */
 
 /* Returns NULL if the result is not ready after `wait_ms`, which may be 0. Signals do not end the wait. */
@@ -231,7 +270,7 @@ typedef struct cantle_options {
   cantle_expect expect;  /* put and delete: fail with CANTLE_CONDITION_FAILED unless this holds */
   cantle_bytes expected; /* the value or version for `expect` */
   bool keep_ttl;         /* put: an existing record keeps its expiry time */
-  bool dry_run;          /* delete_prefix: only count */
+  bool dry_run;          /* delete_prefix and delete_range: only count */
   size_t size;
 } cantle_options;
 
@@ -276,7 +315,7 @@ cantle_future* cantle_delete(cantle_client* client, const char* table, cantle_ke
 /* Applies puts and deletes in one partition of one table atomically. The TTL is in `options`, not in the operations.
  * records: only the version of each write. */
 cantle_future* cantle_batch(cantle_client* client, const cantle_op* ops, size_t count, const cantle_options* options);
-/* number: the records deleted. Not atomic; it can be repeated after an error. */
+/* As cantle_delete_range(), for a prefix of bytes. */
 cantle_future* cantle_delete_prefix(cantle_client* client, const char* table, cantle_bytes prefix,
                                     const cantle_options* options);
 
@@ -293,7 +332,23 @@ cantle_future* cantle_increment(cantle_client* client, const char* table, cantle
 /* Gives a record the TTL in `options`. version, expires_ms; or CANTLE_NOT_FOUND. */
 cantle_future* cantle_touch(cantle_client* client, const char* table, cantle_key key, const cantle_options* options);
 
-/* --- Scans --- */
+/* --- Bulk writes --- */
+
+/* Writes any number of records in parallel batches, with bounded memory. Not atomic; a key's last write wins. The
+ * timeout applies to each batch. Only one call may be pending. After a write has failed, every call reports that. */
+cantle_writer* cantle_writer_open(cantle_client* client, const char* table, const cantle_options* options);
+/* These two are ready when the writer has room for more. The writes may not be stored yet. */
+cantle_future* cantle_writer_put(cantle_writer* writer, const cantle_key* keys, const cantle_bytes* values,
+                                 size_t count);
+cantle_future* cantle_writer_delete(cantle_writer* writer, const cantle_key* keys, size_t count);
+/* Ready when all writes so far are stored. */
+cantle_future* cantle_writer_flush(cantle_writer* writer);
+/* The number of leading writes that are stored. Later ones may be stored too, also after an error. */
+uint64_t cantle_writer_written(const cantle_writer* writer);
+/* Discards the writes that have not been sent, so flush first. */
+void cantle_writer_free(cantle_writer* writer);
+
+/* --- Scans and range deletes --- */
 
 /* Selects the keys that have `prefix` and lie from `begin` to `end`. Spatial tables accept only a box. */
 typedef struct cantle_range {
@@ -308,8 +363,13 @@ typedef struct cantle_range {
   uint32_t limit;      /* records per page; default: the server's maximum */
   bool reverse;        /* invalid on a hash table */
   bool keys_only;
-  bool consistent; /* all pages show one instant, even with a limit; invalid where that is impossible */
+  bool consistent;   /* all pages show one instant, even with a limit; invalid where that is impossible */
+  bool tuple_prefix; /* `prefix` is a packed tuple, and matches whole elements only */
 } cantle_range;
+
+/* number: the records deleted. Not atomic; it can be repeated after an error. The range needs a prefix, a bound or a
+ * box, and cannot have the fields from `cursor` to `consistent`. */
+cantle_future* cantle_delete_range(cantle_client* client, const cantle_range* range, const cantle_options* options);
 
 /* Reads a range from start to end, with read-ahead. On a quorum table, all records are from one instant, however
  * slowly they are read. Here `limit` counts the records of the whole scan, and `cursor` is invalid. */
@@ -383,6 +443,7 @@ typedef struct cantle_watch_options {
   cantle_bytes cursor; /* resume here; default: start now */
   bool initial;        /* without a cursor: start with the current contents */
   int64_t timeout_ms;  /* fail when a partition has been unreachable for this long; default: 30 seconds */
+  bool tuple_prefix;   /* as in cantle_range */
   size_t size;
 } cantle_watch_options;
 

@@ -246,16 +246,6 @@ Result<uint64_t> Client::count(std::string table, const ScanOptions& options) {
   return impl_->thread->wait<uint64_t>([&](auto done) { count_async(std::move(table), options, done); });
 }
 
-void Client::remove_prefix_async(std::string table, std::string prefix, const RemovePrefixOptions& options,
-                                 Callback<uint64_t> done) {
-  impl_->thread->request(std::move(done), &api::Session::remove_prefix, std::move(table), std::move(prefix), options);
-}
-
-Result<uint64_t> Client::remove_prefix(std::string table, std::string prefix, const RemovePrefixOptions& options) {
-  return impl_->thread->wait<uint64_t>(
-      [&](auto done) { remove_prefix_async(std::move(table), std::move(prefix), options, done); });
-}
-
 void Client::batch_versions_async(std::string table, std::vector<Write> writes, const WriteOptions& options,
                                   Callback<std::vector<Version>> done) {
   impl_->thread->request(std::move(done), &api::Session::batch_versions, std::move(table), std::move(writes), options);

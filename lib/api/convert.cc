@@ -2,11 +2,12 @@
 
 #include <algorithm>
 
+#include "lib/client/bulk.h"
 #include "lib/client/refusals.h"
+#include "lib/client/scan/logic/tuple_prefix.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/model/default_levels.h"
-#include "lib/common/model/prefix.h"
 #include "lib/common/model/series.h"
 #include "lib/common/model/space/box.h"
 
@@ -45,7 +46,7 @@ ErrorCode public_code(Code code) {
 }
 
 base::Result<model::ScanRequest> selected_records(const std::string& table, const ScanOptions& options) {
-  auto keys = model::select_keys(options.prefix, options.begin, options.end);
+  auto keys = client::select_keys(options.prefix, options.prefix.tuple, options.begin, options.end);
   model::ScanRequest request;
   request.table = table;
   request.begin = std::move(keys.begin);
@@ -208,6 +209,12 @@ base::Result<model::ScanRequest> make_scan(const std::string& table, const ScanO
   if (options.consistent && (map.replication != model::Replication::quorum || !model::is_linearizable(request.level)))
     return base::fail(Code::invalid,
                       "a consistent scan is for quorum tables at a linearizable level; omit consistent or the level");
+  return request;
+}
+
+base::Result<model::ScanRequest> keys_to_delete(const std::string& table, const KeyRange& range) {
+  TRY_ASSIGN(auto request, selected_records(table, {range.prefix, range.begin, range.end, range.box}));
+  TRY(client::check_bounded(request));
   return request;
 }
 

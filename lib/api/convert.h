@@ -22,6 +22,8 @@ base::Result<model::Expect> to_internal(const Expect& expect);
 base::Result<std::optional<uint64_t>> to_ttl_ms(const std::optional<Duration>& ttl);
 base::Result<model::ScanRequest> make_scan(const std::string& table, const ScanOptions& options,
                                            const model::Metadata& map);
+// Refuses a range without a prefix, bound or box.
+base::Result<model::ScanRequest> keys_to_delete(const std::string& table, const KeyRange& range);
 base::Status add_txn_op(client::TxnBuilder& txn, const TxnOp& op);
 base::Result<client::TxnBuilder> make_txn(const std::vector<TxnOp>& ops);
 base::Result<client::TxnBuilder> make_txn_request(const TxnRequest& request);

@@ -177,11 +177,13 @@ void Session::count(const std::string& table, const ScanOptions& options, const 
   });
 }
 
-void Session::remove_prefix(const std::string& table, const std::string& prefix, const RemovePrefixOptions& options,
-                            const Callback<uint64_t>& done) {
-  if (prefix.empty()) return done(Error{ErrorCode::invalid, "the prefix must not be empty"});
+void Session::remove_range(const std::string& table, const KeyRange& keys, const RemovePrefixOptions& options,
+                           const Callback<uint64_t>& done) {
+  if (const auto bounded = keys_to_delete(table, keys); !bounded) return done(to_public(bounded.error()));
   with_map(table, options.timeout, done, [=, this](const model::Metadata& map, base::Duration left) -> base::Status {
-    TRY_ASSIGN(auto range, make_scan(table, {.prefix = prefix, .level = Level::majority}, map));
+    const ScanOptions scan{keys.prefix, keys.begin, keys.end, keys.box};
+    TRY_ASSIGN(auto range, make_scan(table, scan, map));
+    range.level = model::Level::majority;
     client::remove_range(client_, std::move(range),
                          {.timeout = left, .dry_run = options.dry_run, .write_level = to_internal(options.level)},
                          converting(done, std::identity()));

@@ -2,6 +2,7 @@
 // Threads: the loop's.
 #pragma once
 
+#include "lib/api/bulk/open_writer.h"
 #include "lib/api/lock_set.h"
 #include "lib/api/open_scans.h"
 #include "lib/api/watch_reader.h"
@@ -29,8 +30,8 @@ class Session {
   void get_many(const std::string& table, std::vector<Key> keys, const ReadOptions& options,
                 const Callback<Records>& done);
   void count(const std::string& table, const ScanOptions& options, const Callback<uint64_t>& done);
-  void remove_prefix(const std::string& table, const std::string& prefix, const RemovePrefixOptions& options,
-                     const Callback<uint64_t>& done);
+  void remove_range(const std::string& table, const KeyRange& keys, const RemovePrefixOptions& options,
+                    const Callback<uint64_t>& done);
   void batch_versions(const std::string& table, std::vector<Write> writes, const WriteOptions& options,
                       const Callback<std::vector<Version>>& done);
   void tables(std::optional<Duration> timeout, const Callback<std::vector<Table>>& done);
@@ -49,6 +50,13 @@ class Session {
     timers_.after(time, [done] { done(std::monostate()); });
   }
   client::Client& internal() { return client_; }
+
+  // Sends a request, given its table's map and the time that is left. On an error it has consumed nothing.
+  using Send = std::function<base::Status(const model::Metadata&, base::Duration)>;
+  using Failed = std::function<void(Error)>;
+  void with_map(const std::string& table, std::optional<Duration> timeout, Failed failed, Send send);
+
+  std::map<uint64_t, OpenWriter>& writers() { return writers_; }
 
   OpenScans& scans() { return scans_; }
   void read_scanner(uint64_t id, const Callback<Page>& done);
@@ -73,11 +81,7 @@ class Session {
   void release_all(std::function<void()> done);
 
  private:
-  // Sends a request, given its table's map and the time that is left. On an error it has consumed nothing.
-  using Send = std::function<base::Status(const model::Metadata&, base::Duration)>;
-  using Failed = std::function<void(Error)>;
   struct Pending;
-  void with_map(const std::string& table, std::optional<Duration> timeout, Failed failed, Send send);
   using ReadPage = std::function<void(const client::MapPtr&, model::ScanRequest, base::Duration,
                                       const client::Done<model::ScanReply>&)>;
   void read_page(const std::string& table, const ScanOptions& options, const Callback<Page>& done, ReadPage read);
@@ -95,6 +99,7 @@ class Session {
   client::Client client_;
   coord::LoopTimers timers_{loop_};
   std::map<uint64_t, WatchReader> watches_;
+  std::map<uint64_t, OpenWriter> writers_;
   LockSet locks_{client_};
   OpenScans scans_{client_};
 };

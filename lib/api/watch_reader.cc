@@ -23,7 +23,8 @@ WatchReader::WatchReader(client::Client& client, std::string table, const WatchO
              {.prefix = options.prefix,
               .from = options.from,
               .initial = options.initial,
-              .timeout = to_internal(options.timeout)},
+              .timeout = to_internal(options.timeout),
+              .tuple_prefix = options.prefix.tuple},
              [this] { deliver(false); }),
       timer_(client.loop(), [this] { deliver(true); }),
       starts_now_(options.from.empty() && !options.initial) {

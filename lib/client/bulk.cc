@@ -330,11 +330,16 @@ void count_range(Client& client, model::ScanRequest range, RangeOptions options,
       });
 }
 
+base::Status check_bounded(const model::ScanRequest& range) {
+  if (!range.begin.empty() || !range.end.empty() || range.box) return base::ok();
+  return base::fail(
+      Code::invalid,
+      "a range delete needs a prefix or a bound that is not empty; to delete all records, drop the table");
+}
+
 void remove_range(Client& client, model::ScanRequest range, RangeOptions options, Done<uint64_t> done) {
-  if (range.begin.empty() && range.end.empty() && !range.box)
-    return client.loop().defer([done = std::move(done)] {
-      done(base::fail(Code::invalid, "the prefix is empty; to delete all records, drop the table"));
-    });
+  if (const auto bounded = check_bounded(range); !bounded)
+    return client.loop().defer([bounded, done = std::move(done)] { done(base::fail(bounded.error())); });
   if (range.level == model::Level::unspecified) range.level = model::Level::majority;  // a weaker one could miss keys
   const bool deletes = !options.dry_run;
   // The servers would refuse only some of the batches.

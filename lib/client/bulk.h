@@ -42,9 +42,11 @@ struct RangeOptions {
 // read_level, or majority.
 void count_range(Client& client, model::ScanRequest range, RangeOptions options, Done<uint64_t> done);
 
-// Deletes the records that `range` selects and returns their number. Its level defaults to majority. A range without
-// bounds or a box is invalid, because an empty prefix is usually a mistake. An error's text says how many records were
-// deleted; the operation can be repeated.
+// For deletes: a range without a bound or a box is invalid, because it usually comes from an unset variable.
+base::Status check_bounded(const model::ScanRequest& range);
+
+// Deletes the records that `range` selects, if it passes check_bounded(), and returns their number. Its level defaults
+// to majority. An error's text says how many records were deleted; the operation can be repeated.
 void remove_range(Client& client, model::ScanRequest range, RangeOptions options, Done<uint64_t> done);
 
 // The tables that the client may read or write, sorted by name.

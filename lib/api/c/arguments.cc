@@ -107,9 +107,15 @@ std::optional<Duration> duration_of(int64_t ms, std::string_view what) {
   return ms != 0 ? std::optional(Duration(ms)) : std::nullopt;
 }
 
+Prefix prefix_of(cantle_bytes bytes, bool tuple) {
+  Prefix prefix = bytes_of(bytes, "the prefix");
+  prefix.tuple = tuple;
+  return prefix;
+}
+
 ScanOptions range_of(const cantle_range* range) {
   const auto& given = required(range, "the range");
-  ScanOptions options{.prefix = bytes_of(given.prefix, "the prefix"),
+  ScanOptions options{.prefix = prefix_of(given.prefix, given.tuple_prefix),
                       .begin = bytes_of(given.begin, "the begin key"),
                       .end = bytes_of(given.end, "the end key"),
                       .cursor = bytes_of(given.cursor, "the cursor"),
@@ -121,6 +127,13 @@ ScanOptions range_of(const cantle_range* range) {
     options.box = Box{point_of(given.low, given.dimensions, "the box's low corner"),
                       point_of(given.high, given.dimensions, "the box's high corner")};
   return options;
+}
+
+KeyRange key_range_of(const cantle_range* range) {
+  auto scan = range_of(range);
+  if (!scan.cursor.empty() || scan.limit != 0 || scan.reverse || scan.keys_only || scan.consistent)
+    refuse("a range delete does not accept cursor, limit, reverse, keys_only or consistent");
+  return {std::move(scan.prefix), std::move(scan.begin), std::move(scan.end), std::move(scan.box)};
 }
 
 TxnOp op_of(const cantle_op* op) {

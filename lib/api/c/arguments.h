@@ -50,7 +50,10 @@ std::string bytes_of(cantle_bytes bytes, std::string_view what);
 Key key_of(const cantle_key& key);
 // Unset for 0.
 std::optional<Duration> duration_of(int64_t ms, std::string_view what);
+Prefix prefix_of(cantle_bytes bytes, bool tuple);
 ScanOptions range_of(const cantle_range* range);
+// For a range delete, which refuses the fields that only a scan uses.
+KeyRange key_range_of(const cantle_range* range);
 TxnOp op_of(const cantle_op* op);
 std::vector<TxnOp> ops_of(const cantle_op* ops, size_t count);
 

@@ -72,16 +72,6 @@ cantle_future* cantle_batch(cantle_client* client, const cantle_op* ops, size_t 
   });
 }
 
-cantle_future* cantle_delete_prefix(cantle_client* client, const char* table, cantle_bytes prefix,
-                                    const cantle_options* options) {
-  return new_future([&](const Complete& done) {
-    const auto how = options_of(options, kLevel | kDryRun);
-    usable(client).thread->request<uint64_t>(done, &Session::remove_prefix, table_of(table),
-                                             bytes_of(prefix, "the prefix"),
-                                             RemovePrefixOptions{how.dry_run, how.level, how.timeout});
-  });
-}
-
 cantle_future* cantle_delete_existing(cantle_client* client, const char* table, cantle_key key,
                                       const cantle_options* options) {
   return new_future([&](const Complete& done) {

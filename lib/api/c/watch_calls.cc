@@ -13,7 +13,7 @@ extern "C" {
 cantle_watch* cantle_watch_open(cantle_client* client, const char* table, const cantle_watch_options* options) {
   return new_handle<cantle_watch>([&](cantle_watch& watch) {
     const auto given = or_defaults(options);
-    WatchOptions settings{.prefix = bytes_of(given.prefix, "the prefix"),
+    WatchOptions settings{.prefix = prefix_of(given.prefix, given.tuple_prefix),
                           .from = bytes_of(given.cursor, "the cursor"),
                           .initial = given.initial};
     settings.timeout = duration_of(given.timeout_ms, "the timeout").value_or(settings.timeout);

@@ -7,6 +7,7 @@
 // that a request refused at once (overloaded or cancelled) calls back on the caller's.
 #pragma once
 
+#include <iterator>
 #include <memory>
 
 #include "result.h"
@@ -120,6 +121,23 @@ class Client {
   // Atomic. All keys must be in one partition.
   Result<Version> batch(std::string table, std::vector<Write> writes, const WriteOptions& options = {});
 
+  // Writes any number of records in parallel batches, with bounded memory. Not atomic; a key's last write wins. The
+  // timeout applies to each batch. `next` runs on this thread.
+  BulkStatus write_many(const std::string& table, const WriteSource& next, const WriteOptions& options = {});
+  // As write_many(), for any range of (key, value) pairs, such as a std::map.
+  template <class Pairs>
+  BulkStatus put_many(const std::string& table, Pairs&& records, const WriteOptions& options = {}) {
+    return write_each(table, records, options, [](const auto& record) {
+      const auto& [key, value] = record;
+      return Write{Key(key), std::string(value)};
+    });
+  }
+  // As write_many(), for any range of keys.
+  template <class Keys>
+  BulkStatus remove_many(const std::string& table, Keys&& keys, const WriteOptions& options = {}) {
+    return write_each(table, keys, options, [](const auto& key) { return Write{Key(key), std::nullopt}; });
+  }
+
   // These three need a quorum table. append returns the new length, and increment the new value.
   Result<Version> cas(std::string table, Write write, Expect expect, const UpdateOptions& options = {});
   Result<int64_t> append(std::string table, Key key, std::string bytes, const UpdateOptions& options = {});
@@ -129,8 +147,10 @@ class Client {
   Result<Records> get_many(std::string table, std::vector<Key> keys, const ReadOptions& options = {});
   // Counts what a complete scan would return. `limit` is invalid.
   Result<uint64_t> count(std::string table, const ScanOptions& options = {});
-  // Returns the number of records. Not atomic; it can be repeated after an error.
-  Result<uint64_t> remove_prefix(std::string table, std::string prefix, const RemovePrefixOptions& options = {});
+  // These two return the number of records. They are not atomic, and can be repeated after an error. A range without
+  // a prefix, bound or box is invalid.
+  Result<uint64_t> remove_range(std::string table, const KeyRange& range, const RemovePrefixOptions& options = {});
+  Result<uint64_t> remove_prefix(std::string table, Prefix prefix, const RemovePrefixOptions& options = {});
   // As batch(), but returns the version of each write, in the same order.
   Result<std::vector<Version>> batch_versions(std::string table, std::vector<Write> writes,
                                               const WriteOptions& options = {});
@@ -166,7 +186,11 @@ class Client {
   void increment_async(std::string table, Key key, int64_t by, const UpdateOptions& options, Callback<int64_t> done);
   void get_many_async(std::string table, std::vector<Key> keys, const ReadOptions& options, Callback<Records> done);
   void count_async(std::string table, const ScanOptions& options, Callback<uint64_t> done);
-  void remove_prefix_async(std::string table, std::string prefix, const RemovePrefixOptions& options,
+  void write_many_async(const std::string& table, std::vector<Write> writes, const WriteOptions& options,
+                        std::function<void(BulkStatus)> done);
+  void remove_range_async(std::string table, const KeyRange& range, const RemovePrefixOptions& options,
+                          Callback<uint64_t> done);
+  void remove_prefix_async(std::string table, Prefix prefix, const RemovePrefixOptions& options,
                            Callback<uint64_t> done);
   void batch_versions_async(std::string table, std::vector<Write> writes, const WriteOptions& options,
                             Callback<std::vector<Version>> done);
@@ -205,6 +229,16 @@ class Client {
   struct Impl;
   explicit Client(std::unique_ptr<Impl> impl);
   Duration timeout() const;
+  template <class Items, class Convert>
+  BulkStatus write_each(const std::string& table, Items& items, const WriteOptions& options, Convert convert) {
+    auto item = std::begin(items);
+    bool started = false;
+    const auto next = [&]() -> std::optional<Write> {
+      if (std::exchange(started, true)) ++item;
+      return item != std::end(items) ? std::optional(convert(*item)) : std::nullopt;
+    };
+    return write_many(table, next, options);
+  }
   std::unique_ptr<Impl> impl_;
 };
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "result.h"
+#include "tuple.h"
 
 namespace cantle {
 inline namespace v0 {
@@ -23,12 +24,15 @@ struct Key {
   Key() = default;
   Key(const char* text) : name(text) {}
   Key(std::string bytes, Point at = {}) : name(std::move(bytes)), point(std::move(at)) {}
+  Key(const Tuple& elements, Point at = {}) : name(elements.pack().value()), point(std::move(at)) {}
 
   std::string name;
   Point point;  // spatial tables only
 };
 
 struct Record {
+  Result<Tuple> tuple() const { return Tuple::unpack(key.name); }
+
   Key key;
   std::string value;
   Version version;
@@ -70,6 +74,13 @@ struct UpdateOptions {
 struct Write {
   Key key;
   std::optional<std::string> value;  // unset: delete the key
+};
+
+// Returns the next write of a bulk write, or nothing at the end.
+using WriteSource = std::function<std::optional<Write>()>;
+
+struct [[nodiscard]] BulkStatus : Status {
+  uint64_t written = 0;  // the number of leading items that are stored; after an error, later ones may be too
 };
 
 // The condition of a compare-and-swap.
@@ -124,8 +135,15 @@ struct Box {
 };
 
 // Selects the keys that have `prefix` and lie from `begin` to `end`. Spatial tables accept only `box`.
+struct KeyRange {
+  Prefix prefix{};
+  std::string begin{}, end{};  // `end` is exclusive; empty: no bound
+  std::optional<Box> box{};
+};
+
+// Selects keys as a KeyRange does.
 struct ScanOptions {
-  std::string prefix{};
+  Prefix prefix{};
   std::string begin{}, end{};  // `end` is exclusive; empty: no bound
   std::optional<Box> box{};
   std::string cursor{};  // of the previous page, with the same table, selection and direction
@@ -232,7 +250,7 @@ struct LockOptions {
 };
 
 struct WatchOptions {
-  std::string prefix{};
+  Prefix prefix{};
   std::string from{};                           // Changes::cursor of an earlier watch; empty: start now
   bool initial = false;                         // without `from`: start with the current contents
   Duration timeout = std::chrono::seconds(30);  // fail when a partition has been unreachable for this long

@@ -19,6 +19,7 @@ struct WatchOptions {
   base::Duration timeout = std::chrono::seconds(30);
   // With `initial` or `from`: `synced` waits for transactions that may have committed before their writes are logged.
   bool await_transactions = true;
+  bool tuple_prefix = false;  // `prefix` is a packed tuple, and matches whole elements only
 };
 
 struct WatchEvent {

@@ -8,7 +8,7 @@
 namespace cantle::proto::watch {
 namespace {
 
-constexpr char kCursorFormat = 3, kFormatWithoutTimeline = 2;
+constexpr char kFormatWithTuple = 4, kCursorFormat = 3, kFormatWithoutTimeline = 2;
 constexpr size_t kChecksumBytes = 4;
 constexpr uint64_t kElementsMax = uint64_t{1} << 17;
 
@@ -113,8 +113,9 @@ bool well_formed(const Cursor& cursor) {
 }  // namespace
 
 std::string format_cursor(const Cursor& cursor) {
-  const bool has_timeline = cursor.timeline != model::Timeline{};
-  CursorWriter writer{std::string(1, has_timeline ? kCursorFormat : kFormatWithoutTimeline)};
+  const bool has_timeline = cursor.tuple_prefix || cursor.timeline != model::Timeline{};
+  const char format = cursor.tuple_prefix ? kFormatWithTuple : kCursorFormat;
+  CursorWriter writer{std::string(1, has_timeline ? format : kFormatWithoutTimeline)};
   writer.put(cursor);
   if (has_timeline) writer.put(cursor.timeline);
   base::put_u32_be(writer.out, base::crc32c(writer.out));
@@ -130,11 +131,12 @@ base::Result<Cursor> parse_cursor(std::string_view text) {
   if (!bytes || bytes->size() <= kChecksumBytes) return invalid();
   const std::string_view body(bytes->data(), bytes->size() - kChecksumBytes);
   if (base::crc32c(body) != base::get_u32_be(body.data() + body.size())) return invalid();
-  if (body[0] < 1 || body[0] > kCursorFormat)
+  if (body[0] < 1 || body[0] > kFormatWithTuple)
     return base::fail(base::Code::invalid, "the watch cursor comes from a newer version; upgrade this client");
   CursorReader reader{body.substr(1), body[0]};
   Cursor cursor;
   reader.get(cursor);
+  cursor.tuple_prefix = reader.format == kFormatWithTuple;
   if (reader.format > kFormatWithoutTimeline) reader.get(cursor.timeline);
   if (reader.bad || !reader.rest.empty() || !well_formed(cursor)) return invalid();
   for (auto& position : cursor.positions)

@@ -14,6 +14,7 @@ struct Cursor {
   std::string prefix;
   std::vector<model::WatchPosition> positions;  // adjacent, in key order, each with an LSN
   model::Timeline timeline{};  // after the other fields, in format 3; timeline 0 is written in format 2
+  bool tuple_prefix = false;   // format 4 is format 3 with this set
   CANTLE_FIELDS(table, prefix, positions)
   bool operator==(const Cursor&) const = default;
 };

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/client/scan/logic/bound_cursor.h"
+#include "lib/client/scan/logic/tuple_prefix.h"
 #include "lib/client/watch/logic/witness.h"
 #include "lib/common/model/key_mapping.h"
 #include "lib/common/model/messages/large_txn.h"
@@ -75,12 +76,14 @@ Watcher::Watcher(uint64_t id, std::string table, model::WatchOptions options)
 base::Status Watcher::resume() {
   if (options_.from.empty()) return base::ok();
   TRY_ASSIGN(auto from, parse_cursor(options_.from));
-  if (!options_.prefix.empty() && options_.prefix != from.prefix)
-    return base::fail(Code::invalid, "the cursor was created with the prefix '" + base::escape(from.prefix) +
-                                         "'; use the same prefix or omit it");
+  if (!options_.prefix.empty() && (options_.prefix != from.prefix || options_.tuple_prefix != from.tuple_prefix))
+    return base::fail(Code::invalid, std::string("the cursor was created with the ") +
+                                         (from.tuple_prefix ? "tuple prefix '" : "prefix '") +
+                                         base::escape(from.prefix) + "'; use the same prefix or omit it");
   uuid_ = from.table;
   timeline_ = from.timeline;
   options_.prefix = std::move(from.prefix);
+  options_.tuple_prefix = from.tuple_prefix;
   for (auto& position : from.positions) add_range(std::move(position));
   return base::ok();
 }
@@ -130,7 +133,7 @@ std::string Watcher::cursor() const {
 }
 
 Cursor Watcher::positions() const {
-  Cursor now{uuid_, options_.prefix, {}, timeline_};
+  Cursor now{uuid_, options_.prefix, {}, timeline_, options_.tuple_prefix && !options_.prefix.empty()};
   for (const auto& [begin, range] : ranges_) now.positions.push_back(range.position);
   return now;
 }
@@ -321,6 +324,9 @@ std::optional<WatchEvent> Watcher::take_change(Range& range, model::WatchChange&
   }
   if (position.source && superseded(change)) return std::nullopt;
   auto key = model::split_point_key(model::dimensions(map_->keyspace), change.key);
+  // The servers match only the bytes of the prefix.
+  if (options_.tuple_prefix && !client::select_keys(options_.prefix, true, {}, {}).contains(key.name))
+    return std::nullopt;
   return WatchEvent{.type = change.value ? WatchEvent::Type::put : WatchEvent::Type::del,
                     .key = std::string(key.name),
                     .point = std::move(key.point),
