@@ -1,6 +1,5 @@
 #include "lib/common/daemon/output.h"
 
-#include <absl/strings/str_replace.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -20,6 +19,7 @@
 #include "lib/common/daemon/exit.h"
 #include "lib/common/daemon/json.h"
 #include "lib/common/daemon/output_stream.h"
+#include "lib/common/daemon/tsv.h"
 
 namespace cantle::daemon {
 namespace {
@@ -73,11 +73,6 @@ std::string shown(std::string_view bytes) {
   return out;
 }
 
-std::string tsv(std::string_view text) {
-  return absl::StrReplaceAll({text.data(), text.size()},
-                             {{"\t", "\\t"}, {"\n", "\\n"}, {"\r", "\\r"}, {"\\", "\\\\"}});
-}
-
 // Terminal columns, so that UTF-8 text aligns. Without the C.UTF-8 locale each character counts as one column.
 size_t width(const std::string& text) {
   const size_t characters = std::count_if(text.begin(), text.end(), [](char c) { return (c & 0xc0) != 0x80; });
@@ -109,8 +104,8 @@ void json_member(Json& j, std::string_view name, const Cell& cell) {
 bool missing(const Cell& cell) { return std::holds_alternative<Missing>(cell.value()); }
 
 std::string tsv_cell(const Cell& cell) {
-  if (const auto* bytes = std::get_if<Bytes>(&cell.value())) return tsv(bytes->value);
-  return missing(cell) ? "" : tsv(cell.plain());
+  if (const auto* bytes = std::get_if<Bytes>(&cell.value())) return escape_tsv(bytes->value);
+  return missing(cell) ? "" : escape_tsv(cell.plain());
 }
 
 std::string table_cell(const Cell& cell) {
@@ -259,7 +254,7 @@ void print_object(Format format, const std::vector<std::pair<std::string, Cell>>
       if (!members.empty()) print_name(members.front().second);
       return;
     case Format::tsv:
-      for (const auto& [name, cell] : members) print_line(tsv(name) + "\t" + tsv_cell(cell));
+      for (const auto& [name, cell] : members) print_line(escape_tsv(name) + "\t" + tsv_cell(cell));
       return;
     case Format::table: {
       size_t longest = 0;

@@ -100,6 +100,16 @@ TEST_F(Output, json_is_one_object_a_line) {
             "{\"id\":\"ü22\",\"lag\":12345,\"up\":false,\"key\":\"k\",\"note\":\"two\\twords\"}\n");
 }
 
+TEST_F(Output, tsv_has_no_formulas_and_keeps_numbers) {
+  Printer(Format::tsv, {"a", "b", "c", "d"}).row({"=A1", Bytes{" \"@x;+y,-z"}, JsonValue{"-1+2"}, "\uff1dA1"});
+  Printer(Format::tsv, {"a", "b", "c", "d"}).row({-5, -1.5e-9, JsonValue{"-1.5,-2"}, "a=b-c"});
+  print_object(Format::tsv, {{"-e1", "-1,cmd"}});
+  EXPECT_EQ(out,
+            "\\=A1\t \"\\@x;\\+y,\\-z\t\\-1+2\t\\\uff1dA1\n"
+            "-5\t-1.5e-09\t-1.5,-2\ta=b-c\n"
+            "\\-e1\t\\-1,cmd\n");
+}
+
 TEST_F(Output, tsv_keeps_bytes_and_escapes_its_separators) {
   rows(Format::tsv);
   EXPECT_EQ(out, "p1\t5\tyes\ta\xff\t\nü22\t12345\tno\tk\ttwo\\twords\n");
