@@ -53,6 +53,9 @@ std::optional<NamedRecord> split_record(std::string_view stored, std::string_vie
 
 std::string message_prefix() { return std::string(kReservedPrefix) + 'm'; }
 std::string message_key(uint8_t slot) { return message_prefix() + static_cast<char>(slot); }
+bool is_message_key(std::string_view stored) {
+  return stored.starts_with(kReservedPrefix) && stored.substr(kKeyLetterAt).starts_with('m');
+}
 std::string internal_key(std::string_view name) { return (std::string(kReservedPrefix) + 'n').append(name); }
 
 }  // namespace cantle::respgate

@@ -7,6 +7,7 @@
 #include "cmd/partc/backup/logic/omission.h"
 #include "cmd/partc/backup/logic/positions.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/model/map/redis_format.h"
 #include "lib/common/model/restore_marker.h"
 #include "lib/common/model/timeline.h"
 #include "lib/control/cluster/rebalancer.h"
@@ -232,6 +233,7 @@ base::Status Capture::begin_cut() {
       auto& entry = *table.entry;
       const auto marked = partc::marked_state(*mark, entry.uuid);
       entry.options = listed_.at(name).options;
+      if (model::redis_format(entry.options) == model::RedisFormat::paged) table.feed->omit_messages();
       entry.timeline = unordered(table) ? model::timeline_of(*table.feed->map()).value : marked.timeline.value;
       entry.standby = marked.any_closed;
       table.cutting = entry;

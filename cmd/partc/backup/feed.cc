@@ -6,6 +6,8 @@
 #include "lib/common/model/key_mapping.h"
 #include "lib/common/model/space/point.h"
 #include "lib/common/model/timeline.h"
+#include "lib/control/copy/redis_table.h"
+#include "lib/redis/keys.h"
 
 namespace cantle::backup {
 
@@ -19,7 +21,8 @@ Feed::Feed(client::Client& client, client::MapPtr map, const std::string& cursor
       map_(std::move(map)),
       directory_(std::move(scratch_directory)),
       collected_(std::move(collected)),
-      begin_cursor_(cursor) {
+      begin_cursor_(cursor),
+      omits_messages_(client::has_redis_pages(*map_)) {
   open(cursor);
 }
 
@@ -60,6 +63,7 @@ base::Status Feed::add(const model::WatchEvent& event) {
   const auto key = model::key_mapping(*map_).routing_key(user_key);
   Record record{key, std::nullopt, 0, ordered() ? model::Version{} : event.version};
   if (event.type == model::WatchEvent::Type::put) {
+    if (omits_messages_ && respgate::is_message_key(user_key)) return base::ok();
     record.value = event.value;
     record.expires_ms = event.expires_ms;
   }
@@ -85,6 +89,14 @@ void Feed::drop() {
   complete_ = end_.has_value();
   status_ = base::ok();
   take_part();
+}
+
+void Feed::omit_messages() {
+  if (std::exchange(omits_messages_, true) || dropped_) return;
+  for (int slot = 0; slot <= UINT8_MAX && status_; slot++) {
+    const auto key = model::key_mapping(*map_).routing_key(respgate::message_key(static_cast<uint8_t>(slot)));
+    status_ = changes_.add({key, std::nullopt});
+  }
 }
 
 void Feed::pause(bool paused) {

@@ -1,4 +1,5 @@
 // Feed: collects the changes of one table whenever the loop runs, and divides them at a mark.
+// It omits the messages that Redis clients publish.
 #pragma once
 
 #include "cmd/partc/backup/change_set.h"
@@ -27,6 +28,8 @@ class Feed {
   // Discards the changes and collects no more. The batch is then empty, and complete as soon as it has an end.
   void drop();
   bool dropped() const { return dropped_; }
+  // For a table that got Redis pages after map(): omits its messages, including those collected so far.
+  void omit_messages();
   // Checks for changes every few seconds while there are few, instead of keeping a request open on the servers.
   void poll_slowly() { slow_ = true; }
   // Of all changes so far, with an overhead for each.
@@ -72,6 +75,7 @@ class Feed {
   base::Status status_ = base::ok();
   uint64_t received_bytes_ = 0;
   bool paused_ = false, caught_up_ = false, complete_ = false, backlog_ = false, dropped_ = false, slow_ = false;
+  bool omits_messages_;
   bool confirmed_ = false;  // the servers have accepted the first cursor
   std::unique_ptr<client::Watch> watch_;
   io::Timer timer_{client_.loop(), [this] { collect(); }};

@@ -9,6 +9,8 @@
 #include "lib/common/model/messages/mark_messages.h"
 #include "lib/common/model/messages/methods.h"
 #include "lib/common/wire/codec.h"
+#include "lib/control/copy/redis_table.h"
+#include "lib/redis/keys.h"
 
 namespace cantle::backup {
 namespace {
@@ -78,7 +80,10 @@ base::Status TableReader::attempt(const RecordSink& sink) {
       if (in_sink) keep_snapshot(scan.cursor());
   });
   keep_alive.start(kKeepSnapshotEvery, kKeepSnapshotEvery);
-  const auto pass = [&](const Record& record) {
+  const auto& mapping = model::key_mapping(*map_);
+  const bool has_messages = client::has_redis_pages(*map_);
+  const auto pass = [&](const Record& record) -> base::Status {
+    if (has_messages && respgate::is_message_key(mapping.user_key(record.key))) return base::ok();
     in_sink = true;
     auto status = sink(record);
     in_sink = false;

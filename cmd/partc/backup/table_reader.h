@@ -2,7 +2,7 @@
 //
 // A quorum partition is read from its leader. For a push partition, the snapshots of all reachable replicas are merged
 // and the newest version of each key wins. The position is a routing key, so splits, merges and moves cannot cause
-// gaps or duplicates.
+// gaps or duplicates. The messages that Redis clients publish are omitted.
 #pragma once
 
 #include <map>

@@ -24,11 +24,15 @@ auto open_export(const std::string& path) {
   return daemon::OutputFile::open(path, storage::backup_file_mode(std::filesystem::path(path).parent_path()));
 }
 
-// The live records of a table in the order of their routing keys, one page at a time.
+// The live records of a table in the order of their routing keys, one page at a time. Published Redis messages are
+// omitted.
 class TableRows {
  public:
   TableRows(client::Client& client, const model::Metadata& map, base::Duration timeout)
-      : loop_(client.loop()), pages_(client::pages_of(client, timeout)), mapping_(model::key_mapping(map)) {
+      : loop_(client.loop()),
+        pages_(client::pages_of(client, timeout)),
+        mapping_(model::key_mapping(map)),
+        has_messages_(client::has_redis_pages(map)) {
     request_.table = map.name;
     request_.level = model::Level::linearizable;
   }
@@ -39,6 +43,7 @@ class TableRows {
       loop_.refresh_now();
       TRY_ASSIGN(auto page, pages_(request_));
       rows_ = std::move(page.records);
+      if (has_messages_) std::erase_if(rows_, [](const auto& row) { return respgate::is_message_key(row.key); });
       request_.cursor = std::move(page.cursor);
       more_ = !request_.cursor.empty();
     }
@@ -63,6 +68,7 @@ class TableRows {
   io::Loop& loop_;
   client::PageSource pages_;
   const model::KeyMapping& mapping_;
+  const bool has_messages_;
   model::ScanRequest request_;
   std::vector<model::ScanRecord> rows_;
   size_t position_ = 0;
