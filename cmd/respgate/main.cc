@@ -33,8 +33,12 @@ struct Flags {
   uint32_t drain_seconds = 30;
   std::string drain_delay = "3s";
   std::string announce, cluster_listen, cluster_replica_listen, sentinel_listen, replica_listen;
+  bool no_cluster_replica = false;
+  std::string forget_after = "24h";
   std::vector<std::string> local_servers;
 };
+
+constexpr int kClusterReplicaOffset = 2000;  // as between the ports that zkctl setup chooses
 
 base::Result<Options> server_options(const Flags& flags) {
   auto options = flags.options;
@@ -43,14 +47,18 @@ base::Result<Options> server_options(const Flags& flags) {
   TRY_ASSIGN(options.idle_timeout, gateway::duration_flag("--idle-timeout", flags.idle_timeout));
   TRY_ASSIGN(options.full_sweep_interval, gateway::duration_flag("--full-sweep-interval", flags.full_sweep_interval));
   TRY_ASSIGN(options.sweep_interval, gateway::duration_flag("--sweep-interval", flags.sweep_interval));
+  TRY_ASSIGN(options.forget_after, gateway::duration_flag("--forget-after", flags.forget_after));
   options.order_by_slot = flags.pipeline_order == "slot";
   for (const auto& name : options.sentinel_names)
     if (!is_service_name(name))
-      return base::fail(base::Code::usage, "--sentinel-names: '" + base::escape(name) + "' must be one word of ASCII");
+      return base::fail(base::Code::usage, "--sentinel-names: '" + base::escape(name) +
+                                               "' must be one word of up to 128 ASCII characters");
   if (!flags.announce.empty() && !io::is_numeric_host(flags.announce) && !io::parse_address(flags.announce + ":1"))
     return base::fail(base::Code::usage, "--announce must be a host name or an IP address, without a port");
   if (flags.cluster_listen.empty() && (!flags.cluster_replica_listen.empty() || !flags.local_servers.empty()))
     return base::fail(base::Code::usage, "--cluster-replica-listen and --local-server need --cluster-listen");
+  if (flags.no_cluster_replica && !flags.cluster_replica_listen.empty())
+    return base::fail(base::Code::usage, "--no-cluster-replica contradicts --cluster-replica-listen; remove one");
   // The file may be meant for other programs, and callers do not need it.
   if (auto token = daemon::adopt_token(flags.global))
     options.own_token = std::move(*token);
@@ -65,6 +73,25 @@ std::string announced_host(const Flags& flags, const io::Address& listener) {
   std::array<char, 256> name{};
   ::gethostname(name.data(), name.size() - 1);
   return name.data();
+}
+
+// Without a replica, a gateway's slots change shards while it restarts, and a client with that map later misses keys.
+// Clients learn the port from the slot map, so any free one will do if the usual one is taken.
+base::Result<io::Address> listen_as_cluster_replica(io::Address address, const std::shared_ptr<io::Tls>& tls,
+                                                    Server& server) {
+  const int usual = address.port + kClusterReplicaOffset;
+  const auto bind = [&](int port) {
+    address.port = static_cast<uint16_t>(port);
+    return server.connections().listen(address, tls, &Connection::use_cluster_replica_role);
+  };
+  auto bound = bind(usual <= UINT16_MAX ? usual : 0);
+  if (!bound) bound = bind(0);
+  TRY(bound);
+  if (bound->port != usual)
+    base::log(base::Level::warn, "cluster_replica_port_unavailable",
+              {{"port", usual}, {"using", bound->port}, {"hint", "choose a port with --cluster-replica-listen"}});
+  gateway::log_listener(*bound, tls.get(), "redis-cluster-replica", "resp");
+  return bound;
 }
 
 base::Status listen(const Flags& flags, const std::vector<io::Address>& addresses, const std::shared_ptr<io::Tls>& tls,
@@ -90,10 +117,13 @@ base::Status listen(const Flags& flags, const std::vector<io::Address>& addresse
     return bound;
   };
   TRY_ASSIGN(const auto cluster, extra("cluster", flags.cluster_listen, &Connection::use_cluster_protocol));
-  TRY_ASSIGN(const auto cluster_replica,
+  TRY_ASSIGN(auto cluster_replica,
              extra("cluster-replica", flags.cluster_replica_listen, &Connection::use_cluster_replica_role));
   TRY_ASSIGN(const auto sentinel, extra("sentinel", flags.sentinel_listen, &Connection::use_sentinel_protocol));
   TRY_ASSIGN(const auto replica, extra("replica", flags.replica_listen, &Connection::use_replica_role));
+  if (cluster.port != 0 && cluster_replica.port == 0 && !flags.no_cluster_replica) {
+    TRY_ASSIGN(cluster_replica, listen_as_cluster_replica(cluster, tls, server));
+  }
   state.tcp_port = first.port;
   state.tls = tls != nullptr;
   state.membership.advertise({announced_host(flags, cluster.port != 0 ? cluster : first), first.port, cluster.port,
@@ -204,7 +234,10 @@ void add_gateway_flags(cli::App& app, Flags& f) {
        "Comma-separated addresses to listen on: host:port or unix:path (default: 127.0.0.1:6379)");
   setting("--cluster-listen", f.cluster_listen, "Address for Redis Cluster clients: host:port (default: none)");
   setting("--cluster-replica-listen", f.cluster_replica_listen,
-          "Address at which Cluster clients find another gateway's slots while it is down: host:port (default: none)");
+          "Address at which Cluster clients find another gateway's slots while it is down: host:port "
+          "(default: the port of --cluster-listen plus 2000)");
+  app.add_flag("--no-cluster-replica", f.no_cluster_replica,
+               "Open no cluster replica port; Cluster clients must then reload the slots after a restart");
   list("--local-server", f.local_servers,
        "Comma-separated partition servers whose slots this gateway should get (default: those on its host)");
   setting("--sentinel-listen", f.sentinel_listen,
@@ -215,6 +248,8 @@ void add_gateway_flags(cli::App& app, Flags& f) {
   list("--sentinel-names", f.options.sentinel_names,
        "Comma-separated service names of Sentinel clients (default: mymaster)");
   app.add_flag("--open-discovery", f.options.open_discovery, "Answer Sentinel queries without a token");
+  setting("--forget-after", f.forget_after,
+          "Remove stopped gateways and unused service names after this time; 0: never");
   list("--endpoints", f.endpoints, "Comma-separated partd addresses to use instead of the coordination service");
   setting("--resp-cert", f.certificate.cert, "PEM certificate chain for client connections (default: --tls-cert)");
   setting("--resp-key", f.certificate.key, "PEM private key of --resp-cert");
@@ -293,8 +328,9 @@ void describe(cli::App& app) {
         "respgate import redis://old:6379 --gateway redis://127.0.0.1:6379"},
        {"Write the keys to a file that Redis can load", "respgate export dump.rdb --gateway redis://127.0.0.1:6379"}});
   daemon::group_options(app, "Redis Cluster and Sentinel options",
-                        "--cluster-listen --cluster-replica-listen --local-server --sentinel-listen "
-                        "--replica-listen --announce --sentinel-names --open-discovery");
+                        "--cluster-listen --cluster-replica-listen --no-cluster-replica --local-server "
+                        "--sentinel-listen --replica-listen --announce --sentinel-names --open-discovery "
+                        "--forget-after");
   daemon::group_options(app, "Limits and timeouts",
                         "--timeout --idle-timeout --max-connections --max-buffer-mib --max-tokens");
   daemon::group_options(app, "Tuning options", "--sweep-interval --full-sweep-interval --pipeline-order");

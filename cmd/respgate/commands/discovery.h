@@ -22,7 +22,10 @@ base::Status edit_roster(Caller& caller, std::function<void(Roster&, const Gatew
 bool is_sentinel_event(std::string_view name);
 // Fails with MOVED if the client of a cluster port should send the command to another node; see SlotMap::redirect().
 base::Status check_slot(const Caller& caller, const Command& command, const Args& args);
-// Publishes Sentinel's events, and disconnects the subscribers that would miss the events of moved slots.
+// Unsubscribes Cluster clients from the shard channels whose slots have left their node since `previous_slots`.
+void end_moved_subscriptions(GatewayState& gateway, const Membership::SlotMaps& previous_slots);
+// Publishes Sentinel's events, ends the subscriptions of moved slots, and disconnects the subscribers that would miss
+// their keyspace events.
 void gateways_changed(GatewayState& gateway, const SentinelView& before, const Membership::SlotMaps& previous_slots);
 
 }  // namespace cantle::respgate

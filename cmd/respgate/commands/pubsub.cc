@@ -1,9 +1,12 @@
 // Publish/subscribe.
 #include "cmd/respgate/changes/keyspace_events.h"
+#include "cmd/respgate/commands/discovery.h"
 #include "cmd/respgate/commands/dispatch.h"
 #include "cmd/respgate/server/prerequisites.h"
 #include "cmd/respgate/txn/workspace.h"
 #include "lib/common/base/log.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/model/map/hash_slots.h"
 
 namespace cantle::respgate {
 
@@ -38,15 +41,17 @@ Outcome publish_message(const Call& call) {
   return Reply::integer(receivers);
 }
 
-// Each is sent at once, so that no limit on a reply's size applies.
-void confirm_subscription(Caller& caller, ChannelKind kind, const Args& args, const std::string* name) {
+Reply subscription_reply(const Caller& caller, ChannelKind kind, const std::string& type, const std::string* name) {
   const auto& names = caller.subscriptions().of(caller.id).names;
   const auto count = kind == Subscriptions::shard
                          ? names[kind].size()
                          : names[Subscriptions::channel].size() + names[Subscriptions::pattern].size();
-  caller.link.send(
-      Reply::array({Reply::bulk(lower(args[0])), Reply::bulk_or_null(name), Reply::integer(count)}, Reply::Kind::push),
-      caller.resp3);
+  return Reply::array({Reply::bulk(type), Reply::bulk_or_null(name), Reply::integer(count)}, Reply::Kind::push);
+}
+
+// Each is sent at once, so that no limit on a reply's size applies.
+void confirm_subscription(Caller& caller, ChannelKind kind, const Args& args, const std::string* name) {
+  caller.link.send(subscription_reply(caller, kind, lower(args[0]), name), caller.resp3);
 }
 
 Outcome add_subscriptions(Caller& caller, ChannelKind kind, const Args& args) {
@@ -154,6 +159,24 @@ Outcome pubsub_command(const Call& call) {
 }
 
 }  // namespace
+
+void end_moved_subscriptions(GatewayState& gateway, const Membership::SlotMaps& previous_slots) {
+  auto& subscriptions = gateway.broker.subscriptions;
+  const auto channels = subscriptions.index(Subscriptions::shard);  // a push can close a connection
+  for (const auto& [channel, ids] : channels)
+    for (const auto id : ids) {
+      const auto found = gateway.clients.find(id);
+      if (found == gateway.clients.end() || !found->second->cluster) continue;
+      auto& caller = *found->second;
+      if (!caller.slots()->has_lost(model::hash_slot(channel), *previous_slots.at(caller.cluster_replica ? 1 : 0)))
+        continue;
+      subscriptions.remove(id, Subscriptions::shard, channel);
+      if (!caller.subscribed()) gateway.expiry_events.remove(id);
+      caller.active = gateway.loop.now();
+      caller.announce();
+      caller.link.push(subscription_reply(caller, Subscriptions::shard, "sunsubscribe", &channel));
+    }
+}
 
 Commands pubsub_commands() {
   return {

@@ -39,7 +39,7 @@ std::vector<Reply> other_sentinels(const Caller& caller, const SentinelView& vie
   return found;
 }
 
-// Those that are answered and get events, the configured ones first.
+// Those that get events, the configured ones first.
 std::vector<std::string> service_names(const GatewayState& gateway) {
   auto names = gateway.options.sentinel_names;
   for (const auto& name : gateway.membership.roster().names)
@@ -47,14 +47,10 @@ std::vector<std::string> service_names(const GatewayState& gateway) {
   return names;
 }
 
-bool answers_name(const Caller& caller, const std::string& name) {
-  return std::ranges::count(service_names(caller.gateway), name) != 0;
-}
-
 base::Result<SentinelView> view_for(const Caller& caller, const std::string& name) {
   auto view = caller.gateway.membership.sentinel_view();
   if (!view.primary) return refuse("no gateway has a TCP address to announce; see --listen in respgate(8)");
-  if (!answers_name(caller, name)) return refuse("No such master with that name");
+  if (!is_service_name(name)) return refuse("No such master with that name");
   return view;
 }
 
@@ -87,7 +83,7 @@ void answer_late(const std::shared_ptr<Caller>& caller, const Respond& done) {
 }
 
 Outcome sentinel_address(Caller& caller, const Args& args) {
-  if (!answers_name(caller, args[2])) return Reply::null_array();
+  if (!is_service_name(args[2])) return Reply::null_array();
   TRY(view_for(caller, args[2]));
   if (caller.gateway.membership.cut_off()) return Reply::null_array();
   const auto gateways = sentinel_gateways(caller.gateway.membership.live());
@@ -155,9 +151,10 @@ Outcome sentinel_command(Caller& caller, const Args& args) {
 // +switch-master may ask any sentinel for the address, so that answer must be current.
 void discover_primary(const CallerPtr& caller, const std::function<void()>& done) {
   const auto& args = *caller->request;
-  if (args.size() == 3 && !is_word(args[1], "reset") && !answers_name(*caller, args[2]))
-    caller->gateway.membership.add_name(args[2]);
   auto& membership = caller->gateway.membership;
+  if (args.size() == 3 && !is_word(args[1], "reset") && is_service_name(args[2]) &&
+      std::ranges::count(caller->gateway.options.sentinel_names, args[2]) == 0)
+    membership.use_name(args[2]);
   const bool asks_address = caller->sentinel && lower(args[1]).starts_with("get-");
   asks_address && !membership.has_error() ? membership.reload(done) : membership.discover(true, done);
 }
@@ -188,6 +185,12 @@ void gateways_changed(GatewayState& gateway, const SentinelView& before, const M
   for (const auto& name : service_names(gateway))
     for (const auto& event : sentinel_events(before, after, name))
       publish_sentinel_event(gateway, {event.channel, event.payload});
+  if (previous_slots[0]->self() != nullptr) {
+    end_moved_subscriptions(gateway, previous_slots);
+    // Until it answers MOVED for a slot that it has lost, a node accepts the subscriptions of clients with an old map.
+    gateway.membership.table().client().after(
+        SlotMap::kSettleTime, [&gateway, previous_slots] { end_moved_subscriptions(gateway, previous_slots); });
+  }
   const auto& slots = gateway.membership.slots();
   const bool moved = !previous_slots[0]->owns_same_slots(*slots[0]);
   const bool replica_moved = !previous_slots[1]->owns_same_slots(*slots[1]);

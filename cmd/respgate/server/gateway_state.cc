@@ -41,6 +41,11 @@ GatewayState::GatewayState(io::Loop& event_loop, const gateway::Discovery& disco
   membership.on_change = [this](const SentinelView& view, const Membership::SlotMaps& slots) {
     gateways_changed(*this, view, slots);
   };
+  membership.forget_after = std::chrono::ceil<std::chrono::seconds>(options.forget_after);
+  membership.has_listeners = [this] {
+    return (membership.addresses().sentinel_port != 0 ? sentinel_subscriptions : broker.subscriptions).subscribers() >
+           0;
+  };
   broker.subscriptions.on_count = [this](Subscriptions::Kind kind, const std::string& name, size_t count) {
     if (!is_sentinel_event(name)) membership.count(kind, name, count);
   };

@@ -34,6 +34,7 @@ struct Options {
   std::vector<std::string> sentinel_names{"mymaster"};
   bool open_discovery = false;  // Sentinel queries need no token
   std::string own_token{};      // for the gateway's own records; if empty, its certificate or Unix user counts
+  base::Duration forget_after = std::chrono::hours(24);  // for stopped gateways and unused service names; 0: never
 };
 
 struct GatewayState {

@@ -25,6 +25,7 @@ struct Membership::Round {
   Gateways live{};
   Roster roster{};
   std::set<std::string> names{};   // to add to it
+  std::set<std::string> used{};    // names that it already has
   std::set<uint64_t> undecided{};  // they keep their census, but get no clients
   bool joined = false, listed = false, complete = true;
 };
@@ -71,10 +72,13 @@ void Membership::reload(const Done& done) {
   discover(false, done);
 }
 
-void Membership::add_name(const std::string& name) {
-  if (!roster_.add_name(name)) return;
-  unstored_names_.insert(name);
-  discovered_ = false;
+void Membership::use_name(const std::string& name) {
+  if (std::ranges::count(roster_.names, name) != 0) {
+    used_names_.insert(name);
+  } else if (unstored_names_.size() < Roster::kNamesMax) {
+    unstored_names_.insert(name);
+    discovered_ = false;
+  }
 }
 
 void Membership::leave(base::Duration grace, const Done& done) {
@@ -151,6 +155,7 @@ void Membership::start_round() {
   round->polls = polled_at_ == base::Instant() || !listed_ || undecided_;
   round->stays = needed();
   round->names = unstored_names_;
+  round->used = used_names_;
   round->started = polled_at_ = loop_.now();
   const auto run = [this, round] {
     round->writes = !round->stays || loop_.now() < leased_until_;
@@ -189,6 +194,10 @@ Outcome Membership::run_round(View& view, Round& round) const {
   std::erase_if(round.live, [&](const Gateway& gateway) { return round.undecided.contains(gateway.id); });
   const auto known = round.roster = roster_of(view.workspace, view.internal(kRosterRecord));
   round.roster.update(addresses_, directory.gateways);
+  if (listed_ && round.listed && forget_after.count() > 0 && known.steps == roster_.steps &&
+      round.started - aged_at_ >= aging_step(forget_after))
+    round.roster.age(directory.gateways, forget_after);
+  for (const auto& name : round.used) round.roster.use_name(name);
   for (const auto& name : round.names) round.roster.add_name(name);
   if (locality_) round.roster.placement.follow(locality_->placement());
   if (round.listed && round.roster != known) view.put_internal(kRosterRecord, wire::encode(round.roster));
@@ -220,13 +229,21 @@ void Membership::end_round(Round& round, const Outcome& outcome) {
   if (!round.complete && listed_)
     base::log(base::Level::warn, "census_full", {{"hint", "other gateways do not count some subscribers or clients"}});
   report(error);
-  if (outcome && round.listed)
-    for (const auto& name : round.names) unstored_names_.erase(name);
+  if (outcome && round.listed) settle_names(round);
+  if (!outcome || round.joined || round.roster.steps != roster_.steps) aged_at_ = loop_.now();
   if (outcome) confirmed_at_ = round.started;
   if (outcome) set_live(std::move(round.live), std::move(round.roster));
   if (!outcome && !outage_) set_live({}, {});
   for (const auto& done : round.waiting) done();
   if (!waiting_.empty() || (error_.empty() && listed_ && !census_.changed.empty())) start_round();
+}
+
+// The round has stored its names.
+void Membership::settle_names(const Round& round) {
+  if (!has_listeners || !has_listeners())
+    for (const auto& name : round.used) used_names_.erase(name);
+  for (const auto& name : round.names) used_names_.insert(unstored_names_.extract(name));
+  std::erase_if(used_names_, [&](const auto& name) { return std::ranges::count(round.roster.names, name) == 0; });
 }
 
 void Membership::report(const std::string& error) {

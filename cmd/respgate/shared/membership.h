@@ -29,8 +29,8 @@ class Membership {
   void discover(bool sentinel, const Done& done);
   // Calls `done` when it has tried to read the list again.
   void reload(const Done& done);
-  // Adds a service name to the roster, if it fits. The next discover() waits until that is stored.
-  void add_name(const std::string& name);
+  // Adds a valid service name to the roster, or keeps it there. The next discover() waits until a new one is stored.
+  void use_name(const std::string& name);
   // Calls `done` when the other gateways have had time to notice. With a Sentinel port or a cluster replica port, it
   // also gives their clients `grace` to move.
   void leave(base::Duration grace, const Done& done);
@@ -53,6 +53,9 @@ class Membership {
   const Table& table();  // with the gateway's own credentials
 
   std::function<void(const SentinelView&, const SlotMaps&)> on_change;  // gets the previous ones
+  // While it is true, the names that this gateway was asked for stay in use: their clients may only wait for events.
+  std::function<bool()> has_listeners;
+  std::chrono::seconds forget_after{0};  // the limit of Roster::age(); 0: never
 
  private:
   struct Round;
@@ -63,6 +66,7 @@ class Membership {
   void start_round();
   Outcome run_round(View& view, Round& round) const;
   void end_round(Round& round, const Outcome& outcome);
+  void settle_names(const Round& round);
   void report(const std::string& error);
   void set_live(Gateways gateways, Roster roster);
 
@@ -77,7 +81,8 @@ class Membership {
   Member addresses_;
   Gateways live_;
   Roster roster_;
-  std::set<std::string> unstored_names_;
+  std::set<std::string> unstored_names_, used_names_;
+  base::Instant aged_at_{};           // when it last saw Roster::steps change
   std::optional<Locality> locality_;  // with a cluster port
   SlotMaps slots_{std::make_shared<SlotMap>(), std::make_shared<SlotMap>()};
   LocalCensus census_;

@@ -49,6 +49,18 @@ names_itself() { [ "$(URL=${2:-$1} primary_port)" = "${1##*:}" ]; } # DATA_URL [
   resp_python resp/gateways.py Shards
 }
 
+# bats test_tags=full
+@test "--cluster-listen alone opens a replica port, so a restart moves no slot to another shard" {
+  small_cluster "${NOT_A_NODE[@]}"
+  resp_python resp/gateways.py DefaultShards
+}
+
+# bats test_tags=full
+@test "stopped gateways and unused service names are forgotten" {
+  small_cluster "${NOT_A_NODE[@]}"
+  resp_python resp/gateways.py Forgetting
+}
+
 @test "Jedis, Lettuce, Redisson and StackExchange.Redis get the replies that they rely on" {
   small_cluster "${NOT_A_NODE[@]}"
   resp_python resp/handshakes.py

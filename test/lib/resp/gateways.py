@@ -50,6 +50,8 @@ def free_port():
 
 
 class Gateway:
+    replica_flags = ("--no-cluster-replica",)
+
     def __init__(self, *flags, cluster_port=None):
         self.port, self.cluster_port, self.flags = free_port(), cluster_port or free_port(), flags
         self.log = pathlib.Path(f"gateway.{self.port}.log")
@@ -57,7 +59,8 @@ class Gateway:
 
     def start(self):
         command = ["respgate", "run", "--listen", f"127.0.0.1:{self.port}", "--announce", "127.0.0.1",
-                   "--cluster-listen", f"127.0.0.1:{self.cluster_port}", "--timeout", "60s", *self.flags]
+                   "--cluster-listen", f"127.0.0.1:{self.cluster_port}", "--timeout", "60s",
+                   *self.replica_flags, *self.flags]
         if SECURITY:
             own = f"{os.environ['CANTLE_LOCAL_DIR']}/tls/respgate"
             command += ["--tls-cert", own + ".pem", "--tls-key", own + ".key"]
@@ -89,6 +92,7 @@ class Gateway:
 class SentinelGateway(Gateway):
     """It has the ports that a site gives it."""
     drain_delay = "0"
+    replica_flags = ()
 
     def __init__(self, *flags, **options):
         self.sentinel_port, self.replica_port, self.cluster_replica_port = free_port(), free_port(), free_port()
@@ -269,6 +273,16 @@ class Ports(SiteGateways):
         primary.stop(signal.SIGKILL)
         self.assertEqual([data.split()[0] for _, data in take(3)], ["mymaster", "any", "orders"])
 
+    def test_a_name_is_answered_and_gets_its_events_after_many_others(self):
+        primary = self.primary()
+        watcher = next(gateway for gateway in self.gateways if gateway is not primary)
+        sentinel = primary.sentinel()
+        for name in [*map(str, range(70)), "orders"]:
+            self.assertEqual(sentinel.sentinel_get_master_addr_by_name(name)[1], primary.port)
+        take = self.listen(watcher.sentinel(), "+switch-master")
+        primary.stop()
+        self.assertEqual(take(65)[-1][1].split()[0], "orders")
+
     def test_a_node_stays_listed_until_it_is_forgotten(self):
         first, second, third = self.gateways
         node = third.ask("cluster", "myid", cluster=True)
@@ -333,7 +347,30 @@ class Counts(ThreeGateways):
         self.assertEqual(take(1), [("news", "m")])
 
 
-class Shards(SiteGateways):
+class Restarts:
+    """Tests of a gateway's restart, for gateways with a cluster replica port."""
+
+    def test_a_shard_channel_is_unsubscribed_when_its_slot_returns(self):
+        self.gateways[2].stop()
+        until(lambda: all(self.gateways[2].cluster_port not in gateway.nodes() for gateway in self.gateways[:2]))
+        old = RedisCluster("127.0.0.1", self.gateways[0].cluster_port)
+        subscribers = {}
+        for channel in (f"room{n}" for n in range(30)):
+            subscribers[channel] = Connection(f"redis://127.0.0.1:{old.get_node_from_key(channel).port}")
+            self.assertEqual(subscribers[channel].call("ssubscribe", channel)[1][2], (":", 1))
+        self.gateways[2].start()
+        self.settle()
+        new = self.cluster_client()
+        moved = {c for c in subscribers if new.get_node_from_key(c).port == self.gateways[2].cluster_port}
+        self.assertTrue(0 < len(moved) < len(subscribers))
+        for channel, subscriber in subscribers.items():
+            self.a.execute_command("spublish", channel, "m")
+            kind, name, last = (value for _, value in subscriber.read()[1])
+            self.assertEqual((kind, name.decode(), last),
+                             (b"sunsubscribe", channel, 0) if channel in moved else (b"smessage", channel, b"m"))
+        for channel in moved:
+            self.assertEqual(subscribers[channel].call("ping"), ("+", b"PONG"))
+
     def test_a_client_that_started_during_a_restart_covers_every_key_once(self):
         self.enable_events("E$")
         self.gateways[2].stop()
@@ -352,6 +389,8 @@ class Shards(SiteGateways):
         old.flushall()
         self.assertEqual(self.a.dbsize(), 0)
 
+
+class Shards(Restarts, SiteGateways):
     def test_a_replica_redirects_all_but_the_reads_that_it_is_asked_to_serve(self):
         replica = redis.Redis("127.0.0.1", self.gateways[0].cluster_replica_port, single_connection_client=True)
         role, _, port = replica.execute_command("role")[:3]
@@ -370,6 +409,55 @@ class Shards(SiteGateways):
         replica.execute_command("readonly")
         self.assertEqual(replica.get(key), b"v")
         until(lambda: is_moved("set", key, "w"))
+
+
+class DefaultGateway(Gateway):
+    replica_flags = ()
+
+    def __init__(self, *flags, **options):
+        super().__init__("--drain-delay", "0", *flags, **options)
+
+
+class DefaultShards(Restarts, ThreeGateways):
+    kind = DefaultGateway
+
+    def forget_others(self):
+        until(lambda: self.gateways[0].ask("sentinel", "reset", "*") and all(
+            len(gateway.ask("cluster", "nodes", cluster=True).splitlines()) == 6 for gateway in self.gateways))
+
+    def test_a_gateway_starts_although_its_usual_replica_port_is_taken(self):
+        port = until(lambda: (port := free_port()) < 60000 and port)
+        with socket.socket() as taken:
+            try:
+                taken.bind(("127.0.0.1", port + 2000))
+                taken.listen()
+            except OSError:
+                pass  # by another program
+            self.gateways.append(DefaultGateway(cluster_port=port))
+        self.assertIn("cluster_replica_port_unavailable", self.gateways[3].log.read_text())
+        until(lambda: len(self.gateways[0].ask("cluster", "nodes", cluster=True).splitlines()) == 8)
+
+
+class ForgetfulGateway(SentinelGateway):
+    def __init__(self):
+        super().__init__("--forget-after", "2s")
+
+
+class Forgetting(SiteGateways):
+    kind = ForgetfulGateway
+
+    def test_a_stopped_gateway_and_an_unused_name_are_forgotten(self):
+        first, second, third = self.gateways
+        take = self.listen(second.sentinel(), "+switch-master")
+        for gateway, name in (second, "heard"), (third, "typo"):
+            gateway.sentinel().sentinel_get_master_addr_by_name(name)
+        third.stop()
+        until(lambda: len(self.listed(first)) == 4)
+        self.assertEqual(len(first.sentinel().sentinel_sentinels("mymaster")), 1)
+        roster = ["partc", "scan", "resp", "--stored", "-o", "tsv"]
+        until(lambda: b"typo" not in subprocess.run(roster, check=True, capture_output=True).stdout)
+        first.stop()
+        self.assertEqual([data.split()[0] for _, data in take(2)], ["mymaster", "heard"])
 
 
 class SlowlyStopping(SentinelGateway):

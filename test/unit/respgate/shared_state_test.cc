@@ -62,10 +62,44 @@ TEST(RespRoster, is_bounded_and_drops_only_gateways_that_are_down) {
     roster.update(numbered_member(1), {numbered_gateway(1), numbered_gateway(id)});
   EXPECT_EQ(roster.members.size(), kGatewaysMax);
   EXPECT_EQ(roster.members.front(), numbered_member(1));
-  EXPECT_FALSE(roster.add_name("two words"));
-  for (size_t i = 0; i < Roster::kNamesMax; ++i) EXPECT_TRUE(roster.add_name(std::to_string(i)));
-  EXPECT_FALSE(roster.add_name("more"));
-  EXPECT_TRUE(roster.add_name("0"));
+}
+
+TEST(RespRoster, a_new_name_replaces_an_unused_one_or_else_the_newest) {
+  Roster roster;
+  roster.add_name("used");
+  roster.add_name("unused");
+  roster.age({}, std::chrono::hours(24));
+  roster.use_name("used");
+  for (size_t i = 0; i < 3 * Roster::kNamesMax; ++i) roster.add_name(std::to_string(i));
+  roster.add_name("latest");
+  EXPECT_EQ(roster.names.size(), Roster::kNamesMax);
+  EXPECT_EQ(roster.names.front(), "used");
+  EXPECT_EQ(roster.names.back(), "latest");
+  EXPECT_EQ(std::ranges::count(roster.names, "unused"), 0);
+  EXPECT_FALSE(is_service_name("two words"));
+  EXPECT_FALSE(is_service_name(std::string(129, 'a')));
+}
+
+TEST(RespRoster, forgets_what_has_been_down_or_unused_for_the_whole_limit) {
+  constexpr std::chrono::hours kLimit{24};
+  Roster roster{.members = {numbered_member(1), numbered_member(2), numbered_member(3)}, .names = {"used", "unused"}};
+  const Gateways live{numbered_gateway(1)};
+  for (auto age = std::chrono::seconds(0); age < kLimit; age += aging_step(kLimit)) roster.age(live, kLimit);
+  EXPECT_EQ(roster.members.size(), 3U);
+  EXPECT_EQ(roster.names.size(), 2U);
+  roster.update(numbered_member(1), {numbered_gateway(1), numbered_gateway(2)});
+  roster.use_name("used");
+  roster.age(live, kLimit);
+  ASSERT_EQ(roster.members.size(), 2U);
+  EXPECT_EQ(roster.members.back().host, "host2");
+  EXPECT_EQ(roster.names, std::vector<std::string>{"used"});
+}
+
+TEST(RespRoster, does_not_change_while_there_is_nothing_to_forget) {
+  const Roster before{.members = {numbered_member(1)}};
+  auto roster = before;
+  roster.age({numbered_gateway(1)}, std::chrono::hours(24));
+  EXPECT_EQ(roster, before);
 }
 
 TEST(RespSentinelView, events_follow_a_failover_and_a_return) {

@@ -120,6 +120,29 @@ TEST(RespSlotMap, the_primaries_of_an_old_map_cover_each_slot_once_while_any_hos
     }
 }
 
+TEST(RespSlotMap, only_the_former_owner_loses_a_slot_in_a_failover_or_a_return) {
+  const auto site = three_hosts(1);
+  const auto all = site.map(), without = site.without("c").map();
+  for (const auto& [before, after] : {std::pair(&all, &without), std::pair(&without, &all)})
+    for (const auto& node : all.nodes()) {
+      const auto old_view = before->seen_from(node.name), view = after->seen_from(node.name);
+      for (uint16_t slot = 0; slot < kAllSlots; slot += kAllSlots / 64)
+        ASSERT_EQ(view.has_lost(slot, old_view), old_view.owner(slot).self && !view.owner(slot).self);
+    }
+}
+
+TEST(RespSlotMap, a_replica_loses_a_slot_that_leaves_its_shard) {
+  auto site = three_hosts(1);
+  const auto before = site.map();
+  site.place(1, {"a1"});
+  const auto after = site.map();
+  for (const auto& node : before.nodes()) {
+    const auto old_view = before.seen_from(node.name), view = after.seen_from(node.name);
+    for (uint16_t slot = 0; slot < kAllSlots; slot += 100)
+      ASSERT_EQ(view.has_lost(slot, old_view), before.owner(slot).host != "a" && !view.owns_slot(slot));
+  }
+}
+
 // Each gateway reads the shared state at its own times, sometimes late, while slots move and hosts fail.
 TEST(RespSlotMap, redirections_end_whatever_each_gateway_knows) {
   base::SeededRandom random(1);

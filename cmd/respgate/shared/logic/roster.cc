@@ -1,10 +1,14 @@
 #include "cmd/respgate/shared/logic/roster.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace cantle::respgate {
 
 namespace {
+
+constexpr size_t kServiceNameBytesMax = 128;
+constexpr int kAgingSteps = 24;
 
 bool share_an_address(const Member& a, const Member& b) {
   const auto ports = [](const Member& m) {
@@ -35,7 +39,8 @@ void Roster::update(const Member& self, const Gateways& live) {
     return found != members.end() ? found : members.insert(members.end(), member);
   };
   for (const auto& gateway : live)
-    if (gateway.sentinel || gateway.cluster_port != 0) enter({gateway.host, gateway.port, gateway.cluster_port});
+    if (gateway.sentinel || gateway.cluster_port != 0)
+      enter({gateway.host, gateway.port, gateway.cluster_port})->down_s = 0;
   const Gateway own{.host = self.host, .port = self.port, .cluster_port = self.cluster_port};
   // Of several live processes that announce one address, the newest keeps the entry.
   const auto newest = std::find_if(live.rbegin(), live.rend(), [&](const Gateway& other) { return self.is(other); });
@@ -46,15 +51,38 @@ void Roster::update(const Member& self, const Gateways& live) {
     next = next->is_live(live) ? next + 1 : members.erase(next);
 }
 
-bool Roster::add_name(const std::string& name) {
-  if (std::ranges::count(names, name) != 0) return true;
-  if (!is_service_name(name) || name.size() > kNameBytesMax || names.size() >= kNamesMax) return false;
+void Roster::add_name(const std::string& name) {
+  use_name(name);
+  if (std::ranges::count(names, name) != 0) return;
+  if (names.size() >= kNamesMax) {
+    const auto unused = [this](const std::string& other) { return unused_s.contains(other) ? unused_s.at(other) : 0; };
+    const auto replaced = std::ranges::max_element(names.rbegin(), names.rend(), {}, unused);
+    unused_s.erase(*replaced);
+    names.erase(std::prev(replaced.base()));
+  }
   names.push_back(name);
-  return true;
+}
+
+void Roster::age(const Gateways& live, std::chrono::seconds limit) {
+  const auto is_down = [&](const Member& member) { return !member.is_live(live); };
+  if (names.empty() && std::ranges::none_of(members, is_down)) return;
+  const auto step = static_cast<uint64_t>(aging_step(limit).count()), limit_s = static_cast<uint64_t>(limit.count());
+  ++steps;
+  for (auto& member : members) member.down_s = is_down(member) ? member.down_s + step : 0;
+  std::erase_if(members, [&](const Member& member) { return member.down_s > limit_s; });
+  auto before = std::exchange(unused_s, {});
+  for (const auto& name : names)
+    if (before[name] + step <= limit_s) unused_s[name] = before[name] + step;
+  std::erase_if(names, [this](const std::string& name) { return !unused_s.contains(name); });
+}
+
+std::chrono::seconds aging_step(std::chrono::seconds limit) {
+  return std::max(limit / kAgingSteps, std::chrono::seconds(1));
 }
 
 bool is_service_name(std::string_view name) {
-  return !name.empty() && std::ranges::all_of(name, [](char c) { return c > ' ' && c <= '~'; });
+  return !name.empty() && name.size() <= kServiceNameBytesMax &&
+         std::ranges::all_of(name, [](char c) { return c > ' ' && c <= '~'; });
 }
 
 }  // namespace cantle::respgate

@@ -117,6 +117,12 @@ bool SlotMap::owns_same_slots(const SlotMap& other) const {
   return true;
 }
 
+bool SlotMap::has_lost(uint16_t slot, const SlotMap& before) const {
+  if (empty() || before.empty() || owner(slot).self) return false;
+  if (owns_slot(slot)) return before.owner(slot).self;
+  return before.owns_slot(slot) || owner(slot).name != before.owner(slot).name;
+}
+
 const SlotMap::Node* SlotMap::redirect(uint16_t slot, const Client& client, base::Instant confirmed_at,
                                        base::Instant now) const {
   if (empty() || owner(slot).self || (!client.strict && since_[slot] <= client.knew_slots_at)) return nullptr;

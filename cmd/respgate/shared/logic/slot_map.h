@@ -31,6 +31,9 @@ class SlotMap {
     bool strict = false;  // redirect it even if the slot has not moved since knew_slots_at
   };
 
+  // After a change, redirect() normally needs less than this to send every client to the new owner.
+  static constexpr std::chrono::seconds kSettleTime{3};
+
   SlotMap() = default;
   // The roster lists the live gateways.
   SlotMap(const Gateways& live, const Roster& roster, const SlotMap& previous, base::Instant now);
@@ -48,6 +51,9 @@ class SlotMap {
   bool owns_slot(size_t slot) const { return empty() || (self() != nullptr && shards_[slot] == self()->shard); }
   bool owns(std::string_view key) const;
   bool owns_same_slots(const SlotMap& other) const;
+  // Whether this node's subscribers to the slot belong on another node since `before`. A replica that stays in the
+  // slot's shard keeps them.
+  bool has_lost(uint16_t slot, const SlotMap& before) const;
 
   // The node that MOVED should name; null to serve the command. The map was last read at `confirmed_at`.
   // Gateways learn of a change at different times, so they redirect only when no other can have the older map. The
