@@ -21,7 +21,7 @@ namespace cantle::partc {
 namespace {
 
 GuardState* new_shared_guard_state() {
-  static_assert(std::atomic<base::Duration>::is_always_lock_free);
+  static_assert(std::atomic<base::Instant>::is_always_lock_free);
   void* memory = ::mmap(nullptr, sizeof(GuardState), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   CHECK(memory != MAP_FAILED);
   return new (memory) GuardState;

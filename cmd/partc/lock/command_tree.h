@@ -6,6 +6,7 @@
 
 #include <sys/types.h>
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <vector>
@@ -22,8 +23,8 @@ class CommandTree {
   CommandTree(const CommandTree&) = delete;
   CommandTree& operator=(const CommandTree&) = delete;
 
-  // All processes get SIGKILL at this time_since_boot(), or when this process dies. Set it before start().
-  void set_deadline(base::Duration deadline) { state_->deadline = deadline; }
+  // All processes get SIGKILL at the latest deadline given, or when this process dies. Call it before start() too.
+  void extend_deadline(base::Instant deadline) { state_->deadline = std::max(state_->deadline.load(), deadline); }
   // A command that cannot be executed exits with status 126, or 127 if it does not exist.
   base::Status start(std::vector<std::string> arguments);
   // Call it after SIGCHLD. Returns whether any processes are left.

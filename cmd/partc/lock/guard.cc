@@ -53,7 +53,7 @@ class Guard {
     state_.wait_status = W_EXITCODE(kExitCannotRun, 0);
   }
 
-  bool protected_by_lock() const { return partc_lives() && time_since_boot() < state_.deadline.load(); }
+  bool protected_by_lock() const { return partc_lives() && now() < state_.deadline.load(); }
 
   // Collects the processes that have ended. Returns whether any are left.
   bool reap() {
@@ -71,7 +71,7 @@ class Guard {
   void wait() const {
     // The timeout does not advance while the host is suspended, so it is kept short.
     constexpr base::Duration kWaitMax = std::chrono::milliseconds(500);
-    const auto left = std::clamp(state_.deadline.load() - time_since_boot(), base::Duration::zero(), kWaitMax);
+    const auto left = std::clamp(state_.deadline.load() - now(), base::Duration::zero(), kWaitMax);
     const timespec timeout{.tv_sec = 0, .tv_nsec = std::chrono::nanoseconds(left).count()};
     sigset_t all;
     ::sigfillset(&all);
@@ -84,14 +84,15 @@ class Guard {
   // Repeats, because a process can fork between the listing and the signal.
   void kill_all() {
     constexpr int kPauseMs = 10;
-    for (const auto end = time_since_boot() + kKillWait; reap(); ::poll(nullptr, 0, kPauseMs)) {
-      if (time_since_boot() > end) return (void)::dprintf(STDERR_FILENO, "partc: %s\n", kSurvivorsText);
+    for (const auto end = now() + kKillWait; reap(); ::poll(nullptr, 0, kPauseMs)) {
+      if (now() > end) return (void)::dprintf(STDERR_FILENO, "partc: %s\n", kSurvivorsText);
       if (state_.wait_status == GuardState::kRunning) ::kill(state_.command, SIGKILL);  // even without /proc
       for (const pid_t pid : descendants_of(::getpid())) ::kill(pid, SIGKILL);
     }
   }
 
  private:
+  static base::Instant now() { return base::SystemClock().now(); }
   bool partc_lives() const { return ::getppid() == partc_; }
   void signal_partc(int number) const {
     if (partc_lives()) ::kill(partc_, number);
@@ -102,12 +103,6 @@ class Guard {
 };
 
 }  // namespace
-
-base::Duration time_since_boot() {
-  timespec now{};
-  ::clock_gettime(CLOCK_BOOTTIME, &now);
-  return std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec);
-}
 
 void run_guard(pid_t partc, std::vector<std::string> command, const sigset_t& signal_mask, GuardState& state) {
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);

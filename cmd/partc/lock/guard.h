@@ -25,13 +25,10 @@ constexpr const char* kSurvivorsText = "cannot stop all processes of the command
 struct GuardState {
   static constexpr int kRunning = -1;
 
-  std::atomic<base::Duration> deadline{};  // in time_since_boot(); written by partc
+  std::atomic<base::Instant> deadline{};  // written by partc
   std::atomic<pid_t> command{0};
   std::atomic<int> wait_status{kRunning};  // of the command, as from waitpid()
 };
-
-// Includes the time for which the host was suspended.
-base::Duration time_since_boot();
 
 // Call it in a new child of `partc` that has all signals blocked. The command gets `signal_mask`. Once the command has
 // started, the guard closes every descriptor but stderr. It exits when it has no descendants left.

@@ -144,13 +144,7 @@ base::Result<int> supervise(io::Loop& loop, const LockFlags& flags, const client
     suspend.stop();
   });
   // If this process stalls, the guard sends SIGKILL at the time at which stop_tree() would have.
-  base::Instant held_until{};
-  const auto follow_renewals = [&] {
-    if (lock.held_until()->load() <= held_until) return;
-    held_until = lock.held_until()->load();
-    const auto now = time_since_boot();  // read first, so that a stall here makes the deadline earlier
-    tree.set_deadline(now + (held_until - loop.refresh_now()) + grace);
-  };
+  const auto follow_renewals = [&] { tree.extend_deadline(lock.held_until()->load() + grace); };
   follow_renewals();
   TRY(tree.start(flags.command));
   run_until(loop, [&] {
