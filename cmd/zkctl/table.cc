@@ -72,7 +72,7 @@ base::Result<std::string> stored_value(const std::string& option, const std::str
   if ((row->values.kind == Kind::ttl || option == "tombstone_grace") && value != "0")
     TRY(daemon::require_unit(option, value));
   if (row->values.kind == Kind::ttl && !model::validate_option(option, value))
-    if (const auto ms = model::parse_ttl(value)) return with_single_unit(*ms);
+    if (const auto ms = model::parse_ttl_option(value)) return with_single_unit(*ms);
   if (row->values.kind != Kind::seconds || model::validate_option(option, value))
     return model::with_current_redis_format(option, value);
   const auto time = daemon::parse_duration(value);

@@ -192,7 +192,10 @@ base::Result<model::Expect> to_internal(const Expect& expect) {
 
 base::Result<std::optional<uint64_t>> to_ttl_ms(const std::optional<Duration>& ttl) {
   if (!ttl) return std::nullopt;
-  if (ttl->count() < 0) return base::fail(Code::invalid, "the TTL must not be negative");
+  if (*ttl == kNeverExpires) return 0;
+  if (ttl->count() <= 0)
+    return base::fail(Code::invalid, "the TTL must be at least 1 ms, but is " + std::to_string(ttl->count()) +
+                                         " ms; use kNeverExpires for a permanent record");
   return static_cast<uint64_t>(ttl->count());
 }
 

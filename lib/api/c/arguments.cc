@@ -26,9 +26,8 @@ Point point_of(const double* coordinates, size_t dimensions, std::string_view wh
   return {coordinates, coordinates + dimensions};
 }
 
-std::optional<Duration> ttl_of(int64_t ms) {
-  return ms == CANTLE_FOREVER ? Duration::zero() : duration_of(ms, "the TTL");
-}
+static_assert(kNeverExpires.count() == CANTLE_FOREVER);
+std::optional<Duration> ttl_of(int64_t ms) { return duration_of(ms, "the TTL"); }
 
 std::optional<Expect> expect_of(const cantle_options& options) {
   const bool compares = options.expect == CANTLE_EXPECT_VALUE || options.expect == CANTLE_EXPECT_VERSION;

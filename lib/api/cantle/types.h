@@ -17,6 +17,7 @@ inline namespace v0 {
 
 using Duration = std::chrono::milliseconds;
 using Time = std::chrono::time_point<std::chrono::system_clock, Duration>;
+inline constexpr Duration kNeverExpires = Duration::max();  // as a TTL
 using Point = std::vector<double>;
 using Version = std::string;  // 40 hexadecimal digits; a later version of a key compares greater
 
@@ -61,7 +62,7 @@ struct ReadOptions {
 };
 
 struct WriteOptions {
-  std::optional<Duration> ttl{};  // of puts. Unset: the table's default; zero: never expires
+  std::optional<Duration> ttl{};  // of puts. Unset: the table's default. Positive, or kNeverExpires
   Level level = Level::table_default;
   std::optional<Duration> timeout{};
 };

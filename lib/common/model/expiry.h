@@ -30,8 +30,11 @@ constexpr std::optional<uint64_t> expiry_field(base::WallMs expires_ms) {
   return expires_ms == 0 ? std::nullopt : std::optional(expires_ms);
 }
 
-// Milliseconds of "500ms", "30s", "1.5h" or "7d". A bare number is seconds; "0" and "never" give 0.
+// Milliseconds of "500ms", "30s", "1.5h" or "7d". A bare number is seconds. "never" gives 0. A duration of zero is
+// invalid: it is usually a time left that has run out, and must not make the record permanent.
 base::Result<uint64_t> parse_ttl(std::string_view text);
+// The same for a table option, where zero turns the option off.
+base::Result<uint64_t> parse_ttl_option(std::string_view text);
 
 // Push tables: the version of the tombstone for an expired record. It is the same on every replica, and sorts after
 // `record` but before any later write, so expiring an outdated copy cannot delete the record that replaced it.

@@ -20,11 +20,18 @@ TEST(Ttl, parses_units_and_refuses_what_would_round_to_never) {
                                                                 {"2h", 2 * kHour},
                                                                 {"1h30m0s", 5400000},
                                                                 {"3650d", model::kTtlMaxMs},
-                                                                {"0", 0},
                                                                 {"never", 0}})
     EXPECT_EQ(model::parse_ttl(text).value(), ms) << text;
   for (const auto* text : {"", "s", "-1s", "0.4ms", "3651d", "nan", "inf", "1e3", "5M", "1 s", "30m1h"})
     EXPECT_FALSE(model::parse_ttl(text)) << text;
+}
+
+TEST(Ttl, zero_is_invalid_for_a_record_and_turns_a_table_option_off) {
+  for (const auto* text : {"0", "0s", "0.0", "0ms", "0h0m"}) {
+    EXPECT_FALSE(model::parse_ttl(text)) << text;
+    EXPECT_EQ(model::parse_ttl_option(text).value(), 0U) << text;
+  }
+  EXPECT_FALSE(model::parse_ttl_option("0.4ms"));
 }
 
 TEST(Ttl, the_tombstone_sorts_between_its_record_and_any_later_write) {

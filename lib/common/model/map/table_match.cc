@@ -18,7 +18,7 @@ base::Result<std::string> canonical_value(const std::string& name, const std::st
   const auto kind = row != nullptr ? row->values.kind : Kind::text;
   const auto valid = validate_option(name, value);
   if (kind == Kind::ttl || (kind == Kind::seconds && !valid))
-    if (const auto ms = parse_ttl(value)) return std::to_string(*ms);
+    if (const auto ms = parse_ttl_option(value)) return std::to_string(*ms);
   TRY(valid);
   if (kind != Kind::number && kind != Kind::seconds) return with_current_redis_format(name, value);
   Metadata holder;

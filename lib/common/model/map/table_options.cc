@@ -165,7 +165,7 @@ std::optional<uint64_t> parse_scaled(std::string_view text) {
 }
 
 base::Status validate_duration(const TableOption& row, std::string_view value) {
-  auto ms = parse_ttl(value);
+  auto ms = parse_ttl_option(value);
   // The option is stored as text, and earlier releases read any other form as "never".
   const auto unit = value.substr(std::min(value.find_first_not_of("0123456789."), value.size()));
   if (ms && *ms > 0 && unit.size() > 1 && unit != "ms")
