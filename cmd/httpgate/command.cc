@@ -81,12 +81,15 @@ base::Status set_parameter(Command& c, std::string_view name, const std::string&
   if (name == "consistent") return assign(c.consistent, parse_boolean(value));
   if (name == "stored") return assign(c.stored, parse_boolean(value));
   if (name == "initial") return assign(c.initial, parse_boolean(value));
+  if (name == "tuple_prefix") return assign(c.tuple_prefix, parse_boolean(value));
   if (name == "per_partition") return assign(c.per_partition, parse_boolean(value));
   if (name == "keep_ttl") return assign(c.keep_ttl, parse_boolean(value));
   if (name == "report_existed") return assign(c.report_existed, parse_boolean(value));
   if (name == "dry_run") return assign(c.dry_run, parse_boolean(value));
   // An empty cursor is usually an unset variable, and would silently skip changes.
   if (value.empty() && (name == "from" || name == "box")) return base::fail(Code::invalid, "it is empty");
+  // Likewise, an empty prefix or bound would delete too much.
+  if (value.empty() && c.operation == Operation::delete_prefix) return base::fail(Code::invalid, "it is empty");
   if (name == "key" && !c.key.empty()) return base::fail(Code::invalid, "the path already has a key");
   if (name == "key") c.key = value;
   if (name == "prefix") c.prefix = value;
@@ -181,7 +184,7 @@ base::Status read_sequence(const http::Request& request, Command& command) {
   const auto age = request.header("cantle-age-ms");
   if (!id && !series && !age) return base::ok();
   if (!command.is_write())
-    return base::fail(Code::invalid, "a prefix delete is not deduplicated; remove Cantle-Client and Cantle-Series");
+    return base::fail(Code::invalid, "a range delete is not deduplicated; remove Cantle-Client and Cantle-Series");
   if (!id || !series) return base::fail(Code::invalid, "send both Cantle-Client and Cantle-Series, or neither");
   if (id->empty() || id->size() > kClientIdMax)
     return base::fail(Code::invalid, "Cantle-Client must have 1 to " + std::to_string(kClientIdMax) + " characters");
@@ -249,9 +252,8 @@ base::Status check_combination(const Command& c) {
     return base::fail(Code::invalid, "a conditional write, keep_ttl and report_existed always use level majority");
   if (c.operation == Operation::touch && !c.ttl_ms)
     return base::fail(Code::invalid, "touch needs the parameter ttl, such as 30s or never");
-  if (c.operation == Operation::delete_prefix && c.prefix.empty())
-    return base::fail(Code::invalid,
-                      "give a key, or a prefix that is not empty; to delete all records, drop the table");
+  if (c.operation == Operation::delete_prefix && c.prefix.empty() && c.begin.empty() && c.end.empty())
+    return base::fail(Code::invalid, "give a key, a prefix, begin or end; to delete all records, drop the table");
   return base::ok();
 }
 

@@ -29,7 +29,7 @@ struct Command {
   // Scans and watches.
   std::string prefix, begin, end, after, box, from, cursor, token;
   uint64_t limit = 0;  // or the size of a page; 0: none
-  bool reverse = false, keys_only = false, consistent = false, initial = false;
+  bool reverse = false, keys_only = false, consistent = false, initial = false, tuple_prefix = false;
   bool one_object = false;  // scans and multi-gets: the caller prefers application/json to JSON lines
   bool stored = false;      // reads return encoded Redis values as they are stored
 

@@ -52,7 +52,7 @@ struct Route {
 };
 
 constexpr std::string_view kScanParameters =
-    "prefix begin end after cursor point box limit reverse keys_only consistent stored level timeout";
+    "prefix tuple_prefix begin end after cursor point box limit reverse keys_only consistent stored level timeout";
 inline constexpr std::array<Route, 20> kRoutes{{
     {"GET", "records/", Operation::get, "get", "key point stored level timeout", "", "Value", "Read a record"},
     {"PUT", "records/", Operation::put, "put", "key point ttl keep_ttl level timeout", "Value", "Written",
@@ -67,15 +67,18 @@ inline constexpr std::array<Route, 20> kRoutes{{
     {"POST", "get", Operation::multi_get, "multi_get", "stored level timeout", "Keys", "Records",
      "Read several records"},
     {"GET", "records", Operation::scan, "scan", kScanParameters, "", "Records", "Stream records (an alias of scan)"},
-    {"DELETE", "records", Operation::delete_prefix, "delete_prefix", "prefix dry_run level timeout", "", "Count",
-     "Delete the records with a prefix"},
+    {"DELETE", "records", Operation::delete_prefix, "delete_prefix",
+     "prefix tuple_prefix begin end dry_run level timeout", "", "Count",
+     "Delete the records with a prefix or in a key range"},
     {"GET", "scan", Operation::scan, "scan", kScanParameters, "", "Records", "Stream records"},
-    {"GET", "page", Operation::page, "page", "prefix begin end box size token reverse keys_only stored level timeout",
-     "", "Page", "Read one page of records"},
-    {"GET", "count", Operation::count, "count", "prefix begin end box level timeout", "", "Count", "Count records"},
-    {"GET", "watch", Operation::watch, "watch", "prefix box from initial stored timeout", "", "Events",
+    {"GET", "page", Operation::page, "page",
+     "prefix tuple_prefix begin end box size token reverse keys_only stored level timeout", "", "Page",
+     "Read one page of records"},
+    {"GET", "count", Operation::count, "count", "prefix tuple_prefix begin end box level timeout", "", "Count",
+     "Count records"},
+    {"GET", "watch", Operation::watch, "watch", "prefix tuple_prefix box from initial stored timeout", "", "Events",
      "Stream changes"},
-    {"POST", "watch", Operation::watch, "watch", "prefix box stored timeout", "Cursor", "Events",
+    {"POST", "watch", Operation::watch, "watch", "prefix tuple_prefix box stored timeout", "Cursor", "Events",
      "Stream changes from a long cursor"},
     {"POST", "/v1/txn", Operation::txn, "txn", "stored timeout", "Txn", "TxnResult", "Run a transaction"},
     {"GET", "/v1/tables", Operation::tables, "tables", "timeout", "", "Tables", "List the tables"},

@@ -8,11 +8,11 @@
 #include "lib/client/json/fields.h"
 #include "lib/client/scan/instant_scan.h"
 #include "lib/client/scan/logic/bound_cursor.h"
+#include "lib/client/scan/logic/tuple_prefix.h"
 #include "lib/client/scan/pages.h"
 #include "lib/client/scanned_table.h"
 #include "lib/common/model/default_levels.h"
 #include "lib/common/model/key_mapping.h"
-#include "lib/common/model/prefix.h"
 #include "lib/common/model/scan_filter.h"
 
 namespace cantle::httpgate {
@@ -117,7 +117,7 @@ base::Result<model::ScanRequest> selected_range(const Call& call) {
   const bool range = !c.begin.empty() || !c.end.empty();
   if (call.dimensions() > 0 && (range || !c.prefix.empty()))
     return base::fail(base::Code::invalid, "a spatial table is not ordered by key; use the parameter box");
-  const auto keys = model::select_keys(c.prefix, c.begin, c.end);
+  const auto keys = client::select_keys(c.prefix, c.tuple_prefix, c.begin, c.end);
   model::ScanRequest request;
   request.table = c.table;
   request.begin = keys.begin;

@@ -13,7 +13,7 @@ constexpr size_t kChunkBytes = size_t{64} << 10;
 constexpr base::Duration kHeartbeat = std::chrono::seconds(10);  // keeps proxies from closing an idle stream
 
 model::WatchOptions watch_options(const Command& c) {
-  model::WatchOptions options{.prefix = c.prefix, .from = c.from, .initial = c.initial};
+  model::WatchOptions options{.prefix = c.prefix, .from = c.from, .initial = c.initial, .tuple_prefix = c.tuple_prefix};
   if (c.timeout.count() > 0) options.timeout = c.timeout;
   return options;
 }

@@ -166,11 +166,13 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   auto* remove = verbs.add("delete", "Delete records", f.remove, partc::remove);
   add_table(remove, f.remove);
   auto* keys = add_key_list(remove, f.remove.keys);
-  remove->add_option("--prefix", f.remove.prefix, "Delete all keys with this prefix and print their number")
+  add_optional(remove, "--prefix", f.remove.prefix, "Delete all keys with this prefix and print their number")
       ->excludes(keys);
+  add_optional(remove, "--begin", f.remove.begin, "Delete the range that starts at this key")->excludes(keys);
+  add_optional(remove, "--end", f.remove.end, "Delete the range that ends before this key")->excludes(keys);
   add_level(remove, f.remove);
   add_timeout(remove, f.remove, "10s");
-  add_key_options(remove, f.remove, {"--prefix"});
+  add_key_options(remove, f.remove, {"--prefix", "--begin", "--end"});
   add_optional(remove, "--box", f.remove.box, "Delete all records in this box and print their number")->excludes(keys);
   remove
       ->add_flag("--must-exist", f.remove.must_exist,
@@ -178,7 +180,7 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
       ->needs(keys);
   remove
       ->add_flag("--dry-run", f.remove.dry_run,
-                 "With --prefix or --box: print the number of records and delete nothing")
+                 "With a prefix, range or box: print the number of records and delete nothing")
       ->excludes(keys);
   remove->add_flag("--progress", f.remove.progress, "Show progress even if stderr is not a terminal");
   remove->add_flag("--stored", f.stored, "Allow keys that respgate reserves; this can damage Redis values")->needs(keys);

@@ -268,10 +268,12 @@ base::Result<int> put(Tool& tool, const PutFlags& flags) {
 }
 
 base::Result<int> remove(Tool& tool, const DeleteFlags& flags) {
-  // An empty prefix is usually an unset shell variable, and would delete the whole table.
-  if (flags.keys.empty() && flags.prefix.empty() && !flags.box)
-    return base::fail(Code::usage, "delete requires keys or a non-empty --prefix");
-  if (flags.keys.empty()) return remove_prefix(tool, flags);
+  // An empty prefix or bound is usually an unset shell variable, and would delete too much.
+  if (flags.prefix == "" || flags.begin == "" || flags.end == "")
+    return base::fail(Code::usage, "--prefix, --begin and --end must not be empty; omit a bound that is not needed");
+  if (flags.keys.empty() && !flags.prefix && !flags.begin && !flags.end && !flags.box)
+    return base::fail(Code::usage, "delete requires keys, --prefix, --begin, --end or --box");
+  if (flags.keys.empty()) return remove_range(tool, flags);
   TRY_ASSIGN(const auto common, parse_common(flags));
   TRY_ASSIGN(auto keys, read_keys(flags));
   TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, keys));

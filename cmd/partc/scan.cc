@@ -228,10 +228,12 @@ base::Result<int> count_records(Tool& tool, const ScanFlags& flags) {
   return daemon::kExitDone;
 }
 
-base::Result<int> remove_prefix(Tool& tool, const DeleteFlags& flags) {
+base::Result<int> remove_range(Tool& tool, const DeleteFlags& flags) {
   ScanFlags keys;
   static_cast<CommonFlags&>(keys) = flags;
-  keys.prefix = flags.prefix;
+  keys.prefix = flags.prefix.value_or("");
+  keys.begin = flags.begin.value_or("");
+  keys.end = flags.end.value_or("");
   keys.box = flags.box;
   TRY_ASSIGN(const auto range, request_of(keys));
   client::RangeOptions options{.dry_run = flags.dry_run, .write_level = range.level};
@@ -241,7 +243,7 @@ base::Result<int> remove_prefix(Tool& tool, const DeleteFlags& flags) {
   TRY_ASSIGN(const auto map, tool.map(flags.table, options.timeout));
   if (!flags.dry_run && client::has_redis_pages(*map) && selects_redis_pages(range))
     return base::fail(base::Code::conflict,
-                      "the prefix selects pages of large Redis values; delete their keys, and a gateway frees the pages");
+                      "the range selects pages of large Redis values; delete their keys, and a gateway frees the pages");
   RecordCounter counter(flags.progress, flags.dry_run ? "counted" : "deleted");
   options.progress = [&](uint64_t records) {
     counter.set(records);

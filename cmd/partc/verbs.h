@@ -26,8 +26,7 @@ struct PutFlags : CommonFlags, ValueFlags {
 base::Result<int> put(Tool& tool, const PutFlags& flags);
 
 struct DeleteFlags : CommonFlags, KeyListFlags {
-  std::string prefix;
-  std::optional<std::string> box{};
+  std::optional<std::string> prefix{}, begin{}, end{}, box{};
   bool must_exist = false, dry_run = false, progress = false;
 };
 base::Result<int> remove(Tool& tool, const DeleteFlags& flags);
@@ -69,7 +68,7 @@ struct ScanFlags : CommonFlags {
 };
 base::Result<int> scan(Tool& tool, const ScanFlags& flags);
 base::Result<int> count_records(Tool& tool, const ScanFlags& flags);
-base::Result<int> remove_prefix(Tool& tool, const DeleteFlags& flags);
+base::Result<int> remove_range(Tool& tool, const DeleteFlags& flags);
 
 struct DumpFlags : ScanFlags {
   std::string file = "-", format = "jsonl";

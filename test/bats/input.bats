@@ -137,7 +137,7 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   holds $'100%\ty'
 }
 
-@test "count and delete --prefix cross partitions" {
+@test "count and range deletes cross partitions" {
   records all 2500
   echo k0001500 >points
   create push push --points points
@@ -151,7 +151,10 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
     run -64 partc delete "$kind" a --prefix k
     assert_equal "$(partc delete "$kind" --prefix k0001)" 1000
     assert_equal "$(partc count "$kind" --prefix k0001)" 0
-    assert_equal "$(partc delete "$kind" --prefix k --json)" '{"deleted":1500}'
+    run -64 partc delete "$kind" --begin k0000100 --end ''
+    assert_equal "$(partc delete "$kind" --begin k0000900 --end k0002100)" 200
+    assert_equal "$(partc delete "$kind" --prefix k0002 --begin k0002200 --end k0002300)" 100
+    assert_equal "$(partc delete "$kind" --prefix k --json)" '{"deleted":1200}'
   done
 }
 

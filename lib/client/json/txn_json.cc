@@ -6,11 +6,11 @@
 #include <utility>
 
 #include "lib/client/json/fields.h"
+#include "lib/client/scan/logic/tuple_prefix.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/messages/large_txn.h"
-#include "lib/common/model/prefix.h"
 #include "lib/common/wire/client_request.h"
 
 namespace cantle::client {
@@ -125,6 +125,7 @@ base::Status add_txn_scan(JsonFields fields, TxnInput& input) {
   model::ScanRequest request;
   TRY_ASSIGN(request.table, take_txn_table(fields));
   TRY_ASSIGN(const auto prefix, take_json_bytes(fields, "prefix"));
+  TRY_ASSIGN(const auto tuple, take_json_boolean(fields, "tuple_prefix"));
   TRY_ASSIGN(const auto begin, take_json_bytes(fields, "begin"));
   TRY_ASSIGN(const auto end, take_json_bytes(fields, "end"));
   TRY_ASSIGN(request.box, take_txn_string(fields, "box"));
@@ -132,8 +133,9 @@ base::Status add_txn_scan(JsonFields fields, TxnInput& input) {
   TRY_ASSIGN(const auto limit, take_txn_count(fields, "limit"));
   TRY_ASSIGN(const auto reverse, take_json_boolean(fields, "reverse"));
   TRY_ASSIGN(const auto keys_only, take_json_boolean(fields, "keys_only"));
-  TRY(check_no_fields_left(fields, "scan takes table, prefix, begin, end, box, cursor, limit, reverse, keys_only"));
-  const auto keys = model::select_keys(prefix.value_or(""), begin.value_or(""), end.value_or(""));
+  TRY(check_no_fields_left(
+      fields, "scan takes table, prefix, tuple_prefix, begin, end, box, cursor, limit, reverse, keys_only"));
+  const auto keys = select_keys(prefix.value_or(""), tuple == true, begin.value_or(""), end.value_or(""));
   request.begin = keys.begin;
   request.end = keys.end;
   request.limit = limit.value_or(0);

@@ -243,9 +243,38 @@ takes_default_ttl() {
     assert_json '.count, .dry_run' '10 false'
     request 200 GET "$T/count?begin=k05&end=k25"
     assert_json .count 10
+    for query in 'begin=k05&end=' 'prefix=&end=k05' tuple_prefix; do request 400 DELETE "$T/records?$query"; done
+    request 200 DELETE "$T/records?prefix=k2&begin=k05&end=k23"
+    assert_json .count 3
+    request 200 DELETE "$T/records?end=k03"
+    assert_json .count 2
     request 200 GET "$CANTLE_HTTP/v1/tables"
     assert_json ".tables[] | select(.name == \"$NAME\") | .replication, .keyspace" "$kind range"
   done
+}
+
+@test "a tuple prefix matches whole elements" {
+  table
+  # The tuples ("a"), ("a", 1) and ("a\0b").
+  for key in %02a%00 %02a%00%15%01 %02a%00%FFb%00; do request 200 PUT "$T/records/$key" -d "$key"; done
+  local select='prefix=%02a%00&tuple_prefix' both='%02a%00 %02a%00%15%01'
+  request 200 GET "$T/count?prefix=%02a%00"
+  assert_json .count 3
+  request 200 GET "$T/count?$select"
+  assert_json .count 2
+  request 200 GET "$T/scan?$select"
+  assert_json .value "$both"
+  request 200 GET "$T/page?$select"
+  assert_json '.records[].value' "$both"
+  request 200 POST "$CANTLE_HTTP/v1/txn" -d '[{"scan": {"table": "'"$NAME"'", "prefix": "\u0002a\u0000", "tuple_prefix": true}}]'
+  assert_json '.. | .value? // empty' "$both"
+  watch_into events "$T/watch?$select&initial"
+  assert_equal "$(jq -r '.value // empty' events | xargs)" "$both"
+  kill "$WATCHER"
+  request 200 DELETE "$T/records?$select"
+  assert_json .count 2
+  request 200 GET "$T/scan"
+  assert_json .value %02a%00%FFb%00
 }
 
 # bats test_tags=full
