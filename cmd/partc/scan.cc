@@ -27,6 +27,7 @@
 #include "lib/common/model/prefix.h"
 #include "lib/common/model/scan_filter.h"
 #include "lib/common/wire/client_request.h"
+#include "lib/redis/keys.h"
 
 namespace cantle::partc {
 
@@ -159,9 +160,12 @@ bool selects_redis_pages(const model::ScanRequest& range) {
          (range.end.empty() || range.end > model::kRedisOwnerPrefix);
 }
 
-// A large Redis value spans records, so a partial dump adds the pages of each key.
+// A large Redis value spans records, so a partial dump adds the pages of each key. Published messages are omitted.
 base::Status walk_redis_keys(Tool& tool, ScanFlags flags, const client::MapPtr& map, base::Duration timeout,
-                             const client::EachRecord& each) {
+                             const client::EachRecord& write) {
+  const client::EachRecord each = [&](const model::ScanRecord& record) {
+    return respgate::is_message_key(record.key) ? base::Result<bool>(true) : write(record);
+  };
   TRY_ASSIGN(const auto request, first_request(tool, flags, timeout));
   if (!flags.direct.empty() || model::is_redis_tree_key(request.begin)) {
     warn("warning: a partial dump of pages, or one with --direct, may lack parts of large Redis values");
@@ -174,7 +178,7 @@ base::Status walk_redis_keys(Tool& tool, ScanFlags flags, const client::MapPtr& 
   const uint64_t limit = std::exchange(flags.limit, 0);
   uint64_t keys = 0;
   const auto each_key = [&](const model::ScanRecord& record) -> base::Result<bool> {
-    if (model::is_redis_tree_key(record.key)) return true;
+    if (model::is_redis_tree_key(record.key) || respgate::is_message_key(record.key)) return true;
     TRY_ASSIGN(const bool more, read_whole_key(table, record, each));
     return more && ++keys != limit;
   };

@@ -90,6 +90,7 @@ base::Status LoadGuard::check_field_ttls(std::vector<client::Entry>& entries) {
 }
 
 base::Status LoadGuard::check(std::vector<client::Entry>& entries) {
+  std::erase_if(entries, [](const client::Entry& entry) { return respgate::is_message_key(entry.key); });
   TRY(check_field_ttls(entries));
   std::vector<respgate::TreeId> trees;
   for (const auto& entry : entries) trees.push_back(respgate::tree_of_stored(entry.key, entry.value));

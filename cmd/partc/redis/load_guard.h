@@ -4,6 +4,7 @@
 //   * No stored record of a tree that a key uses is written. An equal one is skipped; any other stops the load.
 //   * Heads are written last, so an interrupted load leaves only garbage.
 //   * A head with missing pages never replaces a key. It is written only if the input may be part of a divided dump.
+//   * Published messages in the input are skipped, or subscribers would get them again.
 //   * The table keeps its own schedule of field TTLs. After a load of hashes with such TTLs, gateways search for them.
 //
 // Calls that return a status run the loop.
