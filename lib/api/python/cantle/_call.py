@@ -1,4 +1,4 @@
-"""Waits for a cantle_future, on a thread or in asyncio."""
+"""Waits for a cantle_future, on a thread, in a greenlet or in asyncio."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Generic, TypeVar
 
 from . import _native as c
+from ._greenlets import GreenletCompletions, current_hub
 
 T = TypeVar("T")
 
@@ -32,7 +33,12 @@ class Call(Generic[T]):
         return self.result()
 
     def ready(self, timeout: float) -> bool:
-        return c.future_wait(self._future, timeout)
+        hub = current_hub()
+        if hub is None:
+            return c.future_wait(self._future, timeout)
+        if timeout > 0 and not c.future_wait(self._future, 0):
+            GreenletCompletions.of(hub).wait(self._future, timeout)
+        return c.future_wait(self._future, 0)
 
     async def ready_async(self, timeout: float) -> bool:
         if not c.future_wait(self._future, 0):

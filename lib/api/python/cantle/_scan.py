@@ -19,10 +19,10 @@ class Scanner:
 
     def __init__(self, connection: Connection, selected: Range, consistent: bool, level: Level | None,
                  timeout: Seconds | None) -> None:
-        self._connection, self._arguments = connection, (selected, consistent, level, timeout)
+        # The scan starts with the iteration, which may be in a forked child.
+        self._arguments = c.checked_range(selected, level, timeout), consistent, level, timeout
+        self._connection = connection
         self._handle: c.Scanner | None = None
-        # This only checks the arguments. The scan starts with the iteration, which may be in a forked child.
-        c.scanner_open(None, *self._arguments)
 
     def __iter__(self) -> Generator[Record, None, None]:
         try:

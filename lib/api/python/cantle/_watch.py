@@ -84,6 +84,10 @@ class _Reader:
         if not self._events:
             self.cursor, self.synced = self._after_events
 
+    def _has_several(self) -> bool:
+        """The next event can be taken at once, and without moving the cursor."""
+        return len(self._events) > 1 and self._handle is not None and not self._in_use.locked()
+
     def _take(self, most: int) -> list[Event]:
         events = [self._events.popleft() for _ in range(min(most, len(self._events)))] if self._handle else []
         self._note_progress()
@@ -107,6 +111,8 @@ class Watch(_Reader):
         return self
 
     def __next__(self) -> Event:
+        if self._has_several():
+            return self._events.popleft()
         while self._handle:
             if events := self._read(None, 1):
                 return events[0]
@@ -136,6 +142,8 @@ class AsyncWatch(_Reader):
         return self
 
     async def __anext__(self) -> Event:
+        if self._has_several():
+            return self._events.popleft()
         while self._handle:
             if events := await self._read(None, 1):
                 return events[0]

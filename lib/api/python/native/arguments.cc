@@ -6,12 +6,14 @@
 #include "lib/api/python/native/results.h"
 
 namespace cantle::python {
+
+Dataclass range_class("cantle._types", "Range");
+
 namespace {
 
 Global timedelta_class("datetime", "timedelta");
 Global iterable_class("collections.abc", "Iterable");
 Dataclass key_class("cantle._types", "Key");
-Dataclass range_class("cantle._types", "Range");
 
 bool is_instance(PyObject* value, const Global& type) {
   const int found = run_python([&] { return PyObject_IsInstance(value, type.get()); });

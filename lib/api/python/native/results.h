@@ -5,7 +5,7 @@
 
 namespace cantle::python {
 
-extern Dataclass record_class, op_class;
+extern Dataclass record_class, op_class, range_class;
 
 // The result of the function's only argument, which is a future that is ready.
 const cantle_result& ready_result(Arguments& in);

@@ -1,6 +1,6 @@
 // Scans, pages and counts.
 
-#include "lib/api/python/native/arguments.h"
+#include "lib/api/python/native/results.h"
 
 namespace cantle::python {
 namespace {
@@ -28,11 +28,21 @@ Ref get_page(Arguments& in) {
   return future(cantle_get_page(handle<cantle_client>(client), &range, &options));
 }
 
-const Exports kScanExports{{"scan", scan},
-                           {"count", count},
-                           {"scanner_open", scanner_open},
-                           {"scanner_next", scanner_next},
-                           {"get_page", get_page}};
+Ref checked_range(Arguments& in) {
+  const auto [selected, level, timeout] = in.take<3>();
+  const auto range = in.range(selected);
+  options_of(timeout, level);
+  const auto corner = [&](const double* point) { return new_point({{}, point, range.dimensions}); };
+  return range_class.make({std::move(range_class.fields<1>(selected)[0]), new_bytes(range.prefix),
+                           new_bytes(range.begin), new_bytes(range.end),
+                           range.dimensions != 0 ? new_tuple(corner(range.low), corner(range.high)) : none(),
+                           range.limit != 0 ? new_int(range.limit) : none(), new_bool(range.reverse),
+                           new_bool(range.keys_only), new_bytes(range.cursor)});
+}
+
+const Exports kScanExports{
+    {"checked_range", checked_range}, {"scan", scan},        {"count", count}, {"scanner_open", scanner_open},
+    {"scanner_next", scanner_next},   {"get_page", get_page}};
 
 }  // namespace
 }  // namespace cantle::python
