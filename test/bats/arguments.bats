@@ -22,10 +22,10 @@ config() {
   partc put q a keep
   partc put q b keep
   for word in '[a,b]' '[a]' '[]' '{}' a,b ++ %% get config help '"a"' $'\001a' -5; do
-    partc put q --literal "$word" "$word"
-    assert_equal "$(partc get q --literal "$word")" "$word"
-    partc delete q --literal "$word"
-    run -3 partc get q --literal "$word"
+    partc put q "$word" "$word"
+    assert_equal "$(partc get q "$word")" "$word"
+    partc delete q "$word"
+    run -3 partc get q "$word"
   done
   assert_equal "$(partc get q a b -o name)" $'a\nb'
   run -64 zkctl table create x --keyspace range --replication push --replicas 1 --option '[a,b]'

@@ -116,25 +116,14 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   partc load "$T" all
   cut -f1 all | tac | sed 's/$/\n /' | as_windows >keys
   assert_equal "$(partc get "$T" - -o tsv <keys | cut -f1,2)" "$(tac all)"
-  run -64 partc delete "$T" - <<<$'k0000001\n100%'
-  assert_output --regexp 'line 2: .*--literal'
+  run -64 partc delete "$T" - --escaped <<<$'k0000001\n100%'
+  assert_output --regexp 'line 2: .*%25'
   assert_equal "$(partc count "$T")" 1000
   partc put "$T" ' ' space
   partc delete "$T" - <keys
   holds $' \tspace'
-  partc scan "$T" -o name | partc delete "$T" -
+  partc scan "$T" -o name --escaped | partc delete "$T" - --escaped
   holds ""
-}
-
-# bats test_tags=full
-@test "--literal turns percent escapes off" {
-  partc load "$T" <<<$'/a%20b\tx'
-  run -3 partc get "$T" /a%20b
-  assert_output --partial --literal
-  assert_equal "$(partc get "$T" /a%20b --literal)" x
-  partc put "$T" 100% y --literal
-  partc delete "$T" --prefix /a% --literal
-  holds $'100%\ty'
 }
 
 @test "count and range deletes cross partitions" {
@@ -227,12 +216,12 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   local source subcommand n=0
   create source quorum --option ttl=12h
   partc load source --ttl-field ttl <<<$'key,value,ttl\nforever,=1,never\nhour,x,1h\ndefault,y,'
-  partc put source %ff%0d $'\xfe\r\n' --ttl never
+  partc put source --escaped %ff%0d $'\xfe\r\n' --ttl never
   partc dump source want
   assert_equal "$(jq -c --argjson now "$(date +%s)" '.expires_ms / 1000 - $now | [0, . / 3600 | round] | max' want | xargs)" "12 0 1 0"
   for source in "scan source --json" "scan source --json --show-ttl" "dump source" "dump source --format csv" \
-    "scan source -o tsv --show-ttl" "get source forever hour default %ff%0d -o tsv --show-ttl --level any" \
-    "get source forever hour default %ff%0d --json --level any"; do
+    "scan source -o tsv --show-ttl" "get source forever hour default %ff%0d --escaped -o tsv --show-ttl --level any" \
+    "get source forever hour default %ff%0d --escaped --json --level any"; do
     # shellcheck disable=SC2086
     partc $source >exported
     for subcommand in load batch; do

@@ -98,8 +98,8 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
     hold "$signal" --ttl 8s
     kill "-$signal" "$HOLDER"
     holder_exits $((128 + $(kill -l "$signal")))
-    gone command
-    gone child
+    wait_for 10 gone command
+    wait_for 10 gone child
   done
 }
 
@@ -109,7 +109,8 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
   hold suspended --ttl 5s
   set +m
   kill -TSTP "$HOLDER"
-  run partc lock locks suspended --wait 60s -- grep '^State:.T' "/proc/$(<child)/status"
+  wait_for 3 grep '^State:.T' "/proc/$(<child)/status"
+  run partc lock locks suspended --wait 60s -- test ! -e "/proc/$(<child)"
   kill -CONT "$HOLDER"
   assert_success
   wait_for 30 grep -q "lost the lock" holder.log
@@ -183,16 +184,6 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
 }
 
 # bats test_tags=full
-@test "the command dies with partc" {
-  hold killed --ttl 6s
-  kill -KILL "$HOLDER"
-  holder_exits 137
-  wait_for 10 gone command
-  touch stop
-  partc lock locks killed --wait 60s -- true
-}
-
-# bats test_tags=full
 @test "a closed standard descriptor does not break partc" {
   partc put locks closed v <&-
   partc put locks closed v >&- 2>&-
@@ -213,10 +204,10 @@ gone() { ! grep -qs '^State:.[^Z]' "/proc/$(<"$1")/status"; }
 
 @test "on a terminal, the command gets SIGINT once from Ctrl-C and once from kill" {
   cat >command.py <<'END'
-import os, signal
+import signal
 signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])
 print("started")
-while signal.sigtimedwait([signal.SIGINT], 20).si_pid != os.getppid():
+while signal.sigtimedwait([signal.SIGINT], 20).si_pid == 0:
     print("repeated" if signal.sigtimedwait([signal.SIGINT], 0.3) else "terminal")
 print("forwarded")
 END

@@ -59,7 +59,7 @@ END
       -e 's/^(.*)# exit status ([0-9]+)$/rc=0; \1|| rc=$?; ((rc == \2))/' >>tutorial.sh
   TMPDIR=$BATS_TEST_TMPDIR run timeout 240 bash tutorial.sh 3>&-
   assert_success
-  assert_line new
+  assert_line --regexp '^new\+' # the value, then the trace of the next command
   assert_line 'visits: 2'
 }
 

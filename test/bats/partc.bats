@@ -37,21 +37,11 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
 @test "values are bytes, from the command line or stdin, and come back as they were" {
   head -c 100000 /dev/urandom >"$BATS_TEST_TMPDIR/value"
   run -0 partc put t binary - <"$BATS_TEST_TMPDIR/value"
-  partc get t binary --raw >"$BATS_TEST_TMPDIR/back"
+  partc get t binary >"$BATS_TEST_TMPDIR/back"
   run -0 cmp "$BATS_TEST_TMPDIR/value" "$BATS_TEST_TMPDIR/back"
   run -0 partc put t empty ""
   run -0 partc get t empty --raw
   assert_output ""
-}
-
-@test "keys are bytes: %XX on the command line, --hex, and the same in what is printed" {
-  run -0 partc put t 'a%00b%20c%25' v
-  run -0 partc get t --hex 610062206325
-  assert_output v
-  run -0 partc scan t 'a%00' 'a%01' --keys-only -o name
-  assert_output 'a%00b c%25'
-  run -64 partc get t 'a%0'
-  run -64 partc get t --hex xyz
 }
 
 @test "limits: key, value, batch" {
@@ -184,12 +174,12 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
   assert_output $'Package: a\nDescription: last\n\nPackage: b\nX: y'
 
   new_table copy
-  partc put copy 'x%00%FF' - <<<$'tab\there'
+  partc put copy --escaped 'x%00%FF' - <<<$'tab\there'
   for format in jsonl tsv; do
     partc dump copy --format "$format" >"$BATS_TEST_TMPDIR/$format"
-    partc delete copy 'x%00%FF'
+    partc delete copy --escaped 'x%00%FF'
     partc load copy "$BATS_TEST_TMPDIR/$format" --format "$format" >/dev/null
-    assert_equal "$(partc get copy 'x%00%FF')" $'tab\there'
+    assert_equal "$(partc get copy --escaped 'x%00%FF')" $'tab\there'
   done
 }
 

@@ -131,32 +131,3 @@ interrupt() { # SIGNAL
   assert_equal "$(partc get ragged 2)" '{"id":"2","a":"z"}'
   partc verify ragged --against rows.csv --key-field id --short-rows
 }
-
-@test "delete does not silently miss keys that contain percent signs" {
-  zkctl table create urls --replicas 1
-  printf '%s\tv\n' 'a b' a%20b a%2520b >rows
-  partc load urls rows --format tsv
-  partc put urls %ff binary
-  partc scan urls --json | jq -r .key >keys
-  run -64 partc delete urls - <keys
-  assert_output --regexp "a%2520b.*--literal"
-  assert_equal "$(partc count urls)" 4
-  run -0 partc delete urls - --literal <keys
-  assert_output --partial "binary key"
-  assert_equal "$(partc count urls)" 1
-
-  partc load urls rows --format tsv
-  partc delete urls - --escaped <<<a%20b
-  run -3 partc get urls 'a b'
-  run -0 partc delete urls a%20b
-  assert_output --regexp "warning: .*--literal"
-  assert_equal "$(partc count urls)" 3
-  partc scan urls -o name | partc delete urls -
-  assert_equal "$(partc count urls)" 0
-}
-
-@test "delete also finds percent signs in keys with encoded Redis values" {
-  zkctl table create cache --replicas 1 --replication quorum --keyspace hash --buckets 1 --option redis_format=4
-  partc load cache <<<'{"key": "a%20b", "value_b64": "//5SRVNQc3g="}'
-  run -64 partc delete cache - <<<a%20b
-}

@@ -46,7 +46,7 @@ holds() { partc dump t --format tsv | cmp - "$1"; }
   server stop p2 p3 # otherwise p1 may find and repair the damage before it is read
   corrupt_index p1 the-newer-value the-wrong-value
   on_p1() {
-    partc get t k0000500 --direct "$CLUSTER_DIR/p1" | tee -a answers | grep -qx the-newer-value
+    partc get t k0000500 --direct "$CLUSTER_DIR/p1" -o tsv | cut -f2 | tee -a answers | grep -qx the-newer-value
   }
   run ! on_p1
   server start p2 p3

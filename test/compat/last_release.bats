@@ -8,6 +8,9 @@
   git -C "$BATS_TEST_DIRNAME/../.." archive "$LAST_RELEASE" | tar -x
   # A step of cantle-upgrade(7). That release's test uses a push table, which has no exact instant for --at.
   sed -i 's/ --at now / --at-or-before now /' README.md
+  # Another step: get adds no newline in a pipe.
+  # shellcheck disable=SC2016
+  sed -i 's/^partc get orders .*/echo "$(&)"/' man/cantle-tutorial.7
   # The examples use this release's Python package and library.
   cp -r "$BATS_TEST_DIRNAME/../../lib/api/python/cantle" lib/api/python
   sed -i 's/libcantle.so.0/libcantle.so.1/' test/bats/*/*.bats

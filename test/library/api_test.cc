@@ -105,6 +105,10 @@ TEST_F(Api, changes_values_and_expiry_times_separately) {
   const auto created = client.put_keep_ttl("orders", "ttl", "1", {}, {.ttl = 1h}).value();
   ASSERT_TRUE(created.expires);
   EXPECT_EQ(client.put_keep_ttl("orders", "ttl", "2", {}, {.ttl = 9h})->expires, created.expires);
+  client.put("orders", "permanent", "1", {.ttl = 1h}).value();
+  EXPECT_EQ(code(client.touch("orders", "permanent", {.ttl = 0s})), ErrorCode::invalid);
+  EXPECT_FALSE(client.touch("orders", "permanent", {.ttl = kNeverExpires}).value().expires);
+  client.remove("orders", "permanent").value();
   const auto counter = client.increment_counter("orders", "ttl", 5).value();
   EXPECT_EQ(counter.value, 7);
   EXPECT_EQ(counter.expires, created.expires);
@@ -427,7 +431,8 @@ TEST_F(Api, rejects_bad_arguments) {
   EXPECT_EQ(code(client.put("orders", "", "v")), ErrorCode::invalid);
   EXPECT_EQ(code(client.put("orders", "k", std::string(2 << 20, 'x'))), ErrorCode::too_large);
   EXPECT_EQ(code(client.put("orders", "k", "v", {.ttl = -1s})), ErrorCode::invalid);
-  EXPECT_EQ(code(client.put("orders", "k", "v", {.ttl = Duration::max()})), ErrorCode::invalid);
+  EXPECT_EQ(code(client.put("orders", "k", "v", {.ttl = 0s})), ErrorCode::invalid);
+  EXPECT_EQ(code(client.put("orders", "k", "v", {.ttl = kNeverExpires - 1ms})), ErrorCode::invalid);
   EXPECT_EQ(code(client.batch("orders", {})), ErrorCode::invalid);
   EXPECT_EQ(code(client.cas("orders", {"k", "v"}, Expect::version("12"))), ErrorCode::invalid);
   EXPECT_EQ(code(client.scan("pushed", {.consistent = true})), ErrorCode::invalid);

@@ -38,7 +38,7 @@ raw() { socat -t 30 - "TCP:${1#http://}" | tr -d '\r'; }
     table "$kind"
     request 200 PUT "$T/records/a/b+%20%00%FF" --data-binary @value
     etag=$(header ETag)
-    partc get "$NAME" 'a/b+%20%00%FF' --raw | cmp - value
+    partc get "$NAME" 'a/b+%20%00%FF' --escaped | cmp - value
     request 200 GET "$T/records/a%2Fb%2B%20%00%ff"
     cmp body value
     assert_equal "$(header ETag)" "$etag"

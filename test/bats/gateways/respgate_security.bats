@@ -143,7 +143,7 @@ as() { printf '%s\n' "auth $(<"$1")" "${@:2}" | tls_cli | grep .; }
   run -77 partc restore backup --as copy --token-file writer.token
   assert_output --partial operator
 
-  swept() { [ "$(partc count resp --prefix %FF%FERESPp)" = 0 ]; }
+  swept() { [ "$(partc count --escaped resp --prefix %FF%FERESPp)" = 0 ]; }
   run ! swept
   as writer.token flushall
   wait_for 60 swept

@@ -54,8 +54,8 @@ backup_reports() { assert_equal "$(partc backup "$T" dir --json "${@:2}" | jq -r
       T=${mode}_${layout%% *}
       # shellcheck disable=SC2086  # several flags
       fill --replication "$mode" --keyspace $layout --option move_copies=7
-      partc put "$T" %00%ff%0a ''
-      head -c 1048576 /dev/urandom | partc put "$T" "$(printf '%%ff%.0s' {1..480})" -
+      partc put "$T" --escaped %00%ff%0a ''
+      head -c 1048576 /dev/urandom | partc put "$T" --escaped "$(printf '%%ff%.0s' {1..480})" -
       partc backup "$T" "$T"
       partc restore "$T" --as "${T}_copy"
       same "$T" "${T}_copy"

@@ -122,9 +122,9 @@ survives_kills() {
 @test "Redis values are unchanged when their table gets a newer redis_format and they are written again" {
   local table
   fixture_up 0.8.0
-  partc put redis1 '%FF%FERESP' reserved
+  partc put --escaped redis1 '%FF%FERESP' reserved
   run -4 zkctl table set redis1 redis_format 4
-  partc delete redis1 '%FF%FERESP' --stored
+  partc delete --escaped redis1 '%FF%FERESP' --stored
   zkctl table set redis1 redis_format 4
   for table in redis1 redis2 redis3; do
     wait_for 60 has_definition "$table" redis_format=4
@@ -133,7 +133,7 @@ survives_kills() {
   check_writes
   for table in redis1 redis2 redis3; do has_stage 3 "$table"; done
   # One owner record for each collection in pages: the large and the medium ones.
-  assert_equal "$(partc scan redis1 --prefix '%FF%FERESPo' --json | wc -l)" 8
+  assert_equal "$(partc scan --escaped redis1 --prefix '%FF%FERESPo' --json | wc -l)" 8
 }
 
 # --- backups, archives and mirrors -----------------------------------------------------------------------------------

@@ -23,7 +23,7 @@ serve() {
   resp_up --table "$1" --timeout 120s "${@:2}"
   export URL=$RESP_URL
 }
-stored() { partc scan "$1" --prefix "$2" -o name "${@:3}" | wc -l; }
+stored() { partc scan "$1" --prefix "$2" -o name --escaped "${@:3}" | wc -l; }
 is_removed() { [ "$(stored "$@")" = 0 ]; }
 has_version() { cli hello 2 | grep -qx "$1"; }
 # fill KEY COUNT MS: every second field expires at that Unix time.

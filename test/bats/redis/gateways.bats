@@ -162,14 +162,14 @@ names_itself() { [ "$(URL=${2:-$1} primary_port)" = "${1##*:}" ]; } # DATA_URL [
   partc restore backup --as resp --verify
   assert_equal "$(cli get k)" v
   run -4 partc restore backup --as resp
-  partc get --stored resp %FF%FERESPngateways
+  partc get --escaped --stored resp %FF%FERESPngateways
   partc backup resp listed
   run -0 partc restore listed --as copy --verify
   refute_output --partial 'not verified'
 
   local east=$CANTLE_COORD
   CLUSTER_DIR=$PWD/west small_cluster --resp-cluster
-  wait_for 60 partc get --stored resp %FF%FERESPngateways
+  wait_for 60 partc get --escaped --stored resp %FF%FERESPngateways
   background mirror.log partc mirror run dir --from "$east" resp
   wait_for 60 partc get resp k
 }
@@ -188,7 +188,7 @@ names_itself() { [ "$(URL=${2:-$1} primary_port)" = "${1##*:}" ]; } # DATA_URL [
   resp_up --timeout 120s --announce 127.0.0.1
   # shellcheck disable=SC2034  # cli reads it
   URL=$RESP_URL
-  wait_for 60 partc get --stored resp %FF%FERESPngateways
+  wait_for 60 partc get --escaped --stored resp %FF%FERESPngateways
   names_itself "$RESP_URL"
   assert_equal "$(cli evalsha "$digest" 0)/$(cli pubsub numsub news | xargs)" '7/news 0'
 

@@ -141,7 +141,7 @@ address() { zkctl cat nodes/active/p1 | sed -n 's/^tcp: //p'; }
 
 @test "an ordinary table may use the reserved prefix" {
   create ordinary
-  local key=%FF%FERESPp value=$'\xff\xfeRESPS'
+  local key=$'\xff\xfeRESPp' value=$'\xff\xfeRESPS'
   partc put ordinary "$key" "$value"
   partc cas ordinary "$key" "${value}1" --expect-value "$value"
   partc append ordinary "$key" 2
@@ -150,7 +150,7 @@ address() { zkctl cat nodes/active/p1 | sed -n 's/^tcp: //p'; }
   assert_equal "$(partc get ordinary "$key")" "${value}123"
   partc scan ordinary --json | jq -e .value_b64
   partc watch ordinary --initial --until-synced --json | jq -es 'any(.value_b64)'
-  assert_equal "$(partc delete ordinary --prefix %FF)" 1
+  assert_equal "$(partc delete --escaped ordinary --prefix %FF)" 1
 }
 
 # bats test_tags=full

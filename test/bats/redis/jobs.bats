@@ -101,7 +101,7 @@ kill_gateway() {
   start_gateway 1
   start_gateway 2
   URL=$(url 1) cli -e rpush list {1..9000}
-  partc delete resp --stored "$(partc scan resp -o name | grep -m1 RESPp)"
+  partc delete resp --stored --escaped "$(partc scan resp -o name --escaped | grep -m1 RESPp)"
   # Open connections keep the gateways' sessions, and with them the partition maps from before the switchover.
   background east.log redis-cli -u "$(url 0)" -r -1 -i 0.2 llen list
   background west.log redis-cli -u "$(url 2)" -r -1 -i 0.2 llen list

@@ -95,7 +95,7 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
 @test "deleting or expiring a collection makes room in a table at max_bytes without a scheduled sweep" {
   create limited --option redis_format=4 --option max_bytes=100K
   INTERVAL=1h serve limited
-  partc put limited %FF%FERESPnsweeper 'another gateway'
+  partc put --escaped limited %FF%FERESPnsweeper 'another gateway'
   fill list
   wait_for 90 answers OOM
   assert_equal "$(cli del list)" 1
@@ -170,7 +170,7 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
   spawn writer.log redis-cli -u "$URL" -r -1 zincrby deep 1 counter
   wait_for 60 grep -qx 20 writer.log
   jq -cn --arg key "$stray" '{key_b64: $key, value: "x"}' | partc load busy - --format jsonl
-  partc delete busy %FF%FERESPnloading
+  partc delete --escaped busy %FF%FERESPnloading
   swept() { partc scan busy --json >records && ! grep -qF "$stray" records; }
   wait_for 60 swept
   kill "$SPAWN_PID"
@@ -226,7 +226,7 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
   grep -vFf pages.jsonl all.jsonl | partc load loaded - --format jsonl
   fill garbage
   cli del garbage
-  partc delete loaded %FF%FERESPnloading
+  partc delete --escaped loaded %FF%FERESPnloading
   wait_for 60 has loaded p "$(reserved dumped p)"
   intact list
 }
@@ -237,8 +237,8 @@ counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [
   input() {
     printf '{"key_b64": "//5SRVNQcA==", "value": "%0999d"}\n' 0
     seq -f '{"key": "k%.0f", "value": "v"}' 50000
-    wait_for 60 partc get paused %FF%FERESPnloading >&2
-    partc delete paused %FF%FERESPnloading >&2
+    wait_for 60 partc get --escaped paused %FF%FERESPnloading >&2
+    partc delete --escaped paused %FF%FERESPnloading >&2
   }
   run -4 partc load paused - --format jsonl < <(input)
   assert_output --partial 'run the load again'

@@ -51,10 +51,10 @@ other_up() {
   run -4 partc load source - --format jsonl < <(cat some.jsonl)
   run -4 partc batch source some.jsonl --per-partition
   run -4 partc put source twin - < <(partc get source list --raw --stored)
-  run -4 partc delete source --prefix %FF
-  page=$(partc scan source --prefix %FF%FERESPp --limit 1 -o name)
-  run -4 partc append source "$page" x
-  run -4 partc touch source "$page" --ttl 1s
+  run -4 partc delete --escaped source --prefix %FF
+  page=$(partc scan --escaped source --prefix %FF%FERESPp --limit 1 -o name)
+  run -4 partc append source --escaped "$page" x
+  run -4 partc touch source --escaped "$page" --ttl 1s
   run -4 partc txn - < <(grep -m1 '"//5SRVNQc' some.jsonl | jq -c '{put: {table: "source", key_b64, value: "x"}}')
   assert_output --partial 'only part of a large Redis value'
   run ! prlimit --rss=1048576 partc load target some.jsonl
@@ -83,7 +83,7 @@ other_up() {
   intact list
   assert_equal "$(cli exists other)" 0
   [ "$(cli ttl list)" -gt 0 ]
-  partc scan target --prefix %FF%FERESPp --show-ttl --json | jq -es 'all(.expires_ms == null)'
+  partc scan --escaped target --prefix %FF%FERESPp --show-ttl --json | jq -es 'all(.expires_ms == null)'
 }
 
 @test "a key that keeps changing is dumped whole and is not called damaged" {
@@ -125,7 +125,7 @@ other_up() {
   fill bad
   partc dump broken before.jsonl
   partc archive archive broken --once
-  partc delete broken --stored "$(partc scan broken --prefix %FF%FERESPp --limit 1 -o name)"
+  partc delete --escaped broken --stored "$(partc scan --escaped broken --prefix %FF%FERESPp --limit 1 -o name)"
   fill good
   partc archive archive broken --once
   local check
@@ -162,7 +162,7 @@ other_up() {
 
 @test "status says so if it cannot read the damaged keys" {
   create unreadable
-  head -c 9 /dev/zero | partc put unreadable %FF%FERESPndamaged - # names the empty key
+  head -c 9 /dev/zero | partc put --escaped unreadable %FF%FERESPndamaged - # names the empty key
   run -2 zkctl status -x
   assert_output --partial 'cannot read the damaged Redis keys of table unreadable'
   partc verify unreadable --deep
@@ -173,7 +173,7 @@ other_up() {
   create idle
   serve idle
   fill list
-  partc scan idle --prefix %FF%FERESPp -o name | xargs -d '\n' -n1 partc delete --stored idle
+  partc scan --escaped idle --prefix %FF%FERESPp -o name | xargs -d '\n' -n1 partc delete --escaped --stored idle
   # A running gateway is never idle, because it polls for expired fields.
   kill -STOP "$RESP_PID"
   sleep 6

@@ -44,7 +44,7 @@ offline_id() { partd hash --data-dir "$CLUSTER_DIR/p1" --partition "$1" -o name;
 
 @test "apply accepts a JSON plan, but not an edited one" {
   zkctl table create planned --replicas 1
-  run -2 --separate-stderr splitter plan planned '#1' --at 'm%ff %25' --json
+  run -2 --separate-stderr splitter plan planned '#1' --escaped --at 'm%ff %25' --json
   jq . <<<"$output" >plan.json
   run -1 splitter apply <(jq '.point = "n"' plan.json)
   assert_output --partial "'point' differs"

@@ -11,7 +11,7 @@ partitions() { partc route "$1" -o name | wc -l; }
 @test "split and plan need only the key" {
   zkctl table create t
   splitter split t --at m
-  splitter split t --at t%00
+  splitter split t --escaped --at t%00
   splitter split t --at c
   assert_equal "$(partitions t)" 4
   run -2 --separate-stderr splitter plan t --at p --json

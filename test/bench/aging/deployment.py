@@ -110,7 +110,8 @@ class Deployment(Cluster):
     def backlog(self):
         """The nonzero amounts of background work that is left."""
         left = {}
-        registrations = len(self.rows("partc", "scan", "resp", "--prefix", GATEWAY_PREFIX, "--keys-only", *PATIENT))
+        registrations = len(self.rows("partc", "scan", "resp", "--escaped", "--prefix", GATEWAY_PREFIX, "--keys-only",
+                                      *PATIENT))
         for server in SERVERS:
             usage, counts = self.call(server, "storage.usage"), self.counts(server)
             work = {name: counts[name] for name in ("overlay_records", "index_merge_bytes", "freeing_extents")}

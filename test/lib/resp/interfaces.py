@@ -49,14 +49,15 @@ def json_txn(ops):
 
 class Partc:
     def run(self, *args, data=None):
-        done = subprocess.run(["partc", *args, "--timeout", "60s"], input=data, capture_output=True, check=False)
+        flags = ["--timeout", "60s"] + ([] if args[0] == "txn" else ["--escaped"])
+        done = subprocess.run(["partc", *args, *flags], input=data, capture_output=True, check=False)
         if done.returncode != 0 and (b"INVALID" in done.stderr or b"CONFLICT" in done.stderr):
             raise Refused(done.stderr)
         assert done.returncode in (0, 3), done.stderr
         return done.stdout if done.returncode == 0 else None
 
     def get(self, key):
-        return self.run("get", "resp", quote(key), "--raw")
+        return self.run("get", "resp", quote(key))
 
     def scan(self, key):
         lines = self.run("scan", "resp", "--prefix", quote(key), "--json").splitlines()

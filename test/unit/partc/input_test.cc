@@ -286,7 +286,7 @@ TEST(Input, fields_may_be_nested_encoded_or_a_ttl) {
   EXPECT_EQ(load("YQ==\tYg==\n", {.key_field = "", .base64_key = true, .base64_value = true}), Lines{"a=b"});
   const ParserOptions ttl{.key_field = "", .ttl_field = "ttl"};
   for (const char* text : {"key,value,ttl\na,1,30\nb,2,\nc,3,-1\n", "key\tvalue\tttl\na\t1\t30s\nb\t2\t\nc\t3\tnever\n",
-                           R"([{"key":"a","value":1,"ttl":30},{"key":"b","value":2},{"key":"c","value":3,"ttl":0}])"})
+                           R"([{"key":"a","value":1,"ttl":30},{"key":"b","value":2},{"key":"c","value":3,"ttl":-1}])"})
     EXPECT_EQ(load(text, ttl), (Lines{"a=1 ttl 30000", "b=2", "c=3 ttl 0"})) << text;
   EXPECT_EQ(load("key,value,ttl_ms\na,1,30\n", {.key_field = "", .ttl_field = "ttl_ms"}), Lines{"a=1 ttl 30"});
   EXPECT_TRUE(ends_in(load("key,value,ttl\na,1,1800000000\n", ttl), "rejected 2", "invalid TTL"));
