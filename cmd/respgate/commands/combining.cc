@@ -18,19 +18,21 @@ struct Operand {
   const Set* plain = nullptr;
   const SortedSet* sorted = nullptr;
   double weight = 1;
+  bool counts = false;  // AGGREGATE COUNT: every score is 1
 
   const Members* members() const { return plain != nullptr ? static_cast<const Members*>(plain) : sorted; }
   uint64_t size() const { return members() != nullptr ? members()->size() : 0; }
+  double weighted(double score) const { return counts ? weight : score * weight; }
   std::optional<double> weighted_score(std::string_view member) const {
     if (plain != nullptr && plain->contains(member)) return weight;
     const auto score = sorted != nullptr ? sorted->score(member) : std::nullopt;
-    return score ? std::optional(*score * weight) : std::nullopt;
+    return score ? std::optional(weighted(*score)) : std::nullopt;
   }
   // Visits weighted scores in hash order, so that lookups in other collections need each of their pages only once.
   void for_each(SortedSet::ScoreVisitor fn) const {
     if (plain != nullptr) plain->for_each([&](std::string_view member) { return fn(member, weight); });
     if (sorted != nullptr)
-      sorted->scan(0, size(), [&](std::string_view member, double score) { return fn(member, score * weight); });
+      sorted->scan(0, size(), [&](std::string_view member, double score) { return fn(member, weighted(score)); });
   }
 };
 
@@ -55,7 +57,7 @@ base::Result<Combination> read_operands(View& view, std::span<const std::string>
 double zero_if_nan(double score) { return std::isnan(score) ? 0 : score; }
 
 double aggregate_scores(const std::string& how, double total, double score) {
-  if (how == "sum") return zero_if_nan(total + score);
+  if (how == "sum" || how == "count") return zero_if_nan(total + score);
   return how == "min" ? std::min(total, score) : std::max(total, score);
 }
 
@@ -170,7 +172,8 @@ base::Status read_combine_options(const Call& call, size_t first, Combine how, C
       }
     } else if (word == "aggregate" && scored && i + 1 < args.size()) {
       const auto& name = combination.aggregate = lower(args[++i]);
-      if (name != "sum" && name != "min" && name != "max") return syntax_error();
+      if (name != "sum" && name != "min" && name != "max" && name != "count") return syntax_error();
+      for (auto& operand : combination.operands) operand.counts = name == "count";
     } else if (word == "withscores" && !count_only && !call.command.has(Command::write)) {
       combination.with_scores = true;
     } else if (word == "limit" && count_only && i + 1 < args.size()) {

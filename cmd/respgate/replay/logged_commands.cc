@@ -47,15 +47,17 @@ Outcome replay_msetex(const Call& call) {
   return Reply::ok();
 }
 
-// HSETEX, HGETEX and HGETDEL: key, then options and FIELDS count field... in any order. The conditions have held.
+// The commands that take options and FIELDS count field... in any order. The gateway needs the options first.
 Outcome replay_fields(const Call& call) {
-  const size_t width = call.command.name == "hsetex" ? 2 : 1;
+  const bool sets = call.command.name == "hsetex";
+  const size_t width = sets ? 2 : 1;
   Args args{std::string(call.command.name), call.key()}, fields;
   for (auto rest = std::span(call.args).subspan(2); !rest.empty(); rest = rest.subspan(1)) {
     const auto word = lower(rest[0]);
     if (word == "ex" || word == "px") return replay_relative_ttl(call);
     if (word != "fields") {
-      if (!word.ends_with("nx") && !word.ends_with("xx")) args.push_back(word);
+      // The conditions of HSETEX have held. Those of HPEXPIREAT apply to each field.
+      if (!sets || (!word.ends_with("nx") && !word.ends_with("xx"))) args.push_back(word);
       continue;
     }
     if (rest.size() < 2) return syntax_error();
@@ -96,8 +98,10 @@ Commands newer_commands() {
       {"bitop", -4, kStore, {2, -1, 1}, replay_bitop},
       {"delex", -2, kWrite | Command::overwrites, kOneKey, replay_delete},
       {"delifeq", 3, kWrite | Command::overwrites, kOneKey, replay_delete},
+      {"hexpireat", -6, kWrite, kOneKey, replay_fields},
       {"hgetdel", -5, kWrite, kOneKey, replay_fields},
       {"hgetex", -5, kWrite, kOneKey, replay_fields},
+      {"hpexpireat", -6, kWrite, kOneKey, replay_fields},
       {"hsetex", -6, kWrite, kOneKey, replay_fields},
       {"msetex", -4, kWrite | Command::overwrites, {.find = msetex_keys}, replay_msetex},
       {"set", -3, kWrite | Command::overwrites, kOneKey, replay_set},
