@@ -9,6 +9,8 @@ namespace cantle::respgate {
 namespace {
 
 constexpr size_t kHashTreesWithTtls = 3, kExpiryBytes = sizeof(uint64_t);
+// Removing a field reads its name. The records of a large value are only deleted, which costs much less per byte.
+constexpr size_t kNameBytesPerCost = size_t{4} << 10, kFreedBytesPerCost = size_t{256} << 10;
 
 // The key of by_time(), or without a field, the value of by_field().
 std::string expiry_key(uint64_t at_ms, std::string_view field = {}) {
@@ -106,18 +108,27 @@ void Hash::set_expiry(std::string_view field, int64_t at_ms) {
   ttls_->header.first_ms = std::min(ttls_->header.first_ms, at_ms);
 }
 
-void Hash::erase_expired(uint64_t limit) {
-  const auto count = std::min(limit, expired_count());
-  if (count == 0) return;
-  const auto fields = fields_by_time(0, count);
-  prefetch(fields);
-  for (const auto& field : fields) {
-    const auto key = member_key(field);
-    by_field().erase(key);
-    trees_[0].erase(key);
+uint64_t Hash::erase_expired(uint64_t budget) {
+  if (budget == 0 || expired_count() == 0) return 0;
+  std::vector<std::string> keys;
+  size_t name_bytes = 0;
+  by_time().visit(0, std::min(budget, expired_count()), Direction::forward,
+                  [&](std::string_view key, std::string_view) {
+                    if (key.size() < kExpiryBytes) by_time().damaged();
+                    keys.push_back(member_key(key.substr(kExpiryBytes)));
+                    return (name_bytes += key.size()) < budget * kNameBytesPerCost;
+                  });
+  trees_[0].prefetch(keys, kSharedLeafBytesMax);
+  by_field().prefetch(keys, kSharedLeafBytesMax);
+  uint64_t count = 0, cost = 0;
+  for (; count < keys.size() && cost < budget; ++count) {
+    const auto& key = keys[count];
+    by_field().erase_existing(key);
+    cost += 1 + (key.size() / kNameBytesPerCost) + (trees_[0].erase_existing(key) / kFreedBytesPerCost);
   }
   by_time().erase_range(0, count);
   ttls_->expired -= count;
+  return std::min(cost, budget);
 }
 
 void Hash::set_identity(uint64_t ticket, uint64_t revision) {

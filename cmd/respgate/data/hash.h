@@ -51,7 +51,9 @@ class Hash : public Members {
   int64_t expiry_of(std::string_view field) const;
   bool can_expire_at(int64_t at_ms) const { return !ttls_ || !has_expired(at_ms); }
   void set_expiry(std::string_view field, int64_t at_ms);  // requires contains() and can_expire_at()
-  void erase_expired(uint64_t limit);
+  // Removes the fields that expired first, at least one, until `budget` is used up. A small field costs 1, and a large
+  // one more. Returns the cost, up to `budget`.
+  uint64_t erase_expired(uint64_t budget);
   // These require has_ttls().
   int64_t first_expiry() const { return expiry_at(0); }
   const FieldTtlHeader& header() const { return ttls_->header; }  // its times are exact only as loaded

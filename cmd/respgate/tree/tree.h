@@ -30,7 +30,8 @@ enum class Direction : uint8_t { forward, backward };
 template <class... Parts>
 using Visitor = absl::FunctionRef<bool(Parts...)>;
 
-constexpr size_t kTreePageBytes = 2000;  // a larger page is split; not part of the format
+constexpr size_t kTreePageBytes = 2000;                     // a larger page is split; not part of the format
+constexpr size_t kSharedLeafBytesMax = 4 * kTreePageBytes;  // a larger leaf has only one element
 // Beyond this, erasing a range reads no more inner pages and leaves their subtrees to the sweeper.
 constexpr size_t kFreedPagesMax = 1000;
 
@@ -62,11 +63,14 @@ class Tree {
   // Visits keys and values, reading ahead. Returns false if the visitor stopped.
   bool visit(uint64_t begin, uint64_t end, Direction direction, Visitor<std::string_view, std::string_view> fn) const;
   // These load the pages of many elements into the cache, with one batch of reads per level.
-  void prefetch(std::vector<std::string> keys) const;
+  void prefetch(std::vector<std::string> keys, size_t leaf_bytes_max = SIZE_MAX) const;
   void prefetch_ranks(std::vector<uint64_t> ranks) const;
 
   bool put(std::string_view key, std::string_view value);  // true if the key is new
   bool erase(std::string_view key);
+  // Erases a key that exists. A large element has a leaf of its own, which is freed without being read; the result is
+  // then the leaf's size, and otherwise 0.
+  size_t erase_existing(std::string_view key);
   void insert_at(uint64_t rank, std::string_view value);  // rank <= size()
   void set_at(uint64_t rank, std::string_view value);     // rank < size()
   // Does not read the leaves that lie entirely in the range.

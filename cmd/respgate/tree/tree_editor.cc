@@ -192,9 +192,33 @@ bool Tree::put(std::string_view key, std::string_view value) {
 }
 
 bool Tree::erase(std::string_view key) {
-  if (!contains(key)) return false;
-  Editor(*this).edit({key}, [](Page& leaf, size_t index) { leaf.erase(index, index + 1); });
+  const auto found = Reader(*this).find({key});
+  if (!found.has(key)) return false;
+  if (found.leaf.page().bytes().size() > kSharedLeafBytesMax)
+    erase_existing(key);  // avoids a copy of the leaf, which would count towards the transaction's limit
+  else
+    Editor(*this).edit({key}, [](Page& leaf, size_t index) { leaf.erase(index, index + 1); });
   return true;
+}
+
+size_t Tree::erase_existing(std::string_view key) {
+  uint64_t rank = 0;
+  PageRef leaf;
+  for (PageHandle handle{&root_}; !handle.page().is_leaf();) {
+    const size_t index = handle.page().search(key);
+    for (size_t i = 0; i < index; ++i) rank += handle.page().child_count(i);
+    leaf = handle.page().child(index);
+    if (handle.page().level() == 1) break;
+    handle = Reader(*this).child(handle, index);
+  }
+  if (leaf.count == 1 && leaf.bytes > kSharedLeafBytesMax) {
+    erase_range(rank, rank + 1);
+    return leaf.bytes;
+  }
+  Editor(*this).edit({key}, [&](Page& page, size_t index) {
+    if (index < page.size() && page.item(index).key == key) page.erase(index, index + 1);
+  });
+  return 0;
 }
 
 void Tree::insert_at(uint64_t rank, std::string_view value) {

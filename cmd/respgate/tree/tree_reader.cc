@@ -44,12 +44,12 @@ bool Tree::visit(uint64_t begin, uint64_t end, Direction direction,
   return begin >= end || Reader(*this).visit({&root_}, begin, end, direction, fn);
 }
 
-void Tree::prefetch(std::vector<std::string> keys) const {
+void Tree::prefetch(std::vector<std::string> keys, size_t leaf_bytes_max) const {
   if (id_ == 0) return;
   std::sort(keys.begin(), keys.end());
   std::vector<TreePlace> places(keys.size());
   for (size_t i = 0; i < keys.size(); ++i) places[i].key = keys[i];
-  Reader(*this).prefetch(std::move(places));
+  Reader(*this).prefetch(std::move(places), leaf_bytes_max);
 }
 
 void Tree::prefetch_ranks(std::vector<uint64_t> ranks) const {
@@ -158,7 +158,7 @@ bool Tree::Reader::visit(const PageHandle& top, uint64_t begin, uint64_t end, Di
   });
 }
 
-void Tree::Reader::prefetch(std::vector<TreePlace> sorted) const {
+void Tree::Reader::prefetch(std::vector<TreePlace> sorted, size_t leaf_bytes_max) const {
   struct Branch {
     PageHandle handle;
     size_t begin, end;  // in `sorted`
@@ -179,6 +179,10 @@ void Tree::Reader::prefetch(std::vector<TreePlace> sorted) const {
         const auto* node = branch.handle.changed_child(index);
         if (node == nullptr) {
           const auto ref = branch.handle.page().child(index);
+          if (level == 1 && ref.bytes > leaf_bytes_max) {
+            previous = SIZE_MAX;
+            continue;
+          }
           if (ref.bytes > budget) break;
           budget -= ref.bytes;
           refs.push_back(ref);

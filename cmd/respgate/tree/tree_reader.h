@@ -47,7 +47,7 @@ class Tree::Reader {
                       Visitor<size_t, const PageHandle&> fn) const;
   bool visit(const PageHandle& top, uint64_t begin, uint64_t end, Direction direction,
              Visitor<std::string_view, std::string_view> fn) const;
-  void prefetch(std::vector<TreePlace> sorted) const;
+  void prefetch(std::vector<TreePlace> sorted, size_t leaf_bytes_max = SIZE_MAX) const;
 
  private:
   const Tree& tree_;

@@ -224,12 +224,23 @@ bool ReadSet::retry_when_full(const base::Error& error, bool drains) {
   return !keys_.empty() && !std::exchange(checks_values_, true);
 }
 
+// It checks only as many of the old values as the proof needs, because those of a large delete fit in no request.
 base::Status ReadSet::add_value_checks(std::vector<model::TxnOp>& ops) {
-  if (std::ranges::count(ops, model::TxnOpKind::put, &model::TxnOp::op) == 0) return base::ok();
+  size_t added = 0, freed = 0;
+  std::vector<model::TxnOp> writes, gets;
+  for (const auto& op : ops) {
+    if (op.op == model::TxnOpKind::put) added += op.key.size() + op.value.size();
+    if (model::is_write(op.op)) writes.push_back({.table = op.table, .key = op.key, .head = 0});
+  }
+  if (added == 0) return base::ok();
   TRY(model::check_txn(ops));
-  std::vector<model::TxnOp> gets;
-  for (const auto& op : ops)
-    if (model::is_write(op.op)) gets.push_back(get_op(store_.table(), {op.key}));
+  TRY_ASSIGN(const auto sizes, store_.transact(writes, {}));
+  for (size_t i = 0; i < writes.size() && freed <= added; ++i) {
+    if (!sizes.values[i].found) continue;
+    freed += writes[i].key.size() + sizes.values[i].length.value_or(0);
+    gets.push_back(get_op(store_.table(), {writes[i].key}));
+  }
+  if (gets.empty()) return base::ok();
   TRY_ASSIGN(auto old, store_.transact(gets, {}));
   for (size_t i = 0; i < gets.size(); ++i) {
     if (!old.values[i].found) continue;
