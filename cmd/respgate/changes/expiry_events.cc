@@ -55,9 +55,9 @@ void ExpiryEvents::review() {
       });
 }
 
-bool ExpiryEvents::intercept(const Table& table, std::vector<Message>& messages) {
+bool ExpiryEvents::intercept(const Table& table, std::vector<Message>& messages, model::Lsn lsn) {
   const auto audience = audiences_.find(&table.client());
-  if (audience != audiences_.end()) audience->second.stream->add_record(std::move(messages));
+  if (audience != audiences_.end()) audience->second.stream->add_record(std::move(messages), lsn);
   return audience != audiences_.end();
 }
 

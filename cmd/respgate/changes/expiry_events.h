@@ -20,8 +20,8 @@ class ExpiryEvents {
   void add(const Caller& caller, const client::Done<base::Nothing>& done);
   void remove(uint64_t id);
   const std::set<uint64_t>& subscribers() const { return subscribers_; }
-  void review();                                                       // follows the setting
-  bool intercept(const Table& table, std::vector<Message>& messages);  // see Broker
+  void review();                                                                       // follows the setting
+  bool intercept(const Table& table, std::vector<Message>& messages, model::Lsn lsn);  // see Broker
 
  private:
   using TokenKey = const client::Client*;

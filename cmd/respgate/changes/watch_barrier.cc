@@ -14,6 +14,12 @@ constexpr std::chrono::milliseconds kBarrierPoll{10};
 }  // namespace
 
 // A read of one partition needs no validation, so busy keys cannot make it fail or take locks.
+base::Result<model::Lsn> lsn_of_read(const model::TxnValue& state) {
+  if (state.found) return model::quorum_lsn(state.version);
+  TRY_ASSIGN(const auto stamp, model::decode_stamp(state.stamp.value_or("")));
+  return stamp.lsn;
+}
+
 void WatchBarrier::start(const std::set<std::string>& keys) {
   const auto map = table_.client().map_in_hand(table_.name());
   std::map<model::PartitionId, std::vector<std::string>> by_partition;
@@ -34,9 +40,9 @@ void WatchBarrier::read(std::vector<std::string> keys) {
                      [self = shared_from_this()](const base::Result<Snapshot>& read) {
                        if (!read) return self->finish(base::fail(read.error()));
                        for (const auto& [key, state] : *read) {
-                         const auto stamp = model::decode_stamp(state.stamp.value_or(""));
-                         if (!stamp && !state.found) return self->finish(base::fail(stamp.error()));
-                         self->targets_[key] = state.found ? model::quorum_lsn(state.version) : stamp->lsn;
+                         const auto lsn = lsn_of_read(state);
+                         if (!lsn) return self->finish(base::fail(lsn.error()));
+                         self->targets_[key] = *lsn;
                        }
                        --self->reads_;
                        self->check();

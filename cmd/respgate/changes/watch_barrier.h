@@ -12,6 +12,9 @@
 
 namespace cantle::respgate {
 
+// The position in its key's log of a state that was read with a stamp.
+base::Result<model::Lsn> lsn_of_read(const model::TxnValue& state);
+
 class WatchBarrier : public std::enable_shared_from_this<WatchBarrier> {
  public:
   // `done` is called once, within the table's timeout, and never from inside start(). The watch may end at any time.

@@ -124,7 +124,9 @@ base::Result<bool> Broker::advance(Feed& feed) {
     if (feed.deadline) feed.early_bytes += event->value.size() + messages.size() * sizeof(Message);
     if (feed.early_bytes > kEarlyMessageBytesMax)
       return base::fail(base::Code::overloaded, "32 MiB of messages arrived before all partitions had answered");
-    if (!intercept || !intercept(feed.table, messages)) std::ranges::move(messages, std::back_inserter(feed.messages));
+    const auto lsn = event->key == message_key(0) ? model::quorum_lsn(event->version) : model::Lsn();
+    if (!intercept || !intercept(feed.table, messages, lsn))
+      std::ranges::move(messages, std::back_inserter(feed.messages));
   }
   return true;
 }

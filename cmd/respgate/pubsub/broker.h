@@ -33,8 +33,9 @@ class Broker {
   Subscriptions subscriptions;
   Counts counts;
   std::function<bool(uint64_t id, const Message&)> accepts;  // if set, it selects among the subscribers
-  // If set, it gets each record's messages. True: it has taken them, and will enqueue() them.
-  std::function<bool(const Table&, std::vector<Message>&)> intercept;
+  // If set, it gets each record's messages, and its LSN if it is the ordered record. True: it has taken them, and will
+  // enqueue() them.
+  std::function<bool(const Table&, std::vector<Message>&, model::Lsn)> intercept;
 
  private:
   struct Feed;

@@ -6,6 +6,7 @@
 #include "cmd/respgate/txn/displaced_trees.h"
 #include "cmd/respgate/txn/errors.h"
 #include "cmd/respgate/txn/field_schedule.h"
+#include "cmd/respgate/txn/name_records.h"
 #include "lib/client/txn/logic/read_stamp.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/far_expiry.h"
@@ -57,6 +58,7 @@ class CommitBuilder {
     if (run_.reports_expiry) expose_expiries(written);
     run_.reads.add_checks(ops_);
     ops_.insert(ops_.end(), run_.watch_checks.begin(), run_.watch_checks.end());
+    if (run_.reports_expiry) write_name_records(run_, ops_);
     std::vector<DisplacedTree> displaced;
     if (run_.format == model::RedisFormat::paged && written > 0) {
       staging_ = choose_staging(written);

@@ -6,7 +6,7 @@
 //   * A tracking client reads keys around the time of their writes. Unless it is disconnected, it ends up with no
 //     written key cached as absent.
 //   * Other keys are written with a TTL, and later again. A subscriber hears of an expiry in between once, before the
-//     second write, and after the first unless the second has begun.
+//     second write, and after the first.
 #pragma once
 
 #include <algorithm>
@@ -42,8 +42,7 @@ class RespListeners {
       }
     for (const auto& listener : listeners_)
       for (size_t key = 0; key < rewrites_.size() && listener.connected(); ++key)
-        if (rewrites_[key].expired && listener.follows(rewrites_[key].first) && listener.heard_of(key) != "ies" &&
-            listener.heard_of(key) != "eis")
+        if (rewrites_[key].expired && listener.follows(rewrites_[key].first) && listener.heard_of(key) != "ies")
           return "rewritten key " + std::to_string(key) + " has the events '" + listener.heard_of(key) + "'";
     return "";
   }
@@ -67,8 +66,7 @@ class RespListeners {
   struct Rewrite {
     Write first{};
     std::vector<int64_t> clock_steps{};
-    bool again = false;    // the second write has been sent
-    bool expired = false;  // it was acknowledged, and the key had certainly expired
+    bool expired = false;  // the second write was acknowledged, and the key had certainly expired
   };
   struct Listener {
     RespGateway* gateway = nullptr;
@@ -142,7 +140,6 @@ class RespListeners {
       if (!world_.striking()) return;
       Words set{"SET", 'r' + std::to_string(key), "v"};
       if (!blind) set.emplace_back("NX");
-      rewrites_[key].again = true;
       any_gateway().send({set}, patience_, [this, key, blind](const RedisReplies& replies) {
         const bool certain = !blind || rewrites_[key].clock_steps == clock_steps();
         rewrites_[key].expired = certain && replies && replies->starts_with("+OK");
@@ -152,8 +149,7 @@ class RespListeners {
 
   void hear_rewrite(Listener& listener, char event, size_t key) {
     auto& heard = listener.rewrite_events[key];
-    const bool overtakes =
-        event == 'e' && heard.empty() && listener.follows(rewrites_[key].first) && !rewrites_[key].again;
+    const bool overtakes = event == 'e' && heard.empty() && listener.follows(rewrites_[key].first);
     if (heard.find(event) != std::string::npos || heard.find('s') != std::string::npos || overtakes)
       world_.violation("rewritten key " + std::to_string(key) + " has the events '" + heard + event + "'");
     heard += event;

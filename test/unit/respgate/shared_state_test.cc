@@ -208,14 +208,18 @@ class EventOrderRun {
   // The steps in the order of their delivery.
   std::vector<int> run() {
     std::vector<int> delivered;
-    while (!records_.empty() || !order_.empty() || now_ < 300) {
+    while (!records_.empty() || !order_.empty() || now_ < 330) {
       now_ += static_cast<int>(random_.below(12));
       arrive_randomly();
       const auto round = order_.begin_round();
+      EventOrder<int>::Cuts cuts;
+      for (const auto& key : round.uncertain) cuts[key] = {static_cast<uint64_t>(now_), static_cast<uint64_t>(now_)};
+      now_ += static_cast<int>(random_.below(12));
       for (const auto& key : round.keys) add_changes(key, now_);
       if (round.has_expiries) add_records(now_);
+      now_ += static_cast<int>(random_.below(12));
       arrive_randomly();
-      std::ranges::copy(order_.end_round(), std::back_inserter(delivered));
+      std::ranges::copy(order_.end_round(cuts), std::back_inserter(delivered));
     }
     return delivered;
   }
@@ -234,11 +238,14 @@ class EventOrderRun {
   }
   void add_changes(const std::string& key, int until) {
     for (auto& log = logs_[key]; !log.empty() && log.front().step <= until; log.pop_front())
-      log.front().expires ? order_.add_expiry(key, log.front().step) : order_.add_write(key);
+      log.front().expires ? order_.add_expiry(key, log.front().step) : order_.add_write(key, log.front().step);
   }
   void add_records(int until) {
     for (; !records_.empty() && records_.front().second <= until; records_.pop_front())
-      order_.add_record({records_.front().second, {records_.front().first}, {records_.front().first}});
+      order_.add_record({records_.front().second,
+                         {records_.front().first},
+                         {records_.front().first},
+                         static_cast<uint64_t>(records_.front().second)});
   }
 
   base::SeededRandom random_;
@@ -263,18 +270,15 @@ TEST(RespEventOrder, an_expiry_precedes_the_later_events_of_its_key) {
   }
 }
 
-TEST(RespEventOrder, an_expiry_follows_the_events_of_earlier_writes) {
-  EventOrder<int> order;
-  order.add_write("k");
-  order.add_expiry("k", 2);
-  EXPECT_TRUE(order.begin_round().has_expiries);
-  order.add_record({1, {"k"}, {"k"}});
-  EXPECT_TRUE(order.end_round().empty());
-  order.add_record({3, {"k"}, {"k"}});
-  order.begin_round();
-  order.add_write("k");
-  EXPECT_EQ(order.end_round(), (std::vector{1, 2, 3}));
-  EXPECT_TRUE(order.empty());
+TEST(RespEventOrder, the_events_of_a_key_keep_their_order_if_every_write_has_one) {
+  for (uint64_t seed = 1; seed <= 100; ++seed) {
+    EventOrderRun run(seed, 0);
+    const auto delivered = run.run();
+    ASSERT_EQ(delivered.size(), 300U) << "seed " << seed;
+    std::map<std::string, int> next;
+    for (const int number : delivered)
+      ASSERT_GE(number, std::exchange(next[run.step(number).first], number + 1)) << "seed " << seed;
+  }
 }
 
 TEST(RespKeyspaceEvents, the_setting_needs_a_class_and_a_channel) {
