@@ -6,6 +6,7 @@
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/txn/errors.h"
 #include "cmd/respgate/txn/key_scan.h"
+#include "cmd/respgate/txn/name_records.h"
 
 namespace cantle::respgate {
 
@@ -59,8 +60,8 @@ Outcome scan_keyspace(const Call& call) {
   return finish(0);
 }
 
-// Passes a scan of one instant to `read`. The record of a long name holds that name, so if such a key is deleted during
-// the scan, a second scan reads the records too.
+// Passes a scan of one instant to `read`. Long names and field TTLs are read separately, so if a key is deleted before
+// that, a second scan reads the records too.
 Outcome read_keyspace(View& view, uint32_t page_records, absl::FunctionRef<Outcome(KeyScan&)> read) {
   auto options = scan_of(view, view.db, 0, page_records);
   options.instant = view.standalone;
@@ -109,10 +110,13 @@ Outcome flush_keys(const Call& call) {
   for (KeyScan keys(workspace, scan); !keys.at_end();) {
     std::vector<model::BatchOp> deletes;
     for (auto& key : keys.next_page()) {
-      if (call.view.standalone)
-        deletes.push_back({model::Op::del, std::move(key.stored), ""});
-      else
+      if (!call.view.standalone) {
         workspace.modify(key.db, key.name).entry = {};
+        continue;
+      }
+      if (workspace.store.is_paged() && is_digest_key(key.stored))
+        deletes.push_back({model::Op::del, name_record_key(key.stored), ""});
+      deletes.push_back({model::Op::del, std::move(key.stored), ""});
     }
     if (deletes.empty()) continue;
     workspace.store.renew_deadline();

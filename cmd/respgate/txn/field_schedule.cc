@@ -21,26 +21,6 @@ size_t shard_near(Store& store, const std::string& key) {
   return shard;
 }
 
-const std::string& schedule_state(Workspace& run) {
-  if (run.schedule_state) return *run.schedule_state;
-  std::string state;
-  read_summaries(run, std::array{std::string(kScheduleStateKey)},
-                 [&](const std::string&, std::string_view record) { state = record; });
-  return run.schedule_state.emplace(std::move(state));
-}
-
-bool is_schedule_due(Workspace& run) {
-  if (run.schedule_due) return *run.schedule_due;
-  std::vector<std::string> keys;
-  for (size_t shard = 0; shard < kScheduleShards; ++shard) keys.push_back(schedule_key(shard));
-  bool due = schedule_state(run) != kScheduleComplete;
-  read_summaries(run, keys, [&](const std::string& key, std::string_view record) {
-    const auto start_ms = schedule_start(record);
-    due = due || (start_ms != 0 && start_ms <= run.field_time(key));
-  });
-  return run.schedule_due.emplace(due);
-}
-
 }  // namespace
 
 void read_summaries(Workspace& run, std::span<const std::string> keys,
@@ -109,15 +89,23 @@ Schedule::Visit next_visit(std::string key, const FieldTtlHeader& hash, int64_t 
   return {capped ? now_ms + wait_ms : hash.first_ms, hash.ticket, capped ? wait_ms : waited_ms, std::move(key)};
 }
 
-// Reading the schedule is cheaper than reading many keys, and normally shows that none has expired.
-std::set<std::string> ended_hashes(Workspace& run, std::span<const std::string> keys) {
-  std::set<std::string> ended;
-  if (keys.empty() || schedule_state(run).empty()) return ended;
-  if ((keys.size() > kScheduleShards || run.schedule_due) && !is_schedule_due(run)) return ended;
-  read_summaries(run, keys, [&](const std::string& key, std::string_view record) {
-    if (run.has_ended(key, record)) ended.insert(key);
+bool may_have_ended_hashes(Workspace& run, size_t keys) {
+  if (!run.schedule_state) {
+    std::string state;
+    read_summaries(run, std::array{std::string(kScheduleStateKey)},
+                   [&](const std::string&, std::string_view record) { state = record; });
+    run.schedule_state = std::move(state);
+  }
+  if (*run.schedule_state != kScheduleComplete) return !run.schedule_state->empty();
+  if (run.schedule_due || keys <= kScheduleShards) return run.schedule_due.value_or(true);
+  std::vector<std::string> shards;
+  for (size_t shard = 0; shard < kScheduleShards; ++shard) shards.push_back(schedule_key(shard));
+  bool due = false;
+  read_summaries(run, shards, [&](const std::string& key, std::string_view record) {
+    const auto start_ms = schedule_start(record);
+    due = due || (start_ms != 0 && start_ms <= run.field_time(key));
   });
-  return ended;
+  return run.schedule_due.emplace(due);
 }
 
 }  // namespace cantle::respgate

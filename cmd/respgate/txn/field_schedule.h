@@ -5,7 +5,6 @@
 // partition: that keeps conflicts rare and the commit in one partition.
 #pragma once
 
-#include <set>
 #include <span>
 #include <string>
 
@@ -25,7 +24,8 @@ Schedule::Visit next_visit(std::string key, const FieldTtlHeader& hash, int64_t 
 // Calls `each` with the first bytes of every stored key that exists.
 void read_summaries(Workspace& run, std::span<const std::string> keys,
                     absl::FunctionRef<void(const std::string&, std::string_view)> each);
-// Those of the keys that are hashes whose fields have all expired.
-std::set<std::string> ended_hashes(Workspace& run, std::span<const std::string> keys);
+// False: no hash has lost its last field by Workspace::field_time(). It reads the schedule only if that is cheaper than
+// reading so many `keys`. Call it before a scan: afterwards, a listed hash may have been removed with its entry.
+bool may_have_ended_hashes(Workspace& run, size_t keys);
 
 }  // namespace cantle::respgate

@@ -40,6 +40,8 @@ KeyScan::KeyScan(Workspace& workspace, const Options& options) : run_(workspace)
   request_.cursor = model::encode_cursor(cursor);
   request_.limit = options.page_records;
   request_.keys_only = !options.with_types && !options.with_values;
+  if (request_.keys_only && !options.with_ended && run_.format == model::RedisFormat::paged)
+    checks_ended_ = may_have_ended_hashes(run_, options.page_records);
   if (options.instant) run_.store.begin_instant_scan();
 }
 
@@ -61,7 +63,7 @@ std::vector<ScannedKey> KeyScan::next_page() {
   }
   // Small requests would make little progress among the pages of large collections.
   if (2 * keys.size() < page.records.size() && request_.limit < kSparsePageRecords) request_.limit *= 4;
-  if (!options_.with_ended && run_.store.is_paged()) remove_ended(keys);
+  if (checks_ended_) remove_ended(keys);
   if (run_.write_uses > 0) add_written(begin, keys);
   if (options_.slots != nullptr)
     std::erase_if(keys, [this](const auto& key) { return !options_.slots->owns(key.name); });
@@ -74,7 +76,7 @@ std::optional<ScannedKey> KeyScan::select(const std::string& stored) const {
   return ScannedKey{leading_hash(run_.store.mapping().boundary(stored)), stored, *db};
 }
 
-// False if the key has been deleted meanwhile.
+// False if the key has been deleted meanwhile, or `record` shows that all its fields have expired.
 bool KeyScan::describe(ScannedKey& key, std::string record) {
   if (request_.keys_only && is_digest_key(key.stored)) {
     if (!options_.atomic) run_.store.renew_deadline();
@@ -84,17 +86,25 @@ bool KeyScan::describe(ScannedKey& key, std::string record) {
     record = std::move(reply.values[0].value);
   }
   const auto [name, value] = run_.split(key.stored, record);
+  if (!options_.with_ended && run_.has_ended(key.stored, record)) return false;
   key.name = name;
   if (options_.with_types) key.type = is_tagged(value) ? type_name(decode_value(value, run_)) : "string";
   return true;
 }
 
+// A key that is gone by now may have been such a hash.
 void KeyScan::remove_ended(std::vector<ScannedKey>& keys) {
   std::vector<std::string> stored;
   stored.reserve(keys.size());
   for (const auto& key : keys) stored.push_back(key.stored);
-  const auto ended = ended_hashes(run_, stored);
-  std::erase_if(keys, [&](const ScannedKey& key) { return ended.contains(key.stored); });
+  std::set<std::string> live;
+  size_t found = 0;
+  read_summaries(run_, stored, [&](const std::string& key, std::string_view record) {
+    ++found;
+    if (!run_.has_ended(key, record)) live.insert(key);
+  });
+  missed_key_ = missed_key_ || found < keys.size();
+  std::erase_if(keys, [&](const ScannedKey& key) { return !live.contains(key.stored); });
 }
 
 void KeyScan::add_written(const std::string& begin, std::vector<ScannedKey>& keys) {

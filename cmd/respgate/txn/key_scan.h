@@ -27,7 +27,7 @@ class KeyScan {
     const SlotMap* slots = nullptr;  // if not null, only the keys of this gateway's slots
     bool with_ended = false;         // also the hashes whose fields have all expired
     bool instant = false;
-    bool with_values = false;  // read them, so that long names need no second read
+    bool with_values = false;  // read them, so that no key needs a second read
   };
 
   // These throw RunStopped.
@@ -35,7 +35,7 @@ class KeyScan {
   std::vector<ScannedKey> next_page();  // may be empty before the end
   bool at_end() const { return request_.cursor.empty(); }
   uint32_t next_hash() const;  // no later page has a lower one
-  // A key with a long name was deleted before its name could be read, and is missing.
+  // A key is missing, because it was deleted before its long name or its field TTLs could be read.
   bool missed_key() const { return missed_key_; }
 
  private:
@@ -48,7 +48,7 @@ class KeyScan {
   const Options options_;
   model::ScanRequest request_;
   std::string bound_;  // the routing key at which the next page starts
-  bool missed_key_ = false;
+  bool checks_ended_ = false, missed_key_ = false;
 };
 
 }  // namespace cantle::respgate

@@ -111,7 +111,7 @@ class Workspace final : public PageSource {
   bool left_garbage = false;                   // the commit does not delete all the pages that it frees
 
   std::map<std::string, TtlHash> ttl_hashes;  // the slots that had field TTLs when they were loaded
-  std::optional<std::string> schedule_state;  // these two are cached by ended_hashes()
+  std::optional<std::string> schedule_state;  // these two are cached by may_have_ended_hashes()
   std::optional<bool> schedule_due;
 
   // The keys and groups on which commands have blocked in this run.
