@@ -48,7 +48,10 @@ class SharedDirectory final : public client::Servers, public client::MapSource {
 }  // namespace
 
 Session::Session(io::Loop& loop, const Discovery& discovery, std::string_view token, std::optional<Own> own)
-    : identity_{.cluster = discovery.cluster, .token = std::string(token), .role = "client", .token_only = !own} {
+    : identity_{.cluster = discovery.cluster,
+                .token = std::string(token),
+                .role = own ? "upkeep" : "client",
+                .token_only = !own} {
   client::ClientOptions options;
   options.identity = identity_;
   if (discovery.endpoints.empty()) {

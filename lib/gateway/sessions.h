@@ -28,7 +28,7 @@ class Session {
   using Lease = std::shared_ptr<const bool>;  // may outlive the session
 
   // Without a token, an Own session has the rights of the gateway's certificate or Unix user. Never use it for a
-  // caller.
+  // caller: it also asks the servers not to count its requests towards max_rate and max_bytes.
   struct Own {};
   Session(io::Loop& loop, const Discovery& discovery, std::string_view token, std::optional<Own> own = std::nullopt);
 

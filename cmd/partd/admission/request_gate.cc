@@ -115,7 +115,7 @@ void RequestGate::serve(const Route& route, const rpc::Call& call, rpc::Responde
     return responder.fail(room.error());
   }
   if (!call.caller.server) {
-    if (!limits_.empty()) {
+    if (limits_.applies_to(call.caller)) {
       const auto allowed = route.txn ? limits_.admit_txn(call.params)
                                      : limits_.admit(call.params, route.decode, route.kind == RequestKind::scan);
       if (!allowed) return responder.fail(allowed.error());

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "cmd/partd/admission/logic/table_growth.h"
+#include "lib/common/model/access/policy.h"
 #include "lib/common/model/messages/txn_messages.h"
 #include "lib/common/rpc/typed.h"
 #include "lib/common/wire/codec.h"
@@ -55,6 +56,12 @@ void TableLimits::map_installed(const std::string& table) {
   entry->max_rate = max_rate;
   entry->max_bytes = max_bytes;
   if (max_bytes == 0) entry->bytes = 0;
+}
+
+// A server has no limits, an operator can raise them, and without roles every caller can do both.
+bool TableLimits::is_trusted_upkeep(const rpc::Caller& caller) {
+  const auto& who = caller.principal;
+  return caller.upkeep && (!who || who->is_server || who->is_operator || who->permissive);
 }
 
 base::Status TableLimits::admit(std::string_view params, DecodeWrite decode, bool scan) {

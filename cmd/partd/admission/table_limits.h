@@ -27,7 +27,8 @@ class TableLimits {
   void tick();
   void report(model::StatusReply& status) const;
 
-  bool empty() const { return limited_.empty(); }
+  // False for a gateway's background work, if its role could avoid the limits anyway.
+  bool applies_to(const rpc::Caller& caller) const { return !limited_.empty() && !is_trusted_upkeep(caller); }
   // These count the request against max_rate. They pass a malformed request, which its handler then refuses.
   base::Status admit(std::string_view params, DecodeWrite decode, bool scan);  // `decode` is null for reads
   base::Status admit_txn(std::string_view params);
@@ -47,6 +48,7 @@ class TableLimits {
     bool full() const { return max_bytes != 0 && bytes >= max_bytes; }
   };
 
+  static bool is_trusted_upkeep(const rpc::Caller& caller);
   base::Status check(const Limited& table, bool grows);
   void charge(Limited& table);
   model::TableSizeReply local_sizes(const model::Metadata& map) const;

@@ -4,6 +4,17 @@
 
 namespace cantle::respgate {
 
+namespace {
+
+std::string visit_key(const Schedule::Visit& visit) {
+  std::string key;
+  base::put_u64_be(key, visit.at_ms);
+  base::put_u64_be(key, visit.ticket);
+  return key;
+}
+
+}  // namespace
+
 int64_t Schedule::first_ms() const {
   if (size() == 0) return 0;
   const auto first = trees_[0].at(0);
@@ -11,11 +22,21 @@ int64_t Schedule::first_ms() const {
 }
 
 void Schedule::add(const Visit& visit) {
-  std::string key, value;
-  base::put_u64_be(key, visit.at_ms);
-  base::put_u64_be(key, visit.ticket);
+  std::string value;
   base::put_u64_be(value, visit.wait_ms);
-  trees_[0].put(key, value.append(visit.key));
+  trees_[0].put(visit_key(visit), value.append(visit.key));
+}
+
+void Schedule::erase(const Visit& visit) { trees_[0].erase(visit_key(visit)); }
+
+std::vector<Schedule::Visit> Schedule::list_after(const Visit& last, uint64_t limit) const {
+  std::vector<Visit> visits;
+  const auto begin = trees_[0].lower_bound(visit_key(last) + '\0');
+  trees_[0].visit(begin, begin + limit, Direction::forward, [&](std::string_view key, std::string_view value) {
+    visits.push_back(decode(key, value));
+    return true;
+  });
+  return visits;
 }
 
 std::vector<Schedule::Visit> Schedule::take_due(int64_t now_ms, uint64_t limit) {

@@ -26,7 +26,10 @@ class Schedule : public Collection {
   uint64_t size() const { return trees_[0].size(); }
   int64_t first_ms() const;  // 0 if it is empty
   void add(const Visit& visit);
+  void erase(const Visit& visit);
   std::vector<Visit> take_due(int64_t now_ms, uint64_t limit);
+  // Up to `limit` entries that follow the time and ticket of `last`, which need not exist.
+  std::vector<Visit> list_after(const Visit& last, uint64_t limit) const;
 
   std::string save_head(const PageTarget& target);  // serves value.h
 

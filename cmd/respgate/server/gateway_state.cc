@@ -27,7 +27,8 @@ GatewayState::GatewayState(io::Loop& event_loop, const gateway::Discovery& disco
               {.table = options.table,
                .timeout = options.timeout,
                .interval = options.sweep_interval,
-               .full_interval = options.full_sweep_interval}),
+               .full_interval = options.full_sweep_interval,
+               .own_token = options.own_token}),
       readiness(loop, discovery),
       field_expirer({loop, discovery, executor, sessions, settings}, options.table, options.own_token, options.timeout),
       membership(loop, discovery, executor, options.table, options.own_token) {
@@ -36,7 +37,10 @@ GatewayState::GatewayState(io::Loop& event_loop, const gateway::Discovery& disco
   executor.resources.staging_bytes = options.staging_bytes;
   executor.resources.on_garbage = [this](const Garbage& garbage) { sweeper.note(garbage); };
   executor.order_by_slot = options.order_by_slot;
-  executor.on_written = [this](const std::string& key) { blocker.written(key); };
+  executor.on_written = [this](const std::string& key) {
+    blocker.written(key);
+    field_expirer.written(key);
+  };
   last_client_id = membership.self().first_client_id();
   membership.on_change = [this](const SentinelView& view, const Membership::SlotMaps& slots) {
     gateways_changed(*this, view, slots);
@@ -99,7 +103,10 @@ void GatewayState::record(const Caller& caller, const Unit& unit, base::Duration
     }
     const bool short_of_space = loop.now() < short_of_space_until;
     if (short_of_space) sweeper.note({});
-    if (unit.left_garbage || short_of_space) sweeper.hurry();
+    if (unit.left_garbage || short_of_space) {
+      sweeper.hurry();
+      field_expirer.hurry();
+    }
   }
   if (unit.wrote || (error && is_standby(*error))) standby = !unit.wrote;
 }

@@ -41,16 +41,18 @@ void SharedSettings::read(const Table& table) {
   if (std::exchange(reading_, true)) return;
   const auto key = internal_key(kSettingsRecord);
   const auto answered = [](const auto& reply) { return reply || reply.error().code == base::Code::not_found; };
-  const auto done = [=, this, sent = table.client().loop().now()](const base::Result<model::GetReply>& reply) {
+  const auto done = [=, this, own = own_client != nullptr,
+                     sent = table.client().loop().now()](const base::Result<model::GetReply>& reply) {
     if (answered(reply)) read_at_ = sent;
-    if (answered(reply) || reply.error().code == base::Code::denied) return finish(reply, true);
+    if (answered(reply) || (!own && reply.error().code == base::Code::denied)) return finish(reply, true);
     const client::ReadOptions any_replica{model::Level::any, version_ ? kSettingsTimeout : table.timeout()};
     table.client().get(table.name(), key, any_replica, lifetime_.guard([this, table](const auto& second) {
       degraded_until_ = table.client().loop().now() + kDegradedTime;
       finish(second, false);
     }));
   };
-  table.client().get(table.name(), key, {model::Level::linearizable, kSettingsTimeout}, lifetime_.guard(done));
+  auto& reader = own_client != nullptr ? *own_client : table.client();
+  reader.get(table.name(), key, {model::Level::linearizable, kSettingsTimeout}, lifetime_.guard(done));
 }
 
 void SharedSettings::finish(const base::Result<model::GetReply>& reply, bool linearizable) {

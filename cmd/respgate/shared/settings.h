@@ -2,7 +2,8 @@
 //
 // Commands use a copy that is at most kSettingsLease old, so a change is in force everywhere after that time. The
 // exception is a gateway that can reach no up-to-date replica of the record: it keeps its copy rather than refuse
-// writes to the other partitions. The record is read with the token of a caller, and only while there are commands.
+// writes to the other partitions. The record is read only while there are commands, with `own_client` or else the
+// token of a caller.
 #pragma once
 
 #include "cmd/respgate/server/table.h"
@@ -40,6 +41,7 @@ class SharedSettings {
   const base::Status& known() const { return known_; }  // fails if no attempt has succeeded; the error is a reply
 
   std::function<void(const Settings& previous)> on_read;
+  client::Client* own_client = nullptr;
 
  private:
   void next_read(const Table& table, const Done& done);

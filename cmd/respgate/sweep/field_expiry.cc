@@ -1,5 +1,7 @@
 #include "cmd/respgate/sweep/field_expiry.h"
 
+#include <map>
+
 #include "cmd/respgate/protocol/numbers.h"
 #include "cmd/respgate/txn/field_schedule.h"
 #include "cmd/respgate/txn/key_scan.h"
@@ -8,7 +10,8 @@ namespace cantle::respgate {
 
 namespace {
 
-constexpr uint64_t kVisitsPerStep = 64, kExpiredFieldsPerStep = 256;
+constexpr uint64_t kVisitsPerStep = 64, kExpiredFieldsPerStep = 256, kExpiredFieldsAfterFailure = 16;
+constexpr uint64_t kPrunedEntriesPerStep = 500;
 constexpr uint32_t kRescheduledRecordsPerStep = 256;
 constexpr int64_t kPostponedVisitMs = 60'000;
 
@@ -16,7 +19,8 @@ std::optional<FieldTtlHeader> stored_ttls(Workspace& run, const std::string& key
   return field_ttls_of(key, run.read(key, false).value);
 }
 
-void visit_hashes(View& view, Schedule& schedule, std::vector<Schedule::Visit> visits, int64_t now_ms) {
+void visit_hashes(View& view, Schedule& schedule, std::vector<Schedule::Visit> visits, int64_t now_ms,
+                  uint64_t fields_left) {
   auto& run = view.workspace;
   std::vector<KeyRead> reads;
   for (const auto& visit : visits) reads.push_back({visit.key, false});
@@ -30,7 +34,6 @@ void visit_hashes(View& view, Schedule& schedule, std::vector<Schedule::Visit> v
   });
   for (const auto& visit : visits) reads.push_back({visit.key});
   run.prefetch(std::move(reads));
-  auto fields_left = kExpiredFieldsPerStep;
   for (const auto& visit : visits) {
     const auto& value = run.load(visit.key).entry.value;
     if (!std::holds_alternative<Hash>(value)) continue;  // a damaged head reads as a string
@@ -62,12 +65,32 @@ int64_t expire_due_fields(View& view, size_t shard, ExpiryStep step) {
   auto& schedule = edit_schedule(run, shard);
   auto due = schedule.take_due(now_ms, step == ExpiryStep::batch ? kVisitsPerStep : 1);
   if (step != ExpiryStep::postpone) {
-    visit_hashes(view, schedule, std::move(due), now_ms);
+    visit_hashes(view, schedule, std::move(due), now_ms,
+                 step == ExpiryStep::batch ? kExpiredFieldsPerStep : kExpiredFieldsAfterFailure);
   } else if (!due.empty()) {
     due[0].at_ms = now_ms + kPostponedVisitMs;
     schedule.add(due[0]);
   }
   return schedule.first_ms();
+}
+
+// The commit need not check the hashes. An entry is committed together with its ticket, and a key never gets an earlier
+// ticket back, so an entry that is stale stays so.
+std::optional<Schedule::Visit> prune_schedule(View& view, size_t shard, const Schedule::Visit& last) {
+  auto& run = view.workspace;
+  const auto* schedule = std::get_if<Schedule>(&run.load(schedule_key(shard)).entry.value);
+  if (schedule == nullptr) return std::nullopt;
+  const auto visits = schedule->list_after(last, kPrunedEntriesPerStep);
+  std::vector<std::string> keys;
+  keys.reserve(visits.size());
+  for (const auto& visit : visits) keys.push_back(visit.key);
+  std::map<std::string, uint64_t> tickets;
+  read_summaries(run, keys, [&](const std::string& key, std::string_view record) {
+    if (const auto header = field_ttls_of(key, record)) tickets[key] = header->ticket;
+  });
+  for (const auto& visit : visits)
+    if (tickets[visit.key] != visit.ticket) edit_schedule(run, shard).erase(visit);
+  return visits.size() == kPrunedEntriesPerStep ? std::optional(visits.back()) : std::nullopt;
 }
 
 // A hash always goes to the same shard, so that repeated searches do not multiply its entries.

@@ -29,10 +29,10 @@ uint64_t hash_of(const std::string& routing_key) { return model::hash_range({rou
 
 class Sweeper::Pass {
  public:
-  Pass(Sweeper& sweeper, std::string_view token, bool early)
+  Pass(Sweeper& sweeper, std::string_view token, std::optional<gateway::Session::Own> own, bool early)
       : sweeper_(sweeper),
         options_(sweeper.options_),
-        session_(sweeper.loop_, sweeper.discovery_, token),
+        session_(sweeper.loop_, sweeper.discovery_, token, own),
         renewal_(sweeper.loop_, [this] { renew_lock(); }) {
     scan_.table = options_.table;
     scan_.begin = kOwnerKeyPrefix;
@@ -203,12 +203,18 @@ void Sweeper::schedule() {
 }
 
 void Sweeper::start_pass() {
-  const bool early = std::exchange(hurried_, false);
+  early_pass_ = std::exchange(hurried_, false);
   if (!token_) return timer_.start(options_.interval);
-  pass_ = std::make_unique<Pass>(*this, *token_, early);
+  pass_ = borrows_token_ ? std::make_unique<Pass>(*this, *token_, std::nullopt, early_pass_)
+                         : std::make_unique<Pass>(*this, *options_.own_token, gateway::Session::Own(), early_pass_);
 }
 
 void Sweeper::end_pass(const base::Status& status) {
+  if (!status && status.error().code == base::Code::denied && !std::exchange(borrows_token_, true)) {
+    pass_.reset();
+    hurried_ = hurried_ || early_pass_;
+    return start_pass();
+  }
   regular_at_ = loop_.now() + pass_->rest();
   early_at_ = loop_.now() + pass_->least_rest();
   pass_.reset();

@@ -1,7 +1,8 @@
 // Sweeper: periodically lists the table's pages and owners, and runs a TreeSweep for each tree.
 //
-// A gateway has no rights, so each pass opens a session with the token of the latest writer. A lock record with a TTL
-// keeps other gateways from repeating the work; safety does not depend on it. An early pass ignores the lock.
+// It starts once a client has written. Each pass opens a session with the gateway's own credentials or, if the servers
+// have refused those, with the token of the latest writer. A lock record with a TTL keeps other gateways from repeating
+// the work; safety does not depend on it. An early pass ignores the lock.
 //
 // With `full_interval`, a pass lists only the ranges of its SweepList and, if it gets the lock, the next part of the
 // table. Any subset of a tree's records is safe to sweep.
@@ -24,10 +25,11 @@ namespace cantle::respgate {
 
 struct SweepOptions {
   std::string table{};
-  base::Duration timeout{};        // of each request
-  base::Duration interval{};       // 0: never sweep
-  size_t listed_max = 100'000;     // records to list before their trees are swept
-  base::Duration full_interval{};  // 0: every pass lists the whole table
+  base::Duration timeout{};                // of each request
+  base::Duration interval{};               // 0: never sweep
+  size_t listed_max = 100'000;             // records to list before their trees are swept
+  base::Duration full_interval{};          // 0: every pass lists the whole table
+  std::optional<std::string> own_token{};  // none: always use a writer's token
 };
 
 class Sweeper {
@@ -62,7 +64,7 @@ class Sweeper {
   SweepList list_;
   base::Instant regular_at_{}, early_at_{};  // when the next pass may start
   base::WallMs searched_until_ = 0;          // the parts of the table that were due before this time have been listed
-  bool hurried_ = false;
+  bool hurried_ = false, early_pass_ = false, borrows_token_ = !options_.own_token;
   io::Timer timer_;
   std::unique_ptr<Pass> pass_;
   base::Lifetime lifetime_;

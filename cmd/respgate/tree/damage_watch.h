@@ -15,7 +15,8 @@ namespace cantle::respgate {
 class DamageWatch {
  public:
   // Call it after each reply, with the client's current map. `cache` must outlive this object.
-  void update(client::Client& client, const model::Metadata& map, PageCache& cache) {
+  // `own_client`, if not null, reads the list.
+  void update(client::Client& client, client::Client* own_client, const model::Metadata& map, PageCache& cache) {
     if (const auto timeline = model::timeline_of(map); timeline > timeline_) {
       timeline_ = timeline;
       cache.clear();
@@ -26,7 +27,8 @@ class DamageWatch {
     if (client.loop().now() < next_poll_ || model::redis_format(map.options) != model::RedisFormat::paged) return;
     next_poll_ = client.loop().now() + kPollInterval;
     client.refresh_in_background(map.name, kMapAgeMax);
-    client.get(map.name, std::string(kDamageListKey), {.level = model::Level::linearizable, .timeout = kMapAgeMax},
+    auto& reader = own_client != nullptr ? *own_client : client;
+    reader.get(map.name, std::string(kDamageListKey), {.level = model::Level::linearizable, .timeout = kMapAgeMax},
                lifetime_.guard([&cache](const base::Result<model::GetReply>& list) {
                  if (list)
                    cache.damaged = decode_damage_list(list->value);

@@ -111,7 +111,7 @@ base::Result<T> ClusterStore::await(const Start& start) {
   if (!fiber_.cancelled())
     if (auto map = table_.client().map_in_hand(table())) map_ = std::move(map);
   if (!fiber_.cancelled() && map_ && may_poll_damage(table_))
-    resources_.damage.update(table_.client(), *map_, page_cache());
+    resources_.damage.update(table_.client(), resources_.own_client, *map_, page_cache());
   return result;
 }
 

@@ -39,6 +39,7 @@ struct TxnResources {
   ValuePredictor predictor{};
   std::function<void(const Garbage&)> on_garbage{};
   LeaseHistory leases{};
+  client::Client* own_client = nullptr;  // if set, it reads the list of damaged keys instead of the caller's
 };
 
 class ClusterStore final : public Store {

@@ -33,6 +33,7 @@ Hello hello_of(const Identity& identity) {
   if (identity.token_only) hello.token_only = true;
   if (identity.token_only && io::network_policy().exposed_gateway) hello.exposed = true;
   if (identity.role == "zkctl" || identity.role == "routegen" || identity.role == "splitter") hello.admin = true;
+  if (identity.role == "upkeep") hello.upkeep = true;
   return hello;
 }
 

@@ -20,7 +20,8 @@ struct Hello {
   std::optional<bool> admin{};  // asks for a reserved connection
   std::optional<bool> probe{};  // a second hello will have the token; on a Unix socket, asks who listens
   std::optional<bool> exposed{};  // from a gateway that other hosts can reach: refuse it if no token is required
-  CANTLE_FIELDS(protocol_min, protocol_max, cluster, token, from, token_only, admin, probe, exposed)
+  std::optional<bool> upkeep{};   // a gateway's background work, which asks to be exempt from the limits of tables
+  CANTLE_FIELDS(protocol_min, protocol_max, cluster, token, from, token_only, admin, probe, exposed, upkeep)
 };
 struct HelloReply {
   uint32_t protocol = 0;  // the highest that both speak

@@ -80,6 +80,7 @@ struct Caller {
   // Set if roles are enforced.
   std::shared_ptr<const model::access::Principal> principal{};
   bool server = false;  // a daemon of the cluster
+  bool upkeep = false;  // as claimed in hello, whatever its roles
 };
 
 struct Call {

@@ -432,6 +432,7 @@ base::Result<std::string> Session::greet(std::string_view params) {
   if (!caller.local || !reply.anonymous) TRY(require_slot());
   caller.greeted = true;
   caller.from = said.from.value;
+  caller.upkeep = said.upkeep.value_or(false);
   return wire::encode(reply);
 }
 
