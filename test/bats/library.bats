@@ -40,7 +40,7 @@ api_test() { ENDPOINTS=$ENDPOINTS "$BATS_FILE_TMPDIR/api_test" --gtest_filter="$
   g++ -std=c++17 -Wall -Wextra -Wpedantic -Werror -fsyntax-only -I"$PREFIX/include" -x c++ - <<<'#include <cantle/client.h>'
   nm -DC --defined-only "$PREFIX/lib/libcantle.so" >symbols
   grep -q 'Client::connect' symbols
-  run -1 grep -vE ' cantle::v0::(Client|Lock|Transaction|Watch)::| cantle_[a-z_]+@| CANTLE_1$' symbols
+  run -1 grep -vE ' cantle::v0::(Client|Lock|Transaction|Tuple|Watch)::| cantle_[a-z_]+@| CANTLE_1$' symbols
 }
 
 # bats test_tags=full

@@ -16,7 +16,7 @@ from ._errors import (Cancelled, ConditionFailed, CursorExpired, Denied, Error, 
 from ._lock import AsyncLock, Lock
 from ._op import Op
 from ._transaction import AsyncTransaction, Transaction
-from ._types import Event, Executed, Key, Page, Range, Record, Table, TokenPage
+from ._types import Event, Executed, Float32, Key, Page, Range, Record, Table, TokenPage, pack, unpack
 from ._watch import AsyncWatch, Watch
 
 _native.bind()
@@ -25,9 +25,10 @@ __version__: str = _native.library_version()
 
 __all__ = [
     "AsyncClient", "AsyncLock", "AsyncTransaction", "AsyncWatch", "Cancelled", "Client", "ConditionFailed",
-    "CursorExpired", "Denied", "Error", "Event", "Executed", "InvalidArgument", "Key", "Lock", "LockBusy", "LockLost",
-    "NoSuchTable", "NotFound", "Op", "OutcomeUnknown", "Overloaded", "Page", "Range", "Record", "ServerError", "Table",
-    "TokenPage", "TooLarge", "Transaction", "Unavailable", "Watch", "transactional",
+    "CursorExpired", "Denied", "Error", "Event", "Executed", "Float32", "InvalidArgument", "Key", "Lock", "LockBusy",
+    "LockLost", "NoSuchTable", "NotFound", "Op", "OutcomeUnknown", "Overloaded", "Page", "Range", "Record",
+    "ServerError", "Table", "TokenPage", "TooLarge", "Transaction", "Unavailable", "Watch", "pack", "transactional",
+    "unpack",
 ]
 
 # Tracebacks then show cantle.Unavailable instead of the private module.

@@ -7,6 +7,7 @@ import inspect
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Concatenate, ParamSpec, TypeVar, cast, overload
 
+from . import _bulk as bulk
 from . import _requests as requests
 from ._connection import Connection
 from ._errors import wrong_type
@@ -14,7 +15,7 @@ from ._lock import AsyncLock, Lock
 from ._methods import awaitable, blocking
 from ._scan import iterating, iterating_async, scan
 from ._transaction import AsyncTransaction, Transaction, transact, transact_async
-from ._types import AnyKey, Data, Seconds
+from ._types import AnyKey, Data, KeyData, Seconds
 from ._watch import AsyncWatch, Watch
 
 P = ParamSpec("P")
@@ -29,7 +30,10 @@ class Client(Connection):
     put = blocking(requests.put)
     delete = blocking(requests.delete)
     delete_existing = blocking(requests.delete_existing)
-    delete_prefix = blocking(requests.delete_prefix)
+    put_many = bulk.writing(bulk.put_many)
+    delete_many = bulk.writing(bulk.delete_many)
+    delete_range = blocking(bulk.delete_range)
+    delete_prefix = blocking(bulk.delete_prefix)
     increment = blocking(requests.increment)
     append = blocking(requests.append)
     touch = blocking(requests.touch)
@@ -52,7 +56,7 @@ class Client(Connection):
         """
         return transact(self, body, timeout)
 
-    def watch(self, table: str, *, prefix: Data = b"", cursor: Data | None = None, initial: bool = False,
+    def watch(self, table: str, *, prefix: KeyData = b"", cursor: Data | None = None, initial: bool = False,
               timeout: Seconds | None = None) -> Watch:
         """Follows every change from the time at which this returns, or from the cursor of an earlier watch.
 
@@ -92,7 +96,10 @@ class AsyncClient(Connection):
     put = awaitable(requests.put)
     delete = awaitable(requests.delete)
     delete_existing = awaitable(requests.delete_existing)
-    delete_prefix = awaitable(requests.delete_prefix)
+    put_many = bulk.writing_async(bulk.put_many)
+    delete_many = bulk.writing_async(bulk.delete_many)
+    delete_range = awaitable(bulk.delete_range)
+    delete_prefix = awaitable(bulk.delete_prefix)
     increment = awaitable(requests.increment)
     append = awaitable(requests.append)
     touch = awaitable(requests.touch)
@@ -112,7 +119,7 @@ class AsyncClient(Connection):
         """As Client.transact(), for a coroutine function."""
         return await transact_async(self, body, timeout)
 
-    def watch(self, table: str, *, prefix: Data = b"", cursor: Data | None = None, initial: bool = False,
+    def watch(self, table: str, *, prefix: KeyData = b"", cursor: Data | None = None, initial: bool = False,
               timeout: Seconds | None = None) -> AsyncWatch:
         """As Client.watch(). The watch has started once `async with` has entered it, or it has been awaited."""
         return AsyncWatch(self, table, prefix, cursor, initial, timeout)

@@ -9,7 +9,9 @@ if TYPE_CHECKING:
 
 
 class Error(Exception):
-    """A request failed. A write that fails with anything but OutcomeUnknown had no effect."""
+    """A request failed. A write that fails with anything but OutcomeUnknown had no effect, except in bulk."""
+
+    written: int = 0  # put_many() and delete_many(): the number of leading items that are stored
 
 
 class NotFound(Error, LookupError):

@@ -10,7 +10,7 @@ from ._call import Call
 from ._connection import Connection
 from ._errors import wrong_type
 from ._op import Op
-from ._types import AnyKey, Box, Data, Executed, Level, Page, Range, Record, Seconds, Table, TokenPage
+from ._types import AnyKey, Box, Data, Executed, KeyData, Level, Page, Range, Record, Seconds, Table, TokenPage
 
 
 def ping(self: Connection) -> Call[None]:
@@ -84,12 +84,6 @@ def delete_existing(self: Connection, table: str, key: AnyKey, *, timeout: Secon
     return Call(c.delete_existing(self._handle(), table, key, timeout), c.as_bool)
 
 
-def delete_prefix(self: Connection, table: str, prefix: Data, *, dry_run: bool = False, level: Level | None = None,
-                  timeout: Seconds | None = None) -> Call[int]:
-    """Deletes the records with a prefix and returns their number. It is not atomic, and can be repeated."""
-    return Call(c.delete_prefix(self._handle(), table, prefix, dry_run, level, timeout), c.as_number)
-
-
 def increment(self: Connection, table: str, key: AnyKey, by: int = 1, *, ttl: Seconds | None = None,
               timeout: Seconds | None = None) -> Call[int]:
     """Adds to a decimal value and returns the result. A missing key counts as 0, and only then does ttl apply."""
@@ -124,14 +118,14 @@ def execute(self: Connection, ops: Iterable[Op] = (), *, scans: Iterable[Range] 
     return Call(c.execute(self._handle(), ops, scans, stamp, retry, timeout), c.as_executed)
 
 
-def count(self: Connection, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"",
+def count(self: Connection, table: str, *, prefix: KeyData = b"", begin: KeyData = b"", end: KeyData = b"",
           box: Box | None = None, consistent: bool = False, level: Level | None = None,
           timeout: Seconds | None = None) -> Call[int]:
     """Counts the records that scan() would return."""
     return Call(c.count(self._handle(), Range(table, prefix, begin, end, box), consistent, level, timeout), c.as_number)
 
 
-def scan_page(self: Connection, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"",
+def scan_page(self: Connection, table: str, *, prefix: KeyData = b"", begin: KeyData = b"", end: KeyData = b"",
               box: Box | None = None, limit: int | None = None, reverse: bool = False, keys_only: bool = False,
               cursor: Data | None = None, level: Level | None = None, timeout: Seconds | None = None) -> Call[Page]:
     """Returns one page of scan(), with at most `limit` records. Pass its cursor to get the next, until it is empty.
@@ -143,7 +137,7 @@ def scan_page(self: Connection, table: str, *, prefix: Data = b"", begin: Data =
     return Call(c.scan(self._handle(), selected, False, level, timeout), c.as_page)
 
 
-def page(self: Connection, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"",
+def page(self: Connection, table: str, *, prefix: KeyData = b"", begin: KeyData = b"", end: KeyData = b"",
          box: Box | None = None, size: int = 100, reverse: bool = False, keys_only: bool = False,
          token: str | None = None, level: Level | None = None, timeout: Seconds | None = None) -> Call[TokenPage]:
     """Returns `size` records for a web page, or fewer on the last one. Pass its `next` as the token of the next call.

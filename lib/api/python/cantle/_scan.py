@@ -9,7 +9,7 @@ from . import _native as c
 from ._call import Call
 from ._connection import Connection
 from ._methods import documented_as
-from ._types import Box, Data, Level, Range, Record, Seconds
+from ._types import Box, KeyData, Level, Range, Record, Seconds
 
 P = ParamSpec("P")
 
@@ -52,7 +52,7 @@ class Scanner:
         return Call(c.scanner_next(self._handle), c.as_scanned)
 
 
-def scan(self: Connection, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"",
+def scan(self: Connection, table: str, *, prefix: KeyData = b"", begin: KeyData = b"", end: KeyData = b"",
          box: Box | None = None, limit: int | None = None, reverse: bool = False, keys_only: bool = False,
          consistent: bool = False, level: Level | None = None, timeout: Seconds | None = None) -> Scanner:
     """Iterates over the records that have the prefix and lie from begin to before end, or in a box; by default all.

@@ -5,14 +5,33 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Literal, TypeAlias
+from typing import Any, Literal, TypeAlias
+from uuid import UUID
+
+from . import _native as c
+
+
+def pack(elements: TupleKey) -> bytes:
+    """Returns the key that a tuple stands for, in FoundationDB's tuple encoding. Requests do this by themselves."""
+    return c.pack(elements)
+
+
+def unpack(key: Data) -> tuple[Any, ...]:
+    """The reverse of pack(). Raises InvalidArgument if the key is not a packed tuple."""
+    return c.unpack(key)
+
+
+class Float32(float):
+    """An element of a tuple key that is stored in 32 bits. A plain float has 64, and makes another key."""
+
+    __slots__ = ()
 
 
 @dataclass(frozen=True, slots=True)
 class Key:
     """A key of a spatial table. The point is a part of it: the same name at another point is another record."""
 
-    name: Data
+    name: KeyData
     point: Sequence[float]
 
 
@@ -23,7 +42,7 @@ class Record:
     key: bytes
     value: bytes
     version: str  # a later version of the key compares greater; empty for a transaction's own write
-    point: tuple[float, ...]  # empty unless the table is spatial
+    point: Point  # empty unless the table is spatial
     expires: float | None  # Unix time; an estimate for a transaction's own write
     length: int  # of the whole value, which a head shortens
 
@@ -36,6 +55,11 @@ class Record:
     def text(self) -> str:
         """The value, decoded as UTF-8."""
         return self.value.decode()
+
+    @property
+    def tuple(self) -> tuple[Any, ...]:
+        """The key, unpacked as a tuple."""
+        return c.unpack(self.key)
 
 
 @dataclass(slots=True)
@@ -73,9 +97,9 @@ class Range:
     """The records of one scan in execute(). The fields are as for Client.scan_page()."""
 
     table: str
-    prefix: Data = b""
-    begin: Data = b""
-    end: Data = b""
+    prefix: KeyData = b""
+    begin: KeyData = b""
+    end: KeyData = b""
     box: Box | None = None
     limit: int | None = None
     reverse: bool = False
@@ -97,7 +121,10 @@ class Executed:
 EVENT_TYPES = ("put", "delete", "expire")  # by cantle_state
 
 Data: TypeAlias = str | bytes | bytearray | memoryview  # text is stored as UTF-8
-AnyKey: TypeAlias = Data | Key | Record
+TupleKey: TypeAlias = tuple["Data | int | float | UUID | TupleKey | None", ...]
+KeyData: TypeAlias = Data | TupleKey
+AnyKey: TypeAlias = KeyData | Key | Record
+Point: TypeAlias = tuple[float, ...]
 Seconds: TypeAlias = float | timedelta
 Box: TypeAlias = tuple[Sequence[float], Sequence[float]]  # the low and the high corner, both inclusive
 Level: TypeAlias = Literal["one", "majority", "all", "linearizable", "session", "any"]

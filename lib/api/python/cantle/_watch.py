@@ -14,7 +14,7 @@ from . import _native as c
 from ._call import Call
 from ._connection import Connection
 from ._errors import Error, InvalidArgument
-from ._types import Data, Event, Seconds
+from ._types import Data, Event, KeyData, Seconds
 
 IDLE_CURSOR_MS = 3000  # how often the cursor advances while there are no events; the servers report no more often
 
@@ -27,7 +27,7 @@ class _Reader:
     synced: bool
     """The watch has started, and any initial records have been returned."""
 
-    def __init__(self, connection: Connection, table: str, prefix: Data, cursor: Data | None, initial: bool,
+    def __init__(self, connection: Connection, table: str, prefix: KeyData, cursor: Data | None, initial: bool,
                  timeout: Seconds | None) -> None:
         self.cursor, self.synced = c.to_bytes(cursor, "cursor"), False
         self._starts_now = not self.cursor and not initial

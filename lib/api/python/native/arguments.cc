@@ -4,6 +4,7 @@
 #include <cmath>
 
 #include "lib/api/python/native/results.h"
+#include "lib/api/python/native/tuples.h"
 
 namespace cantle::python {
 
@@ -97,7 +98,11 @@ std::span<const double> Arguments::point(PyObject* value, const char* what) try 
 
 cantle_bytes Arguments::key_bytes(PyObject* value, KeyUse use) {
   constexpr std::array kNames{"the key", "prefix", "begin", "end"};
-  return data(value, kNames.at(static_cast<size_t>(use)));
+  const char* const what = kNames.at(static_cast<size_t>(use));
+  if (PyTuple_Check(value)) return view_of_bytes(keep(pack_tuple(value)));
+  if (!PyUnicode_Check(value) && !PyBytes_Check(value) && !PyByteArray_Check(value) && !PyMemoryView_Check(value))
+    raise_wrong_type(what, "str, bytes or a tuple", value);
+  return data(value, what);
 }
 
 cantle_key Arguments::key(PyObject* value) {
@@ -130,6 +135,7 @@ cantle_range Arguments::range(PyObject* value) {
   cantle_range result{};
   result.table = text(table.get());
   result.prefix = key_bytes(prefix.get(), KeyUse::prefix);
+  result.tuple_prefix = PyTuple_Check(prefix.get());
   result.begin = key_bytes(begin.get(), KeyUse::begin);
   result.end = key_bytes(end.get(), KeyUse::end);
   result.cursor = optional_data(cursor.get(), "cursor");

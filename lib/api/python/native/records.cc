@@ -41,14 +41,6 @@ Ref delete_existing(Arguments& in) {
   return future(cantle_delete_existing(handle<cantle_client>(client), in.text(table), in.key(key), &options));
 }
 
-Ref delete_prefix(Arguments& in) {
-  const auto [client, table, prefix, dry_run, level, timeout] = in.take<6>();
-  auto options = options_of(timeout, level);
-  options.dry_run = flag(dry_run);
-  return future(cantle_delete_prefix(handle<cantle_client>(client), in.text(table),
-                                     in.key_bytes(prefix, KeyUse::prefix), &options));
-}
-
 Ref increment(Arguments& in) {
   const auto [client, table, key, by, ttl, timeout] = in.take<6>();
   const auto options = options_of(timeout, Py_None, ttl);
@@ -98,7 +90,6 @@ const Exports kRecordExports{{"get", get},
                              {"put", put},
                              {"delete", delete_record},
                              {"delete_existing", delete_existing},
-                             {"delete_prefix", delete_prefix},
                              {"increment", increment},
                              {"append", append},
                              {"touch", touch},

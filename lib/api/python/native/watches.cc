@@ -10,6 +10,7 @@ Ref watch_open(Arguments& in) {
   cantle_watch_options options{};
   options.size = sizeof options;
   options.prefix = in.key_bytes(prefix, KeyUse::prefix);
+  options.tuple_prefix = PyTuple_Check(prefix);
   options.cursor = in.data(cursor, "cursor");
   options.initial = flag(initial);
   options.timeout_ms = positive_ms(timeout, "timeout");
