@@ -6,9 +6,8 @@
 #include <utility>
 
 #include "lib/client/refusals.h"
-#include "lib/common/base/backoff.h"
-#include "lib/common/base/printable.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/model/space/point.h"
 
 namespace cantle::client {
 
@@ -16,20 +15,13 @@ using base::Code;
 
 namespace {
 
-constexpr base::Duration kLockPollMin = std::chrono::milliseconds(20), kLockPollMax = std::chrono::milliseconds(500);
-
-std::string default_lock_owner() {
+LockOptions with_default_owner(LockOptions options) {
+  if (!options.owner.empty()) return options;
   char host[256] = "";
   ::gethostname(host, sizeof host - 1);
-  return std::string(host) + ":" + std::to_string(::getpid());
+  options.owner = std::string(host) + ":" + std::to_string(::getpid());
+  return options;
 }
-
-bool ends_lock(Code code) {
-  return code == Code::invalid || code == Code::too_large || code == Code::denied || code == Code::no_such_table;
-}
-
-model::Expect expect_lock_value(const std::string& value) { return {.version = {}, .value = value, .absent = false}; }
-model::Expect expect_no_lock() { return {.version = {}, .value = {}, .absent = true}; }
 
 }  // namespace
 
@@ -37,131 +29,101 @@ Lock::Lock(Client& client, std::string table, std::string key, LockOptions optio
     : client_(client),
       table_(std::move(table)),
       key_(std::move(key)),
-      options_(std::move(options)),
-      value_(options_.owner.empty() ? default_lock_owner() : options_.owner),
-      next_(std::make_unique<io::Timer>(client.loop(), [this] { on_timer(); })),
-      deadline_(std::make_unique<io::Timer>(client.loop(), [this] {
-        end({Code::unavailable, "the lock could not be renewed in time"});
-      })) {
-  value_.append(" ").append(std::to_string(client.loop().random().u64()));
-}
+      machine_(client.loop().random().u64(), with_default_owner(std::move(options))),
+      timer_(std::make_unique<io::Timer>(client.loop(), [this] {
+        machine_.on_timer(now());
+        perform();
+      })) {}
 
 base::Instant Lock::now() { return client_.loop().refresh_now(); }
 
 void Lock::acquire(Done<model::Version> done, Lost lost) {
   acquired_ = std::move(done);
   lost_ = std::move(lost);
-  if (options_.ttl < kLockTtlMin || options_.ttl > kLockTtlMax)
-    return end({Code::invalid, "the TTL of a lock must be between 1s and 24h"});
-  if (options_.owner.size() > kLockOwnerMax)
-    return end({Code::invalid, "the owner of a lock is limited to " + std::to_string(kLockOwnerMax) + " bytes"});
-  begun_ = answered_ = now();
-  claim(expect_no_lock());
-}
-
-void Lock::on_timer() { state_ == State::held ? renew() : poll(); }
-
-void Lock::write(model::Expect expect, base::Duration timeout, Written then) {
-  client_.cas(table_, key_, std::move(expect), value_,
-              {.timeout = timeout, .ttl_ms = static_cast<uint64_t>(base::to_ms(options_.ttl))},
-              [self = shared_from_this(), then = std::move(then)](const base::Result<model::WriteReply>& reply) {
-                if (self->state_ != State::ended) then(reply);
-              });
-}
-
-void Lock::claim(model::Expect expect) {
-  const bool was_written = std::exchange(maybe_written_, true);
-  write(std::move(expect), options_.timeout, [this, was_written, sent = now()](const auto& reply) {
-    if (!reply && reply.error().code != Code::outcome_unknown) maybe_written_ = was_written;
-    if (!reply && reply.error().code != Code::condition_failed) return keep_waiting(reply.error());
-    if (!reply) {
-      answered_ = now();
-      return poll();
-    }
-    // A slow write leaves too little of the TTL to start work with.
-    if (now() - sent > options_.ttl / 3)
-      return keep_waiting({Code::unavailable, "writes take more than a third of the lock's TTL; raise the TTL"});
-    state_ = State::held;
-    extend(sent);
-    std::exchange(acquired_, nullptr)(reply->version);
-  });
-}
-
-// Waiters read, because a failed compare-and-swap costs a log record.
-void Lock::poll() {
-  client_.get(table_, key_, {.level = model::Level::linearizable, .timeout = options_.timeout},
-              [this, self = shared_from_this()](const base::Result<model::GetReply>& record) {
-                if (state_ == State::ended) return;
-                if (!record && record.error().code == Code::not_found) return claim(expect_no_lock());
-                if (!record) return keep_waiting(record.error());
-                if (record->value == value_) return claim(expect_lock_value(value_));
-                answered_ = now();
-                keep_waiting({Code::condition_failed, "the lock is held by " + base::excerpt(record->value)});
-              });
-}
-
-void Lock::keep_waiting(const base::Error& why) {
-  if (const auto map = client_.map_in_hand(table_);
-      why.code == Code::invalid && map && map->replication != model::Replication::quorum)
-    return end(push_table_error("a lock requires a quorum table", table_));
-  const bool busy = why.code == Code::condition_failed;
-  const bool over = busy ? options_.wait && now() - begun_ >= *options_.wait : now() - answered_ >= options_.timeout;
-  if (over || ends_lock(why.code)) return end(why);
-  const auto pause = base::Backoff(kLockPollMin, kLockPollMax).after(pauses_++);
-  auto delay = pause / 2 + base::Duration(client_.loop().random().below(pause.count() / 2));
-  if (busy && options_.wait) delay = std::clamp(begun_ + *options_.wait - now(), base::Duration::zero(), delay);
-  next_->start(delay);
-}
-
-void Lock::extend(base::Instant sent) {
-  const base::Instant until = sent + options_.ttl * 2 / 3, at = now();
-  held_until_->store(until);
-  deadline_->start(std::max(until - at, base::Duration::zero()));
-  next_->start(std::max(sent + options_.ttl / 5 - at, base::Duration::zero()));
-}
-
-void Lock::renew() {
-  // Timers do not count the time for which the host was suspended.
-  const auto left = held_until_->load() - now();
-  if (left <= base::Duration::zero()) return deadline_->start({});
-  write(expect_lock_value(value_), left, [this, sent = now()](const auto& reply) {
-    if (now() >= held_until_->load()) return deadline_->start({});
-    if (reply) return extend(sent);
-    if (reply.error().code == Code::condition_failed)
-      return end({Code::condition_failed, "the lock's record has expired, or was changed or deleted"});
-    if (ends_lock(reply.error().code)) return end(reply.error());
-    next_->start(kLockPollMin);
-  });
-}
-
-void Lock::end(const base::Error& why) {
-  const auto self = shared_from_this();
-  const State before = std::exchange(state_, State::ended);
-  held_until_->store({});
-  next_.reset();
-  deadline_.reset();
-  if (before == State::held) loss_ = why;
-  const auto lost = std::exchange(lost_, nullptr);
-  if (acquired_) return std::exchange(acquired_, nullptr)(base::fail(why));
-  if (lost) lost(why);
+  machine_.acquire(now());
+  perform();
 }
 
 void Lock::release(Done<base::Nothing> done) {
-  const auto self = shared_from_this();
-  const bool held = state_ == State::held && now() < held_until_->load();
-  const auto reason = loss_ ? loss_->text : "the lock is not held";
+  released_ = std::move(done);
   lost_ = nullptr;
-  end({Code::cancelled, "the lock was released"});
-  if (!std::exchange(maybe_written_, false)) return done(base::fail(Code::condition_failed, reason));
-  // After a loss the record may still exist. Deleting it saves the next holder the rest of the TTL.
-  client_.cas(table_, key_, expect_lock_value(value_), std::nullopt,
-              {.timeout = std::min(options_.timeout, options_.ttl)},
-              [held, reason, done = std::move(done)](const base::Result<model::WriteReply>& reply) {
-                if (!held) return done(base::fail(Code::condition_failed, reason));
-                if (!reply && reply.error().code == Code::condition_failed)
-                  return done(base::fail(Code::condition_failed, "the lock's record was changed or deleted"));
-                done(reply ? base::ok() : base::fail(reply.error()));
+  machine_.release(now());
+  perform();
+}
+
+void Lock::perform() {
+  const auto self = shared_from_this();
+  const auto effects = machine_.take_effects();
+  held_until_->store(machine_.held_until());
+  if (!machine_.active()) timer_.reset();
+  if (effects.wake_at) timer_->start(std::max(*effects.wake_at - client_.loop().now(), base::Duration::zero()));
+  for (const auto& request : effects.requests) send(request);
+  if (!effects.watch) watch_.reset();
+  if (effects.watch && !watch_) open_watch();
+  // These come last, because they may call release().
+  if (effects.acquired && acquired_) std::exchange(acquired_, nullptr)(*effects.acquired);
+  if (effects.lost && lost_) std::exchange(lost_, nullptr)(*effects.lost);
+  if (effects.released && released_) std::exchange(released_, nullptr)(*effects.released);
+}
+
+void Lock::send(const proto::lock::Request& request) {
+  if (request.target == proto::lock::Target::lock) return send_to(key_, request);
+  const auto with_map = [this, self = shared_from_this(), request](const base::Result<MapPtr>& map) {
+    if (!map) return deliver(request.number, base::fail(map.error()));
+    dimensions_ = model::dimensions((*map)->keyspace);
+    send_to(proto::lock::queue_key(dimensions_, key_), request);
+  };
+  const auto map = client_.map_in_hand(table_);
+  map ? with_map(map) : client_.with_map(table_, {}, with_map);
+}
+
+void Lock::send_to(std::string key, const proto::lock::Request& request) {
+  using proto::lock::Record;
+  if (!request.expect)
+    return client_.get(table_, std::move(key), {.level = model::Level::linearizable, .timeout = request.timeout},
+                       [self = shared_from_this(), number = request.number](base::Result<model::GetReply> found) {
+                         if (found) return self->deliver(number, Record{std::move(found->value), found->version});
+                         if (found.error().code == Code::not_found) return self->deliver(number, std::nullopt);
+                         self->deliver(number, base::fail(found.error()));
+                       });
+  UpdateOptions options{.timeout = request.timeout};
+  if (request.value) options.ttl_ms = static_cast<uint64_t>(base::to_ms(request.ttl));
+  client_.cas(table_, std::move(key), *request.expect, request.value, options,
+              [self = shared_from_this(), number = request.number,
+               value = request.value](const base::Result<model::WriteReply>& reply) {
+                if (!reply) return self->deliver(number, base::fail(reply.error()));
+                self->deliver(number, value ? std::optional(Record{*value, reply->version}) : std::nullopt);
               });
+}
+
+void Lock::deliver(uint64_t number, proto::lock::Reply reply) {
+  if (!reply && reply.error().code == Code::invalid)
+    if (const auto map = client_.map_in_hand(table_); map && map->replication != model::Replication::quorum)
+      reply = base::fail(push_table_error("a lock requires a quorum table", table_));
+  machine_.on_reply(number, reply, now());
+  perform();
+}
+
+void Lock::open_watch() {
+  const model::WatchOptions options{.prefix = std::string(model::split_point_key(dimensions_, key_).name)};
+  watch_ = std::make_unique<Watch>(client_, table_, options, [this] { read_watch(); });
+}
+
+// Only the last of the buffered changes matters.
+void Lock::read_watch() {
+  using Type = model::WatchEvent::Type;
+  const auto key = model::split_point_key(dimensions_, key_);
+  std::optional<model::WatchEvent> last;
+  auto next = watch_->next();
+  for (; next && *next; next = watch_->next()) {
+    auto& event = **next;
+    if (event.type == Type::synced) machine_.on_watch(true, now());
+    if (event.is_change() && event.key == key.name && event.point == key.point) last = std::move(event);
+  }
+  if (last && last->type == Type::put) machine_.on_change(proto::lock::Record{last->value, last->version}, now());
+  if (last && last->type == Type::del) machine_.on_change(std::nullopt, now());
+  if (!next) machine_.on_watch(false, now());
+  perform();
 }
 
 }  // namespace cantle::client

@@ -1,36 +1,26 @@
-// Lock: mutual exclusion through a record with a TTL in a quorum table (cantle-ttl(7)).
+// Lock: mutual exclusion through a record with a TTL in a quorum table (cantle-ttl(7)). It performs the effects of
+// logic/locker.h, which describes the protocol.
 //
 //   auto lock = std::make_shared<Lock>(client, "locks", "report", LockOptions{});
 //   lock->acquire([](base::Result<model::Version> token) { ... }, [](const base::Error& why) { stop_work(); });
 //   lock->release([](base::Status) { ... });
 //
-// The record's value is unique to this object, and renewal and release are conditional on it, so a request with an
-// unknown outcome can be repeated. The token is the version of the write that acquired the lock.
-//
-// Invariant: the lock counts as held for two thirds of the TTL from the time at which the last successful write was
-// sent. The rest allows for clock differences and for the holder to stop.
 // Threads: the loop's. Ownership: pending requests keep it alive; the client outlives it. Callbacks run at most once.
 #pragma once
 
 #include <atomic>
 #include <memory>
-#include <optional>
 #include <string>
 
 #include "lib/client/client.h"
+#include "lib/client/lock/logic/locker.h"
+#include "lib/client/watch/watch.h"
 #include "lib/common/io/timer.h"
 
 namespace cantle::client {
 
-constexpr base::Duration kLockTtlMin = std::chrono::seconds(1), kLockTtlMax = std::chrono::hours(24);
-constexpr size_t kLockOwnerMax = 256;
-
-struct LockOptions {
-  base::Duration ttl = std::chrono::seconds(15);
-  std::optional<base::Duration> wait{};               // for another holder; absent: without limit
-  base::Duration timeout = std::chrono::seconds(10);  // acquire and release fail after this long without an answer
-  std::string owner{};                                // empty: the host name and process ID
-};
+// An empty `owner` stands for the host name and process ID.
+using LockOptions = proto::lock::Options;
 
 class Lock : public std::enable_shared_from_this<Lock> {
  public:
@@ -38,44 +28,37 @@ class Lock : public std::enable_shared_from_this<Lock> {
 
   Lock(Client& client, std::string table, std::string key, LockOptions options);
 
-  // Call it once. condition_failed: another holder kept the lock for all of `wait`. invalid: bad options, reported
-  // from inside the call.
+  // Call it once. condition_failed: other holders kept the lock for all of `wait`. invalid: bad options, reported from
+  // inside the call.
   void acquire(Done<model::Version> done, Lost lost);
-  // Stops renewing and deletes the record; also cancels a pending acquire(). condition_failed: the lock was lost.
+  // Call it once, also after acquire() has failed or to cancel it, so that this client leaves the queue of waiters.
+  // condition_failed: the lock was not held.
   void release(Done<base::Nothing> done);
   // The record has this value for as long as the lock is held, whereas each renewal changes its version.
-  const std::string& value() const { return value_; }
+  const std::string& value() const { return machine_.value(); }
   // In the loop's time; in the past unless the lock is held. Any thread may read it.
   std::shared_ptr<const std::atomic<base::Instant>> held_until() const { return held_until_; }
 
  private:
-  enum class State : uint8_t { waiting, held, ended };
-  using Written = std::function<void(const base::Result<model::WriteReply>&)>;
-
-  void on_timer();
-  void poll();
-  void claim(model::Expect expect);
-  void keep_waiting(const base::Error& why);
-  void renew();
-  void write(model::Expect expect, base::Duration timeout, Written then);
-  void extend(base::Instant sent);
-  void end(const base::Error& why);
+  void perform();
+  void send(const proto::lock::Request& request);
+  void send_to(std::string key, const proto::lock::Request& request);
+  void deliver(uint64_t number, proto::lock::Reply reply);
+  void open_watch();
+  void read_watch();
   base::Instant now();
 
   Client& client_;
   const std::string table_, key_;
-  const LockOptions options_;
-  std::string value_;
-  State state_ = State::waiting;
-  bool maybe_written_ = false;
-  base::Instant begun_{}, answered_{};
-  uint64_t pauses_ = 0;
-  std::optional<base::Error> loss_;
+  size_t dimensions_ = 0;  // of the table; set by the first request for the queue
+  proto::lock::Locker machine_;
   Done<model::Version> acquired_;
   Lost lost_;
+  Done<base::Nothing> released_;
   const std::shared_ptr<std::atomic<base::Instant>> held_until_ = std::make_shared<std::atomic<base::Instant>>();
-  // Until end(). A request that is still being retried may keep this object until the loop is destroyed.
-  std::unique_ptr<io::Timer> next_, deadline_;
+  // Freed when the lock ends. A request that is still being retried may keep this object until the loop is destroyed.
+  std::unique_ptr<io::Timer> timer_;
+  std::unique_ptr<Watch> watch_;
 };
 
 }  // namespace cantle::client
