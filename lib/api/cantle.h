@@ -33,6 +33,7 @@ extern "C" {
 #endif
 
 typedef struct cantle_client cantle_client;
+typedef struct cantle_consumer cantle_consumer;
 typedef struct cantle_future cantle_future;
 typedef struct cantle_lock cantle_lock;
 typedef struct cantle_queue cantle_queue;
@@ -402,6 +403,12 @@ cantle_txn* cantle_txn_begin(cantle_client* client, int64_t timeout_ms);
 cantle_future* cantle_txn_read(cantle_txn* txn, const cantle_op* ops, size_t count);
 /* records: all in the range, or the first `limit` and a cursor. */
 cantle_future* cantle_txn_scan(cantle_txn* txn, const cantle_range* range);
+/* As the two above, but they add no conflict. They are neither repeatable nor from one instant. */
+cantle_future* cantle_txn_snapshot_read(cantle_txn* txn, const cantle_op* ops, size_t count);
+cantle_future* cantle_txn_snapshot_scan(cantle_txn* txn, const cantle_range* range);
+/* Deletes the stored records of a prefix or key range and the earlier writes in it, but not later ones. The commit
+ * scans the range, and conflicts with other writes to it during that time. */
+cantle_code cantle_txn_delete_range(cantle_txn* txn, const cantle_range* range);
 /* Adds a write or a check. It fails for a wrong argument or at a limit; the commit reports all other errors. */
 cantle_code cantle_txn_add(cantle_txn* txn, const cantle_op* op);
 /* Savepoints form a stack of up to 1000. A release removes the latest. A rollback also undoes the writes and checks
@@ -409,10 +416,10 @@ cantle_code cantle_txn_add(cantle_txn* txn, const cantle_op* op);
 cantle_code cantle_txn_savepoint(cantle_txn* txn);
 cantle_code cantle_txn_release(cantle_txn* txn);
 cantle_code cantle_txn_rollback(cantle_txn* txn);
-/* Ready at once. After one of the four functions above has failed, it has the run's error and its message. */
+/* Ready at once. After one of the five functions above has failed, it has the run's error and its message. */
 cantle_future* cantle_txn_error(cantle_txn* txn);
 /* CANTLE_CONFLICT: something that was read has changed. The transaction is empty again; repeat its reads and writes.
- * Any other result ends it. */
+ * Any other result ends it. CANTLE_CONDITION_FAILED sets number: which of the run's checks failed, from 0. */
 cantle_future* cantle_txn_commit(cantle_txn* txn);
 /* As a commit that discards the writes and checks. Use it before reporting a decision that is based on the reads. */
 cantle_future* cantle_txn_confirm(cantle_txn* txn);
@@ -455,6 +462,30 @@ cantle_watch* cantle_watch_open(cantle_client* client, const char* table, const 
 cantle_future* cantle_watch_next(cantle_watch* watch, int64_t wait_ms);
 /* Cancels a pending cantle_watch_next(). */
 void cantle_watch_free(cantle_watch* watch);
+
+/* --- Consumers: watches whose changes take effect exactly once; see cantle-watch(7) --- */
+
+typedef struct cantle_consumer_options {
+  cantle_bytes prefix;
+  bool tuple_prefix;
+  bool initial;        /* without a checkpoint: start with the current contents */
+  uint32_t batch_size; /* the most changes in one batch; default and limit: 1024 */
+  size_t size;
+} cantle_consumer_options;
+
+/* The consumer keeps its position in the record `checkpoint`. Both tables must be quorum tables. */
+cantle_consumer* cantle_consumer_open(cantle_client* client, const char* table, const char* checkpoint_table,
+                                      cantle_key checkpoint, const cantle_consumer_options* options);
+/* number: 1 for a batch, whose records may be none, to claim and apply in a transaction. Otherwise 0, after `wait_ms`
+ * or at most 3 seconds; synced: the changes from before the consumer was opened are applied.
+ * CANTLE_EXPIRED: to start again, claim this result in a transaction that clears the derived data.
+ * Call it again whatever the outcome of that transaction, and after an outage. It repeats a batch until it has been
+ * applied, and pauses between attempts. Only one call may be pending. */
+cantle_future* cantle_consumer_next(cantle_consumer* consumer, int64_t wait_ms);
+/* Makes this run of the transaction move the checkpoint past the last batch. number: 1; or 0 if another instance was
+ * first, and the commit will discard all writes. */
+cantle_future* cantle_consumer_claim(cantle_consumer* consumer, cantle_txn* txn);
+void cantle_consumer_free(cantle_consumer* consumer);
 
 /* --- Locks; see cantle-ttl(7) --- */
 

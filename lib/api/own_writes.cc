@@ -84,32 +84,35 @@ base::Status apply_own_writes(const BufferedOp& last, uint64_t default_ttl_ms, m
   return base::ok();
 }
 
-base::Status evaluate_own_checks(const BufferedOp& last, model::TxnValue state) {
+Status evaluate_own_checks(const BufferedOp& last, model::TxnValue state) {
   std::vector<const BufferedOp*> pending;
   for (const auto* at = &last; at != nullptr; at = at->earlier.get())
     if (!pending.empty() || model::is_check(at->op.op)) pending.push_back(at);
   std::ranges::reverse(pending);
   for (const auto* at : pending) {
     if (model::is_write(at->op.op)) {
-      TRY(write_own_value(*at, state));
+      if (const auto written = write_own_value(*at, state); !written) return to_public(written.error());
       state.found = !at->deleted;
       continue;
     }
-    TRY_ASSIGN(const bool holds, own_check_holds(*at, state));
-    if (!holds) return base::fail(failed_check(at->op, at->dimensions));
+    const auto holds = own_check_holds(*at, state);
+    if (!holds) return to_public(holds.error());
+    if (!*holds) return failed_check(at->op, at->dimensions, at->check_index);
   }
-  return base::ok();
+  return std::monostate();
 }
 
-base::Error failed_check(const model::TxnOp& check, size_t dimensions) {
-  return {base::Code::condition_failed,
-          "the check of " + describe_txn_key(check, dimensions) + " failed; nothing was applied"};
+Error failed_check(const model::TxnOp& check, size_t dimensions, size_t index) {
+  auto error = to_public({base::Code::condition_failed,
+                          "the check of " + describe_txn_key(check, dimensions) + " failed; nothing was applied"});
+  error.check = index;
+  return error;
 }
 
 bool WritesInRange::deletes(std::string_view key) const {
   const auto found =
       std::ranges::partition_point(keys, [key](const BufferedOpPtr& last) { return last->op.key < key; });
-  return found != keys.end() && (*found)->op.key == key && (*found)->deleted;
+  return found != keys.end() && (*found)->op.key == key ? (*found)->deleted : deleted.contains(key);
 }
 
 base::Result<Page> WritesInRange::merge(const model::ScanRequest& request, client::TxnScanResult stored) const {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "lib/api/cantle/types.h"
+#include "lib/api/txn/interval_set.h"
 #include "lib/client/txn_builder.h"
 
 namespace cantle::api {
@@ -26,6 +27,7 @@ struct BufferedOp {
   model::TxnOp op;
   size_t dimensions = 0;
   base::WallMs added_ms = 0;
+  size_t check_index = 0;  // of a check; see Error::check
   BufferedOpPtr earlier;
 
   // These describe the list up to and including `op`.
@@ -45,16 +47,17 @@ std::vector<const BufferedOp*> writes_to_send(const BufferedOp& last);
 base::Status apply_own_writes(const BufferedOp& last, uint64_t default_ttl_ms, model::TxnValue& state);
 
 // Evaluates each check in the list against the writes before it. `state` is the stored one, if checks_need_stored.
-base::Status evaluate_own_checks(const BufferedOp& last, model::TxnValue state);
-base::Error failed_check(const model::TxnOp& check, size_t dimensions);
+Status evaluate_own_checks(const BufferedOp& last, model::TxnValue state);
+Error failed_check(const model::TxnOp& check, size_t dimensions, size_t index);
 
-// The written keys within the bounds of one scan.
+// The written keys and deleted ranges within the bounds of one scan.
 struct WritesInRange {
   bool deletes(std::string_view key) const;
   // `stored` has no record that deletes() names.
   base::Result<Page> merge(const model::ScanRequest& request, client::TxnScanResult stored) const;
 
   std::vector<BufferedOpPtr> keys{};  // sorted
+  IntervalSet deleted{};              // except for `keys`
 };
 
 }  // namespace cantle::api

@@ -1,10 +1,12 @@
-// Client::transact and Transaction: the blocking form of api::TxnRunner. The application's code runs on its own thread.
+// Client::transact, Client::consume and Transaction: the blocking forms of api::TxnRunner and api::Consumer. The
+// application's code runs on its own thread.
 
 #include <exception>
 #include <memory>
 #include <utility>
 
 #include "lib/api/client_impl.h"
+#include "lib/api/consume/consumer.h"
 #include "lib/api/convert.h"
 #include "lib/api/txn_runner.h"
 
@@ -12,8 +14,24 @@ namespace cantle {
 inline namespace v0 {
 
 struct Transaction::Impl {
-  Result<api::RecordHeads> read(std::vector<TxnOp> gets) {
-    return thread.wait<api::RecordHeads>([&](auto done) { runner.read(std::move(gets), done); });
+  Result<api::RecordHeads> read(std::vector<TxnOp> gets, api::Isolation isolation) {
+    return thread.wait<api::RecordHeads>([&](auto done) { runner.read(std::move(gets), isolation, done); });
+  }
+  Result<Records> get_many(const std::string& table, const std::vector<Key>& keys, api::Isolation isolation) {
+    std::vector<TxnOp> gets;
+    gets.reserve(keys.size());
+    for (const auto& key : keys) gets.push_back(TxnOp::get(table, key));
+    auto records = read(std::move(gets), isolation);
+    if (!records) return records.error();
+    return Records(std::make_move_iterator(records->begin()), std::make_move_iterator(records->end()));
+  }
+  Result<std::optional<Record>> get(const std::string& table, const Key& key, api::Isolation isolation) {
+    auto records = get_many(table, {key}, isolation);
+    if (!records) return records.error();
+    return std::move(records->front());
+  }
+  Result<Page> scan(const std::string& table, const ScanOptions& options, api::Isolation isolation) {
+    return thread.wait<Page>([&](auto done) { runner.scan(table, options, isolation, done); });
   }
   void add(const TxnOp& op) { runner.add(op).value(); }
 
@@ -22,28 +40,33 @@ struct Transaction::Impl {
 };
 
 Result<Records> Transaction::get_many(const std::string& table, const std::vector<Key>& keys) {
-  std::vector<TxnOp> gets;
-  gets.reserve(keys.size());
-  for (const auto& key : keys) gets.push_back(TxnOp::get(table, key));
-  auto records = impl_.read(std::move(gets));
-  if (!records) return records.error();
-  return Records(std::make_move_iterator(records->begin()), std::make_move_iterator(records->end()));
+  return impl_.get_many(table, keys, api::Isolation::serializable);
 }
 
 Result<std::optional<Record>> Transaction::get(const std::string& table, const Key& key) {
-  auto records = get_many(table, {key});
-  if (!records) return records.error();
-  return std::move(records->front());
+  return impl_.get(table, key, api::Isolation::serializable);
 }
 
 Result<std::optional<RecordHead>> Transaction::head(const std::string& table, const Key& key, uint32_t bytes) {
-  auto records = impl_.read({TxnOp::head(table, key, bytes)});
+  auto records = impl_.read({TxnOp::head(table, key, bytes)}, api::Isolation::serializable);
   if (!records) return records.error();
   return std::move(records->front());
 }
 
 Result<Page> Transaction::scan(const std::string& table, const ScanOptions& options) {
-  return impl_.thread.wait<Page>([&](auto done) { impl_.runner.scan(table, options, done); });
+  return impl_.scan(table, options, api::Isolation::serializable);
+}
+
+Result<std::optional<Record>> Transaction::Snapshot::get(const std::string& table, const Key& key) {
+  return impl_.get(table, key, api::Isolation::snapshot);
+}
+
+Result<Records> Transaction::Snapshot::get_many(const std::string& table, const std::vector<Key>& keys) {
+  return impl_.get_many(table, keys, api::Isolation::snapshot);
+}
+
+Result<Page> Transaction::Snapshot::scan(const std::string& table, const ScanOptions& options) {
+  return impl_.scan(table, options, api::Isolation::snapshot);
 }
 
 void Transaction::check(TxnOp condition) {
@@ -61,6 +84,10 @@ void Transaction::put_keep_ttl(std::string table, Key key, std::string value, st
 }
 
 void Transaction::remove(std::string table, Key key) { impl_.add(TxnOp::remove(std::move(table), std::move(key))); }
+
+void Transaction::remove_range(const std::string& table, const KeyRange& range) {
+  impl_.runner.remove_range(table, range).value();
+}
 
 void Transaction::increment(std::string table, Key key, int64_t by, std::optional<Duration> ttl) {
   impl_.add(TxnOp::increment(std::move(table), std::move(key), by, ttl));
@@ -102,6 +129,38 @@ Status Client::transact(const std::function<Status(Transaction&)>& body, const T
     if (thrown) std::rethrow_exception(thrown);
     return outcome;
   }
+}
+
+Status Client::consume(std::string table, Checkpoint checkpoint,
+                       const std::function<Status(Transaction&, const std::vector<Event>&)>& apply,
+                       const ConsumeOptions& options) {
+  constexpr Duration kStopInterval = std::chrono::milliseconds(100);
+  auto& thread = *impl_->thread;
+  const auto consumer =
+      std::make_shared<api::Consumer>(impl_->thread, ++impl_->last_watch,
+                                      api::Consumer::Settings{std::move(table),
+                                                              std::move(checkpoint),
+                                                              {.prefix = options.prefix, .initial = options.initial},
+                                                              options.batch_size});
+  while (!options.stop || !options.stop()) {
+    const auto batch = thread.wait<api::Batch>([&](auto done) { consumer->next(kStopInterval, done); });
+    if (batch && batch->synced && options.until_synced) break;
+    if (batch && !batch->needs_commit) continue;
+    const auto body = [&](Transaction& txn) -> Status {
+      const auto claimed = thread.wait<bool>([&](auto done) { consumer->claim(txn.impl_.runner, done); });
+      if (!claimed) return claimed.error();
+      if (!claimed.value() || (batch && batch->events.empty())) return std::monostate();
+      return batch ? apply(txn, batch->events) : options.on_reset(txn);
+    };
+    const bool resets = !batch && batch.error().code == ErrorCode::expired && options.on_reset;
+    auto outcome = batch || resets ? transact(body, {options.timeout}) : Status(batch.error());
+    if (outcome) continue;
+    const auto code = outcome.error().code;
+    if (code != ErrorCode::unavailable && code != ErrorCode::overloaded && code != ErrorCode::outcome_unknown)
+      return outcome;
+    if (options.on_retry) options.on_retry(outcome.error());
+  }
+  return std::monostate();
 }
 
 }  // namespace v0

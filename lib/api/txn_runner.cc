@@ -35,6 +35,23 @@ base::Result<model::ScanRequest> imported_txn_scan(const std::string& table, con
   return request;
 }
 
+base::WallMs txn_wall_ms() {
+  const auto now = std::chrono::time_point_cast<Duration>(std::chrono::system_clock::now());
+  return static_cast<base::WallMs>(now.time_since_epoch().count());
+}
+
+base::Status remove_scanned(WriteBuffer& buffer, const std::string& table, client::TxnScanResult scanned) {
+  for (auto& record : scanned.page.records) TRY(buffer.remove_stored(table, std::move(record.key)));
+  return base::ok();
+}
+
+Error range_delete_error(const std::string& table, Error error) {
+  error.message = "cannot delete a range of table " + table + ": " + error.message;
+  if (error.code == ErrorCode::too_large)
+    error.message += "; outside a transaction, a range of any size can be deleted";
+  return error;
+}
+
 Error already_ended() { return {ErrorCode::invalid, "the transaction has ended; begin a new one"}; }
 
 }  // namespace
@@ -111,8 +128,16 @@ Status TxnRunner::reject(const Error& error) {
 }
 
 Status TxnRunner::add(const TxnOp& op) {
-  const auto now = std::chrono::time_point_cast<Duration>(std::chrono::system_clock::now());
-  return change([&] { return buffer_.add(op, static_cast<base::WallMs>(now.time_since_epoch().count())); });
+  return change([&] { return buffer_.add(op, txn_wall_ms()); });
+}
+
+Status TxnRunner::remove_range(const std::string& table, const KeyRange& range) {
+  return change([&]() -> base::Status {
+    if (range.box)
+      return base::fail(base::Code::invalid, "a transaction cannot delete a box; scan it and delete each record");
+    TRY_ASSIGN(const auto keys, keys_to_delete(table, range));
+    return buffer_.remove_range(table, {keys.begin, keys.end});
+  });
 }
 
 Status TxnRunner::begin_savepoint() {
@@ -126,23 +151,42 @@ Status TxnRunner::end_savepoint(bool undo) {
   });
 }
 
-void TxnRunner::read(std::vector<TxnOp> gets, Callback<RecordHeads> done) {
+void TxnRunner::read(std::vector<TxnOp> gets, Isolation isolation, Callback<RecordHeads> done) {
   if (thread_->inherited()) return done(forked_error());
   const std::lock_guard lock(mutex_);
-  auto prepared = refusal_ ? base::Result<Read>(Read{}) : prepare_read(std::move(gets));
-  if (!prepared) refuse(to_public(prepared.error()));
-  const auto wanted = std::make_shared<const Read>(std::move(prepared).value_or(Read{}));
+  const auto wanted = prepare_read(std::move(gets), isolation);
   step<RecordHeads>(std::move(done), [this, wanted](const auto& then) { start_read(wanted, then); });
 }
 
-base::Result<TxnRunner::Read> TxnRunner::prepare_read(std::vector<TxnOp> gets) {
-  Read prepared{std::move(gets)};
-  TRY_ASSIGN(prepared.stored, make_txn(prepared.gets));
-  for (const auto& op : prepared.stored.ops) {
-    TRY(buffer_.add_read(op));
-    prepared.own.push_back(buffer_.find(op));
+void TxnRunner::claim(std::optional<std::string> expected, TxnOp write, Callback<bool> done) {
+  if (thread_->inherited()) return done(forked_error());
+  const std::lock_guard lock(mutex_);
+  const auto wanted = prepare_read({TxnOp::get(write.table, write.key)}, Isolation::serializable);
+  last_writes_.push_back(std::move(write));
+  step<bool>(std::move(done), [this, wanted, expected = std::move(expected)](const auto& then) {
+    start_read(wanted, [this, expected, then](const Result<RecordHeads>& records) {
+      if (!records) return then(records.error());
+      const auto& found = records->front();
+      claim_lost_ = claim_lost_ || (found ? found->value != expected : expected.has_value());
+      then(!claim_lost_);
+    });
+  });
+}
+
+// The caller holds the mutex. After a refusal, start_read() does not use the result.
+std::shared_ptr<const TxnRunner::Read> TxnRunner::prepare_read(std::vector<TxnOp> gets, Isolation isolation) {
+  const auto wanted = std::make_shared<Read>(Read{std::move(gets), isolation});
+  if (const auto found = refusal_ ? base::ok() : find_own_writes(*wanted); !found) refuse(to_public(found.error()));
+  return wanted;
+}
+
+base::Status TxnRunner::find_own_writes(Read& wanted) {
+  TRY_ASSIGN(wanted.stored, make_txn(wanted.gets));
+  for (const auto& op : wanted.stored.ops) {
+    if (wanted.isolation == Isolation::serializable) TRY(buffer_.add_read(op));
+    wanted.own.push_back(buffer_.find(op));
   }
-  return prepared;
+  return base::ok();
 }
 
 void TxnRunner::start_read(const std::shared_ptr<const Read>& wanted, const Callback<RecordHeads>& done) {
@@ -164,7 +208,9 @@ void TxnRunner::start_read(const std::shared_ptr<const Read>& wanted, const Call
     if (own) needed.ops.back().head.reset();
   }
   call<std::vector<model::TxnValue>>(
-      [this, needed = std::move(needed)](const auto& then) { reads_->get(needed, then); },
+      [this, snapshot = wanted->isolation == Isolation::snapshot, needed = std::move(needed)](const auto& then) {
+        snapshot ? reads_->snapshot_get(needed, then) : reads_->get(needed, then);
+      },
       [this, wanted, done](auto values) {
         done(values ? with_own_writes(*wanted, std::move(values).value()) : fail(values.error()));
       });
@@ -190,21 +236,21 @@ Result<RecordHeads> TxnRunner::with_own_writes(const Read& wanted, std::vector<m
   return records;
 }
 
-void TxnRunner::scan(const std::string& table, const ScanOptions& options, Callback<Page> done) {
+void TxnRunner::scan(const std::string& table, const ScanOptions& options, Isolation isolation, Callback<Page> done) {
   if (thread_->inherited()) return done(forked_error());
   const auto request = imported_txn_scan(table, options);
   const std::lock_guard lock(mutex_);
   const auto own = std::make_shared<const WritesInRange>(request ? buffer_.select(*request) : WritesInRange{});
-  step<Page>(std::move(done), [this, request, own](const auto& then) {
+  step<Page>(std::move(done), [this, request, isolation, own](const auto& then) {
     if (failure_) return then(*failure_);
-    request ? start_scan(*request, own, then) : then(fail(request.error()));
+    request ? start_scan(*request, isolation, own, then) : then(fail(request.error()));
   });
 }
 
-void TxnRunner::start_scan(const model::ScanRequest& request, const std::shared_ptr<const WritesInRange>& own,
-                           const Callback<Page>& done) {
-  const ScanName name{request.table,  request.begin,  request.end, request.box.value_or(""),
-                      request.cursor, request.reverse};
+void TxnRunner::start_scan(const model::ScanRequest& request, Isolation isolation,
+                           const std::shared_ptr<const WritesInRange>& own, const Callback<Page>& done) {
+  const ScanName name{request.table,  request.begin,   request.end, request.box.value_or(""),
+                      request.cursor, request.reverse, isolation};
   const auto deleted = [own](std::string_view key) { return own->deletes(key); };
   auto rest = request;
   if (const auto known = scans_.find(name); known != scans_.end()) {
@@ -214,30 +260,54 @@ void TxnRunner::start_scan(const model::ScanRequest& request, const std::shared_
                       ? progress.cursor
                       : model::cursor_after(model::key_mapping(*progress.map), request, *(live - 1));
   }
-  call<client::TxnScanResult>([this, rest, deleted](const auto& then) { reads_->scan(rest, then, deleted); },
-                              [this, request, own, name, cursor = rest.cursor, done](auto stored) {
-                                if (!stored) return done(fail(stored.error()));
-                                if (request.limit != 0) {
-                                  ScanProgress progress{cursor, {}, stored->map};
-                                  for (const auto& record : stored->page.records)
-                                    if (progress.keys.size() < request.limit) progress.keys.push_back(record.key);
-                                  scans_[name] = std::move(progress);
-                                }
-                                auto page = own->merge(request, std::move(stored).value());
-                                page ? done(std::move(*page)) : done(fail(page.error()));
-                              });
+  const auto begin = [this, rest, isolation, deleted](const auto& then) {
+    isolation == Isolation::snapshot ? reads_->snapshot_scan(rest, then, deleted) : reads_->scan(rest, then, deleted);
+  };
+  call<client::TxnScanResult>(begin, [this, request, own, name, cursor = rest.cursor, done](auto stored) {
+    if (!stored) return done(fail(stored.error()));
+    if (request.limit != 0) {
+      ScanProgress progress{cursor, {}, stored->map};
+      for (const auto& record : stored->page.records)
+        if (progress.keys.size() < request.limit) progress.keys.push_back(record.key);
+      scans_[name] = std::move(progress);
+    }
+    auto page = own->merge(request, std::move(stored).value());
+    page ? done(std::move(*page)) : done(fail(page.error()));
+  });
 }
 
 // A failed run is confirmed too, because it may have failed only through reads from different states.
 void TxnRunner::finish(bool commit, Callback<bool> done) {
   if (thread_->inherited()) return done(forked_error());
   const std::lock_guard lock(mutex_);
+  for (const auto& write : std::exchange(last_writes_, {}))
+    if (const auto added = refusal_ || !commit ? base::ok() : buffer_.add(write, txn_wall_ms()); !added)
+      refuse(to_public(added.error()));
   const auto buffer = std::make_shared<WriteBuffer>(std::exchange(buffer_, WriteBuffer()));
   refusal_.reset();
   step<bool>(std::move(done), [this, commit, buffer](const auto& then) {
     finishing_ = true;
-    commit && !failure_ ? check_and_commit(buffer, then) : send_commit(client::TxnBuilder{}, then);
+    if (!commit || failure_ || claim_lost_) return send_commit(client::TxnBuilder{}, then);
+    delete_ranges_and_commit(buffer, std::make_shared<std::vector<model::ScanRequest>>(buffer->scans_for_deletes()),
+                             then);
   });
+}
+
+// The commit checks these scans like any other, so no key that is inserted meanwhile can survive.
+void TxnRunner::delete_ranges_and_commit(const std::shared_ptr<WriteBuffer>& buffer,
+                                         const std::shared_ptr<std::vector<model::ScanRequest>>& scans,
+                                         const Callback<bool>& done) {
+  if (scans->empty()) return check_and_commit(buffer, done);
+  call<client::TxnScanResult>([this, scans](const auto& then) { reads_->scan(scans->back(), then); },
+                              [this, buffer, scans, done](Result<client::TxnScanResult> scanned) {
+                                const auto table = std::move(scans->back().table);
+                                scans->pop_back();
+                                const auto removed =
+                                    scanned ? remove_scanned(*buffer, table, std::move(scanned.value())) : base::ok();
+                                if (scanned && removed) return delete_ranges_and_commit(buffer, scans, done);
+                                fail(range_delete_error(table, scanned ? to_public(removed.error()) : scanned.error()));
+                                send_commit(client::TxnBuilder{}, done);
+                              });
 }
 
 void TxnRunner::check_and_commit(const std::shared_ptr<WriteBuffer>& buffer, const Callback<bool>& done) {
@@ -252,20 +322,21 @@ void TxnRunner::check_and_commit(const std::shared_ptr<WriteBuffer>& buffer, con
       });
 }
 
-void TxnRunner::send_commit(base::Result<client::TxnBuilder> built, const Callback<bool>& done) {
+void TxnRunner::send_commit(Result<client::TxnBuilder> built, const Callback<bool>& done) {
   if (!built) fail(built.error());
-  const auto txn = std::make_shared<const client::TxnBuilder>(std::move(built).value_or(client::TxnBuilder{}));
-  call<client::TxnReads::Verdict>([this, txn](const auto& then) { reads_->commit(*txn, then); },
-                                  [this, txn, done](const auto& verdict) {
-                                    if (!verdict) return done(end(fail(verdict.error())));
-                                    const auto& reply = verdict.value();
-                                    if (!reply) return start_next_run(done);
-                                    if (reply->failed) {
-                                      const auto& check = txn->ops.at(*reply->failed);
-                                      fail(failed_check(check, txn->dimensions.at(check.table)));
-                                    }
-                                    done(end(true));
-                                  });
+  const auto txn = std::make_shared<const client::TxnBuilder>(built ? std::move(built).value() : client::TxnBuilder{});
+  call<client::TxnReads::Verdict>(
+      [this, txn](const auto& then) { reads_->commit(*txn, then); },
+      [this, txn, done](const auto& verdict) {
+        if (!verdict) return done(end(fail(verdict.error())));
+        const auto& reply = verdict.value();
+        if (!reply) return start_next_run(done);
+        if (reply->failed) {
+          const auto& check = txn->ops.at(*reply->failed);
+          fail(failed_check(check, txn->dimensions.at(check.table), txn->origins.at(*reply->failed)));
+        }
+        done(end(true));
+      });
 }
 
 Result<bool> TxnRunner::end(Result<bool> outcome) {
@@ -274,7 +345,7 @@ Result<bool> TxnRunner::end(Result<bool> outcome) {
 }
 
 void TxnRunner::start_next_run(const Callback<bool>& done) {
-  finishing_ = false;
+  finishing_ = claim_lost_ = false;
   failure_.reset();
   scans_.clear();
   const auto now = Clock::now();

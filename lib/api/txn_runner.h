@@ -27,14 +27,21 @@ namespace cantle::api {
 
 using RecordHeads = std::vector<std::optional<RecordHead>>;
 
+// A snapshot read adds no conflict.
+enum class Isolation : uint8_t { serializable, snapshot };
+
 class TxnRunner : public std::enable_shared_from_this<TxnRunner> {
  public:
   TxnRunner(std::shared_ptr<IoThread> thread, Duration default_timeout, const TxnOptions& options);
 
-  void read(std::vector<TxnOp> gets, Callback<RecordHeads> done);  // gets or heads
-  void scan(const std::string& table, const ScanOptions& options, Callback<Page> done);
+  void read(std::vector<TxnOp> gets, Isolation isolation, Callback<RecordHeads> done);  // gets or heads
+  void scan(const std::string& table, const ScanOptions& options, Isolation isolation, Callback<Page> done);
+  // Reads the key of `write`. If it has the value `expected` (unset: it is absent), `write` becomes the run's last
+  // write. Otherwise the result is false, and the commit only confirms the reads.
+  void claim(std::optional<std::string> expected, TxnOp write, Callback<bool> done);
   // These do not wait. Once one has failed, all return that error until the run ends.
   Status add(const TxnOp& op);  // a write or a check
+  Status remove_range(const std::string& table, const KeyRange& range);
   Status begin_savepoint();
   Status end_savepoint(bool undo);
   Status reject(const Error& error);
@@ -49,7 +56,7 @@ class TxnRunner : public std::enable_shared_from_this<TxnRunner> {
   using Clock = std::chrono::steady_clock;
 
   // Lets a repeated scan with a limit start after the records that the run has deleted, as when it empties a queue.
-  using ScanName = std::tuple<std::string, std::string, std::string, std::string, std::string, bool>;
+  using ScanName = std::tuple<std::string, std::string, std::string, std::string, std::string, bool, Isolation>;
   struct ScanProgress {
     std::string cursor{};             // the run has read and deleted every stored record before it
     std::vector<std::string> keys{};  // of the stored records that the last scan found after it
@@ -57,6 +64,7 @@ class TxnRunner : public std::enable_shared_from_this<TxnRunner> {
   };
   struct Read {
     std::vector<TxnOp> gets{};
+    Isolation isolation = Isolation::serializable;
     client::TxnBuilder stored{};       // the same with stored keys
     std::vector<BufferedOpPtr> own{};  // for each get; null: the key has not been written
   };
@@ -71,13 +79,17 @@ class TxnRunner : public std::enable_shared_from_this<TxnRunner> {
   Error fail(const Error& error);
   Error fail(const base::Error& error);
 
-  base::Result<Read> prepare_read(std::vector<TxnOp> gets);
+  std::shared_ptr<const Read> prepare_read(std::vector<TxnOp> gets, Isolation isolation);
+  base::Status find_own_writes(Read& wanted);
   void start_read(const std::shared_ptr<const Read>& wanted, const Callback<RecordHeads>& done);
   Result<RecordHeads> with_own_writes(const Read& wanted, std::vector<model::TxnValue> values);
-  void start_scan(const model::ScanRequest& request, const std::shared_ptr<const WritesInRange>& own,
-                  const Callback<Page>& done);
+  void start_scan(const model::ScanRequest& request, Isolation isolation,
+                  const std::shared_ptr<const WritesInRange>& own, const Callback<Page>& done);
+  void delete_ranges_and_commit(const std::shared_ptr<WriteBuffer>& buffer,
+                                const std::shared_ptr<std::vector<model::ScanRequest>>& scans,
+                                const Callback<bool>& done);
   void check_and_commit(const std::shared_ptr<WriteBuffer>& buffer, const Callback<bool>& done);
-  void send_commit(base::Result<client::TxnBuilder> built, const Callback<bool>& done);
+  void send_commit(Result<client::TxnBuilder> built, const Callback<bool>& done);
   Result<bool> end(Result<bool> outcome);
   void start_next_run(const Callback<bool>& done);
 
@@ -85,11 +97,13 @@ class TxnRunner : public std::enable_shared_from_this<TxnRunner> {
   const base::Duration timeout_;
   const bool timeout_is_default_;
   const Clock::time_point began_ = Clock::now();
-  std::mutex mutex_;  // guards the next two members, and keeps steps in the order of their calls; no step takes it
+  std::mutex mutex_;  // guards the next three members, and keeps steps in the order of their calls; no step takes it
   WriteBuffer buffer_;
+  std::vector<TxnOp> last_writes_;  // of claim()
   std::optional<Error> refusal_;
-  SerialQueue steps_;                                // only the current step uses the members below
-  bool finishing_ = false;                           // the run's commit has begun
+  SerialQueue steps_;       // only the current step uses the members below
+  bool finishing_ = false;  // the run's commit has begun
+  bool claim_lost_ = false;
   std::shared_ptr<client::TxnReads> reads_;          // for all runs; used only on the client's thread
   std::map<std::string, uint64_t> default_ttls_ms_;  // by table
   std::map<ScanName, ScanProgress> scans_;

@@ -7,8 +7,6 @@
 namespace cantle::api {
 namespace {
 
-constexpr size_t kEventsPerBatch = 1024;
-
 Event make_event(model::WatchEvent event) {
   const auto removal = event.expired ? Event::Type::expire : Event::Type::remove;
   return {event.type == model::WatchEvent::Type::put ? Event::Type::put : removal,
@@ -44,7 +42,7 @@ void WatchReader::next(Duration wait, Callback<Changes> done) {
 
 void WatchReader::deliver(bool even_if_empty) {
   if (!done_) return;
-  while (!error_ && changes_.events.size() < kEventsPerBatch) {
+  while (!error_ && changes_.events.size() < batch_size_) {
     auto next = watch_.next();
     if (!next) error_ = to_public(next.error());
     if (!next || !*next) break;

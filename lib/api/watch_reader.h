@@ -11,10 +11,13 @@ namespace cantle::api {
 
 class WatchReader {
  public:
+  static constexpr size_t kBatchSizeMax = 1024;
+
   WatchReader(client::Client& client, std::string table, const WatchOptions& options);
   ~WatchReader();  // cancels a pending next()
 
   void next(Duration wait, Callback<Changes> done);
+  void set_batch_size(size_t events) { batch_size_ = events; }
 
  private:
   void deliver(bool even_if_empty);
@@ -22,6 +25,7 @@ class WatchReader {
   client::Watch watch_;
   io::Timer timer_;
   const bool starts_now_;
+  size_t batch_size_ = kBatchSizeMax;
   Callback<Changes> done_;
   std::optional<Error> error_;
   Changes changes_;  // not delivered yet

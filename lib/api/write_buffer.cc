@@ -45,23 +45,31 @@ base::Status check_key_limits(const BufferedOp& last) {
   return base::ok();
 }
 
+model::TxnOp delete_of(std::string table, std::string key) {
+  return {.op = model::TxnOpKind::del, .table = std::move(table), .key = std::move(key)};
+}
+
 }  // namespace
 
 base::Status WriteBuffer::add(const TxnOp& given, base::WallMs now) {
   const size_t first = txn_.ops.size();
   TRY(add_txn_op(txn_, given));
   txn_.origins.clear();
+  if (!is_txn_write(given)) ++checks_added_;
   // A stamp is about the writes of others, so the servers always check it.
   if (given.kind != TxnOp::Kind::unchanged) {
     TRY_ASSIGN(auto op, validated_txn_op(std::move(txn_.ops.back())));
     txn_.ops.pop_back();
-    if (auto earlier = find(op); earlier || model::is_write(op.op))
+    if (in_deleted_range(op) && !model::is_blind_write(op)) TRY(remove_stored(op.table, op.key));
+    const auto entry = entries_.find({op.table, op.key});
+    if (auto earlier = entry == entries_.end() ? nullptr : entry->second.last; earlier || model::is_write(op.op))
       return add_to_key(std::move(op), std::move(earlier), now);
     txn_.ops.push_back(std::move(op));
   }
   for (size_t i = first; i < txn_.ops.size(); ++i) {
     const auto& check = txn_.ops[i];
     size_.add(check);
+    check_indexes_.push_back(checks_added_ - 1);
     if (!check.key.empty()) entries_[{check.table, check.key}].read = true;
   }
   return check_size();
@@ -72,8 +80,8 @@ base::Status WriteBuffer::add_to_key(model::TxnOp op, BufferedOpPtr earlier, bas
   if (earlier && op.expect && !op.expect->value) {
     // Existence follows from the last write, and no version matches a write that has not been committed.
     if (failed_check_ || (!op.expect->version && op.expect->absent == earlier->deleted)) return base::ok();
-    failed_check_ = failed_check(op, dimensions);
-    if (op.expect->version) failed_check_->text += "; check a key's version before the transaction writes that key";
+    failed_check_ = failed_check(op, dimensions, checks_added_ - 1);
+    if (op.expect->version) failed_check_->message += "; check a key's version before the transaction writes that key";
     return base::ok();
   }
   const Name name{op.table, op.key};
@@ -90,6 +98,7 @@ base::Status WriteBuffer::add_to_key(model::TxnOp op, BufferedOpPtr earlier, bas
   last->op = std::move(op);
   last->dimensions = dimensions;
   last->added_ms = now;
+  if (model::is_check(last->op.op)) last->check_index = checks_added_ - 1;
   last->earlier = std::move(earlier);
   const BufferedOp none;
   summarize_list(*last, last->earlier ? *last->earlier : none);
@@ -99,7 +108,50 @@ base::Status WriteBuffer::add_to_key(model::TxnOp op, BufferedOpPtr earlier, bas
   return check_size();
 }
 
+base::Status WriteBuffer::remove_range(const std::string& table, const model::Interval& keys) {
+  TRY(model::validate_table_name(table));
+  if (txn_.dimensions.try_emplace(table, 0).first->second != 0)
+    return base::fail(base::Code::invalid, "table " + table + " is spatial, so it has no key ranges to delete");
+  if (ranges_.size() == model::kTxnKeysMax)
+    return base::fail(base::Code::too_large, "the transaction deletes more than " + std::to_string(model::kTxnKeysMax) +
+                                                 " ranges; delete fewer or wider ones");
+  ranges_.emplace_back(table, keys);
+  deleted_[table].add(keys);
+  for (auto at = entries_.lower_bound({table, keys.begin}); at != entries_.end(); ++at) {
+    const auto& [name, entry] = *at;
+    if (name.first != table || !keys.contains(name.second)) break;
+    if (entry.last && !entry.last->deleted) TRY(add_to_key(delete_of(table, name.second), entry.last, 0));
+  }
+  return base::ok();
+}
+
+bool WriteBuffer::in_deleted_range(const model::TxnOp& op) const {
+  const auto ranges = deleted_.find(op.table);
+  return ranges != deleted_.end() && ranges->second.contains(op.key);
+}
+
+std::vector<model::ScanRequest> WriteBuffer::scans_for_deletes() const {
+  std::vector<model::ScanRequest> scans;
+  for (const auto& [table, ranges] : deleted_)
+    for (const auto& keys : ranges.intervals()) {
+      auto& scan = scans.emplace_back();
+      scan.table = table;
+      scan.begin = keys.begin;
+      scan.end = keys.end;
+      scan.keys_only = true;
+      scan.limit = model::kLargeTxnKeysMax + 1;  // more could not be committed
+    }
+  return scans;
+}
+
+base::Status WriteBuffer::remove_stored(const std::string& table, std::string key) {
+  const auto entry = entries_.find({table, key});
+  if (entry != entries_.end() && entry->second.last) return base::ok();
+  return add_to_key(delete_of(table, std::move(key)), nullptr, 0);
+}
+
 base::Status WriteBuffer::add_read(const model::TxnOp& get) {
+  if (in_deleted_range(get)) return base::ok();
   auto& entry = entries_[{get.table, get.key}];
   if ((entry.last && entry.last->replaced) || std::exchange(entry.read, true)) return base::ok();
   read_size_.add(get);
@@ -118,7 +170,7 @@ base::Status WriteBuffer::begin_savepoint() {
   if (savepoints_.size() == kSavepointsMax)
     return base::fail(base::Code::too_large, "the transaction has more than " + std::to_string(kSavepointsMax) +
                                                  " open savepoints or nested functions; nest fewer");
-  savepoints_.push_back({{}, txn_.dimensions, size_, txn_.ops.size(), failed_check_.has_value()});
+  savepoints_.push_back({{}, txn_.dimensions, size_, txn_.ops.size(), ranges_.size(), failed_check_.has_value()});
   return base::ok();
 }
 
@@ -137,6 +189,12 @@ base::Status WriteBuffer::end_savepoint(bool undo) {
     if (!entry.last && !entry.read) entries_.erase(name);
   }
   txn_.ops.resize(saved.checks);
+  check_indexes_.resize(saved.checks);
+  if (ranges_.size() > saved.ranges) {
+    ranges_.resize(saved.ranges);
+    deleted_.clear();
+    for (const auto& [table, keys] : ranges_) deleted_[table].add(keys);
+  }
   txn_.dimensions = std::move(saved.dimensions);
   size_ = saved.size;
   if (!saved.check_failed) failed_check_.reset();
@@ -145,7 +203,12 @@ base::Status WriteBuffer::end_savepoint(bool undo) {
 
 BufferedOpPtr WriteBuffer::find(const model::TxnOp& op) const {
   const auto found = entries_.find({op.table, op.key});
-  return found == entries_.end() ? nullptr : found->second.last;
+  if (found != entries_.end() && found->second.last) return found->second.last;
+  if (!in_deleted_range(op)) return nullptr;
+  const auto removal = std::make_shared<BufferedOp>();
+  removal->op = delete_of(op.table, op.key);
+  summarize_list(*removal, BufferedOp());
+  return removal;
 }
 
 WritesInRange WriteBuffer::select(const model::ScanRequest& request) const {
@@ -154,6 +217,8 @@ WritesInRange WriteBuffer::select(const model::ScanRequest& request) const {
     if (at->first.first != request.table || (!request.end.empty() && at->first.second >= request.end)) break;
     if (at->second.last) selected.keys.push_back(at->second.last);
   }
+  if (const auto ranges = deleted_.find(request.table); ranges != deleted_.end())
+    selected.deleted = ranges->second.intersect({request.begin, request.end});
   return selected;
 }
 
@@ -164,18 +229,21 @@ client::TxnBuilder WriteBuffer::reads_for_checks() const {
   return gets;
 }
 
-base::Result<client::TxnBuilder> WriteBuffer::take_commit(std::vector<model::TxnValue> stored) {
-  if (failed_check_) return base::fail(*failed_check_);
+Result<client::TxnBuilder> WriteBuffer::take_commit(std::vector<model::TxnValue> stored) {
+  if (failed_check_) return *failed_check_;
   savepoints_.clear();
   auto next = stored.begin();
   for (auto& [name, entry] : entries_) {
     const auto last = std::exchange(entry.last, nullptr);  // frees each value once it has been copied
     if (!last) continue;
-    if (last->has_checks)
-      TRY(evaluate_own_checks(*last, last->checks_need_stored ? std::move(*next++) : model::TxnValue{}));
+    if (last->has_checks) {
+      const auto held = evaluate_own_checks(*last, last->checks_need_stored ? std::move(*next++) : model::TxnValue{});
+      if (!held) return held.error();
+    }
     for (const auto* write : writes_to_send(*last)) txn_.ops.push_back(write->op);
   }
   entries_.clear();
+  txn_.origins = std::move(check_indexes_);
   return std::move(txn_);
 }
 

@@ -2,6 +2,9 @@
 //
 // A server evaluates every check before all writes. So a check of a key that the run has already written is not sent:
 // the client evaluates it.
+//
+// Servers have no range delete in a transaction. The buffer hides a deleted range from reads, and before the commit its
+// owner scans the range and passes each key to remove_stored().
 #pragma once
 
 #include <map>
@@ -21,6 +24,7 @@ class WriteBuffer {
 
   // Takes a write or a check. After an error from this or from add_read(), the run must not commit.
   base::Status add(const TxnOp& given, base::WallMs now);
+  base::Status remove_range(const std::string& table, const model::Interval& keys);
   // Counts a key that is read, because the commit checks it.
   base::Status add_read(const model::TxnOp& get);
 
@@ -31,10 +35,15 @@ class WriteBuffer {
   BufferedOpPtr find(const model::TxnOp& op) const;  // null: its key has not been written
   WritesInRange select(const model::ScanRequest& request) const;
 
+  // Scans for the keys of the deleted ranges.
+  std::vector<model::ScanRequest> scans_for_deletes() const;
+  // Deletes a key that such a scan has found, unless the run has written it.
+  base::Status remove_stored(const std::string& table, std::string key);
   // The stored records that take_commit() needs.
   client::TxnBuilder reads_for_checks() const;
   // Returns what to send, or condition_failed. `stored` answers reads_for_checks(). Call it once.
-  base::Result<client::TxnBuilder> take_commit(std::vector<model::TxnValue> stored);
+  // The checks come first, and `origins` has their indexes.
+  Result<client::TxnBuilder> take_commit(std::vector<model::TxnValue> stored);
 
  private:
   using Name = std::pair<std::string, std::string>;  // table and stored key
@@ -46,16 +55,21 @@ class WriteBuffer {
     std::map<Name, BufferedOpPtr> before{};  // the keys that changed after this savepoint and before the next
     std::map<std::string, size_t> dimensions{};
     model::LargeTxnSize size{};
-    size_t checks = 0;
+    size_t checks = 0, ranges = 0;
     bool check_failed = false;
   };
 
   base::Status add_to_key(model::TxnOp op, BufferedOpPtr earlier, base::WallMs now);
+  bool in_deleted_range(const model::TxnOp& op) const;
   base::Status check_size() const;
 
   std::map<Name, Entry> entries_;
-  client::TxnBuilder txn_;  // the checks for the servers, and the dimensions of all tables
-  std::optional<base::Error> failed_check_;
+  client::TxnBuilder txn_;             // the checks for the servers, and the dimensions of all tables
+  std::vector<size_t> check_indexes_;  // one for each of txn_.ops
+  size_t checks_added_ = 0;
+  std::optional<Error> failed_check_;
+  std::vector<std::pair<std::string, model::Interval>> ranges_;  // deleted, in order
+  std::map<std::string, IntervalSet> deleted_;                   // their union, by table
   model::LargeTxnSize size_, read_size_;
   std::vector<Savepoint> savepoints_;
 };

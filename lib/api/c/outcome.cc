@@ -1,5 +1,7 @@
 #include "lib/api/c/outcome.h"
 
+#include "lib/api/consume/consume_plan.h"
+
 namespace cantle::capi {
 namespace {
 
@@ -52,6 +54,7 @@ void Outcome::publish_records() {
 void Outcome::describe(const Error& error) {
   view_.code = static_cast<cantle_code>(error.code);
   view_.message = error.message.c_str();
+  if (error.code == ErrorCode::condition_failed) view_.number = error.check ? static_cast<int64_t>(*error.check) : -1;
 }
 
 void Outcome::describe(Conflict) {
@@ -110,9 +113,19 @@ void Outcome::describe(const Scanned& scanned) {
   describe(scanned.more);
 }
 
-void Outcome::describe(const Changes& changes) {
-  for (const auto& event : changes.events) records_.push_back(record_view(event.record, state_after(event.type)));
+void Outcome::describe(const std::vector<Event>& events) {
+  for (const auto& event : events) records_.push_back(record_view(event.record, state_after(event.type)));
   publish_records();
+}
+
+void Outcome::describe(const api::Batch& batch) {
+  describe(batch.events);
+  describe(batch.needs_commit);
+  view_.synced = batch.synced;
+}
+
+void Outcome::describe(const Changes& changes) {
+  describe(changes.events);
   view_.cursor = view_of(changes.cursor);
   view_.synced = changes.synced;
 }

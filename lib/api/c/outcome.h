@@ -10,6 +10,10 @@
 #include "lib/api/cantle.h"
 #include "lib/api/cantle/types.h"
 
+namespace cantle::api {
+struct Batch;
+}
+
 namespace cantle::capi {
 
 // The result of a commit that has to be repeated.
@@ -52,7 +56,9 @@ class Outcome {
   void describe(const std::vector<std::optional<RecordHead>>& heads);
   void describe(const Page& page);
   void describe(const Scanned& scanned);
+  void describe(const std::vector<Event>& events);
   void describe(const Changes& changes);
+  void describe(const api::Batch& batch);
   void describe(const std::vector<Table>& tables);
   void describe(const TxnResponse& response);
   void publish_records();

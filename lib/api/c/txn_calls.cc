@@ -1,14 +1,20 @@
-// The transactions of the C interface.
+// The transactions and consumers of the C interface.
 
 #include <algorithm>
 
 #include "lib/api/c/handles.h"
+#include "lib/api/consume/consumer.h"
 #include "lib/api/convert.h"
 #include "lib/api/txn_runner.h"
 
 struct cantle_txn : cantle::capi::Handle {
   static constexpr const char* kName = "the transaction";
   std::shared_ptr<cantle::api::TxnRunner> runner;
+};
+
+struct cantle_consumer : cantle::capi::Handle {
+  static constexpr const char* kName = "the consumer";
+  std::shared_ptr<cantle::api::Consumer> consumer;
 };
 
 namespace cantle::capi {
@@ -42,6 +48,25 @@ cantle_code change_txn(cantle_txn* txn, const Change& change) {
   }
 }
 
+cantle_future* read_in_txn(cantle_txn* txn, const cantle_op* ops, size_t count, api::Isolation isolation) {
+  return new_future([&](const Complete& done) {
+    with_runner(txn, [&](api::TxnRunner& runner) {
+      auto gets = ops_of(ops, count);
+      if (!std::ranges::all_of(gets, api::is_txn_read)) refuse("a read takes only gets and heads");
+      runner.read(std::move(gets), isolation, done);
+    });
+  });
+}
+
+cantle_future* scan_in_txn(cantle_txn* txn, const cantle_range* range, api::Isolation isolation) {
+  return new_future([&](const Complete& done) {
+    with_runner(txn, [&](api::TxnRunner& runner) {
+      const auto options = range_of(range);
+      runner.scan(table_of(range->table), options, isolation, done);
+    });
+  });
+}
+
 cantle_future* finish_run(cantle_txn* txn, bool commit) {
   return new_future([&](const Complete& done) {
     usable(txn).runner->finish(commit, [done](Result<bool> consistent) {
@@ -64,21 +89,25 @@ cantle_txn* cantle_txn_begin(cantle_client* client, int64_t timeout_ms) {
 }
 
 cantle_future* cantle_txn_read(cantle_txn* txn, const cantle_op* ops, size_t count) {
-  return new_future([&](const Complete& done) {
-    with_runner(txn, [&](api::TxnRunner& runner) {
-      auto gets = ops_of(ops, count);
-      if (!std::ranges::all_of(gets, api::is_txn_read)) refuse("a read takes only gets and heads");
-      runner.read(std::move(gets), done);
-    });
-  });
+  return read_in_txn(txn, ops, count, api::Isolation::serializable);
 }
 
 cantle_future* cantle_txn_scan(cantle_txn* txn, const cantle_range* range) {
-  return new_future([&](const Complete& done) {
-    with_runner(txn, [&](api::TxnRunner& runner) {
-      const auto options = range_of(range);
-      runner.scan(table_of(range->table), options, done);
-    });
+  return scan_in_txn(txn, range, api::Isolation::serializable);
+}
+
+cantle_future* cantle_txn_snapshot_read(cantle_txn* txn, const cantle_op* ops, size_t count) {
+  return read_in_txn(txn, ops, count, api::Isolation::snapshot);
+}
+
+cantle_future* cantle_txn_snapshot_scan(cantle_txn* txn, const cantle_range* range) {
+  return scan_in_txn(txn, range, api::Isolation::snapshot);
+}
+
+cantle_code cantle_txn_delete_range(cantle_txn* txn, const cantle_range* range) {
+  return change_txn(txn, [&](api::TxnRunner& runner) {
+    const auto keys = key_range_of(range);
+    return runner.remove_range(table_of(range->table), keys);
   });
 }
 
@@ -112,6 +141,35 @@ cantle_future* cantle_txn_confirm(cantle_txn* txn) { return finish_run(txn, fals
 
 void cantle_txn_free(cantle_txn* txn) {
   free_handle(txn, [](const cantle_txn& open) { open.runner->abandon(); });
+}
+
+cantle_consumer* cantle_consumer_open(cantle_client* client, const char* table, const char* checkpoint_table,
+                                      cantle_key checkpoint, const cantle_consumer_options* options) {
+  return new_handle<cantle_consumer>([&](cantle_consumer& handle) {
+    const auto given = or_defaults(options);
+    api::Consumer::Settings settings{table_of(table),
+                                     {table_of(checkpoint_table), key_of(checkpoint)},
+                                     {.prefix = prefix_of(given.prefix, given.tuple_prefix), .initial = given.initial},
+                                     given.batch_size};
+    handle.thread = usable(client).thread;
+    handle.consumer = std::make_shared<api::Consumer>(handle.thread, ++client->last_id, std::move(settings));
+  });
+}
+
+cantle_future* cantle_consumer_next(cantle_consumer* consumer, int64_t wait_ms) {
+  return new_future([&](const Complete& done) {
+    usable(consumer).consumer->next(duration_of(wait_ms, "the wait").value_or(Duration::zero()), done);
+  });
+}
+
+cantle_future* cantle_consumer_claim(cantle_consumer* consumer, cantle_txn* txn) {
+  return new_future([&](const Complete& done) {
+    with_runner(txn, [&](api::TxnRunner& runner) { usable(consumer).consumer->claim(runner, done); });
+  });
+}
+
+void cantle_consumer_free(cantle_consumer* consumer) {
+  free_handle(consumer, [](const cantle_consumer&) {});
 }
 
 cantle_future* cantle_execute(cantle_client* client, const cantle_request* request) {

@@ -61,7 +61,22 @@ class Lock {
 
 // The reads and buffered writes of one run of a Client::transact() callback. Only that callback may use it.
 class Transaction {
+  struct Impl;
+
  public:
+  // Reads that show the transaction's writes, but add no conflict. They are neither repeatable nor from one instant.
+  class Snapshot {
+   public:
+    Result<std::optional<Record>> get(const std::string& table, const Key& key);
+    Result<Records> get_many(const std::string& table, const std::vector<Key>& keys);
+    Result<Page> scan(const std::string& table, const ScanOptions& options = {});
+
+   private:
+    friend class Transaction;
+    explicit Snapshot(Impl& impl) : impl_(impl) {}
+    Impl& impl_;
+  };
+
   Transaction(const Transaction&) = delete;
   Transaction& operator=(const Transaction&) = delete;
 
@@ -73,8 +88,10 @@ class Transaction {
   // Returns all selected records, or the first `limit` and a cursor. Any later write in their range is a conflict.
   // `consistent`, `level` and `timeout` are invalid.
   Result<Page> scan(const std::string& table, const ScanOptions& options = {});
+  Snapshot snapshot() { return Snapshot(impl_); }
 
-  // Adds a check, which sees the earlier writes. If it fails, Client::transact() returns condition_failed.
+  // Adds a check, which sees the earlier writes. If it fails, Client::transact() returns condition_failed and sets
+  // Error::check.
   void check(TxnOp condition);
 
   // These send nothing and cause no conflicts. Like check(), they throw Exception for a wrong argument or at a limit,
@@ -84,15 +101,31 @@ class Transaction {
   void remove(std::string table, Key key);
   void increment(std::string table, Key key, int64_t by = 1, std::optional<Duration> ttl = {});
   void append(std::string table, Key key, std::string bytes, std::optional<Duration> ttl = {});
+  // Deletes the stored records of the range and the earlier writes in it, but not later ones. The commit scans the
+  // range, and conflicts with other writes to it during that time. A box is invalid.
+  void remove_range(const std::string& table, const KeyRange& range);
 
   // Runs `body` as a part of this transaction. If it returns an error or throws, its writes and checks are undone.
   Status transact(const std::function<Status(Transaction&)>& body);
 
  private:
   friend class Client;
-  struct Impl;
   explicit Transaction(Impl& impl) : impl_(impl) {}
   Impl& impl_;
+};
+
+// The callbacks run on the thread that calls Client::consume().
+struct ConsumeOptions {
+  Prefix prefix{};
+  bool initial = false;       // without a checkpoint: start with the current contents
+  bool until_synced = false;  // return once the changes from before the call are applied
+  size_t batch_size = 0;      // the most events in one transaction, up to 1024; 0: 1024
+  // If the servers no longer have the changes after the checkpoint, this runs in a transaction that deletes it. Clear
+  // the derived data here. Unset: consume() returns `expired`.
+  std::function<Status(Transaction&)> on_reset{};
+  std::function<bool()> stop{};                  // asked between batches, and every 100 ms while there are none
+  std::function<void(const Error&)> on_retry{};  // reports an outage, after which the consumer goes on
+  std::optional<Duration> timeout{};             // of each transaction
 };
 
 // Any number of threads may share a client.
@@ -214,6 +247,11 @@ class Client {
   // Runs `body` on this thread, and commits its writes if it succeeds. If something that it read has changed, runs it
   // again instead, even if it returned an error or threw. unavailable: conflicts lasted until the timeout.
   Status transact(const std::function<Status(Transaction&)>& body, const TxnOptions& options = {});
+  // Calls `apply` on this thread for batches of a quorum table's changes, each in a transaction that also advances the
+  // checkpoint. So each change takes effect exactly once, even with several instances; see cantle-watch(7).
+  Status consume(std::string table, Checkpoint checkpoint,
+                 const std::function<Status(Transaction&, const std::vector<Event>&)>& apply,
+                 const ConsumeOptions& options = {});
 
   // Needs a quorum table. condition_failed: another holder kept the lock for all of `options.wait`.
   Result<Lock> lock(std::string table, Key key, const LockOptions& options = {});

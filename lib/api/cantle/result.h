@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -29,6 +30,8 @@ enum class ErrorCode {
 struct Error {
   ErrorCode code = ErrorCode::server_error;
   std::string message;
+  // Client::transact() with condition_failed: which call of Transaction::check() in the last run failed, from 0.
+  std::optional<size_t> check{};
 };
 
 class Exception : public std::runtime_error {

@@ -263,6 +263,12 @@ struct Event {
   Record record;
 };
 
+// The record in which Client::consume() keeps its position. It may be in any quorum table.
+struct Checkpoint {
+  std::string table;
+  Key key;
+};
+
 struct Changes {
   std::vector<Event> events;
   std::string cursor;   // resumes after these events

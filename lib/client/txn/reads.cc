@@ -109,6 +109,21 @@ void TxnReads::scan(model::ScanRequest request, const Done<TxnScanResult>& done,
   scan_pages(request, std::make_shared<Scan>(Scan{request.limit, std::move(omit)}), done);
 }
 
+void TxnReads::snapshot_get(const TxnBuilder& gets, const Done<std::vector<model::TxnValue>>& done) {
+  if (gets.ops.empty()) return done(std::vector<model::TxnValue>());
+  client_.txn(gets.ops, {.timeout = timeout_, .dimensions = gets.dimensions},
+              [count = gets.ops.size(), done](base::Result<model::TxnReply> reply) {
+                if (!reply) return done(base::fail(reply.error()));
+                if (reply->values.size() != count) return done(base::fail(base::Code::malformed, "incomplete read"));
+                done(std::move(reply->values));
+              });
+}
+
+void TxnReads::snapshot_scan(model::ScanRequest request, const Done<TxnScanResult>& done, KeyTest omit) {
+  request.level = model::Level::linearizable;
+  scan_pages(request, std::make_shared<Scan>(Scan{request.limit, std::move(omit)}), done);
+}
+
 void TxnReads::scan_pages(const model::ScanRequest& request, const std::shared_ptr<Scan>& progress,
                           const Done<TxnScanResult>& done) {
   client_.scan(request, timeout_,
@@ -136,11 +151,13 @@ base::Status TxnReads::add_page(const model::ScanRequest& request, model::ScanRe
   result.dimensions = model::dimensions(result.map->keyspace);
   if (result.dimensions != 0 && !(request.begin.empty() && request.end.empty()))
     return base::fail(base::Code::invalid, "a spatial table cannot be scanned by prefix or key range; use a box");
-  if (ranges_.size() == model::kTxnKeysMax)
-    return base::fail(base::Code::too_large, "the transaction's scans exceed " + std::to_string(model::kTxnKeysMax) +
-                                                 " pages; scan fewer ranges or partitions");
-  ranges_.push_back({.op = model::TxnOpKind::unchanged, .table = request.table, .stamp = page.stamp});
-  if (renewer_ && request.reservation) renewer_->add({ranges_.back()});
+  if (request.with_stamp == true) {
+    if (ranges_.size() == model::kTxnKeysMax)
+      return base::fail(base::Code::too_large, "the transaction's scans exceed " + std::to_string(model::kTxnKeysMax) +
+                                                   " pages; scan fewer ranges or partitions");
+    ranges_.push_back({.op = model::TxnOpKind::unchanged, .table = request.table, .stamp = page.stamp});
+    if (renewer_ && request.reservation) renewer_->add({ranges_.back()});
+  }
   for (auto& record : page.records) {
     if (progress.omit && progress.omit(record.key)) {
       ++progress.omitted;

@@ -46,6 +46,9 @@ class TxnReads : public std::enable_shared_from_this<TxnReads> {
   // towards no limit; if there are any, the result can have more than `limit` records.
   using KeyTest = std::function<bool(std::string_view)>;
   void scan(model::ScanRequest request, const Done<TxnScanResult>& done, KeyTest omit = {});
+  // Snapshot reads: the commit does not depend on them, they reserve nothing, and they are not repeatable.
+  void snapshot_get(const TxnBuilder& gets, const Done<std::vector<model::TxnValue>>& done);
+  void snapshot_scan(model::ScanRequest request, const Done<TxnScanResult>& done, KeyTest omit);
   // Applies `txn`, which may be empty, if the reads are unchanged.
   void commit(const TxnBuilder& txn, const Done<Verdict>& done);
   // The same without writes. If it succeeds, the run and its reservations continue.

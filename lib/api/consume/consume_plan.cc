@@ -1,0 +1,125 @@
+#include "lib/api/consume/consume_plan.h"
+
+#include <string_view>
+#include <utility>
+
+#include "lib/client/watch/logic/cursor.h"
+#include "lib/common/base/printable.h"
+
+namespace cantle::api {
+namespace {
+
+// A checkpoint is this marker, the table's name, a space and a watch cursor. Users store it, so it must not change.
+constexpr std::string_view kCheckpointMarker = "cantle-checkpoint ";
+
+struct ParsedCheckpoint {
+  std::string_view table, cursor_text;
+  proto::watch::Cursor cursor;
+};
+
+std::optional<ParsedCheckpoint> parse_checkpoint(std::string_view value) {
+  if (!value.starts_with(kCheckpointMarker)) return std::nullopt;
+  value.remove_prefix(kCheckpointMarker.size());
+  const auto space = value.find(' ');
+  if (space == std::string_view::npos) return std::nullopt;
+  auto cursor = proto::watch::parse_cursor(value.substr(space + 1));
+  if (!cursor) return std::nullopt;
+  return ParsedCheckpoint{value.substr(0, space), value.substr(space + 1), std::move(*cursor)};
+}
+
+bool is_push_cursor(const std::string& text) {
+  const auto cursor = proto::watch::parse_cursor(text);
+  return cursor && !cursor->positions.empty() && cursor->positions.front().source.has_value();
+}
+
+}  // namespace
+
+ConsumePlan::ConsumePlan(std::string table, std::string prefix, Checkpoint checkpoint)
+    : table_(std::move(table)), prefix_(std::move(prefix)), checkpoint_(std::move(checkpoint)) {}
+
+ConsumePlan::Step ConsumePlan::on_next() const {
+  if (watching_ && !offer_) return Poll{};
+  return ReadCheckpoint{backoff_.failures() == 0 ? base::Duration() : backoff_.peek()};
+}
+
+ConsumePlan::Step ConsumePlan::on_checkpoint(std::optional<std::string> stored) {
+  if (offer_ && stored == saved_) {
+    backoff_.next();
+    return offer_->batch;
+  }
+  const bool applied = watching_ && offer_ && stored == offer_->next;
+  offer_.reset();
+  if (!applied) return restart_from(std::move(stored));
+  saved_ = std::move(stored);
+  backoff_.reset();
+  if (watch_synced_ && !std::exchange(reported_synced_, true)) return Result<Batch>(Batch{.synced = true});
+  return Poll{};
+}
+
+ConsumePlan::Step ConsumePlan::restart_from(std::optional<std::string> stored) {
+  watching_ = watch_synced_ = false;
+  saved_ = std::move(stored);
+  std::string from;
+  if (saved_) {
+    const auto parsed = parse_checkpoint(*saved_);
+    if (!parsed || parsed->table != table_ || parsed->cursor.prefix != prefix_)
+      return on_read_error(
+          {ErrorCode::invalid, "table " + checkpoint_.table + ", key " + base::excerpt(checkpoint_.key.name) +
+                                   (parsed ? " is the checkpoint of another table or prefix" : " is not a checkpoint") +
+                                   "; give each consumer a key of its own"});
+    from = parsed->cursor_text;
+  }
+  watching_ = true;
+  return Poll{std::move(from)};
+}
+
+ConsumePlan::Step ConsumePlan::on_read_error(const Error& error) {
+  backoff_.next();
+  return Result<Batch>(error);
+}
+
+ConsumePlan::Step ConsumePlan::on_changes(Changes changes, base::Instant now) {
+  if (changes.cursor.empty()) return Result<Batch>(Batch{});  // the watch has not started
+  if (!saved_ && is_push_cursor(changes.cursor))
+    return on_watch_error({ErrorCode::invalid, "table " + table_ +
+                                                   " is a push table, whose changes can repeat; consume needs a "
+                                                   "quorum table, so use a watch"});
+  std::erase_if(changes.events, [this](const Event& event) { return is_checkpoint(event); });
+  backoff_.reset();
+  watch_synced_ = changes.synced;
+  if (!idle_save_at_) idle_save_at_ = now + kIdleSaveInterval;
+  // A consumer that only catches up and exits would otherwise never save an idle cursor.
+  if (watch_synced_ && !std::exchange(ever_synced_, true)) idle_save_at_ = now;
+  auto next = std::string(kCheckpointMarker) + table_ + ' ' + changes.cursor;
+  if (changes.events.empty() && saved_ && (next == *saved_ || now < *idle_save_at_)) {
+    if (now >= *idle_save_at_) idle_save_at_ = now + kIdleSaveInterval;
+    reported_synced_ = reported_synced_ || watch_synced_;
+    return Result<Batch>(Batch{.synced = reported_synced_});
+  }
+  idle_save_at_ = now + kIdleSaveInterval;
+  offer_ = Offer{Batch{std::move(changes.events), true}, std::move(next)};
+  return offer_->batch;
+}
+
+ConsumePlan::Step ConsumePlan::on_watch_error(const Error& error) {
+  watching_ = false;
+  if (error.code != ErrorCode::expired) return on_read_error(error);
+  if (!saved_) return on_read_error({ErrorCode::unavailable, error.message});  // nothing to reset
+  // Another instance may have kept the checkpoint current while this one was paused.
+  offer_ = Offer{Error{error.code, error.message + "; to do that, give the consumer on_reset or delete its checkpoint"},
+                 std::nullopt};
+  return ReadCheckpoint{};
+}
+
+std::optional<ConsumePlan::Claim> ConsumePlan::claim() const {
+  return offer_ ? std::optional(Claim{saved_, offer_->next}) : std::nullopt;
+}
+
+// Two consumers of one range would otherwise answer each other's checkpoints forever.
+bool ConsumePlan::is_checkpoint(const Event& event) const {
+  const auto& key = event.record.key;
+  return (checkpoint_.table == table_ && key.name == checkpoint_.key.name && key.point == checkpoint_.key.point) ||
+         parse_checkpoint(event.record.value).has_value();
+}
+
+}  // namespace cantle::api

@@ -1,0 +1,76 @@
+// ConsumePlan: decides what a consumer reads next, and which batch it offers to the application. It does no I/O.
+//
+// The application applies a batch in a transaction that replaces the checkpoint `Claim::expected` with `Claim::next`.
+// It never reports the outcome, which it may not know. The plan reads the checkpoint instead:
+//   * `next`: the batch is applied, and the watch continues.
+//   * `expected`: the transaction has failed or is still in progress, so the same batch is offered again.
+//   * anything else: another instance has moved it, and the watch restarts there.
+//
+// Invariants
+//   * A batch has exactly the changes between the cursors of `expected` and `next`, except those of checkpoints.
+//   * Changes of checkpoints alone cause at most one write per kIdleSaveInterval, after one at the start.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <variant>
+
+#include "lib/api/cantle/types.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/time.h"
+
+namespace cantle::api {
+
+struct Batch {
+  std::vector<Event> events{};
+  bool needs_commit = false;  // even without events, to keep the checkpoint within the servers' retention
+  bool synced = false;        // all changes from before the consumer's start are applied; never with needs_commit
+};
+
+class ConsumePlan {
+ public:
+  static constexpr base::Duration kIdleSaveInterval = std::chrono::minutes(1);
+
+  struct ReadCheckpoint {  // then call on_checkpoint() or on_read_error()
+    base::Duration pause{};
+  };
+  struct Poll {                            // then call on_changes() or on_watch_error()
+    std::optional<std::string> restart{};  // first open a new watch from this cursor, which may be empty
+  };
+  // A result ends the application's call. The error `expired` offers a claim that deletes the checkpoint.
+  using Step = std::variant<ReadCheckpoint, Poll, Result<Batch>>;
+
+  struct Claim {
+    std::optional<std::string> expected, next;  // unset: the record does not exist
+  };
+
+  ConsumePlan(std::string table, std::string prefix, Checkpoint checkpoint);
+
+  Step on_next() const;
+  Step on_checkpoint(std::optional<std::string> stored);
+  Step on_read_error(const Error& error);
+  Step on_changes(Changes changes, base::Instant now);
+  Step on_watch_error(const Error& error);
+
+  std::optional<Claim> claim() const;
+
+ private:
+  struct Offer {
+    Result<Batch> batch;
+    std::optional<std::string> next;
+  };
+
+  Step restart_from(std::optional<std::string> stored);
+  bool is_checkpoint(const Event& event) const;
+
+  const std::string table_, prefix_;
+  const Checkpoint checkpoint_;
+  std::optional<std::string> saved_;  // the watch has delivered nothing after it but `offer_` and checkpoints
+  std::optional<Offer> offer_;
+  std::optional<base::Instant> idle_save_at_;
+  base::Backoff backoff_{std::chrono::milliseconds(20), std::chrono::seconds(1)};
+  bool watching_ = false;
+  bool watch_synced_ = false, ever_synced_ = false, reported_synced_ = false;
+};
+
+}  // namespace cantle::api
