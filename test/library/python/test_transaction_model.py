@@ -40,7 +40,8 @@ class Run:
         self.rows, self.checks_hold = dict(stored), True
 
     def body(self, txn, depth=0):
-        steps = [self.write] * 4 + [self.get, self.scan, self.pop, self.check] + [self.nest] * (depth < 3)
+        steps = [self.write] * 4 + [self.get, self.scan, self.pop, self.check, self.clear]
+        steps += [self.nest] * (depth < 3)
         for _ in range(self.random.randint(1, 6 if depth else 25)):
             table = self.random.choice(self.tables)
             self.random.choice(steps)(txn, table, self.random.choice(sorted(self.keys[table])), depth)
@@ -71,6 +72,14 @@ class Run:
         hours = DEFAULT_HOURS[table] if ttl is None else None if ttl == math.inf else ttl // HOUR
         self.rows[table, key] = Row(value, old.hours if old and kind != "put" else hours)
 
+    def clear(self, txn, table, key, depth):
+        end = self.random.choice([other for other in [*self.keys[table], self.prefix + "~"] if other > key])
+        txn.delete_range(table, begin=key, end=end)
+        self.rows = {name: row for name, row in self.rows.items() if name[0] != table or not key <= name[1] < end}
+
+    def reader(self, txn):
+        return self.random.choice([txn, txn.snapshot])
+
     def get(self, txn, table, key, depth):
         row, size = self.rows.get((table, key)), self.random.randint(0, 2)
         if self.random.random() < 0.5:
@@ -78,16 +87,18 @@ class Run:
             assert row_of(head) == (row and replace(row, value=row.value[:size]))
             assert (head and head.length) == (row and len(row.value))
         elif size == 0:
-            assert row_of(txn.get(table, key)) == row
+            assert row_of(self.reader(txn).get(table, key)) == row
         else:
             keys = self.random.choices(sorted(self.keys[table]), k=3)
-            assert [row_of(r) for r in txn.get_many(table, keys)] == [self.rows.get((table, k)) for k in keys]
+            found = self.reader(txn).get_many(table, keys)
+            assert [row_of(record) for record in found] == [self.rows.get((table, k)) for k in keys]
 
     def compare_scan(self, txn, table, begin, limit, reverse, keys_only):
         keys = [key for key in self.keys[table] if key >= begin and (table, key) in self.rows]
         keys = (keys[::-1] if reverse else keys)[:limit]
         rows = [replace(self.rows[table, key], value=b"") if keys_only else self.rows[table, key] for key in keys]
-        found = txn.scan(table, begin=begin, end=self.prefix + "~", limit=limit, reverse=reverse, keys_only=keys_only)
+        found = self.reader(txn).scan(table, begin=begin, end=self.prefix + "~", limit=limit, reverse=reverse,
+                                      keys_only=keys_only)
         assert [(record.name, row_of(record)) for record in found] == list(zip(keys, rows))
         return keys
 

@@ -10,12 +10,13 @@
 """
 
 from . import _native
-from ._client import AsyncClient, Client, transactional
+from ._client import AsyncClient, Client
 from ._errors import (Cancelled, ConditionFailed, CursorExpired, Denied, Error, InvalidArgument, LockBusy, LockLost,
                       NoSuchTable, NotFound, OutcomeUnknown, Overloaded, ServerError, TooLarge, Unavailable)
 from ._lock import AsyncLock, Lock
 from ._op import Op
 from ._transaction import AsyncTransaction, Transaction
+from ._transactional import transactional
 from ._types import Event, Executed, Float32, Key, Page, Range, Record, Table, TokenPage, pack, unpack
 from ._watch import AsyncWatch, Watch
 

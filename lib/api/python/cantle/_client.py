@@ -1,16 +1,14 @@
-"""The two clients, and the decorator for transactions."""
+"""The two clients."""
 
 from __future__ import annotations
 
-import functools
-import inspect
-from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any, Concatenate, ParamSpec, TypeVar, cast, overload
+from collections.abc import Awaitable, Callable
+from typing import TypeVar
 
 from . import _bulk as bulk
 from . import _requests as requests
 from ._connection import Connection
-from ._errors import wrong_type
+from ._consume import consume, consume_async
 from ._lock import AsyncLock, Lock
 from ._methods import awaitable, blocking
 from ._scan import iterating, iterating_async, scan
@@ -18,7 +16,6 @@ from ._transaction import AsyncTransaction, Transaction, transact, transact_asyn
 from ._types import AnyKey, Data, KeyData, Seconds
 from ._watch import AsyncWatch, Watch
 
-P = ParamSpec("P")
 T = TypeVar("T")
 
 
@@ -48,6 +45,7 @@ class Client(Connection):
     tables = blocking(requests.tables)
     ping = blocking(requests.ping)
     reload_tls = blocking(requests.reload_tls)
+    consume = consume
 
     def transact(self, body: Callable[[Transaction], T], *, timeout: Seconds | None = None) -> T:
         """Calls body(transaction), commits its writes and returns its result. If it raises, nothing is written.
@@ -114,6 +112,7 @@ class AsyncClient(Connection):
     tables = awaitable(requests.tables)
     ping = awaitable(requests.ping)
     reload_tls = awaitable(requests.reload_tls)
+    consume = consume_async
 
     async def transact(self, body: Callable[[AsyncTransaction], Awaitable[T]], *, timeout: Seconds | None = None) -> T:
         """As Client.transact(), for a coroutine function."""
@@ -139,41 +138,3 @@ class AsyncClient(Connection):
 
     async def __aexit__(self, *exception: object) -> None:
         await self.close()
-
-
-@overload
-def transactional(function: Callable[Concatenate[Transaction, P], T]
-                  ) -> Callable[Concatenate[Client | Transaction, P], T]: ...
-
-
-@overload
-def transactional(function: Callable[Concatenate[AsyncTransaction, P], Awaitable[T]]
-                  ) -> Callable[Concatenate[AsyncClient | AsyncTransaction, P], Coroutine[Any, Any, T]]: ...
-
-
-def transactional(function: Callable[..., Any]) -> Callable[..., Any]:
-    """Makes a function whose first parameter is a transaction callable with a client instead; see Client.transact().
-
-    Called with a transaction, the function becomes a part of that one. If it raises, its writes and checks are undone.
-    """
-    is_async, name = inspect.iscoroutinefunction(function), getattr(function, "__name__", "function")
-    client, transaction = (AsyncClient, AsyncTransaction) if is_async else (Client, Transaction)
-
-    @functools.wraps(function)
-    async def run_nested(txn: AsyncTransaction, /, *args: Any, **kwargs: Any) -> Any:
-        with txn._nesting.call(name):
-            return await function(txn, *args, **kwargs)
-
-    @functools.wraps(function)
-    def run(target: Any, /, *args: Any, **kwargs: Any) -> Any:
-        if isinstance(target, client):
-            return getattr(target, "transact")(lambda txn: function(txn, *args, **kwargs))
-        if not isinstance(target, transaction):
-            raise wrong_type(f"the first argument of {name}()",
-                             f"{client.__name__} or {transaction.__name__}", target)
-        if isinstance(target, AsyncTransaction):
-            return target._must_await(run_nested, args, kwargs)
-        with cast(Transaction, target)._nesting.call(name):
-            return function(target, *args, **kwargs)
-
-    return run

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from ._op import Op
     from ._types import Record
 
 
@@ -21,8 +22,10 @@ class NotFound(Error, LookupError):
 class ConditionFailed(Error):
     """The condition of a write, or a check of a transaction, does not hold."""
 
+    # Of the check among the operations of execute(), unless the first response was lost, or among a function's checks.
+    index: int | None = None
+    check: Op | None = None  # only from a transaction function
     # Only execute() sets these.
-    index: int | None = None  # of the check, unless the first response was lost
     current: Record | None = None  # the checked record, if it exists
     retry: bytes = b""
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from . import _native as c
+from ._errors import ConditionFailed
 from ._types import AnyKey, Data, Seconds
 
 
@@ -21,6 +22,8 @@ class Op:
     _number: int
     _most: int
     _ttl_ms: int
+
+    _failure = ConditionFailed  # what a transaction raises if this check fails
 
     def __init__(self) -> None:
         raise TypeError("create an Op with one of its static methods, such as Op.put()")

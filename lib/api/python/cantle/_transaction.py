@@ -5,33 +5,57 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
+import sys
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from . import _native as c
 from ._call import Call
 from ._connection import Connection
-from ._errors import Error, InvalidArgument
+from ._errors import ConditionFailed, Error, InvalidArgument
 from ._methods import awaitable, blocking, documented_as
 from ._nesting import Nesting
 from ._op import Op
+from ._replay import Replays
+from ._signals import raised_by_signal_handler
 from ._types import AnyKey, Box, Data, Range, Record, Seconds
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
 
-class BaseTransaction:
+class _Reader:
+    """What the read functions below need from a transaction or its snapshot."""
+
+    _is_snapshot = False
+    _connection: Connection
+    _nesting: Nesting
+
+    def _read(self, gets: list[Op]) -> c.Future:
+        with self._nesting.use() as handle:
+            return c.txn_read(handle, gets, self._is_snapshot)
+
+    def _slot(self) -> asyncio.Semaphore:
+        return self._connection._slot()
+
+
+class BaseTransaction(_Reader):
     """One run of a transaction's function. Writes and checks send nothing, but raise TooLarge at a limit."""
 
-    def __init__(self, connection: Connection, handle: Any) -> None:
-        self._connection, self._nesting = connection, Nesting(handle)
+    def __init__(self, connection: Connection, handle: Any, replays: Replays) -> None:
+        self._connection, self._nesting, self._replays = connection, Nesting(handle), replays
+        self._checks: list[Op] = []
+        replays.begin_run()
 
     def put(self, table: str, key: AnyKey, value: Data, *, ttl: Seconds | None = None, keep_ttl: bool = False) -> None:
         self._add(Op.put(table, key, value, ttl=ttl, keep_ttl=keep_ttl))
 
     def delete(self, table: str, key: AnyKey) -> None:
         self._add(Op.delete(table, key))
+
+    def delete_range(self, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"") -> None:
+        """Deletes the selected records and the earlier writes among them, but not later ones."""
+        self._add(Range(table, prefix, begin, end))
 
     def increment(self, table: str, key: AnyKey, by: int = 1, *, ttl: Seconds | None = None) -> None:
         """Adds to a decimal value without reading it, so it causes no conflict unless a read or check follows."""
@@ -47,45 +71,63 @@ class BaseTransaction:
         """
         if not c.op_is_check(condition):
             raise InvalidArgument("check() takes a check, not a read or a write")
-        self._add(condition)
+        self._add(condition, is_check=True)
 
-    def _add(self, op: Op) -> None:
+    def _add(self, change: Op | Range, is_check: bool = False) -> None:
         with self._nesting.use(writes=True) as handle:
-            refusal = c.txn_add(handle, op) and Call(c.txn_error(handle), c.as_none)
+            code = c.txn_add(handle, change) if isinstance(change, Op) else c.txn_delete_range(handle, change)
+            refusal = code and Call(c.txn_error(handle), c.as_none)
+            if is_check and isinstance(change, Op):
+                self._checks.append(change)
         del handle  # a traceback would keep it
         if refusal:
             refusal.result()
 
-    def _read(self, gets: list[Op]) -> c.Future:
-        with self._nesting.use() as handle:
-            return c.txn_read(handle, gets)
+    def _has_committed(self, commit: c.Future) -> bool:
+        try:
+            return c.as_final(commit)
+        except ConditionFailed as error:
+            if (index := c.as_failed_check(commit)) is None:
+                raise
+            failure = self._checks[index]._failure(*error.args)
+            failure.index, failure.check = index, self._checks[index]
+            raise failure from None
 
-    def _slot(self) -> asyncio.Semaphore:
-        return self._connection._slot()
 
-
-def get(self: BaseTransaction, table: str, key: AnyKey) -> Call[Record | None]:
-    """Returns the record, or None. Reads are repeatable, and show the transaction's own writes."""
+def get(self: _Reader, table: str, key: AnyKey) -> Call[Record | None]:
+    """Returns the record, or None. Reads show the transaction's own writes."""
     return Call(self._read([Op.get(table, key)]), c.as_record)
 
 
-def get_many(self: BaseTransaction, table: str, keys: Iterable[AnyKey]) -> Call[list[Record | None]]:
+def get_many(self: _Reader, table: str, keys: Iterable[AnyKey]) -> Call[list[Record | None]]:
     """Reads several keys in one request."""
     return Call(self._read([Op.get(table, key) for key in c.to_list(keys, "keys")]), c.as_records)
 
 
-def head(self: BaseTransaction, table: str, key: AnyKey, size: int = 0) -> Call[Record | None]:
+def head(self: _Reader, table: str, key: AnyKey, size: int = 0) -> Call[Record | None]:
     """Reads only the first `size` bytes. The record's length is that of the whole value."""
     return Call(self._read([Op.head(table, key, size)]), c.as_record)
 
 
-def scan(self: BaseTransaction, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"",
+def scan(self: _Reader, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"",
          box: Box | None = None, limit: int | None = None, reverse: bool = False,
          keys_only: bool = False) -> Call[list[Record]]:
-    """Returns a list of the selected records. Any later write in their range is a conflict."""
+    """Returns a list of the selected records. Except in a snapshot, any later write in their range is a conflict."""
     selected = Range(table, prefix, begin, end, box, limit, reverse, keys_only)
     with self._nesting.use() as handle:
-        return Call(c.txn_scan(handle, selected), lambda future: c.as_page(future).records)
+        return Call(c.txn_scan(handle, selected, self._is_snapshot), lambda future: c.as_page(future).records)
+
+
+class Snapshot(_Reader):
+    """The reads of Transaction.snapshot. They add no conflict, and are neither repeatable nor from one instant."""
+
+    _is_snapshot = True
+    get = blocking(get)
+    get_many = blocking(get_many)
+    scan = blocking(scan)
+
+    def __init__(self, txn: Transaction) -> None:
+        self._connection, self._nesting = txn._connection, txn._nesting
 
 
 class Transaction(BaseTransaction):
@@ -96,14 +138,37 @@ class Transaction(BaseTransaction):
     head = blocking(head)
     scan = blocking(scan)
 
+    @property
+    def snapshot(self) -> Snapshot:
+        return Snapshot(self)
 
-def _awaited_read(start: Callable[Concatenate[BaseTransaction, P], Call[T]]
-                  ) -> Callable[Concatenate[AsyncTransaction, P], Coroutine[Any, Any, T]]:
+    def _run_nested(self, name: str, call: Callable[[Transaction], T]) -> T:
+        with self._nesting.call(name):
+            return call(self)
+
+
+def _awaited_read(start: Callable[Concatenate[_Reader, P], Call[T]]
+                  ) -> Callable[Concatenate[AsyncTransaction | AsyncSnapshot, P], Coroutine[Any, Any, T]]:
     read = awaitable(start)
 
-    def method(self: AsyncTransaction, /, *args: P.args, **kwargs: P.kwargs) -> Coroutine[Any, Any, T]:
-        return self._must_await(read, args, kwargs)
+    def method(self: AsyncTransaction | AsyncSnapshot, /, *args: P.args, **kwargs: P.kwargs) -> Coroutine[Any, Any, T]:
+        return self._must_await(start.__name__, lambda: read(self, *args, **kwargs))
     return documented_as(start, method)
+
+
+class AsyncSnapshot(_Reader):
+    """As Snapshot, for AsyncTransaction.snapshot."""
+
+    _is_snapshot = True
+    get = _awaited_read(get)
+    get_many = _awaited_read(get_many)
+    scan = _awaited_read(scan)
+
+    def __init__(self, txn: AsyncTransaction) -> None:
+        self._txn, self._nesting, self._must_await = txn, txn._nesting, txn._must_await
+
+    def _slot(self) -> asyncio.Semaphore:
+        return self._txn._slot()
 
 
 class AsyncTransaction(BaseTransaction):
@@ -114,11 +179,21 @@ class AsyncTransaction(BaseTransaction):
     head = _awaited_read(head)
     scan = _awaited_read(scan)
 
-    def __init__(self, connection: Connection, handle: Any, is_retry: bool) -> None:
-        super().__init__(connection, handle)
+    def __init__(self, connection: Connection, handle: Any, replays: Replays, is_retry: bool) -> None:
+        super().__init__(connection, handle, replays)
         self._unfinished: list[str] = []
         self._is_retry = is_retry
         self._may_hold_keys = False  # a run that follows a conflict may reserve what it reads
+
+    @property
+    def snapshot(self) -> AsyncSnapshot:
+        return AsyncSnapshot(self)
+
+    def _run_nested(self, name: str, call: Callable[[AsyncTransaction], Awaitable[T]]) -> Coroutine[Any, Any, T]:
+        async def nested() -> T:
+            with self._nesting.call(name):
+                return await call(self)
+        return self._must_await(name, nested)
 
     def _slot(self) -> asyncio.Semaphore:
         return self._connection._holder_slot() if self._may_hold_keys else super()._slot()
@@ -129,15 +204,15 @@ class AsyncTransaction(BaseTransaction):
             return contextlib.nullcontext()
         return self._slot()
 
-    def _must_await(self, function: Callable[..., Awaitable[T]], args: Any, kwargs: Any) -> Coroutine[Any, Any, T]:
+    def _must_await(self, name: str, start: Callable[[], Awaitable[T]]) -> Coroutine[Any, Any, T]:
         """A forgotten await would otherwise commit only a part of the transaction."""
         async def call() -> T:
             try:
-                return await function(self, *args, **kwargs)
+                return await start()
             finally:
                 self._may_hold_keys = self._is_retry
-                self._unfinished.remove(function.__name__)
-        self._unfinished.append(function.__name__)
+                self._unfinished.remove(name)
+        self._unfinished.append(name)
         return call()
 
 
@@ -164,20 +239,21 @@ def _check_has_run(returned: object) -> None:
 
 def transact(connection: Connection, body: Callable[[Transaction], T], timeout: Seconds | None) -> T:
     handle = c.txn_begin(connection._handle(), timeout)
+    replays, handling = Replays(), sys.exc_info()[1]
     try:
         while True:
-            run = Transaction(connection, handle)
+            run = Transaction(connection, handle, replays)
             try:
                 value = body(run)
                 _check_has_run(value)
                 run._nesting.check_undone()
             except Exception as raised:
-                if _confirm(handle, raised).wait():
+                if raised_by_signal_handler(raised, handling) or _confirm(handle, raised).wait():
                     raise
                 continue
             finally:
                 run._nesting.close()
-            if Call(c.txn_commit(handle), c.as_final).wait():
+            if Call(c.txn_commit(handle), run._has_committed).wait():
                 return value
     finally:
         del handle  # a traceback would keep it, and the keys that it has reserved
@@ -186,10 +262,10 @@ def transact(connection: Connection, body: Callable[[Transaction], T], timeout: 
 async def transact_async(connection: Connection, body: Callable[[AsyncTransaction], Awaitable[T]],
                          timeout: Seconds | None) -> T:
     handle = c.txn_begin(connection._handle(), timeout)
-    is_retry = False
+    replays, handling, is_retry = Replays(), sys.exc_info()[1], False
     try:
         while True:
-            run = AsyncTransaction(connection, handle, is_retry)
+            run = AsyncTransaction(connection, handle, replays, is_retry)
             is_retry = True
             try:
                 running = body(run)
@@ -201,6 +277,8 @@ async def transact_async(connection: Connection, body: Callable[[AsyncTransactio
                 if run._unfinished:
                     raise TypeError(f"the transaction did not await {run._unfinished[0]}(); nothing was written")
             except Exception as raised:
+                if raised_by_signal_handler(raised, handling):
+                    raise
                 async with run._commit_slot():
                     if await _confirm(handle, raised).wait_async():
                         raise
@@ -208,7 +286,7 @@ async def transact_async(connection: Connection, body: Callable[[AsyncTransactio
             finally:
                 run._nesting.close()
             async with run._commit_slot():
-                if await Call(c.txn_commit(handle), c.as_final).wait_async():
+                if await Call(c.txn_commit(handle), run._has_committed).wait_async():
                     return value
     finally:
         del handle

@@ -1,4 +1,4 @@
-// Transactions that run a function.
+// Transactions that run a function, and consumers.
 
 #include "lib/api/python/native/results.h"
 
@@ -13,15 +13,22 @@ Ref txn_begin(Arguments& in) {
 }
 
 Ref txn_read(Arguments& in) {
-  const auto [txn, ops] = in.take<2>();
+  const auto [txn, ops, snapshot] = in.take<3>();
   const auto reads = in.ops(ops);
-  return future(cantle_txn_read(handle<cantle_txn>(txn), reads.data(), reads.size()));
+  return future((flag(snapshot) ? cantle_txn_snapshot_read : cantle_txn_read)(handle<cantle_txn>(txn), reads.data(),
+                                                                              reads.size()));
 }
 
 Ref txn_scan(Arguments& in) {
+  const auto [txn, selected, snapshot] = in.take<3>();
+  const auto range = in.range(selected);
+  return future((flag(snapshot) ? cantle_txn_snapshot_scan : cantle_txn_scan)(handle<cantle_txn>(txn), &range));
+}
+
+Ref txn_delete_range(Arguments& in) {
   const auto [txn, selected] = in.take<2>();
   const auto range = in.range(selected);
-  return future(cantle_txn_scan(handle<cantle_txn>(txn), &range));
+  return new_int(cantle_txn_delete_range(handle<cantle_txn>(txn), &range));
 }
 
 Ref txn_add(Arguments& in) {
@@ -47,6 +54,34 @@ Ref as_final(Arguments& in) {
   return new_bool(true);
 }
 
+Ref as_failed_check(Arguments& in) {
+  const auto& result = ready_result(in);
+  return result.code == CANTLE_CONDITION_FAILED && result.number >= 0 ? new_int(result.number) : none();
+}
+
+Ref consumer_open(Arguments& in) {
+  const auto [client, table, checkpoint_table, checkpoint, prefix, initial, batch_size] = in.take<7>();
+  cantle_consumer_options options{};
+  options.size = sizeof options;
+  options.prefix = in.key_bytes(prefix, KeyUse::prefix);
+  options.tuple_prefix = PyTuple_Check(prefix) != 0;
+  options.initial = flag(initial);
+  options.batch_size = optional_count(batch_size, "batch_size");
+  return own<cantle_consumer_free>(cantle_consumer_open(handle<cantle_client>(client), in.text(table),
+                                                        in.text(checkpoint_table, "the checkpoint's table"),
+                                                        in.key(checkpoint), &options));
+}
+
+Ref consumer_next(Arguments& in) {
+  const auto [consumer, milliseconds] = in.take<2>();
+  return future(cantle_consumer_next(handle<cantle_consumer>(consumer), integer(milliseconds, "the wait")));
+}
+
+Ref consumer_claim(Arguments& in) {
+  const auto [consumer, txn] = in.take<2>();
+  return future(cantle_consumer_claim(handle<cantle_consumer>(consumer), handle<cantle_txn>(txn)));
+}
+
 const Exports kTransactionExports{{"txn_begin", txn_begin},
                                   {"txn_read", txn_read},
                                   {"txn_scan", txn_scan},
@@ -57,7 +92,12 @@ const Exports kTransactionExports{{"txn_begin", txn_begin},
                                   {"txn_error", txn_error},
                                   {"txn_confirm", txn_confirm},
                                   {"txn_commit", txn_commit},
-                                  {"as_final", as_final}};
+                                  {"txn_delete_range", txn_delete_range},
+                                  {"as_final", as_final},
+                                  {"as_failed_check", as_failed_check},
+                                  {"consumer_open", consumer_open},
+                                  {"consumer_next", consumer_next},
+                                  {"consumer_claim", consumer_claim}};
 
 }  // namespace
 }  // namespace cantle::python
