@@ -140,13 +140,15 @@ base::Status refuse_binary_formats(std::string_view head) {
       {kGzipMagic, "gzip data that was compressed again; decompress it once first"},
       {kZstdMagic, "zstd data that was compressed again; decompress it once first"},
       {"\x04\x22\x4d\x18", "lz4 data; pipe it through lz4cat"},
-      {"BZh91AY&SY", "bzip2 data; pipe it through bzcat"},
       {"PK\x03\x04", "a ZIP archive or a spreadsheet; extract it or export it as CSV"},
       {"\xd0\xcf\x11\xe0", "an Office document; export it as CSV"},
       {"PAR1\x15", "a Parquet file; export it as CSV or JSON"},
       {"SQLite format 3\0"sv, "an SQLite database; export it as CSV or JSON"}};
   for (const auto& [signature, advice] : kSignatures)
     if (head.starts_with(signature)) return base::fail(Code::invalid, std::string("expected text but found ") + advice);
+  // This signature is printable and could be a key. After it and a CRC come the high bits of a number below 900,000.
+  if (head.starts_with("BZh91AY&SY") && head.size() > 14 && static_cast<unsigned char>(head[14]) < 8)
+    return base::fail(Code::invalid, "expected text but found bzip2 data; pipe it through bzcat");
   return base::ok();
 }
 

@@ -101,6 +101,11 @@ keys() { partc scan "$T" "$@" --json | jq -r .key | paste -sd '|'; }
   assert_regex "$stderr" 'a%0ab.*--escaped'
 }
 
+@test "a bzip2 file is not read as a key list" {
+  run -1 partc delete "$T" - < <(python3 -c 'import bz2, sys; sys.stdout.buffer.write(bz2.compress(b"key\n" * 1000))')
+  assert_output --partial bzcat
+}
+
 @test "get adds a newline only on a terminal" {
   partc put "$T" k v
   assert_equal "$(partc get "$T" k && echo .)" v.
