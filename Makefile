@@ -8,7 +8,7 @@
 #   UNITY=n                           source files per translation unit (1: compile each file alone)
 #   WERROR=1                          treat compiler warnings as errors, as CI does
 #   TESTING=1                         with crash points, in a directory of its own
-#   PREFIX=/usr/local SYSCONFDIR=/etc LIBDIR=PREFIX/lib DESTDIR=    where `make install` puts things
+#   PREFIX=/usr/local SYSCONFDIR=/etc LIBDIR=PREFIX/lib PYTHONDIR= DESTDIR=    where `make install` puts things
 #   COORD=file|zk KEEP=1              for `make demo`
 
 SHELL := /bin/bash
@@ -183,6 +183,8 @@ LIBRARY_FLAGS := -shared -Wl,-soname,$(LIBRARY),--version-script,lib/api/exports
 $(B)/lib/$(LIBRARY): $(call objects,lib/api) $(call archive,lib/client $(filter lib/common/%,$(MODULES))) lib/api/exports.map
 	$(call link,$(LIBRARY_FLAGS))
 programs: $(B)/lib/$(LIBRARY)
+# A jump table in a shared section would keep ZooKeeper's code in the library, which would then load libzookeeper.
+$(call objects_under,lib/common/coord/): private CXXFLAGS += -fdata-sections
 
 # cantle-local loads this into ZooKeeper's JVM, so it is never built with a sanitizer.
 OWNER_ONLY := $(B)/lib/cantle/libcantle-owner-only.so

@@ -16,4 +16,9 @@ for copy in "$libraries"/*.so*; do
   mv "$copy" "$libraries/$unique"
   replacements+=(--replace-needed "$name" "$unique")
 done
-for copy in "$file" "$libraries"/*.so*; do patchelf "${replacements[@]}" "$copy"; done
+# With DT_RUNPATH, the loader would ignore the application's own search path, and load the system's OpenSSL or libstdc++
+# in the place of a newer one that the application needs later, as a conda Python does.
+for copy in "$file" "$libraries"/*.so*; do
+  patchelf "${replacements[@]}" "$copy"
+  patchelf --force-rpath --set-rpath "$(patchelf --print-rpath "$copy")" "$copy"
+done

@@ -24,7 +24,7 @@ declare -A groups=(
     netcat-openbsd=nc iproute2=ip nftables=nft e2fsprogs=mkfs.ext4 python3 python3-msgpack=py:msgpack shfmt git patch zsh
     prometheus nginx haproxy openapi-specification=/usr/share/openapi-specification python3-jsonschema=py:jsonschema
     redis-server redis-tools=redis-cli python3-redis=py:redis python3-django-redis=py:django_redis tmux
-    python3-celery=py:celery python3-rq=py:rq python3-yaml=py:yaml python3-pytest=py:pytest
+    python3-celery=py:celery python3-rq=py:rq python3-yaml=py:yaml python3-pytest=py:pytest python3-gevent=py:gevent
     util-linux-extra=fincore systemd=systemd-analyze xz-utils=xz universal-ctags=ctags-universal'
   [lint]='mandoc shellcheck clang-format clang-tidy flake8 mypy'
   [clang]='clang libclang-rt-dev='

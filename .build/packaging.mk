@@ -5,13 +5,14 @@ DESTDIR ?=
 # Not outside the home of somebody who installs there.
 SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX:/=)),/etc,$(PREFIX)/etc)
 LIBDIR ?= $(PREFIX)/lib
+PYTHONDIR ?= $(shell $(BUILD_BACKEND) --site-directory $(PREFIX))
 UNITDIR ?= $(PREFIX)/lib/systemd/system
-.PHONY: install install-library install-programs deb deb-deps packages test-deb test-deb-trixie dist archive image \
+.PHONY: install install-library install-programs install-python deb deb-deps packages test-deb test-deb-trixie dist archive image \
   library wheel test-dist test-wheel test-image test-clean-root
 install: all ## install to PREFIX and SYSCONFDIR, below DESTDIR
-	+@$(MAKE) --no-print-directory install-programs install-library
+	+@$(MAKE) --no-print-directory install-programs install-library $(if $(PYTHON_INCLUDE),install-python)
 	$(if $(DESTDIR),,[ "$$(id -u)" != 0 ] || /sbin/ldconfig)
-# These two install what is already built.
+# These three install what is already built.
 install-library:
 	install -D -m 644 -t $(DESTDIR)$(LIBDIR) $(B)/lib/$(LIBRARY)
 	ln -sf $(LIBRARY) $(DESTDIR)$(LIBDIR)/libcantle.so
@@ -35,27 +36,29 @@ install-programs:
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/cantle/bats etc/bats/cantle.bash
 	install -D -m 644 etc/completion/_cantle $(DESTDIR)$(PREFIX)/share/zsh/$(if $(filter /usr,$(PREFIX:/=)),vendor-completions,site-functions)/_cantle
 	for c in etc/*.conf; do [ -e $(DESTDIR)$(SYSCONFDIR)/cantle/$${c##*/} ] || install -m 644 $$c $(DESTDIR)$(SYSCONFDIR)/cantle; done
+install-python:
+	$(BUILD_BACKEND) $(DESTDIR)$(PYTHONDIR)
+	$(call link_extension,$(DESTDIR)$(PYTHONDIR)/cantle/$(notdir $(EXTENSION)),$(if $(filter /usr,$(PREFIX:/=)),,$(LIBDIR)))
 
-PYTHON_PACKAGE := python3 lib/api/python/build_backend.py
-WHEEL = $(B)/cantle-$(VERSION)-py3-none-linux_$(shell uname -m).whl
-# pip runs this target, so it must not install packages.
+BUILD_BACKEND := python3 -B lib/api/python/build_backend.py
+WHEEL = $(B)/cantle-$(VERSION)-cp310-abi3-linux_$(shell uname -m).whl
 library: ## build only libcantle
 	+@$(BUILD) $(B)/lib/$(LIBRARY)
 wheel: ## build the Python package, with libcantle inside, as a wheel in build/release
 	@.build/deps.sh build bundle python
-	+@$(MAKE) --no-print-directory library
-	@$(PYTHON_PACKAGE) $(B) --wheel $(B)/lib/$(LIBRARY)
+	+@$(MAKE) --no-print-directory python
+	@$(BUILD_BACKEND) --wheel $(B)
 
 deb-deps:
-	@.build/deps.sh build bundle deb
+	@.build/deps.sh build bundle python deb
 deb: deb-deps ## build Debian packages in build/release/deb (DEB_COMPRESS='-Zgzip -z1' is faster)
 	+@$(BUILD) programs
 	+@$(MAKE) --no-print-directory packages
 packages:
 	@rm -rf --one-file-system $(B)/deb
-	+@$(MAKE) -s install-programs install-library DESTDIR=$(B)/deb/source/stage PREFIX=/usr SYSCONFDIR=/etc \
+	+@$(MAKE) -s install-programs install-library install-python DESTDIR=$(B)/deb/source/stage PREFIX=/usr \
+	  SYSCONFDIR=/etc PYTHONDIR=/usr/lib/python3/dist-packages \
 	  UNITDIR=/lib/systemd/system LIBDIR=/usr/lib/$$(dpkg-architecture -qDEB_HOST_MULTIARCH)
-	@$(PYTHON_PACKAGE) $(B)/deb/source/stage/usr/lib/python3/dist-packages
 	@.build/deb.sh $(B)/deb $(VERSION)
 test-deb: deb ## run lintian, then a cluster from the packages in a clean Debian root (needs root)
 	@.build/deps.sh deb-test

@@ -102,7 +102,6 @@ headings() { "$@" --help | grep -oP '^[A-Z][\w ]*(?=:$|, described)' | paste -sd
     for program in "${PROGRAMS[@]}"; do "$program" --help; done
     grep -rh --exclude=cli.bats --exclude=cantle.conf.5 --exclude='misspelt_variables.*' -I CANTLE_ "$root"/{cmd,lib,etc,man,systemd,test}
   } | grep -oP 'CANTLE_\w*[A-Z]\b' | sort -u >"$names"
-  echo CANTLE_LIBRARY >>"$names"
   for program in "${PROGRAMS[@]}"; do
     # Its own variables would need valid values.
     mapfile -t others < <(grep -vxFf <("$program" --help | grep -oP 'CANTLE_\w+') "$names" |

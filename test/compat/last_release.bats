@@ -12,7 +12,8 @@
   # shellcheck disable=SC2016
   sed -i 's/^partc get orders .*/echo "$(&)"/' man/cantle-tutorial.7
   # The examples use this release's Python package and library.
-  cp -r "$BATS_TEST_DIRNAME/../../lib/api/python/cantle" lib/api/python
+  rm -r lib/api/python/cantle
+  ln -s "$(realpath "$CANTLE_BIN/../python/cantle")" lib/api/python
   sed -i 's/libcantle.so.0/libcantle.so.1/' test/bats/*/*.bats
   for file in manual ttl txn clients/python gateways/httpgate gateways/respgate portable/testing recovery/procedures \
     security/tls; do

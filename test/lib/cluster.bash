@@ -34,7 +34,11 @@ if [ -n "${SAN_REPORTS:-}" ]; then
 fi
 
 # use_python_package: lets Python import the package of this build, or the one in the directory PYTHON_PACKAGE.
-use_python_package() { export PYTHONPATH=${PYTHON_PACKAGE:-$CANTLE_BIN/../python} PYTHONDONTWRITEBYTECODE=1; }
+# Sets PYTHON to an interpreter that can load it.
+use_python_package() {
+  export PYTHONPATH=${PYTHON_PACKAGE:-$CANTLE_BIN/../python} PYTHONDONTWRITEBYTECODE=1 PYTHON=$CANTLE_BIN/../test/python
+  [ -x "$PYTHON" ] || PYTHON=/usr/bin/python3 # only sanitizer builds have their own
+}
 
 # scale_time: call it before cluster_up in a test whose load would outlast the programs' deadlines under a sanitizer.
 # Their clocks then run SLOWDOWN times slower (lib/base/time_scale.h), and wait_for waits that much longer.

@@ -39,7 +39,8 @@ for release in 12 13; do
 done
 
 cd "$home"/venv/lib/python3*/site-packages
-for file in cantle/py.typed cantle-*.dist-info/licenses/{copyright,libuv1,libisal2,libxxhash0,common-licenses/Apache-2.0}; do
+! readelf -d cantle/*.so cantle/lib/*.so* | grep RUNPATH || die "a library ignores the interpreter's search path"
+for file in cantle/{py.typed,_native.pyi} cantle-*.dist-info/licenses/{copyright,libuv1,libisal2,libxxhash0,common-licenses/Apache-2.0}; do
   [ -f "$file" ] || die "the wheel lacks $file"
 done
 

@@ -8,10 +8,13 @@ from __future__ import annotations
 import argparse
 import base64
 import hashlib
+import os
 import platform
 import re
 import shutil
+import site
 import subprocess
+import sysconfig
 import tempfile
 import zipfile
 from pathlib import Path
@@ -19,7 +22,9 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 TOP = (HERE / "../../..").resolve()
 # No manylinux tag applies, because the library uses the system's OpenSSL.
-TAG = f"py3-none-linux_{platform.machine()}"
+TAG = f"cp310-abi3-linux_{platform.machine()}"
+EXTENSION = "cantle/_native.abi3.so"
+LIBRARY = "libcantle.so.1"
 
 
 def run(*command: str | Path) -> None:
@@ -29,10 +34,13 @@ def run(*command: str | Path) -> None:
 
 
 def write_package(directory: Path) -> Path:
-    """Writes the modules and their metadata, without libcantle. Returns the dist-info directory."""
+    """Writes the modules and their metadata, without compiled code. Returns the dist-info directory."""
     [version] = re.findall(r'define CANTLE_VERSION "(.*)"', (TOP / "lib/common/base/version.h").read_text("utf-8"))
     statement = (TOP / ".build/debian/copyright").read_text("utf-8").split("\n\n")[1]
-    shutil.copytree(HERE / "cantle", directory / "cantle", ignore=shutil.ignore_patterns("__pycache__", ".*", "lib"))
+    for earlier in directory.glob("cantle-*.dist-info"):
+        shutil.rmtree(earlier)
+    shutil.copytree(HERE / "cantle", directory / "cantle", ignore=shutil.ignore_patterns("__pycache__", ".*"),
+                    dirs_exist_ok=True)
     info = directory / f"cantle-{version}.dist-info"
     info.mkdir()
     (info / "entry_points.txt").write_text("[pytest11]\ncantle = cantle.pytest_plugin\n")
@@ -49,12 +57,17 @@ Description-Content-Type: text/markdown
     return info
 
 
-def add_library(library: Path, directory: Path, notices: Path) -> None:
-    directory.mkdir()
-    copy = shutil.copy(library, directory)
-    run(TOP / ".build/bundle_library.sh", copy, directory, notices)
-    # Otherwise an extension module that is linked with another release of libcantle would get this one.
-    run("patchelf", "--set-soname", library.name.replace(".so", "-python.so"), copy)
+def add_compiled_code(build: Path, stage: Path, notices: Path) -> None:
+    # With its usual name, another module that is linked with another release of libcantle would get this copy.
+    library = stage / "cantle/lib" / LIBRARY.replace(".so", "-python.so")
+    library.parent.mkdir()
+    shutil.copy(build / "lib" / LIBRARY, library)
+    os.environ.setdefault("REFUSE_OUTDATED", "1")
+    run(TOP / ".build/bundle_library.sh", library, library.parent, notices)
+    run("patchelf", "--set-soname", library.name, library)
+    shutil.copy(build / "python" / EXTENSION, stage / EXTENSION)
+    run("patchelf", "--replace-needed", LIBRARY, library.name, stage / EXTENSION)
+    run("patchelf", "--force-rpath", "--set-rpath", "$ORIGIN/lib", stage / EXTENSION)  # see bundle_library.sh
     shutil.copy(TOP / ".build/debian/copyright", notices)
     # Debian's notices refer to these texts instead of including them.
     references = b"".join(notice.read_bytes() for notice in notices.iterdir())
@@ -79,11 +92,11 @@ def write_archive(stage: Path, record_name: str, wheel: Path) -> None:
             archive.writestr(entry, data, zipfile.ZIP_DEFLATED)
 
 
-def write_wheel(library: Path, directory: Path) -> Path:
+def write_wheel(build: Path, directory: Path) -> Path:
     with tempfile.TemporaryDirectory() as temporary:
         stage = Path(temporary)
         info = write_package(stage)
-        add_library(library, stage / "cantle/lib", info / "licenses")
+        add_compiled_code(build, stage, info / "licenses")
         (info / "WHEEL").write_text(f"Wheel-Version: 1.0\nGenerator: cantle\nRoot-Is-Purelib: false\nTag: {TAG}\n")
         wheel = directory / f"{info.stem}-{TAG}.whl"
         write_archive(stage, f"{info.name}/RECORD", wheel)
@@ -94,10 +107,12 @@ def build_wheel(wheel_directory: str, config_settings: object = None, metadata_d
     if not (TOP / "lib/api/cantle.h").exists():
         raise SystemExit(f"cannot build cantle: {HERE} is outside its source tree, which is needed to compile "
                          "libcantle; install from lib/api/python in a full clone, or install the wheel")
-    run(TOP / ".build/deps.sh", "--check", "build", "bundle")
+    headers = Path(sysconfig.get_path("include"))
+    include = [f"PYTHON_INCLUDE={headers}"] if (headers / "Python.h").exists() else []
+    run(TOP / ".build/deps.sh", "--check", "build", "bundle", *([] if include else ["python"]))
     # The caller's environment may set these variables for another purpose.
-    run("make", "-C", TOP, "library", "DEBUG=", "SAN=", "TESTING=")
-    return write_wheel(TOP / "build/release/lib/libcantle.so.1", Path(wheel_directory)).name
+    run("make", "-C", TOP, "python", "DEBUG=", "SAN=", "TESTING=", *include)
+    return write_wheel(TOP / "build/release", Path(wheel_directory)).name
 
 
 class UnsupportedOperation(Exception):
@@ -108,13 +123,22 @@ def build_sdist(sdist_directory: str, config_settings: object = None) -> str:
     raise UnsupportedOperation("cantle has no source distribution, because it needs the whole tree; build a wheel")
 
 
+def site_directory(prefix: Path) -> str:
+    """Where a package that is installed below prefix belongs."""
+    searched = (directory for directory in site.getsitepackages() if Path(directory).is_relative_to(prefix / "lib"))
+    return next(searched, sysconfig.get_path("platlib", "posix_user", {"userbase": str(prefix)}))
+
+
 def main() -> None:
-    parser = argparse.ArgumentParser(description="Write the Python package to a directory.")
+    parser = argparse.ArgumentParser(description="Write the package's modules and metadata to a directory.")
     parser.add_argument("directory", type=Path)
-    parser.add_argument("--wheel", type=Path, metavar="LIBRARY", help="write a wheel that includes this libcantle.so.1")
+    parser.add_argument("--wheel", action="store_true", help="write a wheel of the build in that directory instead")
+    parser.add_argument("--site-directory", action="store_true", help="print where to install below that prefix")
     arguments = parser.parse_args()
     if arguments.wheel:
-        print(write_wheel(arguments.wheel, arguments.directory).resolve())
+        print(write_wheel(arguments.directory, arguments.directory).resolve())
+    elif arguments.site_directory:
+        print(site_directory(arguments.directory))
     else:
         write_package(arguments.directory)
 

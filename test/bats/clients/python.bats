@@ -15,9 +15,10 @@ setup() {
 # pytest NAME...: runs test_NAME.py.
 pytest() {
   local names=("${@/#/$TESTS/test_}")
-  /usr/bin/python3 -m pytest -q -s -p no:cacheprovider -W error::pytest.PytestUnraisableExceptionWarning "${names[@]/%/.py}" 3>&-
+  "$PYTHON" -m pytest -q -s -p no:cacheprovider -W error::pytest.PytestUnraisableExceptionWarning "${names[@]/%/.py}" 3>&-
 }
 
+# bats test_tags=san
 @test "records, transactions, watches and locks work, and wrong arguments raise" {
   pytest records transactions watches_and_locks arguments
 }
@@ -30,6 +31,7 @@ pytest() {
   pytest transaction_model
 }
 
+# bats test_tags=san
 @test "scans read one instant and release their snapshots" {
   pytest scans
 }
@@ -53,13 +55,32 @@ pytest() {
   pytest process
 }
 
+# bats test_tags=san
+@test "values are converted, copied and pickled, and None is no condition" {
+  pytest values
+}
+
+@test "exit handlers keep their client, and an exiting child leaves its parent's scan" {
+  pytest exit
+}
+
+@test "a wait lets other greenlets run" {
+  pytest greenlets
+}
+
+@test "libcantle and the module load only the libraries that the wheel has or shares" {
+  run -0 readelf -d "$CANTLE_BIN/../lib/libcantle.so.1" "$PYTHONPATH/cantle/_native.abi3.so"
+  assert_output --partial libssl.so
+  run -1 grep -vE '\[(lib(cantle|uv|xxhash|murmurhash|isal|absl_.*|ssl|crypto|stdc\+\+|gcc_s|m|c)|ld-.*)\.so' < <(grep NEEDED <<<"$output")
+}
+
 @test "the guide's examples print what it says" {
-  cantle-local run --mdservers 1 -- /usr/bin/python3 "$TESTS/guide.py" "$BATS_TEST_DIRNAME/../../../man/cantle-guide.7" 3>&-
+  cantle-local run --mdservers 1 -- "$PYTHON" "$TESTS/guide.py" "$BATS_TEST_DIRNAME/../../../man/cantle-guide.7" 3>&-
 }
 
 @test "the README's example runs" {
   awk '/^## / { section = $2 } /^```/ { code = !code; next } code && section == "Applications"' "$BATS_TEST_DIRNAME/../../../README.md" >app.py
-  run -0 --separate-stderr cantle-local run --mdservers 1 -- /usr/bin/python3 app.py 3>&-
+  run -0 --separate-stderr cantle-local run --mdservers 1 -- "$PYTHON" app.py 3>&-
   assert_output ada
 }
 

@@ -22,9 +22,12 @@ offer() { echo "      bash | $1 | http://debian.example/debian $2/main amd64 Pac
   offer 99:2 stable
   run -0 "$SCRIPT" bash
   assert_output --partial "bash $INSTALLED, which has a pending update (99:2)"
+  REFUSE_OUTDATED=1 run -0 "$SCRIPT" bash
   offer 99:1 stable-security
   run -0 "$SCRIPT" bash
   assert_output --partial 'pending security update (99:2); run apt-get install --only-upgrade bash'
+  REFUSE_OUTDATED=1 run -1 "$SCRIPT" bash
+  assert_output --partial 'cannot bundle bash without the security update'
 }
 
 @test "missing package lists are reported" {
