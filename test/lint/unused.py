@@ -1,9 +1,9 @@
 #!/usr/bin/python3
 """Reports the functions, types, members and constants of lib and cmd that no program reaches.
 
-The search starts at each main() and at libcantle's installed headers, and follows names. A name in the code refers to
-every declaration of that name that the file includes, so code with a common name, such as size(), can be missed.
-A member that is only initialized or assigned counts as unused. unused.allow lists the exceptions.
+The search starts at each main(), libcantle's installed headers and the Python module's exports, and follows names.
+A name refers to every declaration of that name that the file includes, so code with a common name, such as size(),
+can be missed. A member that is only initialized or assigned counts as unused. unused.allow lists the exceptions.
 """
 import fnmatch
 import functools
@@ -16,6 +16,7 @@ from pathlib import Path
 
 ALLOW = Path("test/lint/unused.allow")
 PUBLIC = ("lib/api/cantle/", "lib/api/cantle.h")
+ENTRY_POINT = re.compile(r"main|cantle_\w*|PyInit_\w+|k\w+Exports")  # the last two are the Python module's
 NOT_CODE = re.compile(r'''//.*|/\*(?s:.*?)\*/|R"(\w*)\((?s:.*?)\)\1"|'''
                       r'''"(?:[^"\\\n]|\\.)*"|(?<![0-9])'(?:[^'\\]|\\.)+?\'''')
 WORD = re.compile(r"(\.|->|::)?\b([A-Za-z_]\w*)( [-+|]?= |[(<])?")
@@ -177,7 +178,7 @@ def main() -> int:
     symbols = read_symbols(sources("lib", "cmd"), root)
     virtuals = {symbol.name for symbol in symbols if symbol.virtual}
     roots = [root] + [symbol for symbol in symbols
-                      if symbol.name == "main" or symbol.name.startswith("cantle_")
+                      if ENTRY_POINT.fullmatch(symbol.name)
                       or any(file.startswith(PUBLIC) for file, _ in symbol.places)
                       or symbol.overrides and symbol.name not in virtuals]  # another library calls these
     unused = unreached(symbols, roots)
