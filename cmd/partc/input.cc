@@ -1,9 +1,12 @@
 #include "cmd/partc/input.h"
 
+#include <absl/time/time.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "cmd/partc/bulk/input_feed.h"
+#include "cmd/partc/formats/duplicates.h"
 #include "cmd/partc/points.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/daemon/duration.h"
@@ -24,12 +27,20 @@ base::Status prepare_input(Tool& tool, const CommonFlags& flags, InputFlags* inp
   return base::ok();
 }
 
+static base::Result<std::shared_ptr<client::Duplicates>> make_duplicates(const std::string& name) {
+  using client::Duplicates;
+  if (name == "fail") return std::make_shared<Duplicates>(Duplicates::Policy::fail);
+  if (name == "first") return std::make_shared<Duplicates>(Duplicates::Policy::first);
+  if (name == "last") return std::make_shared<Duplicates>(Duplicates::Policy::last);
+  return base::fail(base::Code::usage, "--duplicates must be fail, first or last, not " + base::excerpt(name));
+}
+
 base::Result<client::ParserOptions> parser_options(const InputFlags& flags) {
   client::ParserOptions options{.key_field = flags.key_field,
                                 .value_field = flags.value_field,
                                 .skip_lines = flags.skip_lines,
                                 .encoding = flags.encoding,
-                                .check_format = true,
+                                .strict = flags.strict,
                                 .check_only = flags.check_only};
   if (!flags.key_fields.empty()) {
     if (std::ranges::count(flags.key_fields, "") != 0)
@@ -41,7 +52,18 @@ base::Result<client::ParserOptions> parser_options(const InputFlags& flags) {
   options.dimensions = flags.dimensions;
   options.point_fields = flags.point_fields;
   options.records = flags.records;
-  options.ttl_field = flags.ttl_field;
+  options.expiry_times = !flags.expires_field.empty();
+  options.ttl_field = options.expiry_times ? flags.expires_field : flags.ttl_field;
+  options.time_zone = flags.time_zone;
+  if (absl::TimeZone zone; !flags.time_zone.empty() && !absl::LoadTimeZone(flags.time_zone, &zone))
+    return base::fail(base::Code::usage, "unknown time zone " + base::excerpt(flags.time_zone) +
+                                             "; use UTC or a name from the tzdata package, such as Europe/Berlin");
+  options.empty_values = flags.empty_values;
+  TRY_ASSIGN(options.duplicates, make_duplicates(flags.duplicates));
+  if (flags.last_row == "skip") options.last_row = client::LastRow::skip;
+  if (flags.last_row == "keep") options.last_row = client::LastRow::keep;
+  if (!flags.last_row.empty() && !options.last_row)
+    return base::fail(base::Code::usage, "--last-row must be skip or keep, not " + base::excerpt(flags.last_row));
   options.decimal_comma = flags.decimal_comma;
   options.short_rows = flags.short_rows;
   options.far_expiry = flags.far_expiry;

@@ -15,7 +15,7 @@ struct InputFlags {
   std::string format = "auto", key_field, value_field, delimiter, escapes, encoding;
   bool header = false, no_header = false;
   uint64_t skip_lines = 0;
-  bool check_only = false;  // see client::ParserOptions
+  bool check_only = false, strict = false;  // see client::ParserOptions
   std::vector<std::string> point_fields{};
   std::string records{}, ttl_field{};
   std::vector<std::string> base64{};
@@ -28,6 +28,8 @@ struct InputFlags {
   bool short_rows = false;
   std::vector<std::string> key_fields{};
   std::string key_separator = "/";
+  std::string expires_field{}, time_zone{}, last_row{}, duplicates = "fail";
+  bool empty_values = false;
 };
 
 // Completes `input` with what the parser must know about the table, and with a way to warn.

@@ -9,7 +9,7 @@
 
 #include "cmd/partc/bulk/input_feed.h"
 #include "cmd/partc/bulk/sweep_pause.h"
-#include "cmd/partc/duplicates.h"
+#include "cmd/partc/formats/duplicates.h"
 #include "cmd/partc/gap_log.h"
 #include "cmd/partc/redis/load_guard.h"
 #include "cmd/partc/stream.h"
@@ -63,22 +63,20 @@ void print_figures(const daemon::GlobalFlags& flags, const client::LoadFigures& 
                                       {"duplicates", duplicates}});
 }
 
-// Parses a regular file once without storing it, so that an ambiguous or truncated file stores nothing. A pipe cannot
-// be read twice. If the input starts with invalid records only, the loader will refuse it and say why.
-base::Status check_file(LoadFlags flags, std::optional<LoadGuard>& guard) {
+// Parses a regular file once without storing it, so that a refused file stores nothing. False for a pipe, which cannot
+// be read twice.
+base::Result<bool> check_file(LoadFlags flags, std::optional<LoadGuard>& guard) {
   flags.check_only = !guard;
   flags.warn = nullptr;
   struct stat file {};
   const bool from_stdin = flags.file == "-";
   const int found = from_stdin ? ::fstat(STDIN_FILENO, &file) : ::stat(flags.file.c_str(), &file);
-  if (found != 0 || !S_ISREG(file.st_mode) || flags.keep_going) return base::ok();
+  if (found != 0 || !S_ISREG(file.st_mode)) return false;
   const off_t position = from_stdin ? ::lseek(STDIN_FILENO, 0, SEEK_CUR) : 0;
-  uint64_t valid = 0, rejected = 0;
   Progress progress(flags.progress);
   progress.due(base::SystemClock().now());  // a short check shows nothing
   std::vector<client::Entry> entries;
   const auto add = [&](client::Entry&& entry) {
-    ++valid;
     if (guard) entries.push_back(std::move(entry));
   };
   const auto check_entries = [&] {
@@ -88,15 +86,15 @@ base::Status check_file(LoadFlags flags, std::optional<LoadGuard>& guard) {
   };
   auto status = read_records(
       flags.file, flags,
-      {.entry = add, .rejected = [&](client::Rejected&&) { ++rejected; }},
+      {.entry = add, .rejected = [](client::Rejected&&) {}},
       [&] {
         if (progress.due(base::SystemClock().now())) progress.show("load: checking the file");
-        return valid == 0 && rejected >= client::kHopeless ? base::fail(base::Code::cancelled, "") : check_entries();
+        return check_entries();
       });
-  if (status) status = check_entries();
   progress.end();
   if (from_stdin) ::lseek(STDIN_FILENO, position, SEEK_SET);
-  return status || status.error().code == base::Code::cancelled ? base::ok() : status;
+  TRY(status);
+  return true;
 }
 
 }  // namespace
@@ -110,20 +108,21 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
   options.window = flags.window;
   options.group.records = flags.batch;
   options.rate = flags.rate;
-  options.keep_going = flags.keep_going;
   TRY_ASSIGN(const auto format, client::parse_format(flags.format));
   TRY(parser_options(flags));  // reports a usage error without a cluster
   auto input = flags;
+  input.strict = !flags.keep_going;
   TRY(prepare_input(tool, flags, &input));
   TRY_ASSIGN(auto input_options, parser_options(input));
-  input_options.check_format = !flags.keep_going;
   TRY_ASSIGN(auto* c, tool.client({.deadline = options.timeout}));
   TRY_ASSIGN(const auto map, tool.map(flags.table, options.timeout));
   std::optional<LoadGuard> guard;
   if (client::has_redis_pages(*map))
     TRY(guard.emplace(client::RedisTable{*c, flags.table, options.timeout}, model::has_redis_field_ttls(map->options))
             .start());
-  TRY(check_file(input, guard));
+  TRY_ASSIGN(const bool checked, check_file(input, guard));
+  const auto duplicates = input_options.duplicates;
+  if (checked && duplicates->policy() == client::Duplicates::Policy::fail) input_options.duplicates = nullptr;
   tool.loop().refresh_now();  // the check may have taken long
   TRY_ASSIGN(auto gap_log, GapLog::open(flags.gap_log, tool.loop()));
   auto& loop = tool.loop();
@@ -131,7 +130,6 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
   std::unique_ptr<client::InputFeed> feed;
   std::optional<base::Status> result;
   uint64_t shown = 0, parsed = 0;
-  Duplicates duplicates(input_options.dimensions);
   Progress progress(flags.progress);
   client::LoadHooks hooks;
   hooks.hungry = [&] { feed->more(); };
@@ -147,7 +145,6 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
   std::optional<client::InputFeed::Portion> unchecked;  // the guard cannot run in a callback
   const auto add = [&](client::InputFeed::Portion&& portion) {
     parsed += portion.entries.size();
-    for (const auto& entry : portion.entries) duplicates.add(entry);
     if (guard)
       unchecked = std::move(portion);
     else
@@ -178,15 +175,10 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
   if (*result && guard) result = guard->finish(options.ttl_ms, f, hooks.rejected);
   if (*result) result = sweep_pause.confirm();
 
-  if (loader.hopeless())
-    return base::fail(
-        result->error().code,
-        result->error().text + "; check --format and --key-field, or use --keep-going to load the valid records");
   if (!*result && f.acknowledged == 0) return base::fail(result->error());  // there is nothing to measure
   if (f.rejected > flags.show_rejected)
     tool.report(base::Code::invalid, std::to_string(f.rejected) + " records rejected in total");
-  if (*result && duplicates.count() > 0 && tool.flags().format != daemon::Format::json) warn(duplicates.warning());
-  print_figures(tool.flags(), f, *c, GapLog::wall_ms(loop, f.longest_gap_end), duplicates.count());
+  print_figures(tool.flags(), f, *c, GapLog::wall_ms(loop, f.longest_gap_end), duplicates->count());
   if (gap_log) TRY(gap_log->close());
   if (!*result) return base::fail(result->error());
   return f.rejected > 0 ? daemon::kExitFailed : daemon::kExitDone;

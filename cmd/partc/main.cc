@@ -72,7 +72,7 @@ cli::Option* add_show_ttl(cli::App* sub, CommonFlags& f) {
 }
 void add_input(cli::App* sub, InputFlags& f) {
   sub->add_option("--format", f.format, "Input format")
-      ->type_name("TEXT:{auto,jsonl,json,csv,tsv,deb822,map,etcd,consul,geojson}")
+      ->type_name("TEXT:{auto,jsonl,json,csv,tsv,tsv-dump,deb822,map,etcd,consul,geojson}")
       ->capture_default_str();
   sub->add_option("--key-field", f.key_field,
                   "Field (such as user.id) or column that holds the key; the whole object or row is the value");
@@ -89,6 +89,15 @@ void add_input(cli::App* sub, InputFlags& f) {
       ->allow_extra_args(false);
   sub->add_flag("--decimal-comma", f.decimal_comma, "Read a coordinate such as 1,234 as 1.234");
   sub->add_option("--ttl-field", f.ttl_field, "Field or column that holds each record's TTL (seconds, or 30s, 5m, 7d)");
+  sub->add_option("--expires-field", f.expires_field,
+                  "Field or column that holds each record's expiry time (2030-01-31 23:59:00Z, or Unix time)")
+      ->excludes("--ttl-field");
+  sub->add_option("--time-zone", f.time_zone, "Time zone of expiry times that have none, such as UTC or Europe/Berlin")
+      ->needs("--expires-field");
+  sub->add_option("--duplicates", f.duplicates, "If a key appears twice: fail, or keep its first or last record")
+      ->type_name("TEXT:{fail,first,last}")
+      ->capture_default_str();
+  sub->add_flag("--empty-values", f.empty_values, "Accept an etcd export in which no key has a value");
   sub->add_option("--records", f.records, "Field that holds the array or map of records in a JSON file (data.items)");
   sub->add_option("--base64", f.base64, "Decode these parts of each record from base64")
       ->type_name("TEXT:{key,value}")
@@ -100,13 +109,15 @@ void add_input(cli::App* sub, InputFlags& f) {
       ->excludes(header);
   sub->add_option("--escapes", f.escapes, "Escaping in CSV and TSV fields")->type_name("TEXT:{backslash,quotes,none}");
   sub->add_flag("--short-rows", f.short_rows, "Accept CSV and TSV rows that omit trailing columns");
+  sub->add_option("--last-row", f.last_row, "Skip the last row, or keep it although it looks like a row of totals")
+      ->type_name("TEXT:{skip,keep}");
   sub->add_option("--skip-lines", f.skip_lines, "Ignore this many lines at the start");
   sub->add_option("--encoding", f.encoding,
                   "Input encoding, such as windows-1252, or binary (default: detect Unicode)");
   daemon::group_options(*sub, "Input options",
-                        "--key-separator --point-fields --decimal-comma --ttl-field --records --base64 --skip-lines "
-                        "--encoding");
-  daemon::group_options(*sub, "CSV and TSV options", "--delimiter --header --no-header --escapes --short-rows");
+                        "--key-separator --point-fields --decimal-comma --ttl-field --expires-field --time-zone "
+                        "--empty-values --records --base64 --skip-lines --encoding");
+  daemon::group_options(*sub, "CSV and TSV options", "--delimiter --header --no-header --escapes --short-rows --last-row");
 }
 
 struct AllFlags {
@@ -324,7 +335,7 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
                    "Log gaps between acknowledgements to this file (end time and length, in microseconds)");
   load->add_option("--show-rejected", f.load.show_rejected, "Maximum number of rejected records to report")
       ->capture_default_str();
-  load->add_flag("--keep-going", f.load.keep_going, "Load the valid records without checking the file first");
+  load->add_flag("--keep-going", f.load.keep_going, "Skip invalid records instead of stopping at the first");
   load->add_flag("--progress", f.load.progress, "Show progress even if stderr is not a terminal");
   add_level(load, f.load);
   add_timeout(load, f.load, "60s");
@@ -340,6 +351,7 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
   add_table(verify, f.verify);
   verify->add_option("--against", f.verify.against,
                      "Check that the table holds exactly the records in this file; - for stdin");
+  f.verify.duplicates = "last";  // a comparison loses nothing
   add_input(verify, f.verify);
   verify->add_flag("--deep", f.verify.deep, "Do not wait for equal hashes first; for a table that is being written");
   verify->add_flag("--quick", f.verify.quick, "Compare only the stored hashes, which does not find damaged records")

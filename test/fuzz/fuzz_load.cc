@@ -67,7 +67,7 @@ void check_input_layer(uint8_t choice, std::string_view bytes) {
   if (choice & 4) options.key_field = choice & 8 ? "1" : "id";
   if (choice & 8) options.header = false;
   if (choice & 48) options.escapes = static_cast<Escapes>((choice >> 4 & 3) - 1);
-  options.check_format = (choice & 64) != 0;
+  options.strict = (choice & 64) != 0;
   constexpr Format kFormats[] = {Format::automatic, Format::csv, Format::tsv, Format::json};
   const auto format = kFormats[choice & 3];
   if (!make_parser(format, options, {})) return;
@@ -98,7 +98,7 @@ void check_key_fields(std::string_view bytes) {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (size < 2) return 0;
-  const auto format = data[0] == 'j' ? Format::jsonl : data[0] == 't' ? Format::tsv : Format::deb822;
+  const auto format = data[0] == 'j' ? Format::jsonl : data[0] == 't' ? Format::tsv_dump : Format::deb822;
   const std::string_view bytes(reinterpret_cast<const char*>(data) + 1, size - 1);
   if (data[0] >= 0x80) return check_input_layer(data[0], bytes), 0;
   if (data[0] == 'k') return check_key_fields(bytes), 0;
@@ -110,7 +110,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   for (const auto& e : whole.entries) {
     CHECK(!e.key.empty() && e.key.size() <= cantle::model::kKeyMax && e.value.size() <= cantle::model::kValueMax);
     if (e.deleted) continue;  // no dump has one
-    write_entry(format, e.key, e.value, &text);
+    if (format == Format::deb822 && e.value.find("\r\n") != std::string::npos) continue;  // dump refuses it
+    write_entry(format == Format::tsv_dump ? Format::tsv : format, e.key, e.value, &text);
     written.push_back(e);
   }
   if (text.empty()) return 0;

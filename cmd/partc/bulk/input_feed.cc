@@ -148,8 +148,10 @@ void InputFeed::Core::run() {
 
 base::Status parse_input(daemon::TextInput& input, Parser& parser,
                          const std::function<base::Status(size_t)>& before_parse) {
+  input.keep_line_endings();
   while (true) {
     TRY_ASSIGN(const auto text, input.read());
+    if (input.cr_ends_lines()) parser.allow_cr_line_endings();
     if (text.empty()) {
       parser.finish();
     } else {

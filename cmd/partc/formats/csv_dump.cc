@@ -4,10 +4,12 @@
 
 #include <algorithm>
 
+#include "cmd/partc/formats/input_expiry.h"
 #include "lib/client/json/json.h"
 #include "lib/common/base/text.h"
 #include "lib/common/base/utf8.h"
 #include "lib/common/daemon/json.h"
+#include "lib/common/daemon/tsv.h"
 
 namespace cantle::client {
 namespace {
@@ -20,9 +22,7 @@ bool may_start_cell(std::string_view text, size_t at) {
 bool needs_apostrophe(std::string_view rest) {
   if (rest.starts_with('\'') || rest.starts_with('\t')) return true;
   rest.remove_prefix(std::min(rest.find_first_not_of(" \""), rest.size()));
-  if (rest.starts_with('-') && rest.find_first_not_of("0123456789.", 1) == std::string_view::npos) return false;
-  constexpr std::string_view kStarts[] = {"=", "+", "-", "@", "\uff1d", "\uff0b", "\uff0d", "\uff20"};
-  return std::any_of(std::begin(kStarts), std::end(kStarts), [&](auto start) { return rest.starts_with(start); });
+  return daemon::starts_formula(rest);
 }
 
 void write_cell(std::string_view text, std::string* out) {

@@ -3,16 +3,16 @@
 #include <algorithm>
 
 #include "cmd/partc/formats/csv_dump.h"
-#include "cmd/partc/formats/input_point.h"
+#include "cmd/partc/formats/duplicates.h"
+#include "cmd/partc/formats/input_expiry.h"
 #include "lib/client/json/json.h"
 #include "lib/common/base/check.h"
 #include "lib/common/base/printable.h"
-#include "lib/common/base/text.h"
 #include "lib/common/base/utf8.h"
 #include "lib/common/daemon/json.h"
+#include "lib/common/daemon/tsv.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/far_expiry.h"
-#include "lib/common/model/series.h"
 #include "lib/common/model/space/point.h"
 
 namespace cantle::client {
@@ -20,6 +20,7 @@ namespace cantle::client {
 base::Result<Format> parse_format(std::string_view name) {
   if (name == "jsonl") return Format::jsonl;
   if (name == "tsv") return Format::tsv;
+  if (name == "tsv-dump") return Format::tsv_dump;
   if (name == "deb822") return Format::deb822;
   if (name == "json") return Format::json;
   if (name == "csv") return Format::csv;
@@ -28,63 +29,48 @@ base::Result<Format> parse_format(std::string_view name) {
   if (name == "consul") return Format::consul;
   if (name == "geojson") return Format::geojson;
   if (name == "auto") return Format::automatic;
-  return base::fail(base::Code::usage, "unknown format " + base::excerpt(name) +
-                                           "; use jsonl, json, csv, tsv, deb822, map, etcd, consul or geojson");
+  return base::fail(base::Code::usage,
+                    "unknown format " + base::excerpt(name) +
+                        "; use jsonl, json, csv, tsv, tsv-dump, deb822, map, etcd, consul or geojson");
 }
 
 std::optional<uint64_t> Entry::expiry(uint64_t now_ms) const {
   return expires_ms || !ttl_ms ? expires_ms : model::expiry_after(*ttl_ms, now_ms);
 }
 
-constexpr const char* kBadExpiryField = "field 'expires_ms' must be a Unix time in milliseconds, or 0 for never";
-
-base::Result<uint64_t> parse_expiry(std::string_view text) {
-  const auto ms = model::parse_number(text).value_or(-1);
-  if (ms != 0 && ms < model::kExpiresInputMinMs) return base::fail(base::Code::invalid, kBadExpiryField);
-  return static_cast<uint64_t>(ms);
-}
-
-base::Result<std::optional<uint64_t>> parse_ttl_field(std::string_view name, std::string_view text) {
-  std::string duration(base::trim_blanks(text));
-  if (duration.empty()) return std::nullopt;
-  if (duration == "-1") return 0;  // as Redis reports a permanent key
-  const bool bare = duration.find_first_not_of("0123456789.") == std::string::npos;
-  if (bare && may_separate_thousands(duration, '.'))
-    return base::fail(base::Code::invalid, "field " + base::excerpt(name) + ": the point in " + duration +
-                                               " may separate thousands; remove it, or add a unit such as s");
-  if (bare && name.ends_with("_ms")) duration += "ms";
-  const auto ms = model::parse_ttl(duration);
-  if (!ms) return base::fail(base::Code::invalid, "field " + base::excerpt(name) + ": " + ms.error().text);
-  return *ms;
-}
-
 void Parser::feed(std::string_view bytes) {
   while (!bytes.empty() && !error_) {
-    const size_t newline = bytes.find('\n');
+    const size_t newline = options_.cr_ends_lines ? bytes.find_first_of("\r\n") : bytes.find('\n');
     const auto head = bytes.substr(0, newline);
     if (!too_long_ && part_.size() + head.size() > kLineMax) {
       too_long_ = true;
       part_.clear();
       const auto why = "the line exceeds the limit of " + std::to_string(kLineMax) + " bytes";
-      if (at_start_ && options_.check_format) return stop(line_ + 1, why, base::Code::too_large);
+      if (options_.strict) return stop(line_ + 1, why, base::Code::too_large);
       long_line(line_ + 1, why);
     }
     if (!too_long_ && (newline == std::string_view::npos || !part_.empty())) part_.append(head);
     if (newline == std::string_view::npos) return;
+    take_line(part_.empty() ? head : part_, bytes.substr(newline, 1));
     bytes.remove_prefix(newline + 1);
-    take_line(part_.empty() ? head : part_, true);
   }
 }
 
 void Parser::finish() {
-  if (!error_ && !part_.empty()) take_line(part_, false);
+  if (!error_ && !part_.empty()) take_line(part_, "");
   if (!error_) end();
-  if (!error_ && emitted_ && !saw_ttl_ && !options_.ttl_field.empty() && options_.warn)
-    options_.warn("no record has a TTL in " + base::excerpt(options_.ttl_field) + "; check --ttl-field");
+  // Otherwise a misspelt JSON field would make every record permanent.
+  if (!error_ && emitted_ && !saw_ttl_ && !options_.ttl_field.empty())
+    error_.emplace(base::Code::invalid, "no record has a value in field " + base::excerpt(options_.ttl_field) +
+                                            "; correct or remove " + options_.ttl_flag());
 }
 
-void Parser::take_line(std::string_view text, bool ended) {
-  if (++line_ > options_.skip_lines && !too_long_) line(text, ended);
+void Parser::take_line(std::string_view text, std::string_view ending) {
+  if (text.ends_with('\r') && options_.encoding != "binary") {
+    text.remove_suffix(1);
+    ending = "\r\n";
+  }
+  if (++line_ > options_.skip_lines && !too_long_) line(text, ending);
   too_long_ = false;
   part_.clear();
 }
@@ -117,26 +103,33 @@ void Parser::warn(uint64_t at, const std::string& text) {
 void Parser::emit_at(std::string_view point, Entry&& entry) {
   if (options_.base64_key)
     if (const auto s = decode_base64("key", entry.key); !s) return reject(entry.line, s.error().text);
-  if (options_.base64_value)
-    if (const auto s = decode_base64("value", entry.value); !s) return reject(entry.line, s.error().text);
-  if (options_.dimensions != 0)
-    if (const auto s = set_point(entry, point, options_.dimensions); !s) return reject(entry.line, s.error().text);
+  auto status = options_.base64_value ? decode_base64("value", entry.value) : base::ok();
+  if (status && options_.dimensions != 0) status = set_point(entry, point, options_.dimensions);
+  if (!status) return reject(entry.line, "key " + base::excerpt(entry.key) + ": " + status.error().text);
   emit(std::move(entry));
 }
 
 void Parser::emit(Entry&& entry) {
+  if (error_) return;
   if (entry.key.empty()) return reject(entry.line, "the key is empty");
   if (entry.key.size() > model::kKeyMax)
     return reject(entry.line, "the key has " + std::to_string(entry.key.size()) + " bytes; the limit is " +
                                   std::to_string(model::kKeyMax));
+  const auto reject_key = [&](const std::string& why) {
+    reject(entry.line,
+           "key " + base::excerpt(model::split_point_key(options_.dimensions, entry.key).name) + ": " + why);
+  };
   if (entry.value.size() > model::kValueMax)
-    return reject(entry.line, "the value has " + std::to_string(entry.value.size()) + " bytes; the limit is " +
-                                  std::to_string(model::kValueMax));
-  if (model::is_far_expiry(entry.expires_ms.value_or(0)) && !options_.far_expiry)
-    return reject(entry.line, kBadExpiryField);
-  at_start_ = false;
+    return reject_key("the value has " + std::to_string(entry.value.size()) + " bytes; the limit is " +
+                      std::to_string(model::kValueMax));
+  if (model::is_far_expiry(entry.expires_ms.value_or(0)) && !options_.far_expiry) return reject_key(kBadExpiryField);
   emitted_ = true;
-  saw_ttl_ = saw_ttl_ || entry.ttl_ms;
+  saw_ttl_ = saw_ttl_ || entry.ttl_ms || entry.expires_ms;
+  if (options_.duplicates) {
+    const auto admitted = options_.duplicates->admit(entry.key, entry.line, options_.dimensions);
+    if (!admitted) return stop(entry.line, admitted.error().text, admitted.error().code);
+    if (!*admitted) return;
+  }
   if (options_.exports_are_permanent && (entry.version || entry.exported_without_expiry) && !entry.deleted &&
       !entry.expires_ms && !entry.ttl_ms)
     entry.expires_ms = 0;
@@ -144,15 +137,8 @@ void Parser::emit(Entry&& entry) {
 }
 
 void Parser::reject(uint64_t at, std::string why) {
-  // A wrong encoding affects the whole file, although most lines may happen to be ASCII.
-  if (options_.check_format && why == kNotUtf8) return stop(at, why);
-  at_start_ = false;
+  if (options_.strict) return stop(at, why + " (--keep-going skips invalid records)");
   sink_.rejected({at, std::move(why)});
-}
-
-void Parser::reject_format(std::string why) {
-  if (at_start_ && options_.check_format) return stop(line_, why);
-  reject(line_, std::move(why));
 }
 
 void Parser::stop(uint64_t at, const std::string& why, base::Code code) {
@@ -194,11 +180,17 @@ static base::Status check_point_fields(Format format, const ParserOptions& optio
   return base::ok();
 }
 
-// Fills in the options that a format of another program implies.
+// Fills in the options that a format implies.
 static ParserOptions with_presets(Format format, ParserOptions options) {
   const auto preset = [](std::string& option, const char* value) {
     if (option.empty()) option = value;
   };
+  if ((format == Format::tsv || format == Format::tsv_dump) && options.delimiter == 0) options.delimiter = '\t';
+  if (format == Format::tsv_dump) {
+    options.header = options.header.value_or(false);
+    options.escapes = options.escapes.value_or(Escapes::backslash);
+    options.last_row = options.last_row.value_or(LastRow::keep);
+  }
   if (format == Format::etcd || format == Format::consul) {
     preset(options.key_field, "key");
     preset(options.value_field, "value");
@@ -218,16 +210,19 @@ static ParserOptions with_presets(Format format, ParserOptions options) {
 
 static base::Status check_parser_options(Format format, const ParserOptions& options) {
   const auto usage = [](const char* why) { return base::fail(base::Code::usage, why); };
-  const bool rows = format == Format::csv || format == Format::tsv, known = format != Format::automatic;
+  const bool rows = format == Format::csv || format == Format::tsv || format == Format::tsv_dump;
+  const bool known = format != Format::automatic;
   if (known && !rows && (options.delimiter != 0 || options.header || options.escapes))
     return usage("--delimiter, --header, --no-header and --escapes apply only to csv and tsv");
-  if (known && !rows && options.short_rows) return usage("--short-rows applies only to csv and tsv");
+  if (known && !rows && (options.short_rows || options.last_row))
+    return usage("--short-rows and --last-row apply only to csv and tsv");
+  if (known && format != Format::etcd && options.empty_values) return usage("--empty-values applies only to etcd");
   if (known && !options.value_field.empty() && format != Format::map &&
       (options.key_field.empty() || format == Format::deb822))
     return usage("--value-field requires --key-field and does not apply to deb822");
   if (!options.records.empty() && (rows || format == Format::deb822)) return usage("--records applies only to JSON");
   if (format == Format::deb822 && (options.base64_key || options.base64_value || !options.ttl_field.empty()))
-    return usage("--base64 and --ttl-field do not apply to deb822");
+    return usage("--base64, --ttl-field and --expires-field do not apply to deb822");
   if (format == Format::map && !options.key_field.empty())
     return usage("--key-field does not apply to a map, whose member names are the keys");
   if (options.base64_value && !options.key_field.empty() && options.value_field.empty())
@@ -253,30 +248,19 @@ base::Result<std::unique_ptr<Parser>> make_parser(Format format, const ParserOpt
     case Format::etcd:
     case Format::consul:
     case Format::geojson: return detail::json_array_parser(format, options, std::move(sink));
-    case Format::csv: return detail::csv_rows_parser(options, std::move(sink));
+    case Format::csv: return detail::delimited_parser(format, options, std::move(sink));
     case Format::deb822: return detail::deb822_parser(options, std::move(sink));
     case Format::automatic: return detail::detecting_parser(options, std::move(sink));
     case Format::tsv:
-      if (options.delimiter != 0 && options.delimiter != '\t')
+    case Format::tsv_dump:
+      if (options.delimiter != '\t')
         return base::fail(base::Code::usage, "tsv is delimited by tabs; use --format csv with --delimiter");
-      return detail::tsv_parser(options, std::move(sink));
+      return detail::delimited_parser(format, options, std::move(sink));
   }
   return base::fail(base::Code::usage, "unknown format");
 }
 
 namespace {
-
-void write_tsv(std::string_view text, std::string* out) {
-  for (const char c : text) {
-    switch (c) {
-      case '\t': *out += "\\t"; break;
-      case '\n': *out += "\\n"; break;
-      case '\r': *out += "\\r"; break;
-      case '\\': *out += "\\\\"; break;
-      default: *out += c;
-    }
-  }
-}
 
 void write_json(std::string_view key, const model::Point& point, std::string_view value,
                 std::optional<uint64_t> expires_ms, bool null_expiry, std::string* out) {
@@ -305,10 +289,10 @@ void write_entry(Format format, std::string_view key, std::string_view value, st
   switch (format) {
     case Format::jsonl: write_json(name, point, value, expires_ms, null_expiry, out); return;
     case Format::tsv:
-      write_tsv(name, out);
+      *out += daemon::escape_tsv(name);
       if (!point.empty()) out->append("\t").append(model::format_point(point));
       *out += '\t';
-      write_tsv(value, out);
+      *out += daemon::escape_tsv(value);
       *out += '\n';
       return;
     case Format::deb822:
@@ -322,6 +306,7 @@ void write_entry(Format format, std::string_view key, std::string_view value, st
     case Format::etcd:
     case Format::consul:
     case Format::geojson:
+    case Format::tsv_dump:
     case Format::automatic: CHECK(!"an input-only format");
   }
 }

@@ -5,6 +5,7 @@
 //           {"key": "…", "deleted": true}. With a key field: any object a line, key = that field, value = the line.
 //   tsv     key TAB value; \t \n \r \\ stand for a tab, a newline, a carriage return and a backslash
 //           With a key field: as csv, delimited by tabs. Also the output of scan and get; see scan_row.h.
+//   tsv_dump   tsv with the options that read the output of dump (input only)
 //   json    an array or a sequence of the objects of jsonl, in any layout (input only)
 //   map     a JSON object whose members are the records (input only)
 //   etcd, consul, geojson   json with preset options (input only)
@@ -19,10 +20,11 @@
 //   parser->finish();
 //
 // Invariants
+//   * A record holds exactly what the input says. Where there are two readings, error() names the flag that chooses.
 //   * Every line (deb822: stanza) ends up in exactly one call of entry or rejected; empty lines in none.
 //     If the input as a whole is ambiguous or malformed, error() is set and the rest is ignored.
 //   * An entry's key has 1 to kKeyMax bytes, its value at most kValueMax; memory is a small multiple of kLineMax.
-//   * write_entry and a parser of the same format give back the same bytes (deb822: if the value was a stanza).
+//   * write_entry and a parser of the same format give back the same bytes (tsv: tsv_dump; deb822: for a stanza).
 #pragma once
 
 #include <cstdint>
@@ -38,7 +40,7 @@
 
 namespace cantle::client {
 
-enum class Format : uint8_t { jsonl, tsv, deb822, json, csv, automatic, map, etcd, consul, geojson };
+enum class Format : uint8_t { jsonl, tsv, deb822, json, csv, automatic, map, etcd, consul, geojson, tsv_dump };
 base::Result<Format> parse_format(std::string_view name);
 
 constexpr size_t kLineMax = 8 * model::kValueMax;  // a value of escapes only, and then some
@@ -68,18 +70,21 @@ struct Sink {
 // How a CSV or TSV field contains a delimiter or a newline.
 enum class Escapes : uint8_t { backslash, quotes, none };
 
+enum class LastRow : uint8_t { skip, keep };
+
+class Duplicates;
+
 struct ParserOptions {
   std::string key_field;             // empty: jsonl and tsv as above, deb822 "Package"
   std::string value_field{};         // store this field instead of the whole row or object
   char delimiter = 0;                // 0: detect it
   std::optional<bool> header{};      // default: yes, except for two-column tsv
-  std::optional<Escapes> escapes{};  // default: quotes, except for two-column tsv
+  std::optional<Escapes> escapes{};  // default: quotes; with tabs, only what has one reading
   uint64_t skip_lines = 0;
-  std::string encoding{};     // for daemon::TextInput, which decodes a file before it is parsed
-  bool check_format = false;  // a first line in another format is an error, not only a rejected record
-  bool inferred = false;      // the user did not name the format, so its defaults cannot settle an ambiguity
-  bool check_only = false;    // only error() matters: records after the first valid one may be skipped
-  size_t dimensions = 0;      // of a spatial table, whose entries have the point joined to the key
+  std::string encoding{};                   // for daemon::TextInput, which decodes a file before it is parsed
+  bool strict = false;                      // an invalid record sets error() instead of being rejected
+  bool check_only = false;                  // values may be left empty
+  size_t dimensions = 0;                    // of a spatial table, whose entries have the point joined to the key
   std::vector<std::string> point_fields{};  // with key_field: one per coordinate, or one for the whole point
   std::string records{};                    // JSON: the path of the array or map that holds the records
   std::string ttl_field{};
@@ -91,16 +96,19 @@ struct ParserOptions {
   bool short_rows = false;                         // csv and tsv rows may omit trailing columns
   std::vector<std::string> more_key_fields{};      // appended to the key field, each after key_separator
   std::string key_separator = "/";
+  bool expiry_times = false;                 // ttl_field holds times, not durations
+  std::string time_zone{};                   // of such times that have no offset
+  std::optional<LastRow> last_row{};         // default: stop if it may be a row of totals
+  bool empty_values = false;                 // accept an etcd export in which no key has a value
+  std::shared_ptr<Duplicates> duplicates{};  // null: keys may repeat
+  bool cr_ends_lines = false;                // see Parser::allow_cr_line_endings
+
+  const char* ttl_flag() const { return expiry_times ? "--expires-field" : "--ttl-field"; }
 };
 
 // Joins the contents of key_field and more_key_fields. Fails if one is empty, or if other parts could give the same
 // key.
 base::Result<std::string> join_key(const ParserOptions& options, const std::vector<std::string>& parts);
-
-// The text of an expires_ms field.
-base::Result<uint64_t> parse_expiry(std::string_view text);
-// The text of the TTL field called `name`; none if it is blank.
-base::Result<std::optional<uint64_t>> parse_ttl_field(std::string_view name, std::string_view text);
 
 // Joins `point`, such as "13.4,52.52", to the key of `entry`.
 base::Status set_point(Entry& entry, std::string_view point, size_t dimensions);
@@ -110,20 +118,21 @@ constexpr const char* kNotUtf8 = "not valid UTF-8; name the encoding, for exampl
 class Parser {
  public:
   virtual ~Parser() = default;
+  // Lines end in LF or CRLF. After this call they may also end in CR.
+  void allow_cr_line_endings() { options_.cr_ends_lines = true; }
   virtual void feed(std::string_view bytes);
   virtual void finish();  // the end of the input; nothing may be fed after it
   virtual const std::optional<base::Error>& error() const { return error_; }
 
  protected:
   explicit Parser(Sink sink, ParserOptions options = {}) : sink_(std::move(sink)), options_(std::move(options)) {}
-  // One line without its newline; `ended` says whether it had one.
-  virtual void line(std::string_view text, bool ended) = 0;
+  // One line and its line ending, which is empty if the input ends without one.
+  virtual void line(std::string_view text, std::string_view ending) = 0;
   // Called instead of line(), as soon as a line exceeds kLineMax.
   virtual void long_line(uint64_t at, std::string why) { reject(at, std::move(why)); }
   virtual void end() {}
 
   const ParserOptions& options() const { return options_; }
-  bool skips_records() const { return options_.check_only && emitted_; }
   uint64_t line_number() const { return line_; }
   // Hands the entry on, or rejects it for its sizes.
   void emit(Entry&& entry);
@@ -131,19 +140,16 @@ class Parser {
   void emit_at(std::string_view point, Entry&& entry);
   void warn(uint64_t at, const std::string& text);  // once for each text
   void reject(uint64_t at, std::string why);
-  // Rejects the current line because it belongs to another format; see ParserOptions::check_format.
-  void reject_format(std::string why);
   // Sets error(). The first error is kept.
   void stop(uint64_t at, const std::string& why, base::Code code = base::Code::invalid);
 
  private:
-  void take_line(std::string_view text, bool ended);
+  void take_line(std::string_view text, std::string_view ending);
 
   Sink sink_;
-  const ParserOptions options_;
+  ParserOptions options_;
   std::optional<base::Error> error_;
-  bool at_start_ = true;  // nothing was emitted or rejected yet
-  std::string part_;      // of a line whose newline has not come
+  std::string part_;  // of a line whose newline has not come
   bool too_long_ = false, emitted_ = false, saw_ttl_ = false;
   std::vector<std::string> warned_;
   uint64_t line_ = 0;
@@ -161,8 +167,7 @@ void write_entry(Format format, std::string_view key, std::string_view value, st
 namespace detail {
 std::unique_ptr<Parser> jsonl_parser(const ParserOptions& options, Sink sink);
 std::unique_ptr<Parser> json_array_parser(Format format, const ParserOptions& options, Sink sink);
-std::unique_ptr<Parser> tsv_parser(const ParserOptions& options, Sink sink);
-std::unique_ptr<Parser> csv_rows_parser(const ParserOptions& options, Sink sink);
+std::unique_ptr<Parser> delimited_parser(Format format, const ParserOptions& options, Sink sink);
 std::unique_ptr<Parser> deb822_parser(const ParserOptions& options, Sink sink);
 std::unique_ptr<Parser> detecting_parser(const ParserOptions& options, Sink sink);
 }  // namespace detail

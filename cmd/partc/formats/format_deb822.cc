@@ -18,7 +18,8 @@ class Deb822Parser final : public Parser {
   }
 
  private:
-  void line(std::string_view text, bool ended) override {
+  void line(std::string_view text, std::string_view ending) override {
+    const bool ended = !ending.empty();
     if (base::trim_blanks(text).empty()) return end_stanza();
     if (bytes_ == 0) begins_ = line_number();
     // An overlong stanza is remembered only as such: it will be rejected, whatever else it says.

@@ -1,14 +1,10 @@
 // Infers the format from the start of the input. File names play no part, so a file and a pipe give the same result.
-#include <strings.h>
-
 #include <algorithm>
 #include <cctype>
 #include <vector>
 
-#include "cmd/partc/formats/csv_dump.h"
 #include "cmd/partc/formats/format.h"
 #include "cmd/partc/formats/scan_row.h"
-#include "cmd/partc/formats/tsv_header.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/base/text.h"
 
@@ -82,18 +78,11 @@ std::optional<Format> known_export(const std::vector<std::string>& lines, bool a
   return std::nullopt;
 }
 
-bool looks_like_deb822(const std::vector<std::string_view>& lines, const std::string& key_field) {
-  const std::string key = (key_field.empty() ? "Package" : key_field) + ":";
-  size_t keys = 0, others = 0;
-  for (const auto line : lines) {
-    const size_t end = line.find_first_of(": \t,;#\"");
-    if (end == 0 && (line[0] == ' ' || line[0] == '\t' || line[0] == '#')) continue;
-    const bool field = end != std::string_view::npos && line[end] == ':' &&
-                       (end + 1 == line.size() || std::isspace(static_cast<unsigned char>(line[end + 1])) != 0);
-    if (!field) ++others;
-    if (field && end + 1 == key.size() && ::strncasecmp(line.data(), key.data(), key.size()) == 0) ++keys;
-  }
-  return keys > others;
+// "Package: bash", but not "user: 1<TAB>value".
+bool is_deb822_field(std::string_view line) {
+  const size_t end = line.find_first_of(": \t,;|\"");
+  return end != 0 && end != std::string_view::npos && line[end] == ':' &&
+         (end + 1 == line.size() || (line[end + 1] == ' ' && line.find('\t') == std::string_view::npos));
 }
 
 class DetectingParser final : public Parser {
@@ -102,7 +91,8 @@ class DetectingParser final : public Parser {
 
   void feed(std::string_view bytes) override {
     while (!inner_ && !error() && !bytes.empty()) {
-      const size_t n = std::min(std::min(bytes.find('\n'), bytes.size() - 1) + 1, kSampleBytes - sample_.size());
+      const size_t n =
+          std::min(std::min(bytes.find_first_of("\r\n"), bytes.size() - 1) + 1, kSampleBytes - sample_.size());
       const auto part = bytes.substr(0, n);
       bytes.remove_prefix(n);
       sample_ += part;
@@ -118,72 +108,42 @@ class DetectingParser final : public Parser {
   const std::optional<base::Error>& error() const override { return inner_ ? inner_->error() : Parser::error(); }
 
  private:
-  void line(std::string_view text, bool ended) override {
-    if (base::trim_blanks(text).empty()) return;
+  // The first line decides, unless it is a comment or starts a JSON object that continues.
+  void line(std::string_view text, std::string_view ending) override {
+    if (inner_ || base::trim_blanks(text).empty()) return;
     lines_.emplace_back(text);
     if (lines_.size() == 1) {
       first_line_ = line_number();
       if (options().key_field.empty() && options().delimiter == 0 && parse_scan_row(text, options().dimensions != 0))
         return choose(Format::tsv);
-      if (!has_row_options()) json_ = json_format(text, ended);
-      if (lines_.front() + "\n" == csv_dump_header(options().dimensions != 0)) return choose(Format::csv);
+      if (!has_row_options()) json_ = json_format(text, !ending.empty());
     }
-    if (json_ && (json_ == Format::jsonl || outline_of(lines_).complete)) return end();
-    if (lines_.size() == kSampleLines) end();
+    const bool decided = json_ ? json_ == Format::jsonl || outline_of(lines_).complete : !text.starts_with('#');
+    if (decided || lines_.size() == kSampleLines) end();
   }
 
   void end() override {
     if (inner_) return;
+    const bool pairs = options().key_field.empty();
     if (json_) {
       const bool array = base::trim_blanks(lines_.front()).starts_with('[');
       return choose(known_export(lines_, array, options()).value_or(*json_));
     }
-    if (lines_.empty() && (has_row_options() || options().short_rows)) return choose(Format::csv);
-    if (lines_.empty())  // of the formats that are inferred, only presets take a value field without a key field
-      return choose(options().key_field.empty() && !options().value_field.empty() ? Format::geojson : Format::jsonl);
-    const auto most = [&](auto test) {
-      return 2 * static_cast<size_t>(std::count_if(lines_.begin(), lines_.end(), test)) >= lines_.size();
-    };
-    const auto containing = [](const char* characters) {
-      return [characters](const std::string& text) { return text.find_first_of(characters) != std::string::npos; };
-    };
-    if (!has_row_options()) {
-      const auto second = lines_.size() > 1 ? json_format(lines_[1], true) : std::nullopt;
-      const bool exported = second && known_export({lines_[1]}, false, options());
-      if (!exported && most([](const std::string& text) { return text.starts_with("{\""); }))
-        return choose(Format::jsonl);
-      if (exported || second == Format::json)
-        return stop(first_line_, base::excerpt(lines_.front()) + " comes before the JSON; use --skip-lines");
-      if (looks_like_deb822({lines_.begin(), lines_.end()}, options().key_field)) return choose(Format::deb822);
-    }
-    if (!options().key_field.empty() || options().delimiter != 0) return choose(Format::csv);
-    if (most(containing("\t"))) {
-      if (!options().header && options().ttl_field.empty() && starts_with_tsv_header(lines_))
-        return stop(first_line_, base::excerpt(lines_.front()) + " may be a header; use --header or --no-header");
-      if (options().header.value_or(false) && options().ttl_field.empty() && header_is_further_down())
-        return stop(first_line_,
-                    base::excerpt(lines_.front()) +
-                        " may be a title above the header; use --skip-lines, or --format tsv if it is not");
-      return choose(Format::tsv);
-    }
-    if (lines_.front().starts_with('[')) return choose(Format::json);  // reports that it expects objects
-    if (most(containing(",;|"))) return choose(Format::csv);
-    stop(first_line_, "cannot infer the format from " + base::excerpt(lines_.front()) +
-                          "; use --format jsonl, json, csv, tsv or deb822, or --key-field");
-  }
-
-  bool header_is_further_down() const {
-    const bool title =
-        base::trim_blanks(lines_.front()).find('\t') == std::string_view::npos && !lines_.front().starts_with('\t');
-    return title || starts_with_tsv_header({lines_.begin() + 1, lines_.end()});
+    if (lines_.empty()) return choose(!pairs || has_row_options() ? Format::csv : Format::tsv);
+    if (!has_row_options() && is_deb822_field(lines_.back())) return choose(Format::deb822);
+    const bool tabs =
+        options().delimiter == 0 ? lines_.front().find('\t') != std::string::npos : options().delimiter == '\t';
+    const bool for_json = !options().records.empty() || (pairs && !options().value_field.empty());
+    if (for_json || (pairs && !tabs && lines_.front().starts_with('[')))
+      return stop(first_line_, "cannot infer the format from " + base::excerpt(lines_.front()) +
+                                   "; use --format, --key-field, or --skip-lines if it is a title");
+    choose(pairs && tabs ? Format::tsv : Format::csv);
   }
 
   bool has_row_options() const { return options().delimiter != 0 || options().header || options().escapes; }
 
   void choose(Format format) {
-    auto chosen = options();
-    chosen.inferred = true;
-    auto parser = make_parser(format, chosen, std::move(target_));
+    auto parser = make_parser(format, options(), std::move(target_));
     if (!parser) return stop(first_line_, parser.error().text, parser.error().code);
     inner_ = std::move(*parser);
     inner_->feed(sample_);

@@ -34,14 +34,18 @@ class JsonlParser final : public JsonObjectsParser {
   JsonlParser(const ParserOptions& options, Sink sink) : JsonObjectsParser(std::move(sink), options) {}
 
  private:
-  void line(std::string_view text, bool) override {
+  void line(std::string_view text, std::string_view ending) override {
     const auto content = base::trim_blanks(text);
-    if (content.empty() || (skips_records() && base::is_utf8(text))) return;
+    if (content.empty()) return;
     if (content.starts_with('[') || content == "{")
-      return reject_format("expected one JSON object per line; use --format json for arrays and indented JSON");
+      return reject(line_number(), "expected one JSON object per line; use --format json for arrays and indented JSON");
     auto record = read_json_record(text, Format::jsonl, options());
-    if (!record)
-      return reject(line_number(), record.error().text + (content.starts_with('{') ? "" : "; check --format"));
+    if (!record) {
+      const bool cut = ending.empty() && !parse_input_object(text);
+      return reject(line_number(), record.error().text + (!content.starts_with('{') ? "; check --format"
+                                                          : cut                     ? "; the input may be truncated"
+                                                                                    : ""));
+    }
     count_object(text, line_number());
     record->entry.line = line_number();
     emit_at(record->point, std::move(record->entry));
@@ -79,23 +83,26 @@ class JsonArrayParser final : public JsonObjectsParser {
                         " bytes; if it holds many records, check --records or use --format map",
                     base::Code::too_large);
       if (current_line_ > options().skip_lines) take(bytes.front());
-      if (bytes.front() == '\n') ++current_line_;
+      if (bytes.front() == '\n' || (bytes.front() == '\r' && options().cr_ends_lines)) ++current_line_;
       bytes.remove_prefix(1);
     }
   }
 
  private:
+  static constexpr size_t kValuelessBytesMax = size_t{16} << 20;
   enum class Next : uint8_t { document, first_element, element, comma };
 
   std::string& text() { return depth_ > 0 ? object_ : envelope_; }
 
-  void line(std::string_view, bool) override {}  // feed() does not split lines: a whole array may be on one
+  void line(std::string_view, std::string_view) override {}  // feed() does not split lines: a whole array may be on one
   void end() override {
     if (depth_ > 0) stop(begins_, "the JSON object is not closed; the input may be truncated");
     if (next_ != Next::document)
       stop(current_line_,
            std::string("the JSON ") + (map_ ? "map" : "array") + " is not closed; the input may be truncated");
     if (envelope_depth_ > 0) stop(envelope_begins_, "the JSON object is not closed; the input may be truncated");
+    if (!started_) stop(current_line_, "the input is empty, but JSON was expected");
+    if (!valueless_.empty()) refuse_key_list();
     JsonObjectsParser::end();
   }
 
@@ -109,7 +116,7 @@ class JsonArrayParser final : public JsonObjectsParser {
       after_space_ = true;
     } else if (depth_ > 0) {
       inside_object(c);
-    } else if (next_ == Next::document && (envelope_depth_ > 0 || (c == '{' && !path_.empty()))) {
+    } else if (started_ = true; next_ == Next::document && (envelope_depth_ > 0 || (c == '{' && !path_.empty()))) {
       inside_envelope(c);
     } else if (next_ == Next::document && !path_.empty() && format_ != Format::geojson) {
       stop(current_line_, "expected a JSON object with the field " + base::excerpt(options().records) + " but found " +
@@ -163,13 +170,30 @@ class JsonArrayParser final : public JsonObjectsParser {
   }
 
   void take_object(std::string_view object, uint64_t at) {
-    if (skips_records() && base::is_utf8(object)) return;
+    ++objects_;
     auto record = read_json_record(object, format_, options());
-    if (!record) return reject(at, record.error().text);
+    const bool shares_line = std::exchange(last_object_line_, at) == at;
+    if (!record)
+      return reject(at, (shares_line ? "record " + std::to_string(objects_) + ": " : "") + record.error().text);
     if (record->warning) warn(at, record->warning);
     if (next_ == Next::document) count_object(object, at);
     record->entry.line = at;
+    saw_value_ = saw_value_ || !record->entry.value.empty();
+    if (format_ == Format::etcd && !saw_value_ && !options().empty_values) {
+      valueless_.push_back(std::move(*record));
+      valueless_bytes_ += sizeof(JsonRecord) + object.size();
+      if (valueless_bytes_ > kValuelessBytesMax) refuse_key_list();
+      return;
+    }
+    for (auto& earlier : std::exchange(valueless_, {})) emit_at(earlier.point, std::move(earlier.entry));
     emit_at(record->point, std::move(record->entry));
+  }
+
+  // etcd omits an empty value, so a listing of keys looks like an export of empty values.
+  void refuse_key_list() {
+    stop(valueless_.front().entry.line, "the first " + std::to_string(valueless_.size()) +
+                                            " keys have no value, as with etcdctl --keys-only; export the values too, "
+                                            "or use --empty-values if they are empty");
   }
 
   // The envelope ends with the name of the next member on the path.
@@ -210,7 +234,8 @@ class JsonArrayParser final : public JsonObjectsParser {
     const auto has = [&](std::string_view name) {
       return std::any_of(members->begin(), members->end(), [&](const auto& m) { return m.name == name; });
     };
-    if (format_ == Format::etcd && has("more")) warn(envelope_begins_, "the etcd export was cut short by a limit");
+    if (format_ == Format::etcd && has("more"))
+      reject(envelope_begins_, "the etcd export was cut short; export it again without --limit");
     if (!found && !(format_ == Format::etcd && has("header")))  // etcd omits an empty array
       stop(envelope_begins_,
            "the object has no field " + base::excerpt(options().records) + "; check --records and --format");
@@ -226,6 +251,10 @@ class JsonArrayParser final : public JsonObjectsParser {
   size_t depth_ = 0, envelope_depth_ = 0;
   size_t matched_ = 0;  // members of the path whose objects are open
   bool in_string_ = false, escaped_ = false, after_space_ = false, found_ = false;
+  bool started_ = false, saw_value_ = false;
+  std::vector<JsonRecord> valueless_;  // etcd: the records before the first value
+  size_t valueless_bytes_ = 0;
+  uint64_t objects_ = 0, last_object_line_ = 0;
   uint64_t current_line_ = 1, begins_ = 0, envelope_begins_ = 0;
 };
 

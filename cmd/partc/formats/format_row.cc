@@ -5,84 +5,103 @@
 
 namespace cantle::client {
 
-constexpr unsigned char kCsvOptions = CSV_STRICT | CSV_REPALL_NL;
+bool unescape_tsv(std::string_view text, std::string* out) {
+  // 0xef starts a full-width sign or a byte order mark.
+  constexpr std::string_view kLetters = "tnrbfv\\=+-@\xef", kBytes = "\t\n\r\b\f\v\\=+-@\xef";
+  if (text == "\\N") return true;
+  while (true) {
+    const size_t at = text.find('\\');
+    *out += text.substr(0, at);
+    if (at == std::string_view::npos) return true;
+    const size_t letter = at + 1 < text.size() ? kLetters.find(text[at + 1]) : std::string_view::npos;
+    if (letter == std::string_view::npos) return false;
+    *out += kBytes[letter];
+    text.remove_prefix(at + 2);
+  }
+}
 
 RowSplitter::RowSplitter(char delimiter, Escapes escapes, bool padded)
     : delimiter_(delimiter), escapes_(escapes), padded_(padded) {
-  CHECK(csv_init(&parser_, kCsvOptions) == 0);
+  // In lenient mode a stray quote would swallow the following rows.
+  CHECK(csv_init(&parser_, CSV_STRICT) == 0);
   csv_set_delim(&parser_, static_cast<unsigned char>(delimiter));
   csv_set_blk_size(&parser_, size_t{64} << 10);
   csv_set_term_func(&parser_, [](unsigned char c) -> int { return c == '\n'; });
-  if (!padded) csv_set_space_func(&parser_, [](unsigned char) { return 0; });
+  csv_set_space_func(&parser_, [](unsigned char) { return 0; });
 }
 
 RowSplitter::~RowSplitter() { csv_free(&parser_); }
 
-base::Result<bool> RowSplitter::add_line(std::string_view line) {
-  if (!in_row_) {
+bool RowSplitter::blank() const {
+  return text_.empty() || (size() == 1 && !quoted(0) && base::trim_blanks(text_).empty());
+}
+
+base::Result<bool> RowSplitter::add_line(std::string_view line, std::string_view ending) {
+  if (!in_quotes_) {
     text_.clear();
-    ends_.clear();
-    row_bytes_ = 0;
+    fields_.clear();
+    row_bytes_ = spaces_ = 0;
+    unspaced_ = false;
   }
   row_bytes_ += line.size() + 1;
   if (row_bytes_ > kLineMax)
     return base::fail(base::Code::too_large, "the row exceeds the limit of " + std::to_string(kLineMax) +
                                                  " bytes; a closing quote may be missing");
-  if (escapes_ == Escapes::quotes && (in_row_ || line.find('"') != std::string_view::npos)) {
-    in_row_ = true;
-    TRY(split_quoted(line));
-    TRY(split_quoted("\n"));
-  } else {
-    TRY(split_unquoted(line));
-  }
-  if (size() > kColumnsMax)
-    return base::fail(base::Code::too_large, "the row has more than " + std::to_string(kColumnsMax) + " columns");
-  return !in_row_;
-}
-
-void RowSplitter::end_field() {
-  if (ends_.size() <= kColumnsMax) ends_.push_back(text_.size());
-}
-
-base::Status RowSplitter::split_quoted(std::string_view text) {
-  const auto on_field = [](void* bytes, size_t size, void* self) {
-    static_cast<RowSplitter*>(self)->text_.append(static_cast<const char*>(bytes), size);
-    static_cast<RowSplitter*>(self)->end_field();
-  };
-  const auto on_row = [](int, void* self) { static_cast<RowSplitter*>(self)->in_row_ = false; };
-  while (!text.empty()) {
-    text.remove_prefix(csv_parse(&parser_, text.data(), text.size(), on_field, on_row, this));
-    if (text.empty()) break;
-    // Strict mode also stops at two harmless things: a space after a closing quote, and a quote inside an unquoted
-    // field (5" pipe). Lenient mode is not an option, because there a stray quote swallows the following rows.
-    const size_t spaces = std::min(text.find_first_not_of(' '), text.size());
-    if (parser_.quoted == 0) {
-      csv_set_opts(&parser_, CSV_REPALL_NL);
-      CHECK(csv_parse(&parser_, text.data(), 1, on_field, on_row, this) == 1);
-      csv_set_opts(&parser_, kCsvOptions);
-      text.remove_prefix(1);
-    } else if (spaces > 0 && (spaces == text.size() || text[spaces] == delimiter_)) {
-      text.remove_prefix(spaces);
-    } else {
-      return base::fail(base::Code::invalid,
-                        "text follows a closing quote; double the quotes inside a field, or use --escapes none");
+  while (true) {
+    in_quotes_ = in_quotes_ || (escapes_ == Escapes::quotes && line.starts_with('"'));
+    TRY_ASSIGN(const bool more, in_quotes_ ? take_quoted(line, ending) : take_unquoted(line));
+    if (!more) return !in_quotes_;
+    if (size() == kColumnsMax)
+      return base::fail(base::Code::too_large, "the row has more than " + std::to_string(kColumnsMax) + " columns");
+    if (!padded_ || line.empty()) continue;
+    if (line.front() == ' ') {
+      line.remove_prefix(1);
+      ++spaces_;
+    } else if (line.front() != '"' && line.front() != delimiter_) {
+      unspaced_ = true;
     }
   }
-  return base::ok();
 }
 
-base::Status RowSplitter::split_unquoted(std::string_view line) {
-  while (true) {
-    const size_t end = line.find(delimiter_);
-    const auto field = padded_ ? base::trim_blanks(line.substr(0, end)) : line.substr(0, end);
-    if (escapes_ != Escapes::backslash)
-      text_ += field;
-    else if (!unescape_tsv(field, &text_))
-      return base::fail(base::Code::invalid, kBadEscape);
-    end_field();
-    if (end == std::string_view::npos) return base::ok();
-    line.remove_prefix(end + 1);
+// Returns the number of bytes consumed. libcsv stops before text that follows a closing quote.
+size_t RowSplitter::parse(std::string_view text) {
+  const auto on_field = [](void* bytes, size_t size, void* splitter) {
+    auto& self = *static_cast<RowSplitter*>(splitter);
+    self.text_.append(static_cast<const char*>(bytes), size);
+    self.fields_.push_back({self.text_.size(), true, false});
+    self.in_quotes_ = false;
+  };
+  return text.empty() ? 0 : csv_parse(&parser_, text.data(), text.size(), on_field, nullptr, this);
+}
+
+base::Result<bool> RowSplitter::take_quoted(std::string_view& line, std::string_view ending) {
+  while (!line.empty()) {
+    const auto piece = line.substr(0, std::min(line.find(delimiter_), line.size() - 1) + 1);
+    const size_t used = parse(piece);
+    line.remove_prefix(used);
+    if (!in_quotes_) return true;
+    if (used == piece.size()) continue;
+    line.remove_prefix(std::min(line.find_first_not_of(' '), line.size()));
+    if (!line.empty() && line.front() != delimiter_)
+      return base::fail(base::Code::invalid,
+                        "text follows a closing quote; double the quotes inside a field, or use --escapes none");
   }
+  // An open field takes the line ending as data. A closed one ends only at a newline.
+  if (ending.empty() || parse(ending) < ending.size()) parse("\n");
+  return false;
+}
+
+base::Result<bool> RowSplitter::take_unquoted(std::string_view& line) {
+  const size_t end = line.find(delimiter_);
+  const auto field = line.substr(0, end);
+  if (escapes_ != Escapes::backslash)
+    text_ += field;
+  else if (!unescape_tsv(field, &text_))
+    return base::fail(base::Code::invalid, kBadEscape);
+  fields_.push_back({text_.size(), false, escapes_ == Escapes::backslash && field == "\\N"});
+  if (end == std::string_view::npos) return false;
+  line.remove_prefix(end + 1);
+  return true;
 }
 
 }  // namespace cantle::client

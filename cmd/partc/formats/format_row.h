@@ -14,44 +14,58 @@ namespace cantle::client {
 
 constexpr size_t kColumnsMax = 16384;
 
-// Appends `text` with \t \n \r and \\ decoded. False if it has any other backslash.
+// Appends `text` with the escapes of daemon::escape_tsv() and of PostgreSQL's COPY decoded. \N, which is NULL, appends
+// nothing. False if it has any other backslash.
 bool unescape_tsv(std::string_view text, std::string* out);
 constexpr const char* kBadEscape =
     R"(invalid escape (expected \t, \n, \r or \\); use --escapes none to read backslashes literally)";
 
 class RowSplitter {
  public:
-  // With `padded`, spaces around unquoted fields are dropped.
+  // With `padded`, one space after each delimiter is part of the delimiter.
   RowSplitter(char delimiter, Escapes escapes, bool padded);
   ~RowSplitter();
   RowSplitter(const RowSplitter&) = delete;
   RowSplitter& operator=(const RowSplitter&) = delete;
 
-  // True if the line completes a row, false if a quoted field continues on the next line. Unusable after an error.
-  base::Result<bool> add_line(std::string_view line);
-  bool in_row() const { return in_row_; }
+  // True if the line completes a row, false if a quoted field continues on the next line and so contains `ending`.
+  // Unusable after an error.
+  base::Result<bool> add_line(std::string_view line, std::string_view ending);
+  bool in_row() const { return in_quotes_; }
+  char delimiter() const { return delimiter_; }
 
   // The fields of the row that was just completed. Fields past the end are empty.
-  size_t size() const { return ends_.size(); }
+  size_t size() const { return fields_.size(); }
   std::string_view operator[](size_t i) const {
     if (i >= size()) return "";
-    const size_t begin = i == 0 ? 0 : ends_[i - 1];
-    return std::string_view(text_).substr(begin, ends_[i] - begin);
+    const size_t begin = i == 0 ? 0 : fields_[i - 1].end;
+    return std::string_view(text_).substr(begin, fields_[i].end - begin);
   }
+  std::string_view text() const { return text_; }  // all fields, concatenated
+  bool quoted(size_t i) const { return fields_[i].quoted; }
+  bool null(size_t i) const { return fields_[i].null; }
+  bool spaced() const { return spaces_ > 0; }  // a delimiter had its space
+  bool unspaced() const { return unspaced_; }  // an unquoted field directly follows a delimiter
+  bool blank() const;
 
  private:
-  base::Status split_quoted(std::string_view text);
-  base::Status split_unquoted(std::string_view line);
-  void end_field();
+  struct Field {
+    size_t end;
+    bool quoted, null;
+  };
+  // These consume a field and its delimiter. True if another field follows.
+  base::Result<bool> take_quoted(std::string_view& line, std::string_view ending);
+  base::Result<bool> take_unquoted(std::string_view& line);
+  size_t parse(std::string_view text);
 
   const char delimiter_;
   const Escapes escapes_;
   const bool padded_;
   csv_parser parser_{};
-  std::string text_;  // the fields, concatenated
-  std::vector<size_t> ends_;
-  size_t row_bytes_ = 0;
-  bool in_row_ = false;
+  std::string text_;
+  std::vector<Field> fields_;
+  size_t row_bytes_ = 0, spaces_ = 0;
+  bool in_quotes_ = false, unspaced_ = false;
 };
 
 }  // namespace cantle::client

@@ -4,6 +4,7 @@
 #include <optional>
 #include <vector>
 
+#include "cmd/partc/formats/input_expiry.h"
 #include "cmd/partc/formats/input_point.h"
 #include "lib/client/json/errors.h"
 #include "lib/client/json/json.h"
@@ -39,6 +40,17 @@ base::Result<std::string> take_field(JsonMember& m, bool is_key) {
     return bad_field(m.name, "must be a string or a number");
   if (m.kind == Kind::null) return bad_field(m.name, "is null; use \"\" for an empty value");
   return std::move(m.kind == Kind::nested ? m.json : m.text);
+}
+
+// MongoDB's Extended JSON wraps a value in an object that names its type, such as {"$oid": "65a1"}.
+JsonMember without_type_wrapper(JsonMember member) {
+  while (member.json.starts_with('{')) {
+    auto inner = parse_json_object(member.json, 1).value_or(JsonMembers{});
+    if (inner.size() != 1 || !inner.front().name.starts_with('$')) break;
+    inner.front().name = std::move(member.name);
+    member = std::move(inner.front());
+  }
+  return member;
 }
 
 // Reads NAME or NAME_b64. --json prints both, with NAME in %XX form.
@@ -82,6 +94,16 @@ class ObjectReader {
       : members_(std::move(members)), format_(format), options_(options) {}
 
   base::Result<JsonRecord> read(std::string_view text) {
+    const auto status = read_fields(text);
+    if (status) return std::move(record_);
+    const auto& key = record_.entry.key;
+    if (key.empty()) return base::fail(status.error());
+    const auto name = options_.base64_key ? from_base64(key).value_or(key) : key;
+    return base::fail(status.error().code, "key " + base::excerpt(name) + ": " + status.error().text);
+  }
+
+ private:
+  base::Status read_fields(std::string_view text) {
     if (format_ == Format::map)
       TRY(read_map_member());
     else
@@ -91,10 +113,9 @@ class ObjectReader {
     if (format_ == Format::etcd && is_set("lease"))
       record_.warning = "an etcd export has no lease times, so keys with a lease get --ttl or the table's default";
     if (format_ == Format::consul && is_set("flags")) record_.warning = "the flags of Consul keys are not stored";
-    return std::move(record_);
+    return base::ok();
   }
 
- private:
   base::Result<std::optional<JsonMember>> field(const std::string& path) {
     TRY_ASSIGN(auto found, find_path(members_, path));
     if (!found && format_ == Format::geojson) return find_path(members_, "properties." + path);
@@ -140,11 +161,11 @@ class ObjectReader {
       entry.deleted = m.text == "true";
     }
     TRY_ASSIGN(auto key, bytes_of(members_, "key"));
-    TRY_ASSIGN(auto value, bytes_of(members_, "value"));
     if (!key) return bad_field("key", "is missing");
+    entry.key = std::move(*key);
+    TRY_ASSIGN(auto value, bytes_of(members_, "value"));
     if (!value && !entry.deleted) return bad_field("value", "is missing");
     if (value && entry.deleted) return bad_field("value", "is not allowed when 'deleted' is true");
-    entry.key = std::move(*key);
     if (value) entry.value = std::move(*value);
     return base::ok();
   }
@@ -169,7 +190,10 @@ class ObjectReader {
 
   base::Result<std::string> read_key_field(const std::string& name) {
     TRY_ASSIGN(auto key, field(name));
-    if (key) return take_field(*key, true);
+    if (key) {
+      auto plain = without_type_wrapper(std::move(*key));
+      return take_field(plain, name != "_id" || plain.kind != Kind::nested);  // a MongoDB _id may be a document
+    }
     if (format_ == Format::geojson)
       return bad_field(name, "is missing from the GeoJSON feature; name a property with --key-field");
     std::string names;
@@ -217,9 +241,9 @@ class ObjectReader {
   base::Status read_ttl() {
     TRY_ASSIGN(const auto ttl, field(options_.ttl_field));
     if (!ttl || ttl->kind == Kind::null || record_.entry.deleted) return base::ok();
-    TRY_ASSIGN(record_.entry.ttl_ms,
-               parse_ttl_field(options_.ttl_field, ttl->kind == Kind::nested ? ttl->json : ttl->text));
-    return base::ok();
+    const auto plain = without_type_wrapper(*ttl);
+    return set_lifetime(record_.entry, options_, options_.ttl_field,
+                        plain.kind == Kind::nested ? plain.json : plain.text);
   }
 
   JsonMembers members_;

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "cmd/partc/formats/format.h"
+#include "cmd/partc/formats/input_expiry.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/text.h"
 #include "lib/common/model/far_expiry.h"

@@ -229,14 +229,16 @@ class Transcode : public DecodeStage {
 // A lone CR is a line ending only if the start of the input has no LF. Otherwise it is data.
 class NormalizeLines : public DecodeStage {
  public:
-  using DecodeStage::DecodeStage;
+  NormalizeLines(TextInput::Source source, std::shared_ptr<TextInput::State> state)
+      : DecodeStage(std::move(source)), state_(std::move(state)) {}
 
   base::Result<std::string> read() {
     if (!std::exchange(started_, true)) {
       TRY(pull_line(kLineEndingSample));
-      cr_ends_lines_ = pending_.find('\n') >= kLineEndingSample && pending_.find('\r') < kLineEndingSample - 1;
+      state_->cr_ends_lines = pending_.find('\n') >= kLineEndingSample && pending_.find('\r') < kLineEndingSample - 1;
       if (pending_.starts_with("\xef\xbb\xbf")) pending_.erase(0, 3);
     }
+    if (state_->keep_line_endings) return pass_through();
     while (!ended_ && (pending_.empty() || pending_ == "\r")) TRY(pull());
     std::string text = std::exchange(pending_, {});
     if (text.find('\r') == kNowhere) return text;
@@ -245,14 +247,15 @@ class NormalizeLines : public DecodeStage {
     size_t used = 0;
     for (size_t i = 0; i + pending_.size() < text.size(); ++i) {
       if (text[i] == '\r' && text[i + 1] == '\n') continue;
-      text[used++] = text[i] == '\r' && cr_ends_lines_ ? '\n' : text[i];
+      text[used++] = text[i] == '\r' && state_->cr_ends_lines ? '\n' : text[i];
     }
     text.resize(used);
     return text;
   }
 
  private:
-  bool started_ = false, cr_ends_lines_ = false;
+  std::shared_ptr<TextInput::State> state_;
+  bool started_ = false;
 };
 
 class ReadDescriptor {
@@ -289,12 +292,13 @@ TextInput::Source make_stage(Arguments... arguments) {
 TextInput::Source decompressed(TextInput::Source source) { return make_stage<Decompress>(std::move(source)); }
 
 TextInput::TextInput(Source source, const std::string& encoding) {
-  text_ = [source = std::move(source), count = bytes_read_] {
+  text_ = [source = std::move(source), state = state_] {
     auto bytes = source();
-    if (bytes) *count += bytes->size();
+    if (bytes) state->bytes_read += bytes->size();
     return bytes;
   };
-  if (encoding != "binary") text_ = make_stage<NormalizeLines>(make_stage<Transcode>(decompressed(text_), encoding));
+  if (encoding != "binary")
+    text_ = make_stage<NormalizeLines>(make_stage<Transcode>(decompressed(text_), encoding), state_);
 }
 
 base::Result<TextInput> TextInput::open(const std::string& path, const std::string& encoding, BeforeRead before_read) {

@@ -31,6 +31,11 @@ class TextInput {
   using Source = std::function<base::Result<std::string>()>;
   // Called before each read of the descriptor. An error ends the input.
   using BeforeRead = std::function<base::Status(int fd)>;
+  // Shared with the decoding steps.
+  struct State {
+    uint64_t bytes_read = 0;
+    bool keep_line_endings = false, cr_ends_lines = false;
+  };
 
   // `encoding` is an iconv name, "binary" to turn all decoding off, or empty to detect it.
   explicit TextInput(Source source, const std::string& encoding = "");
@@ -42,11 +47,15 @@ class TextInput {
   base::Result<std::string> read() { return text_(); }
   base::Result<std::string> read_all(size_t bytes_max);  // too_large as soon as the limit is passed
 
-  uint64_t size() const { return size_; }               // of a regular file, otherwise 0
-  uint64_t bytes_read() const { return *bytes_read_; }  // before decoding
+  // For a reader that splits lines itself, because a line ending can be data. Call it before the first read().
+  void keep_line_endings() { state_->keep_line_endings = true; }
+  bool cr_ends_lines() const { return state_->cr_ends_lines; }  // known after the first read()
+
+  uint64_t size() const { return size_; }                     // of a regular file, otherwise 0
+  uint64_t bytes_read() const { return state_->bytes_read; }  // before decoding
 
  private:
-  std::shared_ptr<uint64_t> bytes_read_ = std::make_shared<uint64_t>(0);
+  std::shared_ptr<State> state_ = std::make_shared<State>();
   Source text_;
   uint64_t size_ = 0;
 };

@@ -63,11 +63,11 @@ TEST(Deb822, another_field_may_be_the_key) {
 }
 
 TEST(Tsv, escapes_stand_for_what_would_end_a_field_or_a_line) {
-  const auto r = read(Format::tsv, "k\\t1\ta\\nb\\\\c\\r\n\nx\t\nno tab\na\tb\tc\nbad\\x\t1\nend\\\t1\n");
-  EXPECT_EQ(r.entries, (std::vector<Entry>{entry("k\t1", "a\nb\\c\r", 1), entry("x", "", 3)}));
-  ASSERT_EQ(r.rejected.size(), 4u);
+  const auto r = read(Format::tsv_dump, "k\\t1\ta\\nb\\\\c\\r\n\nx\t\nno tab\na\tb\tc\n\\=1\t\\N\ncut\tsho");
+  EXPECT_EQ(r.entries, (std::vector<Entry>{entry("k\t1", "a\nb\\c\r", 1), entry("x", "", 3), entry("=1", "", 6)}));
+  ASSERT_EQ(r.rejected.size(), 3u);
   EXPECT_EQ(r.rejected[0].line, 4u);
-  EXPECT_EQ(r.rejected[3].line, 7u);
+  EXPECT_EQ(r.rejected[2].line, 7u);
 }
 
 TEST(Jsonl, records_deletes_and_bytes) {
@@ -119,12 +119,12 @@ TEST(Jsonl, a_key_field_makes_any_object_a_record) {
 
 TEST(Format, an_overlong_line_is_one_rejection_and_costs_no_memory) {
   Read r;
-  auto parser = make_parser(Format::tsv, {},
+  auto parser = make_parser(Format::jsonl, {},
                             {.entry = [&](Entry&& e) { r.entries.push_back(std::move(e)); },
                              .rejected = [&](Rejected&& x) { r.rejected.push_back(std::move(x)); }});
   const std::string part(1 << 20, 'x');
   for (int i = 0; i < 40; ++i) (*parser)->feed(part);
-  (*parser)->feed("\na\tb\n");
+  (*parser)->feed("\n{\"key\":\"a\",\"value\":\"b\"}\n");
   (*parser)->finish();
   EXPECT_EQ(r.entries, (std::vector<Entry>{entry("a", "b", 2)}));
   ASSERT_EQ(r.rejected.size(), 1u);
@@ -145,7 +145,7 @@ TEST(Format, what_is_written_is_read_back) {
       write_entry(format, e.key, e.value, &text);
       want.push_back(std::move(e));
     }
-    const auto r = read(format, text, "", 13);
+    const auto r = read(format == Format::tsv ? Format::tsv_dump : format, text, "", 13);
     EXPECT_EQ(r.entries, want);
   }
   std::string stanza;

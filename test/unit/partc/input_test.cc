@@ -7,6 +7,7 @@
 
 #include "cmd/partc/bulk/input_feed.h"
 #include "cmd/partc/formats/csv_dump.h"
+#include "cmd/partc/formats/duplicates.h"
 #include "lib/client/json/json.h"
 #include "lib/common/base/random.h"
 #include "lib/common/model/space/point.h"
@@ -26,7 +27,6 @@ std::string shown(const Entry& e, size_t dimensions) {
 // A line for each record, "rejected LINE: WHY" for each rejection, and a final "error: TEXT".
 Lines load_in_pieces(std::string_view bytes, ParserOptions options, Format format, size_t piece) {
   Lines out;
-  options.check_format = true;
   const auto parser = make_parser(
       format, options,
       {.entry = [&](Entry&& e) { out.push_back(shown(e, options.dimensions)); },
@@ -138,8 +138,8 @@ TEST(Input, damaged_and_foreign_files_are_named) {
   EXPECT_TRUE(ends_in(load("\xff\xfe" + widened("a\t1\n", 0, 1) + "b"), "error: line 2", "UTF-16"));
   EXPECT_TRUE(ends_in(load("PK\3\4\t.."), "error", "export it as CSV"));
   EXPECT_TRUE(ends_in(load("some prose\n"), "error: line 1", "--format"));
-  EXPECT_TRUE(ends_in(load("id\nK\xf6ln\n", kById), "error: line 2", "--encoding"));
-  EXPECT_TRUE(ends_in(load("{\"id\":\"K\xf6ln\"}\n", kById), "error: line 1", "--encoding"));
+  EXPECT_TRUE(ends_in(load("id\nK\xf6ln\n", kById), "rejected 2", "--encoding"));
+  EXPECT_TRUE(ends_in(load("{\"id\":\"K\xf6ln\"}\n", kById), "rejected 1", "--encoding"));
   EXPECT_EQ(load("K\xf6ln\t\x80\n", {.key_field = "", .encoding = "windows-1252"}), Lines{"Köln=€"});
   EXPECT_TRUE(ends_in(load("a\t1\n", {.key_field = "", .encoding = "none"}), "error", "unknown encoding"));
 }
@@ -164,37 +164,63 @@ TEST(Input, binary_tsv_dumps_are_not_mistaken_for_utf16) {
     const auto key = bytes(2 + random.below(8)), value = bytes(4 + random.below(8));
     std::string dump;
     write_entry(Format::tsv, key, value, &dump);
-    EXPECT_EQ(load(dump, {}, Format::tsv), Lines{key + "=" + value});
+    EXPECT_EQ(load(dump, {}, Format::tsv_dump), Lines{key + "=" + value});
   }
   EXPECT_EQ(load("a\tx\ry\n", {}, Format::tsv), Lines{"a=x\ry"});
   EXPECT_EQ(load("\xff\xfe\t1\r\n", {.key_field = "", .encoding = "binary"}, Format::tsv), Lines{"\xff\xfe=1\r"});
 }
 
-TEST(Input, ambiguous_tsv_needs_a_flag) {
-  const ParserOptions literal{.key_field = "", .escapes = Escapes::none};
-  const auto *paths = "a\tC:\\temp\\new\nb\t\\\\nas\n", *header = "key\tvalue\na\t1\n",
-             *quoted = "a\t\"say \"\"hi\"\"\"\n";
-  EXPECT_TRUE(ends_in(load(paths), "error: line 1", "--escapes none"));
-  EXPECT_EQ(load(paths, literal), (Lines{"a=C:\\temp\\new", "b=\\\\nas"}));
-  EXPECT_EQ(load(paths, {}, Format::tsv), (Lines{"a=C:\temp\new", "b=\\nas"}));
-  EXPECT_TRUE(ends_in(load("a\tC:\\Users\n", {}, Format::tsv), "rejected 1", "--escapes none"));
-  EXPECT_TRUE(ends_in(load(header), "error: line 1", "--header"));
-  EXPECT_EQ(load(header, {.key_field = "", .header = true}), Lines{"a=1"});
-  EXPECT_EQ(load(header, {}, Format::tsv), (Lines{"key=value", "a=1"}));
-  EXPECT_TRUE(ends_in(load(quoted), "error: line 1", "--escapes quotes"));
-  EXPECT_EQ(load(quoted, {.key_field = "", .escapes = Escapes::quotes}), Lines{"a=say \"hi\""});
-  EXPECT_TRUE(ends_in(load("a\t1\tx\nb\t2\n", {}, Format::tsv), "error: line 1", "--key-field"));
+TEST(Input, ambiguous_tsv_needs_a_flag_even_if_the_format_is_named) {
+  const auto with = [](Escapes escapes) { return ParserOptions{.key_field = "", .escapes = escapes}; };
+  const auto *paths = "a\tC:\\temp\\new\nb\t\\\\nas\n", *quoted = "a\t\"say \"\"hi\"\"\"\n";
+  for (const auto format : {Format::automatic, Format::tsv}) {
+    EXPECT_TRUE(ends_in(load(paths, {}, format), "error: line 1", "--escapes none"));
+    EXPECT_TRUE(ends_in(load(paths, {}, format), "error: line 1", "--format tsv-dump"));
+    EXPECT_TRUE(ends_in(load(quoted, {}, format), "error: line 1", "--escapes quotes"));
+    EXPECT_TRUE(ends_in(load("a\tK\xf6ln\n", {}, format), "rejected 1", "--encoding"));
+    EXPECT_TRUE(ends_in(load("a\t1\tx\nb\t2\n", {}, format), "error: line 1", "--key-field"));
+    EXPECT_EQ(load("a\tC:\\Users\\tom\n", {}, format), Lines{"a=C:\\Users\\tom"});
+    EXPECT_EQ(load("a\t\\=A1;\\+2\n", {}, format), Lines{"a==A1;+2"});
+    EXPECT_TRUE(ends_in(load("a\t1\\+2\n", {}, format), "error: line 1", "--escapes none"));
+  }
+  EXPECT_EQ(load(paths, with(Escapes::none)), (Lines{"a=C:\\temp\\new", "b=\\\\nas"}));
+  EXPECT_EQ(load(paths, with(Escapes::backslash)), (Lines{"a=C:\temp\new", "b=\\nas"}));
+  EXPECT_TRUE(ends_in(load("a\tC:\\Users\n", with(Escapes::backslash)), "error: line 1", "--escapes none"));
+  EXPECT_EQ(load(quoted, with(Escapes::quotes)), Lines{"a=say \"hi\""});
   EXPECT_EQ(load("a\t1\tx\n", {.key_field = "3", .header = false}), Lines{R"(x={"1":"a","2":"1","3":"x"})"});
-  EXPECT_TRUE(ends_in(load("Report\t\na\t1\n"), "error: line 1", "title"));
-  EXPECT_TRUE(ends_in(load("a\t1\nb\t2\t\n"), "error: line 2", "trailing tab"));
-  EXPECT_EQ(load("{user}:1\tx\n[a,b]\ty\n"), (Lines{"{user}:1=x", "[a,b]=y"}));
+  EXPECT_EQ(load("{user}:1\tx\n[a,b]\tx\n"), (Lines{"{user}:1=x", "[a,b]=x"}));
+}
+
+TEST(Input, a_postgresql_text_export_needs_its_escapes_named) {
+  const auto* copy = "id\tbody\n1\ta\\nb\\\\c\\f\n2\t\\N\n3\t\"x\"\n";
+  EXPECT_TRUE(ends_in(load(copy, kById), "error: line 2", "--escapes backslash"));
+  EXPECT_EQ(
+      load(copy, {.key_field = "id", .escapes = Escapes::backslash}),
+      (Lines{R"(1={"id":"1","body":"a\nb\\c\f"})", R"(2={"id":"2","body":null})", R"(3={"id":"3","body":"\"x\""})"}));
+  EXPECT_TRUE(ends_in(load("id\tbody\n3\t\"x\"\n", kById), "error: line 2", "--escapes none"));
+  EXPECT_TRUE(ends_in(load("id\tbody\r\n2\t\\N\r\n", kById), "error: line 2", "--escapes backslash"));
+}
+
+TEST(Input, cells_keep_their_text) {
+  const ParserOptions note{.key_field = "id", .value_field = "n"};
+  const std::pair<const char*, const char*> files[] = {{"id,n\nk,\"a\r\nb\"\n", "a\r\nb"},
+                                                       {"id,n\r\nk,\"a\nb\r\"\r\n", "a\nb\r"},
+                                                       {"id,n\rk,\"a\rb\"\r", "a\rb"},
+                                                       {"id,n, year\nk, pw ,2027\n", " pw "},
+                                                       {"id, n\nk,  pw \n", " pw "},
+                                                       {"id\tn\r\nk\tC:\\temp\r\n", "C:\\temp"},
+                                                       {"id\tn\nk\t\"C:\\temp\n\"\n", "C:\\temp\n"}};
+  for (const auto& [text, cell] : files) EXPECT_EQ(load(text, note), Lines{"k="s + cell}) << text;
+  EXPECT_TRUE(ends_in(load("id, n\nk,pw\n", note), "error: line 2", "--delimiter"));
+  EXPECT_EQ(load("id, n\nk, pw\n", {.key_field = "id", .value_field = "n", .delimiter = ','}), Lines{"k= pw"});
+  EXPECT_EQ(load("key,value\na,\"1\nPackage: b\nc\td\"\n"), Lines{"a=1\nPackage: b\nc\td"});
 }
 
 TEST(Input, csv_dialects_give_the_same_row) {
   for (const char* text : {"id,name\n01,\"Pear, green\"\n", "id;name\n01;Pear, green", "id\tname\n01\tPear, green\n",
                            "\"id\";\"name\"\n\"01\";\"Pear, green\" \n", "id, name\n01, \"Pear, green\"\n",
-                           "sep=;\nid;name\n01;Pear, green\n", "Stock report,\n,\nid,name\n,\n01,\"Pear, green\"\n",
-                           "id,name,,\n01,\"Pear, green\",,\nid,name,,\n"})
+                           "sep=;\nid;name\n01;Pear, green\n", ",\nid,name\n,\n01,\"Pear, green\"\n",
+                           "id,name,,\n01,\"Pear, green\",,\n", "id\tname\r\n01\t\"Pear, green\"\r\n"})
     EXPECT_EQ(load(text, kById), Lines{R"(01={"id":"01","name":"Pear, green"})"}) << text;
   EXPECT_EQ(load("ID,\"a\nb\"\n1, 5\" pipe\n", kById), Lines{R"(1={"ID":"1","a\nb":" 5\" pipe"})"});
   EXPECT_EQ(load("x,y\nid,n\n1,2\n", {.key_field = "id", .value_field = "n", .skip_lines = 1}), Lines{"1=2"});
@@ -203,7 +229,7 @@ TEST(Input, csv_dialects_give_the_same_row) {
 TEST(Input, csv_errors_name_the_line_and_the_flag) {
   EXPECT_TRUE(ends_in(load("id,name\n1,x\n"), "error: line 1", "--key-field"));
   EXPECT_TRUE(ends_in(load("sku,name\n1,x\n", kById), "error: line 1", "'sku,name'"));
-  EXPECT_TRUE(ends_in(load("code,name\nid,Indonesia\nin,India\n", kById), "error: line 2", "--skip-lines 1"));
+  EXPECT_TRUE(ends_in(load("code,name\nid,Indonesia\nin,India\n", kById), "error: line 1", "--skip-lines"));
   EXPECT_TRUE(ends_in(load("id,a,a\n1,2,3\n", kById), "error: line 1", "appears twice"));
   EXPECT_TRUE(ends_in(load("a;1,5\n", {.key_field = "1", .header = false}), "error: line 1", "--delimiter"));
   EXPECT_TRUE(ends_in(load("id,n\n1,\"x\n2,y\n", kById), "error: line 2", "no closing quote"));
@@ -214,7 +240,7 @@ TEST(Input, csv_errors_name_the_line_and_the_flag) {
 
 TEST(Input, short_rows_load_with_the_flag_that_the_error_names) {
   const ParserOptions by_id{.key_field = "id", .short_rows = true};
-  for (const char* text : {"id,a,b\n1,x\n2\n", "id\ta\tb\n1\tx\n2\n", "id;a;b\r\n\"1\";x\r\n\"2\""}) {
+  for (const char* text : {"id,a,b\n1,x\n2\n", "id\ta\tb\n1\tx\n2\n", "id;a;b\r\n\"1\";x\r\n\"2\"\r\n"}) {
     EXPECT_TRUE(ends_in(load(text, kById), "rejected 3", "--short-rows")) << text;
     EXPECT_EQ(load(text, by_id), (Lines{R"(1={"id":"1","a":"x"})", R"(2={"id":"2"})"})) << text;
   }
@@ -240,40 +266,99 @@ TEST(Input, without_a_header_the_first_row_may_be_short) {
 }
 
 TEST(Input, a_column_number_never_promotes_a_data_row) {
-  const ParserOptions first{.key_field = "1"};
+  for (const char* text : {"1,alice\n2,bob\n", "id,name\n1,bob\n", ",pop\n0,7\n", "Report,,\n1,a,b\n", "1\n2\n"})
+    EXPECT_TRUE(ends_in(load(text, {.key_field = "1"}), "error: line 1", "--no-header")) << text;
+  const ParserOptions first{.key_field = "1", .header = true};
   EXPECT_EQ(load("\"\",\"pop\"\n\"1\",700\n", first), Lines{R"(1={"1":"1","pop":"700"})"});
-  EXPECT_EQ(load(",pop\n0,7\n1,3\n", first), (Lines{R"(0={"1":"0","pop":"7"})", R"(1={"1":"1","pop":"3"})"}));
-  for (const char* text : {"1,alice\n2,bob\n", "5,alice\n1,bob\n", "id,name\n1,bob\n", "Report,,\n1,a,b\n", "1\n2\n"})
-    EXPECT_TRUE(ends_in(load(text, first), "error: line 1", "--no-header")) << text;
   EXPECT_EQ(load("id,name\n1,bob\n", {.key_field = "1", .value_field = "2", .header = true}), Lines{"1=bob"});
   EXPECT_EQ(load("n,2020\na,5\n", {.key_field = "2020", .value_field = "n"}), Lines{"5=a"});
-  EXPECT_TRUE(ends_in(load("Report,\nid,n\n1,2\n", {.key_field = "1", .header = true}), "error: line 1", "title"));
-  EXPECT_EQ(load("sep=;\n;n\na;b\n", first), Lines{R"(a={"1":"a","n":"b"})"});
-  EXPECT_TRUE(ends_in(load(",0,1\na,b,c\n", first), "error: line 1", "--key-field _1"));
+  EXPECT_TRUE(ends_in(load("Report,\nid,n\n1,2\n", first), "error: line 1", "title"));
   EXPECT_EQ(load(",0,1\na,b,c\n", {.key_field = "_1", .value_field = "1", .header = true}), Lines{"a=c"});
-  EXPECT_TRUE(ends_in(load(",city\nid,Oslo\n", kById), "error: line 2", "look like data"));
 }
 
-TEST(Input, lines_that_are_not_stored_are_reported) {
-  EXPECT_TRUE(ends_in(warnings("Stock\n\nid,n\n1,2\n", kById), "line 1", "'Stock'"));
-  EXPECT_TRUE(ends_in(warnings("#7,x\nid,n\n1,2\n", kById), "line 1", "title"));
-  EXPECT_TRUE(ends_in(warnings("id,n\n1,2\nid,n\n", kById), "line 3", "repeat of the header"));
-  EXPECT_TRUE(ends_in(warnings(",alice,30\n2,bob,40\n", {.key_field = "1"}), "line 1", "read as the header"));
-  EXPECT_EQ(warnings("sep=;\nid;\"a\nb\"\n1;2\n", kById), Lines{});
+TEST(Input, no_row_is_skipped_without_a_flag) {
+  EXPECT_TRUE(ends_in(load("Stock\n\nid,n\n1,2\n", kById), "error: line 1", "--skip-lines"));
+  EXPECT_TRUE(ends_in(load("#7,x\nid,n\n1,2\n", kById), "error: line 1", "--skip-lines"));
+  EXPECT_TRUE(ends_in(load("id,n\n1,2\nid,n\n", kById), "rejected 3", "repeats the header"));
+  EXPECT_TRUE(ends_in(load("id,n\n1\n2,3\n", {.key_field = "id", .strict = true}), "error: line 2", "--keep-going"));
 }
 
 TEST(Input, a_two_column_header_is_not_stored) {
-  for (const char* text : {"sku\tprice\nA1\t5\n", "Artikel\tPreis 2024\nApfel\t1,50\nBirne\t2\n",
-                           "login\tmail\nann\ta@x.org\nbob\tb@x.org\n", "land\tstad\nNorge\tOslo\nPeru\tLima\n",
-                           "jour\tnote\n2024-01-01\tgood\n2024-01-02\tbad\n"}) {
-    EXPECT_TRUE(ends_in(load(text), "error: line 1", "--header")) << text;
+  for (const char* text : {"key\tvalue\na\t1\n", "Country\tCurrency used\nFrance\tEuro\nJapan\tYen\n", "k\tv\na\t1\n",
+                           "Artikel\tPreis 2024\nApfel\t1,50\n", "col1\tcol2\nA1\t5\n", "land\t2024\nPeru\t5\n",
+                           "jour\tnote\n2024-01-01\tgood\n", "sku\tprice\n"}) {
+    for (const auto format : {Format::automatic, Format::tsv})
+      EXPECT_TRUE(ends_in(load(text, {}, format), "error: line 1", "--header")) << text;
     EXPECT_EQ(load(text, {.key_field = "", .header = true}).size() + 1,
               load(text, {.key_field = "", .header = false}).size());
   }
-  for (const char* text : {"Report\t\nx\ty\na\tb\n", "Item\tSales\nsku\tprice\nA1\t5\n"})
-    EXPECT_TRUE(ends_in(load(text, {.key_field = "", .header = true}), "error: line 1", "--skip-lines")) << text;
-  for (const char* text : {"A1\t5\nA2\t6\nA3\t7\n", "Norge\tOslo\nPeru\tLima\nChad\tNdjamena\n", "a\tx\nb\t1\nc\ty\n"})
-    EXPECT_EQ(load(text).size(), 3U) << text;
+  EXPECT_TRUE(ends_in(load("Report\t\nx\ty\n", {.key_field = "", .header = true}), "error: line 1", "--skip-lines"));
+  for (const char* text : {"A1\tx\nA2\ty\n", "7\tOslo\n9\tLima\n", "a\tx\nb\ty\n", "apples\t10\npears\t2.5\n",
+                           "key\tvalue\r\napple\tred\r\npear\tgreen\r\n"})
+    EXPECT_EQ(load(text).size(), 2U) << text;
+}
+
+TEST(Input, an_empty_input_fails_if_its_format_needs_content) {
+  for (const auto format : {Format::automatic, Format::csv, Format::tsv, Format::json})
+    EXPECT_TRUE(ends_in(load("\n", kById, format), "error", "empty"));
+  EXPECT_TRUE(ends_in(load("", {}, Format::csv), "error", "empty"));
+  for (const auto format : {Format::automatic, Format::jsonl, Format::tsv}) EXPECT_EQ(load("", {}, format), Lines{});
+  EXPECT_EQ(load("id,n\n", kById), Lines{});
+}
+
+TEST(Input, a_visible_cut_is_refused) {
+  const ParserOptions by_id{.key_field = "id", .strict = true, .short_rows = true},
+      plain{.key_field = "", .strict = true};
+  EXPECT_TRUE(ends_in(load("id,a,b\n1,x,y\n2,x", by_id), "error: line 3", "truncated"));
+  EXPECT_TRUE(ends_in(load("{\"key\":\"a\",\"value\":1}\n{\"key\":\"b\",\"val", plain), "error: line 2", "truncated"));
+  EXPECT_TRUE(ends_in(load("a\t1\nb\t2", plain, Format::tsv_dump), "error: line 2", "truncated"));
+  EXPECT_TRUE(ends_in(load(csv_dump_header(false) + "a,,,,AAAA", plain), "error: line 2", "truncated"));
+}
+
+TEST(Input, a_repeated_key_fails_unless_a_policy_chooses) {
+  using Policy = Duplicates::Policy;
+  const auto with = [](Policy policy, uint64_t keys_max = Duplicates::kKeysMax) {
+    const ParserOptions options{.key_field = "", .duplicates = std::make_shared<Duplicates>(policy, keys_max)};
+    return load_in_pieces("a\t1\nb\t2\n\na\t3\n", options, Format::tsv, SIZE_MAX);
+  };
+  EXPECT_TRUE(ends_in(with(Policy::fail), "error: line 4", "key 'a' already appears in line 1"));
+  EXPECT_EQ(with(Policy::first), (Lines{"a=1", "b=2"}));
+  EXPECT_EQ(with(Policy::last), (Lines{"a=1", "b=2", "a=3"}));
+  EXPECT_TRUE(ends_in(with(Policy::fail, 1), "error: line 2", "--duplicates last"));
+}
+
+TEST(Input, expiry_times_come_in_several_notations) {
+  const auto at = [](const std::string& time, const std::string& zone = "") {
+    return load("key,value,at\na,1," + time + "\n",
+                {.key_field = "", .ttl_field = "at", .expiry_times = true, .time_zone = zone});
+  };
+  const Lines want{"a=1 expires 1893456000000"};
+  for (const char* time : {"1893456000", "1893456000000", "2030-01-01T00:00:00Z", "2030-01-01 00:00:00+00",
+                           "2030-01-01 05:30+05:30", "2030-01-01 00:00:00.000 UTC"})
+    EXPECT_EQ(at(time), want) << time;
+  EXPECT_EQ(at("2030-01-01 00:00:00", "UTC"), want);
+  EXPECT_EQ(at("infinity"), Lines{"a=1 expires 0"});
+  EXPECT_TRUE(ends_in(at("2030-01-01 00:00:00"), "rejected 2", "--time-zone"));
+  for (const char* time : {"0", "3600"}) EXPECT_TRUE(ends_in(at(time), "rejected 2", "--ttl-field"));
+  for (const char* time : {"01/02/2030", "2030-01-01"}) EXPECT_TRUE(ends_in(at(time), "rejected 2", "not a time"));
+}
+
+TEST(Input, a_mongodb_id_may_have_any_type) {
+  EXPECT_EQ(load(R"({"_id":1,"n":1}{"_id":"b","n":2}{"_id":{"$oid":"65a1"},"n":3}{"_id":{"x":1},"n":4})",
+                 {.key_field = "_id", .value_field = "n"}, Format::json),
+            (Lines{"1=1", "b=2", "65a1=3", R"({"x":1}=4)"}));
+}
+
+TEST(Input, an_etcd_key_list_is_refused_and_a_rejected_key_is_named) {
+  const auto etcd = [](const std::string& kvs) { return R"({"header":{},"kvs":[)" + kvs + "]}"; };
+  const auto keys = etcd(R"({"key":"YQ=="},{"key":"Yg=="})");
+  EXPECT_EQ(load(keys).size(), 1U);
+  EXPECT_TRUE(ends_in(load(keys), "error: line 1", "--empty-values"));
+  EXPECT_EQ(load(keys, {.key_field = "", .empty_values = true}), (Lines{"a=", "b="}));
+  EXPECT_EQ(load(etcd(R"({"key":"YQ=="},{"key":"Yg==","value":"MQ=="})")), (Lines{"a=", "b=1"}));
+  for (const std::string value : {R"("?")", "1,\"value\":2"})
+    EXPECT_TRUE(ends_in(load(etcd(R"({"key":"Yg==","value":)" + value + "}")), "rejected 1", "key 'b'"));
+  EXPECT_TRUE(ends_in(load(R"({"header":{},"kvs":[],"more":true})"), "rejected 1", "cut short"));
 }
 
 TEST(Input, fields_may_be_nested_encoded_or_a_ttl) {
@@ -291,7 +376,8 @@ TEST(Input, fields_may_be_nested_encoded_or_a_ttl) {
   EXPECT_EQ(load("key,value,ttl_ms\na,1,30\n", {.key_field = "", .ttl_field = "ttl_ms"}), Lines{"a=1 ttl 30"});
   EXPECT_TRUE(ends_in(load("key,value,ttl\na,1,1800000000\n", ttl), "rejected 2", "invalid TTL"));
   EXPECT_TRUE(ends_in(load("key;value;ttl\na;1;3.600\n", ttl), "rejected 2", "thousands"));
-  EXPECT_TRUE(ends_in(warnings(R"({"key":"a","value":1})", ttl), "no record", "--ttl-field"));
+  EXPECT_TRUE(ends_in(load(R"({"key":"a","value":1})", ttl), "error: no record", "--ttl-field"));
+  EXPECT_TRUE(ends_in(load("key,value,ttl\na,1,0\n", ttl), "rejected 2", "never"));
 }
 
 TEST(Input, records_are_found_in_maps_and_enclosing_objects) {
@@ -409,16 +495,17 @@ TEST(Input, a_comment_before_a_one_line_export_is_named) {
   EXPECT_TRUE(ends_in(load("# note\n"
                            R"({"header":{},"kvs":[]})"),
                       "error", "--skip-lines"));
-  EXPECT_EQ(load("", named), Lines{});
 }
 
-TEST(Input, a_last_row_of_totals_gets_a_warning) {
-  Lines warnings;
-  const ParserOptions options{.key_field = "id", .warn = [&](const std::string& text) { warnings.push_back(text); }};
-  EXPECT_EQ(load("id,n\nTotal,1\na,1\n", options).size(), 2U);
-  EXPECT_EQ(warnings, Lines{});
-  EXPECT_EQ(load("id,n\na,1\nTOTAL:,1\n\n", options).size(), 2U);
-  EXPECT_TRUE(ends_in(warnings, "line 3", "total"));
+TEST(Input, a_last_row_of_totals_needs_a_flag) {
+  ParserOptions options{.key_field = "id", .value_field = "n"};
+  EXPECT_EQ(load("id,n\na,1\nTotal,1\nSummer,1\n", options), (Lines{"a=1", "Total=1", "Summer=1"}));
+  for (const std::string label : {"TOTAL:", "Total (1 item)", "Summe"})
+    EXPECT_TRUE(ends_in(load("id,n\na,1\n" + label + ",1\n\n", options), "error: line 3", "--last-row skip")) << label;
+  options.last_row = LastRow::keep;
+  EXPECT_EQ(load("id,n\na,1\nTotal,1\n", options), (Lines{"a=1", "Total=1"}));
+  options.last_row = LastRow::skip;
+  for (const std::string last : {"All,1\n", "(1 row)"}) EXPECT_EQ(load("id,n\na,1\n" + last, options), Lines{"a=1"});
 }
 
 TEST(Input, exported_records_stay_permanent) {
@@ -439,8 +526,8 @@ TEST(Input, the_tsv_output_of_scan_and_get_is_read_back) {
     EXPECT_EQ(load(row + rest + "\n", options), Lines{"id=\"a\tb expires 1800000000000"}) << rest;
   EXPECT_EQ(load("k\t1,2\tv" + version, {.key_field = "", .dimensions = 2}), Lines{"(1,2) k=v"});
   EXPECT_TRUE(ends_in(load(row + "\nk\tv\n"), "rejected 2", "like the first line"));
-  EXPECT_TRUE(ends_in(load(row + "\tx\ty\n"), "error", "more than two columns"));
-  EXPECT_TRUE(ends_in(load("empty\t0\t0a39a3ee5e6b4b0d3255bfef95601890afd80709\n"), "error", "more than two columns"));
+  EXPECT_TRUE(ends_in(load(row + "\tx\ty\n"), "error", "--key-field"));
+  EXPECT_TRUE(ends_in(load("empty\t0\t0a39a3ee5e6b4b0d3255bfef95601890afd80709\n"), "error", "--key-field"));
 }
 
 TEST(Input, a_csv_dump_is_read_back_and_has_no_formulas) {
@@ -497,7 +584,8 @@ TEST(Input, json_errors_say_what_to_do) {
   EXPECT_TRUE(ends_in(load(R"({"key":"x","\u001b[31m\n":"1"})"), "rejected 1", "'%1b[31m%0a'"));
   EXPECT_TRUE(ends_in(load(R"({"key":"x","value":"\udc00"})"), "rejected 1", "UTF-8"));
   EXPECT_TRUE(ends_in(load("{\"id\":1}\0x"s, kById), "rejected 1", "NUL"));
-  EXPECT_TRUE(ends_in(load("[\n{\"id\":1},\n{\"id\":2}\n]\n", kById, Format::jsonl), "error: line 1", "--format json"));
+  EXPECT_TRUE(ends_in(load("[\n{\"id\":1},\n{\"id\":2}\n]\n", {.key_field = "id", .strict = true}, Format::jsonl),
+                      "error: line 1", "--format json"));
   EXPECT_TRUE(ends_in(load("[\n{\"id\":1},", kById), "error: line 2", "truncated"));
   EXPECT_TRUE(ends_in(load("[{\"id\":1},]", kById), "error: line 1", "comma"));
   EXPECT_TRUE(ends_in(load("// export\n[{\"id\":1}]", kById), "error: line 1", "--skip-lines"));
@@ -515,8 +603,7 @@ TEST(Input, an_endless_record_is_refused_after_a_bounded_read) {
     std::string next = start;
     daemon::TextInput input(
         [&]() -> base::Result<std::string> { return std::exchange(next, std::string(65536, 'x')); });
-    const auto status =
-        parse_input(input, **make_parser(Format::automatic, {.key_field = "id", .check_format = true}, {}));
+    const auto status = parse_input(input, **make_parser(Format::automatic, {.key_field = "id", .strict = true}, {}));
     ASSERT_FALSE(status);
     EXPECT_EQ(status.error().code, base::Code::too_large) << start;
     EXPECT_LT(input.bytes_read(), 2 * kLineMax);

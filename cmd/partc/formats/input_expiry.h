@@ -1,0 +1,21 @@
+// TTLs and expiry times as input files write them.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+#include "cmd/partc/formats/format.h"
+#include "lib/common/base/result.h"
+
+namespace cantle::client {
+
+constexpr const char* kBadExpiryField = "field 'expires_ms' must be a Unix time in milliseconds, or 0 for never";
+
+// The text of the expires_ms field of a dump.
+base::Result<uint64_t> parse_expiry(std::string_view text);
+
+// Sets the TTL or the expiry time of `entry` from the text of the field that --ttl-field or --expires-field names.
+// A blank field sets neither.
+base::Status set_lifetime(Entry& entry, const ParserOptions& options, std::string_view name, std::string_view text);
+
+}  // namespace cantle::client
