@@ -104,6 +104,7 @@ base::Status Gateway::admit(const CallPtr& call) {
 base::Status Gateway::execute(const CallPtr& call) {
   switch (call->command.operation) {
     case Operation::get: return get_record(call);
+    case Operation::leader: return get_leader(call);
     case Operation::batch: return write_batch(call);
     case Operation::scan: return start_scan(call);
     case Operation::page: return start_page(call);

@@ -124,6 +124,10 @@ constexpr std::string_view kOpenApiComponents = R"json({
   "Count": {"description": "The number of records.", "content": {"application/json": {"schema": {
     "type": "object", "required": ["count"],
     "properties": {"count": {"type": "integer", "format": "int64"}, "dry_run": {"type": "boolean"}}}}}},
+  "Leader": {"description": "The leader, if there is one.", "content": {"application/json": {"schema": {
+    "type": "object", "required": ["elected"],
+    "properties": {"elected": {"type": "boolean"}, "token": {"type": "string"},
+      "value": {"type": "string"}, "value_b64": {"type": "string", "format": "byte"}}}}}},
   "Tables": {"description": "The tables that the caller may use.", "content": {"application/json": {"schema": {
     "type": "object", "required": ["tables"],
     "properties": {"tables": {"type": "array", "items": {"$ref": "#/components/schemas/Table"}}}}}}},

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cmd/httpgate/json_lines.h"
+#include "lib/client/lock/logic/lock_records.h"
 #include "lib/common/daemon/json.h"
 #include "lib/common/model/key_mapping.h"
 
@@ -110,6 +111,21 @@ base::Status get_record(const CallPtr& call) {
                        if (!reply) return call->fail(reply.error());
                        answer_get(*call, std::move(*reply));
                      });
+  return base::ok();
+}
+
+base::Status get_leader(const CallPtr& call) {
+  const auto& c = call->command;
+  TRY_ASSIGN(auto key, call->stored_key(c.key));
+  const auto answer = [call](const base::Result<model::GetReply>& record) {
+    if (!record && record.error().code != base::Code::not_found) return call->fail(record.error());
+    daemon::Json json;
+    const auto leader = record ? proto::lock::parse_leader(record->value) : std::nullopt;
+    json.object().member("elected", leader.has_value());
+    if (leader) json.bytes("value", leader->value).member("token", leader->token);
+    call->respond({.body = json.end().str() + "\n"});
+  };
+  call->client().get(c.table, std::move(key), {.level = model::Level::linearizable, .timeout = c.timeout}, answer);
   return base::ok();
 }
 

@@ -6,6 +6,7 @@
 namespace cantle::httpgate {
 
 base::Status get_record(const CallPtr& call);
+base::Status get_leader(const CallPtr& call);
 base::Status write_record(const CallPtr& call);  // put, delete, incr, append and touch
 base::Status write_batch(const CallPtr& call);
 

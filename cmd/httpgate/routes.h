@@ -22,6 +22,7 @@ enum class Operation : uint8_t {
   watch,
   multi_get,
   count,
+  leader,
   delete_prefix,
   tables,
   health,
@@ -53,7 +54,7 @@ struct Route {
 
 constexpr std::string_view kScanParameters =
     "prefix tuple_prefix begin end after cursor point box limit reverse keys_only consistent stored level timeout";
-inline constexpr std::array<Route, 20> kRoutes{{
+inline constexpr std::array<Route, 21> kRoutes{{
     {"GET", "records/", Operation::get, "get", "key point stored level timeout", "", "Value", "Read a record"},
     {"PUT", "records/", Operation::put, "put", "key point ttl keep_ttl level timeout", "Value", "Written",
      "Write a record"},
@@ -76,6 +77,8 @@ inline constexpr std::array<Route, 20> kRoutes{{
      "Read one page of records"},
     {"GET", "count", Operation::count, "count", "prefix tuple_prefix begin end box level timeout", "", "Count",
      "Count records"},
+    {"GET", "leader/", Operation::leader, "leader", "key point timeout", "", "Leader",
+     "Read the leader of an election"},
     {"GET", "watch", Operation::watch, "watch", "prefix tuple_prefix box from initial stored timeout", "", "Events",
      "Stream changes"},
     {"POST", "watch", Operation::watch, "watch", "prefix tuple_prefix box stored timeout", "Cursor", "Events",
