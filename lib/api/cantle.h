@@ -487,7 +487,7 @@ cantle_future* cantle_consumer_next(cantle_consumer* consumer, int64_t wait_ms);
 cantle_future* cantle_consumer_claim(cantle_consumer* consumer, cantle_txn* txn);
 void cantle_consumer_free(cantle_consumer* consumer);
 
-/* --- Locks; see cantle-ttl(7) --- */
+/* --- Locks and elections; see cantle-ttl(7) --- */
 
 typedef struct cantle_lock_options {
   int64_t ttl_ms;     /* a dead holder keeps the lock this long; 1 second to 24 hours; default: 15 seconds */
@@ -499,20 +499,29 @@ typedef struct cantle_lock_options {
 /* A handle acquires its lock once. The client then renews it in the background. */
 cantle_lock* cantle_lock_new(cantle_client* client, const char* table, cantle_key key,
                              const cantle_lock_options* options);
-/* version: the fencing token, which is greater for every later holder. CANTLE_CONDITION_FAILED: another holder kept
- * the lock for all of `wait_ms`, which may be 0. */
+/* version: the fencing token, which is greater for every later holder. CANTLE_CONDITION_FAILED: other holders kept
+ * the lock for all of `wait_ms`, which may be 0. Waiters are served in order. */
 cantle_future* cantle_lock_acquire(cantle_lock* lock, int64_t wait_ms);
 /* False once the lock is released or may be lost. */
 bool cantle_lock_held(const cantle_lock* lock);
 /* Becomes ready with an error when the lock is lost or was not acquired, and with CANTLE_OK when it is released. */
 cantle_future* cantle_lock_ended(cantle_lock* lock);
 /* A check for any transaction, which holds while the servers still have this lock. It lives as long as the handle.
- * NULL until the lock is acquired. */
+ * NULL until the lock is acquired. If a transaction fails with the `number` of this check, the lock is lost. */
 const cantle_op* cantle_lock_check(const cantle_lock* lock);
 /* CANTLE_CONDITION_FAILED: the lock was lost or is not held. After other errors it expires by itself. */
 cantle_future* cantle_lock_release(cantle_lock* lock);
 /* Cancels the wait for the lock, or releases it in the background. */
 void cantle_lock_free(cantle_lock* lock);
+
+/* A lock whose holder is the leader of an election. `owner` is the value that observers get. cantle_lock_acquire()
+ * waits through outages. Create a new handle for each term. */
+cantle_lock* cantle_campaign_new(cantle_client* client, const char* table, cantle_key key,
+                                 const cantle_lock_options* options);
+/* Waits for a leader whose token is not `known_token`, which may be NULL. records[0]: its value, and its token as the
+ * version. CANTLE_NOT_FOUND: there is none after `wait_ms`. It reports an outage only if `wait_ms` is 0. */
+cantle_future* cantle_leader(cantle_client* client, const char* table, cantle_key key, const char* known_token,
+                             int64_t wait_ms);
 
 #ifdef __cplusplus
 }

@@ -115,7 +115,7 @@ void Client::lock_async(std::string table, Key key, const LockOptions& options, 
     if (done) done(std::move(lock));
   };
   impl_->thread->request(std::move(granted), &api::Session::lock, nullptr, id, std::move(table), std::move(key),
-                         options);
+                         options, api::LockKind::lock);
 }
 
 Result<Lock> Client::lock(std::string table, Key key, const LockOptions& options) {

@@ -56,6 +56,15 @@ void LockSet::cancel_waits() {
   for (const auto& [id, entry] : entries_)
     if (!entry.holder) waiting.push_back(id);
   for (const uint64_t id : waiting) drop(id);
+  for (const auto& weak : std::exchange(other_waits_, {}))
+    if (const auto cancel = weak.lock()) (*cancel)({ErrorCode::cancelled, "the client is closed"});
+}
+
+std::shared_ptr<const LockSet::Cancel> LockSet::on_close(Cancel cancel) {
+  std::erase_if(other_waits_, [](const auto& weak) { return weak.expired(); });
+  auto kept = std::make_shared<const Cancel>(std::move(cancel));
+  other_waits_.push_back(kept);
+  return kept;
 }
 
 void LockSet::release_all(std::function<void()> done) {

@@ -4,6 +4,7 @@
 
 #include <map>
 #include <mutex>
+#include <vector>
 
 #include "lib/api/cantle/types.h"
 #include "lib/client/lock/lock.h"
@@ -29,8 +30,12 @@ struct Grant {
   std::string value{};  // of the record
 };
 
+enum class LockKind : uint8_t { lock, election };
+
 class LockSet {
  public:
+  using Cancel = std::function<void(const Error&)>;
+
   explicit LockSet(client::Client& client) : client_(client) {}
 
   void acquire(uint64_t id, std::string table, std::string key, const client::LockOptions& options,
@@ -39,6 +44,9 @@ class LockSet {
   void drop(uint64_t id);
   // Fails current and later calls of acquire().
   void cancel_waits();
+  bool closing() const { return closing_; }
+  // Makes cancel_waits() call `cancel`, for as long as the result exists.
+  std::shared_ptr<const Cancel> on_close(Cancel cancel);
   // Calls `done` when every release has ended.
   void release_all(std::function<void()> done);
 
@@ -50,6 +58,7 @@ class LockSet {
 
   client::Client& client_;
   std::map<uint64_t, Entry> entries_;
+  std::vector<std::weak_ptr<const Cancel>> other_waits_;
   size_t releasing_ = 0;
   bool closing_ = false;
   std::function<void()> all_released_;

@@ -364,14 +364,15 @@ void Session::default_ttl_ms(const std::string& table, Duration timeout, const C
 }
 
 void Session::lock(const std::shared_ptr<const std::atomic<bool>>& cancelled, uint64_t id, const std::string& table,
-                   Key key, const LockOptions& options, const Callback<Grant>& done) {
+                   Key key, const LockOptions& options, LockKind kind, const Callback<Grant>& done) {
   auto send = [=, this, key = std::move(key)](const model::Metadata& map, base::Duration) -> base::Status {
     if (cancelled && *cancelled) return base::fail(base::Code::cancelled, "the lock was released");
     TRY_ASSIGN(auto joined, wire_key(map, key));
     client::LockOptions settings{.ttl = to_internal(options.ttl),
                                  .timeout = to_internal(options.timeout.value_or(timeout_)),
-                                 .owner = options.owner};
-    if (options.wait) settings.wait = to_internal(*options.wait);
+                                 .owner = options.owner,
+                                 .election = kind == LockKind::election};
+    if (options.wait) settings.wait = *options.wait > Duration::zero() ? to_internal(*options.wait) : base::Duration();
     locks_.acquire(id, table, std::move(joined), settings, options.on_lost, done);
     return base::ok();
   };

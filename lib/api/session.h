@@ -69,7 +69,7 @@ class Session {
   // Does nothing if `*cancelled` is set while the table's map is being fetched, when locks() does not know `id` yet.
   // `cancelled` may be null.
   void lock(const std::shared_ptr<const std::atomic<bool>>& cancelled, uint64_t id, const std::string& table, Key key,
-            const LockOptions& options, const Callback<Grant>& done);
+            const LockOptions& options, LockKind kind, const Callback<Grant>& done);
   LockSet& locks() { return locks_; }
 
   // The first step of closing: ends the requests that could wait without limit.

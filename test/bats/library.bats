@@ -37,10 +37,10 @@ api_test() { ENDPOINTS=$ENDPOINTS "$BATS_FILE_TMPDIR/api_test" --gtest_filter="$
 
 @test "the headers need only standard C++17, and the library exports nothing internal" {
   run -1 grep -rP '^#include (?!<[a-z_]+>|"[a-z]+\.h")' "$PREFIX/include/cantle"
-  g++ -std=c++17 -Wall -Wextra -Wpedantic -Werror -fsyntax-only -I"$PREFIX/include" -x c++ - <<<'#include <cantle/client.h>'
+  g++ -std=c++17 -Wall -Wextra -Wpedantic -Werror -fsyntax-only -I"$PREFIX/include" -x c++ - <<<'#include <cantle/election.h>'
   nm -DC --defined-only "$PREFIX/lib/libcantle.so" >symbols
   grep -q 'Client::connect' symbols
-  run -1 grep -vE ' cantle::v0::(Client|Lock|Transaction|Tuple|Watch)::| cantle_[a-z_]+@| CANTLE_1$' symbols
+  run -1 grep -vE ' cantle::v0::(Client|Election|Term|Lock|Transaction|Tuple|Watch)::| cantle_[a-z_]+@| CANTLE_1$' symbols
 }
 
 # bats test_tags=full

@@ -1,9 +1,10 @@
-// The locks of the C interface.
+// The locks and elections of the C interface.
 
 #include <mutex>
 #include <vector>
 
 #include "lib/api/c/handles.h"
+#include "lib/api/election/requests.h"
 
 namespace cantle::capi {
 namespace {
@@ -60,6 +61,7 @@ struct LockState {
 struct cantle_lock : cantle::capi::Handle {
   static constexpr const char* kName = "the lock";
   uint64_t id = 0;
+  bool election = false;
   cantle::LockOptions options;
   std::shared_ptr<cantle::capi::LockState> state = std::make_shared<cantle::capi::LockState>();
 };
@@ -82,6 +84,13 @@ cantle_lock* cantle_lock_new(cantle_client* client, const char* table, cantle_ke
   });
 }
 
+cantle_lock* cantle_campaign_new(cantle_client* client, const char* table, cantle_key key,
+                                 const cantle_lock_options* options) {
+  auto* lock = cantle_lock_new(client, table, key, options);
+  if (lock != nullptr) lock->election = true;
+  return lock;
+}
+
 cantle_future* cantle_lock_acquire(cantle_lock* lock, int64_t wait_ms) {
   return new_future([&](const Complete& done) {
     const auto state = usable(lock).state;
@@ -92,9 +101,12 @@ cantle_future* cantle_lock_acquire(cantle_lock* lock, int64_t wait_ms) {
       grant ? state->grant(grant.value()) : state->end.set(grant.error());
       done(grant ? Result<Version>(grant->token) : grant.error());
     };
-    lock->thread->request<api::Grant>(answered, &api::Session::lock,
-                                      std::shared_ptr<const std::atomic<bool>>(state, &state->released), lock->id,
-                                      state->table, state->key, options);
+    const std::shared_ptr<const std::atomic<bool>> cancelled(state, &state->released);
+    if (lock->election)
+      return lock->thread->request_unlimited<api::Grant>(answered, api::campaign, cancelled, lock->id, state->table,
+                                                         state->key, options);
+    lock->thread->request<api::Grant>(answered, &api::Session::lock, cancelled, lock->id, state->table, state->key,
+                                      options, api::LockKind::lock);
   });
 }
 
@@ -131,6 +143,22 @@ void cantle_lock_free(cantle_lock* lock) {
     open.state->released = true;
     open.state->end.set(std::monostate());
     open.thread->post([id = open.id](api::Session& session) { session.locks().drop(id); });
+  });
+}
+
+cantle_future* cantle_leader(cantle_client* client, const char* table, cantle_key key, const char* known_token,
+                             int64_t wait_ms) {
+  return new_future([&](const Complete& done) {
+    auto& thread = *usable(client).thread;
+    const auto wait = duration_of(wait_ms, "the wait").value_or(Duration::zero());
+    const auto answered = [done, name = key_of(key)](const Result<std::optional<Leader>>& found) {
+      if (!found) return done(Result<Record>(found.error()));
+      const auto& leader = found.value();
+      if (!leader) return done(Result<Record>(Error{ErrorCode::not_found, "the election has no new leader"}));
+      done(Result<Record>(Record{name, leader->value, leader->token, {}}));
+    };
+    thread.request_unlimited<std::optional<Leader>>(answered, api::next_leader, table_of(table), key_of(key),
+                                                    text_of(known_token), wait);
   });
 }
 

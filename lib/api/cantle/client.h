@@ -264,6 +264,7 @@ class Client {
   Status reload_tls();
 
  private:
+  friend class Election;
   struct Impl;
   explicit Client(std::unique_ptr<Impl> impl);
   Duration timeout() const;

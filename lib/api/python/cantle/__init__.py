@@ -11,6 +11,7 @@
 
 from . import _native
 from ._client import AsyncClient, Client
+from ._election import AsyncElection, AsyncTerm, Election, Leader, Term
 from ._errors import (Cancelled, ConditionFailed, CursorExpired, Denied, Error, InvalidArgument, LockBusy, LockLost,
                       NoSuchTable, NotFound, OutcomeUnknown, Overloaded, ServerError, TooLarge, Unavailable)
 from ._lock import AsyncLock, Lock
@@ -25,11 +26,11 @@ _native.bind()
 __version__: str = _native.library_version()
 
 __all__ = [
-    "AsyncClient", "AsyncLock", "AsyncTransaction", "AsyncWatch", "Cancelled", "Client", "ConditionFailed",
-    "CursorExpired", "Denied", "Error", "Event", "Executed", "Float32", "InvalidArgument", "Key", "Lock", "LockBusy",
-    "LockLost", "NoSuchTable", "NotFound", "Op", "OutcomeUnknown", "Overloaded", "Page", "Range", "Record",
-    "ServerError", "Table", "TokenPage", "TooLarge", "Transaction", "Unavailable", "Watch", "pack", "transactional",
-    "unpack",
+    "AsyncClient", "AsyncElection", "AsyncLock", "AsyncTerm", "AsyncTransaction", "AsyncWatch", "Cancelled", "Client",
+    "ConditionFailed", "CursorExpired", "Denied", "Election", "Error", "Event", "Executed", "Float32",
+    "InvalidArgument", "Key", "Leader", "Lock", "LockBusy", "LockLost", "NoSuchTable", "NotFound", "Op",
+    "OutcomeUnknown", "Overloaded", "Page", "Range", "Record", "ServerError", "Table", "Term", "TokenPage", "TooLarge",
+    "Transaction", "Unavailable", "Watch", "pack", "transactional", "unpack",
 ]
 
 # Tracebacks then show cantle.Unavailable instead of the private module.

@@ -9,6 +9,7 @@ from . import _bulk as bulk
 from . import _requests as requests
 from ._connection import Connection
 from ._consume import consume, consume_async
+from ._election import AsyncElection, Election
 from ._lock import AsyncLock, Lock
 from ._methods import awaitable, blocking
 from ._scan import iterating, iterating_async, scan
@@ -74,6 +75,13 @@ class Client(Connection):
         """
         return Lock(self, table, key, ttl, wait, owner, request_timeout)
 
+    def election(self, table: str, key: AnyKey, *, value: str | None = None, ttl: Seconds = 15) -> Election:
+        """Returns an election to run in or observe. Observers get `value`, by default the host name and process ID.
+
+        A leader that dies is replaced after `ttl`.
+        """
+        return Election(self, table, key, value, ttl)
+
     def close(self) -> None:
         """Cancels watches and waits for locks, lets the other requests finish, and releases the locks."""
         if closing := self._close():
@@ -127,6 +135,10 @@ class AsyncClient(Connection):
              owner: str | None = None, request_timeout: Seconds | None = None) -> AsyncLock:
         """As Client.lock(), for `async with`."""
         return AsyncLock(self, table, key, ttl, wait, owner, request_timeout)
+
+    def election(self, table: str, key: AnyKey, *, value: str | None = None, ttl: Seconds = 15) -> AsyncElection:
+        """As Client.election()."""
+        return AsyncElection(self, table, key, value, ttl)
 
     async def close(self) -> None:
         """As Client.close()."""

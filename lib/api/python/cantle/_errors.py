@@ -35,7 +35,7 @@ class LockBusy(ConditionFailed):
 
 
 class LockLost(ConditionFailed):
-    """The lock ended before it was released, so another holder may have had it."""
+    """A lock or term has ended, so its check failed, or another holder may have had it before its release."""
 
 
 class NoSuchTable(Error):

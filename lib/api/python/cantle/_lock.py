@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
 import threading
 from collections.abc import Iterator
-from typing import Any, cast
+from typing import Any
 
 from . import _native as c
 from ._call import Call
@@ -15,13 +16,42 @@ from ._op import Op
 from ._types import AnyKey, Seconds
 
 
+class _LockCheck(Op):
+    __slots__ = ()
+    _failure = LockLost
+
+
+class _KeptLocks:
+    """Keeps acquired locks and their clients alive, because freeing a handle would release its lock."""
+
+    def __init__(self) -> None:
+        self._locks: set[_Holder] = set()
+        self._sweep_above = 16
+
+    def add(self, lock: _Holder) -> None:
+        self._locks.add(lock)
+        if len(self._locks) > self._sweep_above:  # nobody releases an unreferenced lock that was lost
+            for kept in self._locks.copy():
+                if not kept.held:
+                    self._locks.discard(kept)
+                    if kept.held:  # another thread has just acquired it again
+                        self._locks.add(kept)
+            self._sweep_above = 16 + 2 * len(self._locks)
+
+    def discard(self, lock: _Holder) -> None:
+        self._locks.discard(lock)
+
+
+_kept = _KeptLocks()
+
+
 class _Holder:
     token: str
     """The fencing token, which is greater for every later holder. Empty until the lock is acquired."""
 
     def __init__(self, connection: Connection, table: str, key: AnyKey, ttl: Seconds, wait: Seconds | None,
-                 owner: str | None, request_timeout: Seconds | None) -> None:
-        self._connection, self._arguments = connection, (table, key, ttl, owner, request_timeout)
+                 owner: str | None, request_timeout: Seconds | None, *, election: bool = False) -> None:
+        self._connection, self._arguments = connection, (table, key, ttl, owner, request_timeout, election)
         c.lock_new(None, *self._arguments)  # only checks the arguments
         self._wait = c.to_seconds(wait, "wait")
         self._handle: Any = None
@@ -34,8 +64,11 @@ class _Holder:
         return bool(c.lock_held(self._handle))
 
     def check(self) -> Op:
-        """Returns a check for Transaction.check() or execute(). It fails once the servers no longer have this lock."""
-        return cast(Op, c.lock_check(self._acquired()))
+        """Returns a check for Transaction.check() or execute(). They raise LockLost once the lock is gone."""
+        check, guard = c.lock_check(self._acquired()), object.__new__(_LockCheck)
+        for field in dataclasses.fields(Op):
+            object.__setattr__(guard, field.name, getattr(check, field.name))
+        return guard
 
     def _acquired(self) -> Any:
         handle = self._handle
@@ -50,6 +83,7 @@ class _Holder:
         try:
             self._handle = c.lock_new(self._connection._handle(), *self._arguments)
             yield Call(c.lock_acquire(self._handle, self._wait), c.as_version)
+            _kept.add(self)
         except BaseException as error:
             self._forget()
             if isinstance(error, ConditionFailed):
@@ -70,6 +104,7 @@ class _Holder:
             self._forget()
 
     def _forget(self) -> None:
+        _kept.discard(self)
         self._handle = None
         self._in_use.release()
 
@@ -81,10 +116,11 @@ class _Holder:
 class Lock(_Holder):
     """A lock that the client renews in the background. Client.lock() returns it."""
 
-    def acquire(self) -> None:
-        """Raises LockBusy if another holder keeps the lock for the whole wait."""
+    def acquire(self) -> bool:
+        """Returns True, or raises LockBusy after the wait. The lock is then held even if this object is dropped."""
         with self._acquiring() as call:
             self.token = call.wait()
+        return True
 
     def release(self) -> None:
         """Raises LockLost if the lock had ended before."""
@@ -109,10 +145,11 @@ class Lock(_Holder):
 class AsyncLock(_Holder):
     """The same for `async with`. AsyncClient.lock() returns it."""
 
-    async def acquire(self) -> None:
-        """Raises LockBusy if another holder keeps the lock for the whole wait."""
+    async def acquire(self) -> bool:
+        """Returns True, or raises LockBusy after the wait. The lock is then held even if this object is dropped."""
         with self._acquiring() as call:
             self.token = await call.wait_async()
+        return True
 
     async def release(self) -> None:
         """Raises LockLost if the lock had ended before."""

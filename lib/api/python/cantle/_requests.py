@@ -8,7 +8,7 @@ from types import EllipsisType
 from . import _native as c
 from ._call import Call
 from ._connection import Connection
-from ._errors import wrong_type
+from ._errors import ConditionFailed, wrong_type
 from ._op import Op
 from ._types import AnyKey, Box, Data, Executed, KeyData, Level, Page, Range, Record, Seconds, Table, TokenPage
 
@@ -115,7 +115,16 @@ def execute(self: Connection, ops: Iterable[Op] = (), *, scans: Iterable[Range] 
     Raises ConditionFailed if a check does not hold, and InvalidArgument if a check or get follows a write of its key.
     For scans, stamp and retry, see cantle-txn(7).
     """
-    return Call(c.execute(self._handle(), ops, scans, stamp, retry, timeout), c.as_executed)
+    listed = c.to_list(ops, "ops")
+
+    def as_executed(future: c.Future) -> Executed:
+        try:
+            return c.as_executed(future)
+        except ConditionFailed as error:
+            if error.index is not None:
+                error.__class__ = listed[error.index]._failure
+            raise
+    return Call(c.execute(self._handle(), listed, scans, stamp, retry, timeout), as_executed)
 
 
 def count(self: Connection, table: str, *, prefix: KeyData = b"", begin: KeyData = b"", end: KeyData = b"",
