@@ -96,7 +96,7 @@ void Consumer::claim(TxnRunner& txn, Callback<bool> done) {
   const auto& [table, key] = settings_.checkpoint;
   // The table's default TTL must not apply: a consumer without a checkpoint starts from the beginning.
   txn.claim(std::move(offered->expected),
-            offered->next ? TxnOp::put(table, key, *offered->next, Duration::zero()) : TxnOp::remove(table, key),
+            offered->next ? TxnOp::put(table, key, *offered->next, kNeverExpires) : TxnOp::remove(table, key),
             std::move(done));
 }
 

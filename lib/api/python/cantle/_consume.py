@@ -13,7 +13,7 @@ from ._connection import Connection
 from ._errors import CursorExpired, OutcomeUnknown, Overloaded, Unavailable, wrong_type
 from ._methods import awaitable
 from ._transaction import AsyncTransaction, BaseTransaction, Transaction, transact, transact_async
-from ._types import AnyKey, Data, Event, Seconds
+from ._types import AnyKey, Event, KeyData, Seconds
 
 STOP_INTERVAL_MS = 100
 OUTAGES = (Unavailable, Overloaded, OutcomeUnknown)
@@ -25,8 +25,9 @@ class Stop(Protocol):
 
 class _Consumer:
     def __init__(self, connection: Connection, table: str, apply: Callable[[Any, list[Event]], Any],
-                 checkpoint: tuple[str, AnyKey], prefix: Data, initial: bool, on_reset: Callable[[Any], Any] | None,
-                 stop: Stop | None, until_synced: bool, batch_size: int | None) -> None:
+                 checkpoint: tuple[str, AnyKey], prefix: KeyData, initial: bool,
+                 on_reset: Callable[[Any], Any] | None, stop: Stop | None, until_synced: bool,
+                 batch_size: int | None) -> None:
         if not isinstance(checkpoint, tuple) or len(checkpoint) != 2:
             raise wrong_type("checkpoint", "a tuple of a table and a key", checkpoint)
         if not callable(apply):
@@ -76,7 +77,7 @@ class _Consumer:
 
 
 def consume(self: Connection, table: str, apply: Callable[[Transaction, list[Event]], object], *,
-            checkpoint: tuple[str, AnyKey], prefix: Data = b"", initial: bool = False,
+            checkpoint: tuple[str, AnyKey], prefix: KeyData = b"", initial: bool = False,
             on_reset: Callable[[Transaction], object] | None = None, stop: Stop | None = None,
             until_synced: bool = False, batch_size: int | None = None, timeout: Seconds | None = None) -> None:
     """Calls apply(txn, events) for the table's changes, in transactions that also advance the record `checkpoint`.
@@ -96,7 +97,7 @@ def consume(self: Connection, table: str, apply: Callable[[Transaction, list[Eve
 
 async def consume_async(self: Connection, table: str,
                         apply: Callable[[AsyncTransaction, list[Event]], Awaitable[object]], *,
-                        checkpoint: tuple[str, AnyKey], prefix: Data = b"", initial: bool = False,
+                        checkpoint: tuple[str, AnyKey], prefix: KeyData = b"", initial: bool = False,
                         on_reset: Callable[[AsyncTransaction], Awaitable[object]] | None = None,
                         stop: Stop | None = None, until_synced: bool = False, batch_size: int | None = None,
                         timeout: Seconds | None = None) -> None:

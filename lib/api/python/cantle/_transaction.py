@@ -7,9 +7,11 @@ import contextlib
 import inspect
 import sys
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
+from types import EllipsisType
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from . import _native as c
+from ._bulk import range_to_delete
 from ._call import Call
 from ._connection import Connection
 from ._errors import ConditionFailed, Error, InvalidArgument
@@ -18,7 +20,7 @@ from ._nesting import Nesting
 from ._op import Op
 from ._replay import Replays
 from ._signals import raised_by_signal_handler
-from ._types import AnyKey, Box, Data, Range, Record, Seconds
+from ._types import AnyKey, Box, Data, KeyData, Range, Record, Seconds
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -53,9 +55,10 @@ class BaseTransaction(_Reader):
     def delete(self, table: str, key: AnyKey) -> None:
         self._add(Op.delete(table, key))
 
-    def delete_range(self, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"") -> None:
+    def delete_range(self, table: str, *, prefix: KeyData | EllipsisType = ..., begin: KeyData | EllipsisType = ...,
+                     end: KeyData | EllipsisType = ...) -> None:
         """Deletes the selected records and the earlier writes among them, but not later ones."""
-        self._add(Range(table, prefix, begin, end))
+        self._add(range_to_delete(table, prefix, begin, end, None))
 
     def increment(self, table: str, key: AnyKey, by: int = 1, *, ttl: Seconds | None = None) -> None:
         """Adds to a decimal value without reading it, so it causes no conflict unless a read or check follows."""
@@ -109,7 +112,7 @@ def head(self: _Reader, table: str, key: AnyKey, size: int = 0) -> Call[Record |
     return Call(self._read([Op.head(table, key, size)]), c.as_record)
 
 
-def scan(self: _Reader, table: str, *, prefix: Data = b"", begin: Data = b"", end: Data = b"",
+def scan(self: _Reader, table: str, *, prefix: KeyData = b"", begin: KeyData = b"", end: KeyData = b"",
          box: Box | None = None, limit: int | None = None, reverse: bool = False,
          keys_only: bool = False) -> Call[list[Record]]:
     """Returns a list of the selected records. Except in a snapshot, any later write in their range is a conflict."""
