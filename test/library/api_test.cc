@@ -210,6 +210,68 @@ TEST_F(Api, a_transaction_reads_its_own_writes) {
   EXPECT_EQ(code(client.get("ledger", "own/gone")), ErrorCode::not_found);
 }
 
+TEST_F(Api, a_transaction_deletes_a_range_and_reads_a_snapshot) {
+  client.batch("orders", {{"wiped/1", "old"}, {"wiped/2", "old"}}).value();
+  int runs = 0;
+  const auto body = [&](Transaction& txn) -> Status {
+    ++runs;
+    EXPECT_FALSE(txn.snapshot().get("orders", "wiped-by").value());
+    client.put("orders", "wiped-by", "another").value();
+    txn.remove_range("orders", {.prefix = "wiped/"});
+    txn.append("orders", "wiped/2", "new");
+    EXPECT_EQ(txn.snapshot().scan("orders", {.prefix = "wiped/"})->records.size(), 1U);
+    EXPECT_EQ(txn.snapshot().get_many("orders", {"wiped/2"})->at(0)->value, "new");
+    return std::monostate();
+  };
+  client.transact(body).value();
+  EXPECT_EQ(runs, 1);
+  EXPECT_EQ(scan("orders", {.prefix = "wiped/"}), Names{"wiped/2"});
+}
+
+TEST_F(Api, a_failed_transaction_identifies_its_check) {
+  const auto failed = client.transact([](Transaction& txn) -> Status {
+    txn.check(TxnOp::check("orders", "unchecked", Expect::absent()));
+    txn.check(TxnOp::check("ledger", "unchecked", Expect::present()));
+    return std::monostate();
+  });
+  ASSERT_EQ(code(failed), ErrorCode::condition_failed);
+  EXPECT_EQ(failed.error().check, 1U);
+}
+
+TEST_F(Api, a_consumer_retries_an_outage_and_resets_after_lost_history) {
+  int outages = 0, resets = 0;
+  const auto apply = [&](Transaction& txn, const std::vector<Event>& events) -> Status {
+    txn.increment("ledger", "consumed", static_cast<int64_t>(events.size()));
+    return outages == 0 ? Status(Error{ErrorCode::unavailable, "an outage"}) : Status(std::monostate());
+  };
+  ConsumeOptions how{.initial = true, .until_synced = true, .on_retry = [&](const Error&) { ++outages; }};
+  const auto catch_up = [&] { return code(client.consume("fed", {"ledger", "checkpoint"}, apply, how)); };
+  client.create_table("fed").value();
+  client.batch("fed", {{"a", ""}, {"b", ""}}).value();
+  EXPECT_EQ(catch_up(), std::nullopt);
+  EXPECT_EQ(catch_up(), std::nullopt);
+  EXPECT_EQ(client.get("ledger", "consumed")->value, "2");
+  EXPECT_EQ(outages, 1);
+
+  client.drop_table("fed").value();
+  client.create_table("fed").value();
+  client.put("fed", "c", "").value();
+  EXPECT_EQ(catch_up(), ErrorCode::expired);
+  how.on_reset = [&](Transaction& txn) -> Status {
+    ++resets;
+    txn.remove("ledger", "consumed");
+    return std::monostate();
+  };
+  EXPECT_EQ(catch_up(), std::nullopt);
+  EXPECT_EQ(client.get("ledger", "consumed")->value, "1");
+  EXPECT_EQ(resets, 1);
+
+  how.until_synced = false;
+  how.stop = [asked = 0]() mutable { return ++asked == 3; };
+  EXPECT_EQ(catch_up(), std::nullopt);
+  client.drop_table("fed").value();
+}
+
 TEST_F(Api, a_nested_body_that_fails_is_undone) {
   client.put("ledger", "nested/cash", "100").value();
   const auto withdraw = [](Transaction& txn) -> Status {

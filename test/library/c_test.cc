@@ -59,6 +59,43 @@ TEST_F(CInterface, a_watch_reports_the_write_that_follows_its_opening) {
   cantle_watch_free(watch);
 }
 
+TEST_F(CInterface, only_one_claim_of_a_batch_commits_even_if_nobody_waits_for_it) {
+  ASSERT_EQ(code_of(cantle_put(client, "orders", cantle_text_key("c/fed"), value, nullptr)), CANTLE_OK);
+  cantle_consumer_options options{};
+  options.prefix = cantle_text("c/fed");
+  options.initial = true;
+  std::vector<cantle_consumer*> consumers;
+  while (consumers.size() < 2) {
+    consumers.push_back(cantle_consumer_open(client, "orders", "orders", cantle_text_key("c/position"), &options));
+    auto* early = cantle_txn_begin(client, 0);
+    EXPECT_EQ(code_of(cantle_consumer_claim(consumers.back(), early)), CANTLE_INVALID);
+    EXPECT_EQ(code_of(cantle_txn_commit(early)), CANTLE_INVALID);
+    cantle_txn_free(early);
+    for (int64_t has_batch = 0; has_batch == 0;) {
+      auto* next = cantle_consumer_next(consumers.back(), CANTLE_FOREVER);
+      ASSERT_EQ(cantle_future_wait(next, CANTLE_FOREVER)->code, CANTLE_OK);
+      has_batch = cantle_future_wait(next, 0)->number;
+      cantle_future_free(next);
+    }
+  }
+  const auto mark = op(CANTLE_OP_APPEND, "c/applied", "x");
+  for (auto* consumer : consumers) {
+    auto* txn = cantle_txn_begin(client, 0);
+    cantle_future_free(cantle_consumer_claim(consumer, txn));
+    EXPECT_EQ(cantle_txn_add(txn, &mark), CANTLE_OK);
+    EXPECT_EQ(code_of(cantle_txn_commit(txn)), CANTLE_OK);
+    cantle_txn_free(txn);
+    cantle_future_free(cantle_consumer_next(consumer, CANTLE_FOREVER));
+    cantle_consumer_free(consumer);
+  }
+  auto* applied = cantle_get(client, "orders", mark.key, nullptr);
+  ASSERT_EQ(cantle_future_wait(applied, CANTLE_FOREVER)->code, CANTLE_OK);
+  EXPECT_STREQ(cantle_future_wait(applied, 0)->records[0].value.data, "x");
+  cantle_future_free(applied);
+  EXPECT_EQ(code_of(cantle_consumer_next(nullptr, 0)), CANTLE_INVALID);
+  EXPECT_EQ(code_of(cantle_consumer_claim(nullptr, nullptr)), CANTLE_INVALID);
+}
+
 TEST_F(CInterface, every_function_refuses_a_null_or_failed_client) {
   const auto put = op(CANTLE_OP_PUT, "c/key");
   cantle_range range{};

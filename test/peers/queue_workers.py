@@ -1,4 +1,4 @@
-"""queue_workers.py scan|snapshot WORKERS JOBS: drains a queue with one process per worker, and prints jobs per second."""
+"""queue_workers.py scan|snapshot WORKERS JOBS: drains a queue with worker processes, and prints jobs per second."""
 import multiprocessing
 import random
 import sys

@@ -32,6 +32,23 @@ pytest() {
 }
 
 # bats test_tags=san
+@test "transaction functions work with iterators, signal handlers, methods and coroutines" {
+  pytest transaction_functions
+}
+
+@test "snapshot reads add no conflict, and a transaction's range delete is atomic" {
+  pytest transaction_ranges
+}
+
+@test "a consumer applies each change once" {
+  PYTEST_ADDOPTS='-k "not faults"' pytest consume
+}
+
+# bats test_tags=full
+@test "two consumers apply each change once through kills, an outage and splits" {
+  PYTEST_ADDOPTS='-k faults' pytest consume
+}
+
 @test "scans read one instant and release their snapshots" {
   pytest scans
 }

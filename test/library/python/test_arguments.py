@@ -42,7 +42,7 @@ def use(result):
 def test_requests(cantle_cluster, db):
     client, outcomes = cantle_cluster.client(), set()
     names = [name for name in dir(client) if not name.startswith("_")
-             and name not in ("close", "transact", "create_table", "drop_table")]
+             and name not in ("close", "transact", "consume", "create_table", "drop_table")]
     for method, arguments in odd_calls(client, names, random.Random(1)):
         try:
             use(method(**arguments))
@@ -56,8 +56,8 @@ def test_requests(cantle_cluster, db):
 
 def test_transactions(db):
     rng, refused = random.Random(2), 0
-    for name in ["get", "get_many", "head", "scan", "put", "delete", "increment", "append", "check"]:
-        for _, arguments in odd_calls(cantle.Transaction(db, None), [name], rng):
+    for name in ["get", "get_many", "head", "scan", "put", "delete", "increment", "append", "check", "delete_range"]:
+        for _, arguments in odd_calls(db.transact(lambda txn: txn), [name], rng):
             try:
                 db.transact(lambda txn: getattr(txn, name)(**arguments))
             except EXPECTED as error:
