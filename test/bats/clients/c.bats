@@ -48,3 +48,10 @@ watch: order/2 pear'
   zkctl table create orders --if-not-exists
   ENDPOINTS=$CANTLE_LOCAL_ENDPOINTS ./program
 }
+
+# bats test_tags=full
+@test "tuple keys, bulk writes and range deletes work in C++ and C" {
+  build g++ -std=c++20 "$BATS_TEST_DIRNAME/../../library/bulk_test.cc" -lgtest_main -lgtest
+  zkctl table create orders --if-not-exists
+  ENDPOINTS=$CANTLE_LOCAL_ENDPOINTS ./program
+}

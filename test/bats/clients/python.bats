@@ -23,6 +23,24 @@ pytest() {
   pytest records transactions watches_and_locks arguments
 }
 
+@test "tuple keys sort as tuples do, and a tuple prefix matches whole elements" {
+  pytest tuples
+}
+
+@test "bulk writes keep their order, say how far they came, and use constant memory" {
+  PYTEST_ADDOPTS='-k "not outage"' pytest bulk
+}
+
+# bats test_tags=full
+@test "put_many resumes after an outage, and continues through a failover" {
+  PYTEST_ADDOPTS='-k outage' pytest bulk
+}
+
+# bats test_tags=slow
+@test "put_many of 10 million records uses constant memory" {
+  BULK_RECORDS=10000000 TEST_SECONDS=1500 PYTEST_ADDOPTS='-k memory' pytest bulk
+}
+
 @test "no record, cursor or page token shows a key outside its scan" {
   pytest cursors
 }
