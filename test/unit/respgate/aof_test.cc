@@ -68,7 +68,15 @@ TEST(Aof, field_ttls_are_replayed_without_expiring) {
   EXPECT_EQ(replay_of({aof_of("HSETEX h FIELDS 2 a 1 b 2 FNX PXAT 5; HINCRBY h a 1; HPERSIST h FIELDS 1 b")}),
             "0:h=a2@5");
   EXPECT_EQ(replay_of({aof_of("HSET h a 1; HPEXPIREAT h 7 NX FIELDS 1 a; HSETEX h KEEPTTL FIELDS 1 a 3")}), "0:h=a3@7");
+  EXPECT_EQ(replay_of({aof_of("HSET h nx 1; HPEXPIREAT h 7 FIELDS 1 nx NX; HPEXPIREAT h 9 FIELDS 1 nx NX")}),
+            "0:h=nx1@7");
   EXPECT_EQ(replay_of({aof_of("HSET h a 1; HEXPIRE h 7 FIELDS 1 a")}), "0:h=?");
+}
+
+TEST(Aof, aggregate_count_adds_the_weights) {
+  EXPECT_EQ(replay_of({aof_of("ZADD a 1 x 2 y; SADD b x; ZUNIONSTORE a 2 a b AGGREGATE COUNT WEIGHTS 10 5; "
+                              "ZREMRANGEBYSCORE a 10 10; ZREMRANGEBYSCORE a 15 15; DEL b")}),
+            "");
 }
 
 TEST(Aof, no_key_expires_during_the_replay) {

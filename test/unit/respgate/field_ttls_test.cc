@@ -6,6 +6,7 @@
 #include "cmd/respgate/changes/keyspace_events.h"
 #include "cmd/respgate/server/transaction.h"
 #include "cmd/respgate/sweep/field_expiry.h"
+#include "cmd/respgate/txn/name_records.h"
 #include "cmd/respgate/txn/workspace.h"
 #include "lib/redis/page_records.h"
 #include "test/support/redis_trees.h"
@@ -310,6 +311,76 @@ TEST_F(FieldTtls, TheScheduleKeepsOneEntryPerLiveHash) {
   }
   EXPECT_EQ(expire_all(), "hexpired h;del h;");
   EXPECT_EQ(scheduled(), 0U);
+}
+
+TEST_F(FieldTtls, PruningKeepsOnlyTheEntriesOfLiveHashes) {
+  std::vector<Args> commands;
+  for (int i = 0; i < 1200; ++i) commands.push_back({"hsetex", std::to_string(i), "px", "99", "fields", "1", "a", "1"});
+  exec(commands);
+  for (int i = 0; i < 1200; i += 3) {
+    say("del " + std::to_string(i));
+    say("hpexpire " + std::to_string(i + 1) + " 50 fields 1 a");  // replaces its ticket
+  }
+  EXPECT_EQ(scheduled(), 1600U);
+  for (size_t shard = 0; shard < kScheduleShards; ++shard)
+    for (auto last = std::optional(Schedule::Visit()); last;) {
+      commit([&, from = *last](View& view) { last = prune_schedule(view, shard, from); });
+      ASSERT_EQ(error_, "");
+    }
+  EXPECT_EQ(scheduled(), 800U);
+  store_.time_ms += 99;
+  EXPECT_EQ(std::ranges::count(expire_all(), ';'), 2 * 800);
+}
+
+TEST_F(FieldTtls, LargeValuesAreRemovedWithoutBeingRead) {
+  say("hset h kept 1");
+  for (int i = 0; i < 30; ++i)
+    run({"hsetex", "h", "px", "10", "fields", "1", std::to_string(i), std::string(5'000'000, 'v')});
+  store_.time_ms += 10;
+  store_.clear_cache();
+  const auto before = store_.bytes_read;
+  EXPECT_EQ(say("hset h kept 2"), "0");
+  expire_all();
+  EXPECT_LT(store_.bytes_read - before, 1'000'000U);
+  EXPECT_EQ(say("hgetall h"), "[kept, 2]");
+  EXPECT_EQ(std::ranges::count_if(store_.records, [](const auto& r) { return model::is_redis_tree_key(r.first); }), 0);
+}
+
+TEST_F(FieldTtls, FieldsWithLargeNamesAreRemovedInSmallSteps) {
+  say("hset h kept 1");
+  for (int i = 0; i < 30; ++i)
+    run({"hsetex", "h", "px", "10", "fields", "1", std::to_string(i) + std::string(2'000'000, 'n'), "1"});
+  store_.time_ms += 10;
+  EXPECT_EQ(say("hset h kept 2"), "0");
+  EXPECT_EQ(stored_fields("h"), 30U);
+  expire_all();
+  EXPECT_EQ(stored_fields("h"), 1U);
+}
+
+TEST_F(FieldTtls, ListingsOmitAnEndedHashThatIsRemovedDuringTheScan) {
+  for (int i = 0; i < 300; ++i) say("set other" + std::to_string(i) + " 1");
+  for (const auto& [request, reply] : std::map<std::string, std::string>{
+           {"dbsize", "300"}, {"keys h", "[]"}, {"scan 0 count 999 match h", "[0, []]"}}) {
+    fill("h", 1, "10");
+    store_.time_ms += 10;
+    store_.on_scan = [this](const model::ScanReply&) {
+      store_.records.erase("h");
+      std::erase_if(store_.records, [](const auto& record) { return is_schedule_key(record.first); });
+    };
+    EXPECT_EQ(say(request), reply) << request;
+    store_.on_scan = nullptr;
+  }
+}
+
+TEST_F(FieldTtls, TheNameOfALongKeyOutlivesOnlyItsExpiry) {
+  const std::string name(600, 'n'), record = name_record_key(stored_key(0, name));
+  for (const auto& removal : {"del " + name, "persist " + name, std::string("flushall")}) {
+    events_of("set " + name + " 1 px 10");
+    EXPECT_EQ(store_.records.at(record).value, name);
+    EXPECT_GT(store_.records.at(record).expires_ms, store_.records.at(stored_key(0, name)).expires_ms);
+    events_of(removal);
+    EXPECT_FALSE(store_.records.contains(record)) << removal.substr(0, 8);
+  }
 }
 
 TEST_F(FieldTtls, ADamagedShardIsRebuiltFromTheTable) {
