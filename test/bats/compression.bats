@@ -15,7 +15,7 @@ index_percent() {
   echo $(($(du -sB1 "$CLUSTER_DIR/$1/index" | cut -f1) * 100 / $(stat -c %s input)))
 }
 load_input() {
-  partc load "$1" input --format tsv
+  partc load "$1" input --format tsv --no-header
   verified "$1" # flushes the memtables
 }
 holds_input() { partc dump "$@" --format tsv | sort | cmp - input; }

@@ -20,9 +20,9 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
 @test "load, batch and verify read a compressed UTF-16 spreadsheet export" {
   printf 'Stock\n\nid;name\n1;"Köln; 😀"\n' | as_windows | gzip >stock
   for subcommand in load batch; do
-    run -0 partc "$subcommand" "$T" stock --key-field id
+    run -0 partc "$subcommand" "$T" stock --key-field id --skip-lines 1
     holds $'1\t{"id":"1","name":"Köln; 😀"}'
-    run -0 partc verify "$T" --against - --key-field id <stock
+    run -0 partc verify "$T" --against - --key-field id --skip-lines 1 <stock
     partc delete "$T" 1
   done
 }
@@ -92,21 +92,12 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
 }
 
 # bats test_tags=full
-@test "load reports repeated keys" {
-  printf '{"id":"a","n":1}\n{"id":"a","n":2}\n' >twice
-  run -0 partc load "$T" twice --key-field id
-  assert_line --regexp "1 record replaced .*line 2, key 'a'"
-  assert_line --regexp '^duplicates +1$'
-  holds $'a\t{"id":"a","n":2}'
-}
-
-# bats test_tags=full
 @test "oversized input is refused without reading it all" {
   run -1 partc get "$T" - </dev/zero
   assert_output --regexp 'stdin: line 1: .*TOO_LARGE'
   run -1 partc load "$T" /dev/zero --format tsv
   assert_output --partial TOO_LARGE
-  run -1 partc batch "$T" < <(yes $'a\t1')
+  run -1 partc batch "$T" --duplicates last < <(yes $'a\t1')
   assert_output --partial TOO_LARGE
 }
 
@@ -195,19 +186,17 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
 }
 
 # bats test_tags=full
-@test "the flags for nested JSON reach the parser, and skipped lines are reported" {
+@test "the flags for nested JSON reach the parser" {
   partc load "$T" --records d.rows --key-field k.id --value-field v --base64 key,value \
     <<<'{"d": {"rows": [{"k": {"id": "YQ=="}, "v": "MQ=="}]}}'
   partc batch "$T" --format map <<<'{"b": "2"}'
-  run -0 partc load "$T" --key-field id --value-field n <<<$'Stock\nid,n\nc,3'
-  assert_line --regexp "^partc: warning: line 1: .*'Stock'"
-  holds $'a\t1\nb\t2\nc\t3'
+  holds $'a\t1\nb\t2'
   run -64 partc load "$T" /dev/null --base64 both
   run -64 partc load "$T" /dev/null --format csv --records d
   zkctl table create places --keyspace space:2 --replicas 1
   partc load places --key-field n --value-field n --point-fields x,y --decimal-comma <<<$'n\tx\ty\na\t-1,250\t2'
   partc dump places places.csv --format csv
-  assert_equal "$(tail -n 1 places.csv)" "a,\"'-1.25,2\",a,,,"
+  assert_equal "$(tail -n 1 places.csv)" 'a,"-1.25,2",a,,,'
   partc verify places --against places.csv
 }
 

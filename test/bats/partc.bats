@@ -118,8 +118,8 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
   run -1 partc batch t --format tsv <<<$'b5\t1\nb5\t2'
 }
 
-@test "load counts what it rejects, names it, and goes on" {
-  run -1 partc load t --format jsonl --json <<<$'{"key":"l1","value":"1"}\n{"key":"","value":"2"}\nnonsense\n{"key":"l2","value":"2"}'
+@test "load --keep-going counts what it rejects, names it, and goes on" {
+  run -1 partc load t --format jsonl --keep-going --json <<<$'{"key":"l1","value":"1"}\n{"key":"","value":"2"}\nnonsense\n{"key":"l2","value":"2"}'
   assert_line --partial "line 2 rejected: the key is empty"
   assert_line --partial "line 3 rejected: not JSON"
   assert_equal "$(grep '^{"records' <<<"$output" | jq -r '"\(.records) \(.rejected)"')" "2 2"
@@ -137,15 +137,13 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
 
   records "$BATS_TEST_TMPDIR/in" 250
   run -1 partc load t "$BATS_TEST_TMPDIR/in" --format jsonl
-  assert_equal "${#lines[@]}" 2
-  assert_line --index 0 --partial "line 1 rejected: not JSON"
-  assert_line --index 1 --partial "check --format and --key-field, or use --keep-going"
+  assert_equal "${#lines[@]}" 1
+  assert_output --regexp "line 1: not JSON.*check --format.*--keep-going"
   run -1 partc load t "$BATS_TEST_TMPDIR/in" --format jsonl --keep-going --show-rejected 1
   assert_line --regexp '^rejected +250'
   assert_line --regexp '^longest_gap_end_unix_ms +-$'
-  # One that can be read, and it is the input that is bad, not the format.
   { echo '{"key":"good","value":"1"}'; cat "$BATS_TEST_TMPDIR/in"; } >"$BATS_TEST_TMPDIR/mixed"
-  run -1 partc load t "$BATS_TEST_TMPDIR/mixed" --show-rejected 1
+  run -1 partc load t "$BATS_TEST_TMPDIR/mixed" --keep-going --show-rejected 1
   assert_line --regexp '^records +1$'
   assert_line --regexp '^rejected +250'
 }
@@ -167,7 +165,7 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
 @test "load and dump: jsonl, tsv and deb822 come back as they were" {
   printf 'Package: a\nDescription: one\n two\n\nPackage: b\nX: y\n\nPackage: a\nDescription: last\n' >"$BATS_TEST_TMPDIR/deb"
   new_table deb
-  partc load deb "$BATS_TEST_TMPDIR/deb" --format deb822 >/dev/null
+  partc load deb "$BATS_TEST_TMPDIR/deb" --format deb822 --duplicates last >/dev/null
   run -0 partc get deb a
   assert_output $'Package: a\nDescription: last'
   run -0 partc dump deb --format deb822
@@ -178,7 +176,7 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
   for format in jsonl tsv; do
     partc dump copy --format "$format" >"$BATS_TEST_TMPDIR/$format"
     partc delete copy --escaped 'x%00%FF'
-    partc load copy "$BATS_TEST_TMPDIR/$format" --format "$format" >/dev/null
+    partc load copy "$BATS_TEST_TMPDIR/$format" --format "${format/tsv/tsv-dump}" >/dev/null
     assert_equal "$(partc get copy --escaped 'x%00%FF')" $'tab\there'
   done
 }
@@ -187,7 +185,7 @@ new_table() { zkctl table create "$1" --keyspace range --replication push --repl
 @test "the last record of a key wins, whatever the window" {
   new_table last
   seq 3000 | awk '{ printf "k%d\t%d\n", $1 % 7, $1 }' >"$BATS_TEST_TMPDIR/in"
-  partc load last "$BATS_TEST_TMPDIR/in" --format tsv --window 500 --batch 50 >/dev/null
+  partc load last "$BATS_TEST_TMPDIR/in" --format tsv --duplicates last --window 500 --batch 50 >/dev/null
   run -0 partc verify last --against "$BATS_TEST_TMPDIR/in" --format tsv
   assert_line --regexp 'records +7'
 }

@@ -68,7 +68,7 @@ interrupt() { # SIGNAL
   for point in "[0] * 3500000" "'POINT (' + '0 ' * 3500000 + ')'" "dict.fromkeys(range(700000), 0)"; do
     python3 -c "import json; print(json.dumps({'key': 'k', 'value': 'v', 'point': $point}, separators=',:'))" >in
     run -1 limited -d 262144 partc load places in
-    assert_output --regexp "rejected: .*(coordinates|262144 fields)"
+    assert_output --regexp "line 1: .*(coordinates|262144 fields)"
   done
 }
 
@@ -95,8 +95,8 @@ interrupt() { # SIGNAL
 
 @test "a closed pipe hides no failure and stops no change" {
   zkctl table create piped --replicas 1
-  run -1 unread partc load piped --key-field id <<<$'id,a\n1,x\n2'
-  run -2 unread partc verify piped --against <(printf 'other\tvalue\n')
+  run -1 unread partc load piped --key-field id --keep-going <<<$'id,a\n1,x\n2'
+  run -2 unread partc verify piped --no-header --against <(printf 'other\tvalue\n')
   run -3 unread partc get piped 1 missing --json
   seq -f $'%g\tv' 1000 | partc load piped
   seq 1000 | unread partc delete piped - --json

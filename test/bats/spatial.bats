@@ -69,9 +69,9 @@ teardown() {
 64|partc load push /dev/null --key-field name|--point-fields
 64|zkctl table create nine --keyspace space:9|1 to 8
 END
-  run -1 partc load push --key-field name --point-fields lon,lat <<<$'name,lon,lat\na,1,\nb,NaN,2\nc,"1,500",2'
+  run -1 partc load push --key-field name --point-fields lon,lat --keep-going <<<$'name,lon,lat\na,1,\nb,NaN,2\nc,"1,500",2'
   assert_output --partial "decimal point"
-  assert_output --partial "line 3 rejected: coordinate 'NaN'"
+  assert_output --partial "line 3 rejected: key 'b': coordinate 'NaN'"
 }
 
 @test "box queries equal brute force in every read mode" {

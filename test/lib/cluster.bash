@@ -157,7 +157,7 @@ own_cluster_down() {
 load_big() {
   head -c 500000 /dev/zero | tr '\0' x |
     awk '{ for (n = 0; n < 96; n++) print "z" n % 8 "\t" $0 }' >"$BATS_TEST_TMPDIR/big"
-  partc load "$1" "$BATS_TEST_TMPDIR/big" --format tsv --batch 1 --timeout 120s >/dev/null
+  partc load "$1" "$BATS_TEST_TMPDIR/big" --format tsv --duplicates last --batch 1 --timeout 120s >/dev/null
 }
 
 # quorum_up: three servers with the quorum table q, which somebody leads.

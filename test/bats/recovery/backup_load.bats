@@ -17,7 +17,7 @@ write_batches() {
   local n=0
   while [ ! -e stop ]; do
     n=$((n + 1))
-    if printf 'a\t%d\nb%06d\tv\nl\t%d\n' $n $n $n | partc batch t --format tsv; then printf 'b%06d\tv\n' $n >>acknowledged; fi
+    if printf 'a\t%d\nb%06d\tv\nl\t%d\n' $n $n $n | partc batch t --no-header; then printf 'b%06d\tv\n' $n >>acknowledged; fi
   done
 }
 

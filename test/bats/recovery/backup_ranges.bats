@@ -358,7 +358,7 @@ overflow_at_upload() {
 # bats test_tags=full
 @test "records that a repair has discarded leave the next incremental backup" {
   zkctl table create t --replication quorum --replicas 1 --servers p1
-  printf 'a\tfirst\naccount\tbalance=1000\nz\tlast\n' | partc load t - --format tsv
+  printf 'a\tfirst\naccount\tbalance=1000\nz\tlast\n' | partc load t - --format tsv --no-header
   verified t
   back_up dir
   corrupt_index p1 balance=1 balance=9

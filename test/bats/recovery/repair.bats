@@ -14,7 +14,7 @@ up() {
   zkctl table create t --keyspace range --replication push >/dev/null
   local table
   for table in q t; do
-    printf 'a\tfirst\naccount\tbalance=1000\nz\tlast\n' | partc load "$table" - --format tsv >/dev/null
+    printf 'a\tfirst\naccount\tbalance=1000\nz\tlast\n' | partc load "$table" - --format tsv --no-header >/dev/null
     verified "$table" >/dev/null
   done
 }

@@ -1,0 +1,75 @@
+#!/usr/bin/env bats
+# partc load stores exactly what a file says, or nothing. test/unit/partc/input_test.cc covers each rule in detail.
+load ../../lib/cluster
+
+setup_file() { cluster_up --servers 1 --mdservers 1; }
+teardown_file() { cluster_down; }
+setup() {
+  cd "$BATS_TEST_TMPDIR" || return
+  T=t$BATS_TEST_NUMBER
+  zkctl table create "$T" --replicas 1
+}
+teardown() { cluster_diagnose; }
+
+holds() { assert_equal "$(partc dump "$T" --format tsv)" "$1"; }
+
+# bats test_tags=full
+@test "arbitrary keys and values survive dump and load in each format" {
+  "$BATS_TEST_DIRNAME/load_properties.py" dumps "$T"
+}
+
+# bats test_tags=full
+@test "random tables in each dialect of Python's csv module load exactly or are refused" {
+  "$BATS_TEST_DIRNAME/load_properties.py" tables "$T"
+}
+
+@test "a repeated key stores nothing, unless --duplicates chooses" {
+  records file 30000
+  printf 'k0000007\tagain\n' >>file
+  run -1 partc load "$T" file --keep-going
+  assert_output --partial "line 30001: key 'k0000007' already appears in line 8"
+  run -1 partc load "$T" <<<$'a\t1\na\t2'
+  holds ""
+  run -0 partc load "$T" --duplicates first <<<$'a\t1\na\t2'
+  assert_line --regexp '^duplicates +1$'
+  partc load "$T" --duplicates last <<<$'b\t1\nb\t2'
+  holds $'a\t1\nb\t2'
+  run -64 partc load "$T" file --duplicates both
+}
+
+@test "a truncated file stores nothing, unless --keep-going is given" {
+  seq -f '{"key":"k%.0f","value":"v"}' 50000 | head -c -5 >file
+  run -1 partc load "$T" file
+  assert_output --regexp 'line 50000: .*truncated.*--keep-going'
+  holds ""
+  run -1 partc load "$T" <(tail -n 2 file) --keep-going
+  holds $'k49999\tv'
+}
+
+@test "the flag that a refusal names settles it" {
+  printf 'item,n\napples,1\nTotal,1\n' >totals.csv
+  run -1 partc load "$T" totals.csv --key-field item --value-field n
+  assert_output --partial '--last-row skip'
+  partc load "$T" totals.csv --key-field item --value-field n --last-row skip
+  echo '{"header":{},"kvs":[{"key":"Yg=="}]}' >keys.json
+  run -1 partc load "$T" keys.json
+  assert_output --partial --empty-values
+  partc load "$T" keys.json --empty-values
+  printf 'key\tvalue\nx\t\\=1\\t\n' >dump.tsv
+  run -1 partc load "$T" dump.tsv --format tsv
+  assert_output --partial '--format tsv-dump'
+  partc load "$T" dump.tsv --format tsv-dump
+  holds $'apples\t1\nb\t\n'"$(<dump.tsv)"
+}
+
+@test "--expires-field takes times, and --time-zone those without a zone" {
+  printf '%s\n' id,at 'winter,2100-01-01 01:00' 'summer,2100-07-01 02:00' unix,4102444800 >file
+  run -1 partc load "$T" file --key-field id --expires-field at
+  assert_output --partial --time-zone
+  run -64 partc load "$T" file --key-field id --expires-field at --time-zone Nowhere
+  partc load "$T" file --key-field id --expires-field at --time-zone Europe/Berlin
+  assert_equal "$(partc dump "$T" | jq -r '.expires_ms / 1000 | todate' | xargs)" \
+    "2100-07-01T00:00:00Z 2100-01-01T00:00:00Z 2100-01-01T00:00:00Z"
+  run -1 partc load "$T" --key-field id --expires-field at --time-zone Europe/Berlin <<<$'id,at\na,2030-10-27 02:30'
+  assert_output --partial 'clock change'
+}
