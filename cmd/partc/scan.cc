@@ -149,9 +149,11 @@ base::Status check_stanza(const model::ScanRecord& record) {
     has_key = has_key || (colon != std::string_view::npos && line.find_first_of(" \t#") != 0 &&
                           base::trim_blanks(line.substr(colon + 1)) == record.key);
   }
-  if (has_key && !has_blank_line) return base::ok();
+  // Loading would drop the CR of a line ending.
+  const bool has_crlf = record.value.find("\r\n") != std::string::npos || record.value.ends_with('\r');
+  if (has_key && !has_blank_line && !has_crlf) return base::ok();
   return base::fail(base::Code::invalid, "key " + base::escape(record.key) +
-                                             ": the value is not a deb822 stanza that contains its key, so the dump "
+                                             ": the value is not a deb822 stanza with its key and LF line endings, so the dump "
                                              "could not be loaded; use --format jsonl");
 }
 
