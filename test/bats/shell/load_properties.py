@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""load_properties.py dumps|tables TABLE [SEED [ROUNDS]]: random input for partc load, compared with what it stores."""
+"""load_properties.py dumps|tables TABLE [SEED ROUNDS]: random input for partc load, compared with what it stores."""
 
 import base64
 import csv
@@ -108,7 +108,7 @@ def tables(table: str, rng: random.Random) -> None:
 
 def main() -> None:
     check = {"dumps": dumps, "tables": tables}[sys.argv[1]]
-    seed, rounds = (int(word) for word in (sys.argv[3:] + ["1", "12"][len(sys.argv) - 3 :]))
+    seed, rounds = map(int, sys.argv[3:] or ["1", "12"])
     for n in range(seed, seed + rounds):
         print("seed", n, flush=True)
         check(sys.argv[2], random.Random(n))
