@@ -1,14 +1,12 @@
 #include "cmd/partc/bulk/load.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
+#include "lib/common/base/printable.h"
 #include "lib/common/io/loop.h"
 
 namespace cantle::client {
-
-using base::Code;
 
 double LoadFigures::seconds(base::Instant now) const {
   return std::chrono::duration<double>((ended.since_boot.count() ? ended : now) - begun).count();
@@ -57,7 +55,7 @@ BulkWriter::Hooks Loader::writer_hooks() {
   hooks.drained = [this] { gaps_.idle(); };
   hooks.rejected = [this](const BulkWrite& write, const base::Error& error) {
     ++figures_.rejected;
-    hooks_.rejected({write.number, to_string(error)});
+    hooks_.rejected({write.number, "key " + base::excerpt(write.key) + ": " + to_string(error)});
   };
   return hooks;
 }
@@ -75,8 +73,8 @@ void Loader::start() {
 void Loader::add(InputFeed::Portion&& portion) {
   asked_ = false;
   figures_.input_bytes = portion.bytes_read;
-  read_any_ = read_any_ || !portion.entries.empty() || options_.keep_going;
-  if (!reject(std::move(portion.rejected), !portion.last)) return;
+  figures_.rejected += portion.rejected.size();
+  for (const auto& rejected : portion.rejected) hooks_.rejected(rejected);
   for (auto& e : portion.entries)
     writer_.add({{e.deleted ? model::Op::del : model::Op::put, std::move(e.key), std::move(e.value), e.expires_ms},
                  e.ttl_ms,
@@ -84,21 +82,6 @@ void Loader::add(InputFeed::Portion&& portion) {
   if (portion.last) input_over_ = true;
   if (portion.error) return stop(*portion.error);
   writer_.send();
-}
-
-// False: nothing could be read so far, and that is enough.
-bool Loader::reject(std::vector<Rejected>&& rejected, bool more) {
-  figures_.rejected += rejected.size();
-  std::move(rejected.begin(), rejected.end(), std::back_inserter(held_back_));
-  hopeless_ = !read_any_ && held_back_.size() >= kHopeless;
-  if (hopeless_) {
-    hooks_.rejected(held_back_.front());
-    stop({Code::invalid, "none of the first " + std::to_string(held_back_.size()) + " records is valid"});
-    return false;
-  }
-  if (read_any_ || !more)
-    for (const auto& r : std::exchange(held_back_, {})) hooks_.rejected(r);
-  return true;
 }
 
 void Loader::stop(base::Error why) { writer_.stop(std::move(why)); }

@@ -8,8 +8,6 @@
 // Invariants
 //   * Those of BulkWriter (lib/client/writes/bulk_writer.h), which does the writing.
 //   * Every record ends up acknowledged, rejected (with its line and why), or as the reason why the load failed.
-//   * An input that begins with kHopeless entries, none of which can be read, is of another format: the load fails,
-//     and only the first of them is named.
 // Threads: the loop's.
 #pragma once
 
@@ -23,8 +21,6 @@
 
 namespace cantle::client {
 
-constexpr uint64_t kHopeless = 100;
-
 struct LoadOptions {
   std::string table;
   model::Level level = model::Level::unspecified;
@@ -32,7 +28,6 @@ struct LoadOptions {
   size_t window = kBulkWindow;                        // records under way
   WriteQueue::Limits group;                           // one request
   double rate = 0;                                    // records a second; 0: no limit
-  bool keep_going = false;                            // whatever the input begins with
   std::optional<uint64_t> ttl_ms{};                   // of records without an expiry time
 };
 
@@ -65,7 +60,6 @@ class Loader {
 
   void start();
   void add(InputFeed::Portion&& portion);
-  bool hopeless() const { return hopeless_; }
   void stop(base::Error why);  // sends nothing more; finished() when what is under way has ended
 
   const LoadFigures& figures() const { return figures_; }
@@ -76,7 +70,6 @@ class Loader {
   size_t allowance();
   void changed();
   void feed();
-  bool reject(std::vector<Rejected>&& rejected, bool more);
   void finish_if_over();
 
   Client& client_;
@@ -88,8 +81,6 @@ class Loader {
   LoadFigures figures_;
   io::Timer wake_;
   bool asked_ = false, input_over_ = false, finished_ = false;
-  bool hopeless_ = false, read_any_ = false;  // an entry that could be read
-  std::vector<Rejected> held_back_;           // until one could, or there is no hope
   base::Lifetime lifetime_;
 };
 
