@@ -5,6 +5,7 @@
 #include <csignal>
 #include <cstdlib>
 #include <list>
+#include <map>
 #include <utility>
 
 #include "cmd/partc/lock/command_tree.h"
@@ -23,6 +24,7 @@ namespace {
 
 constexpr base::Duration kKillRepeat = std::chrono::milliseconds(50);
 constexpr base::Duration kQuietLockWait = std::chrono::seconds(3);
+constexpr base::Duration kInterruptPoll = std::chrono::milliseconds(100), kInterruptWait = std::chrono::seconds(1);
 constexpr base::Duration kSuspendGrace = std::chrono::milliseconds(100);  // for the command to restore the terminal
 
 base::Result<client::LockOptions> parse_lock_options(const LockFlags& flags) {
@@ -43,6 +45,30 @@ bool is_ignored(int number) {
   struct sigaction action {};
   return ::sigaction(number, nullptr, &action) == 0 && action.sa_handler == SIG_IGN;
 }
+
+// Holds back the first SIGINT or SIGTERM until it is destroyed, so that a waiter can leave the lock's queue.
+class DeferredInterrupt {
+ public:
+  DeferredInterrupt() {
+    struct sigaction action {};
+    action.sa_handler = [](int number) { received_ = number; };
+    action.sa_flags = static_cast<int>(SA_RESETHAND | SA_RESTART);
+    for (const int number : {SIGINT, SIGTERM})
+      if (!is_ignored(number)) ::sigaction(number, &action, &before_[number]);
+  }
+  DeferredInterrupt(const DeferredInterrupt&) = delete;
+  DeferredInterrupt& operator=(const DeferredInterrupt&) = delete;
+  ~DeferredInterrupt() {
+    for (const auto& [number, action] : before_) ::sigaction(number, &action, nullptr);
+    if (received()) ::raise(received_);
+  }
+
+  static bool received() { return received_ != 0; }
+
+ private:
+  static inline std::atomic<int> received_ = 0;
+  std::map<int, struct sigaction> before_;
+};
 
 // libuv does not report who sent a signal, so its handler is wrapped. Indexed by signal number.
 struct SignalOrigin {
@@ -108,6 +134,7 @@ void suspend_with_tree(io::Loop& loop, const CommandTree& tree, const client::Lo
 
 std::string describe_holder(const base::Result<model::GetReply>& record) {
   if (!record) return record.error().code == base::Code::not_found ? "" : ": " + record.error().text;
+  if (proto::lock::is_reservation(record->value)) return ", which is reserved for an earlier waiter";
   if (record->expires_ms) return ", which is held by " + base::excerpt(record->value);
   return ": its record " + base::excerpt(record->value) + " never expires; delete it or use another key";
 }
@@ -168,20 +195,27 @@ base::Result<int> run_locked(Tool& tool, const LockFlags& flags) {
   const auto lock = std::make_shared<client::Lock>(*client, flags.table, key, options);
   std::optional<base::Result<model::Version>> token;
   std::optional<base::Error> lost;
+  std::optional<DeferredInterrupt> interrupt(std::in_place);
   lock->acquire([&](base::Result<model::Version> result) { token = std::move(result); },
                 [&](const base::Error& why) { lost = why; });
   const base::Lifetime lifetime;
-  if (!loop.run_for(kQuietLockWait, [&] { return token.has_value(); }))
+  const auto settled = [&] { return token || DeferredInterrupt::received(); };
+  const auto quiet_until = loop.now() + kQuietLockWait;
+  while (!loop.run_for(kInterruptPoll, settled) && loop.now() < quiet_until) continue;
+  if (!settled())
     client->get(flags.table, key, {.level = model::Level::linearizable, .timeout = kQuietLockWait},
                 lifetime.guard([&](const base::Result<model::GetReply>& record) {
                   if (!token) warn("waiting for lock " + base::excerpt(flags.key) + describe_holder(record));
                 }));
-  run_until(loop, [&] { return token.has_value(); });
+  while (!loop.run_for(kInterruptPoll, settled)) continue;
+  if (DeferredInterrupt::received())
+    (void)client::await<base::Nothing>(loop, kInterruptWait, [&](auto done) { lock->release(done); });
+  interrupt.reset();
   const auto release = [&] {
     return client::await<base::Nothing>(loop, options.timeout + kSlack, [&](auto done) { lock->release(done); });
   };
   if (!*token) {
-    (void)release();  // in case a write with an unknown outcome took effect
+    (void)release();  // leaves the queue, and undoes a write with an unknown outcome
     if (flags.busy_status && token->error().code == base::Code::condition_failed) return *flags.busy_status;
     return base::fail(token->error());
   }
