@@ -122,8 +122,10 @@ def test_a_cancelled_wait_never_takes_the_lock(cantle_cluster, db, key):
 
     with db.lock("plain", key):
         clients = [asyncio.run(cancel_after(delay)) for delay in (0, 0.1)]
+        while db.get("plain", "cantle.waiters/" + key):
+            time.sleep(0.01)
     watch = db.watch("plain", prefix=key, initial=True)
-    deadline = time.monotonic() + 1.5  # waiters poll at least once a second
+    deadline = time.monotonic() + 1.5
     while time.monotonic() < deadline:
         assert watch.poll(0.1) == []
     assert len(clients) == 2
