@@ -75,12 +75,12 @@ void Loader::add(InputFeed::Portion&& portion) {
   figures_.input_bytes = portion.bytes_read;
   figures_.rejected += portion.rejected.size();
   for (const auto& rejected : portion.rejected) hooks_.rejected(rejected);
+  if (portion.error) return stop(*portion.error);
   for (auto& e : portion.entries)
     writer_.add({{e.deleted ? model::Op::del : model::Op::put, std::move(e.key), std::move(e.value), e.expires_ms},
                  e.ttl_ms,
                  e.line});
   if (portion.last) input_over_ = true;
-  if (portion.error) return stop(*portion.error);
   writer_.send();
 }
 
