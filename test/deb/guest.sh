@@ -24,8 +24,8 @@ cc $examples/orders.c -o orders $(pkg-config --cflags --libs cantle)
 # shellcheck disable=SC2016  # the inner shell expands this
 cantle-local run -- sh -c './orders "$CANTLE_LOCAL_ENDPOINTS"' >output
 grep -x 'watch: order/2 pear' output
-cantle-local run -- python3 $examples/couriers.py 3 >output
-grep '^3 orders delivered' output
+cantle-local run -- timeout --preserve-status 10 python3 $examples/tickets.py 0 >output
+grep '^listening on port' output
 echo 'def test_plugin(cantle_client): assert cantle_client.tables() == []' >test_plugin.py
 python3 -m pytest test_plugin.py
 echo "ok: the C and Python examples run, and pytest finds the plugin"
