@@ -25,6 +25,7 @@ declare -A groups=(
     prometheus nginx haproxy openapi-specification=/usr/share/openapi-specification python3-jsonschema=py:jsonschema
     redis-server redis-tools=redis-cli python3-redis=py:redis python3-django-redis=py:django_redis tmux
     python3-celery=py:celery python3-rq=py:rq python3-yaml=py:yaml python3-pytest=py:pytest python3-gevent=py:gevent
+    python3-gunicorn=py:gunicorn
     util-linux-extra=fincore systemd=systemd-analyze xz-utils=xz universal-ctags=ctags-universal'
   [lint]='mandoc shellcheck clang-format clang-tidy flake8 mypy'
   [clang]='clang libclang-rt-dev='

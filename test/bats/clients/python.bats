@@ -109,6 +109,15 @@ pytest() {
   run -1 grep -vE '\[(lib(cantle|uv|xxhash|murmurhash|isal|absl_.*|ssl|crypto|stdc\+\+|gcc_s|m|c)|ld-.*)\.so' < <(grep NEEDED <<<"$output")
 }
 
+@test "the application keeps its descriptors and signals, and hopeless requests fail at once" {
+  pytest descriptors prompt_errors
+}
+
+# bats test_tags=full
+@test "the client works in gunicorn, an RQ worker, a multiprocessing pool and gevent" {
+  pytest hosts
+}
+
 @test "the guide's examples print what it says" {
   cantle-local run --mdservers 1 -- "$PYTHON" "$TESTS/guide.py" "$BATS_TEST_DIRNAME/../../../man/cantle-guide.7" 3>&-
 }
@@ -119,8 +128,13 @@ pytest() {
   assert_output ada
 }
 
-@test "the example application assigns every order while a server is killed" {
-  pytest example
+@test "the example service assigns, lists and counts its tickets" {
+  PYTEST_ADDOPTS='-k "not faults"' pytest example
+}
+
+# bats test_tags=full
+@test "three instances of the example count everything once through kills, pauses, a split and a rolling restart" {
+  PYTEST_ADDOPTS='-k faults' pytest example
 }
 
 # bats test_tags=full

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import weakref
 from collections.abc import Iterable
 from typing import TypeAlias
 
@@ -13,6 +14,7 @@ from ._errors import Cancelled, InvalidArgument
 from ._types import Seconds
 
 Path: TypeAlias = "str | os.PathLike[str]"
+Text: TypeAlias = "str | None"
 
 TOKEN_FILE_BYTES_MAX = 4096
 
@@ -43,7 +45,15 @@ def _tls_file(path: Path | None, name: str) -> str | None:
     return os.path.abspath(given) if given else None
 
 
+def _addressing(endpoints: str | Iterable[str] | None = None, token: str | None = None, ca: Path | None = None,
+                cert: Path | None = None, key: Path | None = None) -> tuple[str, Text, Text, Text, Text]:
+    return (_endpoint_list(endpoints), _token_from_environment() if token is None else token,
+            _tls_file(ca, "tls_ca"), _tls_file(cert, "tls_cert"), _tls_file(key, "tls_key"))
+
+
 class Connection:
+    _located_by_environment: weakref.WeakSet[Connection] = weakref.WeakSet()
+
     def __init__(self, endpoints: str | Iterable[str] | None = None, *, token: str | None = None,
                  tls_ca: Path | None = None, tls_cert: Path | None = None, tls_key: Path | None = None,
                  timeout: Seconds = 10, max_pending: int = 4096, stored: bool = False) -> None:
@@ -56,13 +66,20 @@ class Connection:
         max_pending: the limit on unfinished requests.
         stored: return encoded Redis values as they are stored, instead of raising InvalidArgument.
         """
-        self._settings = (_endpoint_list(endpoints), _token_from_environment() if token is None else token,
-                          _tls_file(tls_ca, "tls_ca"), _tls_file(tls_cert, "tls_cert"), _tls_file(tls_key, "tls_key"),
-                          timeout, max_pending, stored)
+        self._settings = (*_addressing(endpoints, token, tls_ca, tls_cert, tls_key), timeout, max_pending, stored)
         self._max_pending = max_pending
         self._client = c.open_client(*self._settings)
         self._successors: dict[c.Client, c.Client] = {}  # of inherited handles, so that a child's threads agree on one
         self._closed = False
+        if endpoints is None:
+            self._located_by_environment.add(self)
+
+    @classmethod
+    def _follow_environment(cls) -> None:
+        """For tests: moves the clients that were created without endpoints to the environment's present cluster."""
+        for connection in list(cls._located_by_environment):
+            connection._settings = (*_addressing(), *connection._settings[5:])
+            connection._client = c.open_client(*connection._settings)
 
     def __reduce__(self) -> str:
         raise TypeError("a cantle client cannot be pickled or copied; use a global one, or create one in each process")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 
 import pytest
@@ -12,8 +13,15 @@ from .testing import Cluster
 
 @pytest.fixture(scope="session")
 def cantle_cluster() -> Iterator[Cluster]:
-    """A temporary cluster with the servers p1, p2 and p3, which all tests share."""
-    with Cluster("--mdservers", "1") as cluster:
+    """A temporary cluster with the servers p1, p2 and p3, which all tests share.
+
+    For the rest of the session, the application's own Client() and its child processes use this cluster.
+    """
+    with Cluster("--mdservers", "1") as cluster, pytest.MonkeyPatch.context() as patch:
+        for name in {*os.environ, *cluster.environment}:
+            if name.startswith("CANTLE_"):
+                patch.setenv(name, cluster.environment[name]) if name in cluster.environment else patch.delenv(name)
+        Client._follow_environment()
         yield cluster
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-import select
+import selectors
 import shutil
 import subprocess
 import tempfile
@@ -42,10 +42,10 @@ class Cluster:
 
     def _read_environment(self) -> dict[str, str]:
         assert self._process.stdout
-        report = b""
+        report, output = b"", selectors.PollSelector()
+        output.register(self._process.stdout, selectors.EVENT_READ)
         while not report.endswith(b"\0\0"):
-            ready, _, _ = select.select([self._process.stdout], [], [], COMMAND_SECONDS)
-            chunk = self._process.stdout.read(65536) if ready else b""
+            chunk = self._process.stdout.read(65536) if output.select(COMMAND_SECONDS) else b""
             if not chunk:
                 self._log.seek(0)
                 raise RuntimeError("the cluster did not start:\n" + self._log.read()[-4000:].decode(errors="replace"))
