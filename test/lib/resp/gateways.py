@@ -357,7 +357,7 @@ class Restarts:
         subscribers = {}
         for channel in (f"room{n}" for n in range(30)):
             subscribers[channel] = Connection(f"redis://127.0.0.1:{old.get_node_from_key(channel).port}")
-            self.assertEqual(subscribers[channel].call("ssubscribe", channel)[1][2], (":", 1))
+            self.assertEqual(subscribers[channel].call("ssubscribe", channel)[1][2], (":", b"1"))
         self.gateways[2].start()
         self.settle()
         new = self.cluster_client()
@@ -367,7 +367,7 @@ class Restarts:
             self.a.execute_command("spublish", channel, "m")
             kind, name, last = (value for _, value in subscriber.read()[1])
             self.assertEqual((kind, name.decode(), last),
-                             (b"sunsubscribe", channel, 0) if channel in moved else (b"smessage", channel, b"m"))
+                             (b"sunsubscribe", channel, b"0") if channel in moved else (b"smessage", channel, b"m"))
         for channel in moved:
             self.assertEqual(subscribers[channel].call("ping"), ("+", b"PONG"))
 
