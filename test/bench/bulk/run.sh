@@ -4,7 +4,8 @@
 #   [ROUNDS=3] test/bench/bulk/run.sh [RECORDS]     default: 500000
 #
 # Each measurement has a new range table on three servers, 16-byte keys in order and 100-byte values. partc reads a TSV
-# file, and put_many a generator. Exit status 2: a target was missed.
+# file, and put_many a generator. The delete rate is per second of the servers' CPU time, and includes the flush to the
+# index: a small delete fits in the memtable, so it returns before that work is done. Exit status 2: a target was missed.
 set -euo pipefail
 # shellcheck source=test/bench/lib.bash
 source "$(dirname "$0")/../lib.bash"
@@ -23,9 +24,15 @@ db.put_many(table, ((b"k%015d" % n, value) for n in range(count)))
 print(int(count / (time.monotonic() - began)))
 END
 }
+server_ticks() { cut -d ' ' -f 1 "$work"/cluster/run/p?.pid | xargs -I{} cat /proc/{}/stat | awk '{ sum += $14 + $15 } END { print sum }'; }
+flush() { partc verify "$1" --quick --timeout 30m >/dev/null; }
 delete_rate() {
-  local began=$EPOCHREALTIME
-  rate_since "$(partc delete "$1" --prefix k --timeout 60s)" "$began"
+  local ticks deleted
+  flush "$1"
+  ticks=$(server_ticks)
+  deleted=$(partc delete "$1" --prefix k --timeout 60s)
+  flush "$1"
+  echo $((deleted * $(getconf CLK_TCK) / ($(server_ticks) - ticks)))
 }
 
 seq -f "k%015.0f"$'\t'"$(printf %0100d 0)" 0 $((records - 1)) >"$work/input.tsv"
