@@ -1,6 +1,7 @@
 // Scans, pages and counts.
 
 #include "lib/api/python/native/results.h"
+#include "lib/api/python/native/tuples.h"
 
 namespace cantle::python {
 namespace {
@@ -33,7 +34,8 @@ Ref checked_range(Arguments& in) {
   const auto range = in.range(selected);
   options_of(timeout, level);
   const auto corner = [&](const double* point) { return new_point({{}, point, range.dimensions}); };
-  return range_class.make({std::move(range_class.fields<1>(selected)[0]), new_bytes(range.prefix),
+  return range_class.make({std::move(range_class.fields<1>(selected)[0]),
+                           range.tuple_prefix ? unpack_tuple(range.prefix) : new_bytes(range.prefix),
                            new_bytes(range.begin), new_bytes(range.end),
                            range.dimensions != 0 ? new_tuple(corner(range.low), corner(range.high)) : none(),
                            range.limit != 0 ? new_int(range.limit) : none(), new_bool(range.reverse),

@@ -115,11 +115,7 @@ Ref pack(Arguments& in) {
   return pack_tuple(elements);
 }
 
-Ref unpack(Arguments& in) {
-  const auto [key] = in.take<1>();
-  const auto tuple = checked_tuple(cantle_unpack(in.data(key, "the key")));
-  return new_elements(tuple->elements, tuple->count);
-}
+Ref unpack(Arguments& in) { return unpack_tuple(in.data(in.take<1>()[0], "the key")); }
 
 const Exports kTupleExports{{"pack", pack}, {"unpack", unpack}};
 
@@ -129,6 +125,11 @@ Ref pack_tuple(PyObject* value) {
   ElementList list;
   const auto elements = list.convert(value, 0);
   return new_bytes(checked_tuple(cantle_pack(elements.data(), elements.size()))->packed);
+}
+
+Ref unpack_tuple(cantle_bytes key) {
+  const auto tuple = checked_tuple(cantle_unpack(key));
+  return new_elements(tuple->elements, tuple->count);
 }
 
 }  // namespace cantle::python
