@@ -30,6 +30,7 @@ void WatchGroup::begin_fetch(Client& client, const std::string& table) {
         begin_fetch(client, table);
       for (const auto& done : *waiters) done(map);
     };
+    if (const auto* denial = client.servers().denial()) return fetched(base::fail(*denial));
     client.maps().fetch(table, nullptr, {}, kMapTimeout, lifetime_.guard(fetched));
   }));
 }

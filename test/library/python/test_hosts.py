@@ -55,8 +55,7 @@ def test_an_rq_worker_enforces_its_time_limit():
             subprocess.run([sys.executable, "-c", "import hosted, rq.cli; rq.cli.main()", "worker", "-b", "-u", url],
                            env=with_application(cluster.environment), check=True, timeout=100)
         for job in late:
-            job.refresh()
-            assert "JobTimeoutException" in job.exc_info.splitlines()[-1]
+            assert "JobTimeoutException" in job.latest_result().exc_string.splitlines()[-1]
         assert (db.get("hosted", "runs").text, db.get("hosted", "partial")) == ("1", None)
         assert counts(db, "") == [5, 5]
 
