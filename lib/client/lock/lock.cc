@@ -79,7 +79,7 @@ void Lock::send(const proto::lock::Request& request) {
 
 void Lock::send_to(std::string key, const proto::lock::Request& request) {
   using proto::lock::Record;
-  if (!request.expect)
+  if (!request.expect && !request.value)
     return client_.get(table_, std::move(key), {.level = model::Level::linearizable, .timeout = request.timeout},
                        [self = shared_from_this(), number = request.number](base::Result<model::GetReply> found) {
                          if (found) return self->deliver(number, Record{std::move(found->value), found->version});
@@ -88,12 +88,14 @@ void Lock::send_to(std::string key, const proto::lock::Request& request) {
                        });
   UpdateOptions options{.timeout = request.timeout};
   if (request.value) options.ttl_ms = static_cast<uint64_t>(base::to_ms(request.ttl));
-  client_.cas(table_, std::move(key), *request.expect, request.value, options,
-              [self = shared_from_this(), number = request.number,
-               value = request.value](const base::Result<model::WriteReply>& reply) {
-                if (!reply) return self->deliver(number, base::fail(reply.error()));
-                self->deliver(number, value ? std::optional(Record{*value, reply->version}) : std::nullopt);
-              });
+  const auto written = [self = shared_from_this(), number = request.number,
+                        value = request.expect ? request.value
+                                               : std::nullopt](const base::Result<model::WriteReply>& reply) {
+    if (!reply) return self->deliver(number, base::fail(reply.error()));
+    self->deliver(number, value ? std::optional(Record{*value, reply->version}) : std::nullopt);
+  };
+  if (!request.expect) return client_.append(table_, std::move(key), *request.value, options, written);
+  client_.cas(table_, std::move(key), *request.expect, request.value, options, written);
 }
 
 void Lock::deliver(uint64_t number, proto::lock::Reply reply) {

@@ -67,6 +67,7 @@ class LockWorld {
     const uint64_t write = ++writes;
     std::string bytes(20, '\0');
     for (size_t i = 0; i < 8; ++i) bytes[19 - i] = static_cast<char>(write >> (8 * i));
+    expires_[target] = now + ttl;
     auto& stored = records_[target];
     stored = value ? std::optional(Record{*value, model::Version::from_bytes(bytes).value()}) : std::nullopt;
     if (value)
@@ -138,8 +139,9 @@ class LockWorld {
 
   void serve(Process& process, const Request& request) {
     const bool fails = random.chance(fault_rate) || (request.target == Target::queue && !queue_works);
-    const bool unknown = request.expect && random.chance(fault_rate);
-    after(request.expect ? kWrite : Duration(), [=, this, &process] {
+    const bool writes_record = request.expect || request.value;
+    const bool unknown = writes_record && random.chance(fault_rate);
+    after(writes_record ? kWrite : Duration(), [=, this, &process] {
       Reply reply = fails ? Reply(base::fail(base::Code::unavailable, "down")) : apply(request);
       if (unknown) reply = base::fail(base::Code::outcome_unknown, "no reply");
       after(hop(), [=, this, &process] {
@@ -150,7 +152,12 @@ class LockWorld {
 
   Reply apply(const Request& request) {
     const auto& stored = record(request.target);
-    if (!request.expect) return stored;
+    if (!request.expect && !request.value) return stored;
+    if (!request.expect) {
+      store(request.target, stored.value_or(Record{}).value + *request.value,
+            stored ? expires_[request.target] - now : request.ttl);
+      return std::nullopt;
+    }
     const auto& expect = *request.expect;
     if (stored ? expect.version != stored->version && expect.value != stored->value : !expect.absent)
       return base::fail(base::Code::condition_failed, "changed");
@@ -160,6 +167,7 @@ class LockWorld {
 
   std::multimap<Instant, std::function<void()>> events_;
   std::map<Target, std::optional<Record>> records_;
+  std::map<Target, Instant> expires_;
 };
 
 TEST(Locker, an_uncontended_lock_takes_two_writes_and_waits_for_nothing_else) {
@@ -190,6 +198,21 @@ TEST(Locker, waiters_are_served_in_order_within_three_writes_and_nobody_overtake
     world.run(20ms);
     EXPECT_FALSE(world.record(Target::lock) || world.record(Target::queue));
   }
+}
+
+TEST(Locker, waiters_that_arrive_during_each_others_writes_keep_their_order) {
+  LockWorld world;
+  auto& holder = world.start_and_run();
+  for (int i = 0; i < 20; ++i) {
+    auto& waiter = world.start();
+    waiter.on_acquired = [&world, self = &waiter] { world.release(*self); };
+    world.run(LockWorld::kWrite / 4);
+  }
+  world.run(20ms);
+  world.release(holder);
+  world.run(1s);
+  ASSERT_EQ(world.holders.size(), 21U);
+  for (size_t i = 0; i < 21; ++i) EXPECT_EQ(world.holders[i], &world.processes[i]) << i;
 }
 
 TEST(Locker, a_loop_of_short_holds_does_not_starve_a_waiter) {

@@ -131,23 +131,32 @@ void Locker::on_queue_read(const Reply& reply) {
   const bool due = !queue_.joined() || now_ - heartbeat_at_ >= own_.lifetime / 10;
   if (!reply || !due || wait_is_over()) return read_lock();
   ++own_.heartbeat;
-  auto value = queue_.value_with(own_);
-  if (!value) return read_lock();
+  Request request{Target::queue, queue_timeout(), std::nullopt, queue_.entry_to_append(own_), kWaiterLifetimeMax};
+  if (!request.value) {
+    request.expect = queue_.unchanged();
+    request.value = queue_.value_with(own_);
+  }
+  if (!request.value) return read_lock();
   maybe_queued_ = true;
-  send({Target::queue, queue_timeout(), queue_.unchanged(), std::move(value), kWaiterLifetimeMax},
-       &Locker::on_queue_written);
+  send(std::move(request), &Locker::on_queue_written);
 }
 
 void Locker::on_queue_written(const Reply& reply) {
   if (state_ == State::releasing) return begin_release();
   if (reply) {
-    queue_.update(*reply, {}, now_);
     heartbeat_at_ = sent_;
     queue_conflicts_ = 0;
     watch_wanted_ = true;
+    if (!*reply) return send({Target::queue, queue_timeout()}, &Locker::on_position_read);
+    queue_.update(*reply, {}, now_);
   } else if (condition_failed(reply)) {
     next_ = now_ + jitter(kQueueRetries.after(queue_conflicts_++));
   }
+  read_lock();
+}
+
+void Locker::on_position_read(const Reply& reply) {
+  update_queue(reply);
   read_lock();
 }
 

@@ -38,17 +38,17 @@ struct Options {
 
 enum class Target : uint8_t { lock, queue };
 
-// A linearizable read or, with `expect`, a compare-and-swap.
+// With `expect`, a compare-and-swap. Otherwise an append of `value` or, without one, a linearizable read.
 struct Request {
   Target target = Target::lock;
   base::Duration timeout{};
   std::optional<model::Expect> expect{};
-  std::optional<std::string> value{};  // unset: delete the record
+  std::optional<std::string> value{};  // unset in a compare-and-swap: delete the record
   base::Duration ttl{};
   uint64_t number = 0;  // for on_reply()
 };
 
-// The record after the request. Unset: there is none.
+// The record after the request. Unset: there is none, or the request was an append.
 using Reply = base::Result<std::optional<Record>>;
 
 struct Effects {
@@ -92,6 +92,7 @@ class Locker {
   void refresh();
   void on_queue_read(const Reply& reply);
   void on_queue_written(const Reply& reply);
+  void on_position_read(const Reply& reply);
   void read_lock();
   void on_lock_read(const Reply& reply);
   base::Instant note_free(const std::optional<Record>& reservation);

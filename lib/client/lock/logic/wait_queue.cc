@@ -1,6 +1,7 @@
 #include "lib/client/lock/logic/wait_queue.h"
 
 #include <algorithm>
+#include <set>
 #include <sstream>
 
 namespace cantle::proto::lock {
@@ -23,12 +24,15 @@ std::vector<Waiter> parse_waiters(const std::string& text) {
   std::istringstream in(text);
   in.imbue(std::locale::classic());
   Waiter waiter;
-  for (int64_t ms = 0; waiters.size() < kWaitersMax && in >> waiter.id >> ms >> waiter.heartbeat;) {
+  for (int64_t ms = 0; in >> waiter.id >> ms >> waiter.heartbeat;) {
     if (ms < kWaiterLifetimeMinMs || ms > static_cast<int64_t>(base::to_ms(kWaiterLifetimeMax))) break;
     waiter.lifetime = std::chrono::milliseconds(ms);
     waiters.push_back(waiter);
   }
   if (format_waiters(waiters) != text) waiters.clear();
+  // An append with an unknown outcome may have been repeated.
+  std::set<uint64_t> ids;
+  std::erase_if(waiters, [&](const Waiter& entry) { return !ids.insert(entry.id).second; });
   return waiters;
 }
 
@@ -73,6 +77,11 @@ base::Duration WaitQueue::shortest_lifetime() const {
   return shortest;
 }
 
+std::optional<std::string> WaitQueue::entry_to_append(const Waiter& own) const {
+  if (joined() || foreign_ || waiters_.size() >= kWaitersMax) return std::nullopt;
+  return format_waiters({own});
+}
+
 model::Expect WaitQueue::unchanged() const { return {.version = version_, .value = {}, .absent = !version_}; }
 
 std::optional<std::string> WaitQueue::value_with(const Waiter& own) const {
@@ -82,7 +91,7 @@ std::optional<std::string> WaitQueue::value_with(const Waiter& own) const {
     *std::ranges::find(waiters, own_id_, &Waiter::id) = own;
   else
     waiters.push_back(own);
-  if (foreign_ || waiters.size() > kWaitersMax) return std::nullopt;
+  if (foreign_ || (!joined() && waiters.size() > kWaitersMax)) return std::nullopt;
   return format_waiters(waiters);
 }
 

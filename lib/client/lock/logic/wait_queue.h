@@ -1,8 +1,9 @@
 // WaitQueue: one client's view of the record that lists the waiters of a lock, oldest first.
 //
-// The record has a line "ID LIFETIME_MS HEARTBEAT" for each waiter, and changes by compare-and-swap. A waiter raises
-// its heartbeat at least five times per lifetime. Each reader times the heartbeats itself and ignores a waiter that has
-// missed three, so no clocks are compared.
+// The record has a line "ID LIFETIME_MS HEARTBEAT" for each waiter. A waiter joins with an append, which cannot lose a
+// race against later arrivals; all other changes are compare-and-swaps. It raises its heartbeat at least five times per
+// lifetime. Each reader times the heartbeats itself and ignores a waiter that has missed three, so no clocks are
+// compared.
 #pragma once
 
 #include <optional>
@@ -15,7 +16,7 @@
 
 namespace cantle::proto::lock {
 
-constexpr size_t kWaitersMax = 256;
+constexpr size_t kWaitersMax = 256;  // waiters that join at the same moment can exceed it
 constexpr base::Duration kWaiterLifetimeMax = std::chrono::seconds(15);
 
 struct Waiter {
@@ -44,6 +45,8 @@ class WaitQueue {
   base::Duration grace_ahead() const;
   base::Duration shortest_lifetime() const;
 
+  // What to append to join. Unset: it has joined, the queue is full, or the record is not a queue.
+  std::optional<std::string> entry_to_append(const Waiter& own) const;
   // The condition for writing one of the next two values. Both omit the silent waiters.
   model::Expect unchanged() const;
   // Adds this waiter, or replaces its entry. Unset: the queue is full, or the record is not a queue.
