@@ -148,6 +148,17 @@ def test_a_watch_and_its_cursor_match_whole_elements(db, key):
         db.watch("plain", prefix=pack((key, "a")), cursor=watch.cursor).poll(timeout=1)
 
 
+def test_consumers_snapshots_and_atomic_deletes_match_whole_elements(db, key):
+    db.put_many("plain", {(key, "a", 1): "", (key, "a\0b", 1): ""})
+    seen = []
+    db.consume("plain", lambda txn, events: seen.extend(events), checkpoint=("hashed", key), prefix=(key, "a"),
+               initial=True, until_synced=True)
+    seen += db.transact(lambda txn: txn.snapshot.scan("plain", prefix=(key, "a")))
+    assert [record.tuple for record in seen] == [(key, "a", 1)] * 2
+    db.transact(lambda txn: txn.delete_range("plain", prefix=(key, "a")))
+    assert [record.tuple for record in db.scan("plain", prefix=(key,))] == [(key, "a\0b", 1)]
+
+
 def test_keys_and_bounds_can_be_tuples(db, key):
     for number in 10, 9, -1, 100:
         db.put("plain", (key, number), str(number))
