@@ -16,7 +16,8 @@ ODD = [None, True, 0, -1, 1, 2**31, 2**64, -2**63, 10**400, 0.001, math.nan, mat
        [Op.get("plain", "k")], [Op.unchanged(b"\x93\x01")], [Op.delete("places", "k")], Op.get("", ""),
        [Range("plain", cursor=b"\x01\x02")], [Range("places", box=((), ()))], "one", "any"]
 USUAL = {"table": "plain", "name": "plain", "key": "odd", "keys": ["odd"], "value": "1", "prefix": "odd", "ttl": 60,
-         "ops": [Op.put("plain", "odd", "1")], "stamp": b"", "condition": Op.check("plain", "odd", exists=True)}
+         "ops": [Op.put("plain", "odd", "1")], "stamp": b"", "condition": Op.check("plain", "odd", exists=True),
+         "records": {"odd": "1"}}
 EXPECTED = (cantle.Error, TypeError, ValueError)
 
 
