@@ -131,6 +131,20 @@ TEST(RespSlotMap, only_the_former_owner_loses_a_slot_in_a_failover_or_a_return) 
     }
 }
 
+TEST(RespSlotMap, a_replica_stands_in_after_a_full_restart_but_not_for_replaced_gateways) {
+  const auto shards_after_start = [](const std::string& host) {
+    auto roster = three_hosts(1).roster;
+    const Gateways live{{9, host, 6379, 7379, true}};
+    roster.update({host, 6379, 7379, 0, 0, 9379, 9}, live);
+    const SlotMap map(live, roster, {}, {});
+    std::set<uint16_t> shards;
+    for (const auto& run : map.runs()) shards.insert(run.node->shard);
+    return shards;
+  };
+  EXPECT_EQ(shards_after_start("a"), (std::set<uint16_t>{0, 2}));
+  EXPECT_EQ(shards_after_start("d"), std::set<uint16_t>{3});
+}
+
 TEST(RespSlotMap, a_replica_loses_a_slot_that_leaves_its_shard) {
   auto site = three_hosts(1);
   const auto before = site.map();

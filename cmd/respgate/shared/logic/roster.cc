@@ -19,6 +19,13 @@ bool share_an_address(const Member& a, const Member& b) {
          });
 }
 
+// Whether Cluster is served by new gateways alone.
+bool has_only_new_nodes(const std::vector<Member>& members, const Gateways& live) {
+  const auto is_node = [](const Gateway& gateway) { return gateway.cluster_port != 0; };
+  const auto is_live_node = [&](const Member& member) { return member.cluster_port != 0 && member.is_live(live); };
+  return std::ranges::any_of(live, is_node) && std::ranges::none_of(members, is_live_node);
+}
+
 }  // namespace
 
 bool Member::is(const Gateway& gateway) const {
@@ -30,6 +37,10 @@ bool Member::is_live(const Gateways& live) const {
 }
 
 void Roster::update(const Member& self, const Gateways& live) {
+  // The earlier gateways were replaced, not restarted, so no replica should bring their shards back. A member without a
+  // replica port has no replica either. One that does return writes its port again.
+  if (has_only_new_nodes(members, live))
+    for (auto& member : members) member.cluster_replica_port = 0;
   const auto enter = [&](const Member& member) {
     // Two live gateways can announce the same address, and must not keep replacing each other.
     std::erase_if(members,
