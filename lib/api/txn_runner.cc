@@ -47,8 +47,9 @@ base::Status remove_scanned(WriteBuffer& buffer, const std::string& table, clien
 
 Error range_delete_error(const std::string& table, Error error) {
   error.message = "cannot delete a range of table " + table + ": " + error.message;
-  if (error.code == ErrorCode::too_large)
-    error.message += "; outside a transaction, a range of any size can be deleted";
+  if (error.code == ErrorCode::too_large)  // the advice after the limit would be about scans
+    error.message =
+        error.message.substr(0, error.message.find("; ")) + "; narrow the range, or delete it outside a transaction";
   return error;
 }
 

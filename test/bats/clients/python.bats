@@ -59,7 +59,12 @@ pytest() {
 }
 
 @test "a consumer applies each change once" {
-  PYTEST_ADDOPTS='-k "not faults"' pytest consume
+  PYTEST_ADDOPTS='-k "not faults and not idle"' pytest consume
+}
+
+# bats test_tags=slow
+@test "an idle consumer saves its checkpoint once a minute" {
+  PYTEST_ADDOPTS='-k idle' pytest consume
 }
 
 # bats test_tags=full

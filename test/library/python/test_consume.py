@@ -252,3 +252,27 @@ def test_faults_and_splits_neither_skip_nor_repeat_a_change(cantle_cluster, db, 
         wait_until(lambda: sum(counts(db, key).values()) >= written.total())
     catch_up(db, key, table="feed", checkpoint=("feed", "20/checkpoint"), prefix="")
     assert counts(db, key) == written
+
+
+@pytest.mark.parametrize("table, point", [("hashed", ()), ("places", (1, 2))])
+def test_other_keyspaces_can_hold_their_own_checkpoint(db, key, table, point):
+    def at(name):
+        return cantle.Key(key + name, point) if point else key + name
+
+    seen = []
+    for name in "ab":
+        db.put(table, at(name), "")
+        catch_up(db, key, lambda txn, events: seen.extend(event.name for event in events), table=table,
+                 checkpoint=(table, at("checkpoint")))
+    assert seen == [key + "a", key + "b"]
+
+
+def test_an_idle_consumer_saves_once_a_minute(db, key):
+    def consume(stop):
+        db.consume("plain", counter(key), checkpoint=("plain", key), prefix=key, stop=stop)
+
+    with db.watch("plain", prefix=key) as watch, running(consume):
+        saves, end = [], time.monotonic() + 70
+        while time.monotonic() < end:
+            saves += watch.poll(1)
+    assert len({save.value for save in saves}) == len(saves) == 2

@@ -125,6 +125,13 @@ def test_a_range_delete_may_exceed_one_request(db, key):
     assert [record.text for record in db.scan("plain", prefix=key)] == ["new"]
 
 
+def test_a_range_beyond_the_limits_deletes_nothing(db, key):
+    db.put("plain", key, "")
+    with pytest.raises(cantle.TooLarge, match="more than 10000 ranges"):
+        db.transact(lambda txn: [txn.delete_range("plain", prefix=key) for _ in range(10001)])
+    assert db.get("plain", key)
+
+
 @pytest.mark.parametrize("table, bounds, error", [
     ("plain", {}, cantle.InvalidArgument), ("places", {"prefix": "a"}, cantle.InvalidArgument),
     ("pushed", {"prefix": "a"}, cantle.InvalidArgument), ("missing", {"prefix": "a"}, cantle.NoSuchTable)])
