@@ -20,7 +20,7 @@ partitions() { partc route "$1" -o name | wc -l; }
   assert_output --partial 'already split at m'
   run -64 splitter split t
   assert_output --partial 'give a split key with --at, or a partition'
-  run -64 splitter split t --at %zz
+  run -64 splitter split t --escaped --at %zz
 }
 
 # bats test_tags=full

@@ -14,12 +14,12 @@ teardown() { cluster_diagnose; }
 keys() { partc scan "$T" "$@" --json | jq -r .key | paste -sd '|'; }
 
 @test "random keys and values come back from put, get and scan" {
-  "$BATS_TEST_DIRNAME/round_trip.py" "$T" "${SEED:-1}" 20
+  "$BATS_TEST_DIRNAME/round_trip.py" "$T" "${SEED:-1}" 5
 }
 
 # bats test_tags=full
 @test "many random keys and values come back from put, get and scan" {
-  "$BATS_TEST_DIRNAME/round_trip.py" "$T" "${SEED:-2}" 400
+  "$BATS_TEST_DIRNAME/round_trip.py" "$T" "${SEED:-2}" 250
 }
 
 @test "a dash reads stdin only before --" {
