@@ -74,7 +74,7 @@ forgotten() { [ "$(zkctl cat "$1" --json | jq '.ended | length')" = 0 ]; } # TAB
   sampled() { splitter split d "$(region d)" 2>&1 | grep -q "one record"; }
   wait_for 20 sampled
   run -1 splitter split d "$(region d)"
-  run -64 splitter split d "$(region d)" --at %zz
+  run -64 splitter split d "$(region d)" --escaped --at %zz
   assert_equal "$(partitions d)" 1
 }
 
@@ -85,7 +85,7 @@ forgotten() { [ "$(zkctl cat "$1" --json | jq '.ended | length')" = 0 ]; } # TAB
   run -3 splitter split e 99999
   run -3 splitter split e '#99999'
   run -3 splitter split e ffffffff
-  run -64 splitter split e key:%zz
+  run -64 splitter split e --escaped key:%zz
   run -64 splitter split e "$(region e)" --low p1
   run -64 splitter split e "$(region e)" --low p1,p1,p2
   run -4 splitter split e "$(region e)" --low p1,p2,p9
