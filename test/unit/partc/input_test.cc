@@ -129,7 +129,7 @@ TEST(Input, damaged_and_foreign_files_are_named) {
   EXPECT_TRUE(ends_in(load(gzip + "\0\0junk"s), "error", "corrupt"));
   auto wrong_checksum = gzip;
   wrong_checksum[gzip.size() - 8] ^= 1;
-  EXPECT_TRUE(ends_in(load(wrong_checksum), "error", "corrupt"));
+  EXPECT_TRUE(ends_in(load_in_pieces(wrong_checksum, {}, Format::automatic, 7), "error", "corrupt"));
   const auto zstd = zstd_frame("a\t1\nb\t2\n");
   for (size_t n = 4; n < zstd.size(); ++n) EXPECT_TRUE(ends_in(load(zstd.substr(0, n)), "error", "truncated"));
   EXPECT_TRUE(ends_in(load(zstd + "junk junk junk"), "error", "corrupt"));
@@ -140,7 +140,7 @@ TEST(Input, damaged_and_foreign_files_are_named) {
   EXPECT_TRUE(ends_in(load("some prose\n"), "error: line 1", "--format"));
   EXPECT_TRUE(ends_in(load("id\nK\xf6ln\n", kById), "rejected 2", "--encoding"));
   EXPECT_TRUE(ends_in(load("{\"id\":\"K\xf6ln\"}\n", kById), "rejected 1", "--encoding"));
-  EXPECT_EQ(load("K\xf6ln\t\x80\n", {.key_field = "", .encoding = "windows-1252"}), Lines{"Köln=€"});
+  EXPECT_EQ(load("K\xf6ln\t\x80\n", {.key_field = "", .header = false, .encoding = "windows-1252"}), Lines{"Köln=€"});
   EXPECT_TRUE(ends_in(load("a\t1\n", {.key_field = "", .encoding = "none"}), "error", "unknown encoding"));
 }
 
@@ -180,7 +180,7 @@ TEST(Input, ambiguous_tsv_needs_a_flag_even_if_the_format_is_named) {
     EXPECT_TRUE(ends_in(load("a\tK\xf6ln\n", {}, format), "rejected 1", "--encoding"));
     EXPECT_TRUE(ends_in(load("a\t1\tx\nb\t2\n", {}, format), "error: line 1", "--key-field"));
     EXPECT_EQ(load("a\tC:\\Users\\tom\n", {}, format), Lines{"a=C:\\Users\\tom"});
-    EXPECT_EQ(load("a\t\\=A1;\\+2\n", {}, format), Lines{"a==A1;+2"});
+    EXPECT_EQ(load("a\t\\=A1;\\+B2\n", {}, format), Lines{"a==A1;+B2"});
     EXPECT_TRUE(ends_in(load("a\t1\\+2\n", {}, format), "error: line 1", "--escapes none"));
   }
   EXPECT_EQ(load(paths, with(Escapes::none)), (Lines{"a=C:\\temp\\new", "b=\\\\nas"}));
@@ -368,7 +368,8 @@ TEST(Input, fields_may_be_nested_encoded_or_a_ttl) {
   EXPECT_EQ(load(nested, {.key_field = "u.ids.0", .value_field = "u.n", .base64_value = true}), Lines{"7=b"});
   EXPECT_TRUE(ends_in(load(nested, {.key_field = "u.ids.2"}), "rejected 1", "is missing"));
   EXPECT_TRUE(ends_in(load(nested, {.key_field = "t", .base64_key = true}), "rejected 1", "not base64"));
-  EXPECT_EQ(load("YQ==\tYg==\n", {.key_field = "", .base64_key = true, .base64_value = true}), Lines{"a=b"});
+  EXPECT_EQ(load("YQ==\tYg==\n", {.key_field = "", .header = false, .base64_key = true, .base64_value = true}),
+            Lines{"a=b"});
   const ParserOptions ttl{.key_field = "", .ttl_field = "ttl"};
   for (const char* text : {"key,value,ttl\na,1,30\nb,2,\nc,3,-1\n", "key\tvalue\tttl\na\t1\t30s\nb\t2\t\nc\t3\tnever\n",
                            R"([{"key":"a","value":1,"ttl":30},{"key":"b","value":2},{"key":"c","value":3,"ttl":-1}])"})
@@ -563,7 +564,8 @@ TEST(Input, random_csv_cells_survive_quoting) {
       text += (quote ? '"' + replaced(cell, '"', "\"\"") + '"' : cell) + delimiter + "k\n";
     }
     Lines got;
-    for (const auto& line : load(text, kById)) got.push_back(parse_json_object(line.substr(2)).value().at(0).text);
+    for (const auto& line : load(text, {.key_field = "id", .escapes = Escapes::quotes}))
+      got.push_back(parse_json_object(line.substr(2)).value().at(0).text);
     EXPECT_EQ(got, cells);
   }
 }
