@@ -122,8 +122,10 @@ class DelimitedParser final : public Parser {
   std::string missing_key_column() const {
     const std::string title = "--skip-lines if it is a title";
     if (pairs_)
-      return "cannot find a key and a value in " + first_line_ +
-             "; choose the key column with --key-field, name another --format, or use " + title;
+      return "cannot tell which parts of " + first_line_ +
+             " are the key and the value; use --key-field, --header or --no-header if it has two columns, another "
+             "--format, or " +
+             title;
     if (!has_header_) return "with --no-header, --key-field must be the number of a column of " + first_line_;
     return "the header " + first_line_ + " has no column " + base::excerpt(options().key_field) +
            "; check --key-field and --delimiter, use --no-header and a column number if it is data, or " + title;
