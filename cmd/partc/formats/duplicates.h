@@ -1,6 +1,6 @@
 // Duplicates: finds records whose key appeared earlier in the same input.
 //
-// It keeps a 96-bit hash and a line number for each distinct key, which takes at most 40 bytes per key.
+// It keeps an 88-bit hash and a line number for each distinct key, which takes at most 40 bytes per key.
 #pragma once
 
 #include <absl/container/flat_hash_set.h>
@@ -8,6 +8,8 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <deque>
+#include <string>
 #include <string_view>
 
 #include "lib/common/base/result.h"
@@ -38,11 +40,15 @@ class Duplicates {
   struct HashOfSeen {
     size_t operator()(const Seen& seen) const { return seen.hash; }
   };
+  using Set = absl::flat_hash_set<Seen, HashOfSeen>;
+  Set& set_of(const Seen& seen) { return seen_[seen.more_hash & 0xff]; }
 
   const Policy policy_;
   const uint64_t keys_max_;
-  // Indexed by 8 more bits of the hash. A single set would need its old and its new table at once when it grows.
-  std::array<absl::flat_hash_set<Seen, HashOfSeen>, 256> seen_;
+  std::array<Set, 256> seen_;  // a single set would need its old and its new table at once when it grows
+  // Keys that ascend, as in a dump, cannot repeat. They enter the sets, which is slow, only if the order ends.
+  std::deque<Seen> ascending_;
+  std::string greatest_;
   uint64_t keys_ = 0;
   std::atomic<uint64_t> count_ = 0;
 };

@@ -184,7 +184,7 @@ class ObjectReader {
       TRY_ASSIGN(record_.entry.key, join_key(options_, parts));
     }
     if (!options_.value_field.empty()) return read_value();
-    record_.entry.value = text;
+    if (!options_.check_only || text.size() > model::kValueMax) record_.entry.value = text;
     return base::ok();
   }
 
