@@ -100,7 +100,7 @@ class LockWorld {
     perform(process);
   }
   void to_watch(Process& process, const std::function<void()>& call) {
-    after(hop(), [=, this, &process, watch = process.watch] {
+    after(hop() + kHop, [=, this, &process, watch = process.watch] {
       if (process.watch == watch) input(process, call);
     });
   }
