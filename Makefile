@@ -68,7 +68,7 @@ endif
 # A module is a folder of lib/common, or another folder of lib. Each module, and each program without its main(), has
 # one archive of hot code and one of cold code.
 # test/lint/layers.sh says which may use which.
-MODULES := $(filter-out lib/api lib/common,$(patsubst %/,%,$(sort $(wildcard lib/*/ lib/common/*/))))
+MODULES := $(filter-out lib/api lib/common lib/design,$(patsubst %/,%,$(sort $(wildcard lib/*/ lib/common/*/))))
 BINARIES := $(notdir $(patsubst %/,%,$(dir $(wildcard cmd/*/main.cc))))
 archive = $(foreach d,$(1),$(B)/obj/$(d).a $(B)/obj/$(d).cold.a)
 ALL_ARCHIVES := $(call archive,$(MODULES))

@@ -25,6 +25,7 @@ install-programs:
 	install -m 755 $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS)) $(DESTDIR)$(PREFIX)/bin
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/lib/cantle $(OWNER_ONLY)
 	for p in man/*.[1-8]; do install -D -m 644 $$p $(DESTDIR)$(PREFIX)/share/man/man$${p##*.}/$${p##*/}; done
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/doc/cantle lib/design/interface.md
 	for u in systemd/*.service systemd/*.target systemd/*.timer; do sed 's|@PREFIX@|$(PREFIX)|g; s|/etc/cantle/|$(SYSCONFDIR)/cantle/|g' $$u >$(DESTDIR)$(UNITDIR)/$${u##*/}; done
 	for g in httpgate respgate; do sed '/^Description=/s/$$/ %i/; s/\.env$$/-%i.env/' $(DESTDIR)$(UNITDIR)/$$g.service >$(DESTDIR)$(UNITDIR)/$$g@.service; done
 	install -D -m 644 systemd/cantle.sysusers $(DESTDIR)$(PREFIX)/lib/sysusers.d/cantle.conf

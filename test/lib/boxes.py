@@ -4,7 +4,7 @@
 boxes.py points DIMENSIONS COUNT          print seeded records as TSV
 boxes.py check FILE TABLE BOXES [FLAGS]   query BOXES random boxes with partc scan FLAGS; FILE has all records
 boxes.py churn FILE TABLE STOP            write, delete and query until the file STOP exists; one line per round
-boxes.py key POINT NAME                   print a key in hex, using the code in cantle-protocol(7)
+boxes.py key POINT NAME                   print a key in hex, using the code in lib/design/interface.md
 """
 import itertools
 import json
@@ -73,9 +73,9 @@ def main(command, *args):
     elif command == "churn":
         churn(read(args[0]), *args[1:])
     else:
-        manual = (pathlib.Path(__file__).resolve().parents[2] / "man/cantle-protocol.7").read_text()
+        manual = (pathlib.Path(__file__).resolve().parents[2] / "lib/design/interface.md").read_text()
         scope = {"struct": struct}
-        exec(re.search(r"def spatial_key.*?(?=\.Ed)", manual, re.S)[0], scope)
+        exec(re.search(r"def spatial_key.*?(?=```)", manual, re.S)[0], scope)
         print(scope["spatial_key"]([float(x) for x in args[0].split(",")], args[1].encode()).hex())
 
 

@@ -37,6 +37,7 @@ redis    common
 api      common client
 gateway  common client
 control  common client store redis
+design
 END
 layers lib/common <<'END'
 base

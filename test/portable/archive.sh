@@ -37,7 +37,7 @@ done
 top="$root/home/user/any place"
 ! objdump -p "$top"/lib/{cantle/*,libcantle.so} "$top"/bin/!(cantle-local) | grep -E 'GLIBC_2\.(3[7-9]|[4-9][0-9])' ||
   die "the archive needs a glibc after 2.36; build it on Debian 12"
-for file in include/cantle/client.h share/{man/man7/cantle.7,cantle/bats/cantle.bash,doc/cantle/examples/orders.cc} \
+for file in include/cantle/client.h share/{man/man7/cantle.7,cantle/bats/cantle.bash,doc/cantle/{interface.md,examples/orders.cc}} \
   share/doc/cantle/licenses/{README,NOTICE.zookeeper,libssl3,libcli11-dev,libaio1,common-licenses/LGPL-2.1}; do
   [ -s "$top/$file" ] || die "the archive lacks $file"
 done

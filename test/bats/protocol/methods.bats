@@ -29,14 +29,14 @@ answers_all() {
   refute_line --regexp 'FAULTED|unknown method'
 }
 
-@test "each daemon serves exactly the methods declared for it, and the manual names them" {
+@test "each daemon serves exactly the methods declared for it, and interface.md names them" {
   up
   for daemon in partd:p1 mdserver:m1 replpush:r1; do
     "$TEST_LIB/rpc.py" "$CLUSTER_DIR/run/${daemon#*:}.sock" access.status >served
     diff <(declared ".${daemon%:*}") <(jq -r '.methods + .notifications | unique[]' served | sort)
   done
   for method in $(declared true); do
-    grep -qwF -- "${method%.ttl}" "$TEST_LIB/../../man/cantle-protocol.7" || fail "$method is not in cantle-protocol(7)"
+    grep -qwF -- "${method%.ttl}" "$TEST_LIB/../../lib/design/interface.md" || fail "$method is not in interface.md"
   done
   answers_all
 }
