@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# The operator drill on real processes; see "Operator drill" in test/README.md. make test-drill runs more seeds.
+# The operator drill on real processes; see "Operator drill" in test/SUITES.md. make test-drill runs more seeds.
 load ../lib/cluster
 
 drill() { env -u SEED TMPDIR="$BATS_TEST_TMPDIR" DRILL_JOBS=1 "$@" "$CANTLE_BIN/../test/drill"; }

@@ -19,8 +19,8 @@ fail() {
 
 case ${1:-} in
   check)
-    apply_patches --dry-run || fail "a patch does not apply; see \"Mutants\" in test/README.md"
-    if mutated_files .; then fail "move the mutants in the files above into patches; see test/README.md"; fi
+    apply_patches --dry-run || fail "a patch does not apply; see \"Mutants\" in test/SUITES.md"
+    if mutated_files .; then fail "move the mutants in the files above into patches; see test/SUITES.md"; fi
     diff <(grep -ohP 'MUTANT\("\K\w+' test/mutants/*.patch | sort -u) \
       <(grep -oP '^    \{"\K\w+' test/sim/mutants.cc | sort -u) ||
       fail "the patches (<) and test/sim/mutants.cc (>) must name the same mutants"
