@@ -15,8 +15,8 @@ RESULTS=$PWD/build/release-check
 inputs() {
   case $1 in
     lint) echo . ;;
-    test-full | test-clean-root) echo ':!.ci :!test/*.md :!lib/*.md' ;;
-    test-deb | test-deb-trixie | test-dist | test-image) echo ':!.ci :!test/*.md :!lib/*.md :!*.bats :!test/unit :!test/sim' ;;
+    test-full | test-clean-root) echo ':!.ci :!test/*.md :!lib/README.md' ;;
+    test-deb | test-deb-trixie | test-dist | test-image) echo ':!.ci :!test/*.md :!lib/README.md :!*.bats :!test/unit :!test/sim' ;;
     test-wheel) echo ':!.ci :!test/*.md :!*.bats :!test/unit :!test/sim' ;;
     test-compat | test-soak) echo "$NO_DOCS :!test/bats :!test/unit :!test/sim" ;;
     test-drill | test-mutants | fuzz) echo "$NO_DOCS :!*.bats" ;;
