@@ -153,7 +153,7 @@ TEST(RespSlotMap, a_replica_loses_a_slot_that_leaves_its_shard) {
   for (const auto& node : before.nodes()) {
     const auto old_view = before.seen_from(node.name), view = after.seen_from(node.name);
     for (uint16_t slot = 0; slot < kAllSlots; slot += 100)
-      ASSERT_EQ(view.has_lost(slot, old_view), before.owner(slot).host != "a" && !view.owns_slot(slot));
+      ASSERT_EQ(view.has_lost(slot, old_view), old_view.owns_slot(slot) && before.owner(slot).host != "a");
   }
 }
 

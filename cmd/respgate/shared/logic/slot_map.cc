@@ -119,8 +119,7 @@ bool SlotMap::owns_same_slots(const SlotMap& other) const {
 
 bool SlotMap::has_lost(uint16_t slot, const SlotMap& before) const {
   if (empty() || before.empty() || owner(slot).self) return false;
-  if (owns_slot(slot)) return before.owner(slot).self;
-  return before.owns_slot(slot) || owner(slot).name != before.owner(slot).name;
+  return owns_slot(slot) ? before.owner(slot).self : before.owns_slot(slot);
 }
 
 const SlotMap::Node* SlotMap::redirect(uint16_t slot, const Client& client, base::Instant confirmed_at,
