@@ -170,16 +170,22 @@ class LockWorld {
   std::map<Target, Instant> expires_;
 };
 
-TEST(Locker, an_uncontended_lock_takes_two_writes_and_waits_for_nothing_else) {
+TEST(Locker, an_uncontended_lock_takes_two_writes_and_rarely_a_read) {
   LockWorld world;
   const auto round_trip = LockWorld::kWrite + 2 * LockWorld::kHop;
-  auto& holder = world.start();
-  world.run(round_trip);
-  EXPECT_TRUE(world.holds(holder));
-  world.release(holder);
-  world.run(round_trip);
-  EXPECT_TRUE(holder.released && *holder.released);
-  EXPECT_EQ(world.writes, 2U);
+  int slower = 0;
+  for (int i = 0; i < 100; ++i) {
+    auto& holder = world.start();
+    world.run(round_trip);
+    EXPECT_TRUE(world.holds(holder));
+    world.release(holder);
+    world.run(round_trip);
+    slower += holder.released ? 0 : 1;
+    world.run(2 * LockWorld::kHop);
+    EXPECT_TRUE(holder.released && *holder.released);
+  }
+  EXPECT_EQ(world.writes, 200U);
+  EXPECT_LT(slower, 15);
 }
 
 TEST(Locker, waiters_are_served_in_order_within_three_writes_and_nobody_overtakes) {
@@ -224,7 +230,9 @@ TEST(Locker, a_loop_of_short_holds_does_not_starve_a_waiter) {
   };
   work();
   world.run(50ms + 1500us);
-  EXPECT_TRUE(world.holds(world.start_and_run()));
+  auto& waiter = world.start();
+  world.run(200ms);
+  EXPECT_TRUE(world.holds(waiter));
 }
 
 TEST(Locker, a_cancelled_or_timed_out_waiter_delays_nobody) {

@@ -16,12 +16,12 @@ constexpr base::Duration kLockRetryPause = std::chrono::milliseconds(20);
 constexpr base::Backoff kLockPolls(kLockRetryPause, std::chrono::milliseconds(500));
 constexpr base::Backoff kQueueRetries(std::chrono::milliseconds(1), std::chrono::milliseconds(200));
 constexpr base::Duration kQueueRequestTimeout = std::chrono::seconds(2);
-// After a shorter hold, the release relies on the read that accompanied the claim. Joining the queue takes several
-// round trips, so a waiter that it misses arrived at about the time of the release.
+// Reading the queue would slow down a short hold of an uncontended lock, so only one in kShortHoldsPerRead does that.
+// It is enough to keep a loop of such holds from starving a waiter.
 constexpr base::Duration kShortHold = std::chrono::milliseconds(10);
+constexpr uint64_t kShortHoldsPerRead = 16;
 // If a reservation lasts this long, its waiter may have left.
 constexpr base::Duration kReservationRecheck = std::chrono::milliseconds(50);
-constexpr uint64_t kFirstQueueRead = 0;  // the number of that request
 
 bool ends_lock(Code code) {
   return code == Code::invalid || code == Code::too_large || code == Code::denied || code == Code::no_such_table;
@@ -56,15 +56,11 @@ void Locker::acquire(base::Instant now) {
     return end({Code::invalid, std::string(options_.election ? "the value of a candidate" : "the owner of a lock") +
                                    " is limited to " + std::to_string(kOwnerMax) + " bytes"});
   claim(std::nullopt);
-  effects_.requests.push_back({.target = Target::queue, .timeout = queue_timeout(), .number = kFirstQueueRead});
 }
 
 void Locker::on_reply(uint64_t number, const Reply& reply, base::Instant now) {
   now_ = now;
-  if (number == kFirstQueueRead)
-    no_waiters_ = reply && !*reply;
-  else if (number == last_request_ && handler_ != nullptr)
-    (this->*std::exchange(handler_, nullptr))(reply);
+  if (number == last_request_ && handler_ != nullptr) (this->*std::exchange(handler_, nullptr))(reply);
 }
 
 void Locker::on_timer(base::Instant now) {
@@ -282,8 +278,8 @@ void Locker::release(base::Instant now) {
 }
 
 void Locker::begin_release() {
-  const bool uncontended = no_waiters_ && acquired_at_ && now_ - *acquired_at_ < kShortHold;
-  if (maybe_queued_ || (maybe_written_ && !uncontended))
+  const bool short_hold = acquired_at_ && now_ - *acquired_at_ < kShortHold;
+  if (maybe_queued_ || (maybe_written_ && (!short_hold || random_.below(kShortHoldsPerRead) == 0)))
     return send({Target::queue, queue_timeout()}, &Locker::on_release_read);
   queue_.clear();
   continue_release();

@@ -136,7 +136,6 @@ class Locker {
   uint64_t polls_ = 0, queue_conflicts_ = 0;
   bool maybe_written_ = false, written_before_ = false, maybe_queued_ = false;
   bool watch_wanted_ = false, watching_ = false;
-  bool no_waiters_ = false;  // according to the read that accompanied the first claim
 
   model::Version token_;
   std::optional<base::Instant> acquired_at_;
