@@ -57,7 +57,7 @@ start_zookeeper() { # NAME
     echo "4lw.commands.whitelist=srvr"
     echo "maxClientCnxns=0"
     echo "maxSessionTimeout=60000"
-    echo "forceSnapshotSync=true" # several versions can otherwise lose committed writes; see cantle-coordination(7)
+    echo "forceSnapshotSync=true" # several versions can otherwise lose committed writes; see lib/design/coordination.md
     for peer in $(names zk); do
       [ "$(names zk)" != "$name" ] || break # ZooKeeper logs an ensemble of one as an error
       echo "server.${peer#zk}=127.0.0.1:$(port_of "$peer" 3):$(port_of "$peer" 4)"

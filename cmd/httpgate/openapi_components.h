@@ -77,7 +77,7 @@ constexpr std::string_view kOpenApiComponents = R"json({
   "Batch": {"required": true, "content": {
     "application/json": {"schema": {"type": "array", "items": {"$ref": "#/components/schemas/Write"}}},
     "application/x-ndjson": {"schema": {"$ref": "#/components/schemas/Write"}}}},
-  "Txn": {"required": true, "description": "Checks, reads and writes. See cantle-txn(7).", "content": {
+  "Txn": {"required": true, "description": "Checks, reads and writes. See cantle-guide(7).", "content": {
     "application/json": {"schema": {"type": "array", "items": {"$ref": "#/components/schemas/TxnOperation"}}},
     "application/x-ndjson": {"schema": {"$ref": "#/components/schemas/TxnOperation"}}}},
   "Keys": {"required": true, "content": {
@@ -142,7 +142,7 @@ constexpr std::string_view kOpenApiComponents = R"json({
 "schemas": {
   "Error": {"type": "object", "required": ["code", "error"], "properties": {
     "type": {"type": "string", "enum": ["error"], "description": "Present in the last line of a stream."},
-    "code": {"type": "string", "description": "See cantle-protocol(7)."}, "error": {"type": "string"}}},
+    "code": {"type": "string", "description": "See share/doc/cantle/interface.md."}, "error": {"type": "string"}}},
   "Point": {"type": "array", "items": {"type": "number"}},
   "Key": {"oneOf": [{"type": "string"}, {"type": "object", "properties": {"key": {"type": "string"},
     "key_b64": {"type": "string", "format": "byte"}, "point": {"$ref": "#/components/schemas/Point"}}}]},

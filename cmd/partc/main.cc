@@ -271,7 +271,7 @@ void add_update_verbs(Verbs& verbs, AllFlags& f) {
       ->description("Time limit, including retries; 60s by default for a large transaction")
       ->each([&f](const std::string&) { f.txn.has_timeout = true; });
   txn->footer(
-      "The operations are check, put, delete, incr, append, get, scan and stamp; see cantle-txn(7).\n"
+      "The operations are check, put, delete, incr, append, get, scan and stamp; see cantle-guide(7).\n"
       "Exits with status 4 and applies nothing if a check fails.\n"
       R"(example: echo '{"incr": {"table": "accounts", "key": "ann", "by": -50}}' | partc txn)");
 }

@@ -103,10 +103,11 @@ base::Error drop_refusal(const DrainSurvey& survey) {
 }
 
 void warn_not_drained(const std::string& table) {
-  std::fprintf(stderr,
-               "warning: cannot confirm that the transactions of table %s have finished; any whose first key is in it "
-               "may be applied only in part to other tables, whose servers then log txn-discarded; see cantle-txn(7)\n",
-               table.c_str());
+  std::fprintf(
+      stderr,
+      "warning: cannot confirm that the transactions of table %s have finished; any whose first key is in it "
+      "may be applied only in part to other tables, whose servers then log txn-discarded; see cantle-guide(7)\n",
+      table.c_str());
 }
 
 void name_transactions(Tool& tool, const DrainSurvey& survey) {

@@ -1,4 +1,4 @@
-# Bats helpers that start a cantle cluster, kill its servers and wait for conditions. See cantle-testing(7).
+# Bats helpers that start a cantle cluster, kill its servers and wait for conditions. See cantle-local(1).
 # shellcheck shell=bash
 
 # Installed as PREFIX/share/cantle/bats/cantle.bash. Use the programs of that PREFIX unless PATH has others.

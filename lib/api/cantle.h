@@ -207,7 +207,7 @@ typedef struct cantle_client_options {
   const char* tls_key;
   int64_t timeout_ms;   /* for each request, including retries; default: 10 seconds */
   uint64_t max_pending; /* further requests fail with CANTLE_OVERLOADED; default: 4096 */
-  bool stored;          /* return encoded Redis values as they are stored; see cantle-redis-format(5) */
+  bool stored;          /* return encoded Redis values as they are stored; see cantle-redis(7) */
   size_t size;
 } cantle_client_options;
 
@@ -248,7 +248,7 @@ cantle_future* cantle_list_tables(cantle_client* client, int64_t timeout_ms);
 
 /* --- Reads and writes --- */
 
-/* Consistency levels; see cantle-replication(7). The last three are for reads of quorum tables. */
+/* Consistency levels; see cantle(7). The last three are for reads of quorum tables. */
 typedef int32_t cantle_level;
 enum {
   CANTLE_LEVEL_DEFAULT,
@@ -393,7 +393,7 @@ cantle_future* cantle_get_page(cantle_client* client, const cantle_range* range,
 /* number: the records that a complete scan would return. */
 cantle_future* cantle_count(cantle_client* client, const cantle_range* range, const cantle_options* options);
 
-/* --- Transactions; see cantle-txn(7) --- */
+/* --- Transactions; see cantle-guide(7) --- */
 
 /* Reads and checks see the transaction's earlier writes. Reads go to the servers; writes and checks are buffered.
  * Calls take effect in the order in which they are made. The timeout applies to each request, and no run starts after
@@ -443,7 +443,7 @@ typedef struct cantle_request {
  * if it exists; and retry. A check or get after a write of its key is invalid. */
 cantle_future* cantle_execute(cantle_client* client, const cantle_request* request);
 
-/* --- Watches; see cantle-watch(7) --- */
+/* --- Watches; see cantle-guide(7) --- */
 
 typedef struct cantle_watch_options {
   cantle_bytes prefix;
@@ -463,7 +463,7 @@ cantle_future* cantle_watch_next(cantle_watch* watch, int64_t wait_ms);
 /* Cancels a pending cantle_watch_next(). */
 void cantle_watch_free(cantle_watch* watch);
 
-/* --- Consumers: watches whose changes take effect exactly once; see cantle-watch(7) --- */
+/* --- Consumers: watches whose changes take effect exactly once; see cantle-guide(7) --- */
 
 typedef struct cantle_consumer_options {
   cantle_bytes prefix;
@@ -487,7 +487,7 @@ cantle_future* cantle_consumer_next(cantle_consumer* consumer, int64_t wait_ms);
 cantle_future* cantle_consumer_claim(cantle_consumer* consumer, cantle_txn* txn);
 void cantle_consumer_free(cantle_consumer* consumer);
 
-/* --- Locks and elections; see cantle-ttl(7) --- */
+/* --- Locks and elections; see cantle-guide(7) --- */
 
 typedef struct cantle_lock_options {
   int64_t ttl_ms;     /* a dead holder keeps the lock this long; 1 second to 24 hours; default: 15 seconds */

@@ -1,4 +1,4 @@
-// The stored state of TTLs on hash fields. cantle-redis-format(5) specifies the format.
+// The stored state of TTLs on hash fields. lib/design/redis.md specifies the format.
 #pragma once
 
 #include <cstdint>

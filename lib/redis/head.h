@@ -1,4 +1,4 @@
-// Decodes heads, the records of Redis keys that can refer to pages. cantle-redis-format(5) specifies the format.
+// Decodes heads, the records of Redis keys that can refer to pages. lib/design/redis.md specifies the format.
 #pragma once
 
 #include <optional>

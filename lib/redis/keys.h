@@ -1,4 +1,4 @@
-// The mapping from Redis keys to stored keys on an upgraded table. See cantle-redis-format(5).
+// The mapping from Redis keys to stored keys on an upgraded table. See lib/design/redis.md.
 //
 // An ordinary key of database 0 is stored as it is. Every other stored key starts with kReservedPrefix and a letter.
 #pragma once

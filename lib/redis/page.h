@@ -1,4 +1,4 @@
-// Page: one node of a counted B-tree, kept in its stored encoding. cantle-redis-format(5) specifies the format.
+// Page: one node of a counted B-tree, kept in its stored encoding. lib/design/redis.md specifies the format.
 //
 // A leaf has level 0 and holds the elements. Item i of an inner page has the lowest possible key of child i and a
 // PageRef to it. The key of item 0 is empty.

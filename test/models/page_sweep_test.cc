@@ -1,4 +1,4 @@
-// respgate's staged writes and its sweeper, on one tree. See cantle-redis-format(5).
+// respgate's staged writes and its sweeper, on one tree. See lib/design/redis.md.
 //
 // The head is at one of two keys and has two inner pages, which refer to leaves. A writer stages a leaf and commits it.
 // Other clients delete or rename the key, or move leaves between the inner pages. The key can expire and reappear, and

@@ -1,4 +1,4 @@
-// Range checks and reservations (cantle-txn(7)). txn_test.cc covers the commit protocol, so locks and decisions are
+// Range checks and reservations (cantle-guide(7)). txn_test.cc covers the commit protocol, so locks and decisions are
 // atomic here.
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // Archive: a directory with numbered segments and one backup directory per table. partc archive and
-// partc backup --all write it. See cantle-backup(5).
+// partc backup --all write it. See lib/design/backup.md.
 //
 // A run is a series of segments with the same tables and bases, increasing times and no outage. Its two ends describe
 // it, so listing, pruning and finding a time do not read the segments between them.

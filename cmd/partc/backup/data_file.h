@@ -1,4 +1,4 @@
-// The data file of a backup: records in key order, in checksummed zstd blocks. See cantle-backup(5).
+// The data file of a backup: records in key order, in checksummed zstd blocks. See lib/design/backup.md.
 //
 // A reader or writer holds one block in memory. A copy of a reader continues from the same position.
 #pragma once

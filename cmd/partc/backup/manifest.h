@@ -1,4 +1,4 @@
-// Manifest: describes one backup and the table it was taken from. cantle-backup(5) specifies the text.
+// Manifest: describes one backup and the table it was taken from. lib/design/backup.md specifies the text.
 #pragma once
 
 #include <cstdint>

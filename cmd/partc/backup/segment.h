@@ -1,5 +1,5 @@
 // A segment is one file that describes an instant of some tables and holds their changes since the previous segment.
-// See cantle-backup(5).
+// See lib/design/backup.md.
 #pragma once
 
 #include <map>

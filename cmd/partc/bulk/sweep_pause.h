@@ -1,7 +1,7 @@
 // SweepPause: keeps respgate's sweeper from deleting loaded pages whose head has not arrived yet.
 //
 // The pause is a record with a TTL. It is never deleted, so it also covers concurrent loads and the gaps between the
-// parts of a dump. See cantle-redis-format(5).
+// parts of a dump. See lib/design/redis.md.
 #pragma once
 
 #include "cmd/partc/bulk/load.h"

@@ -1,4 +1,4 @@
-// The file in which a mirror keeps its clusters and their roles. See cantle-backup(5).
+// The file in which a mirror keeps its clusters and their roles. See lib/design/backup.md.
 #pragma once
 
 #include <array>

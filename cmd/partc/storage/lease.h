@@ -1,4 +1,4 @@
-// Lease: excludes other writers from storage that has no locks. See cantle-backup(5).
+// Lease: excludes other writers from storage that has no locks. See lib/design/backup.md.
 //
 // The holder keeps one empty object in a folder and replaces it regularly. Every step puts first and lists second, so
 // of two racing writers at least one sees the other. No clocks are compared: a lease has expired if a contender sees no

@@ -93,7 +93,8 @@ base::Result<model::LinkCheck> decode_link_check(std::string_view params) {
       return base::fail(base::Code::invalid, "a target must be host:port, not " + base::excerpt(text));
     if (kind != model::kServerLink && kind != model::kZooKeeperLink && kind != model::kOpenLink &&
         kind != model::kUnusedLink)
-      return base::fail(base::Code::invalid, "unknown kind " + base::excerpt(kind) + "; see cantle-protocol(7)");
+      return base::fail(base::Code::invalid,
+                        "unknown kind " + base::excerpt(kind) + "; see share/doc/cantle/interface.md");
   }
   return request;
 }

@@ -31,7 +31,7 @@ struct RepairParts {
   std::function<void(const model::Version&)> version_seen;  // of a push record that bypasses the journal
   std::function<base::WallMs()> version_limit;
   std::function<bool()> congested{};  // clients are waiting for this server
-  // Makes the next backup of this table scan it. See `regions` in cantle-coordination(7).
+  // Makes the next backup of this table scan it. See `regions` in lib/design/coordination.md.
   std::function<void(const std::string& table, store::Engine::Done)> announce_change{};
 };
 

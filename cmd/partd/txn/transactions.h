@@ -1,4 +1,4 @@
-// Transactions: assembles the parts of cantle-txn(7) in one partd. A part uses only those listed before it.
+// Transactions: assembles the parts that run transactions in one partd. A part uses only those listed before it.
 //
 //   LockReports    which servers hold too many locks of large transactions
 //   Participant    steps on the partitions that this server leads

@@ -155,7 +155,7 @@ base::Status Watches::Impl::accept(const rpc::Caller& caller, std::string_view p
   if (quota == nullptr)
     return base::fail(Code::overloaded, "too many watches on server " + storage.identity().server.name + " (limit " +
                                             std::to_string(poll_bytes_max >> 20) +
-                                            " MiB of requests); close some, or see cantle-watch(7)");
+                                            " MiB of requests); close some, or see cantle-guide(7)");
   responder.set_queued(true);
   auto& poll = polls[++poll_count];
   poll.number = poll_count;

@@ -1,5 +1,5 @@
 // pipe.batch: blocks, commit notices and acknowledgements of many partitions in one notification. Its entries have a
-// fixed layout, which cantle-protocol(7) describes.
+// fixed layout, which lib/design/interface.md describes.
 //
 // An entry means the same as the pipe.block, pipe.commit or pipe.ack that it replaces, but has no table name or txnseq.
 // Acknowledgements that report a refusal, a gap or an error have no such form.

@@ -1,4 +1,4 @@
-// Stream: a Redis stream with its consumer groups, on two B-trees. cantle-redis-format(5) specifies their items.
+// Stream: a Redis stream with its consumer groups, on two B-trees. lib/design/redis.md specifies their items.
 //
 // Every operation takes logarithmic time per element that it visits, and can suspend to fetch a page.
 // A visitor returns false to stop, and must not change the stream.

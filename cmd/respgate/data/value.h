@@ -1,4 +1,4 @@
-// The value of a Redis key, and its encoding. cantle-redis-format(5) specifies the format.
+// The value of a Redis key, and its encoding. lib/design/redis.md specifies the format.
 //
 // A value is stored either flat, as one record that every release reads, or as a head with pages.
 #pragma once

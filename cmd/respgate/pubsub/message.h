@@ -1,4 +1,4 @@
-// Published messages, and the records that carry them between gateways. See cantle-redis-format(5).
+// Published messages, and the records that carry them between gateways. See lib/design/redis.md.
 #pragma once
 
 #include <cstdint>

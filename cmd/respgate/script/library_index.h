@@ -1,5 +1,5 @@
 // The stored list of function libraries. FCALL reads it on every call, and a library's code only if its digest is not
-// cached. See cantle-redis-format(5).
+// cached. See lib/design/redis.md.
 #pragma once
 
 #include <map>

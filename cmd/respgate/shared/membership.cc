@@ -249,7 +249,7 @@ void Membership::settle_names(const Round& round) {
 void Membership::report(const std::string& error) {
   if (error_.empty() && !error.empty())
     base::log(base::Level::warn, "gateway_not_listed",
-              {{"error", error}, {"hint", "other gateways do not see this one; see cantle-gateways(7)"}});
+              {{"error", error}, {"hint", "other gateways do not see this one; see cantle-redis(7)"}});
   if (!error_.empty() && error.empty() && listed_) base::log(base::Level::notice, "gateway_listed", {});
   error_ = error;
 }

@@ -1,4 +1,4 @@
-// Access to the records that gateways share. Their values are MessagePack; see cantle-redis-format(5).
+// Access to the records that gateways share. Their values are MessagePack; see lib/design/redis.md.
 #pragma once
 
 #include "cmd/respgate/server/executor.h"

@@ -25,7 +25,7 @@ namespace cantle::recovery {
 
 // The warning for a quorum partition that is forced or emptied.
 constexpr const char* kPartialTransactions =
-    "transactions that involve a forced or emptied partition may end up applied in part; see cantle-txn(7)";
+    "transactions that involve a forced or emptied partition may end up applied in part; see cantle-guide(7)";
 
 struct Servers {
   std::set<model::ServerId> live;

@@ -16,7 +16,7 @@
 namespace cantle {
 inline namespace v0 {
 
-// A stream of changes; see cantle-watch(7). Destroying it or its client cancels a pending next_async().
+// A stream of changes; see cantle-guide(7). Destroying it or its client cancels a pending next_async().
 class Watch {
  public:
   Watch(Watch&&) noexcept;
@@ -34,7 +34,7 @@ class Watch {
   std::unique_ptr<Impl> impl_;
 };
 
-// A lock that its client renews in the background; see cantle-ttl(7). Destroying it starts a release, and destroying
+// A lock that its client renews in the background; see cantle-guide(7). Destroying it starts a release, and destroying
 // its client releases it.
 class Lock {
  public:
@@ -134,7 +134,7 @@ class Client {
   // Succeeds once one endpoint has answered.
   static Result<Client> connect(const ClientOptions& options);
   // As connect(), but reads return encoded Redis values as they are stored, instead of failing with invalid; see
-  // cantle-redis-format(5). Writes that would damage a Redis value still fail.
+  // cantle-redis(7). Writes that would damage a Redis value still fail.
   static Result<Client> connect_stored(const ClientOptions& options);
   Client(Client&&) noexcept;
   Client& operator=(Client&&) noexcept;
@@ -248,7 +248,7 @@ class Client {
   // again instead, even if it returned an error or threw. unavailable: conflicts lasted until the timeout.
   Status transact(const std::function<Status(Transaction&)>& body, const TxnOptions& options = {});
   // Calls `apply` on this thread for batches of a quorum table's changes, each in a transaction that also advances the
-  // checkpoint. So each change takes effect exactly once, even with several instances; see cantle-watch(7).
+  // checkpoint. So each change takes effect exactly once, even with several instances; see cantle-guide(7).
   Status consume(std::string table, Checkpoint checkpoint,
                  const std::function<Status(Transaction&, const std::vector<Event>&)>& apply,
                  const ConsumeOptions& options = {});

@@ -53,7 +53,7 @@ struct ClientOptions {
   size_t max_pending = 4096;                    // further requests fail with ErrorCode::overloaded
 };
 
-// Consistency levels; see cantle-replication(7). The last three are for reads of quorum tables.
+// Consistency levels; see cantle(7). The last three are for reads of quorum tables.
 enum class Level { table_default, one, majority, all, linearizable, session, any };
 
 struct ReadOptions {
@@ -158,7 +158,7 @@ struct ScanOptions {
 
 using Records = std::vector<std::optional<Record>>;  // unset: the key does not exist
 
-// One operation of a transaction; see cantle-txn(7). `ttl` is as in UpdateOptions.
+// One operation of a transaction; see cantle-guide(7). `ttl` is as in UpdateOptions.
 struct TxnOp {
   enum class Kind { check, put, remove, increment, append, get, check_number, unchanged, head };
   static TxnOp check(std::string in, Key at, Expect condition) {

@@ -4,7 +4,7 @@ usage: interfaces.py run REDIS_URL MODEL_FILE SEED ROUNDS HTTP_URL PARTD_ADDRESS
        interfaces.py check REDIS_URL MODEL_FILE
 
 A round tries each operation through each interface on each kind of value, in random order. An operation must have the
-model's result, or be refused where cantle-redis-format(5) says so. `run` saves what the acknowledged operations imply,
+model's result, or be refused where lib/design/redis.md says so. `run` saves what the acknowledged operations imply,
 and `check` compares a gateway's keys with that.
 """
 import base64

@@ -1,6 +1,6 @@
 """One observer watches Redis and then gateways through a kill, a return, a drain, an addition and a removal.
 
-cantle-gateways(7) lists the differences that it ignores. usage: topologies.py Sentinels|Clusters
+cantle-redis(7) lists the differences that it ignores. usage: topologies.py Sentinels|Clusters
 """
 import pathlib
 import re

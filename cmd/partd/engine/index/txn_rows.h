@@ -1,4 +1,4 @@
-// The locks and decisions of transactions (lib/common/model/txn_state.h) in Db::meta. See cantle-index(5).
+// The locks and decisions of transactions (lib/common/model/txn_state.h) in Db::meta. See lib/design/store.md.
 //
 // A row's key is a prefix, the extent, the routing key and the attempt. Its value is a checksum of key and record, then
 // the txn_put record as the log has it.

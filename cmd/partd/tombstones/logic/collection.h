@@ -1,4 +1,4 @@
-// Collection: decides when one replica may erase its tombstones (cantle-replication(7), "TOMBSTONES").
+// Collection: decides when one replica may erase its tombstones (lib/design/replication.md, "Tombstones").
 //
 // Push tables. A round aims at the newest tombstone that is older than the grace period. Each replica
 //   1. stores that version as its floor, and accepts no new write at or below it;

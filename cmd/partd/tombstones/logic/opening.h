@@ -1,4 +1,4 @@
-// Opening: decides what a push replica does when a serving peer starts a stream to it (cantle-replication(7)).
+// Opening: decides what a push replica does when a serving peer starts a stream to it (lib/design/replication.md).
 //
 // A replica discards records only before it accepts the stream that will bring back those that still exist. It
 // therefore makes the other streams wait: they would not be sent again after a later discard.

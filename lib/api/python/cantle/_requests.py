@@ -113,7 +113,7 @@ def execute(self: Connection, ops: Iterable[Op] = (), *, scans: Iterable[Range] 
     """Runs a list of operations on any keys of quorum tables as one transaction.
 
     Raises ConditionFailed if a check does not hold, and InvalidArgument if a check or get follows a write of its key.
-    For scans, stamp and retry, see cantle-txn(7).
+    For scans, stamp and retry, see cantle-guide(7).
     """
     listed = c.to_list(ops, "ops")
 

@@ -149,9 +149,9 @@ std::string describe_point_key(std::string_view key) {
 base::Status check_point_key(size_t dimensions, std::string_view key) {
   if (dimensions == 0) return base::ok();
   if (!has_point_code(dimensions, key) || key.size() == point_code_size(dimensions))
-    return base::fail(base::Code::invalid, "the table is spatial: a key is an encoded point with " +
-                                               coordinates_text(dimensions) +
-                                               ", followed by a name; use partc --point, or see cantle-protocol(7)");
+    return base::fail(base::Code::invalid,
+                      "the table is spatial: a key is an encoded point with " + coordinates_text(dimensions) +
+                          ", followed by a name; use partc --point, or see share/doc/cantle/interface.md");
   const auto point = deinterleave(dimensions, key);
   for (const double x : point)
     if (x == 0 && std::signbit(x)) return base::fail(base::Code::invalid, "a coordinate is -0; encode it as 0");
