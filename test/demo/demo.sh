@@ -73,7 +73,7 @@ load_index() {
     apt-cache dumpavail >"$INPUT"
   fi
   [ "$(grep -c '^Package:' "$INPUT")" -ge 1000 ] || fail "apt-cache dumpavail lists too few packages"
-  # The index lists a package once for each architecture.
+  # On a multiarch system, the index lists a package once for each architecture.
   partc load pkgs "$INPUT" --format deb822 --duplicates last --json >"$WORK/load.json"
   say "$(jq -r '"\(.records) records in \(.seconds * 10 | round / 10) s"' "$WORK/load.json")"
 }
