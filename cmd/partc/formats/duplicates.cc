@@ -2,11 +2,14 @@
 
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/printable.h"
+#include "lib/common/model/map/redis_format.h"
 #include "lib/common/model/space/point.h"
 
 namespace cantle::client {
 
 base::Result<bool> Duplicates::admit(std::string_view key, uint64_t line, size_t dimensions) {
+  // A partial dump repeats the pages of a large Redis value that changes while it is read. The last ones are valid.
+  if (model::is_redis_tree_key(key)) return true;
   const auto hash = base::hash128(key);
   const Seen seen{hash.low, hash.high & 0xff'ffff, line & 0xff'ffff'ffff};
   const bool ascends = ascending_.size() == keys_ && key > greatest_;

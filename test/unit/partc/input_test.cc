@@ -10,6 +10,7 @@
 #include "cmd/partc/formats/duplicates.h"
 #include "lib/client/json/json.h"
 #include "lib/common/base/random.h"
+#include "lib/common/model/map/redis_format.h"
 #include "lib/common/model/space/point.h"
 
 namespace cantle::client::input_test {
@@ -325,6 +326,12 @@ TEST(Input, a_repeated_key_fails_unless_a_policy_chooses) {
   EXPECT_EQ(with(Policy::first), (Lines{"a=1", "b=2"}));
   EXPECT_EQ(with(Policy::last), (Lines{"a=1", "b=2", "a=3"}));
   EXPECT_TRUE(ends_in(with(Policy::fail, 1), "error: line 2", "--duplicates last"));
+}
+
+TEST(Input, a_dump_may_repeat_the_pages_of_a_redis_value) {
+  Duplicates duplicates(Duplicates::Policy::fail);
+  const auto page = std::string(model::kRedisPagePrefix) + "1";
+  for (const uint64_t line : {1, 2}) EXPECT_TRUE(duplicates.admit(page, line, 0).value_or(false));
 }
 
 TEST(Input, expiry_times_come_in_several_notations) {
