@@ -69,3 +69,16 @@ print(sum("max_rate" in str(client.call("get", {"table": "paced", "key": b"k"}))
   [ "$(refusals boss.token false)" -gt 0 ]
   assert_equal "$(refusals boss.token true)" 0
 }
+
+# bats test_tags=full
+@test "a gateway with only the writer role also frees a full table" {
+  up --roles
+  zkctl token create writer --writer resp >writer.token
+  server stop respgate
+  server reload
+  server start respgate -- --token-file="$PWD/writer.token"
+  CANTLE_RESP=redis://:$(<writer.token)@${CANTLE_RESP##*[/@]}
+  check large_fields_leave_a_full_table
+  zkctl table set resp max_bytes 0
+  check flush_frees_the_schedule
+}
