@@ -23,5 +23,5 @@ teardown() {
   read -r server _ <"$CLUSTER_DIR/run/p1.pid"
   run -0 /usr/bin/python3 "$BATS_TEST_DIRNAME/../../lib/openapi_check.py" "$GATEWAY_PORT" \
     "$BATS_TEST_DIRNAME/../../../man/httpgate.8" "$server" "$stale"
-  assert_output '26 operations agree'
+  assert_output '28 operations agree'
 }
