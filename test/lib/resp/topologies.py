@@ -273,7 +273,8 @@ class Clusters(unittest.TestCase):
         nodes = {names[line[0]]: (line[2].replace("myself,", ""), names.get(line[3]), line[7], len(line) > 8)
                  for line in lines}
         runs = {tuple(label(site, node[1]) for node in run[2:]): run[0] for run in ask(port, "cluster", "slots")}
-        shards = {names[node["id"]]: (node["role"], node["health"] == "fail")
+        # A node may have joined since the first reply. The caller then sees a difference, and asks again.
+        shards = {names.get(node["id"]): (node["role"], node["health"] == "fail")
                   for shard in map(fields, ask(port, "cluster", "shards")) for node in map(fields, shard["nodes"])}
         info = dict(line.split(":") for line in ask(port, "cluster", "info").split())
         counts = [info[f"cluster_{name}"] for name in ("state", "known_nodes", "size", "slots_ok")]
