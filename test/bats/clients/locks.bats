@@ -43,6 +43,32 @@ pytest() {
   assert_equal "$(partc count orders)" 0
 }
 
+# bats test_tags=full
+@test "a writer of the table can wait in the queue, and a reader can observe" {
+  orders_up --tls --roles
+  zkctl token create writer --writer orders >writer.token
+  zkctl token create reader --reader orders >reader.token
+  server reload
+  /usr/bin/python3 - <<'END'
+import threading, time, cantle
+writer, reader = (cantle.Client(token=open(name + ".token").read().strip()) for name in ("writer", "reader"))
+seen = threading.Event()
+candidate = threading.Thread(target=writer.election("orders", "k", value="w").run, args=[lambda term: seen.wait(30)])
+with writer.lock("orders", "k"):
+    candidate.start()
+    while candidate.is_alive() and not reader.get("orders", "cantle.waiters/k"):
+        time.sleep(0.01)
+    assert candidate.is_alive()
+assert next(reader.election("orders", "k").observe()).value == "w"
+seen.set()
+try:
+    reader.election("orders", "k").run(print)
+    raise AssertionError("a reader was elected")
+except cantle.Denied:
+    pass
+END
+}
+
 @test "httpgate reports the leader" {
   orders_up --http
   local url=$CANTLE_HTTP/v1/tables/orders/leader/k

@@ -60,7 +60,7 @@ def test_a_client_that_ignores_the_queue_is_excluded_and_excludes(db, key):
     acquired, done = threading.Event(), threading.Event()
 
     def take():
-        with db.lock("plain", key):
+        with db.lock("plain", key, wait=120):
             acquired.set()
             done.wait()
 
