@@ -7,7 +7,7 @@
 # cluster_up makes one cluster a file, in the file's temporary directory, with ports of its own, and sets
 # CLUSTER_DIR, CANTLE_COORD, CANTLE_CLUSTER and PATH. COORD=zk runs the file on a private ZooKeeper ensemble.
 #
-# This file extends the library that users get, etc/bats/cantle.bash; see cantle-testing(7).
+# This file extends the library that users get, etc/bats/cantle.bash; see cantle-local(1).
 # Nothing here sleeps to wait for something: wait_for has a deadline and tries again.
 # shellcheck shell=bash
 

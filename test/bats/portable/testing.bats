@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# The examples of cantle-testing(7), and the Bats library that users get.
+# The examples of cantle-local(1), and the Bats library that users get.
 load ../../lib/cluster
 
 setup() {
@@ -9,7 +9,7 @@ setup() {
 
 # example NUMBER: prints that literal block of the page.
 example() {
-  awk -v wanted="$1" '/^\.Ed/ { code = 0 } code && n == wanted; /^\.Bd/ { code = 1; n++ }' "$ROOT/man/cantle-testing.7" |
+  awk -v wanted="$1" '/^\.Ed/ { code = 0 } code && n == wanted; /^\.Bd/ { code = 1; n++ }' "$ROOT/man/cantle-local.1" |
     sed 's/\\e/\\/g'
 }
 
