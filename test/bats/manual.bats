@@ -45,18 +45,24 @@ undocumented() {
   comm -23 <(sort -u help.terms) <(sort -u page.terms)
 }
 
-# run_tutorial SECTION: runs the tutorial's commands except those in SECTION, with a free port.
-# Every command must succeed, unless a comment gives its exit status. The wait for the load must be short.
+# tutorial_commands SECTIONS [SUBSECTION]: prints the commands of the sections that match, except those in SUBSECTION.
+# Every command must succeed, unless a comment gives its exit status.
+tutorial_commands() {
+  awk -v wanted="$1" -v skip=".Ss ${2:-}" '/^\.Sh / { section = $0 } /^\.S[sh] / { part = $0 } /^\.Ed/ { code = 0 }
+    code && section ~ wanted && part != skip; /^\.Bd/ { code = 1 }' "$ROOT/man/cantle-tutorial.7" |
+    sed -E -e 's/\\e/\\/g' -e 's/^(.*)# exit status ([0-9]+)$/rc=0; \1|| rc=$?; ((rc == \2))/'
+}
+
+# run_tutorial SUBSECTION: runs the cluster by hand without SUBSECTION, with a free port.
+# The wait for the load must be short.
 run_tutorial() {
   cat >tutorial.sh <<'END'
 set -euxo pipefail
 trap '[ $? = 0 ] || { tail -n 20 log/* || :; kill -KILL $(jobs -pr); exit 1; }' EXIT
 trap 'exit 1' TERM INT
 END
-  awk -v skip=".Ss $1" '/^\.S[sh] / { section = $0 } /^\.Ed/ { code = 0 } code && section != skip; /^\.Bd/ { code = 1 }' \
-    "$ROOT/man/cantle-tutorial.7" |
-    sed -E -e 's/\\e/\\/g' -e 's/^wait .load$/SECONDS=0; &; ((SECONDS < 60))/' -e "s/^port=.*/port=$(free_port)/" \
-      -e 's/^(.*)# exit status ([0-9]+)$/rc=0; \1|| rc=$?; ((rc == \2))/' >>tutorial.sh
+  tutorial_commands 'BY HAND' "$1" |
+    sed -e 's/^wait .load$/SECONDS=0; &; ((SECONDS < 60))/' -e "s/^port=.*/port=$(free_port)/" >>tutorial.sh
   TMPDIR=$BATS_TEST_TMPDIR run timeout 240 bash tutorial.sh 3>&-
   assert_success
   assert_line --regexp '^new\+' # the value, then the trace of the next command
@@ -89,6 +95,20 @@ END
   assert_success
   assert_line --regexp '2024-001.*apples'
   assert_line --regexp '2025-001.*pears'
+}
+
+@test "the tutorial's first record and shell recipes run" {
+  # shellcheck disable=SC2034  # read by own_cluster_down
+  CLUSTER_DIR=$PWD/cantle-local.d
+  tutorial_commands 'FIRST RECORD' | head -n 5 | grep -q '^partc put'
+  tutorial_commands 'FIRST RECORD|SHELL RECIPES' >recipes.sh
+  run -0 timeout 120 bash -euo pipefail recipes.sh 3>&-
+  assert_output --partial '3 apples'
+  assert_line 'visits: 1'
+  assert_line 'writing the report'
+  assert_equal "$(grep ^sending <<<"$output" | xargs)" 'sending invoice sending reminder'
+  assert_equal "$(grep ^changed: <<<"$output")" 'changed: 2027-002'
+  assert_equal "$(grep ^partitions: <<<"$output" | xargs)" 'partitions: 2 partitions: 1'
 }
 
 @test "the tutorial runs with embedded coordination" {
