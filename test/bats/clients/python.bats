@@ -127,6 +127,10 @@ pytest() {
   cantle-local run --mdservers 1 -- "$PYTHON" "$TESTS/guide.py" "$BATS_TEST_DIRNAME/../../../man/cantle-guide.7" 3>&-
 }
 
+@test "the Python examples of release 0.9.0 run unchanged" {
+  cantle-local run --mdservers 1 --resp -- "$PYTHON" "$TESTS/guide.py" "$TESTS/examples-0.9.0.mdoc" 3>&-
+}
+
 @test "the README's example runs" {
   awk '/^## / { section = $2 } /^```/ { code = !code; next } code && section == "Applications"' "$BATS_TEST_DIRNAME/../../../README.md" >app.py
   run -0 --separate-stderr cantle-local run --mdservers 1 -- "$PYTHON" app.py 3>&-
