@@ -99,8 +99,11 @@ class DelimitedParser final : public Parser {
     for (auto& row : std::exchange(candidates_, {})) {
       const auto complete = row->add_line(text, ending);
       if (!complete && only) problem = complete.error();
-      if (complete && !*complete) open.push_back(std::move(row));
-      if (!complete || !*complete || row->unspaced() || !Columns(options(), *row, has_header_).has_key()) continue;
+      if (complete && !*complete) {
+        open.push_back(std::move(row));
+        continue;
+      }
+      if (!complete || row->unspaced() || !Columns(options(), *row, has_header_).has_key()) continue;
       if (best && best->size() > 1 && row->size() > 1 && best->delimiter() != row->delimiter())
         return two_delimiters(*best, *row);
       if (!best || (best->size() == 1 && row->size() > 1) || (best->delimiter() == row->delimiter() && !best->spaced()))
