@@ -47,7 +47,9 @@ page_matches() { page | grep -E "$1"; }
     "$program" --list-metrics --json >>catalog
   done
   jq -r '"\(.name){\(.labels)} \(.type)" | sub("{}"; "")' catalog | sort -u >listed
-  awk '/^\.It Li (cantle|process)_/ { name = $3; getline; sub(/\./, ""); print name, tolower($1) }' \
+  # The manual says that a metric's type follows from its name.
+  awk '/^\.It Li (cantle|process)_/ {
+    print $3, ($3 ~ /_total($|[{])/ ? "counter" : $3 ~ /_duration_seconds($|[{])/ ? "histogram" : "gauge") }' \
     "$ROOT/man/cantle-monitoring.7" | sort | diff listed -
   jq -r .name catalog >names
   grep -ohE 'cantle_[a-z_]+' "$ROOT/etc/prometheus/alerts.yml" | sed -E 's/_(bucket|count)$//' >used
