@@ -1,5 +1,5 @@
-// Range checks and reservations (cantle-guide(7)). txn_test.cc covers the commit protocol, so locks and decisions are
-// atomic here.
+// Range checks and reservations (lib/design/transactions.md). txn_test.cc covers the commit protocol, so locks and
+// decisions are atomic here.
 #include <gtest/gtest.h>
 
 #include <array>

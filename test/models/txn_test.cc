@@ -1,4 +1,4 @@
-// Transactions across partitions (cantle-guide(7)): two-phase commit with locks in the replicated logs.
+// Transactions across partitions (lib/design/transactions.md): two-phase commit with locks in the replicated logs.
 //
 // There are three keys. A and C are in different partitions, and B shares a partition with one of them until a split.
 // Any request can be lost, delayed or repeated, so a sent request stays deliverable. Decisions and resolves pass

@@ -1,4 +1,4 @@
-// Expiry: the time by which records expire, and their deletion through the normal write path (cantle-guide(7)).
+// Expiry: the time by which records expire, and their deletion through the normal write path (lib/design/expiry.md).
 //
 // A read that finds expired records calls confirm() before it reports them absent. They are then deleted at the read's
 // own consistency level, and no restart, failover or clock step can bring them back.

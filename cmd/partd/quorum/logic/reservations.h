@@ -1,5 +1,5 @@
 // Reservations: the keys and ranges that read-then-write transactions have read on this server's partitions, and that
-// younger requests may not write or reserve. See cantle-guide(7).
+// younger requests may not write or reserve. See lib/design/transactions.md.
 //
 // They exist only in memory. Losing one costs its transaction a retry, because its checks provide the safety.
 // A request waits only for older reservations, so they cannot deadlock.

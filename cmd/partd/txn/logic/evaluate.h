@@ -1,4 +1,4 @@
-// What each step of a transaction does at the leader of one partition. See cantle-guide(7).
+// What each step of a transaction does at the leader of one partition. See lib/design/transactions.md.
 //
 // Steps that append are evaluated at the end of the log, like plain writes (quorum_judge.h). A reply is valid once the
 // step's records are committed; without records, once `after` is committed and if the leader has its lease.
