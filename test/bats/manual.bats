@@ -122,3 +122,29 @@ END
   zk_have || skip "needs Java and ZooKeeper"
   run_tutorial 'Embedded coordination'
 }
+
+# broken_references FOLDER: prints each Xr in FOLDER's pages that names a page of cantle which is not there.
+broken_references() {
+  local name section
+  sed -n '/^\.[A-Z]/p' "$1"/*.[1-8] | grep -oP '\bXr \K\S+ \S+' | sort -u | while read -r name section; do
+    [[ $name == *cantle* || -d $ROOT/cmd/$name ]] || continue
+    [ -f "$1/$name.$section" ] || echo "$name($section)"
+  done
+}
+
+# A user should be able to read the whole manual. Mechanisms and stored formats belong in lib/design.
+@test "the manual has at most 42,000 source words" {
+  words=$(cat "$ROOT"/man/* | wc -w)
+  ((words <= 42000)) || fail "man/ has $words words; shorten a page"
+}
+
+@test "every reference to a page of cantle resolves" {
+  run -0 broken_references "$ROOT/man"
+  assert_output ''
+}
+
+@test "a reference to a missing page or a wrong section is detected" {
+  printf '%s\n' '.Xr partc 1 ,' '.Pq Xr cantle-missing 7' '.Xr ssh 1 , Xr partc 8' >partc.1
+  run -0 broken_references .
+  assert_output $'cantle-missing(7)\npartc(8)'
+}
