@@ -18,7 +18,7 @@ install-library:
 	ln -sf $(LIBRARY) $(DESTDIR)$(LIBDIR)/libcantle.so
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/include/cantle lib/api/cantle/*.h
 	install -m 644 -t $(DESTDIR)$(PREFIX)/include lib/api/cantle.h
-	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/doc/cantle/examples etc/examples/*.{c,cc,py}
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/doc/cantle/examples etc/examples/*.{c,cc,py,sh}
 	sed 's|@PREFIX@|$(PREFIX)|; s|@LIBDIR@|$(LIBDIR)|; s|@VERSION@|$(VERSION)|' lib/api/cantle.pc.in | install -D -m 644 /dev/stdin $(DESTDIR)$(LIBDIR)/pkgconfig/cantle.pc
 install-programs:
 	install -d $(DESTDIR)$(PREFIX)/bin $(DESTDIR)$(PREFIX)/share/man $(DESTDIR)$(SYSCONFDIR)/cantle $(DESTDIR)$(UNITDIR)

@@ -160,9 +160,10 @@ put_expired() { partc batch "$1" "${@:2}" <<<'{"key":"gone","value":"7","expires
 }
 
 # bats test_tags=full
-@test "the lock in the manual excludes others and fences a holder whose lock has expired" {
+@test "the lock in lock.sh excludes others and fences a holder whose lock has expired" {
   create locks quorum
-  eval "$(sed -n '/^# acquire/,/^\.Ed/{/^\.Ed/d;s/\\e/\\/;p}' "$BATS_TEST_DIRNAME/../../man/cantle-ttl.7")"
+  # shellcheck source=etc/examples/lock.sh
+  source "$BATS_TEST_DIRNAME/../../etc/examples/lock.sh"
   assert_equal "$(cut -d ' ' -f 2 report.log | xargs)" "started finished"
   local paused next
   paused=$(acquire report 100ms)

@@ -36,9 +36,8 @@ post() {
 }
 assert_absent() { run -3 partc get "$@"; }
 
-@test "the examples in cantle-txn(7) run" {
-  awk '/^\.Sh / { section = $2 } /^\.Ed/ { code = 0 } code && section == "EXAMPLES"; /^\.Bd/ { code = 1 }' \
-    "$BATS_TEST_DIRNAME/../../man/cantle-txn.7" | sed 's/\\e/\\/g; s/--keyspace hash/& --buckets 4/' >examples.sh
+@test "the examples in transactions.sh run" {
+  sed 's/--keyspace hash/& --buckets 4/' "$BATS_TEST_DIRNAME/../../etc/examples/transactions.sh" >examples.sh
   run -0 bash -eu examples.sh
   assert_line --regexp '^ann +accounts +50 +[0-9a-f]{40}$'
   assert_line --regexp '^bob +accounts +150 '

@@ -1,7 +1,7 @@
 """guide.py PAGE: runs the Python examples of a manual page against the cluster in the environment.
 
 The comment `.\\" python` precedes a part of one program, and `.\\" output` what that part prints. `.\\" pytest`
-precedes a test file, which is skipped if pytest is not installed.
+precedes a test file, which is skipped if pytest is not installed. `.\\" shell` precedes commands that must succeed.
 """
 import contextlib
 import importlib.util
@@ -14,7 +14,7 @@ import tempfile
 
 
 def examples(page):
-    blocks = re.findall(r'^\.\\" (python|output|pytest)\n\.Bd -literal.*?\n(.*?)^\.Ed$', page, re.M | re.S)
+    blocks = re.findall(r'^\.\\" (python|output|pytest|shell)\n\.Bd -literal.*?\n(.*?)^\.Ed$', page, re.M | re.S)
     return [(kind, text.replace("\\&", "").replace("\\e", "\\")) for kind, text in blocks]
 
 
@@ -32,6 +32,8 @@ def main(path):
     for (kind, source), (next_kind, next_text) in zip(blocks, blocks[1:] + [("", "")]):
         if kind == "pytest":
             run_pytest(source)
+        if kind == "shell":
+            subprocess.run(["bash", "-euc", source], check=True)
         if kind == "python":
             with contextlib.redirect_stdout(io.StringIO()) as printed:
                 exec(compile(source, "example that starts with " + source.splitlines()[0], "exec"), variables)
