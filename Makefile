@@ -90,7 +90,7 @@ ALONE += lib/control/cluster/op_driver.cc
 ALONE += cmd/zkctl/deploy/host_script.cc
 $(call obj,cmd/zkctl/deploy/host_script.cc): cmd/zkctl/deploy/host_script.sh cmd/zkctl/setup/zoo.sh etc/prometheus/alerts.yml
 $(call obj,cmd/zkctl/deploy/host_script.cc): private CCACHE :=
-GROUPED := $(sort $(filter-out test/fuzz/% test/tools/% lib/api/python/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc $(d)/*/*/*/*.cc $(d)/*/*/*/*/*.cc))))
+GROUPED := $(sort $(filter-out test/fuzz/% test/tools/% test/bench/interfaces/% lib/api/python/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc $(d)/*/*/*/*.cc $(d)/*/*/*/*/*.cc))))
 UNITY_DIR := build/unity$(UNITY)
 $(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk .build/groups Makefile
 	@mkdir -p $(@D)
@@ -115,7 +115,7 @@ SCRIPTS := $(notdir $(wildcard cmd/cantle-local))
 CORE_PROGRAMS := $(filter-out httpgate respgate,$(BINARIES)) $(SCRIPTS)
 UNIT_DIRS := $(sort $(patsubst %/,%,$(dir $(filter test/unit/%,$(GROUPED)))))
 
-.PHONY: all programs deps demo-deps lint-deps clang-deps peers-deps queue-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-queues test-soak test-mutants test-long bench bench-aging bench-scale bench-peers lint fmt clean help
+.PHONY: all programs deps demo-deps lint-deps clang-deps peers-deps queue-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-queues test-soak test-mutants test-long bench bench-aging bench-interfaces bench-scale bench-peers lint fmt clean help
 all: ## build the programs, libcantle and the Python package
 	+@$(BUILD) programs
 programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS))
@@ -321,12 +321,15 @@ bench: peers-deps ## the figures, as ratios in one run
 bench-aging: deps ## compare an aged cluster with a new one; takes SCALE, PARTS and AGING_DIR
 	+@$(BUILD) programs
 	@CANTLE_BIN=$(B)/bin test/bench/aging/run.py
+bench-interfaces: peers-deps ## compare every feature and interface with Valkey or etcd; takes ARGS, such as ARGS=--help
+	+@$(BUILD) programs
+	@CANTLE_BIN=$(B)/bin test/bench/interfaces/run.py $(ARGS)
 bench-scale: deps ## compare one table on 3, 6 and 12 servers with equal CPU quotas (needs root)
 	+@$(BUILD) programs
 	@CANTLE_BIN=$(B)/bin test/bench/scale/run.py
 bench-peers: peers-deps queue-deps ## compare with etcd and Redis, which it installs, and with Valkey and Kvrocks if they are on PATH
 	+@$(BUILD) programs $(B)/test/peers
-	@export CANTLE_BIN=$(B)/bin; status=0; for script in silent_host jobs python_client; do test/peers/$$script.sh || status=$$?; done; \
+	@export CANTLE_BIN=$(B)/bin; status=0; for script in silent_host jobs; do test/peers/$$script.sh || status=$$?; done; \
 	  for program in test/bench/resp.sh $(B)/test/peers; do test/bench/costs/counted.sh $$program || status=$$?; done; \
 	  exit $$status
 

@@ -25,7 +25,7 @@ declare -A groups=(
     prometheus nginx haproxy openapi-specification=/usr/share/openapi-specification python3-jsonschema=py:jsonschema
     redis-server redis-tools=redis-cli python3-redis=py:redis python3-django-redis=py:django_redis tmux
     python3-celery=py:celery python3-rq=py:rq python3-yaml=py:yaml python3-pytest=py:pytest python3-gevent=py:gevent
-    python3-gunicorn=py:gunicorn
+    python3-gunicorn=py:gunicorn libhiredis-dev=hiredis/hiredis.h
     util-linux-extra=fincore systemd=systemd-analyze xz-utils=xz universal-ctags=ctags-universal'
   [lint]='mandoc shellcheck clang-format clang-tidy flake8 mypy'
   [clang]='clang libclang-rt-dev='
@@ -37,7 +37,7 @@ declare -A groups=(
   [deb]='build-essential=dpkg-buildpackage debhelper=dh dh-python=dh_python3'
   [deb-test]='lintian debootstrap systemd-container=systemd-nspawn'
   [peers]='etcd-server=etcd etcd-client=etcdctl time=/usr/bin/time libnghttp2-dev=nghttp2/nghttp2.h wrk fio
-    rocksdb-tools=db_bench python3-etcd3=py:etcd3'
+    rocksdb-tools=db_bench python3-hiredis=py:hiredis'
   [queues]='ruby-sidekiq=sidekiq'
 )
 # Other builds of Node.js include npm and conflict with Debian's package.
