@@ -1,15 +1,11 @@
 #include "lib/api/own_writes.h"
 
 #include <algorithm>
-#include <map>
 #include <string>
 #include <utility>
 
 #include "lib/api/convert.h"
-#include "lib/client/scan/logic/bound_cursor.h"
 #include "lib/common/model/expiry.h"
-#include "lib/common/model/map/table_config.h"
-#include "lib/common/model/scan_filter.h"
 #include "lib/common/model/series.h"
 
 namespace cantle::api {
@@ -27,6 +23,16 @@ base::Result<int64_t> own_number(const BufferedOp& at, const model::TxnValue& st
                     describe_txn_key(at.op, at.dimensions) + ": the value is not a signed 64-bit decimal integer");
 }
 
+base::Status add_increments(const Increments& added, model::TxnValue& state) {
+  const auto& write = *added.first;
+  TRY_ASSIGN(const auto number, own_number(write, state));
+  if (number + added.lowest_sum < INT64_MIN || number + added.highest_sum > INT64_MAX)
+    return base::fail(base::Code::invalid, describe_txn_key(write.op, write.dimensions) +
+                                               ": the sum does not fit in a signed 64-bit integer");
+  state.value = std::to_string(static_cast<int64_t>(number + added.sum));
+  return base::ok();
+}
+
 base::Status write_own_value(const BufferedOp& write, model::TxnValue& state) {
   const auto& op = write.op;
   if (op.op == model::TxnOpKind::append) {
@@ -36,12 +42,7 @@ base::Status write_own_value(const BufferedOp& write, model::TxnValue& state) {
                                                    std::to_string(model::kValueMax) + " bytes");
     state.value += op.value;
   } else if (op.op == model::TxnOpKind::incr) {
-    TRY_ASSIGN(const auto number, own_number(write, state));
-    int64_t sum = 0;
-    if (__builtin_add_overflow(number, op.by, &sum))
-      return base::fail(base::Code::invalid,
-                        describe_txn_key(op, write.dimensions) + ": the sum does not fit in a signed 64-bit integer");
-    state.value = std::to_string(sum);
+    return add_increments({&write, op.by, op.by, op.by}, state);
   } else {
     state.value = op.value;
   }
@@ -77,11 +78,18 @@ std::vector<const BufferedOp*> writes_to_send(const BufferedOp& last) {
 }
 
 base::Status apply_own_writes(const BufferedOp& last, uint64_t default_ttl_ms, model::TxnValue& state) {
-  for (const auto* write : writes_to_send(last)) {
+  const auto* first = last.increments.first;
+  for (const auto* write : writes_to_send(first != nullptr ? *first : last)) {
     TRY(write_own_value(*write, state));
     write_own_header(*write, default_ttl_ms, state);
   }
-  return base::ok();
+  return first != nullptr ? add_increments(last.increments, state) : base::ok();
+}
+
+void apply_own_headers(const BufferedOp& last, uint64_t default_ttl_ms, model::TxnValue& state) {
+  const auto* first = last.increments.first;
+  for (const auto* write : writes_to_send(first != nullptr ? *first : last))
+    write_own_header(*write, default_ttl_ms, state);
 }
 
 Status evaluate_own_checks(const BufferedOp& last, model::TxnValue state) {
@@ -107,54 +115,6 @@ Error failed_check(const model::TxnOp& check, size_t dimensions, size_t index) {
                           "the check of " + describe_txn_key(check, dimensions) + " failed; nothing was applied"});
   error.check = index;
   return error;
-}
-
-bool WritesInRange::deletes(std::string_view key) const {
-  const auto found =
-      std::ranges::partition_point(keys, [key](const BufferedOpPtr& last) { return last->op.key < key; });
-  return found != keys.end() && (*found)->op.key == key ? (*found)->deleted : deleted.contains(key);
-}
-
-base::Result<Page> WritesInRange::merge(const model::ScanRequest& request, client::TxnScanResult stored) const {
-  const auto& map = *stored.map;
-  const auto& mapping = model::key_mapping(map);
-  TRY_ASSIGN(auto start, model::scan_start(mapping, request));
-  TRY_ASSIGN(const auto box, model::enter_box(map, request, start));
-  const auto rest = request.reverse ? model::Interval{"", start.bound} : model::Interval{start.bound, ""};
-
-  struct Row {
-    model::TxnValue state{};
-    const BufferedOp* last = nullptr;
-  };
-  const auto in_order = [&](const std::string& a, const std::string& b) { return request.reverse ? b < a : a < b; };
-  std::map<std::string, Row, decltype(in_order)> rows(in_order);  // by routing key
-  for (auto& record : stored.page.records)
-    rows[mapping.routing_key(record.key)].state = {true, std::move(record.value), record.version, record.expires_ms};
-  for (const auto& last : keys) {
-    if (last->deleted) continue;
-    const auto at = mapping.routing_key(last->op.key);
-    if (rest.contains(at) && (!box || box->contains(at))) rows[at].last = last.get();
-  }
-
-  const auto default_ttl_ms = model::default_ttl_ms(map);
-  Page page;
-  for (auto& [at, row] : rows) {
-    if (row.last != nullptr && request.keys_only) {
-      for (const auto* write : writes_to_send(*row.last)) write_own_header(*write, default_ttl_ms, row.state);
-    } else if (row.last != nullptr) {
-      TRY(apply_own_writes(*row.last, default_ttl_ms, row.state));
-    }
-    const auto key = mapping.user_key(at);
-    auto parts = model::split_point_key(stored.dimensions, key);
-    page.records.push_back(make_record({std::string(parts.name), std::move(parts.point)}, std::move(row.state.value),
-                                       row.state.version, row.state.expires_ms.value_or(0)));
-    if (row.last != nullptr) page.records.back().version.clear();
-    if (page.records.size() != request.limit) continue;
-    if (rows.size() > request.limit || !stored.page.cursor.empty())
-      page.cursor = client::export_cursor(map, request, model::cursor_after(mapping, request, key));
-    break;
-  }
-  return page;
 }
 
 }  // namespace cantle::api

@@ -4,18 +4,24 @@
 // the list, so later writes do not change what it sees. Keys are in their stored form, which includes the point.
 #pragma once
 
+#include <absl/numeric/int128.h>
+
 #include <memory>
-#include <string_view>
 #include <vector>
 
 #include "lib/api/cantle/types.h"
-#include "lib/api/txn/interval_set.h"
 #include "lib/client/txn_builder.h"
 
 namespace cantle::api {
 
 struct BufferedOp;
 using BufferedOpPtr = std::shared_ptr<const BufferedOp>;
+
+// The increments at the end of a list, so that a read need not repeat them one by one.
+struct Increments {
+  const BufferedOp* first = nullptr;
+  absl::int128 sum = 0, lowest_sum = 0, highest_sum = 0;  // of those after the first, and its extremes on the way
+};
 
 // A write, or a check of the value that earlier writes leave.
 struct BufferedOp {
@@ -37,6 +43,7 @@ struct BufferedOp {
   bool checks_need_stored = false;
   size_t least_value_size = 0;
   size_t sent_ops = 0, sent_bytes = 0;  // of writes_to_send()
+  Increments increments;
 };
 
 // The last put or delete that replaces the whole record, and the writes after it, oldest first.
@@ -45,19 +52,11 @@ std::vector<const BufferedOp*> writes_to_send(const BufferedOp& last);
 // Changes the stored `state` into the one that the writes leave. It has no version until the commit. Its expiry time
 // is an estimate, because the server counts a TTL from the commit.
 base::Status apply_own_writes(const BufferedOp& last, uint64_t default_ttl_ms, model::TxnValue& state);
+// The same without the value.
+void apply_own_headers(const BufferedOp& last, uint64_t default_ttl_ms, model::TxnValue& state);
 
 // Evaluates each check in the list against the writes before it. `state` is the stored one, if checks_need_stored.
 Status evaluate_own_checks(const BufferedOp& last, model::TxnValue state);
 Error failed_check(const model::TxnOp& check, size_t dimensions, size_t index);
-
-// The written keys and deleted ranges within the bounds of one scan.
-struct WritesInRange {
-  bool deletes(std::string_view key) const;
-  // `stored` has no record that deletes() names.
-  base::Result<Page> merge(const model::ScanRequest& request, client::TxnScanResult stored) const;
-
-  std::vector<BufferedOpPtr> keys{};  // sorted
-  IntervalSet deleted{};              // except for `keys`
-};
 
 }  // namespace cantle::api

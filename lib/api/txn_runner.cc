@@ -241,15 +241,17 @@ void TxnRunner::scan(const std::string& table, const ScanOptions& options, Isola
   if (thread_->inherited()) return done(forked_error());
   const auto request = imported_txn_scan(table, options);
   const std::lock_guard lock(mutex_);
-  const auto own = std::make_shared<const WritesInRange>(request ? buffer_.select(*request) : WritesInRange{});
-  step<Page>(std::move(done), [this, request, isolation, own](const auto& then) {
+  const auto changes = std::make_shared<WriteChanges>(request ? buffer_.take_changes(table) : WriteChanges{});
+  step<Page>(std::move(done), [this, request, isolation, changes](const auto& then) {
     if (failure_) return then(*failure_);
-    request ? start_scan(*request, isolation, own, then) : then(fail(request.error()));
+    if (!request) return then(fail(request.error()));
+    scanned_writes_[request->table].update(std::exchange(*changes, {}));
+    start_scan(*request, isolation, then);
   });
 }
 
-void TxnRunner::start_scan(const model::ScanRequest& request, Isolation isolation,
-                           const std::shared_ptr<const WritesInRange>& own, const Callback<Page>& done) {
+void TxnRunner::start_scan(const model::ScanRequest& request, Isolation isolation, const Callback<Page>& done) {
+  auto* own = &scanned_writes_.at(request.table);
   const ScanName name{request.table,  request.begin,   request.end, request.box.value_or(""),
                       request.cursor, request.reverse, isolation};
   const auto deleted = [own](std::string_view key) { return own->deletes(key); };
@@ -288,6 +290,7 @@ void TxnRunner::finish(bool commit, Callback<bool> done) {
   refusal_.reset();
   step<bool>(std::move(done), [this, commit, buffer](const auto& then) {
     finishing_ = true;
+    scanned_writes_.clear();
     if (!commit || failure_ || claim_lost_) return send_commit(client::TxnBuilder{}, then);
     delete_ranges_and_commit(buffer, std::make_shared<std::vector<model::ScanRequest>>(buffer->scans_for_deletes()),
                              then);

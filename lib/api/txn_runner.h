@@ -83,8 +83,7 @@ class TxnRunner : public std::enable_shared_from_this<TxnRunner> {
   base::Status find_own_writes(Read& wanted);
   void start_read(const std::shared_ptr<const Read>& wanted, const Callback<RecordHeads>& done);
   Result<RecordHeads> with_own_writes(const Read& wanted, std::vector<model::TxnValue> values);
-  void start_scan(const model::ScanRequest& request, Isolation isolation,
-                  const std::shared_ptr<const WritesInRange>& own, const Callback<Page>& done);
+  void start_scan(const model::ScanRequest& request, Isolation isolation, const Callback<Page>& done);
   void delete_ranges_and_commit(const std::shared_ptr<WriteBuffer>& buffer,
                                 const std::shared_ptr<std::vector<model::ScanRequest>>& scans,
                                 const Callback<bool>& done);
@@ -107,6 +106,7 @@ class TxnRunner : public std::enable_shared_from_this<TxnRunner> {
   std::shared_ptr<client::TxnReads> reads_;          // for all runs; used only on the client's thread
   std::map<std::string, uint64_t> default_ttls_ms_;  // by table
   std::map<ScanName, ScanProgress> scans_;
+  std::map<std::string, ScannedWrites> scanned_writes_;  // by table
   std::optional<Error> failure_;
   Clock::time_point run_began_ = began_;
   uint64_t runs_ = 1;

@@ -29,6 +29,12 @@ void summarize_list(BufferedOp& last, const BufferedOp& earlier) {
   last.least_value_size = op.value.size() + (check || op.op == model::TxnOpKind::append ? earlier.least_value_size : 0);
   last.sent_ops = (check ? 0 : 1) + (blind ? 0 : earlier.sent_ops);
   last.sent_bytes = (check ? 0 : model::txn_op_bytes(op)) + (blind ? 0 : earlier.sent_bytes);
+  const auto& [first, sum, lowest, highest] = earlier.increments;
+  if (check) last.increments = earlier.increments;
+  if (op.op == model::TxnOpKind::incr)
+    last.increments = first == nullptr ? Increments{&last}
+                                       : Increments{first, sum + op.by, std::min(lowest, sum + op.by),
+                                                    std::max(highest, sum + op.by)};
 }
 
 // A large transaction cannot divide the operations on one key among requests.
@@ -104,6 +110,7 @@ base::Status WriteBuffer::add_to_key(model::TxnOp op, BufferedOpPtr earlier, bas
   summarize_list(*last, last->earlier ? *last->earlier : none);
   size_.add(last->op);
   entries_[name].last = last;
+  note_change(name, last);
   TRY(check_key_limits(*last));
   return check_size();
 }
@@ -117,6 +124,7 @@ base::Status WriteBuffer::remove_range(const std::string& table, const model::In
                                                  " ranges; delete fewer or wider ones");
   ranges_.emplace_back(table, keys);
   deleted_[table].add(keys);
+  if (const auto scanned = changes_.find(table); scanned != changes_.end()) scanned->second.ranges.emplace_back(keys);
   for (auto at = entries_.lower_bound({table, keys.begin}); at != entries_.end(); ++at) {
     const auto& [name, entry] = *at;
     if (name.first != table || !keys.contains(name.second)) break;
@@ -186,19 +194,29 @@ base::Status WriteBuffer::end_savepoint(bool undo) {
   for (auto& [name, before] : saved.before) {
     auto& entry = entries_[name];
     entry.last = std::move(before);
+    note_change(name, entry.last);
     if (!entry.last && !entry.read) entries_.erase(name);
   }
   txn_.ops.resize(saved.checks);
   check_indexes_.resize(saved.checks);
-  if (ranges_.size() > saved.ranges) {
-    ranges_.resize(saved.ranges);
-    deleted_.clear();
-    for (const auto& [table, keys] : ranges_) deleted_[table].add(keys);
-  }
+  while (ranges_.size() > saved.ranges) undo_range();
   txn_.dimensions = std::move(saved.dimensions);
   size_ = saved.size;
   if (!saved.check_failed) failed_check_.reset();
   return base::ok();
+}
+
+void WriteBuffer::undo_range() {
+  const auto& table = ranges_.back().first;
+  deleted_[table].undo();
+  if (const auto scanned = changes_.find(table); scanned != changes_.end()) {
+    auto& ranges = scanned->second.ranges;
+    if (!ranges.empty() && ranges.back())
+      ranges.pop_back();
+    else
+      ranges.emplace_back();
+  }
+  ranges_.pop_back();
 }
 
 BufferedOpPtr WriteBuffer::find(const model::TxnOp& op) const {
@@ -211,15 +229,20 @@ BufferedOpPtr WriteBuffer::find(const model::TxnOp& op) const {
   return removal;
 }
 
-WritesInRange WriteBuffer::select(const model::ScanRequest& request) const {
-  WritesInRange selected;
-  for (auto at = entries_.lower_bound({request.table, request.begin}); at != entries_.end(); ++at) {
-    if (at->first.first != request.table || (!request.end.empty() && at->first.second >= request.end)) break;
-    if (at->second.last) selected.keys.push_back(at->second.last);
+void WriteBuffer::note_change(const Name& name, const BufferedOpPtr& last) {
+  if (const auto scanned = changes_.find(name.first); scanned != changes_.end())
+    scanned->second.keys[name.second] = last;
+}
+
+WriteChanges WriteBuffer::take_changes(const std::string& table) {
+  const auto [scanned, is_first] = changes_.try_emplace(table);
+  if (is_first) {
+    for (auto at = entries_.lower_bound({table, ""}); at != entries_.end() && at->first.first == table; ++at)
+      if (at->second.last) note_change(at->first, at->second.last);
+    for (const auto& [in_table, keys] : ranges_)
+      if (in_table == table) scanned->second.ranges.emplace_back(keys);
   }
-  if (const auto ranges = deleted_.find(request.table); ranges != deleted_.end())
-    selected.deleted = ranges->second.intersect({request.begin, request.end});
-  return selected;
+  return std::exchange(scanned->second, {});
 }
 
 client::TxnBuilder WriteBuffer::reads_for_checks() const {
@@ -232,6 +255,7 @@ client::TxnBuilder WriteBuffer::reads_for_checks() const {
 Result<client::TxnBuilder> WriteBuffer::take_commit(std::vector<model::TxnValue> stored) {
   if (failed_check_) return *failed_check_;
   savepoints_.clear();
+  changes_.clear();
   auto next = stored.begin();
   for (auto& [name, entry] : entries_) {
     const auto last = std::exchange(entry.last, nullptr);  // frees each value once it has been copied

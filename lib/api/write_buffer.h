@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/api/own_writes.h"
+#include "lib/api/txn/scanned_writes.h"
 #include "lib/common/model/messages/large_txn.h"
 
 namespace cantle::api {
@@ -32,8 +32,8 @@ class WriteBuffer {
   base::Status begin_savepoint();
   base::Status end_savepoint(bool undo);
 
-  BufferedOpPtr find(const model::TxnOp& op) const;  // null: its key has not been written
-  WritesInRange select(const model::ScanRequest& request) const;
+  BufferedOpPtr find(const model::TxnOp& op) const;     // null: its key has not been written
+  WriteChanges take_changes(const std::string& table);  // since the previous call for this table
 
   // Scans for the keys of the deleted ranges.
   std::vector<model::ScanRequest> scans_for_deletes() const;
@@ -60,6 +60,8 @@ class WriteBuffer {
   };
 
   base::Status add_to_key(model::TxnOp op, BufferedOpPtr earlier, base::WallMs now);
+  void note_change(const Name& name, const BufferedOpPtr& last);
+  void undo_range();
   bool in_deleted_range(const model::TxnOp& op) const;
   base::Status check_size() const;
 
@@ -70,6 +72,7 @@ class WriteBuffer {
   std::optional<Error> failed_check_;
   std::vector<std::pair<std::string, model::Interval>> ranges_;  // deleted, in order
   std::map<std::string, IntervalSet> deleted_;                   // their union, by table
+  std::map<std::string, WriteChanges> changes_;                  // only of the tables that have been scanned
   model::LargeTxnSize size_, read_size_;
   std::vector<Savepoint> savepoints_;
 };

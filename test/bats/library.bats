@@ -15,7 +15,7 @@ setup_file() {
   export PKG_CONFIG_LIBDIR=$PREFIX/lib/pkgconfig
   env -u MAKEFLAGS make -s -C "$BATS_TEST_DIRNAME/../.." install-library B="$CANTLE_BIN/.." PREFIX="$PREFIX"
   cd "$BATS_FILE_TMPDIR" || return
-  cp "$BATS_TEST_DIRNAME/../library/"{api,host}_test.cc .
+  cp "$BATS_TEST_DIRNAME/../library/"{api,growth,host}_test.cc .
   compile api_test.cc api_test -lgtest_main -lgtest
 }
 
@@ -59,6 +59,13 @@ api_test() { ENDPOINTS=$ENDPOINTS "$BATS_FILE_TMPDIR/api_test" --gtest_filter="$
   zkctl table create places --replication quorum --keyspace space:2
   zkctl table create ledger --replication quorum --keyspace hash --buckets 2
   api_test 'Api.*:Cluster.*'
+}
+
+@test "a transaction's cost in the client follows the number of its calls" {
+  compile "$BATS_FILE_TMPDIR/growth_test.cc" growth_test -lgtest_main -lgtest
+  orders_up 1
+  zkctl table create ledger --replication quorum --replicas 1 --keyspace hash --buckets 1
+  ENDPOINTS=$ENDPOINTS ./growth_test
 }
 
 @test "applications create and drop tables" {

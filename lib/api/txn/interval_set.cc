@@ -7,28 +7,29 @@
 namespace cantle::api {
 
 void IntervalSet::add(model::Interval keys) {
-  if (keys.empty()) return;
-  const auto first = std::ranges::partition_point(
-      intervals_, [&](const model::Interval& known) { return !known.end.empty() && known.end < keys.begin; });
-  auto last = first;
-  for (; last != intervals_.end() && (keys.end.empty() || last->begin <= keys.end); ++last) {
-    keys.begin = std::min(keys.begin, last->begin);
-    if (!keys.end.empty() && (last->end.empty() || last->end > keys.end)) keys.end = last->end;
+  auto& addition = additions_.emplace_back(Addition{std::move(keys)});
+  auto& merged = addition.merged;
+  if (merged.empty()) return;
+  auto at = intervals_.lower_bound({merged.begin, ""});
+  if (at != intervals_.begin() && (std::prev(at)->end.empty() || std::prev(at)->end >= merged.begin)) --at;
+  while (at != intervals_.end() && (merged.end.empty() || at->begin <= merged.end)) {
+    merged.begin = std::min(merged.begin, at->begin);
+    if (!merged.end.empty() && (at->end.empty() || at->end > merged.end)) merged.end = at->end;
+    addition.replaced.insert(intervals_.extract(at++));
   }
-  intervals_.insert(intervals_.erase(first, last), std::move(keys));
+  intervals_.insert(at, merged);
+}
+
+void IntervalSet::undo() {
+  intervals_.erase(additions_.back().merged);
+  intervals_.merge(additions_.back().replaced);
+  additions_.pop_back();
 }
 
 bool IntervalSet::contains(std::string_view key) const {
-  const auto after =
-      std::ranges::partition_point(intervals_, [key](const model::Interval& known) { return known.begin <= key; });
+  if (intervals_.empty()) return false;
+  const auto after = intervals_.lower_bound({std::string(key) + '\0', ""});
   return after != intervals_.begin() && std::prev(after)->contains(key);
-}
-
-IntervalSet IntervalSet::intersect(const model::Interval& keys) const {
-  IntervalSet both;
-  for (const auto& known : intervals_)
-    if (auto shared = known.intersect(keys); !shared.empty()) both.intervals_.push_back(std::move(shared));
-  return both;
 }
 
 }  // namespace cantle::api

@@ -350,3 +350,15 @@ def test_the_cursor_of_a_scan_in_a_list_is_bound_to_its_range(db, key):
     assert [record.name for record in rest.records] == [key + "a2"]
     with pytest.raises(cantle.InvalidArgument, match="another table, range"):
         db.execute(scans=[Range("plain", prefix=key + "b", cursor=cursor)])
+
+
+@pytest.mark.parametrize("sign", [1, -1])
+def test_a_read_fails_if_an_earlier_increment_overflowed(db, key, sign):
+    def body(txn):
+        for by in (1, 2**62, 2**62, -2**62):
+            txn.increment("plain", key, sign * by)
+        with pytest.raises(cantle.InvalidArgument, match="does not fit"):
+            txn.get("plain", key)
+
+    with pytest.raises(cantle.InvalidArgument):
+        db.transact(body)
