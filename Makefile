@@ -86,6 +86,8 @@ ALONE += $(wildcard test/sim/drill/*.cc)
 ALONE += $(wildcard test/sim/resp/*.cc)
 # Its private kMapTimeout collides with the one in client.h.
 ALONE += lib/control/cluster/op_driver.cc
+# partc and partd need nothing else from its group.
+ALONE += lib/control/task/child.cc
 # The assembler embeds the script, so neither the compiler's dependencies nor its cache see it.
 ALONE += cmd/zkctl/deploy/host_script.cc
 $(call obj,cmd/zkctl/deploy/host_script.cc): cmd/zkctl/deploy/host_script.sh cmd/zkctl/setup/zoo.sh etc/prometheus/alerts.yml

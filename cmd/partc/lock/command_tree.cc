@@ -15,7 +15,7 @@
 #include "cmd/partc/lock/descendants.h"
 #include "lib/common/base/check.h"
 #include "lib/common/daemon/descriptor.h"
-#include "lib/common/daemon/process/child.h"
+#include "lib/control/task/child.h"
 
 namespace cantle::partc {
 namespace {

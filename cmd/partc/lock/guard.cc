@@ -14,7 +14,7 @@
 
 #include "cmd/partc/lock/descendants.h"
 #include "lib/common/base/printable.h"
-#include "lib/common/daemon/process/child.h"
+#include "lib/control/task/child.h"
 
 namespace cantle::partc {
 namespace {

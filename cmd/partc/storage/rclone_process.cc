@@ -9,8 +9,8 @@
 #include <optional>
 
 #include "cmd/partc/storage/rclone_log.h"
-#include "lib/common/daemon/process/child.h"
 #include "lib/common/io/loop.h"
+#include "lib/control/task/child.h"
 
 namespace cantle::storage {
 namespace {

@@ -14,8 +14,8 @@
 
 #include "lib/common/base/fd.h"
 #include "lib/common/daemon/app.h"
-#include "lib/common/daemon/process/child.h"
 #include "lib/common/io/timer.h"
+#include "lib/control/task/child.h"
 
 namespace cantle::partd {
 

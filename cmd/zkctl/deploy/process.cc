@@ -13,7 +13,7 @@
 
 #include "lib/common/base/printable.h"
 #include "lib/common/daemon/descriptor.h"
-#include "lib/common/daemon/process/child.h"
+#include "lib/control/task/child.h"
 
 namespace cantle::deploy {
 namespace {

@@ -1,4 +1,4 @@
-#include "lib/common/daemon/process/child.h"
+#include "lib/control/task/child.h"
 
 #include <gtest/gtest.h>
 #include <sys/mman.h>

@@ -1,4 +1,4 @@
-#include "lib/common/daemon/process/child.h"
+#include "lib/control/task/child.h"
 
 #include <fcntl.h>
 #include <spawn.h>
