@@ -173,8 +173,18 @@ $(B)/bin/$(1): $(call objects,cmd/$(1)) $(ALL_ARCHIVES)
 	$$(call link,$$(ALLOCATOR))
 endef
 $(foreach b,$(BINARIES),$(eval $(call binary_rules,$(b))))
-# Scripts start partc once per key, and tcmalloc clears about 5 MB of memory in every new process.
-$(B)/bin/partc: ALLOCATOR :=
+# Scripts start these tools once per key or table, and tcmalloc clears about 5 MB of memory in every new process.
+$(B)/bin/partc $(B)/bin/zkctl: ALLOCATOR :=
+# Each shared library delays a program's start. Those that parse outside input, such as OpenSSL, libuv and zlib, stay
+# shared so that the system's security updates apply. List the static ones in .build/bundle.sh, for their licences.
+ifeq ($(SAN),)
+ARCHIVE_DIR := $(dir $(shell $(CXX) -print-file-name=libabsl_base.a))
+STATIC_LIBS := $(filter -labsl_%,$(ABSL_LIBS))
+prefer_static = $(or $(wildcard $(patsubst -l%,$(ARCHIVE_DIR)lib%.a,$(filter $(STATIC_LIBS),$(1)))),$(1))
+# nostart-stop-gc keeps the section that lists the crash points.
+$(BINARIES:%=$(B)/bin/%): private LDLIBS := -Wl,--gc-sections,-z,nostart-stop-gc $(foreach l,$(LDLIBS),$(call prefer_static,$(l)))
+$(B)/bin/partc $(B)/bin/zkctl: private LDLIBS += -static-libstdc++ -static-libgcc
+endif
 RESPGATE_LIBS := -llua5.1-cjson -llua5.1-bitop -llua5.1 -llzf
 $(B)/bin/respgate $(B)/test/unit_respgate $(B)/test/sim $(B)/test/drill: private LDLIBS += $(RESPGATE_LIBS)
 

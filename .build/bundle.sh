@@ -1,12 +1,13 @@
 #!/bin/bash
 # bundle.sh PATTERN LIBRARIES NOTICES FILE...: gives programs or shared libraries private copies of what they load.
 # The libraries whose names match the glob PATTERN go to the directory LIBRARIES, where each FILE finds them by a relative
-# path. Their licence notices, and those of the header-only libraries, go to the directory NOTICES.
+# path. Their licence notices, and those of the header-only and static libraries, go to the directory NOTICES.
 set -euo pipefail
 shopt -s extglob
 pattern=$1 libraries=$2 notices=$3
 shift 3
 sources=(/usr/include/{CLI/CLI.hpp,msgpack.hpp,tl/expected.hpp,rapidjson/document.h,boost/crc.hpp,absl/base/config.h})
+for archive in libstdc++.a libgcc_eh.a; do sources+=("$(realpath "$(g++ -print-file-name=$archive)")"); done
 mkdir -p "$libraries" "$notices"
 
 die() {

@@ -14,7 +14,7 @@ sed -i 's|=/usr/local|=${pcfiledir}/../..|; /^Libs:/s/$/ -Wl,-rpath,${libdir}/' 
 install -D -m 644 -t "$doc" README.md .build/debian/copyright
 install -D -m 644 -t "$doc/examples" "$stage"/etc/cantle/*
 .build/bundle_library.sh "$top"/lib/libcantle.so.* "$top/lib/cantle" "$doc/licenses"
-# The programs take only glibc from the host. They use all of libcantle's dependencies, so their list of notices is complete.
+# The programs take only glibc from the host. They load or contain all of libcantle's dependencies, so their list of notices is complete.
 .build/bundle.sh '!(libc|libm|libdl|libpthread|librt|libresolv).so*' "$top/lib/cantle" "$doc/licenses" "$top"/bin/*
 # Debian's notices refer to these texts.
 cp -rL /usr/share/common-licenses "$doc/licenses"

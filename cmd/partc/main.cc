@@ -11,6 +11,7 @@
 #include "cmd/partc/watch.h"
 #include "lib/client/refusals.h"
 #include "lib/control/cluster/verbs.h"
+#include "lib/common/daemon/cli/deferred.h"
 #include "lib/common/daemon/cli/option_source.h"
 #include "lib/common/daemon/help.h"
 #include "lib/common/daemon/interrupt.h"
@@ -148,7 +149,7 @@ struct AllFlags {
   bool stored = false;
 };
 
-void add_record_verbs(Verbs& verbs, AllFlags& f) {
+void add_get_verb(Verbs& verbs, AllFlags& f) {
   auto* get = verbs.add("get", "Print the value of one key, or the records of several keys", f.get, partc::get);
   add_table(get, f.get);
   add_key_list(get, f.get.keys)->required();
@@ -160,7 +161,9 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   add_show_ttl(get, f.get)->excludes("--raw");
   get->add_flag("--stored", f.stored, "Print encoded Redis values as they are stored");
   get->footer("example: partc get packages bash\nexample: partc get packages bash zsh --json");
+}
 
+void add_put_verb(Verbs& verbs, AllFlags& f) {
   auto* put = verbs.add("put", "Write a record", f.put, partc::put);
   add_table(put, f.put);
   put->add_option("key", f.put.key, "Key")->required();
@@ -173,7 +176,9 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   put->add_flag("--must-exist", f.put.must_exist,
                 "Write only if the key exists, otherwise exit with status 3 (quorum tables)");
   put->footer("example: partc put orders 2024-001 '3 apples'\nexample: partc put sessions s1 active --ttl 30m");
+}
 
+void add_delete_verb(Verbs& verbs, AllFlags& f) {
   auto* remove = verbs.add("delete", "Delete records", f.remove, partc::remove);
   add_table(remove, f.remove);
   auto* keys = add_key_list(remove, f.remove.keys);
@@ -196,7 +201,9 @@ void add_record_verbs(Verbs& verbs, AllFlags& f) {
   remove->add_flag("--progress", f.remove.progress, "Show progress even if stderr is not a terminal");
   remove->add_flag("--stored", f.stored, "Allow keys that respgate reserves; this can damage Redis values")->needs(keys);
   remove->footer("example: partc delete orders 2024-001\nexample: partc delete orders --prefix 2023- --dry-run");
+}
 
+void add_batch_verb(Verbs& verbs, AllFlags& f) {
   auto* batch = verbs.add("batch", "Write several records in one partition atomically", f.batch, partc::batch);
   add_table(batch, f.batch);
   batch->add_option("file", f.batch.file, "Input file; - for stdin")->capture_default_str();
@@ -292,7 +299,7 @@ void add_range(cli::App* sub, ScanFlags& f, const char* begin = "begin", const c
   sub->add_flag("--stats", f.stats, "Report the requests made and the records examined on stderr")->needs(box);
 }
 
-void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
+void add_range_verbs(Verbs& verbs, AllFlags& f) {
   auto* scan = verbs.add("scan", "Print the records in a key range", f.scan, partc::scan);
   add_range(scan, f.scan);
   scan->add_flag("--reverse", f.scan.reverse, "Read in reverse order (not in hash tables)");
@@ -317,7 +324,9 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
       ->capture_default_str();
   dump->add_flag("--progress", f.dump.progress, "Show progress even if stderr is not a terminal");
   dump->footer("example: partc dump packages packages.jsonl");
+}
 
+void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
   auto* load = verbs.add("load", "Load records from a file or stdin into a table", f.load, partc::load);
   add_table(load, f.load);
   load->add_option("file", f.load.file, "Input file; - for stdin")->capture_default_str();
@@ -698,17 +707,21 @@ int main(int argc, char** argv) {
   AllFlags flags;
   add_backup_range_option(app, flags);
   Verbs verbs(app, tool);
-  add_record_verbs(verbs, flags);
-  add_update_verbs(verbs, flags);
-  add_bulk_verbs(verbs, flags);
-  add_watch_verb(verbs, flags.watch);
-  add_lock_verb(verbs, flags.lock);
-  add_backup_verbs(verbs, flags);
-  add_archive_verb(verbs, flags.archive);
-  add_mirror_verbs(verbs, flags.mirror);
-  add_cluster_verbs(verbs, flags);
-  add_bench_verb(verbs, flags);
-  describe(app);
+  cli::defer(app, "get", [&] { add_get_verb(verbs, flags); });
+  cli::defer(app, "put", [&] { add_put_verb(verbs, flags); });
+  cli::defer(app, "delete", [&] { add_delete_verb(verbs, flags); });
+  cli::defer(app, "batch", [&] { add_batch_verb(verbs, flags); });
+  cli::defer(app, "cas touch append incr txn", [&] { add_update_verbs(verbs, flags); });
+  cli::defer(app, "scan count dump", [&] { add_range_verbs(verbs, flags); });
+  cli::defer(app, "load verify repair", [&] { add_bulk_verbs(verbs, flags); });
+  cli::defer(app, "watch", [&] { add_watch_verb(verbs, flags.watch); });
+  cli::defer(app, "lock", [&] { add_lock_verb(verbs, flags.lock); });
+  cli::defer(app, "backup restore", [&] { add_backup_verbs(verbs, flags); });
+  cli::defer(app, "archive", [&] { add_archive_verb(verbs, flags.archive); });
+  cli::defer(app, "mirror", [&] { add_mirror_verbs(verbs, flags.mirror); });
+  cli::defer(app, "hash route tables top status", [&] { add_cluster_verbs(verbs, flags); });
+  cli::defer(app, "bench", [&] { add_bench_verb(verbs, flags); });
+  cli::defer(app, "", [&] { describe(app); });
   return daemon::run(app, argc, argv, global, [&]() -> base::Result<int> {
     const auto source = [&](const char* name) {
       return daemon::source_of(*app.get_option(name), {argv + 1, argv + argc});

@@ -16,6 +16,7 @@
 #include "lib/common/coord/zookeeper/zk_hosts.h"
 #include "lib/common/daemon/access/access_control.h"
 #include "lib/common/daemon/cli/app.h"
+#include "lib/common/daemon/cli/deferred.h"
 #include "lib/common/daemon/cli/option_source.h"
 #include "lib/common/daemon/help.h"
 #include "lib/common/daemon/interrupt.h"
@@ -525,30 +526,34 @@ int main(int argc, char** argv) {
   Tool tool(global);
   AllFlags flags;
   Verbs verbs(app, tool);
-  add_znode_verbs(app, verbs, flags);
-  add_table_verbs(app, verbs, flags);
-  add_node_verbs(app, verbs, flags);
-  add_quorum_verbs(app, verbs, flags);
-  add_recover_verb(app, verbs, flags.recover);
-  add_md_verbs(app, verbs, flags);
-  add_storage_verbs(app, verbs, flags.storage);
-  add_space_verb(app, verbs, flags.space);
-  add_undrop_verb(app, verbs, flags.undrop);
-  add_rebuild_verbs(app, verbs, flags);
-  add_security_verbs(app, verbs, flags.security);
-  // These open no connection themselves, and must work while the configured certificate is missing or expired.
-  for (auto* sub : {add_cert_verbs(app, verbs, flags.cert), add_setup_verb(app, verbs, flags.setup),
-                    add_deploy_verb(app, verbs, flags.deploy)})
-    sub->callback([&global] { global.tls.mode = "off"; });
-  add_checks(app, verbs, flags);
-  describe(app);
+  cli::defer(app, "wait status jobs fsck explain", [&] { add_checks(app, verbs, flags); });
+  cli::defer(app, "table node arrivals trash upgrade", [&] {
+    add_table_verbs(app, verbs, flags);
+    add_node_verbs(app, verbs, flags);
+    add_storage_verbs(app, verbs, flags.storage);
+    add_space_verb(app, verbs, flags.space);
+    add_undrop_verb(app, verbs, flags.undrop);
+  });
+  cli::defer(app, "quorum", [&] { add_quorum_verbs(app, verbs, flags); });
+  cli::defer(app, "md", [&] { add_md_verbs(app, verbs, flags); });
+  cli::defer(app, "recover", [&] { add_recover_verb(app, verbs, flags.recover); });
+  cli::defer(app, "inventory rebuild", [&] { add_rebuild_verbs(app, verbs, flags); });
+  cli::defer(app, "token roles acl", [&] { add_security_verbs(app, verbs, flags.security); });
+  cli::defer(app, "cert setup deploy", [&] {
+    // These open no connection themselves, and must work while the configured certificate is missing or expired.
+    for (auto* sub : {add_cert_verbs(app, verbs, flags.cert), add_setup_verb(app, verbs, flags.setup),
+                      add_deploy_verb(app, verbs, flags.deploy)})
+      sub->callback([&global] { global.tls.mode = "off"; });
+  });
+  cli::defer(app, "init tree ls cat set", [&] { add_znode_verbs(app, verbs, flags); });
+  cli::defer(app, "", [&] { describe(app); });
   return daemon::run(app, argc, argv, global, [&]() -> base::Result<int> {
     if (flags.setup.undo && app.get_subcommand("setup")->parse_order().size() > 2)
       return base::fail(base::Code::usage, "--undo takes no hosts or other changes");
     if (app.got_subcommand("setup")) ignore_other_cluster(app, arguments, flags.setup, global);
     if (app.got_subcommand("fsck")) daemon::set_interrupt_note("the check is incomplete");
     if (app.got_subcommand("recover") || app.got_subcommand("rebuild") ||
-        app.get_subcommand("quorum")->got_subcommand("recover"))
+        (app.got_subcommand("quorum") && app.get_subcommand("quorum")->got_subcommand("recover")))
       daemon::set_interrupt_note("any changes made so far remain; run the command again to finish");
     return verbs.run();
   });

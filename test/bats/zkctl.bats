@@ -87,7 +87,7 @@ setup() {
   run -64 zkctl --coord http://x ls
   assert_output --partial "zk://"
   run -64 zkctl frob
-  assert_output --partial "unknown subcommand 'frob'; expected one of: init, tree,"
+  assert_output --partial "unknown subcommand 'frob'; expected one of: wait, status,"
   run -64 zkctl --coord file:///x table frob
   assert_output --partial "unknown subcommand 'frob'; expected one of: create, list,"
   run -64 zkctl table

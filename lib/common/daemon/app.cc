@@ -15,6 +15,7 @@
 #include "lib/common/base/version.h"
 #include "lib/common/daemon/access/exposure.h"
 #include "lib/common/daemon/arguments.h"
+#include "lib/common/daemon/cli/deferred.h"
 #include "lib/common/daemon/cli/misspelt_variables.h"
 #include "lib/common/daemon/cli/removed.h"
 #include "lib/common/daemon/config.h"
@@ -220,6 +221,7 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
     return exit_status(error);
   };
 
+  cli::add_needed_subcommands(app, arguments);
   app.name(program);
   app.set_version_flag("-V,--version", program + " " + CANTLE_VERSION + " (cluster formats " +
                                            std::to_string(model::kFormatMin) + " to " +
@@ -264,6 +266,7 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
       throw CLI::ArgumentMismatch::AtMost("--config", 1, config->count());  // CLI11 2.4 takes the last
   } catch (const CLI::ParseError& error) {
     if (error.get_exit_code() == 0) return app.exit(error);  // help and version
+    cli::add_remaining_subcommands(app);  // the error may list them
     return refuse(parse_failure(error, app, arguments, *file, flags));
   }
   if (auto* config = app.get_config_ptr(); config != nullptr && config->count() > 0)

@@ -71,28 +71,6 @@ std::string refuse_size_unit(const std::string& name, const std::string& text) {
   return name.ends_with("-kib") ? refusal + "KiB, such as 4096 for 4 MiB" : "";
 }
 
-void add_value_filters(CLI::App& app) {
-  for (auto* option : app.get_options()) {
-    if (option->get_items_expected_max() == 0) continue;
-    const auto type = option->get_type_name();
-    const auto filter = [type = type.substr(0, type.find(':')), name = option->get_name(), unit = unit_of(*option),
-                         accepts_stdin = type.ends_with(":stdin")](std::string& value) -> std::string {
-      if (accepts_stdin && value == "-") value = cli::kStdinArgument;  // after "--" it has the mark
-      if (value.starts_with(kDataMark)) value.erase(0, 1);
-      if (unit != base::Duration::zero())
-        if (auto error = normalize_duration(value, unit); !error.empty()) return error;
-      if (auto error = refuse_size_unit(name, value); !error.empty()) return error;
-      if (type == "INT") return normalize_integer<int64_t>(value);
-      if (type == "UINT") return normalize_integer<uint64_t>(value);
-      if (type == "FLOAT" && (value.empty() || std::isnan(std::strtod(value.c_str(), nullptr))))
-        return base::excerpt(value) + " is not a number";
-      return "";
-    };
-    option->transform(CLI::Validator(filter, ""));
-  }
-  for (auto* sub : app.get_subcommands([](CLI::App*) { return true; })) add_value_filters(*sub);
-}
-
 const CLI::Option* option_in_scope(const CLI::App* app, const std::string& name) {
   for (; app != nullptr; app = app->get_parent())
     if (const auto* option = app->get_option_no_throw(name)) return option;
@@ -237,6 +215,28 @@ bool asks_for_help(const CLI::App& app, const std::vector<std::string>& argument
 std::string in_own_unit(const CLI::Option& option, std::string value) {
   if (const auto unit = unit_of(option); unit != base::Duration::zero()) normalize_duration(value, unit);
   return value;
+}
+
+void add_value_filters(CLI::App& app) {
+  for (auto* option : app.get_options()) {
+    if (option->get_items_expected_max() == 0) continue;
+    const auto type = option->get_type_name();
+    const auto filter = [type = type.substr(0, type.find(':')), name = option->get_name(), unit = unit_of(*option),
+                         accepts_stdin = type.ends_with(":stdin")](std::string& value) -> std::string {
+      if (accepts_stdin && value == "-") value = cli::kStdinArgument;  // after "--" it has the mark
+      if (value.starts_with(kDataMark)) value.erase(0, 1);
+      if (unit != base::Duration::zero())
+        if (auto error = normalize_duration(value, unit); !error.empty()) return error;
+      if (auto error = refuse_size_unit(name, value); !error.empty()) return error;
+      if (type == "INT") return normalize_integer<int64_t>(value);
+      if (type == "UINT") return normalize_integer<uint64_t>(value);
+      if (type == "FLOAT" && (value.empty() || std::isnan(std::strtod(value.c_str(), nullptr))))
+        return base::excerpt(value) + " is not a number";
+      return "";
+    };
+    option->transform(CLI::Validator(filter, ""));
+  }
+  for (auto* sub : app.get_subcommands([](CLI::App*) { return true; })) add_value_filters(*sub);
 }
 
 void parse_arguments(CLI::App& app, const std::vector<std::string>& arguments) {

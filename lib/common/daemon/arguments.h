@@ -23,6 +23,10 @@ bool asks_for_help(const CLI::App& app, const std::vector<std::string>& argument
 // The value as the option stores it: "2s" is "2000" for --session-ms.
 std::string in_own_unit(const CLI::Option& option, std::string value);
 
+// Makes the options of `app` and its subcommands accept units and refuse malformed numbers. parse_arguments() calls
+// it, so only a subcommand that is added during parsing needs another call.
+void add_value_filters(CLI::App& app);
+
 // `arguments` excludes the program name. Throws CLI::ParseError, as App::parse does.
 void parse_arguments(CLI::App& app, const std::vector<std::string>& arguments);
 

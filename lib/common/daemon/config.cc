@@ -5,6 +5,8 @@
 #include <cstdlib>
 
 #include "lib/common/base/printable.h"
+#include "lib/common/daemon/arguments.h"
+#include "lib/common/daemon/cli/deferred.h"
 #include "lib/common/daemon/cli/removed.h"
 #include "lib/common/daemon/text_input.h"
 
@@ -112,6 +114,8 @@ std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const 
 
 // Null for a shared setting that this program does not have. Throws for an unknown one.
 const CLI::Option* ConfigFile::option_of(const ConfigLine& setting) const {
+  if (!setting.sections.empty())
+    for (auto* sub : cli::add_remaining_subcommands(app_)) add_value_filters(*sub);
   const CLI::App* app = &app_;
   for (const auto& section : setting.sections) {
     const auto named = app->get_subcommands([&](const CLI::App* sub) { return sub->get_name() == section; });

@@ -1,9 +1,11 @@
 #include "lib/common/daemon/cli/app.h"
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/printable.h"
+#include "lib/common/daemon/cli/deferred.h"
 
 namespace cantle::cli {
 namespace {
@@ -104,7 +106,7 @@ Option* Option::type_name(std::string_view name) {
 }
 size_t Option::count() const { return option_.count(); }
 
-App::App(std::string_view description) : owned_(std::make_unique<CLI::App>(std::string(description))), app_(*owned_) {}
+App::App(std::string_view description) : owned_(make_deferring_app(description)), app_(*owned_) {}
 App::App(CLI::App& app) : app_(app) {}
 App::~App() = default;
 
@@ -197,7 +199,10 @@ std::vector<App*> App::get_subcommands() const { return wrap(app_.get_subcommand
 std::vector<App*> App::all_subcommands() const { return wrap(app_.get_subcommands(nullptr)); }
 
 size_t App::count(std::string_view option) const { return app_.count(std::string(option)); }
-bool App::got_subcommand(std::string_view name) const { return app_.got_subcommand(std::string(name)); }
+// CLI11's own would throw for a subcommand that is still deferred.
+bool App::got_subcommand(std::string_view name) const {
+  return std::ranges::any_of(app_.get_subcommands(), [&](const CLI::App* sub) { return sub->get_name() == name; });
+}
 bool App::has_escaped_keys() const {
   const auto* flag = app_.get_option_no_throw("--escaped");
   return flag != nullptr && flag->count() > 0 && flag->as<bool>();
