@@ -83,13 +83,10 @@ Cluster options:
 
 Daemon options:
   --config FILE               Configuration file for the programs; the host's is never read
-  --partd-arg ARG             Extra argument for each partd; repeatable, like the following
-  --mdserver-arg ARG          Extra argument for each mdserver
-  --replpush-arg ARG          Extra argument for each replpush
-  --routegen-arg ARG          Extra argument for routegen; implies --auto
-  --splitter-arg ARG          Extra argument for splitter; implies --auto
-  --httpgate-arg ARG          Extra argument for httpgate; implies --http
-  --respgate-arg ARG          Extra argument for respgate; implies --resp
+  --partd-arg,--mdserver-arg,--replpush-arg ARG
+                              Extra argument for each such daemon; repeatable
+  --routegen-arg,--splitter-arg,--httpgate-arg,--respgate-arg ARG
+                              The same for these daemons; implies --auto, --http or --resp
 
 Connection options:
   --base-port N               Use the ports above this one [default: a free block]
@@ -101,10 +98,10 @@ Security options:
   --tls                       Create a CA and certificates, and require TLS on TCP
   --tls-mode MODE             Like --tls, in this mode [off, allow, prefer, require]
   --roles                     Create a roles file and tokens, and enforce them
-  --token-file FILE           Like --roles, with your own administrator's token [or set $CANTLE_LOCAL_TOKEN]
+  --token-file FILE           Like --roles, with your own admin token [or set $CANTLE_LOCAL_TOKEN]
   --trusted-network           Allow --listen without TLS [or set $CANTLE_TRUSTED_NETWORK]
   --no-auth                   Allow --listen without a token or TLS
-  --all-users                 Let the other users of this machine connect [or set $CANTLE_LOCAL_ALL_USERS]
+  --all-users                 Let all local users connect [or set $CANTLE_LOCAL_ALL_USERS]
 END
 }
 
@@ -133,8 +130,8 @@ END
   cluster_options
   cat <<'END'
 
-Logs to standard error and restarts daemons that die, until SIGTERM or SIGINT. With a command, uses a
-temporary cluster unless --dir is given, and exits with the command's status.
+Logs to standard error and restarts daemons that die, until SIGTERM or SIGINT. With a command,
+uses a temporary cluster unless --dir is given, and exits with the command's status.
 END
 }
 

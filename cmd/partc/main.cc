@@ -700,7 +700,7 @@ int main(int argc, char** argv) {
   global.log_level = "warn";  // what a person typed is answered, not logged
   daemon::add_global_flags(app, global);
   std::vector<std::string> endpoints;
-  app.add_option("--endpoints", endpoints, "Comma-separated partd addresses to use instead of the coordination service")
+  app.add_option("--endpoints", endpoints, "Comma-separated partd addresses to use instead of --coord")
       ->allow_extra_args(false);
   app.require_subcommand(1);  // exactly: a table that is called like a verb is an argument
   Tool tool(global);

@@ -125,8 +125,7 @@ void describe(cli::App& app) {
 
 int main(int argc, char** argv) {
   daemon::continue_after_closed_output();
-  cli::App app(
-      "Replicate this server's push partitions in the background, and verify old replicas before dropping them.");
+  cli::App app("Replicate this server's push partitions, and verify old replicas before dropping them.");
   Flags f;
   daemon::add_global_flags(app, f.global);
   daemon::add_daemon_flags(app, f.own);

@@ -113,8 +113,7 @@ void add_table_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
       ->capture_default_str();
   create->add_flag("--redis", f.create.redis, "Create a table for respgate, with redis_format 4");
   create
-      ->add_option("--replicas", f.create.replicas,
-                   "Replicas per partition; the default is lower until the cluster has three servers")
+      ->add_option("--replicas", f.create.replicas, "Replica count; lower by default below 3 servers")
       ->capture_default_str()
       ->check(cli::Range(1, 9));
   create->add_option("--servers", f.create.servers,
@@ -191,7 +190,7 @@ void add_membership_verbs(cli::App* node, Verbs& verbs, AllFlags& f) {
 
 void add_node_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   constexpr const char* kRebuildLoss = "Proceed even if another replica is being rebuilt and writes may be lost";
-  auto* node = app.add_subcommand("node", "List, configure, compact, drain, replace and remove servers; show disk space");
+  auto* node = app.add_subcommand("node", "Servers: list, configure, drain, replace, remove; show disk space");
   node->require_subcommand(1);
   verbs.add(node, "list", "List the servers", f.none, zkctl::node_list)->footer("example: zkctl node list");
 
@@ -370,8 +369,6 @@ cli::App* add_setup_verb(cli::App& app, Verbs& verbs, setup::SetupFlags& f) {
   sub->add_option("directory", f.directory, "Where to keep the files; name it again to add hosts or update them")
       ->required();
   sub->add_option("host", f.hosts, "Host name or IP address, optionally as HOST=RACK");
-  sub->add_option("--config-dir", f.config_dir, "Where the hosts will keep their files; default: /etc/cantle");
-  sub->add_option("--user", f.user, "User that runs the servers; default: cantle");
   sub->add_flag("--mirror", f.mirror, "Also write the credentials of a mirror to or from this cluster");
   sub->add_flag("--zookeeper", f.zookeeper, "Run ZooKeeper on the hosts; the default for a new site without --coord");
   sub->add_flag("--http", f.http, "Run the HTTP gateway on every host");
@@ -382,14 +379,14 @@ cli::App* add_setup_verb(cli::App& app, Verbs& verbs, setup::SetupFlags& f) {
       ->delimiter(',')
       ->allow_extra_args(false);
   sub->add_option("--backup", f.backup, "Host that runs the daily backup and the archiver");
-  auto* replace = sub->add_option("--replace", f.replace, "Host, running or lost, whose place the new host takes");
-  sub->add_option("--remove", f.remove, "Host to take out of the cluster")->excludes(replace);
   auto* application = sub->add_option("--app", f.app, "Write the certificate and token of this application");
   sub->add_option("--reader", f.reads, "Tables it may read, comma-separated")->join(',')->needs(application);
   sub->add_option("--writer", f.writes, "Tables it may read and write")->join(',')->needs(application);
   sub->add_option("--revoke", f.revoke, "Delete this application's roles, tokens and certificate");
   sub->add_option("--rotate", f.rotate, "Give this application a new token; its earlier ones stay valid");
   sub->add_option("--finish-rotation", f.finish_rotation, "Revoke all but this application's newest token");
+  sub->add_option("--config-dir", f.config_dir, "Where the hosts will keep their files; default: /etc/cantle");
+  sub->add_option("--user", f.user, "User that runs the servers; default: cantle");
   sub->add_option("--servers", f.servers, "Partition servers on each named host, or on all")
       ->check(cli::Range(size_t{1}, setup::kHostServersMax));
   sub->add_option("--gateways", f.gateways, "Gateways of each kind on those hosts")
@@ -397,6 +394,8 @@ cli::App* add_setup_verb(cli::App& app, Verbs& verbs, setup::SetupFlags& f) {
   sub->add_option("--disks", f.disks, "Mount points of their data disks, comma-separated")->join(',');
   sub->add_option("--memory-mib", f.memory_mib, "Memory that each host's partition servers share; 0: as in cantle.conf")
       ->check(cli::Range(0, 1 << 24));
+  auto* replace = sub->add_option("--replace", f.replace, "Host, running or lost, whose place the new host takes");
+  sub->add_option("--remove", f.remove, "Host to take out of the cluster")->excludes(replace);
   sub->add_option("--replace-disk", f.replace_disk, "Mount point of the named host whose disk was lost");
   sub->add_flag("--undo", f.undo, "Undo the last change that has not been deployed");
   daemon::group_options(*sub, "Host options", "--config-dir --user --servers --gateways --disks --memory-mib");

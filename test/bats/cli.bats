@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Command-line behaviour that all programs share: JSON errors, subcommand help and shell completion.
 load ../lib/cluster
+load shell/help
 
 PROGRAMS=(mdserver partd replpush routegen splitter zkctl partc httpgate respgate)
 COMPLETION=$BATS_TEST_DIRNAME/../../etc/completion
@@ -41,7 +42,21 @@ check_help() {
   fi
   while read -r subcommand; do
     check_help "$@" "$subcommand" || return
-  done < <(sed -n '/^Subcommands:/,/^$/p' <<<"$help" | grep -oP '^  \K[a-z][a-z-]*')
+  done < <(full_help "$@" | described_subcommands)
+}
+
+# check_size PROGRAM [SUBCOMMAND...]: prints where this help and those below it are too large or omit a name.
+check_size() {
+  local help full name
+  help=$("$@" --help) || return
+  (($(wc -l <<<"$help") <= 48)) || echo "$*: more than 48 lines"
+  (($(wc -L <<<"$help") <= 100)) || echo "$*: more than 100 columns"
+  full=$(full_help "$@") || return
+  help=" $(sed '1,/^$/d' <<<"$help" | sed '1,/^$/d' | tr ',\n' '  ')" # without the usage and the examples
+  for name in $(described_flags <<<"$full" | grep -vx -- '-[cohV]') $(described_subcommands <<<"$full"); do
+    [[ $help == *" $name "* ]] || echo "$*: does not name $name"
+  done
+  for name in $(described_subcommands <<<"$full"); do check_size "$@" "$name" || return; done
 }
 
 headings() { "$@" --help | grep -oP '^[A-Z][\w ]*(?=:$|, described)' | paste -sd '|'; }
@@ -99,12 +114,12 @@ headings() { "$@" --help | grep -oP '^[A-Z][\w ]*(?=:$|, described)' | paste -sd
   local program root=$BATS_TEST_DIRNAME/../.. names=$BATS_TEST_TMPDIR/names
   local -a others
   {
-    for program in "${PROGRAMS[@]}"; do "$program" --help; done
+    for program in "${PROGRAMS[@]}"; do "$program" --help-all; done
     grep -rh --exclude=cli.bats --exclude=cantle.conf.5 --exclude='misspelt_variables.*' -I CANTLE_ "$root"/{cmd,lib,etc,man,systemd,test}
   } | grep -oP 'CANTLE_\w*[A-Z]\b' | sort -u >"$names"
   for program in "${PROGRAMS[@]}"; do
     # Its own variables would need valid values.
-    mapfile -t others < <(grep -vxFf <("$program" --help | grep -oP 'CANTLE_\w+') "$names" |
+    mapfile -t others < <(grep -vxFf <("$program" --help-all | grep -oP 'CANTLE_\w+') "$names" |
       grep -vxE 'CANTLE_(CONFIG|KEEP_SPACE|CRASH_AT|TIME_SCALE)')
     run -0 env "${others[@]/%/=x}" "$program" config
     refute_output --partial unknown-variable
@@ -146,6 +161,14 @@ headings() { "$@" --help | grep -oP '^[A-Z][\w ]*(?=:$|, described)' | paste -sd
   done
 }
 
+@test "every help fits two screens, and names all its flags and subcommands" {
+  local directory
+  for directory in "$BATS_TEST_DIRNAME"/../../cmd/*; do
+    run -0 check_size "${directory##*/}"
+    assert_output ''
+  done
+}
+
 @test "a subcommand describes its own flags first, and only names the global ones" {
   assert_equal "$(headings zkctl table create)" \
     'For example|Positionals|Options|Partitioning and placement options|Global options'
@@ -158,6 +181,8 @@ headings() { "$@" --help | grep -oP '^[A-Z][\w ]*(?=:$|, described)' | paste -sd
   run -0 routegen watch --help
   assert_line --regexp '^  --dead-timeout DURATION +Replace'
   run -0 partd run --help
+  assert_output --regexp 'Options:.*--data-dir DIR.*described in partd run --help-all:.*--tls-ca '
+  run -0 partd run --help-all
   assert_output --regexp 'Options:.*--data-dir DIR.*Tuning options:.*--cache-mib N.*TLS options:.*--tls-ca FILE'
 }
 

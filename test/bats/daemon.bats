@@ -185,7 +185,7 @@ END
     ln -s "$CANTLE_BIN/$program" "$units/bin/$program"
     sed "s|@PREFIX@|$units|g" "$BATS_TEST_DIRNAME/../../systemd/$program@.service" >"$units/$program@x1.service"
     # --pusher, --partd and the like are what the programs know.
-    run -0 "$program" --help
+    run -0 "$program" --help-all
     while read -r flag; do assert_output --partial -- "$flag "; done < <(grep -oE -- ' --[a-z-]+' "$units/$program@x1.service" | sort -u)
   done
   cp "$BATS_TEST_DIRNAME/../../systemd/cantle.target" "$units"

@@ -3,6 +3,7 @@
 # bats file_tags=early
 
 load ../lib/cluster
+load shell/help
 
 setup() {
   ROOT=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
@@ -15,12 +16,12 @@ teardown() { own_cluster_down; }
 # help_terms PROGRAM [SUBCOMMAND...]: prints the flags and subcommands in --help, recursively, one per line.
 help_terms() {
   local help subcommand
-  help=$("$@" --help) || return
-  grep -oP '^ {2,8}\K-[-,\w]+' <<<"$help" | tr , '\n'
+  help=$(full_help "$@") || return
+  described_flags <<<"$help"
   while read -r subcommand; do
     echo "$subcommand"
     help_terms "$@" "$subcommand" || return
-  done < <(sed -n '/^Subcommands:/,/^$/p' <<<"$help" | grep -oP '^  \K[a-z][a-z-]*')
+  done < <(described_subcommands <<<"$help")
 }
 
 # page_terms: prints the words that the mdoc on stdin marks up as flags or commands. Prose does not count.

@@ -232,6 +232,7 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
   if (base::crash_points().empty()) list->group("");  // there are none: not in the help
   auto* config_verb = app.add_subcommand("config", "Print the effective settings and the source of each");
   config_verb->footer("example: " + program + " config");
+  app.set_help_all_flag("--help-all", "Print the help with every description")->group("Output options");
   allow_globals_anywhere(app);
   if (!arguments.empty() && arguments[0] == "__complete") {
     print_completions(app, {arguments.begin() + 1, arguments.end()});

@@ -83,7 +83,7 @@ std::string mark_value(const CLI::Option& option, const std::string& value) {
 }
 
 bool is_help_word(const std::string& word) {
-  return word == "--help" || word == "-h" || word == "--version" || word == "-V";
+  return word == "--help" || word == "--help-all" || word == "-h" || word == "--version" || word == "-V";
 }
 
 bool is_option_word(const std::string& word) {
@@ -164,7 +164,7 @@ std::vector<std::string> mark_data(const CLI::App* app, const std::vector<std::s
   std::vector<std::string> marked;
   bool only_data = false, in_list = false, help_verb = false;
   size_t help_at = 0;  // right after the subcommand, where no option can take it as a value
-  const bool help = std::find(arguments.begin(), arguments.end(), "--help") != arguments.end();
+  const bool help = std::ranges::count(arguments, "--help") + std::ranges::count(arguments, "--help-all") > 0;
   for (size_t i = 0; i < arguments.size(); ++i) {
     const auto& word = arguments[i];
     const auto subcommands = app->get_subcommands([](const CLI::App* s) { return !s->get_name().empty(); });

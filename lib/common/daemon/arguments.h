@@ -17,7 +17,7 @@ class Option;
 
 namespace cantle::daemon {
 
-// True if --help, -h, --version or -V appears as an option, not as a value.
+// True if --help, --help-all, -h, --version or -V appears as an option, not as a value.
 bool asks_for_help(const CLI::App& app, const std::vector<std::string>& arguments);
 
 // The value as the option stores it: "2s" is "2000" for --session-ms.

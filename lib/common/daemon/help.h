@@ -6,6 +6,9 @@
 //
 // A subcommand only names the program's options, except that it describes those in its examples and those under the
 // heading "Options of SUBCOMMAND". A daemon's `run` describes them all.
+//
+// --help fits 48 lines of 100 columns. If it would be longer, the last groups of options, and then of subcommands, are
+// only named. --help-all describes everything, and shows each option's environment variable.
 #pragma once
 
 #include <functional>

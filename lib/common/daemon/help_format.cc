@@ -17,7 +17,10 @@ using Options = std::vector<const CLI::Option*>;
 
 constexpr std::string_view kExampleMark = "example: ";
 constexpr const char* kCommonTitle = "Options";  // CLI11's default group
-constexpr size_t kBorrowedExamplesMax = 4, kListWidth = 80, kWrapWidthMin = 60;
+constexpr size_t kBorrowedExamplesMax = 4, kWrapWidthMin = 60, kUnlimitedWidth = 100000;
+// Two screens.
+constexpr ptrdiff_t kHelpLinesMax = 48;
+constexpr size_t kHelpColumnsMax = 100;
 // These come last, after a command's own headings.
 constexpr auto kSharedTitles = std::to_array<std::string_view>(
     {"Connection options", "Security options", "TLS options", "Monitoring options", "Output options"});
@@ -133,55 +136,101 @@ std::string inherited_title(const CLI::App& app, const CLI::Option& option, cons
   return in_example || option.get_group() == "Options of " + app.get_name() ? kCommonTitle : "";
 }
 
-class HelpFormatter final : public CLI::Formatter {
- public:
-  std::string make_help(const CLI::App* app, std::string name, CLI::AppFormatMode mode) const override {
-    if (mode == CLI::AppFormatMode::Sub) return make_expanded(app);
-    const auto footer = read_footer(*app);
-    Sections sections{{kCommonTitle, {}}};
-    for (const auto* sub : app->get_subcommands(nullptr))
-      if (sub->get_name().empty()) sections.insert(sections.begin(), {sub->get_description(), visible_options(*sub)});
-    for (const auto* option : visible_options(*app)) add_to(sections, option->get_group(), option);
-    std::vector<std::string> global;
-    for (const auto* option : inherited_options(*app)) {
-      const auto title = inherited_title(*app, *option, CLI::detail::join(footer.examples, " "));
-      if (title.empty()) global.push_back(option->get_name());
-      if (!title.empty()) add_to(sections, title, option);
-    }
+template <class T>
+using Groups = std::vector<std::pair<std::string, std::vector<T>>>;  // by title
 
-    std::string text = make_description(app) + make_usage(app, name);
-    if (!footer.examples.empty())
-      text += (app->get_parent() == nullptr ? "\nCommon uses:\n" : "\nFor example:\n") +
-              indented(CLI::detail::join(footer.examples, "\n"));
-    text += make_subcommands(app, mode) + make_positionals(app) + make_sections(std::move(sections));
-    if (!footer.notes.empty()) text += "\n" + footer.notes;
-    if (!global.empty())
-      text += "\nGlobal options, described in " + name.substr(0, name.find(' ')) + " --help:\n" +
-              indented(wrap_words(CLI::detail::join(global, " "), kListWidth - 2));
-    return text;
+template <class T>
+void add_to(Groups<T>& groups, const std::string& title, T member) {
+  auto group = std::ranges::find(groups, title, &Groups<T>::value_type::first);
+  if (group == groups.end()) group = groups.insert(group, {title, {}});
+  group->second.push_back(member);
+}
+
+template <class T>
+void move_to_end(Groups<T>& groups, std::string_view title) {
+  std::stable_partition(groups.begin(), groups.end(), [&](const auto& group) { return group.first != title; });
+}
+
+template <class T>
+std::string names_of(const std::vector<T>& members) {
+  const auto name = [](T member) { return member->get_name(); };
+  return CLI::detail::join(members, name, " ");
+}
+
+// What a command's help lists, with the most commonly used first.
+struct Contents {
+  Footer footer;
+  Groups<const CLI::App*> subcommands;
+  Groups<const CLI::Option*> options{{kCommonTitle, {}}};
+  Options global;
+  // These are only named, to save space.
+  size_t named_subcommand_groups = 0;
+  Options named_options;
+};
+
+Contents contents_of(const CLI::App& app) {
+  Contents contents;
+  contents.footer = read_footer(app);
+  auto& options = contents.options;
+  for (const auto* sub : app.get_subcommands(nullptr)) {
+    if (sub->get_name().empty())
+      options.insert(options.begin(), {sub->get_description(), visible_options(*sub)});
+    else if (!sub->get_group().empty())
+      add_to(contents.subcommands, sub->get_group() == "Subcommands" ? "Other" : sub->get_group(), sub);
+  }
+  for (const auto* option : visible_options(app)) add_to(options, option->get_group(), option);
+  for (const auto* option : inherited_options(app)) {
+    const auto title = inherited_title(app, *option, CLI::detail::join(contents.footer.examples, " "));
+    title.empty() ? contents.global.push_back(option) : add_to(options, title, option);
+  }
+  std::erase_if(options, [](const auto& group) { return group.second.empty(); });
+  for (const auto title : kSharedTitles) move_to_end(options, title);
+  move_to_end(contents.subcommands, "Other");
+  return contents;
+}
+
+// Removes the least needed descriptions. Returns false if there are none left to remove.
+bool shorten(Contents& contents) {
+  auto& groups = contents.options;
+  const bool common = groups.empty() || groups.back().first == kCommonTitle;
+  if (common && contents.named_subcommand_groups + 1 < contents.subcommands.size()) {
+    ++contents.named_subcommand_groups;
+    return true;
+  }
+  if (groups.empty()) return false;
+  auto& last = groups.back().second;
+  const auto first_removed = common ? last.end() - 1 : last.begin();
+  contents.named_options.insert(contents.named_options.begin(), first_removed, last.end());
+  last.erase(first_removed, last.end());
+  if (last.empty()) groups.pop_back();
+  return true;
+}
+
+size_t line_width(bool complete) {
+  winsize terminal{};
+  const bool known = ::ioctl(STDOUT_FILENO, TIOCGWINSZ, &terminal) == 0 && terminal.ws_col >= kWrapWidthMin;
+  // In a pipe, --help-all keeps each description on one line, so that grep finds all of it.
+  const size_t available = known ? terminal.ws_col : kUnlimitedWidth;
+  return complete ? available : std::min(available, kHelpColumnsMax);
+}
+
+// The text of one command's --help, or with `complete` of its --help-all.
+class HelpPage final : public CLI::Formatter {
+ public:
+  explicit HelpPage(bool complete) : complete_(complete), width_(line_width(complete)) {}
+
+  std::string text(const CLI::App& app, const std::string& name) const {
+    auto contents = contents_of(app);
+    auto page = lay_out(app, name, contents);
+    while (!complete_ && std::ranges::count(page, '\n') > kHelpLinesMax && shorten(contents))
+      page = lay_out(app, name, contents);
+    return page;
   }
 
   std::string make_subcommand(const CLI::App* sub) const override {
     std::ostringstream line;
-    CLI::detail::format_help(line, sub->get_name(), fit_terminal(sub->get_description()), column_width_);
+    CLI::detail::format_help(line, sub->get_name(), fit_column(sub->get_description()), column_width_);
     return line.str();
-  }
-
-  std::string make_subcommands(const CLI::App* app, CLI::AppFormatMode) const override {
-    std::vector<std::pair<std::string, std::string>> groups;
-    for (const auto* sub : app->get_subcommands(nullptr)) {
-      if (sub->get_name().empty() || sub->get_group().empty()) continue;
-      auto group = std::ranges::find_if(groups, [&](const auto& g) { return g.first == sub->get_group(); });
-      if (group == groups.end()) group = groups.insert(group, {sub->get_group(), ""});
-      group->second += make_subcommand(sub);
-    }
-    std::stable_partition(groups.begin(), groups.end(), [](const auto& group) { return group.first != "Subcommands"; });
-    std::string text = groups.empty() ? "" : "\nSubcommands:\n";
-    for (const auto& [title, lines] : groups) {
-      if (groups.size() > 1) text += " " + (title == "Subcommands" ? "Other" : title) + ":\n";
-      text += lines;
-    }
-    return text;
   }
 
   std::string make_option_opts(const CLI::Option* option) const override {
@@ -202,39 +251,62 @@ class HelpFormatter final : public CLI::Formatter {
     if (option->get_required() && option->nonpositional()) note("", "required");
     note("needs ", names(option->get_needs()));
     note("not with ", names(option->get_excludes()));
-    note("$", option->get_envname());
-    return fit_terminal(option->get_description() + (notes.empty() ? "" : " [" + notes + "]"));
+    if (complete_) note("$", option->get_envname());
+    return fit_column(option->get_description() + (notes.empty() ? "" : " [" + notes + "]"));
   }
 
  private:
-  using Sections = std::vector<std::pair<std::string, Options>>;  // by title
-
-  static void add_to(Sections& sections, const std::string& title, const CLI::Option* option) {
-    auto section = std::ranges::find(sections, title, &Sections::value_type::first);
-    if (section == sections.end()) section = sections.insert(section, {title, {}});
-    section->second.push_back(option);
+  std::string lay_out(const CLI::App& app, const std::string& name, const Contents& contents) const {
+    std::string page = wrap_words(make_description(&app), width_) + make_usage(&app, name);
+    if (!contents.footer.examples.empty())
+      page += (app.get_parent() == nullptr ? "\nCommon uses:\n" : "\nFor example:\n") +
+              indented(CLI::detail::join(contents.footer.examples, "\n"));
+    page += list_subcommands(contents) + make_positionals(&app);
+    for (const auto& [title, options] : contents.options) page += make_group(title, false, options);
+    page += list_names("More options", name, contents.named_options);
+    if (!contents.footer.notes.empty()) page += "\n" + wrap_words(contents.footer.notes, width_);
+    return page + list_names("Global options", name.substr(0, name.find(' ')), contents.global);
   }
 
-  std::string make_sections(Sections sections) const {
-    for (const auto title : kSharedTitles)
-      std::stable_partition(sections.begin(), sections.end(), [&](const auto& s) { return s.first != title; });
-    std::string text;
-    for (const auto& [title, options] : sections)
-      if (!options.empty()) text += make_group(title, false, options);
-    return text;
+  std::string list_subcommands(const Contents& contents) const {
+    const auto& groups = contents.subcommands;
+    std::string list = groups.empty() ? "" : "\nSubcommands:\n";
+    for (size_t i = 0; i < groups.size(); ++i) {
+      const auto& [title, subcommands] = groups[i];
+      if (i + contents.named_subcommand_groups >= groups.size()) {
+        list += " " + title + ": " + names_of(subcommands) + "\n";
+        continue;
+      }
+      if (groups.size() > 1) list += " " + title + ":\n";
+      for (const auto* sub : subcommands) list += make_subcommand(sub);
+    }
+    return list;
   }
 
-  // In a pipe, a description stays on one line, so that grep finds all of it.
-  std::string fit_terminal(const std::string& description) const {
-    winsize terminal{};
-    if (::ioctl(STDOUT_FILENO, TIOCGWINSZ, &terminal) != 0 || terminal.ws_col < kWrapWidthMin) return description;
-    return wrap_words(description, terminal.ws_col - column_width_);
+  std::string list_names(const std::string& title, const std::string& command, const Options& options) const {
+    if (options.empty()) return "";
+    return "\n" + title + ", described in " + command + " --help-all:\n" +
+           indented(wrap_words(names_of(options), std::min(width_, kHelpColumnsMax) - 2));
+  }
+
+  std::string fit_column(const std::string& description) const {
+    return wrap_words(description, width_ - column_width_);
   }
 
   static std::string names(const std::set<CLI::Option*>& options) {
     std::set<std::string> sorted;
     for (const auto* option : options) sorted.insert(option->get_name());
     return CLI::detail::join(sorted, ", ");
+  }
+
+  bool complete_;
+  size_t width_;
+};
+
+class HelpFormatter final : public CLI::FormatterBase {
+ public:
+  std::string make_help(const CLI::App* app, std::string name, CLI::AppFormatMode mode) const override {
+    return HelpPage(mode == CLI::AppFormatMode::All).text(*app, name);
   }
 };
 
