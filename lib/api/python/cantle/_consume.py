@@ -57,8 +57,8 @@ class _Consumer:
         return c.as_bool(future)
 
     def _claim(self, txn: BaseTransaction) -> Call[bool]:
-        with txn._nesting.use() as handle:
-            return Call(c.consumer_claim(self._handle, handle), c.as_bool)
+        with txn._nesting.lock:
+            return Call(c.consumer_claim(self._handle, txn._nesting.use()), c.as_bool)
 
     def run(self, txn: Transaction) -> Any:
         return self._work(txn) if self._claim(txn).wait() and self._work else None

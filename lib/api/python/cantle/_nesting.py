@@ -35,7 +35,7 @@ class Nesting:
 
     def __init__(self, handle: Any) -> None:
         self._handle = handle
-        self._lock = threading.RLock()
+        self.lock = threading.RLock()
         self._saved: list[_NestedCall] = []  # one for each open savepoint
         self._not_undone = ""
 
@@ -53,24 +53,25 @@ class Nesting:
             with contextlib.suppress(ValueError):  # an abandoned coroutine is closed in another context
                 _calls.reset(token)
 
-    @contextlib.contextmanager
-    def use(self, writes: bool = False) -> Iterator[Any]:
-        """Yields the handle for one read, or for one write or check."""
-        with self._lock:
-            if self._handle is None:
-                raise InvalidArgument("this run of the transaction has ended; use it only inside its function")
-            calls = [call for call in _calls.get() if call.owner is self]
-            for call in calls:
-                if call.raised:
-                    raise InvalidArgument(f"{call.name}() has raised, so a task that it started cannot go on")
-            while self._saved and self._saved[-1] not in calls:
-                self._release()
-            for call in calls:
-                if writes and not call.wrote and not call.ended:
-                    call.wrote = True
-                    self._saved.append(call)
-                    c.txn_savepoint(self._handle)  # the write reports an error of this
-            yield self._handle
+    def use(self, writes: bool = False) -> Any:
+        """Returns the handle for one read, or for one write or check. The caller holds `lock` until that is done."""
+        if self._handle is None:
+            raise InvalidArgument("this run of the transaction has ended; use it only inside its function")
+        calls = _calls.get()
+        if not calls and not self._saved:
+            return self._handle
+        own = [call for call in calls if call.owner is self]
+        for call in own:
+            if call.raised:
+                raise InvalidArgument(f"{call.name}() has raised, so a task that it started cannot go on")
+        while self._saved and self._saved[-1] not in own:
+            self._release()
+        for call in own:
+            if writes and not call.wrote and not call.ended:
+                call.wrote = True
+                self._saved.append(call)
+                c.txn_savepoint(self._handle)  # the write reports an error of this
+        return self._handle
 
     def check_undone(self) -> None:
         if self._not_undone:
@@ -79,7 +80,7 @@ class Nesting:
                                   "such functions one at a time")
 
     def close(self) -> None:
-        with self._lock:
+        with self.lock:
             self._handle = None
 
     def _release(self) -> None:
@@ -87,7 +88,7 @@ class Nesting:
         c.txn_release(self._handle)
 
     def _end(self, call: _NestedCall) -> None:
-        with self._lock:
+        with self.lock:
             call.ended = True
             if self._handle is None:
                 return

@@ -34,8 +34,8 @@ class _Reader:
     _nesting: Nesting
 
     def _read(self, gets: list[Op]) -> c.Future:
-        with self._nesting.use() as handle:
-            return c.txn_read(handle, gets, self._is_snapshot)
+        with self._nesting.lock:
+            return c.txn_read(self._nesting.use(), gets, self._is_snapshot)
 
     def _slot(self) -> asyncio.Semaphore:
         return self._connection._slot()
@@ -77,7 +77,8 @@ class BaseTransaction(_Reader):
         self._add(condition, is_check=True)
 
     def _add(self, change: Op | Range, is_check: bool = False) -> None:
-        with self._nesting.use(writes=True) as handle:
+        with self._nesting.lock:
+            handle = self._nesting.use(writes=True)
             code = c.txn_add(handle, change) if isinstance(change, Op) else c.txn_delete_range(handle, change)
             refusal = code and Call(c.txn_error(handle), c.as_none)
             if is_check and isinstance(change, Op):
@@ -117,8 +118,9 @@ def scan(self: _Reader, table: str, *, prefix: KeyData = b"", begin: KeyData = b
          keys_only: bool = False) -> Call[list[Record]]:
     """Returns a list of the selected records. Except in a snapshot, any later write in their range is a conflict."""
     selected = Range(table, prefix, begin, end, box, limit, reverse, keys_only)
-    with self._nesting.use() as handle:
-        return Call(c.txn_scan(handle, selected, self._is_snapshot), lambda future: c.as_page(future).records)
+    with self._nesting.lock:
+        page = c.txn_scan(self._nesting.use(), selected, self._is_snapshot)
+    return Call(page, lambda future: c.as_page(future).records)
 
 
 class Snapshot(_Reader):
