@@ -123,10 +123,12 @@ void warn_of_standby(const std::string& table) {
        " is a standby, so the scan can hold part of a transaction; scan the primary for a consistent result");
 }
 
-// Calls `each` for every record until it says no or `limit` records were given (0: all).
-base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& each) {
+// Calls `each` for every record until it says no or `limit` records were given (0: all). With `counted`, servers may
+// report a number of records instead.
+base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& each,
+                  const std::function<void(uint64_t)>& counted = {}) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
-  TRY_ASSIGN(const auto request, first_request(tool, flags, timeout));
+  TRY_ASSIGN(auto request, first_request(tool, flags, timeout));
   if (!flags.direct.empty()) {
     TRY_ASSIGN(const auto direct,
                Direct::open(tool, flags.table, flags.direct, {flags.level == "any", flags.index_only}));
@@ -134,7 +136,13 @@ base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& 
   }
   TRY_ASSIGN(auto* c, tool.client({.deadline = timeout}));
   InstantScan instant(*c, timeout, flags.limit);
-  TRY(walk_pages(instant.pages(), request, flags, each));
+  if (counted && flags.limit == 0) request.count_except.emplace();
+  const auto pages = [&, next = instant.pages()](const model::ScanRequest& part) {
+    auto page = next(part);
+    if (const auto more = page ? page->counted : std::nullopt; more && counted) counted(*more);
+    return page;
+  };
+  TRY(walk_pages(pages, request, flags, each));
   if (instant.standby()) warn_of_standby(flags.table);
   return base::ok();
 }
@@ -224,11 +232,11 @@ base::Result<int> count_records(Tool& tool, const ScanFlags& flags) {
   keys.keys_only = true;
   uint64_t records = 0;
   RecordCounter counter(flags.progress, "counted");
-  TRY(walk(tool, keys, [&](const model::ScanRecord&) {
-    counter.add();
-    ++records;
+  const auto count_one = [&](const model::ScanRecord&) {
+    if (++records % 1000 == 0) counter.set(records);
     return base::Result<bool>(true);
-  }));
+  };
+  TRY(walk(tool, keys, count_one, [&](uint64_t counted) { counter.set(records += counted); }));
   counter.hide();
   print_count(tool, "records", records);
   return daemon::kExitDone;

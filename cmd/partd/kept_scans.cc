@@ -32,7 +32,7 @@ base::Status KeptScans::admit(const std::string& principal, const store::EngineS
     if (lease.kept.principal == principal) own.insert(lease.kept.mark != 0 ? lease.kept.mark : number);
   // A principal's first snapshot may exceed the limit, so that the others cannot lock it out.
   const uint64_t memory_max = memory_max_ + (own.empty() ? memory_max_ / 4 : 0);
-  // A new snapshot may come to retain the memtable, and has a list of its rows. Counting that now leaves room for cheap
+  // A new snapshot may come to retain the memtable, which is still growing. Counting that now leaves room for cheap
   // snapshots after the next flush.
   const uint64_t cost = engine.pins == 0 ? 0 : engine.overlay_bytes + engine.overlay_bytes / 2;
   std::string limit;

@@ -198,6 +198,7 @@ class RangeWalk : public std::enable_shared_from_this<RangeWalk> {
         done_(std::move(done)) {
     range_.keys_only = true;
     range_.limit = deletes ? kKeysPerDelete : 0;
+    if (!deletes) range_.count_except.emplace();
   }
 
   void read_page() {
@@ -209,7 +210,7 @@ class RangeWalk : public std::enable_shared_from_this<RangeWalk> {
   void take_page(base::Result<model::ScanReply> page) {
     if (!page) return fail(std::move(page).error());
     range_.cursor = std::move(page->cursor);
-    const size_t count = page->records.size();
+    const size_t count = page->records.size() + page->counted.value_or(0);
     if (!deletes_ || count == 0) return advance(count);
     std::vector<model::BatchOp> ops;
     ops.reserve(count);

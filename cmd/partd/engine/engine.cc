@@ -165,6 +165,8 @@ base::Result<model::ClientSeries> Engine::series(const model::PartitionId& parti
   return impl_->deduplication.series(partition, client);
 }
 const TxnEntries& Engine::txn_entries() const { return impl_->catalog.txn_entries(); }
+const RecentDeletes& Engine::recent_deletes() const { return impl_->memtable.recent_deletes(); }
+RangeCounts& Engine::range_counts() { return impl_->memtable.range_counts(); }
 std::optional<model::LogGap> Engine::gap(const model::PartitionId& partition) const {
   return impl_->quorum.gap(partition);
 }

@@ -207,6 +207,7 @@ struct EngineStatus {
   std::vector<int> stale_readers;  // PIDs of other processes that have held one snapshot for a minute
   bool index_map_full = false;
   uint64_t cold_reads = 0;  // keys given to load()
+  uint64_t scanned_rows = 0;  // ScanEnd::examined of all scans
   uint64_t runs = 0, run_bytes = 0, merge_bytes = 0;  // sorted runs; merge_bytes are still to be merged
   bool merges_behind = false;
   uint64_t reads = 0;  // calls of get() and scan()
@@ -240,6 +241,9 @@ struct QuorumLog {
 };
 
 class ChangeLog;
+struct Part;
+class RangeCounts;
+class RecentDeletes;
 class TxnEntries;
 
 class Engine {
@@ -358,6 +362,8 @@ class Engine {
   // bring has expired.
   base::Result<model::ClientSeries> series(const model::PartitionId& partition, uint64_t client);
   const TxnEntries& txn_entries() const;
+  const RecentDeletes& recent_deletes() const;
+  RangeCounts& range_counts();
   // Durable blocks from the one that holds `from` on, about bytes_max of payload, at least one; none: it is behind the
   // end. not_found: older than what is retained; unavailable: that is being looked up, ask again; corrupt: damaged.
   base::Result<std::vector<model::Block>> read_log(const model::PartitionId& partition, model::Lsn from,
@@ -457,6 +463,8 @@ class Engine {
    public:
     model::Lsn at() const;  // everything up to here in the log is in it, nothing later
     const model::Interval& interval() const;
+    const std::vector<Part>& parts() const;
+    uint64_t moment() const;  // of RangeCounts
 
    private:
     friend class Pins;

@@ -135,6 +135,7 @@ EngineStatus Engine::Impl::status() const {
   s.cache_records = cache.records();
   s.reads = readers.reads();
   s.cold_reads = loader.loaded();
+  s.scanned_rows = readers.scanned_rows();
   s.cache_hits = cache.hits();
   s.cache_misses = cache.misses();
   s.backlog_bytes = memtable.backlog();

@@ -3,8 +3,10 @@
 #include "cmd/partd/quorum/logic/quorum_read.h"
 #include "cmd/partd/requests/asking.h"
 #include "cmd/partd/requests/principal.h"
+#include "cmd/partd/requests/snapshot_count.h"
 #include "lib/common/model/default_levels.h"
 #include "lib/common/model/expiry.h"
+#include "lib/common/model/fence.h"
 #include "lib/common/model/map/redis_guard.h"
 #include "lib/common/model/read_stamp.h"
 #include "lib/common/model/scan_filter.h"
@@ -80,13 +82,22 @@ struct Scans::ScanPlan {
 namespace {
 
 constexpr uint32_t kScanPageGrowth = 32;
+constexpr size_t kCountExceptMax = 4;
 constexpr size_t kScanReplyReserve = size_t{16} << 10;
 constexpr uint32_t kLoopScanMax = 128;  // records; scans for more go to the read threads
+// With more snapshots open, readers have to share those of marks.
+constexpr size_t kUnsharedPinsMax = store::kPinsMax / 4;
 
 base::Status check_scan(const model::ScanRequest& r) {
-  if (r.begin.size() > model::kKeyMax + 1 || r.end.size() > model::kKeyMax + 1)
+  const auto is_too_long = [](const auto& keys) {
+    return std::max(keys.begin.size(), keys.end.size()) > model::kKeyMax + 1;
+  };
+  if (is_too_long(r))
     return base::fail(Code::too_large,
                       "scan bound is longer than the key limit of " + std::to_string(model::kKeyMax) + " bytes");
+  if (r.count_except && (r.count_except->size() > kCountExceptMax || std::ranges::any_of(*r.count_except, is_too_long)))
+    return base::fail(Code::too_large, "count_except takes at most " + std::to_string(kCountExceptMax) +
+                                           " intervals, whose bounds are no longer than a key");
   if (r.level > model::Level::any) return base::fail(Code::invalid, "level must be 1 (one) to 6 (any)");
   return r.reservation ? proto::quorum::check_reservation(*r.reservation) : base::ok();
 }
@@ -110,8 +121,16 @@ base::Status check_redis_page(std::string_view page) {
   return base::ok();
 }
 
+size_t page_bytes(const model::PushScanReply& page) {
+  size_t bytes = 0;
+  for (const auto& entry : page.entries) bytes += sizeof entry + entry.key.size() + entry.value.size();
+  return bytes;
+}
+
+}  // namespace
+
 // Records are encoded straight from the store's views.
-class ScanAnswer {
+class Scans::ScanAnswer {
  public:
   explicit ScanAnswer(bool keys_only, model::ScanFilter filter = {}, base::WallMs as_of = 0, bool tombstones = false)
       : keys_only_(keys_only), filter_(std::move(filter)), as_of_(as_of), tombstones_(tombstones) {}
@@ -198,14 +217,6 @@ class ScanAnswer {
   std::optional<uint64_t> examined_;
   bool whole_ = false;
 };
-
-size_t page_bytes(const model::PushScanReply& page) {
-  size_t bytes = 0;
-  for (const auto& entry : page.entries) bytes += sizeof entry + entry.key.size() + entry.value.size();
-  return bytes;
-}
-
-}  // namespace
 
 void Scans::add_handlers(rpc::Server& server) { server.handle(kRpc.scan, std::bind_front(&Scans::serve_scan, this)); }
 
@@ -393,7 +404,22 @@ void Scans::scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::strin
     end_snapshot(plan);
     return responder.ok(ScanAnswer(false).finish(plan.cursor(false, "", {}), plan.pin->at(), plan.txnseq));
   }
-  scan_page(plan, std::move(responder));
+  count_or_scan_page(plan, responder);
+}
+
+void Scans::count_or_scan_page(const ScanPlan& plan, const rpc::Responder& responder) {
+  if (!plan.pin || !plan.request.count_except || !plan.quorum || plan.box || plan.request.reverse)
+    return scan_page(plan, responder);
+  CountRequest request{*plan.pin,           {plan.range.from, plan.range.to}, plan.keys.mapping,
+                       plan.keys.user_keys, *plan.request.count_except,       plan.as_of};
+  const auto answer = [this, plan, responder, at = plan.pin->at()](const Counted& counted) {
+    if (counted.resume && *counted.resume <= plan.range.from) return scan_page(plan, responder);
+    if (!counted.resume) end_snapshot(plan);
+    const auto cursor = plan.cursor(counted.resume.has_value(), counted.resume.value_or(""), at);
+    responder.ok(wire::encode(model::ScanReply{
+        .records = {}, .cursor = cursor, .lsn = at, .txnseq = plan.txnseq, .counted = counted.records}));
+  };
+  count_snapshot(loop_, engine_, std::move(request), lifetime_.guard(answer));
 }
 
 void Scans::end_snapshot(const ScanPlan& plan) {
@@ -408,19 +434,48 @@ void Scans::scan_page(const ScanPlan& plan, rpc::Responder responder) {
 void Scans::send_rows(const ScanPlan& plan, const rpc::Responder& responder,
                       const base::Result<store::Engine::ScanRows>& rows) {
   if (!rows) return read_failed(plan, rows.error(), responder);
-  if (plan.may_answer)
-    if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
   ScanAnswer answer(plan.request.keys_only, plan.filter, plan.as_of, plan.tombstones);
   for (const auto& row : rows->rows)
     answer.add(row.key, row.record.value, row.record.version, row.record.expires_ms, row.record.deleted);
-  const auto& end = rows->end;
+  finish_page(plan, answer, rows->end, responder);
+}
+
+void Scans::finish_page(const ScanPlan& plan, ScanAnswer& answer, const store::ScanEnd& end,
+                        const rpc::Responder& responder) {
+  if (plan.may_answer)
+    if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
+  const bool whole = plan.unlocked_at == end.at, more = end.more || answer.filter().resume();
   if (plan.box) answer.report_examined(end.examined);
-  answer.report_whole(plan.unlocked_at == end.at);
-  if (plan.pin && !end.more && !answer.filter().resume()) end_snapshot(plan);
-  send_page(plan, answer.expired(),
-            answer.finish(plan.cursor(answer.filter(), end.more, end.resume, end.at), end.at, plan.txnseq, plan.lag_ms,
+  answer.report_whole(whole);
+  if (plan.pin && !more) end_snapshot(plan);
+  const auto kept = plan.request.keep == true && whole && more && !plan.pin ? keep_rest(plan, end.at) : std::nullopt;
+  const auto& last = kept ? *kept : plan;
+  send_page(last, answer.expired(),
+            answer.finish(last.cursor(answer.filter(), end.more, end.resume, end.at), end.at, plan.txnseq, plan.lag_ms,
                           plan.stamp(answer.filter(), end)),
             responder);
+}
+
+// The page was read without a write lock in the range, so this snapshot shows whole transactions without a mark.
+std::optional<Scans::ScanPlan> Scans::keep_rest(ScanPlan plan, model::Lsn at) {
+  const bool ends_here = plan.cursor(false, "", {}).empty();
+  const auto* replica = quorum_.requests().replicas.find(plan.log);
+  if (!ends_here || replica == nullptr || !model::is_linearizable(plan.request.level)) return std::nullopt;
+  // A standby can hold part of a transaction, which a mark reports.
+  if (model::is_closed(model::effective_fence(engine_.fence(plan.log), replica->machine->starts_closed())))
+    return std::nullopt;
+  const auto status = engine_.status();
+  plan.principal = principal_field(plan.params);
+  if (status.pins >= kUnsharedPinsMax || !kept_scans_.admit(plan.principal, status)) return std::nullopt;
+  const auto pins = engine_.pin_together({plan.log});
+  if (!pins || pins->front().at() != at || !pins->front().interval().contains(plan.serve)) return std::nullopt;
+  plan.pin = pins->front();
+  const uint64_t mark = loop_.random().u64() | 1;  // as for a mark, it lasts until its reader releases it
+  plan.kept = kept_scans_.keep({plan.pin, plan.request.table, plan.txnseq, plan.as_of, plan.principal, mark}, status,
+                               loop_.now());
+  plan.opened = true;
+  plan.server = peers_.self();
+  return plan;
 }
 
 void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
@@ -431,14 +486,7 @@ void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
       answer.add(key, found.value, found.version, found.expires_ms);
       return !answer.filter().resume();
     });
-    if (!end) return read_failed(plan, end.error(), responder);
-    if (plan.may_answer)
-      if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
-    answer.report_whole(plan.unlocked_at == end->at);
-    return send_page(plan, answer.expired(),
-                     answer.finish(plan.cursor(answer.filter(), end->more, end->resume, end->at), end->at, plan.txnseq,
-                                   plan.lag_ms, plan.stamp(answer.filter(), *end)),
-                     responder);
+    return end ? finish_page(plan, answer, *end, responder) : read_failed(plan, end.error(), responder);
   }
   engine_.scan_async(plan.log, plan.range, lifetime_.guard(std::bind_front(&Scans::send_rows, this, plan, responder)));
 }

@@ -39,14 +39,20 @@ class Scans {
  private:
   void serve_scan(const rpc::Call& call, rpc::Responder responder);
   struct ScanPlan;
+  class ScanAnswer;
   void scan_one(const ScanPlan& plan, rpc::Responder responder);
   void scan_anew(ScanPlan plan, rpc::Responder responder);
   void scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::string_view params, rpc::Responder responder);
   // The reader has no further page to request from the plan's snapshot.
   void end_snapshot(const ScanPlan& plan);
+  void count_or_scan_page(const ScanPlan& plan, const rpc::Responder& responder);
   void scan_page(const ScanPlan& plan, rpc::Responder responder);
   void send_rows(const ScanPlan& plan, const rpc::Responder& responder,
                  const base::Result<store::Engine::ScanRows>& rows);
+  void finish_page(const ScanPlan& plan, ScanAnswer& answer, const store::ScanEnd& end,
+                   const rpc::Responder& responder);
+  // The plan with a snapshot of the rest of its range, if the partition is still at `at` and one is easily spared.
+  std::optional<ScanPlan> keep_rest(ScanPlan plan, model::Lsn at);
   void scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder responder);
   // Sends a page once the expired records that it leaves out are deleted.
   void send_page(const ScanPlan& plan, const Expiry::Rows& expired, std::string page, const rpc::Responder& responder);

@@ -116,6 +116,7 @@ model::StatusReply StatusReport::status(const std::string& table) {
               {"record_cache_hits", store.cache_hits},
               {"record_cache_misses", store.cache_misses},
               {"cold_reads", store.cold_reads},
+              {"scanned_rows", store.scanned_rows},
               {"backlog_bytes", store.backlog_bytes},
               {"index_bytes", store.index.file_bytes},
               {"index_free_bytes", store.index.free_bytes},

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "cmd/partd/engine/index/recent_deletes.h"
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/quorum/write_locks.h"
 #include "lib/common/model/expiry.h"
@@ -19,6 +20,7 @@ struct RangeChecks::Work {
     model::ReadStamp stamp;
     proto::quorum::KeyRange rest;  // not read yet
     quorum::WriteLocks found{.complete = false};
+    bool reads_tombstones = false;  // because the engine has forgotten deletes since the stamp
   };
 
   base::Status parse(const model::Metadata& map) {
@@ -77,7 +79,7 @@ void RangeChecks::step(const WorkPtr& work) {
   const auto& check = work->checks[work->next];
   const store::ScanRange range{.from = check.rest.routing_keys.begin,
                                .to = check.rest.routing_keys.end,
-                               .tombstones = true,
+                               .tombstones = check.reads_tombstones,
                                .records_max = model::kScanRecordsMax,
                                .box = check.rest.box};
   engine_.scan_async(
@@ -123,6 +125,14 @@ void RangeChecks::scanned(const WorkPtr& work, const base::Result<store::Engine:
     return (expired || model::quorum_lsn(row.record.version) > check.stamp.lsn) && check.rest.contains(row.key);
   };
   if (work->ends(page && std::ranges::none_of(page->rows, has_changed))) return;
+  if (!check.reads_tombstones) {
+    // Asked after the page, so that no record can be deleted between the two.
+    const auto deleted = engine_.recent_deletes().any_after(
+        check.stamp.partition, check.stamp.lsn, [&](std::string_view key) { return check.rest.contains(key); });
+    check.reads_tombstones = !deleted;
+    if (!deleted) return step(work);
+    if (work->ends(!*deleted)) return;
+  }
   check.rest.routing_keys.begin = page->end.resume;
   if (!page->end.more) work->next++;
   step(work);

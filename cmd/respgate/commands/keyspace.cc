@@ -87,11 +87,8 @@ Outcome matching_keys(const Call& call) {
 }
 
 Outcome dbsize(const Call& call) {
-  return read_keyspace(call.view, model::kScanRecordsMax, [](KeyScan& keys) -> Outcome {
-    size_t count = 0;
-    while (!keys.at_end()) count += keys.next_page().size();
-    return Reply::integer(count);
-  });
+  return read_keyspace(call.view, model::kScanRecordsMax,
+                       [](KeyScan& keys) -> Outcome { return Reply::integer(keys.count()); });
 }
 
 Outcome randomkey(const Call& call) {

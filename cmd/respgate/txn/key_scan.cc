@@ -6,6 +6,7 @@
 #include "cmd/respgate/txn/field_schedule.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/model/map/hash_slots.h"
+#include "lib/common/model/prefix.h"
 #include "lib/redis/page_records.h"
 
 namespace cantle::respgate {
@@ -47,12 +48,26 @@ KeyScan::KeyScan(Workspace& workspace, const Options& options) : run_(workspace)
 
 uint32_t KeyScan::next_hash() const { return leading_hash(bound_); }
 
+uint64_t KeyScan::count() {
+  const auto db = options_.db;
+  if (options_.instant && request_.keys_only && !checks_ended_ && options_.slots == nullptr && db) {
+    auto& except = request_.count_except.emplace();
+    const auto reserved = model::prefix_keys(std::string(kReservedPrefix));
+    if (run_.format != model::RedisFormat::plain && db == 0)
+      except = {{reserved.begin, database_prefix(0)}, {database_prefix(1), reserved.end}};
+  }
+  uint64_t listed = 0;
+  while (!at_end()) listed += next_page().size();
+  return listed + counted_;
+}
+
 std::vector<ScannedKey> KeyScan::next_page() {
   if (!options_.atomic) run_.store.renew_deadline();
   run_.check_time();
   auto page = options_.atomic ? run_.scans().read(run_, request_) : run_.require(run_.store.scan(request_));
   run_.check_format();
   run_.scanned += page.records.size();
+  counted_ += page.counted.value_or(0);
   request_.cursor = options_.instant ? page.cursor : skip_pages(run_.store.mapping(), page.cursor);
   const auto begin = std::exchange(bound_, at_end() ? "" : run_.require(model::decode_cursor(request_.cursor)).bound);
 

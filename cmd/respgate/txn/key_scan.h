@@ -33,6 +33,7 @@ class KeyScan {
   // These throw RunStopped.
   KeyScan(Workspace& workspace, const Options& options);
   std::vector<ScannedKey> next_page();  // may be empty before the end
+  uint64_t count();                     // of the remaining keys
   bool at_end() const { return request_.cursor.empty(); }
   uint32_t next_hash() const;  // no later page has a lower one
   // A key is missing, because it was deleted before its long name or its field TTLs could be read.
@@ -47,7 +48,8 @@ class KeyScan {
   Workspace& run_;
   const Options options_;
   model::ScanRequest request_;
-  std::string bound_;  // the routing key at which the next page starts
+  std::string bound_;     // the routing key at which the next page starts
+  uint64_t counted_ = 0;  // by the servers
   bool checks_ended_ = false, missed_key_ = false;
 };
 

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "lib/client/scan/scan_head.h"
 #include "lib/client/scan/small_scan.h"
 #include "lib/client/scan/snapshots.h"
 #include "lib/client/scan_release.h"
@@ -15,6 +16,8 @@ namespace cantle::client {
 namespace {
 
 constexpr uint64_t kCursorRenewalMs = 250;
+// A caller that still has a scan open after this time is working through its first page.
+constexpr base::Duration kReadRestAfter = std::chrono::milliseconds(20);
 
 // The same position without its snapshots. An invalid cursor is left for the read to report.
 std::string stateless_cursor(std::string cursor) {
@@ -47,6 +50,7 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
       });
     }
     if (map_) {
+      is_at_head_ = false;
       request_.limit = request.limit;
       return read(done);
     }
@@ -79,14 +83,48 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
     map_ = std::move(*map);
     small_.reset();
     held_.reset();
+    is_at_head_ = is_unmarked_ = false;
     is_instant_ = reads_one_instant(*map_, request_.level);
     if (!is_instant_) {
       pages_.emplace(client_, ReadAheadOptions{.memory = options_.memory});
       return read(done);
     }
     if (request_.consistent) return take_small(done, SmallPage());
-    scan_small(client_, *map_, request_, options_.limit, {.bytes = SIZE_MAX, .exact = true}, *deadline_,
-               then(&Stream::take_small, done));
+    if (left_ <= kSmallLimitMax || page_records() < kScanHeadRecords || !has_scan_head(*map_, request_))
+      return take_head(done, std::optional<ScanHead>());
+    scan_head(client_, map_, request_, *deadline_, then(&Stream::take_head, done));
+  }
+
+  void take_head(const PageDone& done, base::Result<std::optional<ScanHead>> result) {
+    if (!result) return deliver(done, base::fail(std::move(result).error()));
+    auto& head = *result;
+    if (!head)
+      return scan_small(client_, *map_, request_, options_.limit, {.bytes = SIZE_MAX, .exact = true}, *deadline_,
+                        then(&Stream::take_small, done));
+    held_ = std::move(head->rest);
+    is_at_head_ = is_unmarked_ = held_ != nullptr;
+    if (held_) {
+      pages_.emplace(client_, held_->source(options_.memory));
+      client_.after(kReadRestAfter, [weak = weak_from_this()] {
+        if (const auto self = weak.lock()) self->read_rest();
+      });
+    }
+    deliver(done, std::move(head->page));
+  }
+
+  // So that a small scan does not depend on its server while the caller works, and gives the snapshot back.
+  void read_rest() {
+    if (!is_at_head_ || ended_ || request_.count_except) return;
+    auto request = request_;
+    request.limit = kSmallReadRecords;
+    held_->source(0).source(std::move(request), deadline_->timeout(), then(&Stream::take_rest, nullptr));
+  }
+
+  void take_rest(const PageDone& /*done*/, base::Result<model::ScanReply> page) {
+    if (!is_at_head_ || !page || !page->cursor.empty()) return;
+    const SmallRead::Reply reply{page->records.size(), "", page->lsn};
+    small_ = SmallRead{std::move(*page), {reply}};
+    held_.reset();
   }
 
   void take_small(const PageDone& done, base::Result<SmallPage> page) {
@@ -115,6 +153,7 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
           [deliver = then(&Stream::deliver, done), page = next_of_small()]() mutable { deliver(std::move(page)); });
     auto request = request_;
     request.limit = page_records();
+    if (held_ && !has_delivered_ && left_ > kSmallLimitMax) request.limit = std::min(request.limit, kScanHeadRecords);
     pages_->scan(std::move(request), deadline_->timeout(), then(&Stream::deliver, done));
   }
 
@@ -144,6 +183,9 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
     }
     ended_ = !page || page->cursor.empty() || left_ == 0;
     if (ended_ && pages_) pages_->stop();
+    // Waiting for the release would add a third round trip to a short scan. If the caller exits first, the server drops
+    // the snapshot with the connection.
+    if (ended_ && is_unmarked_) held_.reset();
     if (!ended_ || !held_) return done(std::move(page));
     // The caller may exit as soon as it has the last page.
     held_->release(
@@ -171,6 +213,8 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
   HeldSnapshots::Ptr held_;
   std::optional<ReadAhead> pages_;
   bool is_instant_ = false, has_delivered_ = false, ended_ = false, released_ = false;
+  bool is_unmarked_ = false;  // `held_` is from scan_head()
+  bool is_at_head_ = false;   // and the caller has not asked for a second page
 };
 
 InstantScan::InstantScan(Client& client, InstantScanOptions options)

@@ -2,7 +2,8 @@
 // scans are read as by read_ahead.h.
 //
 // The mechanism depends on the size of the read (logic/instant_plan.h): one reply needs nothing more, a small read is
-// validated, and a long one takes a snapshot at each leader. With `consistent`, a scan always takes snapshots.
+// validated, and a long one takes a snapshot at each leader. A stream within one partition first tries scan_head.h.
+// With `consistent`, a scan always takes snapshots.
 //
 // `done` is called once, from the loop, and not at all once the client is gone. A timeout of 0 selects the client's
 // default. A call that takes snapshots waits for its turn until the timeout, and can end up to kSnapshotGrace later.

@@ -126,6 +126,10 @@ struct Half::Trees {
   };
   absl::flat_hash_map<uint32_t, std::unique_ptr<Tree>> of;  // by extent
   std::vector<Put> unsorted;
+  // For each entry that was settled while a Moment existed: its generation, and the entry that it replaced, if any.
+  absl::flat_hash_map<const Entry*, std::pair<uint64_t, const Entry*>> replaced;
+  uint64_t generation = 0;
+  std::weak_ptr<void> moments;
 
   const Tree* find(model::ExtentId extent) const {
     const auto it = of.find(extent.value);
@@ -143,7 +147,24 @@ Half::Half() : trees_(std::make_unique<Trees>()) {}
 Half::~Half() = default;
 
 size_t Half::unsorted() const { return trees_->unsorted.size(); }
-uint64_t Half::bytes() const { return arena_.used() + (records_ + unsorted()) * kNodeBytes; }
+uint64_t Half::bytes() const {
+  return arena_.used() + (records_ + unsorted() + trees_->replaced.capacity()) * kNodeBytes;
+}
+
+Half::Moment Half::moment() {
+  auto alive = trees_->moments.lock();
+  if (!alive) trees_->moments = alive = std::make_shared<bool>();
+  return {trees_->generation++, std::move(alive)};
+}
+
+const Entry* Half::entry_at(const Moment& moment, const Entry* entry) const {
+  while (entry != nullptr && moment.generation < trees_->generation && !trees_->replaced.empty()) {
+    const auto it = trees_->replaced.find(entry);
+    if (it == trees_->replaced.end() || it->second.first <= moment.generation) break;
+    entry = it->second.second;
+  }
+  return entry;
+}
 
 Entry* Half::make(const model::RecordView& r, bool newest, const PayloadPlace* left) {
   const size_t behind = left != nullptr ? sizeof(Left) : r.value.size();
@@ -210,6 +231,8 @@ void Half::settle(const Half* older) {
     const int order = a.slot.entry->key().compare(b.slot.entry->key());
     return order != 0 ? order < 0 : a.slot.entry->version > b.slot.entry->version;
   });
+  const bool remembers = !trees_->moments.expired();
+  if (!remembers && !trees_->replaced.empty()) decltype(trees_->replaced)().swap(trees_->replaced);
   const Trees::Put* last = nullptr;
   for (const auto& put : puts) {
     const auto& slot = put.slot;
@@ -222,7 +245,9 @@ void Half::settle(const Half* older) {
       if (held != nullptr && held->version >= slot.entry->version) continue;
     }
     const auto it = tree->empty() || Less()(*tree->rbegin(), slot) ? tree->end() : tree->lower_bound(slot);
-    if (it != tree->end() && !Less()(slot, *it)) {
+    const bool exists = it != tree->end() && !Less()(slot, *it);
+    if (remembers) trees_->replaced[slot.entry] = {trees_->generation, exists ? it->entry : nullptr};
+    if (exists) {
       if (it->entry->version < slot.entry->version) it->entry = slot.entry;
       continue;
     }
@@ -304,6 +329,11 @@ Held Overlay::find(model::ExtentId extent, std::string_view key) const {
 void Overlay::distrust() {
   active_->distrust();
   if (sealed_) sealed_->distrust();
+}
+
+OverlaySnapshot Overlay::snapshot() const {
+  settle();
+  return {active_, sealed_, active_->moment()};
 }
 
 std::shared_ptr<Half> Overlay::seal() {

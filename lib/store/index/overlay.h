@@ -119,6 +119,14 @@ class Half {
     struct Impl;
     std::unique_ptr<Impl> impl_;
   };
+  // A moment in the life of a half. While it exists, settle() remembers what each new entry replaces.
+  struct Moment {
+    uint64_t generation = UINT64_MAX;  // by default, now
+    std::shared_ptr<void> alive{};
+  };
+  Moment moment();  // of what is settled
+  // The entry that the key of `entry` had at that moment, or null.
+  const Entry* entry_at(const Moment& moment, const Entry* entry) const;
   std::vector<model::ExtentId> extents() const;  // ascending
   void footprint(model::ExtentId extent, base::Footprint& f) const;  // of put()
 
@@ -138,6 +146,12 @@ struct Held {
   bool newest = false;           // the index has nothing newer
 };
 
+// The overlay at one moment. Taking it copies no entries, so it is read on the loop, where the halves change.
+struct OverlaySnapshot {
+  std::shared_ptr<Half> active, sealed;
+  Half::Moment moment{};  // of `active`
+};
+
 class Overlay {
  public:
   Overlay() : active_(std::make_shared<Half>()) {}
@@ -155,6 +169,7 @@ class Overlay {
   uint64_t records() const { return active_->records() + (sealed_ ? sealed_->records() : 0); }
   const std::shared_ptr<Half>& active() const { return active_; }
   const std::shared_ptr<Half>& sealed() const { return sealed_; }
+  OverlaySnapshot snapshot() const;
   std::shared_ptr<Half> seal();  // only when there is no sealed half
   void drop_sealed() { sealed_.reset(); }
 

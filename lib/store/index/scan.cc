@@ -33,13 +33,14 @@ const TombstoneRuns::Ranges* runs_of(const ScanPlan& plan, size_t part) {
 }
 
 // The newer half's and the older half's entries of one part, merged.
-OverlayRows take(const Overlay& overlay, const Part& part, const ScanRange& range, const TombstoneRuns::Ranges* runs) {
+OverlayRows take(const OverlaySnapshot& overlay, const Part& part, const ScanRange& range,
+                 const TombstoneRuns::Ranges* runs) {
   OverlayRows out;
-  if (overlay.active()->empty() && !overlay.sealed()) return out;
+  if (overlay.active->empty() && !overlay.sealed) return out;
   std::vector<Half::Walk> walks;
   walks.reserve(2);
-  walks.emplace_back(*overlay.active(), part.extent);
-  if (overlay.sealed()) walks.emplace_back(*overlay.sealed(), part.extent);
+  walks.emplace_back(*overlay.active, part.extent);
+  if (overlay.sealed) walks.emplace_back(*overlay.sealed, part.extent);
   const Entry* at[2] = {};
   const auto seek = [&](const model::Interval& keys) {
     for (size_t i = 0; i < walks.size(); i++)
@@ -71,6 +72,11 @@ OverlayRows take(const Overlay& overlay, const Part& part, const ScanRange& rang
     if (live >= range.records_max || bytes >= range.bytes_max) {
       out.bound = std::string(out.entries.back()->key());
       return out;
+    }
+    if (!second) entry = overlay.active->entry_at(overlay.moment, entry);
+    if (entry == nullptr) {
+      at[0] = range.reverse ? walks[0].prev() : walks[0].next();
+      continue;
     }
     out.entries.push_back(entry);
     if (!entry->deleted || range.tombstones) live++;
@@ -166,7 +172,6 @@ class Merge {
   }
 
   bool give(const Entry& e) {
-    if (outside_box(e.key())) return true;  // a snapshot's entries were collected without the box
     return emit(e.key(), e.deleted, e.value_size, [&] {
       auto value = e.value(buffer_);
       if (value) return Found{e.deleted, e.version, *value, e.flags, e.expires_ms()};
@@ -243,17 +248,21 @@ ScanPlan plan_scan(const std::vector<Part>& parts, const ScanRange& range) {
   return plan;
 }
 
-void skip_tombstones(ScanPlan& plan, const TombstoneRuns& runs) {
+void skip_tombstones(ScanPlan& plan, RunsOf runs_of) {
   if (plan.range.tombstones || plan.range.box || plan.range.skip_damaged) return;
-  for (const auto& part : plan.parts) plan.runs.push_back(runs.view(part.extent));
+  for (const auto& part : plan.parts) plan.runs.push_back(runs_of(part.extent));
 }
 
 void collect(ScanPlan& plan, const Overlay& overlay) {
   overlay.settle();
+  collect(plan, OverlaySnapshot{overlay.active(), overlay.sealed()});
+}
+
+void collect(ScanPlan& plan, const OverlaySnapshot& overlay) {
   for (size_t i = 0; i < plan.parts.size(); i++)
     plan.overlay.push_back(take(overlay, plan.parts[i], plan.range, runs_of(plan, i)));
-  plan.held.push_back(overlay.active());
-  if (overlay.sealed()) plan.held.push_back(overlay.sealed());
+  plan.held.push_back(overlay.active);
+  if (overlay.sealed) plan.held.push_back(overlay.sealed);
 }
 
 base::Result<ScanEnd> merge(Source& source, const ScanPlan& plan, const EachFound& each) {

@@ -7,6 +7,8 @@
 // Threads: collect() the loop; merge() any.
 #pragma once
 
+#include <absl/functional/function_ref.h>
+
 #include <functional>
 #include <memory>
 #include <optional>
@@ -39,8 +41,10 @@ struct ScanPlan {
 
 ScanPlan plan_scan(const std::vector<Part>& parts, const ScanRange& range);
 // Call before collect(). Has no effect on a scan with a box, with tombstones, or that leaves out damaged records.
-void skip_tombstones(ScanPlan& plan, const TombstoneRuns& runs);
+using RunsOf = absl::FunctionRef<std::shared_ptr<const TombstoneRuns::Ranges>(model::ExtentId)>;
+void skip_tombstones(ScanPlan& plan, RunsOf runs_of);
 void collect(ScanPlan& plan, const Overlay& overlay);
+void collect(ScanPlan& plan, const OverlaySnapshot& overlay);
 
 using EachFound = std::function<bool(std::string_view key, const Found& found)>;
 // Views given to `each` are valid during the call.

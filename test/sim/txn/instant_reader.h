@@ -71,13 +71,14 @@ inline client::Done<client::Values> values_as_records(const std::vector<std::str
 }
 
 // Of all running servers.
-inline uint64_t kept_snapshots(QuorumWorld& world) {
-  uint64_t kept = 0;
+inline uint64_t total_count(QuorumWorld& world, const std::string& name) {
+  uint64_t total = 0;
   for (const auto& host : world.hosts)
     if (host->process.alive() && host->partd->serving())
       for (const auto& count : host->partd->service().serving()->status().counts)
-        if (count.name == "scans_kept") kept += count.value;
-  return kept;
+        if (count.name == name) total += count.value;
+  return total;
 }
+inline uint64_t kept_snapshots(QuorumWorld& world) { return total_count(world, "scans_kept"); }
 
 }  // namespace cantle::sim

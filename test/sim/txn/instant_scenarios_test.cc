@@ -1,6 +1,7 @@
 // Forced schedules for the reads that return one instant.
 //
 // The client reads table q1, which is split at "m" and starts with the keys "b" and "z".
+#include "lib/client/scan/scan_head.h"
 #include "test/sim/txn/instant_reader.h"
 #include "test/sim/txn/txn_rules.h"
 
@@ -42,6 +43,16 @@ class SimInstantRules : public SimTxnRules {
     return request;
   }
 
+  // Adds records from "c10000" on to the first partition, and returns its range.
+  model::ScanRequest fill_first_partition(size_t count) {
+    for (size_t first = 0; first < count; first += 500) {
+      Ops ops;
+      for (size_t n = first; n < first + 500; n++) ops.push_back(put("c" + std::to_string(10000 + n), "0"));
+      write(std::move(ops));
+    }
+    return range("m");
+  }
+
   static model::ScanRequest range(const std::string& end = "", uint32_t limit = 0) {
     auto request = client::prefix_range("q1", "");
     request.end = end;
@@ -56,6 +67,14 @@ class SimInstantRules : public SimTxnRules {
   }
   Started stream(const model::ScanRequest& request = range(), size_t limit = 0) {
     return start([=, this](const auto& done) { read_stream(library.client(), request, limit, {}, done); });
+  }
+  uint64_t count(const model::ScanRequest& request) {
+    const auto total = std::make_shared<std::optional<base::Result<uint64_t>>>();
+    library.process.after({}, [=, this] {
+      client::count_range(library.client(), request, {}, [total](const auto& result) { *total = result; });
+    });
+    world.wait([&] { return total->has_value(); }, 30s);
+    return total->value_or(base::fail(base::Code::cancelled, "no answer")).value_or(UINT64_MAX);
   }
   Started get(const std::vector<std::string>& keys) {
     return start([=, this](const auto& done) {
@@ -101,6 +120,24 @@ class SimInstantRules : public SimTxnRules {
       return !is_answer && rpc.method == "txn" &&
              model::is_range_check(wire::decode<model::TxnRequest>(rpc.params).value().ops.front());
     });
+  }
+  // The page waits for the lock of "b", but not for the later lock of "k". The write of "l" follows that of "k".
+  Started stream_past_a_later_lock() {
+    hold_requests({"txn.resolve", "txn.status"});
+    EXPECT_TRUE(commits(Ops{{Kind::put, "q0", "a", "1"}, put("b", "1")}));
+    auto low = stream(range("m"));
+    pass(10ms);
+    EXPECT_TRUE(commits(Ops{{Kind::put, "q0", "e", "1"}, put("k", "1")}));
+    EXPECT_TRUE(commits(Ops{put("l", "1")}));
+    world.network.hold([](const std::any& request, bool is_answer) {
+      const auto& rpc = std::any_cast<const Rpc&>(request);
+      if (is_answer || (rpc.method != "txn.resolve" && rpc.method != "txn.status")) return false;
+      const auto part = wire::decode<model::TxnPartRequest>(rpc.params).value();
+      return std::ranges::any_of(part.locks, [](const model::TxnKey& lock) { return lock.key == "k"; });
+    });
+    pass(50ms);
+    release();
+    return low;
   }
 
   LibraryClient library{world, "l1"};
@@ -152,23 +189,13 @@ TEST_F(SimInstantRules, a_small_read_that_keeps_conflicting_takes_snapshots) {
   EXPECT_EQ(kept_snapshots(world), 0U);
 }
 
-// The page waits for the lock of "b", but not for the later lock of "c". The write of "d" follows that of "c".
 TEST_F(SimInstantRules, a_page_that_passed_a_later_lock_is_validated) {
-  hold_requests({"txn.resolve", "txn.status"});
-  ASSERT_TRUE(commits(Ops{{Kind::put, "q0", "a", "1"}, put("b", "1")}));
-  const auto low = stream(range("m"));
-  pass(10ms);
-  ASSERT_TRUE(commits(Ops{{Kind::put, "q0", "e", "1"}, put("c", "1")}));
-  ASSERT_TRUE(commits(Ops{put("d", "1")}));
-  world.network.hold([](const std::any& request, bool is_answer) {
-    const auto& rpc = std::any_cast<const Rpc&>(request);
-    if (is_answer || (rpc.method != "txn.resolve" && rpc.method != "txn.status")) return false;
-    const auto part = wire::decode<model::TxnPartRequest>(rpc.params).value();
-    return std::ranges::any_of(part.locks, [](const model::TxnKey& lock) { return lock.key == "c"; });
-  });
-  pass(50ms);
-  release();
-  EXPECT_EQ(text_of(low), "b=1 c=1 d=1");
+  EXPECT_EQ(text_of(stream_past_a_later_lock()), "b=1 k=1 l=1");
+}
+
+TEST_F(SimInstantRules, a_first_page_that_passed_a_later_lock_gets_no_snapshot) {
+  fill_first_partition(500);
+  EXPECT_TRUE(text_of(stream_past_a_later_lock()).ends_with(" k=1 l=1"));
 }
 
 TEST_F(SimInstantRules, a_stream_with_a_small_limit_stays_small) {
@@ -199,6 +226,54 @@ TEST_F(SimInstantRules, snapshots_last_for_a_slow_stream_and_end_with_it) {
   library.process.after({}, [&scan] { scan.reset(); });
   pass(100ms);
   EXPECT_EQ(kept_snapshots(world), 0U);
+}
+
+TEST_F(SimInstantRules, the_first_record_of_one_partition_costs_one_small_page) {
+  auto request = fill_first_partition(5000);
+  auto scan = std::make_shared<client::InstantScan>(library.client());
+  const auto before = total_count(world, "scanned_rows");
+  library.process.after({}, [&] { scan->scan(request, {}, [&scan](const auto&) { scan.reset(); }); });
+  pass(1s);
+  EXPECT_EQ(sent, (Sent{{"scan", 1}}));
+  EXPECT_LT(total_count(world, "scanned_rows") - before, 3 * client::kScanHeadRecords);
+  EXPECT_EQ(kept_snapshots(world), 0U);
+}
+
+TEST_F(SimInstantRules, the_rest_of_a_partition_is_from_the_instant_of_its_first_page) {
+  size_t size = 0;
+  for (const size_t count : {500, 5000}) {
+    auto request = fill_first_partition(count);
+    write({put("l", "0"), {Kind::del, "q1", "k"}});
+    const auto scan = std::make_shared<client::InstantScan>(library.client());
+    const PageReader next = [&scan](const auto& part, const auto& done) { scan->scan(part, {}, done); };
+    const auto first = one_page(next, request);
+    size = first.records.size();
+    request.cursor = first.cursor;
+    write({put("k", "1"), put("l", "1"), {Kind::del, "q1", "c10400"}});
+    pass(3 * model::kScanKeptIdle);
+    EXPECT_EQ(kept_snapshots(world), count > client::kSmallReadRecords ? 1U : 0U) << "a small rest is read ahead";
+    const auto rest = finish(start([&](const auto& done) { read_all_pages(next, request, 0, done); })).value();
+    ASSERT_EQ(size + rest.list.size(), count + 2);
+    EXPECT_TRUE(std::ranges::all_of(rest.list, [](const auto& record) { return record.second == "0"; }));
+    pass(100ms);
+    EXPECT_EQ(kept_snapshots(world), 0U);
+  }
+  EXPECT_EQ(size, client::kScanHeadRecords);
+  EXPECT_EQ(sent["mark"], 0U);
+}
+
+TEST_F(SimInstantRules, a_repeated_count_reads_only_what_has_changed) {
+  const auto request = fill_first_partition(12000);
+  EXPECT_EQ(count(request), 12001U);
+  write({put("c10700+", "0"), put("c10701+", "0"), {Kind::del, "q1", "c20000"}});
+  const auto before = total_count(world, "scanned_rows");
+  EXPECT_EQ(count(request), 12002U);
+  EXPECT_LT(total_count(world, "scanned_rows") - before, 2500U);
+
+  write({{.op = Kind::put, .table = "q1", .key = "c15000", .ttl_ms = 1000}});
+  EXPECT_EQ(count(range()), 12003U);
+  pass(1s);
+  EXPECT_EQ(count(range()), 12002U);
 }
 
 TEST_F(SimInstantRules, only_a_page_without_a_limit_has_a_cursor_that_continues_its_instant) {

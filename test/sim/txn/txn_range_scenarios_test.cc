@@ -1,5 +1,7 @@
 // Stamps, reservations, results and stuck locks. test/models/txn_ranges_test.cc lists the rules.
+#include "cmd/partd/engine/index/recent_deletes.h"
 #include "lib/common/model/messages/mark_messages.h"
+#include "test/sim/txn/instant_reader.h"
 #include "test/sim/txn/txn_rules.h"
 
 namespace cantle::sim {
@@ -30,6 +32,14 @@ class SimTxnReads : public SimTxnRules {
   }
   base::Result<model::TxnReply> run(Ops ops) { return await<model::TxnReply>(send_txn(numbered(std::move(ops)))); }
   void put(const std::string& key) { ASSERT_TRUE(commits({{Kind::put, "q1", key, "1"}})); }
+  void create_and_delete(const std::string& prefix, size_t count) {
+    for (size_t first = 0; first < count; first += 100)
+      for (const auto kind : {Kind::put, Kind::del}) {
+        Ops ops;
+        for (size_t n = first; n < first + 100; n++) ops.push_back({kind, "q1", prefix + std::to_string(10000 + n)});
+        ASSERT_TRUE(commits(std::move(ops)));
+      }
+  }
   // With and without writes.
   bool holds(const model::TxnOp& check) {
     const bool alone = commits(Ops{check});
@@ -76,6 +86,29 @@ TEST_F(SimTxnReads, a_key_that_was_created_and_deleted_fails_the_check) {
   pass(15s);
   expect(false, "after collection");
   EXPECT_TRUE(holds(watched("b")));
+}
+
+TEST_F(SimTxnReads, a_range_check_skips_the_tombstones_of_finished_jobs) {
+  create_and_delete("b", 2000);
+  put("b9");
+  pass(500ms);
+  const auto before = total_count(world, "scanned_rows");
+  const auto check = scanned(range("q1", "b", "c"));
+  create_and_delete("d", 100);
+  EXPECT_TRUE(holds(check));
+  ASSERT_TRUE(commits({{Kind::del, "q1", "b9"}}));
+  EXPECT_FALSE(holds(check));
+  EXPECT_LT(total_count(world, "scanned_rows") - before, 100U);
+}
+
+TEST_F(SimTxnReads, a_range_check_finds_a_delete_that_many_others_followed) {
+  put("b");
+  const auto changed = scanned(range("q1", "a", "c")), untouched = scanned(range("q1", "c", "d"));
+  ASSERT_TRUE(commits({{Kind::del, "q1", "b"}}));
+  const std::string prefix(400, 'd');
+  create_and_delete(prefix, store::RecentDeletes::kBytesMax / prefix.size());
+  EXPECT_FALSE(holds(changed));
+  EXPECT_TRUE(holds(untouched));
 }
 
 TEST_F(SimTxnReads, a_new_leader_rejects_older_stamps) {

@@ -79,12 +79,14 @@ void Memtable::put_records(Log& log, std::string_view payload, const PayloadPlac
     if (r.op == model::Op::del && r.expires_ms != 0 && !log.quorum() && expiry_listener_)
       expiry_listener_(log.row().table, log.row().partition, {r.key, r.version});
     if (model::changes_record(r.op)) {
+      range_counts_.written(part->extent, r.key);
       overlay_.put(part->extent, r, newest, left);
       cache_.erase(part->extent, r.key);
       if (r.op == model::Op::del) {
         if (deletes == nullptr) deletes = &deletes_[log.row().partition];
         deletes->count++;
         deletes->key = r.key;
+        if (log.quorum()) recent_deletes_.add(log.row().partition, model::quorum_lsn(r.version), r.key);
       } else {
         runs_.put(part->extent, r.key);
       }

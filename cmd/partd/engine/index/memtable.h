@@ -9,6 +9,8 @@
 #include "cmd/partd/engine/catalog.h"
 #include "cmd/partd/engine/environment.h"
 #include "cmd/partd/engine/index/apply.h"
+#include "cmd/partd/engine/index/range_counts.h"
+#include "cmd/partd/engine/index/recent_deletes.h"
 #include "cmd/partd/engine/index/record_cache.h"
 #include "cmd/partd/engine/log/segments.h"
 #include "cmd/partd/engine/state/map_lookup.h"
@@ -44,6 +46,7 @@ class Memtable {
   void distrust() {
     overlay_.distrust();
     runs_.clear();
+    range_counts_.clear();
   }
   TombstoneRuns& tombstone_runs() { return runs_; }
   // The deletes since a partition was last searched for a run of tombstones, and a key to search around.
@@ -53,6 +56,8 @@ class Memtable {
     bool in_bulk = false;  // the last search followed many deletes
   };
   std::map<model::PartitionId, Deletes>& deletes() { return deletes_; }
+  RangeCounts& range_counts() { return range_counts_; }
+  RecentDeletes& recent_deletes() { return recent_deletes_; }
   // A data block of a replica that was dropped before the block was applied. The index must still move past it.
   void note_dropped(const Frame& frame) {
     begin_pending(frame.at);
@@ -86,6 +91,8 @@ class Memtable {
   Overlay overlay_;
   TombstoneRuns runs_;
   std::map<model::PartitionId, Deletes> deletes_;
+  RecentDeletes recent_deletes_;
+  RangeCounts range_counts_;
   Pending pending_;                                     // of the active half; sealed's goes with the job
   MapLookup<model::PartitionId, AppliedPoint> points_;  // of `pending_`
   base::Instant active_since_{};

@@ -30,6 +30,7 @@ class Pins {
   Memtable& memtable_;
 
   std::vector<std::weak_ptr<PinnedIndex>> open_;
+  uint64_t scanned_rows_ = 0;
 };
 
 }  // namespace cantle::store

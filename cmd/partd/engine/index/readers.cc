@@ -119,13 +119,14 @@ base::Result<ScanEnd> Readers::scan(const model::PartitionId& partition, const S
   std::vector<TombstoneRun> found;
   TRY_ASSIGN(auto end, merge(*reader, plan_for(*log, range), each, found));
   if (!turn_stale_) memtable_.tombstone_runs().add(found);
+  scanned_rows_ += end.examined;
   end.at = log->seen();
   return end;
 }
 
 ScanPlan Readers::plan_for(const Log& log, const ScanRange& range) {
   auto plan = plan_scan(log.row().parts, range);
-  if (ingesting_ == 0) skip_tombstones(plan, memtable_.tombstone_runs());
+  if (ingesting_ == 0) skip_tombstones(plan, [this](auto extent) { return memtable_.tombstone_runs().view(extent); });
   collect(plan, memtable_.overlay());
   return plan;
 }
@@ -134,6 +135,8 @@ void Readers::tick() {
   // Only a new snapshot finds out that the index is warm again, and cached gets take none.
   if (catalog_.index()->cold()) (void)turn_reader();
   find_tombstone_runs();
+  memtable_.range_counts().expire(env_.clock.now());
+  memtable_.recent_deletes().prune([this](const auto& partition) { return catalog_.find_log(partition) != nullptr; });
 }
 
 // While deletes go on, a partition is searched once per kRunTombstonesMin of them at most. One more search follows,
@@ -335,6 +338,7 @@ void Readers::run_scan(const std::shared_ptr<Scan>& scan) {
   env_.executor.run(Lane::read, task, env_.lifetime.guard([this, scan] {
     if (!scan->rows) return run_scan(scan);
     *scanned_bytes_ -= scan->bytes;
+    if (const auto& rows = *scan->rows) scanned_rows_ += rows->end.examined;
     give_back(std::move(scan->reader));
     scan->plan = {};
     // Records may have been written meanwhile, so the run has to be searched again.

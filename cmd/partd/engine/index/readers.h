@@ -58,8 +58,10 @@ class Readers {
   void find_tombstone_runs();
   void tick();
   uint64_t reads() const { return reads_; }  // on the loop
+  uint64_t scanned_rows() const { return scanned_rows_; }
   void open_reader() { turn_ = catalog_.index()->reader(); }
   void end_ingest() {
+    memtable_.range_counts().clear();
     ingesting_--;
     turn_stale_ = turn_open_;
   }
@@ -83,7 +85,7 @@ class Readers {
   std::unique_ptr<Reader> turn_;
   // In the snapshot of turn_. The views point into loaded_rows_.
   absl::flat_hash_map<std::string_view, std::optional<std::string_view>> loaded_;
-  uint64_t reads_ = 0;
+  uint64_t reads_ = 0, scanned_rows_ = 0;
   bool turn_open_ = false;
   bool turn_stale_ = false;  // its snapshot may be older than an ingested chunk
   bool searching_ = false;

@@ -263,8 +263,11 @@ struct ScanRequest {
   std::optional<bool> with_stamp{};
   std::optional<Reservation> reservation{};
   std::optional<bool> brief{};  // the stamp is checked at once or never, so it does not delay tombstone collection
+  std::optional<bool> keep{};   // with `brief`: the cursor of a `whole` page may name a snapshot of the remaining range
+  // A page of a snapshot may report how many records it has outside these intervals of user keys, and omit all.
+  std::optional<std::vector<Interval>> count_except{};
   CANTLE_FIELDS(table, begin, end, reverse, limit, bytes, cursor, level, keys_only, txnseq, hop, deadline_ms, session,
-                consistent, backup, box, with_stamp, reservation, brief)
+                consistent, backup, box, with_stamp, reservation, brief, keep, count_except)
 };
 struct ScanRecord {
   std::string key, value;
@@ -282,7 +285,8 @@ struct ScanReply {
   std::optional<uint64_t> examined{};  // with a box: the records that all replicas read for this page
   std::optional<std::string> stamp{};  // with_stamp: for a check that this page's range is unchanged
   std::optional<bool> whole{};         // brief: true if the page is known to have no part of an unfinished transaction
-  CANTLE_FIELDS(records, cursor, lsn, txnseq, lag_ms, examined, stamp, whole)
+  std::optional<uint64_t> counted{};   // count_except: the number of omitted records that count
+  CANTLE_FIELDS(records, cursor, lsn, txnseq, lag_ms, examined, stamp, whole, counted)
 };
 
 // What a cursor says. Forward: go on at `bound`, inclusive. Reverse: go on below `bound` (empty: from the

@@ -98,6 +98,21 @@ TEST(Pin, does_not_depend_on_what_of_it_was_in_memory) {
   for (const auto& [pin, rows] : pins) EXPECT_EQ(s.read(pin, 10), rows);
 }
 
+TEST(Pin, hides_later_writes_to_the_memtable_that_it_shares) {
+  base::SeededRandom dice(7);
+  Pinning s(/*large=*/true);
+  std::vector<std::pair<Engine::Pin, Rows>> pins;
+  for (int i = 0; i < 1500; i++) {
+    s.put("k" + std::to_string(dice.below(200)), std::to_string(i));
+    if (dice.chance(0.01)) s.settle();
+    if (dice.chance(0.05)) pins.emplace_back(s.engine->pin_together({partition(1)}).value().front(), s.all(1));
+    if (dice.chance(0.005)) pins.clear();
+    if (pins.empty() || !dice.chance(0.2)) continue;
+    const auto& [pin, rows] = pins[dice.below(pins.size())];
+    ASSERT_EQ(s.read(pin, 1 + static_cast<uint32_t>(dice.below(30)), dice.chance(0.5)), rows) << "step " << i;
+  }
+}
+
 TEST(Pin, there_are_so_many_and_not_one_more_until_one_is_let_go) {
   Pinning s;
   s.put("a", "1");
@@ -160,7 +175,7 @@ TEST(Pin, reports_a_flushed_memtable_once_however_many_pins_keep_it) {
   auto first = s.engine->pin_together({partition(1)}), second = s.engine->pin_together({partition(1)});
   ASSERT_TRUE(first && second);
   EXPECT_EQ(s.engine->status().pins, 2U);
-  EXPECT_LT(s.engine->status().pinned_bytes, kValueBytes);
+  EXPECT_EQ(s.engine->status().pinned_bytes, 0U);
   s.settle();
   EXPECT_GT(s.engine->status().pinned_bytes, 10 * kValueBytes);
   EXPECT_LT(s.engine->status().pinned_bytes, 20 * kValueBytes);
