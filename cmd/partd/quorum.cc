@@ -91,6 +91,13 @@ bool Quorum::still_blocked(const model::PartitionId& partition, const quorum::Lo
                                                         [&](const model::TxnEntry* lock) { return is_it(*lock); });
 }
 
+const model::TxnEntry* Quorum::write_lock(const model::PartitionId& partition, std::string_view key) {
+  const auto* r = replicas_.find(partition);
+  if (r == nullptr || router_.draining() || !r->machine->may_write()) return nullptr;
+  const auto held = writes_.judge(*r).locks(key).held;
+  return !held.empty() && held.front()->kind == model::TxnEntryKind::write_lock ? held.front() : nullptr;
+}
+
 std::string Quorum::name_key(const model::PartitionId& partition, std::string_view key) const {
   const auto* r = replicas_.find(partition);
   if (r == nullptr) return "a key";

@@ -135,6 +135,7 @@ class Quorum {
   void perform(quorum::Replica& r, proto::quorum::ReplicaEffect& effect);
   void release_held(const model::PartitionId& partition);
   bool still_blocked(const model::PartitionId& partition, const quorum::LockWait& wait);
+  const model::TxnEntry* write_lock(const model::PartitionId& partition, std::string_view key);
   std::string name_key(const model::PartitionId& partition, std::string_view key) const;
   void turn();
   void plan_turn();
@@ -158,7 +159,7 @@ class Quorum {
   quorum::CatchUp catch_up_{loop_, engine_, tables_, replicas_, transport_, log_, reports_};
   quorum::Router router_;
   quorum::LockWaits waits_{loop_, std::bind_front(&Quorum::still_blocked, this),
-                           std::bind_front(&Quorum::name_key, this)};
+                           std::bind_front(&Quorum::write_lock, this), std::bind_front(&Quorum::name_key, this)};
   quorum::Writes writes_{loop_, engine_, hooks_, tables_, replicas_, log_, router_, waits_};
   quorum::Reads reads_{loop_, engine_, hooks_, tables_, replicas_, router_, waits_, writes_};
   quorum::Lifecycle lifecycle_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <tuple>
 
 #include "lib/common/model/txn_failure.h"
 
@@ -48,15 +49,23 @@ void LockWaits::add(const model::PartitionId& partition, LockWait wait) {
 void LockWaits::wake(const model::PartitionId& partition, base::Instant now) {
   const auto found = size_ == 0 || waking_ ? waits_.end() : waits_.find(partition);
   if (found == waits_.end()) return;
-  std::vector<std::pair<decltype(LockWait::done), base::Status>> ended;
+  std::vector<std::pair<LockWait, base::Status>> ended;
   auto& waits = found->second;
   size_t kept = 0;
+  // The requests in a queue have the same blocker, which is looked up once.
+  std::optional<proto::quorum::Blocker> queue;
+  bool queue_blocked = false;
   for (auto& wait : waits) {
-    const bool blocked = !wait.interrupted && still_blocked_(partition, wait);
+    if (wait.queues && !(queue && queue->attempt == wait.blocker.attempt && queue->key == wait.blocker.key)) {
+      queue = wait.blocker;
+      queue_blocked = still_blocked_(partition, wait);
+    }
+    const bool blocked = !wait.interrupted && (wait.queues ? queue_blocked : still_blocked_(partition, wait));
     const bool late = blocked ? is_late(wait, now) : now >= wait.deadline;
     if (!blocked || late) {
       bytes_ -= wait.bytes;
-      ended.emplace_back(std::move(wait.done), late ? base::fail(error_for(partition, wait.blocker)) : base::ok());
+      auto status = late ? base::fail(error_for(partition, wait.blocker)) : base::ok();
+      ended.emplace_back(std::move(wait), std::move(status));
     } else if (&waits[kept++] != &wait) {
       waits[kept - 1] = std::move(wait);
     }
@@ -64,8 +73,24 @@ void LockWaits::wake(const model::PartitionId& partition, base::Instant now) {
   waits.resize(kept);
   size_ -= ended.size();
   if (waits.empty()) waits_.erase(found);
+  resume(partition, std::move(ended));
+}
+
+// The first request of a queue takes the key. If the others all tried again, n requests would cost n * n / 2 tries.
+void LockWaits::resume(const model::PartitionId& partition, std::vector<std::pair<LockWait, base::Status>> ended) {
   waking_ = true;
-  for (const auto& [done, status] : ended) done(status);
+  missed_interrupt_ = false;
+  for (auto& [wait, status] : ended) {
+    const bool stays = status && wait.queues && !wait.interrupted && !missed_interrupt_ && reservations_.empty();
+    const auto* lock = stays ? write_lock_(partition, wait.blocker.key) : nullptr;
+    if (lock == nullptr || std::tie(lock->started_ms, lock->attempt) >= std::tie(wait.rank, wait.owner) ||
+        stuck_.contains(lock->attempt)) {
+      std::exchange(wait.done, nullptr)(status);
+      continue;
+    }
+    wait.blocker.attempt = lock->attempt;
+    add(partition, std::move(wait));
+  }
   waking_ = false;
 }
 
@@ -79,6 +104,7 @@ void LockWaits::wake_all(base::Instant now) {
 }
 
 void LockWaits::interrupt(const model::PartitionId& partition, const model::AttemptId& owner) {
+  missed_interrupt_ = true;
   const auto found = waits_.find(partition);
   if (found == waits_.end()) return;
   for (auto& wait : found->second) wait.interrupted = wait.interrupted || wait.owner == owner;

@@ -29,14 +29,21 @@ struct LockWait {
   std::function<void(base::Status)> done{};  // ok: try again
   model::AttemptId owner{};                  // of a transaction's step
   bool interrupted = false;
+  // A queueing prepare that needs the blocker's key. If an older transaction locks that next, it need not try again.
+  bool queues = false;
 };
 
 class LockWaits {
  public:
   using StillBlocked = std::function<bool(const model::PartitionId&, const LockWait&)>;
   using NameKey = std::function<std::string(const model::PartitionId&, std::string_view key)>;
-  LockWaits(io::Loop& loop, StillBlocked still_blocked, NameKey name_key)
-      : loop_(loop), still_blocked_(std::move(still_blocked)), name_key_(std::move(name_key)) {}
+  // The key's write lock at the end of the log. Null: there is none, or this server cannot write to the partition.
+  using WriteLock = std::function<const model::TxnEntry*(const model::PartitionId&, std::string_view key)>;
+  LockWaits(io::Loop& loop, StillBlocked still_blocked, WriteLock write_lock, NameKey name_key)
+      : loop_(loop),
+        still_blocked_(std::move(still_blocked)),
+        write_lock_(std::move(write_lock)),
+        name_key_(std::move(name_key)) {}
 
   void add(const model::PartitionId& partition, LockWait wait);
   void on_wait(std::function<void()> fn) { on_wait_ = std::move(fn); }  // called by add()
@@ -59,9 +66,11 @@ class LockWaits {
 
  private:
   bool is_late(const LockWait& wait, base::Instant now) const;
+  void resume(const model::PartitionId& partition, std::vector<std::pair<LockWait, base::Status>> ended);
 
   io::Loop& loop_;
   StillBlocked still_blocked_;
+  WriteLock write_lock_;
   NameKey name_key_;
   std::function<void()> on_wait_ = [] {};
   proto::quorum::Reservations reservations_;
@@ -69,6 +78,7 @@ class LockWaits {
   std::unordered_map<model::PartitionId, std::vector<LockWait>> waits_;  // by rank, then by arrival
   size_t size_ = 0, bytes_ = 0;
   bool waking_ = false;
+  bool missed_interrupt_ = false;  // it may have been meant for a request that is being woken
 };
 
 }  // namespace cantle::partd::quorum

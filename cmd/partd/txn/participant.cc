@@ -83,6 +83,8 @@ void Participant::wait_or_fail(const model::TxnPartRequest& request, const model
         if (lock->attempt == wait.blocker.attempt && proto::txn::must_ask_to_yield(request, *lock))
           ask_to_yield_(*lock);
     wait.owner = request.attempt;
+    wait.queues = request.queues && wait.rank == request.started_ms && wait.writes && wait.blocker.is_lock() &&
+                  std::ranges::find(request.ops, wait.blocker.key, &model::TxnOp::key) != request.ops.end();
     return waits.add(partition, std::move(wait));
   }
   auto error = waits.error_for(partition, wait.blocker);
