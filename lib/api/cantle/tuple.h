@@ -23,11 +23,7 @@ struct Element;
 
 struct Tuple {
   template <class... Values>
-  static Tuple of(Values&&... values) {
-    Tuple tuple;
-    (tuple.elements.emplace_back(std::forward<Values>(values)), ...);
-    return tuple;
-  }
+  static Tuple of(Values&&... values);
   // invalid: `key` is not a packed tuple.
   static Result<Tuple> unpack(std::string_view key);
   // invalid: a text is not UTF-8, an integer has more than 255 bytes, or tuples are nested more than 64 deep.
@@ -77,11 +73,20 @@ struct Element {
   std::variant<std::nullptr_t, Bytes, std::string, Tuple, int64_t, BigInteger, float, double, bool, Uuid> value;
 };
 
+// Clang needs a complete Element here.
+template <class... Values>
+Tuple Tuple::of(Values&&... values) {
+  Tuple tuple;
+  (tuple.elements.emplace_back(std::forward<Values>(values)), ...);
+  return tuple;
+}
+
 // Selects keys by their first bytes or, if it is made from a Tuple, by their first whole elements.
 struct Prefix : std::string {
   using std::string::string;
   Prefix() = default;
   Prefix(std::string bytes) : std::string(std::move(bytes)) {}
+  Prefix(std::string_view bytes) : std::string(bytes) {}
   Prefix(const Tuple& elements) : std::string(elements.pack().value()), tuple(true) {}
 
   bool tuple = false;
