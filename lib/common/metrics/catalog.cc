@@ -293,7 +293,7 @@ constexpr Metric kCatalog[] = {
      counter,
      {},
      "partd",
-     "Rows that scans have read, including tombstones.",
+     "Rows that scans and the scrubber have read, including tombstones.",
      "scanned_rows"},
     {"cantle_index_probes", gauge, {}, "partd", "1 if disk reads can be kept off the event loop.", "index_probes"},
     {"cantle_records_expired_total",

@@ -45,6 +45,11 @@ pytest() {
   pytest cursors
 }
 
+# bats test_tags=full
+@test "Python: repeated counts and DBSIZE stay exact" {
+  pytest counts
+}
+
 @test "random transaction bodies match an in-memory model" {
   pytest transaction_model
 }

@@ -216,7 +216,7 @@ void QuorumWorld::start(QuorumHost& host) {
   host.process.restart();
   partd::Config config;
   config.engine = engine;
-  config.scrub.interval_s = 2;
+  config.scrub.interval_s = scrub_interval_s;
   host.partd = std::make_unique<PartdNode>(HostParts{host.process, network, coord, times, host.medium, host.index},
                                            std::move(config), [this, &host](const base::Error& error) {
                                              if (error.code == base::Code::cancelled)
@@ -649,7 +649,8 @@ void QuorumWorld::compare(size_t p, const model::Partition& at, std::vector<Quor
     std::vector<std::pair<std::string, std::string>> rows;
     store::ScanRange range;
     range.tombstones = !chaos_.collects;
-    range.records_max = 1000;
+    range.records_max = 100000;
+    range.bytes_max = SIZE_MAX;
     auto& e = host->node->engine();
     const auto visible = e.quorum_log(at.id);
     if (!visible || visible->visible != visible->end.lsn)

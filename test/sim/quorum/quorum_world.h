@@ -228,6 +228,7 @@ class QuorumWorld {
   CoordService coord;
   SimExecutor::Times times;
   store::EngineConfig engine;
+  uint32_t scrub_interval_s = 2;
   std::optional<uint32_t> transfer_bytes;  // of snapshot parts and lent blocks; random if unset
   std::optional<size_t> part_bytes;        // of a block on the chain; small in a lossy world if unset
   bool leader_sends_snapshots = false;     // as a leader of release 0.4.0 does

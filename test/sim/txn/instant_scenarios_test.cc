@@ -228,7 +228,12 @@ TEST_F(SimInstantRules, snapshots_last_for_a_slow_stream_and_end_with_it) {
   EXPECT_EQ(kept_snapshots(world), 0U);
 }
 
-TEST_F(SimInstantRules, the_first_record_of_one_partition_costs_one_small_page) {
+// The scrubber's reads would be counted too.
+struct SimInstantCosts : SimInstantRules {
+  SimInstantCosts() { world.scrub_interval_s = 3600; }
+};
+
+TEST_F(SimInstantCosts, the_first_record_of_one_partition_costs_one_small_page) {
   auto request = fill_first_partition(5000);
   auto scan = std::make_shared<client::InstantScan>(library.client());
   const auto before = total_count(world, "scanned_rows");
@@ -262,7 +267,7 @@ TEST_F(SimInstantRules, the_rest_of_a_partition_is_from_the_instant_of_its_first
   EXPECT_EQ(sent["mark"], 0U);
 }
 
-TEST_F(SimInstantRules, a_repeated_count_reads_only_what_has_changed) {
+TEST_F(SimInstantCosts, a_repeated_count_reads_only_what_has_changed) {
   const auto request = fill_first_partition(12000);
   EXPECT_EQ(count(request), 12001U);
   write({put("c10700+", "0"), put("c10701+", "0"), {Kind::del, "q1", "c20000"}});

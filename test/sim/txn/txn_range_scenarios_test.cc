@@ -88,7 +88,12 @@ TEST_F(SimTxnReads, a_key_that_was_created_and_deleted_fails_the_check) {
   EXPECT_TRUE(holds(watched("b")));
 }
 
-TEST_F(SimTxnReads, a_range_check_skips_the_tombstones_of_finished_jobs) {
+// The scrubber's reads would be counted too.
+struct SimTxnCosts : SimTxnReads {
+  SimTxnCosts() { world.scrub_interval_s = 3600; }
+};
+
+TEST_F(SimTxnCosts, a_range_check_skips_the_tombstones_of_finished_jobs) {
   create_and_delete("b", 2000);
   put("b9");
   pass(500ms);
