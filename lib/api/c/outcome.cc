@@ -88,6 +88,7 @@ void Outcome::describe(const Record& record) {
 }
 
 void Outcome::describe(const Records& records) {
+  records_.reserve(records.size());
   for (const auto& record : records)
     records_.push_back(record ? record_view(*record) : empty_record(CANTLE_RECORD_ABSENT));
   publish_records();
@@ -114,6 +115,7 @@ void Outcome::describe(const Scanned& scanned) {
 }
 
 void Outcome::describe(const std::vector<Event>& events) {
+  records_.reserve(events.size());
   for (const auto& event : events) records_.push_back(record_view(event.record, state_after(event.type)));
   publish_records();
 }

@@ -25,11 +25,11 @@ int nibble(char c) {
 }  // namespace
 
 std::string to_hex(std::string_view bytes) {
-  std::string out;
-  out.reserve(bytes.size() * 2);
+  std::string out(bytes.size() * 2, '0');
+  char* next = out.data();
   for (const unsigned char c : bytes) {
-    out += kHex[c >> 4];
-    out += kHex[c & 15];
+    *next++ = kHex[c >> 4];
+    *next++ = kHex[c & 15];
   }
   return out;
 }
