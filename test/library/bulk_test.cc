@@ -6,7 +6,6 @@
 
 #include <future>
 #include <map>
-#include <ranges>
 
 namespace cantle {
 namespace {
@@ -40,11 +39,24 @@ TEST_F(Bulk, a_tuple_prefix_matches_whole_elements) {
   EXPECT_EQ(client.get("orders", Tuple::of("a\0b"s, 1)).value().value, "other");
 }
 
+// A range of temporaries, whose end has another type. Clang 14 cannot compile the standard library's views.
+template <class Make>
+struct Generated {
+  int next, last;
+  Make make;
+
+  Generated begin() const { return *this; }
+  int end() const { return last; }
+  bool operator==(int stop) const { return next == stop; }
+  void operator++() { ++next; }
+  auto operator*() const { return make(next); }
+};
+
 TEST_F(Bulk, any_range_can_be_written) {
   const auto key = [](int n) { return Tuple::of("range", n); };
   const auto pair = [&](int n) { return std::pair(key(n), "v"); };
-  EXPECT_EQ(client.put_many("orders", std::views::iota(0, 3000) | std::views::transform(pair)).written, 3000U);
-  EXPECT_EQ(client.remove_many("orders", std::views::iota(5, 3000) | std::views::transform(key)).written, 2995U);
+  EXPECT_EQ(client.put_many("orders", Generated<decltype(pair)>{0, 3000, pair}).written, 3000U);
+  EXPECT_EQ(client.remove_many("orders", Generated<decltype(key)>{5, 3000, key}).written, 2995U);
   EXPECT_EQ(client.count("orders", {.prefix = Tuple::of("range")}).value(), 5U);
   EXPECT_TRUE(client.put_many("orders", std::map<std::string, std::string>()));
 }
