@@ -34,13 +34,14 @@ def test_gunicorn_with_a_client_from_before_the_fork(cantle_cluster, db, key, wo
             env=with_application(cantle_cluster.environment), pass_fds=[listener.fileno()])
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         try:
+            pids = []
             with ThreadPoolExecutor(6) as pool:
-                pids = set(pool.map(lambda _: direct.open(url, timeout=60).read(), range(CALLS)))
+                while len(set(pids)) <= 3:  # until one is replaced; a gevent worker exits up to a second late
+                    pids += pool.map(lambda _: direct.open(url, timeout=60).read(), range(CALLS))
         finally:
             server.terminate()
             status = server.wait(timeout=60)
-    assert (counts(db, key), status) == ([CALLS, CALLS], 0)
-    assert len(pids) > 3  # workers were replaced
+    assert (counts(db, key), status) == ([len(pids)] * 2, 0)
 
 
 def test_an_rq_worker_enforces_its_time_limit():
