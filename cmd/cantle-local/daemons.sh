@@ -124,7 +124,7 @@ wait_ready() { # NAME…
 prepare_resp() {
   local kind
   for kind in cluster cluster-replica sentinel replica; do
-    if [[ $kind = cluster-replica && ${RESPGATE_ARGS[*]} = *--cluster-listen* ]]; then continue; fi
+    if [[ $kind = cluster-replica && ${RESPGATE_ARGS[*]} =~ --(cluster-listen|no-cluster-replica) ]]; then continue; fi
     # A running gateway cannot open another port.
     if gone respgate && [[ ${RESPGATE_ARGS[*]} != *--$kind-listen* ]]; then assign_port "resp$kind"; fi
   done

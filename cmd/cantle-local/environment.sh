@@ -11,7 +11,8 @@ foreign_variables() {
       TOKEN_FILE | ROLES_FILE | COORD_AUTH_FILE | AUDIT_LOG | OWNER_ONLY) ;;
       TLS_MODE | TLS_CA | TLS_CERT | TLS_KEY | HTTPS_CERT | HTTPS_KEY | RESP_CERT | RESP_KEY) ;;
       ID | DATA_DIR | INDEX_DIR | SOCKET | PARTD | PUSHER | ADVERTISE | ANNOUNCE) ;;
-      LISTEN | CLUSTER_LISTEN | CLUSTER_REPLICA_LISTEN | LOCAL_SERVER | SENTINEL_LISTEN | REPLICA_LISTEN) ;;
+      LISTEN | LOCAL_SERVER | SENTINEL_LISTEN | REPLICA_LISTEN) ;;
+      CLUSTER_LISTEN | CLUSTER_REPLICA_LISTEN | NO_CLUSTER_REPLICA) ;;
       # A fixed port cannot be meant for a whole cluster, but can be for the one daemon of `start`.
       METRICS_LISTEN) if [[ ${!name} == *:0 || $VERB == start ]]; then continue; fi ;;
       *) continue ;;

@@ -29,6 +29,13 @@ names_itself() { [ "$(URL=${2:-$1} primary_port)" = "${1##*:}" ]; } # DATA_URL [
   resp_python resp/gateways.py Discovery
 }
 
+@test "a local cluster's gateway starts without a Cluster replica" {
+  small_cluster --resp --respgate-arg --no-cluster-replica
+  run -0 redis-cli -u "$CANTLE_RESP_CLUSTER" cluster nodes
+  assert_output --partial master
+  refute_output --partial slave
+}
+
 @test "Sentinel has its own port, and a gateway stays listed while it is down" {
   small_cluster "${NOT_A_NODE[@]}"
   resp_python resp/gateways.py Ports
