@@ -2,6 +2,7 @@
 # The HTTP API and its limits, with curl.
 # bats file_tags=san
 load ../../lib/cluster
+load ../../lib/man/examples
 load ../../lib/http
 
 setup_file() { cluster_up --servers 3 --mdservers 1 --http; }
@@ -479,9 +480,7 @@ takes_default_ttl() {
 }
 
 @test "the examples in the manual run" {
-  awk '/^\.Ed/ { code = 0 } code && !/^cantle-local/; /^\.Bd/ { code = 1 }' "$BATS_TEST_DIRNAME/../../../man/httpgate.8" |
-    sed 's/\\e/\\/' >examples.sh
-  run -0 bash -eu examples.sh
+  run_example httpgate.8 DESCRIPTION 'cantle-local up' '# cantle-local up' # uses this file's cluster
   assert_output --regexp '"value":1,.*"pears".*"plums"'
 }
 

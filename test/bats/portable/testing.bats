@@ -1,22 +1,17 @@
 #!/usr/bin/env bats
 # The examples of cantle-local(1), and the Bats library that users get.
 load ../../lib/cluster
+load ../../lib/man/examples
 
 setup() {
   ROOT=$(cd "$BATS_TEST_DIRNAME/../../.." && pwd)
   cd "$BATS_TEST_TMPDIR" || return
 }
 
-# example NUMBER: prints that literal block of the page.
-example() {
-  awk -v wanted="$1" '/^\.Ed/ { code = 0 } code && n == wanted; /^\.Bd/ { code = 1; n++ }' "$ROOT/man/cantle-local.1" |
-    sed 's/\\e/\\/g'
-}
-
 @test "the manual's Bats example passes with an installed library, whose programs are not in PATH" {
   install -D -t prefix/share/cantle/bats "$ROOT/etc/bats/cantle.bash"
   ln -s "$CANTLE_BIN" prefix/bin
-  example 2 >failover.bats
+  example cantle-local.1 'TESTING WITH BATS' >failover.bats
   run -0 env -i PATH=/usr/bin:/bin TMPDIR="$PWD" BATS_LIB_PATH="$PWD/prefix/share/cantle/bats" \
     "$BATS_ROOT/bin/bats" --tap failover.bats 3>&-
   assert_line --regexp '^ok 1 orders stay available'
@@ -24,7 +19,7 @@ example() {
 
 # bats test_tags=full
 @test "the manual's example of cantle-local run works" {
-  run -0 --separate-stderr bash -ec "$(example 1)"
+  run -0 --separate-stderr bash -ec "$(example cantle-local.1 DESCRIPTION:1)"
   assert_output 1
 }
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # zkctl recover, and the procedures for lost servers in cantle-operations(7) and mdserver(8).
 load ../../lib/cluster
+load ../../lib/man/examples
 
 setup() {
   cd "$BATS_TEST_TMPDIR" || return
@@ -40,10 +41,6 @@ interrupt() {
   cat interrupted
   return $status
 }
-# The commands of a section of cantle-operations(7).
-procedure() {
-  sed -n "/^\.Sh $1\$/,/^\.S[hs] /{/^\.Bd/,/^\.Ed/{/^zkctl/p}}" "$BATS_TEST_DIRNAME/../../../man/cantle-operations.7"
-}
 
 @test "the manual's procedure recovers push tables, quorum tables, groups and maps in one command" {
   cluster_up --servers 5 --mdservers 3
@@ -66,7 +63,7 @@ procedure() {
   zkctl table list | diff before -
   run -1 grep dead <(zkctl node list)
 
-  procedure "LOST MAJORITY" >steps
+  example cantle-operations.7 'LOST MAJORITY' >steps
   run -2 bash -c "$(head -n 1 steps)"
   tail -n +2 steps | timeout 120 bash -e
   for table in push quorum first second mild; do

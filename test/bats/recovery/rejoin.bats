@@ -1,6 +1,7 @@
 #!/usr/bin/env bats
 # Runs the commands that cantle-operations(7) gives for rejoining a server.
 load ../../lib/cluster
+load ../../lib/man/examples
 
 setup() {
   cd "$BATS_TEST_TMPDIR" || return
@@ -9,15 +10,7 @@ setup() {
 teardown() { own_cluster_down; }
 
 # procedure HEADING: runs the displayed commands under that heading.
-procedure() {
-  awk -v heading="$1" '
-    /^\.S[hs] / { on = substr($0, 5) == heading }
-    /^\.Ed/ { code = 0 }
-    on && (code || sub(/^\.Dl /, ""))
-    /^\.Bd/ { code = 1 }' "$BATS_TEST_DIRNAME/../../../man/cantle-operations.7" >procedure.sh
-  [ -s procedure.sh ]
-  bash -eux procedure.sh
-}
+procedure() { run_example cantle-operations.7 "$1"; }
 
 # lose_p2 REPLICATION: p2 crashes and misses a write.
 lose_p2() {

@@ -3,6 +3,7 @@
 # shellcheck disable=SC2030,SC2031  # each test runs in its own process
 
 load ../../lib/cluster
+load ../../lib/man/examples
 load ../../lib/tls
 
 setup() {
@@ -98,8 +99,7 @@ served_certificate() { s_client "$1" 2>/dev/null | openssl x509; }
 
 # bats test_tags=full
 @test "the certificates from the manual's example are accepted" {
-  sed -n '/^zkctl cert ca/,/^\.Ed/p' "$BATS_TEST_DIRNAME/../../../man/cantle-security.7" |
-    sed '$d; s/db1.example.com/localhost/' | sh -e
+  run_example cantle-security.7 Certificates db1.example.com localhost
   cluster_up --servers 1 --mdservers 1
   server stop p1
   server start p1 -- --tls-ca ca.pem --tls-cert db1.pem --tls-key db1.key --tls-mode allow \
