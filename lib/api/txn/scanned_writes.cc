@@ -5,6 +5,7 @@
 
 #include "lib/api/convert.h"
 #include "lib/client/scan/logic/bound_cursor.h"
+#include "lib/common/model/expiry.h"
 #include "lib/common/model/map/table_config.h"
 #include "lib/common/model/scan_filter.h"
 
