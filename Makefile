@@ -32,14 +32,21 @@ export CCACHE_NOHASHDIR := 1
 export CCACHE_DEPEND := 1
 export CCACHE_SLOPPINESS := pch_defines,time_macros,include_file_mtime,include_file_ctime
 CXX := g++
+STANDARD := -std=c++23
+# Debian 12's Abseil uses uintptr_t without its header, which otherwise comes from the precompiled one.
+WITHOUT_PCH := -include stdint.h
+# Lint and the fuzzers use clang, with the C++ library of $(CXX).
+CLANG_FLAGS = $(STANDARD) $(WITHOUT_PCH) --gcc-install-dir=$(dir $(shell $(CXX) -print-libgcc-file-name))
 VERSION := $(shell sed -n 's/.*define CANTLE_VERSION "\(.*\)"/\1/p' lib/common/base/version.h)
 # Stack traces always have function names. Line numbers add about 3% to the compile time.
 LINE_INFO ?= $(if $(SAN),-g1)
 # Out-of-order processors gain little from the last scheduling pass, which takes 2.5% of the compile time.
 OPT := $(if $(DEBUG),-O0,$(if $(SAN)$(TESTING),-Og,-O2 -fno-schedule-insns2) $(LINE_INFO))
-CXXFLAGS := -std=c++20 -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion $(if $(WERROR),-Werror) \
+CXXFLAGS := $(STANDARD) -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion $(if $(WERROR),-Werror) \
   -Wno-subobject-linkage -pipe -fno-omit-frame-pointer -fstack-protector-strong -pthread -fPIC -fno-semantic-interposition \
   -ffunction-sections
+# Debian's Abseil includes <ciso646>, which has a #warning.
+CXXFLAGS += -Wno-cpp
 # Collecting garbage less often makes g++ faster and does not change its output.
 CXXFLAGS += --param=ggc-min-heapsize=1048576
 export CCACHE_IGNOREOPTIONS := --param=ggc-*
@@ -106,11 +113,11 @@ ifeq ($(DEBUG),)
 $(call objects_under,cmd/mdserver/ lib/control/coord/ lib/control/meta/ lib/control/task/ lib/common/coord/): private OPT := $(if $(SAN),-Og,-O1) $(LINE_INFO) -Wno-maybe-uninitialized
 $(call objects_under,test/sim/ test/drill/): private OPT := $(if $(SAN),-Og,-O1) -g1 -Wno-maybe-uninitialized
 $(COLD) $(call objects_under,test/unit/ test/conformance/): private OPT := -Og $(LINE_INFO) -Wno-maybe-uninitialized
+# Whether g++ sees that msgpack::zone pairs malloc with free depends on what it inlines.
+$(call objects_under,test/unit/wire/): private CXXFLAGS += -Wno-mismatched-new-delete
 # ASan's checks compile faster as calls than inline.
 $(MAINS) $(call objects_under,cmd/zkctl/ test/unit/ test/conformance/): private CXXFLAGS += \
   $(if $(findstring address,$(SAN)),--param=asan-instrumentation-with-call-threshold=0)
-# Whether g++ 12 sees that msgpack::zone pairs malloc with free depends on what it inlines.
-$(call objects_under,test/unit/wire/): private CXXFLAGS += -Wno-mismatched-new-delete
 endif
 
 SCRIPTS := $(notdir $(wildcard cmd/cantle-local))
@@ -126,13 +133,18 @@ programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS))
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):.*## /\1\t/' | expand -t 20
 
+# Debian 12 and 13 have no packages of these releases, so the user installs them.
+.PHONY: compiler
+compiler:
+	@.build/require.sh GCC 16 $(CXX) -dumpversion
 # .build/deps.sh lists the packages of each group.
-deps: ## install what is needed to build, run and test (apt, as root or through sudo)
+deps: compiler ## install what is needed to build, run and test (apt, as root or through sudo)
 	@.build/deps.sh build python run zookeeper test
 lint-deps clang-deps peers-deps: %-deps: deps
 	@.build/deps.sh $*
-NODE_DEPS := bullmq@6.9.0 ioredis@6.2.0
+NODE_DEPS := bullmq@6.9.14 ioredis@6.2.0
 queue-deps: deps
+	@.build/require.sh Node.js 26 node --version
 	@.build/deps.sh queues
 	@for p in $(NODE_DEPS); do npm ls --prefix build/node $$p >/dev/null 2>&1 || \
 	  npm install --prefix build/node --save-exact --ignore-scripts --no-audit --no-fund $(NODE_DEPS); done
@@ -140,10 +152,8 @@ queue-deps: deps
 # --- compiling. Outputs are written aside and renamed, so that two makes at once do no harm; the lock has the
 # second wait for the first, whose result it then finds in the compiler's cache.
 PCH := $(B)/common.h
-# With it, g++ 12 reports false array-bounds errors inside std::string in these files.
-$(call objects_under,test/models/): private PCH :=
 # A header precompiled with -g1 works for objects with and without line numbers.
-$(B)/common.h.gch: $(B)/%.gch: .build/%
+$(B)/common.h.gch: $(B)/%.gch: .build/% | compiler
 	@install -D -m 644 $< $(B)/$*
 	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(filter-out -g1,$(OPT)) -g1 -x c++-header -c $(B)/$* -o $@.$$$$ && mv $@.$$$$ $@
 $(B)/obj/%.o: %.cc | $(PCH:%=%.gch)
@@ -192,7 +202,9 @@ $(B)/bin/respgate $(B)/test/unit_respgate $(B)/test/sim $(B)/test/drill: private
 # It is never unloaded, because the thread of a closed client may still be running.
 LIBRARY := libcantle.so.1
 LIBRARY_FLAGS := -shared -Wl,-soname,$(LIBRARY),--version-script,lib/api/exports.map,--gc-sections,-z,nodelete $(if $(SAN),,-z defs)
-$(B)/lib/$(LIBRARY): $(call objects,lib/api) $(call archive,lib/client $(filter lib/common/%,$(MODULES))) lib/api/exports.map
+RUNTIME_ADDITIONS := $(call obj,.build/runtime_additions.cc)
+$(RUNTIME_ADDITIONS): private PCH :=
+$(B)/lib/$(LIBRARY): $(RUNTIME_ADDITIONS) $(call objects,lib/api) $(call archive,lib/client $(filter lib/common/%,$(MODULES))) lib/api/exports.map
 	$(call link,$(LIBRARY_FLAGS))
 programs: $(B)/lib/$(LIBRARY)
 # A jump table in a shared section would keep ZooKeeper's code in the library, which would then load libzookeeper.
@@ -201,7 +213,7 @@ $(call objects_under,lib/common/coord/): private CXXFLAGS += -fdata-sections
 # cantle-local loads this into ZooKeeper's JVM, so it is never built with a sanitizer.
 OWNER_ONLY := $(B)/lib/cantle/libcantle-owner-only.so
 $(OWNER_ONLY): cmd/cantle-local/owner_only.cc lib/common/io/socket_owner.h
-	@mkdir -p $(@D) && $(CXX) -I. -std=c++20 -O2 -Wall -Wextra -fno-exceptions -fPIC -shared -Wl,--as-needed $< -o $@.$$$$ && mv $@.$$$$ $@
+	@mkdir -p $(@D) && $(CXX) -I. $(STANDARD) -O2 -Wall -Wextra -fno-exceptions -fPIC -shared -Wl,--as-needed $< -o $@.$$$$ && mv $@.$$$$ $@
 
 # The installed script is one file: each `source` line of main.sh is replaced by the file that it names.
 $(B)/bin/cantle-local: cmd/cantle-local/main.sh $(wildcard cmd/cantle-local/*.sh) | $(OWNER_ONLY)
@@ -245,7 +257,7 @@ $(B)/test/peers: $(call objects,test/peers) $(call obj,test/bench/bench.cc test/
 # --- the demonstration -------------------------------------------------------------------------------
 COORD ?= file
 KEEP ?= 0
-demo-deps:
+demo-deps: compiler
 	@.build/deps.sh build run $(if $(filter zk,$(COORD)),zookeeper)
 demo: demo-deps ## the main job, end to end, on this machine (COORD=file|zk, KEEP=1)
 	+@$(BUILD) $(addprefix $(B)/bin/,$(CORE_PROGRAMS))
@@ -372,16 +384,21 @@ LINT_BASE ?= $(file <.ci/lint-base)
 lint-base: lint ## lint, then record HEAD as the commit that later runs compare with
 	@[ -z "$$(git status --porcelain)" ] || { echo "commit your changes first: the base must be what was linted"; exit 1; }
 	@git rev-parse HEAD >.ci/lint-base
-lint_cxx = .build/lint_cxx.py --base '$(LINT_BASE)' --jobs $(JOBS) --files '$(filter $(1),$(NEW_FILES))'
+# $(call lint_cxx,PATTERNS,EXCEPTIONS)
+lint_cxx = .build/lint_cxx.py --base '$(LINT_BASE)' --jobs $(JOBS) --files '$(filter-out $(2),$(filter $(1),$(NEW_FILES)))'
 # One file at a time: a unity group can hide a missing #include.
 typecheck:
-	@$(call lint_cxx,lib/%.cc cmd/%.cc) -- $(CXX) $(CPPFLAGS) $(PYTHON_CPPFLAGS) $(filter-out -Werror,$(CXXFLAGS)) -Werror -fsyntax-only {}
+	@$(call lint_cxx,lib/%.cc cmd/%.cc) -- $(CXX) $(CPPFLAGS) $(PYTHON_CPPFLAGS) $(filter-out -Werror,$(CXXFLAGS)) $(WITHOUT_PCH) -Werror -fsyntax-only {}
 # The static analyzer looks into included .cc files only if the main file's path contains "UnifiedSource".
-tidy:
-	@$(call lint_cxx,%.cc) --group "awk -v strict=1 -v out=build/UnifiedSource -v limit=$(UNITY) -v alone='$(ALONE) $(wildcard test/fuzz/*.cc lib/api/python/native/*.cc)' -f .build/unity.awk" -- \
-	  clang-tidy --quiet --checks=-bugprone-suspicious-include \
-	    --header-filter="$$(tr ' ' '|' <<<'$(filter %.h %.cc,$(NEW_FILES))')" {} -- $(CPPFLAGS) $(PYTHON_CPPFLAGS) -Ilib/api -std=c++20 -fno-caret-diagnostics \
+run_tidy = $(lint_cxx) --group "awk -v strict=1 -v out=build/UnifiedSource -v limit=$(UNITY) -v alone='$(ALONE) $(wildcard .build/*.cc test/fuzz/*.cc lib/api/python/native/*.cc)' -f .build/unity.awk" -- \
+	  clang-tidy-22 --quiet --checks=-bugprone-suspicious-include \
+	    --header-filter="$$(tr ' ' '|' <<<'$(filter %.h %.cc,$(NEW_FILES))')" {} -- $(CPPFLAGS) $(PYTHON_CPPFLAGS) -Ilib/api $(CLANG_FLAGS) -fno-caret-diagnostics \
 	    -Xclang -analyzer-config -Xclang mode=shallow
+# clang accepts Debian 12's rapidjson/document.h only if it skips the templates that nothing calls.
+USES_JSON_DOCUMENT := cmd/routegen/plan_file.cc
+tidy:
+	@$(call run_tidy,%.cc,$(USES_JSON_DOCUMENT))
+	@$(call run_tidy,$(USES_JSON_DOCUMENT)) -fdelayed-template-parsing
 fmt: lint-deps ## format new files in place
 	@$(call on,clang-format -i,%.h %.cc)
 

@@ -8,9 +8,9 @@ set -euo pipefail
 # Each word is PACKAGE or PACKAGE=PROBE, with a name that Debian 12 and 13 share. The probe is a header, an absolute
 # path, py:MODULE or a command. It defaults to the package's name, and is empty if the package is optional.
 declare -A groups=(
-  [build]='g++ make ccache= lld=ld.lld pkg-config libuv1-dev=uv.h liblmdb-dev=lmdb.h
+  [build]='libc6-dev=stdio.h binutils=ar make ccache= lld=ld.lld pkg-config libuv1-dev=uv.h liblmdb-dev=lmdb.h
     libzookeeper-st-dev=zookeeper/zookeeper.h libmsgpack-cxx-dev=msgpack.hpp libcli11-dev=CLI/CLI.hpp
-    libexpected-dev=tl/expected.hpp libboost-dev=boost/crc.hpp libabsl-dev=absl/time/time.h libxxhash-dev=xxhash.h
+    libboost-dev=boost/crc.hpp libabsl-dev=absl/time/time.h libxxhash-dev=xxhash.h
     libssl-dev=openssl/ssl.h libgoogle-perftools-dev=gperftools/tcmalloc.h libmurmurhash-dev=murmurhash.h
     rapidjson-dev=rapidjson/document.h libcsv-dev=csv.h zlib1g-dev=zlib.h libsystemd-dev=systemd/sd-daemon.h
     libisal-dev=isa-l/crc.h libzstd-dev=zstd.h prometheus-cpp-dev=prometheus/text_serializer.h
@@ -27,8 +27,8 @@ declare -A groups=(
     python3-celery=py:celery python3-rq=py:rq python3-yaml=py:yaml python3-pytest=py:pytest python3-gevent=py:gevent
     python3-gunicorn=py:gunicorn libhiredis-dev=hiredis/hiredis.h
     util-linux-extra=fincore systemd=systemd-analyze xz-utils=xz universal-ctags=ctags-universal'
-  [lint]='mandoc shellcheck clang-format clang-tidy flake8 mypy'
-  [clang]='clang libclang-rt-dev='
+  [lint]='mandoc shellcheck clang-format clang-tidy-22 flake8 mypy'
+  [clang]='clang-22 libclang-rt-22-dev='
   [bundle]='patchelf'
   [python]='python3 python3-dev=python3-config'
   [wheel-test]='git python3-venv=py:ensurepip'
@@ -40,8 +40,6 @@ declare -A groups=(
     rocksdb-tools=db_bench python3-hiredis=py:hiredis'
   [queues]='ruby-sidekiq=sidekiq'
 )
-# Other builds of Node.js include npm and conflict with Debian's package.
-command -v npm >/dev/null || groups[queues]+=' npm'
 command -v podman >/dev/null || groups[image]+=' buildah'
 
 die() {

@@ -12,11 +12,11 @@ $(foreach d,$(FUZZED),$(eval $(call archive_rules,$(FUZZ_OBJ)/$(d).a,$(patsubst 
 $(FUZZ_OBJ)/%.o: %.cc
 	@mkdir -p $(@D)
 	@echo "  FUZZ  $<"
-	@$(CCACHE) clang++ $(CPPFLAGS) -std=c++20 -O1 -g1 -pthread -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all \
+	@$(CCACHE) clang++-22 $(CPPFLAGS) $(CLANG_FLAGS) -O1 -g1 -pthread -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all \
 	  -fsanitize-ignorelist=test/fuzz/ignorelist -MMD -MP -c $< -o $@.$$$$.o -MF $(@:.o=.d) -MT $@ && mv $@.$$$$.o $@
 build/fuzz/bin/%: $(FUZZ_OBJ)/test/fuzz/%.o $(FUZZED:%=$(FUZZ_OBJ)/%.a)
 	@mkdir -p $(@D)
-	@clang++ -fuse-ld=lld -fsanitize=fuzzer,address,undefined -pthread $^ $(LDLIBS) $(RESPGATE_LIBS) -lboost_context -o $@
+	@clang++-22 $(CLANG_FLAGS) -fuse-ld=lld -fsanitize=fuzzer,address,undefined -pthread $^ $(LDLIBS) $(RESPGATE_LIBS) -lboost_context -o $@
 fuzz: clang-deps ## run every fuzzer for FUZZ_SECONDS
 	+@$(BUILD) $(addprefix build/fuzz/bin/,$(FUZZERS))
 	+@$(BUILD) -k $(FUZZERS:%=run-%)

@@ -32,7 +32,7 @@ $(EXTENSION_OBJECTS): private PCH :=
 $(EXTENSION_OBJECTS): | python-headers
 # $(call link_extension,FILE,LIBRARY_PATH). With DT_RPATH, unlike DT_RUNPATH, the interpreter's own search path still
 # applies, so a conda Python gets its own OpenSSL and libstdc++.
-link_extension = $(CXX) $(LDFLAGS) -shared $(EXTENSION_OBJECTS) $(B)/lib/$(LIBRARY) \
+link_extension = $(CXX) $(LDFLAGS) -shared $(EXTENSION_OBJECTS) $(RUNTIME_ADDITIONS) $(B)/lib/$(LIBRARY) \
   -Wl,--version-script,lib/api/python/native/exports.map,--gc-sections,--disable-new-dtags $(2:%=-Wl,-rpath,'%') -o $(1)
 $(EXTENSION): $(EXTENSION_OBJECTS) lib/api/python/native/exports.map | $(B)/lib/$(LIBRARY)
 	@mkdir -p $(@D); echo "  LINK  $@"; $(call link_extension,$@.$$$$,$$ORIGIN/../../lib) && mv $@.$$$$ $@

@@ -11,9 +11,7 @@ namespace cantle::httpgate {
 
 namespace {
 
-bool lists_version(std::string_view tags, const std::string& version) {
-  return tags == "*" || tags.find(version) != std::string_view::npos;
-}
+bool lists_version(std::string_view tags, const std::string& version) { return tags == "*" || tags.contains(version); }
 
 void answer_get(Call& call, model::GetReply reply) {
   const auto& request = call.exchange().request();

@@ -42,7 +42,7 @@ bool is_live(const store::Found& found) {
   return !found.deleted && (found.expires_ms == 0 || found.expires_ms > base::SystemClock().wall_ms());
 }
 
-tl::unexpected<base::Error> not_here(const std::string& what) {
+std::unexpected<base::Error> not_here(const std::string& what) {
   return base::fail(Code::unavailable, "this directory does not hold " + what);
 }
 

@@ -27,10 +27,10 @@ base::Result<size_t> add_point(Tool& tool, const CommonFlags& flags, std::span<s
   const auto usage = [](const base::Error& e) {
     return e.code == base::Code::invalid ? base::Error(base::Code::usage, "--point: " + e.text) : e;
   };
-  TRY_ASSIGN(const auto point, model::parse_point(*flags.point).map_error(usage));
+  TRY_ASSIGN(const auto point, model::parse_point(*flags.point).transform_error(usage));
   TRY_ASSIGN(const size_t dimensions, table_dimensions(tool, flags));
   for (auto& key : keys) {
-    TRY_ASSIGN(key, model::join_point_key(dimensions, point, key).map_error(usage));
+    TRY_ASSIGN(key, model::join_point_key(dimensions, point, key).transform_error(usage));
   }
   return dimensions;
 }

@@ -35,7 +35,7 @@ void Enrollment::begin() {
 }
 
 // Marks an error as final. After any other error, the attempt is repeated.
-tl::unexpected<base::Error> Enrollment::give_up(base::Error error) {
+std::unexpected<base::Error> Enrollment::give_up(base::Error error) {
   over_ = true;
   return base::fail(std::move(error));
 }

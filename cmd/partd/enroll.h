@@ -49,7 +49,7 @@ class Enrollment {
   base::Result<Answer> find_event(io::Task& task);
   base::Status ask_for_name(io::Task& task);
   base::Result<model::ServerNumber> arrive(io::Task& task);
-  tl::unexpected<base::Error> give_up(base::Error error);
+  std::unexpected<base::Error> give_up(base::Error error);
 
   io::Loop& loop_;
   coord::Session& session_;

@@ -69,10 +69,10 @@ base::Result<Proposal> open_plan(Connection& c, const Flags& flags) {
   auto text = daemon::read_text(flags.file, kPlanBytesMax);
   if (!text && model::validate_table_name(flags.file)) text.error().text += "; for a table, use --table " + flags.file;
   if (!text) return base::fail(text.error());
-  TRY_ASSIGN(const auto header, parse_plan(*text).map_error(in_file));
+  TRY_ASSIGN(const auto header, parse_plan(*text).transform_error(in_file));
   TRY(c.open());
-  TRY_ASSIGN(auto proposal, propose(c, header.table, header.options, false).map_error(in_file));
-  TRY(check_current(header, proposal).map_error(in_file));
+  TRY_ASSIGN(auto proposal, propose(c, header.table, header.options, false).transform_error(in_file));
+  TRY(check_current(header, proposal).transform_error(in_file));
   return proposal;
 }
 

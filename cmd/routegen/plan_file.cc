@@ -1,7 +1,11 @@
 #include "cmd/routegen/plan_file.h"
 
 #include <absl/strings/str_join.h>
+// Debian 12's RapidJSON assigns to a constant in a template function that nothing calls.
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wtemplate-body"
 #include <rapidjson/document.h>
+#pragma GCC diagnostic pop
 #include <rapidjson/error/en.h>
 #include <rapidjson/stringbuffer.h>
 #include <rapidjson/writer.h>

@@ -265,10 +265,10 @@ base::Result<int> merge(const daemon::GlobalFlags& global, MergeFlags flags) {
 base::Result<int> apply(const daemon::GlobalFlags& global, const SplitFlags& flags) {
   TRY_ASSIGN(const auto text, daemon::read_text(flags.file, client::kPlanFileBytesMax));
   const auto in_file = [&](base::Error error) { return std::move(error).wrap(flags.file); };
-  TRY_ASSIGN(const auto file, client::PlanFile::parse(text).map_error(in_file));
-  const auto made = client::parse_plan(file.text).map_error(in_file);
+  TRY_ASSIGN(const auto file, client::PlanFile::parse(text).transform_error(in_file));
+  const auto made = client::parse_plan(file.text).transform_error(in_file);
   if (!made) return base::fail(made.error());
-  TRY(file.check_summary(about(*made)).map_error(in_file));
+  TRY(file.check_summary(about(*made)).transform_error(in_file));
   Cluster cluster(global);
   TRY(cluster.connect());
   TRY_ASSIGN(const auto map, groups(cluster).primary(made->table));

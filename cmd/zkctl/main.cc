@@ -1,4 +1,6 @@
 // zkctl: everything about the coordination service. Flags here, a verb a function (verbs.h).
+#include <unistd.h>
+
 #include "cmd/zkctl/cli/verb_list.h"
 #include "cmd/zkctl/deploy/command.h"
 #include "cmd/zkctl/jobs.h"

@@ -75,7 +75,7 @@ class Evacuation {
     if (!left) return fail(left.error());
     if (flags_.no_wait) return print_state(tool_, flags_.id, left->empty() ? "drained" : "draining");
     TRY(cluster_.wait_until([&] { return advance(kFaultRedirectsAfter); }, deadline, flags_.progress)
-            .map_error([&](base::Error e) {
+            .transform_error([&](base::Error e) {
               if (remove && e.code == Code::cancelled) e.text += "; run this command again to finish the removal";
               return e;
             }));

@@ -1,7 +1,7 @@
 // A tour of libcantle(3).
 //
 //   zkctl table create orders --replication quorum
-//   g++ -std=c++20 orders.cc $(pkg-config --cflags --libs cantle) -o orders
+//   g++ -std=c++23 orders.cc $(pkg-config --cflags --libs cantle) -o orders
 //   ./orders db1:7410,db2:7410
 #include <cantle/client.h>
 

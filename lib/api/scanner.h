@@ -37,7 +37,7 @@ class Scanner {
   client::InstantScan scan_;
   model::ScanRequest request_;
   model::TableUuid uuid_{};
-  model::Keyspace keyspace_{};
+  model::Keyspace keyspace_ = model::Keyspace::range;
   uint64_t delivered_ = 0;
   bool started_ = false, complete_ = false;
   std::optional<Error> error_;

@@ -281,7 +281,7 @@ class TableSearch : public std::enable_shared_from_this<TableSearch> {
   bool receive(const Hedge::Reply& bytes) {
     const auto reply = bytes ? wire::decode<model::TablesReply>(*bytes) : base::fail(bytes.error());
     if (reply || reply.error().code == Code::denied) {
-      done_(reply.map([](const model::TablesReply& listed) { return listed.tables; }));
+      done_(reply.transform([](const model::TablesReply& listed) { return listed.tables; }));
       return true;
     }
     last_ = reply.error();

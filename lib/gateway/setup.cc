@@ -82,7 +82,7 @@ std::vector<io::Address> partition_servers(const Discovery& discovery) {
 }
 
 base::Result<base::Duration> duration_flag(const std::string& flag, const std::string& text) {
-  return daemon::parse_duration(text).map_error([&](base::Error error) { return std::move(error).wrap(flag); });
+  return daemon::parse_duration(text).transform_error([&](base::Error error) { return std::move(error).wrap(flag); });
 }
 
 base::Result<base::Duration> positive_duration(const std::string& flag, const std::string& text) {

@@ -33,7 +33,7 @@ bool is_tagged(std::string_view record) { return record.starts_with(kValueTag); 
 TreeTop top_of_record(std::string_view record) {
   if (record.size() < kValueHeader || !is_tagged(record)) return {};
   const char letter = record[kValueTag.size()];
-  if (letter == '-' || kHeadLetters.find(letter) == std::string_view::npos) return {};
+  if (letter == '-' || !kHeadLetters.contains(letter)) return {};
   const auto head = decode_head_body(record.substr(kValueHeader));
   if (!head) return {};
   TreeTop top{head->tree};

@@ -7,7 +7,7 @@ load ../lib/resp
 # compile SOURCE OUTPUT [FLAGS]
 compile() {
   # shellcheck disable=SC2046  # a list of flags
-  g++ -std=c++20 -Wall -Wextra -Werror "$1" -o "$2" "${@:3}" $(pkg-config --cflags --libs cantle) -Wl,-rpath,"$PREFIX/lib"
+  g++ -std=c++23 -Wall -Wextra -Werror "$1" -o "$2" "${@:3}" $(pkg-config --cflags --libs cantle) -Wl,-rpath,"$PREFIX/lib"
 }
 
 setup_file() {

@@ -37,7 +37,7 @@ struct Drill {
   Workload& clients(Site site) { return sites[site].clients.value(); }
 
   void read_mirror_status();
-  Site primary() const { return mirror["primary"].find("/" + kSiteNames[0]) != std::string::npos ? 0 : 1; }
+  Site primary() const { return mirror["primary"].contains("/" + kSiteNames[0]) ? 0 : 1; }
   Site standby() const { return 1 - primary(); }
   bool failed_over() const { return mirror["phase"] == "detached"; }
 

@@ -42,7 +42,11 @@ class Child final : public Program {
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     // The drill's process group gets SIGCONT from `fg`, or when its shell exits. That must not resume a frozen server.
     setpgid(0, 0);
-    for (const int fd : {1, 2}) dup2(open(path(fd).c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600), fd);
+    for (const int fd : {1, 2}) {
+      const int log = open(path(fd).c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600);
+      CHECK(log >= 0);
+      dup2(log, fd);
+    }
     closefrom(3);
     execve((bin / words[0]).c_str(), pointers(words).data(), pointers(variables).data());
     std::perror((bin / words[0]).c_str());

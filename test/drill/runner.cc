@@ -91,7 +91,11 @@ Runner::Outcome Runner::run(uint64_t seed) const {
 void Runner::run_in_child(uint64_t seed) const {
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   alarm(kSeedSecondsMax);
-  if (number_in_environment("TRACE", 0) == 0) dup2(creat("actions.log", 0600), STDERR_FILENO);
+  if (number_in_environment("TRACE", 0) == 0) {
+    const int log = creat("actions.log", 0600);
+    CHECK(log >= 0);
+    dup2(log, STDERR_FILENO);
+  }
   std::unique_ptr<World> world;
   try {
     world = make_world_(seed);

@@ -61,8 +61,7 @@ const Row& Output::last() const {
 
 bool Output::says(const std::string& word, const std::string& other) const {
   return std::ranges::any_of(lines_in(errors), [&](const std::string& line) {
-    return !line.starts_with(kFaultNotice) && line.find(word) != std::string::npos &&
-           line.find(other) != std::string::npos;
+    return !line.starts_with(kFaultNotice) && line.contains(word) && line.contains(other);
   });
 }
 
@@ -80,7 +79,7 @@ void Shell::log_services() {
     // A service warns of every retry while a server is down.
     int retries = 0;
     for (const auto& line : lines_in(news))
-      if (line.find("UNAVAILABLE") == std::string::npos || ++retries == 1) log_lines("  [" + name + "] ", line);
+      if (!line.contains("UNAVAILABLE") || ++retries == 1) log_lines("  [" + name + "] ", line);
   }
 }
 
@@ -111,7 +110,7 @@ bool Shell::attempt(const Command& command, base::Duration lifetime, Output& out
     throw Violation(command.line + " crashed or hung");
   for (auto& row : parse_rows(printed)) output.rows.push_back(std::move(row));
   output.errors += errors;
-  return killed || errors.find(kFaultNotice) != std::string::npos;
+  return killed || errors.contains(kFaultNotice);
 }
 
 Output Shell::run(const Command& command, const Statuses& expected) {
@@ -146,7 +145,7 @@ Output Shell::perform(const Command& command, const Statuses& expected, const st
   for (Output output;; output.repeated = true) {
     auto next = command;
     auto lifetime = time_limit();
-    if (command.line.find("store/") != std::string::npos && random_.chance(0.35)) {
+    if (command.line.contains("store/") && random_.chance(0.35)) {
       next.fault = draw_fault(250);
     } else if (random_.chance(0.4)) {
       const auto longest = typical_.count() << (1 + random_.below(5));

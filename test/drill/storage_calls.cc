@@ -29,6 +29,7 @@ struct PreloadedHooks final : CallHooks {
 PreloadedHooks::PreloadedHooks() {
   const char* text = std::getenv("DRILL_FAULT");
   unsigned kills = 0;
+  // NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion): the drill printed these numbers
   if (text == nullptr || std::sscanf(text, "%u %u", &fault.call, &kills) != 2) return;
   fault.kills = kills != 0;
   current_hooks = []() -> CallHooks* { return &preloaded; };

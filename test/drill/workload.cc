@@ -97,7 +97,7 @@ void Workload::send(const std::array<std::string, 2>& tables, base::Duration tim
   const auto last = begin_writes(tables, ops);
   client_.txn(std::move(ops), {.timeout = timeout + extra_time_},
               [this, last, done](const base::Result<model::TxnReply>& reply) {
-                end_writes(last, reply.map([](const auto& answer) { return answer.committed; }));
+                end_writes(last, reply.transform([](const auto& answer) { return answer.committed; }));
                 done(reply.has_value());
               });
 }
@@ -124,7 +124,7 @@ void Workload::scan_and_send(const std::array<std::string, 2>& tables, const std
       if (reply.failed || (!reply.values.empty() && after != before))
         violation_ = "a transaction's checks of " + prefix + " in " + tables[0] + " disagree with its scan";
       count("scanning transactions acknowledged", reply.committed ? 1 : 0);
-      end_writes(last, verdict.map([&](const auto&) { return reply.committed; }));
+      end_writes(last, verdict.transform([&](const auto&) { return reply.committed; }));
       done(reply.committed);
     });
   });

@@ -75,7 +75,7 @@ bank() { under_faults "$1" "$2" /usr/bin/python3 -B "$BATS_TEST_DIRNAME/../lib/t
 
 library_workload() {
   local program=$BATS_FILE_TMPDIR/txn_workloads lib=$CANTLE_BIN/../lib
-  [ -x "$program" ] || g++ -std=c++20 -I"$BATS_TEST_DIRNAME/../../lib/api" "$BATS_TEST_DIRNAME/../library/txn_workloads.cc" \
+  [ -x "$program" ] || g++ -std=c++23 -I"$BATS_TEST_DIRNAME/../../lib/api" "$BATS_TEST_DIRNAME/../library/txn_workloads.cc" \
     "$lib/libcantle.so.1" -Wl,-rpath,"$lib" -o "$program"
   under_faults 0 120 "$program" "$1"
 }

@@ -80,7 +80,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   CHECK(read_file(input, size) == read_file(input, size % 7 + 1));
 
   if (const auto names = rdb::parse_manifest(input))
-    for (const auto& name : *names) CHECK(!name.empty() && name.find('/') == std::string::npos);
+    for (const auto& name : *names) CHECK(!name.empty() && !name.contains('/'));
 
   std::string payload(input), part;
   rdb::put_little(payload, rdb::kRedisVersionMax, 2);

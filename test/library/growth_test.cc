@@ -26,7 +26,9 @@ Status refused() { return Error{ErrorCode::cancelled, "the test stores nothing"}
 
 // Repeats `step` in one transaction. Ten times the steps may allocate twelve times the bytes.
 void expect_linear(const std::function<void(Transaction&, const std::string& key)>& step) {
-  auto client = Client::connect({.endpoints = {std::getenv("ENDPOINTS")}}).value();
+  const char* endpoints = std::getenv("ENDPOINTS");
+  if (endpoints == nullptr) FAIL() << "set ENDPOINTS";
+  auto client = Client::connect({.endpoints = {endpoints}}).value();
   const auto bytes_of = [&](size_t steps) {
     const size_t before = allocated_bytes;
     const auto outcome = client.transact([&](Transaction& txn) {

@@ -12,7 +12,7 @@ source "$(dirname "$0")/../bench/lib.bash"
 source "$here/../bench/etcd.bash"
 here=$(realpath "$here") lib=$(dirname "$(command -v partd)")/../lib rounds=${ROUNDS:-5}
 cd "$work"
-g++ -std=c++20 -I"$here/../../lib/api" "$here/../library/put_lines.cc" "$lib/libcantle.so.1" -Wl,-rpath,"$lib" -o put_lines
+g++ -std=c++23 -I"$here/../../lib/api" "$here/../library/put_lines.cc" "$lib/libcantle.so.1" -Wl,-rpath,"$lib" -o put_lines
 
 port() { awk -v name="$1" '$1 == name { print $2 }' cluster/ports; }
 host_of_zookeeper() { # leader|follower

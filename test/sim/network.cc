@@ -16,7 +16,7 @@ constexpr Duration kConnectTimeout = 1s;
 constexpr Duration kLocalDelay = 20us;
 constexpr Duration kResetDelay = 1ms;  // until the other side's kernel says that a process is gone
 
-tl::unexpected<base::Error> link_error(Code code, std::string text) {
+std::unexpected<base::Error> link_error(Code code, std::string text) {
   base::Error error(code, std::move(text));
   error.detail = kLinkError;
   return base::fail(std::move(error));

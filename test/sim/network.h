@@ -43,6 +43,8 @@ class Network {
 
  public:
   using Answer = base::Result<std::any>;
+  // Unless clang evaluates this first, it reports that a constraint of std::expected depends on itself.
+  static_assert(std::is_constructible_v<std::any, Answer>);
   using Reply = std::function<void(Answer)>;  // may be kept and called later; calls after the first do nothing
   using Handler = std::function<void(const std::string& from, const std::any& request, Reply reply)>;
 

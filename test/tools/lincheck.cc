@@ -95,7 +95,7 @@ class Line {
     return nullptr;
   }
   bool has(const std::string& name) const { return find(name) != nullptr || find(name + "_b64") != nullptr; }
-  static tl::unexpected<cantle::base::Error> wrong(const std::string& name, const std::string& what) {
+  static std::unexpected<cantle::base::Error> wrong(const std::string& name, const std::string& what) {
     return fail(Code::invalid, name + " " + what);
   }
 

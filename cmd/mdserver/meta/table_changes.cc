@@ -328,7 +328,7 @@ void TableAgent::perform(const ChangePtr& change, const Reply& e) {
   }
   const bool front = !changes_.empty() && changes_.front() == change;
   std::erase(changes_, change);
-  const auto reply = e.outcome.map([this](const auto& made) {
+  const auto reply = e.outcome.transform([this](const auto& made) {
     return model::MdChangeReply{live_ != nullptr ? live_->uuid() : model::TableUuid{}, made.txnid, made.txnseq,
                                 made.already};
   });

@@ -27,7 +27,7 @@ void TableAgent::restore(std::string_view map, Done<model::MdStoreReply> done) {
       return done(base::fail(base::Code::conflict, "this is not the current map of table " + name_));
     if (current() == nullptr) live_->supply(wire::encode_next(nullptr, file.map));
     live_->load(file.map->txnid, kLoadWithin, [done](const base::Result<wire::MetadataFile>& loaded) {
-      done(loaded.map([](const wire::MetadataFile& f) { return model::MdStoreReply{f.map->txnid}; }));
+      done(loaded.transform([](const wire::MetadataFile& f) { return model::MdStoreReply{f.map->txnid}; }));
     });
   });
 }

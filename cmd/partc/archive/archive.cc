@@ -96,7 +96,7 @@ base::Result<Archive> Archive::open_for_writing(const StoragePtr& root, const mo
   if (!numbers_in(archive.other_names_, ".manifest").empty())
     return base::fail(base::Code::conflict, root->path() + " holds backups of a single table; use another directory");
   for (auto number = archive.newest(); number != 0; number = archive.before(number)) {
-    const auto found = archive.segment(number).map([](const SegmentReader& reader) { return reader.segment(); });
+    const auto found = archive.segment(number).transform([](const SegmentReader& reader) { return reader.segment(); });
     if (number == archive.newest()) archive.last_ = found;
     if (!found && is_damage(found.error())) continue;
     TRY(found);

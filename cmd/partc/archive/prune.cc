@@ -54,7 +54,7 @@ base::Status save_final(const StoragePtr& folder, const TableState& state) {
   const auto not_saved = [](const base::Error& error) {
     return is_damage(error) ? base::Error(base::Code::io_error, error.text) : error;
   };
-  TRY_ASSIGN(auto directory, Directory::open_for_writing(folder).map_error(not_saved));
+  TRY_ASSIGN(auto directory, Directory::open_for_writing(folder).transform_error(not_saved));
   base::SystemRandom random;
   auto manifest = state.manifest;
   manifest.number = directory.newest() + 1;
@@ -63,7 +63,7 @@ base::Status save_final(const StoragePtr& folder, const TableState& state) {
   manifest.instant_ms = state.instant_ms;
   manifest.consistent = manifest.consistent && state.marked;
   auto written = write_ranges(*folder, manifest, state);
-  if (written) written = directory.verify(manifest, ignore).map_error(not_saved);
+  if (written) written = directory.verify(manifest, ignore).transform_error(not_saved);
   if (!written) (void)directory.remove_unused_files(manifest.number, {});
   return written ? directory.commit(manifest) : written;
 }
@@ -213,7 +213,9 @@ class Pruner {
 }  // namespace
 
 base::Status prune(Archive& archive, const PruneOptions& options) {
-  return Pruner(archive, options).run().map_error([](base::Error e) { return std::move(e).wrap("cannot prune"); });
+  return Pruner(archive, options).run().transform_error([](base::Error e) {
+    return std::move(e).wrap("cannot prune");
+  });
 }
 
 }  // namespace cantle::backup

@@ -65,7 +65,7 @@ base::Status Capture::refresh() {
   unselected_.clear();
   std::set<model::TableUuid> usable;
   for (auto& [name, config] : all) {
-    if (!selected_.empty() && std::ranges::find(selected_, name) == selected_.end()) {
+    if (!selected_.empty() && !std::ranges::contains(selected_, name)) {
       unselected_.push_back(name);
       continue;
     }

@@ -99,7 +99,7 @@ uint64_t Directory::size_of(const std::string& name) const {
 base::Result<Manifest> Directory::load(const std::string& name) const {
   TRY_ASSIGN(const auto file, folder_->get(name));
   TRY_ASSIGN(const auto text, file.read(0, std::min(file.size, kRangeManifestBytesMax)));
-  return parse_manifest(text).map_error([&](base::Error e) { return std::move(e).wrap(folder_->path_of(name)); });
+  return parse_manifest(text).transform_error([&](base::Error e) { return std::move(e).wrap(folder_->path_of(name)); });
 }
 
 base::Status Directory::store(const std::string& name, const Manifest& manifest) {

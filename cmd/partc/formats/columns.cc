@@ -15,7 +15,7 @@
 namespace cantle::client {
 namespace {
 
-tl::unexpected<base::Error> bad_columns(const std::string& why) { return base::fail(base::Code::invalid, why); }
+std::unexpected<base::Error> bad_columns(const std::string& why) { return base::fail(base::Code::invalid, why); }
 
 size_t filled_width(const RowSplitter& row) {
   size_t width = row.size();

@@ -95,7 +95,7 @@ static base::Status decode_base64(const char* what, std::string& text) {
 }
 
 void Parser::warn(uint64_t at, const std::string& text) {
-  if (!options_.warn || std::find(warned_.begin(), warned_.end(), text) != warned_.end()) return;
+  if (!options_.warn || std::ranges::contains(warned_, text)) return;
   warned_.push_back(text);
   options_.warn("line " + std::to_string(at) + ": " + text);
 }

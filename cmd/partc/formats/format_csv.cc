@@ -218,7 +218,7 @@ class DelimitedParser final : public Parser {
       return nullptr;
     const bool maybe_dump = pairs_ && !has_header_ && row.delimiter() == '\t';
     for (size_t i = 0; i < row.size(); ++i)
-      if (!base::is_utf8(row[i]) || (maybe_dump && row[i].find('\0') != std::string_view::npos))
+      if (!base::is_utf8(row[i]) || (maybe_dump && row[i].contains('\0')))
         return maybe_dump ? "not UTF-8 text; use --format tsv-dump for the output of partc dump, or name the --encoding"
                           : kNotUtf8;
     return nullptr;

@@ -59,15 +59,15 @@ JsonOutline outline_of(const std::vector<std::string>& lines) {
 // Recognizes the exports of other programs, unless the options say how to read the objects.
 std::optional<Format> known_export(const std::vector<std::string>& lines, bool array, const ParserOptions& options) {
   const auto outline = outline_of(lines).text;
-  const auto has = [&](std::string_view part) { return outline.find(part) != std::string::npos; };
+  const auto has = [&](std::string_view part) { return outline.contains(part); };
   const bool spatial = options.dimensions != 0, unnamed = options.key_field.empty();
   if (!options.records.empty()) return std::nullopt;
   if (!array && has(R"("type":"FeatureCollection")")) return Format::geojson;
   // With sorted members, the type of a long collection comes after the sample.
-  const auto has_geometry = [](const std::string& line) { return line.find(R"("geometry")") != std::string::npos; };
+  const auto has_geometry = [](const std::string& line) { return line.contains(R"("geometry")"); };
   if (!array && outline.ends_with(R"("features":)") && (spatial || unnamed || std::ranges::any_of(lines, has_geometry)))
     return Format::geojson;
-  const bool property_key = options.key_field.find('.') == std::string::npos && !has('"' + options.key_field + "\":");
+  const bool property_key = !options.key_field.contains('.') && !has('"' + options.key_field + "\":");
   if (has(R"("type":"Feature")") && (unnamed || property_key || (spatial && options.point_fields.empty())))
     return Format::geojson;
   if (!unnamed) return std::nullopt;
@@ -82,7 +82,7 @@ std::optional<Format> known_export(const std::vector<std::string>& lines, bool a
 bool is_deb822_field(std::string_view line) {
   const size_t end = line.find_first_of(": \t,;|\"");
   return end != 0 && end != std::string_view::npos && line[end] == ':' &&
-         (end + 1 == line.size() || (line[end + 1] == ' ' && line.find('\t') == std::string_view::npos));
+         (end + 1 == line.size() || (line[end + 1] == ' ' && !line.contains('\t')));
 }
 
 class DetectingParser final : public Parser {
@@ -131,8 +131,7 @@ class DetectingParser final : public Parser {
     }
     if (lines_.empty()) return choose(!pairs || has_row_options() ? Format::csv : Format::tsv);
     if (!has_row_options() && is_deb822_field(lines_.back())) return choose(Format::deb822);
-    const bool tabs =
-        options().delimiter == 0 ? lines_.front().find('\t') != std::string::npos : options().delimiter == '\t';
+    const bool tabs = options().delimiter == 0 ? lines_.front().contains('\t') : options().delimiter == '\t';
     const bool for_json = !options().records.empty() || (pairs && !options().value_field.empty());
     if (for_json || (pairs && !tabs && lines_.front().starts_with('[')))
       return stop(first_line_, "cannot infer the format from " + base::excerpt(lines_.front()) +

@@ -152,7 +152,7 @@ class JsonArrayParser final : public JsonObjectsParser {
   }
 
   void append_token(char c) {
-    const auto structural = [](char x) { return std::string_view("{}[]:,").find(x) != std::string_view::npos; };
+    const auto structural = [](char x) { return std::string_view("{}[]:,").contains(x); };
     if (after_space_ && !structural(c) && !structural(text().back())) text() += ' ';  // "1 2" must not become 12
     after_space_ = false;
     text() += c;

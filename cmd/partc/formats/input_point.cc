@@ -19,7 +19,7 @@ using Numbers = std::vector<std::string>;
 // Enough to reject a point with too many coordinates, even after a measure is dropped.
 constexpr size_t kPointNumbersMax = model::kDimensionsMax + 2;
 
-tl::unexpected<base::Error> bad_point(std::string_view text, const std::string& problem) {
+std::unexpected<base::Error> bad_point(std::string_view text, const std::string& problem) {
   return base::fail(base::Code::invalid, "point " + base::excerpt(text) + " " + problem);
 }
 
@@ -35,7 +35,7 @@ base::Result<Numbers> array_numbers(std::string_view text) {
   TRY_ASSIGN(const auto elements, parse_json_array(text, 0, kPointNumbersMax));
   Numbers numbers;
   for (const auto& element : elements) {
-    if (element.kind == JsonMember::Kind::nested || element.text.find(',') != std::string::npos)
+    if (element.kind == JsonMember::Kind::nested || element.text.contains(','))
       return bad_point(text, "must be an array of numbers with decimal points");
     numbers.push_back(element.text);
   }
@@ -63,7 +63,7 @@ base::Result<Numbers> wkt_numbers(std::string_view text) {
   for (const char c : text.substr(0, open))
     if (c != ' ') tag += static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
   if (tag.starts_with("SRID=")) tag.erase(0, tag.find(';') + 1);
-  if (!text.ends_with(')') || text.find(',') != std::string_view::npos ||
+  if (!text.ends_with(')') || text.contains(',') ||
       (tag != "POINT" && tag != "POINTZ" && tag != "POINTM" && tag != "POINTZM"))
     return bad_point(text, "is not a WKT point, such as POINT (13.4 52.52)");
   std::istringstream words(std::string(text.substr(open + 1, text.size() - open - 2)));
@@ -74,7 +74,7 @@ base::Result<Numbers> wkt_numbers(std::string_view text) {
 }
 
 base::Result<std::string> whole_point(std::string_view text, size_t dimensions) {
-  if (text.starts_with('[')) return array_numbers(text).map(comma_separated);
+  if (text.starts_with('[')) return array_numbers(text).transform(comma_separated);
   if (dimensions > 1 && text.starts_with('(') && text.ends_with(')'))
     return std::string(text.substr(1, text.size() - 2));
   TRY_ASSIGN(auto numbers, text.starts_with('{') ? geometry_numbers(text) : wkt_numbers(text));
@@ -88,7 +88,7 @@ base::Result<std::string> with_decimal_point(std::string_view field, bool decima
   const auto refuse = [&](const char* problem) {
     return base::fail(base::Code::invalid, "coordinate " + base::excerpt(text) + " " + problem);
   };
-  if (comma != text.rfind(',') || text.find('.') != std::string::npos)
+  if (comma != text.rfind(',') || text.contains('.'))
     return refuse("has several separators; write it with one decimal point");
   if (!decimal_comma && may_separate_thousands(text, ','))
     return refuse("may have a decimal comma or a thousands separator; use --decimal-comma, or a decimal point");
@@ -106,7 +106,7 @@ bool may_separate_thousands(std::string_view number, char separator) {
 
 base::Status DecimalSeparators::add(const std::vector<std::string_view>& coordinates) {
   for (const auto text : coordinates) {
-    const bool comma = text.find(',') != std::string_view::npos, point = text.find('.') != std::string_view::npos;
+    const bool comma = text.contains(','), point = text.contains('.');
     saw_comma_ = saw_comma_ || (comma && !point);
     saw_point_ = saw_point_ || (point && !comma);
   }

@@ -19,7 +19,7 @@ namespace {
 using Kind = JsonMember::Kind;
 using JsonMembers = std::vector<JsonMember>;
 
-tl::unexpected<base::Error> bad_field(std::string_view name, const std::string& problem) {
+std::unexpected<base::Error> bad_field(std::string_view name, const std::string& problem) {
   return base::fail(base::Code::invalid, "field " + base::excerpt(name) + " " + problem);
 }
 

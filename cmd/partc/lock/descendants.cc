@@ -1,11 +1,13 @@
 #include "cmd/partc/lock/descendants.h"
 
-#include <cstdlib>
+#include <charconv>
 #include <filesystem>
 #include <fstream>
 #include <map>
 #include <string>
 #include <vector>
+
+#include "lib/common/base/integer.h"
 
 namespace cantle::partc {
 namespace {
@@ -15,7 +17,10 @@ pid_t parent_process(const std::filesystem::path& directory) {
   std::string stat;  // "PID (NAME) STATE PARENT ..."; the name may contain any character
   std::getline(std::ifstream(directory / "stat"), stat, '\0');
   const size_t name_end = stat.rfind(')');
-  return name_end != std::string::npos && name_end + 4 < stat.size() ? std::atoi(&stat[name_end + 4]) : 0;
+  pid_t parent = 0;
+  if (name_end != std::string::npos && name_end + 4 < stat.size())
+    std::from_chars(&stat[name_end + 4], stat.data() + stat.size(), parent);
+  return parent;
 }
 
 }  // namespace
@@ -24,8 +29,8 @@ std::set<pid_t> descendants_of(pid_t root) {
   std::multimap<pid_t, pid_t> children;
   std::error_code error;
   for (std::filesystem::directory_iterator entry("/proc", error), end; !error && entry != end; entry.increment(error))
-    if (const pid_t pid = std::atoi(entry->path().filename().c_str()); pid > 0)
-      children.emplace(parent_process(entry->path()), pid);
+    if (const auto pid = base::parse_integer<pid_t>(entry->path().filename().native()))
+      children.emplace(parent_process(entry->path()), *pid);
   std::set<pid_t> found;
   for (std::vector<pid_t> parents{root}; !parents.empty();) {
     const auto [first, last] = children.equal_range(parents.back());

@@ -41,7 +41,7 @@ base::Status Steps::drain_primary() {
   // An interrupted switchover is settled first, because the follower cannot continue from the middle of one.
   auto fenced = directory_.state().roles.phase == proto::mirror::Phase::following ? base::ok()
                                                                                   : perform(proto::mirror::Step::open);
-  if (fenced) fenced = fenceable_tables().map([](const auto&) { return base::Nothing{}; });
+  if (fenced) fenced = fenceable_tables().transform([](const auto&) { return base::Nothing{}; });
   TRY(require_consent(flags_, fenced, base::ok()));
   // A token that may not fence can still read.
   const bool readable = fenced || (fenced.error().code == base::Code::denied &&

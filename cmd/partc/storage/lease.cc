@@ -53,10 +53,8 @@ std::optional<bool> holder_is_running(const std::string& name) {
   return std::string_view(rest).starts_with("-" + start + "-");
 }
 
-bool has_name(const Names& names, const std::string& name) { return std::ranges::find(names, name) != names.end(); }
-
 bool has_only(const Names& names, const Names& allowed) {
-  return std::ranges::all_of(names, [&](const auto& name) { return has_name(allowed, name); });
+  return std::ranges::all_of(names, [&](const auto& name) { return std::ranges::contains(allowed, name); });
 }
 
 }  // namespace
@@ -105,15 +103,15 @@ base::Status Lease::renew() {
   const auto began = options_.now();
   // A failed attempt keeps its name, so that an outage cannot make the list grow.
   const auto name = options_.holder + "." + std::to_string(renewals_);
-  const bool repeated = has_name(own_, name);
+  const bool repeated = std::ranges::contains(own_, name);
   if (!repeated) own_.push_back(name);
   TRY(folder_->put_bytes(name, ""));
   TRY_ASSIGN(const auto names, folder_->list());
   if (confirmed_.empty() && !has_only(names, own_)) return busy();
-  if (!confirmed_.empty() && !has_name(names, confirmed_))
+  if (!confirmed_.empty() && !std::ranges::contains(names, confirmed_))
     return base::fail(base::Code::conflict,
                       "another backup has taken over " + options_.guarded + "; give each job its own directory");
-  if (!has_name(names, name))
+  if (!std::ranges::contains(names, name))
     return base::fail(base::Code::io_error,
                       "cannot lock " + options_.guarded + ": a new object is not listed; use consistent storage");
   confirmed_ = name;

@@ -24,7 +24,7 @@ bool names_remote(const std::string& name) {
   const auto remotes = open_descriptor("/dev/null", O_RDONLY).and_then([&](const Descriptor& nothing) {
     return run_rclone({"listremotes"}, nothing, {loop, std::chrono::seconds(10), {}}, base::ok);
   });
-  return remotes && ("\n" + remotes->read(0, remotes->size).value_or("")).find("\n" + name + ":") != std::string::npos;
+  return remotes && ("\n" + remotes->read(0, remotes->size).value_or("")).contains("\n" + name + ":");
 }
 
 // Also true for REMOTE:PATH, HOST:/PATH and USER@HOST:PATH, but not for a name with a time of day or for a directory
@@ -53,7 +53,7 @@ base::Result<Location> parse_location(const std::string& text) {
   const auto remote = path.substr(0, path.find(':'));
   const auto plain = [](unsigned char c) { return std::isalnum(c) != 0 || c == '_' || c == '-' || c == '.'; };
   if (remote.empty() || remote == path || remote[0] == '-' || !std::all_of(remote.begin(), remote.end(), plain) ||
-      path.find("://") != std::string::npos)
+      path.contains("://"))
     return base::fail(base::Code::usage,
                       "use rclone:REMOTE:PATH, where REMOTE is a name in rclone's configuration; put options and "
                       "credentials there");

@@ -34,7 +34,7 @@ bool is_refusal(std::string_view message) {
   constexpr std::array kRefusals{
       "Unauthorized",          "Forbidden",    "AccessDenied",      "InvalidAccessKeyId",
       "SignatureDoesNotMatch", "NoSuchBucket", "permission denied", "unable to authenticate"};
-  return std::ranges::any_of(kRefusals, [&](const char* text) { return message.find(text) != std::string_view::npos; });
+  return std::ranges::any_of(kRefusals, [&](const char* text) { return message.contains(text); });
 }
 
 }  // namespace cantle::storage

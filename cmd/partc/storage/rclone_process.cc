@@ -72,7 +72,7 @@ base::Error rclone_error(int status, std::string_view log) {
   using base::Code;
   if (status == daemon::kExitNotExecuted) return {Code::usage, "cannot run rclone; install it with apt install rclone"};
   const auto message = rclone_message(log);
-  const auto says = [&](const char* text) { return message.find(text) != std::string::npos; };
+  const auto says = [&](const char* text) { return message.contains(text); };
   if (says("didn't find section in config"))
     return {Code::usage, "the remote is not in rclone's configuration; run rclone config, or set RCLONE_CONFIG"};
   const bool damaged = says("failed to authenticate decrypted block") || says("not an encrypted file") ||

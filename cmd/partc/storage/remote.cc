@@ -90,11 +90,11 @@ struct RemoteFeatures {
 
 // `json` is the output of rclone backend features.
 RemoteFeatures parse_features(const std::string& json) {
-  RemoteFeatures features{.has_rename = json.find("\"Move\": true") != std::string::npos};
+  RemoteFeatures features{.has_rename = json.contains("\"Move\": true")};
   const auto begin = std::min(json.find("\"Hashes\": ["), json.size());
   const auto hashes = json.substr(begin, json.find(']', begin) - begin);
   for (const std::string hash : {"md5", "sha1", "sha256"})
-    if (features.hash.empty() && hashes.find('"' + hash + '"') != std::string::npos) features.hash = hash;
+    if (features.hash.empty() && hashes.contains('"' + hash + '"')) features.hash = hash;
   return features;
 }
 
@@ -123,7 +123,7 @@ class RemoteStorage final : public Storage, public std::enable_shared_from_this<
   base::Result<std::unique_ptr<Upload>> put(const std::string& name) override {
     TRY_ASSIGN(const auto spool, open_scratch_file(temporary_directory()));
     return std::make_unique<RemoteUpload>(spool, [self = shared_from_this(), spool, name](uint64_t size) {
-      return self->upload(name, spool, size).map_error([&](base::Error error) {
+      return self->upload(name, spool, size).transform_error([&](base::Error error) {
         if (is_damage(error)) error.code = base::Code::io_error;
         return std::move(error).wrap("cannot write " + self->path_of(name));
       });
@@ -155,7 +155,7 @@ class RemoteStorage final : public Storage, public std::enable_shared_from_this<
     return base::ok();
   }
 
-  base::Result<Names> list() override { return list_sizes().map(names_in); }
+  base::Result<Names> list() override { return list_sizes().transform(names_in); }
 
   base::Result<Sizes> list_sizes() override {
     auto text = output_of({"lsf", target(), "--dir-slash=false", "--format=sp", "--separator=;"});

@@ -226,7 +226,7 @@ void Engine::get_async(const model::PartitionId& partition, std::string_view key
   if (index().cold())
     return impl_->loader.load_for_get(
         partition, key, [this, partition, kept = std::string(key), done = std::move(done)] {
-          done(get(partition, kept).map([](const std::optional<Found>& f) -> std::optional<Fetched> {
+          done(get(partition, kept).transform([](const std::optional<Found>& f) -> std::optional<Fetched> {
             if (!f) return std::nullopt;
             return Fetched{f->deleted, f->version, std::string(f->value), f->flags, f->expires_ms};
           }));

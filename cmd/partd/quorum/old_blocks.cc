@@ -76,7 +76,7 @@ bool OldBlocks::begin(Own& waiting) {
   const auto done = [this, id, e, granted = *grant](base::Result<model::PipeRelayReply> reply) {
     if (e.source) asked_[e.source->server]--;
     throttle_.settle(granted, reply ? reply->bytes : 0);
-    const auto sent = std::move(reply).map([](model::PipeRelayReply&& ok) { return std::move(ok.ends); });
+    const auto sent = std::move(reply).transform([](model::PipeRelayReply&& ok) { return std::move(ok.ends); });
     replicas_.run(id, [&](Replica& leader, Out& out) {
       leader.machine->old_sent(loop_.now(), e.to, e.epoch, e.generation, sent, out);
     });

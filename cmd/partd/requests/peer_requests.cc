@@ -322,7 +322,7 @@ void PeerRequests::push_scan(const std::shared_ptr<model::PushScan>& message, co
                              [this, message, responder] { push_scan(message, responder); });
       page ? responder.ok(wire::encode(*page)) : responder.fail(page.error());
     });
-  });
+  });  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): read_page owns the callback
 }
 
 }  // namespace cantle::partd

@@ -114,7 +114,7 @@ base::Duration timeout_of(const model::ScanRequest& r) {
 }
 
 base::Status check_redis_page(std::string_view page) {
-  if (page.find(model::kRedisReservedPrefix) == std::string_view::npos) return base::ok();
+  if (!page.contains(model::kRedisReservedPrefix)) return base::ok();
   TRY_ASSIGN(const auto reply, wire::decode<model::ScanReply>(page));
   for (const auto& record : reply.records)
     if (model::is_redis_encoded_string(record.value)) return base::fail(model::redis_scan_error(record.key));

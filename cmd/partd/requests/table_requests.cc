@@ -89,7 +89,7 @@ void TableRequests::run_zkctl(std::vector<std::string> arguments, const std::str
   const auto done = [responder, context](const base::Status& status) {
     if (status) return responder.ok();
     base::Error error(table_change_code(status.error().code), status.error().text);
-    const bool about_request = error.code == base::Code::invalid && error.text.find("--") == std::string::npos;
+    const bool about_request = error.code == base::Code::invalid && !error.text.contains("--");
     responder.fail(about_request ? error : base::Error(error).wrap(context));
   };
   const base::Duration timeout = deadline_ms == 0 ? kTableChangeDefault : std::chrono::milliseconds(deadline_ms);

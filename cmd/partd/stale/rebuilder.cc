@@ -110,7 +110,7 @@ void Rebuilder::record_rollbacks() {
       if (table->replication == model::Replication::push) history.add_rollback(table->table, now_ms);
   };
   coord::update_watch_history(session_, layout_, add, [done = begin()](const auto& history) {
-    done(history.map([](const auto&) { return base::Nothing{}; }));
+    done(history.transform([](const auto&) { return base::Nothing{}; }));
   });
 }
 

@@ -160,7 +160,7 @@ void PipeBatchWriter::add_ack(const PipeHead& head, const model::ServerId& from,
 size_t PipeBatchWriter::size() const { return bytes_.size() - kPipeBatchPrefix.size(); }
 
 std::string_view PipeBatchWriter::params() {
-  const uint32_t length = __builtin_bswap32(static_cast<uint32_t>(size()));
+  const uint32_t length = std::byteswap(static_cast<uint32_t>(size()));
   std::memcpy(bytes_.data() + kPipeBatchPrefix.size() - sizeof length, &length, sizeof length);
   return bytes_;
 }

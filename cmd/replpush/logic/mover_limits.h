@@ -15,8 +15,8 @@ class StreamSlots {
  public:
   struct Pool {
     model::ServerId server;
-    std::string table;                              // empty: the log streams of all tables
-    auto operator<=>(const Pool&) const = default;  // NOLINT(modernize-use-nullptr): clang-tidy 14 misreads it
+    std::string table;  // empty: the log streams of all tables
+    auto operator<=>(const Pool&) const = default;
   };
   // False: the pool is full, and next() returns `id` once it has room.
   bool take(const Pool& pool, const StreamId& id);

@@ -84,8 +84,7 @@ bool OfferPolicy::origin_finished(const model::Version& version) const {
 
 bool OfferPolicy::pushes(const model::ServerId& server) const {
   const auto peer = shared_.peers.find(server);
-  return peer != shared_.peers.end() && peer->second.live &&
-         std::ranges::find(target_.others, server) != target_.others.end();
+  return peer != shared_.peers.end() && peer->second.live && std::ranges::contains(target_.others, server);
 }
 
 }  // namespace cantle::proto::mover

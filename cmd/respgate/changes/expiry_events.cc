@@ -5,7 +5,7 @@
 
 namespace cantle::respgate {
 
-bool ExpiryEvents::enabled() const { return gateway_.executor.event_classes.find('x') != std::string::npos; }
+bool ExpiryEvents::enabled() const { return gateway_.executor.event_classes.contains('x'); }
 
 void ExpiryEvents::add(const Caller& caller, const client::Done<base::Nothing>& done) {
   if (!gateway_.clients.contains(caller.id)) return done(base::ok());

@@ -33,7 +33,7 @@ base::Result<std::string> canonical_event_classes(std::string_view setting) {
     return refused("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
   if (setting.find_first_of("mn") != std::string_view::npos)
     return refused("the classes m and n are not supported; remove them");
-  const auto has = [&](char letter) { return setting.find(letter) != std::string_view::npos; };
+  const auto has = [&](char letter) { return setting.contains(letter); };
   std::string letters;
   for (const char letter : kEventClasses)
     if (has(letter) || has('A')) letters += letter;
@@ -49,7 +49,7 @@ std::string enabled_event_classes(std::string_view setting) {
 }
 
 std::vector<Message> event_messages(std::string_view enabled, const KeyEvent& event) {
-  const auto has = [&](char letter) { return enabled.find(letter) != std::string_view::npos; };
+  const auto has = [&](char letter) { return enabled.contains(letter); };
   const auto channel = [&](std::string_view prefix, const std::string& name) {
     return std::string(prefix).append(std::to_string(event.db)).append("__:").append(name);
   };

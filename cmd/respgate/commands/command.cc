@@ -113,7 +113,7 @@ base::Result<uint8_t> database_arg(std::string_view arg) {
   return static_cast<uint8_t>(db);
 }
 
-tl::unexpected<base::Error> no_database_error() {
+std::unexpected<base::Error> no_database_error() {
   return refuse("no database is selected, because SELECT failed; send a valid SELECT");
 }
 

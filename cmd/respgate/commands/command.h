@@ -103,7 +103,7 @@ Outcome run_handler(const Call& call);
 base::Result<uint8_t> database_arg(std::string_view arg);
 // A client that ignores an error from SELECT must not continue in the previous database. Until a SELECT succeeds,
 // commands that use data get this error.
-tl::unexpected<base::Error> no_database_error();
+std::unexpected<base::Error> no_database_error();
 
 using Commands = std::vector<Command>;
 Commands string_commands();

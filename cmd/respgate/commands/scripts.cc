@@ -68,7 +68,7 @@ Outcome function_load(const Call& call) {
   TRY_ASSIGN(auto libraries, Libraries::read(call.view));
   TRY(libraries.add(std::span(call.args).last(1), !options.empty()));
   libraries.save();
-  return library_name(call.args.back()).map(Reply::bulk);
+  return library_name(call.args.back()).transform(Reply::bulk);
 }
 
 Outcome function_delete(const Call& call) {

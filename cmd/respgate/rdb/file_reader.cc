@@ -128,7 +128,7 @@ void FileReader::skip_trailer() {
   constexpr size_t kMarkerBytes = 40;
   const auto start = in_.offset();
   std::string recent;
-  const auto has = [&](const char* text) { return recent.find(text) != std::string::npos; };
+  const auto has = [&](const char* text) { return recent.contains(text); };
   while (!in_.at_end()) {
     if (recent.size() == kMarkerBytes) recent.erase(0, 1);
     recent += in_.bytes(1);
@@ -141,7 +141,7 @@ void FileReader::skip_trailer() {
     properties_.ignored_bytes = size;
 }
 
-tl::unexpected<base::Error> FileReader::damage(const char* relation) const {
+std::unexpected<base::Error> FileReader::damage(const char* relation) const {
   const auto record = next_.index == 0 ? "before the first key" : std::string(relation) + " " + record_.describe();
   return base::fail(base::Error(in_.status().error()).wrap("offset " + std::to_string(in_.offset()) + ", " + record));
 }

@@ -55,7 +55,7 @@ class FileReader final : public RecordReader {
   void read_property();
   base::Result<bool> read_footer();
   void skip_trailer();
-  tl::unexpected<base::Error> damage(const char* relation) const;
+  std::unexpected<base::Error> damage(const char* relation) const;
 
   Input in_;
   unsigned version_ = 0;

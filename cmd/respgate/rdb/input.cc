@@ -1,6 +1,7 @@
 #include "cmd/respgate/rdb/input.h"
 
 #include <algorithm>
+#include <bit>
 
 #include "cmd/respgate/rdb/format.h"
 
@@ -40,10 +41,10 @@ uint64_t Input::big(size_t width) {
   return number;
 }
 
-uint64_t Input::little(size_t width) { return __builtin_bswap64(big(width)) >> (64 - 8 * width); }
+uint64_t Input::little(size_t width) { return std::byteswap(big(width)) >> (64 - 8 * width); }
 
 int64_t Input::signed_little(size_t width) {
-  return static_cast<int64_t>(__builtin_bswap64(big(width))) >> (64 - 8 * width);
+  return static_cast<int64_t>(std::byteswap(big(width))) >> (64 - 8 * width);
 }
 
 uint64_t Input::length() {

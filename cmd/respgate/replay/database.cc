@@ -53,7 +53,7 @@ base::Status send_items(View& view, const Value& value, const rdb::ItemSink& sin
 }  // namespace
 
 bool uses_undeclared_keys(const Command& command, const Args& args) {
-  const auto is_pattern = [](const std::string& arg) { return arg.find('*') != std::string::npos; };
+  const auto is_pattern = [](const std::string& arg) { return arg.contains('*'); };
   return command.has(Command::hidden_keys) && (command.has(Command::script) || std::ranges::any_of(args, is_pattern));
 }
 
@@ -166,7 +166,7 @@ base::Status Database::with_view(const std::function<base::Status(View&)>& body,
   base::Status status;
   try {
     status = body(view);
-  } catch (const RunStopped&) {  // the workspace has the reason
+  } catch (const RunStopped&) {  // NOLINT(bugprone-empty-catch): the workspace has the reason
   }
   if (keys != nullptr) workspace.slots.swap(*keys);
   store_->use_memory(workspace.memory());

@@ -128,7 +128,7 @@ const Command* find_logged_command(std::string_view name) {
   // By convention, a module's command has a name like JSON.SET, and its first argument is the key.
   static const Command of_module{"module", -2, kWrite, kOneKey, replay_module};
   if (const auto found = newer.find(name); found != newer.end()) return &found->second;
-  return name.find('.') != std::string_view::npos ? &of_module : find_command(name);
+  return name.contains('.') ? &of_module : find_command(name);
 }
 
 Outcome run_gateway_command(View& view, const Args& args) {

@@ -29,7 +29,7 @@ base::Result<Libraries> Libraries::read(View& view) {
 const LibraryEntry* Libraries::find_function(std::string_view name) const {
   const auto wanted = lower(name);
   for (const auto& [library, entry] : index_)
-    if (std::ranges::find(entry.functions, wanted) != entry.functions.end()) return &entry;
+    if (std::ranges::contains(entry.functions, wanted)) return &entry;
   return nullptr;
 }
 

@@ -86,7 +86,7 @@ PatternSearch::End PatternSearch::match(size_t at, std::string_view pattern, Cap
     if (length > pattern.size()) return spend(length) ? End(at) : End();
     const auto item = pattern.substr(0, length);
     pattern.remove_prefix(length);
-    if (item[0] == '%' && std::string_view("bf0123456789").find(item[1]) != std::string_view::npos) {
+    if (item[0] == '%' && std::string_view("bf0123456789").contains(item[1])) {
       const auto end = match_escape(at, item);
       if (!end) return {};
       at = *end;

@@ -197,7 +197,7 @@ Outcome RedisApi::status_reply() {
 Outcome RedisApi::error_reply() {
   TRY_ASSIGN(auto reply, status_reply());
   if (reply.text.starts_with('-')) reply.text.erase(0, 1);
-  return Reply::error((reply.text.find(' ') == std::string::npos ? "ERR " : "") + reply.text);
+  return Reply::error((!reply.text.contains(' ') ? "ERR " : "") + reply.text);
 }
 
 Outcome RedisApi::sha1hex() {

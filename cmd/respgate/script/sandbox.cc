@@ -39,7 +39,7 @@ void guard(lua_State* lua, const char* library, const char* name, lua_CFunction 
 
 // Lua's matcher recurses on the C stack for each of these characters, with no limit of its own.
 std::string_view check_pattern(lua_State* lua) {
-  const auto recurses = [](char c) { return std::string_view("?*+-()").find(c) != std::string_view::npos; };
+  const auto recurses = [](char c) { return std::string_view("?*+-()").contains(c); };
   const auto pattern = text_at(lua, 2);
   if (std::ranges::count_if(pattern, recurses) > kPatternItemsMax) luaL_error(lua, "pattern too complex");
   return pattern;

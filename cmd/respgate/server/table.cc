@@ -79,7 +79,7 @@ void Table::transact(std::vector<model::TxnOp> ops, const client::TxnOptions& op
     return client().put(name_, std::move(op.key), std::move(op.value),
                         {.timeout = options.timeout, .ttl_ms = op.ttl_ms},
                         [done = std::move(done)](const base::Result<model::WriteReply>& reply) {
-                          done(reply.map([](const auto&) { return model::TxnReply{.committed = true}; }));
+                          done(reply.transform([](const auto&) { return model::TxnReply{.committed = true}; }));
                         });
   const auto gets = std::ranges::count(ops, model::TxnOpKind::get, &model::TxnOp::op);
   if (gets != std::ssize(ops)) return client().txn(std::move(ops), options, std::move(done));

@@ -71,7 +71,7 @@ void run_unit(Unit& unit, Workspace& workspace) {
   view.gateway = unit.gateway;
   view.slots = unit.slots.get();
   if (workspace.format == model::RedisFormat::paged) view.event_classes = unit.event_classes;
-  if (view.event_classes.find('x') != std::string_view::npos) workspace.reports_expiry = true;
+  if (view.event_classes.contains('x')) workspace.reports_expiry = true;
   unit.accesses.clear();
   if (unit.lists_keys) view.accesses = &unit.accesses;
   workspace.write_log.reset();

@@ -53,7 +53,7 @@ base::Result<std::unique_ptr<Spool>> download(const Flags& flags, Reporter& repo
                                    {"replconf", "rdb-only", "1"},
                                    {"replconf", "version", "9.1.0"}};
   TRY_ASSIGN(const auto replies, server->pipeline(optional));
-  if (replies[0].text.find("cluster_enabled:1") != std::string::npos)
+  if (replies[0].text.contains("cluster_enabled:1"))
     base::log(base::Level::warn, "import",
               {{"warning", "the source is one node of a Redis Cluster; import the other primaries too"}});
   reporter.progress("waiting for the source's snapshot", true);

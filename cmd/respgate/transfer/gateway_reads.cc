@@ -56,7 +56,7 @@ base::Result<std::optional<int64_t>> read_large(RedisClient& gateway, const std:
 
 }  // namespace
 
-tl::unexpected<base::Error> unexpected_reply(const RedisClient& gateway, const std::string& command) {
+std::unexpected<base::Error> unexpected_reply(const RedisClient& gateway, const std::string& command) {
   return base::fail(base::Code::malformed, gateway.name() + ": unexpected reply to " + command);
 }
 
@@ -87,7 +87,7 @@ base::Result<std::vector<std::string>> read_libraries(RedisClient& gateway) {
 base::Result<bool> stores_field_ttls(RedisClient& gateway) {
   TRY(gateway.call({"dumppart", "respgate-import:format"}));  // makes the gateway notice a recent upgrade
   TRY_ASSIGN(const auto info, gateway.call({"info", "server"}));
-  return info.text.find("redis_version:7.0.") == std::string::npos;
+  return !info.text.contains("redis_version:7.0.");
 }
 
 base::Status take_snapshot(RedisClient& gateway, Reporter& reporter) {

@@ -23,7 +23,7 @@ base::Result<bool> stores_field_ttls(RedisClient& gateway);
 // Makes SCAN and read_values() show the current instant from now on. The connection then takes no other commands.
 // Warns if the gateway is too old for that.
 base::Status take_snapshot(RedisClient& gateway, Reporter& reporter);
-tl::unexpected<base::Error> unexpected_reply(const RedisClient& gateway, const std::string& command);
+std::unexpected<base::Error> unexpected_reply(const RedisClient& gateway, const std::string& command);
 
 struct ValueReceiver {
   std::function<void()> begin{};  // called again if the value changed while it was read

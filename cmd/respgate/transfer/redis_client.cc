@@ -23,8 +23,8 @@ base::Result<io::Address> address_of(const Endpoint& endpoint) {
     return usage(url + ": expected redis://HOST:PORT, rediss://HOST:PORT or unix:PATH");
   auto host = url.substr(url.find("//") + 2);
   if (host.ends_with('/')) host.pop_back();
-  if (host.find('/') != std::string::npos) return usage(url + ": all databases are copied; remove the database number");
-  if (host.find(':') == std::string::npos || host.ends_with(']')) host += ":6379";
+  if (host.contains('/')) return usage(url + ": all databases are copied; remove the database number");
+  if (!host.contains(':') || host.ends_with(']')) host += ":6379";
   auto address = io::parse_address(host);
   if (!address) return usage(url + ": " + address.error().text);
   return address;
@@ -38,7 +38,7 @@ base::Result<std::shared_ptr<io::Tls>> tls_of(const Endpoint& endpoint) {
 
 }  // namespace
 
-bool is_url(std::string_view text) { return text.starts_with("unix:") || text.find("://") != std::string_view::npos; }
+bool is_url(std::string_view text) { return text.starts_with("unix:") || text.contains("://"); }
 
 bool is_error(const Reply& reply, std::string_view prefix) {
   return reply.kind == Reply::Kind::error && reply.text.starts_with(prefix);

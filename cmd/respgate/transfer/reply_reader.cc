@@ -11,7 +11,7 @@ constexpr const char* kBadReply = "the reply is not valid RESP; check the port, 
 
 Reply read_nested(rdb::Input& in, int depth) {
   const auto type = static_cast<char>(in.byte());
-  in.require(std::string_view("+-:$*").find(type) != std::string_view::npos && depth <= kNestingMax, kBadReply);
+  in.require(std::string_view("+-:$*").contains(type) && depth <= kNestingMax, kBadReply);
   const auto line = read_line(in);
   if (type == '+' || type == '-') return type == '+' ? Reply::status(line) : Reply::error(line);
   const auto parsed = parse_integer(line);

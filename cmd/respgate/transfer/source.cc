@@ -93,7 +93,7 @@ LoadedSource load_files(const FilePath& path, Reporter& reporter, bool allow_par
     dataset->add(daemon::input_name(file), std::move(bytes));
   }
   TRY(dataset->load());
-  const auto named = [&](const char* part) { return path.filename().string().find(part) != std::string::npos; };
+  const auto named = [&](const char* part) { return path.filename().string().contains(part); };
   if (!allow_part && files[0] == path && (dataset->is_bare_aof_base() || named(".base.aof") || named(".incr.aof")))
     return base::fail(base::Code::invalid,
                       daemon::input_name(path) +

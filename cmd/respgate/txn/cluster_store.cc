@@ -222,7 +222,7 @@ base::Status ClusterStore::write(std::vector<model::BatchOp> ops) {
   client::WriteOptions options{.timeout = timeout, .may_divide = true};
   if (ops[0].op == model::Op::put) options.ttl_ms = 0;
   const auto send = [&](auto done) { table_.client().batch(table(), std::move(ops), options, std::move(done)); };
-  return await<model::WriteReply>(send).map([](const auto&) { return base::Nothing(); });
+  return await<model::WriteReply>(send).transform([](const auto&) { return base::Nothing(); });
 }
 
 // The stamp of a scan carries the time by which the leader expires records. Until a starting server has confirmed its

@@ -230,7 +230,7 @@ base::Result<State> survey(const Remote& remote, const Payload& payload, const S
               .old_ca = payload.old_ca,
               .package_mib = payload.package_mib};
   state.tls_stage = plan.coord.starts_with("zks://") && !plan.own_ensemble ? kTlsRequired : plan.tls_stage;
-  state.package_lacks_tls = payload.package_control.find("cantle-zookeeper-tls") == std::string::npos;
+  state.package_lacks_tls = !payload.package_control.contains("cantle-zookeeper-tls");
   for (const auto& planned : plan.current_hosts()) {
     const bool skip = options.skip.contains(planned.number);
     auto& host = (skip ? state.skipped : state.hosts).emplace_back(planned_host(plan, planned));

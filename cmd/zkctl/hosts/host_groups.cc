@@ -124,7 +124,8 @@ std::map<std::string, std::vector<Cause>> group_problems(const Overview& o) {
     if (all.size() > 1 && !problem.host.empty()) names = {problem.host};
     if (!names.empty() && kEffects.contains(problem.kind) && std::ranges::all_of(names, is_down)) {
       for (const auto& name : names) effects[name].push_back(&problem);
-    } else if (!servers.empty() && std::ranges::all_of(servers, is_absent) && !needs_recovery(problem, *table)) {
+    } else if (table != nullptr && !servers.empty() && std::ranges::all_of(servers, is_absent) &&
+               !needs_recovery(problem, *table)) {
       for (const auto& name : names)
         if (is_down(name)) effects[name].push_back(&problem);
       for (const auto& id : servers)

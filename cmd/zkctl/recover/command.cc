@@ -82,7 +82,7 @@ class Recovery {
     apply_ = true;
     const auto recovered = cluster_.wait_until([&] { return advance(); }, deadline, flags_.progress);
     for (const auto& [name, map] : rolled_back_) zkctl::mark_redis_unchecked(tool_, map);
-    TRY(recovered.map_error([](base::Error e) {
+    TRY(recovered.transform_error([](base::Error e) {
       if (e.code == Code::cancelled) e.text += "; run this command again to finish the recovery";
       return e;
     }));
@@ -217,7 +217,7 @@ class Recovery {
     if (apply_) TRY(replace_map_servers(table.name, lost, spares, copy, holders));
     findings_.push_back({table.name, {}, "", lost, std::move(step)});
     if (apply_ || copy.empty()) return cluster_.map(table.name);
-    return wire::decode_whole_map(copy).map([](const wire::MetadataFile& file) { return file.map; });
+    return wire::decode_whole_map(copy).transform([](const wire::MetadataFile& file) { return file.map; });
   }
 
   base::Status replace_map_servers(const std::string& table, const std::vector<ServerId>& lost,
@@ -295,7 +295,8 @@ class Recovery {
     if (operations.size() > model::kOperationsMax)
       status = base::fail(Code::invalid, "too many operations for one transaction");
     else if (!operations.empty())
-      status = cluster_.commit(found.front().table, std::move(operations)).map([](auto) { return base::Nothing{}; });
+      status =
+          cluster_.commit(found.front().table, std::move(operations)).transform([](auto) { return base::Nothing{}; });
     if (!status && found.size() > 1 &&
         (status.error().code == Code::conflict || status.error().code == Code::invalid)) {
       perform(found.first(found.size() / 2), timeline);

@@ -95,7 +95,7 @@ std::string ensemble_member(const Plan& plan, const Host& host) {
 }
 
 bool is_misbound(const Plan& plan, const std::string& member) {
-  return member.find(";0.0.0.0:") != std::string::npos ||
+  return member.contains(";0.0.0.0:") ||
          member.ends_with(":" + std::to_string(kPortZooKeeperLoopback)) != (plan.tls_stage == deploy::kTlsRequired);
 }
 

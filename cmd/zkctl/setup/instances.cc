@@ -36,7 +36,7 @@ const HostServer* server_of(const Host& host, const std::string& unit) {
 
 size_t unit_port_offset(const Host& host, const std::string& unit) {
   if (const auto* server = server_of(host, unit)) return server->port_offset();
-  return unit.find("gate@") == std::string::npos ? 0 : std::strtoul(&unit[unit.find('@') + 1], nullptr, 10) - 1;
+  return !unit.contains("gate@") ? 0 : std::strtoul(&unit[unit.find('@') + 1], nullptr, 10) - 1;
 }
 
 std::string shifted_address(const std::string& text, size_t offset) {

@@ -35,7 +35,7 @@ constexpr std::array<std::pair<const char*, uint16_t>, 7> kMetricsPorts{{{"mdser
                                                                          {"httpgate", 7550},
                                                                          {"respgate", 7560}}};
 
-tl::unexpected<base::Error> bad_plan(std::string why) { return base::fail(base::Code::usage, std::move(why)); }
+std::unexpected<base::Error> bad_plan(std::string why) { return base::fail(base::Code::usage, std::move(why)); }
 
 // The configuration syntax has no escapes.
 base::Status check_quotable(const std::string& value) {
@@ -93,7 +93,7 @@ void add_metrics(std::string& config, const Host& host, const std::vector<std::s
     const std::string program = entry.first, header = "\n[" + program + "]\n";
     const auto runs_it = [&](const std::string& unit) { return unit.starts_with(program); };
     if (std::ranges::none_of(units, runs_it) || line_of(config, {program}, "metrics-listen") != 0) continue;
-    if (config.find(header) == std::string::npos) config += header;
+    if (!config.contains(header)) config += header;
     config.insert(config.find(header) + header.size(), setting("metrics-listen", listen_address(host, entry.second)));
   }
 }
@@ -128,7 +128,7 @@ Host* find_current(std::vector<Host>& hosts, const std::string& address) {
 }  // namespace
 
 std::string Host::name() const {
-  if (address.find(':') == std::string::npos) return address;
+  if (!address.contains(':')) return address;
   auto name = "ip6-" + address;
   std::ranges::replace(name, ':', '-');
   return name;

@@ -21,7 +21,7 @@ constexpr const char* kMirrorRevoked =
     "# A certificate of site-mirror was revoked, so only a token identifies a mirror.\n";
 
 void append_once(std::string& text, const std::string& role) {
-  if (text.find(role) == std::string::npos) text += role;
+  if (!text.contains(role)) text += role;
 }
 
 base::Status revoke_host(const Site& site, std::string& roles, const Host& host) {
@@ -51,7 +51,7 @@ base::Result<std::string> token_hash_of(const Site& site, const std::string& pri
                                                  "; check the name, or create one with --app");
   daemon::GlobalFlags flags;
   flags.token_file = site.path(token_file(principal));
-  return daemon::read_token(flags).map(model::access::hash_token);
+  return daemon::read_token(flags).transform(model::access::hash_token);
 }
 
 // Removes a principal's settings with this name, or all if it is empty, and the headers that are left without any.
@@ -131,9 +131,9 @@ base::Status add_mirror(const Site& site, base::Random& random) {
   TRY(site.write_if_missing("mirror/token", "cantle_" + random_secret(random) + "\n"));
   TRY_ASSIGN(const auto hash, token_hash_of(site, kMirrorName));
   TRY_ASSIGN(const auto roles, site.read(kRolesFile));
-  if (roles.find(hash) != std::string::npos) return base::ok();
+  if (roles.contains(hash)) return base::ok();
   auto role = Plan::mirror_role(hash);
-  if (roles.find(kMirrorRevoked) != std::string::npos) {
+  if (roles.contains(kMirrorRevoked)) {
     TRY_ASSIGN(role, without_settings(role, kMirrorName, "certificate"));
   }
   return site.write(kRolesFile, roles + role);

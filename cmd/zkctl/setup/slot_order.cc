@@ -14,7 +14,7 @@ namespace {
 std::string without_generated_order(const std::string& config) {
   std::vector<std::string> lines = absl::StrSplit(config, '\n');
   for (size_t i = 1; i + 1 < lines.size(); ++i) {
-    if (!lines[i].starts_with("pipeline-order = \"slot\"") || lines[i].find('#') != std::string::npos) continue;
+    if (!lines[i].starts_with("pipeline-order = \"slot\"") || lines[i].contains('#')) continue;
     if (!lines[i - 1].starts_with("listen = ") && !lines[i + 1].starts_with("full-sweep-interval = ")) continue;
     lines.erase(lines.begin() + static_cast<std::ptrdiff_t>(i));
     break;

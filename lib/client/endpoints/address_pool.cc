@@ -82,7 +82,7 @@ bool AddressPool::settles(Search& search, const io::Address& address, const base
   const auto& error = status.error();
   if (search.failed++ < kFailuresShown) {
     const auto name = to_string(address);
-    search.failures += "; " + (error.text.find(name) == std::string::npos ? name + ": " : "") + error.text;
+    search.failures += "; " + (!error.text.contains(name) ? name + ": " : "") + error.text;
   }
   // A server of another role knows nothing about the request, so its error counts only if all servers give it.
   if (model::is_unknown_method(error)) {

@@ -24,7 +24,7 @@ base::Result<std::vector<io::Address>> parse_endpoints(const std::vector<std::st
       text.erase(text.find_last_not_of(" \t\r\n") + 1);
       if (text.empty()) continue;
       auto address = io::parse_address(text);
-      if (!address && text.find("://") != std::string::npos)
+      if (!address && text.contains("://"))
         return base::fail(Code::usage, "endpoints: " + base::excerpt(text) +
                                            " is a URL; give partd addresses as host:port or unix:/path, such as "
                                            "db1:7410,db2:7410");

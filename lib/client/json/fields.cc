@@ -32,7 +32,7 @@ std::string_view first_json_item(std::string_view text, std::string_view ends) {
   int depth = 0;
   const auto inside = [&](char c, bool quoted) {
     if (quoted) return true;
-    if (depth <= 0 && ends.find(c) != std::string_view::npos) return false;
+    if (depth <= 0 && ends.contains(c)) return false;
     if (c == '{' || c == '[') ++depth;
     if (c == '}' || c == ']') --depth;
     return true;
@@ -84,7 +84,7 @@ base::Status for_each_json_object(std::string_view text, const EachJsonItem& eac
 
 }  // namespace
 
-tl::unexpected<base::Error> bad_json_field(const std::string& name, const std::string& problem) {
+std::unexpected<base::Error> bad_json_field(const std::string& name, const std::string& problem) {
   return base::fail(base::Code::invalid, "field " + base::excerpt(name) + " " + problem);
 }
 
@@ -176,7 +176,7 @@ std::string_view trim_json_space(std::string_view text) {
 }
 
 std::string without_json_space(std::string_view text) {
-  const auto among = [](char c, std::string_view set) { return set.find(c) != std::string_view::npos; };
+  const auto among = [](char c, std::string_view set) { return set.contains(c); };
   std::string out;
   bool gap = false;
   walk_json(trim_json_space(text), [&](char c, bool quoted) {

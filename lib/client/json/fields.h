@@ -34,7 +34,7 @@ std::string without_json_space(std::string_view text);
 
 // An object with at most 16 fields, none of them repeated.
 base::Result<JsonFields> parse_json_fields(std::string_view text);
-tl::unexpected<base::Error> bad_json_field(const std::string& name, const std::string& problem);
+std::unexpected<base::Error> bad_json_field(const std::string& name, const std::string& problem);
 // Also accepts a zero fraction, which many JSON libraries print.
 base::Result<int64_t> json_integer(const JsonMember& field);
 

@@ -98,7 +98,7 @@ void shrink_numbers(std::string& json) {
   }
 }
 
-tl::unexpected<base::Error> not_json(std::string what, size_t offset, const char* detail = kJsonSyntax) {
+std::unexpected<base::Error> not_json(std::string what, size_t offset, const char* detail = kJsonSyntax) {
   if (what.ends_with('.')) what.pop_back();
   what[0] = static_cast<char>(std::tolower(what[0]));
   base::Error error(base::Code::invalid, "not JSON: " + what + " at byte " + std::to_string(offset + 1));

@@ -4,6 +4,7 @@
 #include <openssl/sha.h>
 #include <xxhash.h>
 
+#include <bit>
 #include <cstring>
 #include <memory>
 
@@ -79,22 +80,22 @@ Result<std::string> unescape(std::string_view text) {
 }
 
 void put_u32_be(std::string& out, uint32_t v) {
-  v = __builtin_bswap32(v);
+  v = std::byteswap(v);
   out.append(reinterpret_cast<const char*>(&v), sizeof v);
 }
 void put_u64_be(std::string& out, uint64_t v) {
-  v = __builtin_bswap64(v);
+  v = std::byteswap(v);
   out.append(reinterpret_cast<const char*>(&v), sizeof v);
 }
 uint32_t get_u32_be(const void* p) {
   uint32_t v = 0;
   std::memcpy(&v, p, 4);
-  return __builtin_bswap32(v);
+  return std::byteswap(v);
 }
 uint64_t get_u64_be(const void* p) {
   uint64_t v = 0;
   std::memcpy(&v, p, 8);
-  return __builtin_bswap64(v);
+  return std::byteswap(v);
 }
 
 uint32_t crc32c(std::string_view bytes, uint32_t crc) {

@@ -15,10 +15,7 @@ template <class Int>
 Int load_be(const void* bytes) {
   Int raw = 0;
   std::memcpy(&raw, bytes, sizeof raw);
-  if constexpr (std::endian::native == std::endian::big) return raw;
-  if constexpr (sizeof raw == 2) return __builtin_bswap16(raw);
-  if constexpr (sizeof raw == 4) return __builtin_bswap32(raw);
-  if constexpr (sizeof raw == 8) return __builtin_bswap64(raw);
+  return std::endian::native == std::endian::big ? raw : std::byteswap(raw);
 }
 
 // Negative, zero or positive.

@@ -67,8 +67,8 @@ Error& Error::operator=(const Error&) = default;
 Error& Error::operator=(Error&&) noexcept = default;
 Error::~Error() = default;
 
-tl::unexpected<Error> fail(Code code, std::string text) { return fail(Error(code, std::move(text))); }
-tl::unexpected<Error> fail(Error error) { return tl::unexpected<Error>(std::move(error)); }
+std::unexpected<Error> fail(Code code, std::string text) { return fail(Error(code, std::move(text))); }
+std::unexpected<Error> fail(Error error) { return std::unexpected<Error>(std::move(error)); }
 
 Error Error::wrap(std::string_view context) && {
   text = std::string(context) + ": " + text;

@@ -13,9 +13,9 @@
 #pragma once
 
 #include <cstdint>
+#include <expected>
 #include <string>
 #include <string_view>
-#include <tl/expected.hpp>
 #include <utility>
 
 namespace cantle::base {
@@ -93,7 +93,7 @@ struct Error {
 std::string to_string(const Error& error);
 
 template <class T>
-using Result = tl::expected<T, Error>;
+using Result = std::expected<T, Error>;
 struct Nothing {
   friend bool operator==(const Nothing&, const Nothing&) = default;
 };
@@ -101,8 +101,8 @@ using Status = Result<Nothing>;
 
 inline Status ok() { return Nothing{}; }
 // Cold: the compiler moves the code that builds an error away from the successful path.
-[[gnu::cold]] tl::unexpected<Error> fail(Code code, std::string text);
-tl::unexpected<Error> fail(Error error);
+[[gnu::cold]] std::unexpected<Error> fail(Code code, std::string text);
+std::unexpected<Error> fail(Error error);
 // io_error (no_space for ENOSPC and EDQUOT) with strerror(err) appended: "what: No such file".
 Error errno_error(std::string_view what, int err);
 
@@ -113,11 +113,11 @@ Error errno_error(std::string_view what, int err);
 #define TRY(expr)                                                                   \
   do {                                                                              \
     if (auto try_status_ = (expr); !try_status_) [[unlikely]]                       \
-      return tl::unexpected<::cantle::base::Error>(std::move(try_status_).error()); \
+      return std::unexpected<::cantle::base::Error>(std::move(try_status_).error()); \
   } while (0)
 #define TRY_ASSIGN_(tmp, lhs, expr)                                       \
   auto tmp = (expr);                                                      \
   if (!tmp) [[unlikely]]                                                  \
-    return tl::unexpected<::cantle::base::Error>(std::move(tmp).error()); \
+    return std::unexpected<::cantle::base::Error>(std::move(tmp).error()); \
   lhs = std::move(*tmp)
 #define TRY_ASSIGN(lhs, expr) TRY_ASSIGN_(CANTLE_CONCAT(try_value_, __LINE__), lhs, expr)

@@ -18,7 +18,7 @@ constexpr bool is_retryable(Code code) {
 }
 
 constexpr bool is_retryable_except(Code code, std::initializer_list<Code> excluded) {
-  return is_retryable(code) && std::find(excluded.begin(), excluded.end(), code) == excluded.end();
+  return is_retryable(code) && !std::ranges::contains(excluded, code);
 }
 
 // For requests to one particular server, where an error about a partition is that server's answer.

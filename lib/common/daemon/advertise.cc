@@ -29,7 +29,7 @@ std::string interface_address(int family) {
 
 // An IP address rather than the host name, which other hosts may not be able to resolve.
 std::string replace_wildcard(const std::string& wildcard) {
-  const bool ipv6 = wildcard.find('.') == std::string::npos;
+  const bool ipv6 = !wildcard.contains('.');
   auto ip = ipv6 ? interface_address(AF_INET6) : "";
   if (ip.empty()) ip = interface_address(AF_INET);  // [::] accepts IPv4 too
   if (ip.empty()) ip = ipv6 ? "::1" : "127.0.0.1";

@@ -113,7 +113,7 @@ bool names_program(const std::string& word) {
     std::error_code missing;
     return std::filesystem::is_regular_file(file, missing) && ::access(file.c_str(), X_OK) == 0;
   };
-  if (word.find('/') != std::string::npos) return executable(word);
+  if (word.contains('/')) return executable(word);
   const char* path = std::getenv("PATH");
   std::istringstream directories(std::string(path != nullptr ? path : "/bin:/usr/bin") + ":");
   for (std::string directory; std::getline(directories, directory, ':');)

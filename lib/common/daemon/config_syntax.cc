@@ -77,7 +77,7 @@ class ConfigScanner {
       return std::string(text);
     }
     const auto text = until(stops);
-    const auto contains = [&](std::string_view part) { return text.find(part) != std::string_view::npos; };
+    const auto contains = [&](std::string_view part) { return text.contains(part); };
     if (contains("\u00a0")) return error("found a no-break space (U+00A0); replace it with a plain space");
     if (contains("\u201c") || contains("\u201d") || contains("\u2018") || contains("\u2019"))
       return error("found a typographic quote; replace it with \"");
@@ -102,7 +102,7 @@ class ConfigScanner {
     if (take('#')) until("\n");
     return rest_.empty() || rest_.front() == '\n';
   }
-  tl::unexpected<base::Error> error(const std::string& what) const {
+  std::unexpected<base::Error> error(const std::string& what) const {
     return base::fail(base::Code::identity, "line " + std::to_string(line_) + ": " + what);
   }
 

@@ -76,7 +76,7 @@ class Decompress : public DecodeStage {
     while (true) {
       std::string out(kReadBytes, '\0');
       TRY_ASSIGN(const size_t size, zstd_ ? unzstd(out) : gunzip(out));
-      out.erase(size);  // resize() causes a false overflow warning in g++ 12
+      out.resize(size);
       if (!out.empty()) return out;
       if (!pending_.empty()) continue;
       TRY(pull());

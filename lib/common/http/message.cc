@@ -20,7 +20,7 @@ std::string_view Request::query() const {
 }
 
 void Response::add_header(std::string_view name, std::string_view value) {
-  CHECK(value.find('\r') == std::string_view::npos && value.find('\n') == std::string_view::npos);
+  CHECK(!value.contains('\r') && !value.contains('\n'));
   headers.append(name).append(": ").append(value).append("\r\n");
 }
 

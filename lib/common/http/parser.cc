@@ -112,7 +112,7 @@ class Parser::Impl final : private beast::basic_parser<true> {
     if (scheme == target || (!equals_ignoring_case(scheme, "http") && !equals_ignoring_case(scheme, "https"))) return;
     target.erase(0, scheme.size() + 3);
     auto host = target.substr(0, target.find_first_of("/?"));
-    if (host.empty() || host.find('@') != std::string::npos)
+    if (host.empty() || host.contains('@'))
       return reject(400, "a URL in the request line must have a host and no user name");
     target.erase(0, host.size());
     if (!target.starts_with('/')) target.insert(0, 1, '/');

@@ -27,7 +27,7 @@ Resolved unresolved(const std::string& host, const std::string& why) {
   return base::fail(base::Code::unavailable, "cannot resolve host name " + host + ": " + why);
 }
 
-bool is_ipv4(const std::string& ip) { return ip.find(':') == std::string::npos; }
+bool is_ipv4(const std::string& ip) { return !ip.contains(':'); }
 
 // Sets `rc` to the result of getaddrinfo().
 Resolved look_up(const std::string& host, int& rc) {

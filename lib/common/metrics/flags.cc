@@ -11,7 +11,7 @@ namespace {
 void print_catalog(const std::string& program, daemon::Format format) {
   daemon::Printer out(format, {"name", "type", "labels", "description"});
   for (const auto& metric : catalog()) {
-    if (!metric.programs.empty() && metric.programs.find(program) == std::string_view::npos) continue;
+    if (!metric.programs.empty() && !metric.programs.contains(program)) continue;
     std::string labels;
     for (const auto label : metric.labels)
       if (!label.empty()) labels.append(labels.empty() ? "" : ",").append(label);

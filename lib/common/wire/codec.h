@@ -408,7 +408,7 @@ std::string encode(const T& value) {
 template <class T>
 base::Result<T> decode(std::string_view bytes) {
   codec::Decoder d(bytes.empty() ? std::string_view("\x80", 1) : bytes);
-  base::Result<T> result(tl::in_place);
+  base::Result<T> result(std::in_place);
   if (!get(d, *result)) return base::fail(d.error());
   if (!d.in.done()) {
     d.bad("trailing bytes after the value");

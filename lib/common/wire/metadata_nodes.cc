@@ -301,7 +301,7 @@ std::vector<std::pair<uint32_t, NodeHash>> get_hashes(Input& in, uint32_t count_
   return out;
 }
 
-tl::unexpected<base::Error> malformed(std::string_view what) {
+std::unexpected<base::Error> malformed(std::string_view what) {
   return base::fail(base::Code::malformed, "METADATA: not a valid " + std::string(what));
 }
 

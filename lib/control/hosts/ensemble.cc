@@ -25,7 +25,7 @@ Ensemble configured_voters(std::string_view config, uint16_t default_port, bool 
   Ensemble ensemble;
   std::istringstream lines{std::string(config)};
   for (std::string line; std::getline(lines, line);) {
-    if (!line.starts_with("server.") || line.find(":participant") == std::string::npos) continue;
+    if (!line.starts_with("server.") || !line.contains(":participant")) continue;
     ++ensemble.voters;
     const auto value = line.substr(line.find('=') + 1);
     const auto host = value.substr(0, value.find(':', value.starts_with('[') ? value.find(']') : 0));

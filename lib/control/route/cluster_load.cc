@@ -50,7 +50,7 @@ void ClusterLoad::add_table(const model::Metadata& map, std::vector<int64_t> siz
     for (const auto& id : target) {
       table.servers[id].add({1, id == leader ? 1 : 0, kib});
       const auto room = all_.room.find(id);
-      if (room != all_.room.end() && std::find(settled.begin(), settled.end(), id) == settled.end())
+      if (room != all_.room.end() && !std::ranges::contains(settled, id))
         room->second = std::max<int64_t>(0, room->second - kib);
     }
   }

@@ -17,9 +17,7 @@ namespace {
 using base::Code;
 using model::ServerId;
 
-bool lists(const ServerIds& servers, const ServerId& id) {
-  return std::find(servers.begin(), servers.end(), id) != servers.end();
-}
+bool lists(const ServerIds& servers, const ServerId& id) { return std::ranges::contains(servers, id); }
 
 bool same_servers(const ServerIds& a, const ServerIds& b) {
   return std::is_permutation(a.begin(), a.end(), b.begin(), b.end());

@@ -73,7 +73,7 @@ class CycleCanceller {
       for (const Index s : table_.row(p)) {
         if (s == from || s == kNone) continue;
         const auto domain = d_.topology.full_domain(table_.row(p), slot, s);
-        if (std::find(full.begin(), full.end(), domain) != full.end()) continue;
+        if (std::ranges::contains(full, domain)) continue;
         full.push_back(domain);
         ++blocked[domain][saved];
       }

@@ -44,14 +44,14 @@ watch: order/2 pear'
 
 # bats test_tags=full
 @test "the interface survives wrong arguments, any order of freeing, and fork" {
-  build g++ -std=c++20 "$BATS_TEST_DIRNAME/../../library/c_test.cc" -lgtest_main -lgtest
+  build g++ -std=c++23 "$BATS_TEST_DIRNAME/../../library/c_test.cc" -lgtest_main -lgtest
   zkctl table create orders --if-not-exists
   ENDPOINTS=$CANTLE_LOCAL_ENDPOINTS ./program
 }
 
 # bats test_tags=full
 @test "tuple keys, bulk writes and range deletes work in C++ and C" {
-  build g++ -std=c++20 "$BATS_TEST_DIRNAME/../../library/bulk_test.cc" -lgtest_main -lgtest
+  build g++ -std=c++23 "$BATS_TEST_DIRNAME/../../library/bulk_test.cc" -lgtest_main -lgtest
   zkctl table create orders --if-not-exists
   ENDPOINTS=$CANTLE_LOCAL_ENDPOINTS ./program
 }

@@ -95,7 +95,7 @@ END
 
 # bats test_tags=full
 @test "elections work in C++ and C" {
-  g++ -std=c++20 -Wall -Wextra -Werror -I"$ROOT/lib/api" "$ROOT/test/library/election_test.cc" -o program \
+  g++ -std=c++23 -Wall -Wextra -Werror -I"$ROOT/lib/api" "$ROOT/test/library/election_test.cc" -o program \
     -lgtest_main -lgtest "$CANTLE_BIN/../lib/libcantle.so.1" -Wl,-rpath,"$CANTLE_BIN/../lib"
   orders_up
   ENDPOINTS=$CANTLE_LOCAL_ENDPOINTS ./program

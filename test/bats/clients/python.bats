@@ -119,6 +119,12 @@ pytest() {
   run -1 grep -vE '\[(lib(cantle|uv|xxhash|murmurhash|isal|absl_.*|ssl|crypto|stdc\+\+|gcc_s|m|c)|ld-.*)\.so' < <(grep NEEDED <<<"$output")
 }
 
+@test "libcantle and the module need no newer C++ runtime than Debian 12 has" {
+  run -0 nm -Du "$CANTLE_BIN/../lib/libcantle.so.1" "$PYTHONPATH/cantle/_native.abi3.so"
+  assert_output --partial @GLIBCXX_3.4
+  run -1 grep -E '@(GLIBCXX_3\.4\.(3[1-9]|[4-9][0-9])|CXXABI_1\.3\.(1[4-9]|[2-9][0-9])|GCC_(1[3-9]|[2-9][0-9]))' <<<"$output"
+}
+
 @test "the application keeps its descriptors and signals, and hopeless requests fail at once" {
   pytest descriptors prompt_errors
 }

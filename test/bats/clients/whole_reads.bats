@@ -9,7 +9,7 @@ setup_file() {
   local library=$CANTLE_BIN/../lib/libcantle.so.1 api=$TEST_LIB/../../lib/api
   use_python_package
   export READER=$BATS_FILE_TMPDIR/whole_reads
-  g++ -std=c++20 -I"$api" "$TEST_LIB/../library/whole_reads.cc" "$library" -Wl,-rpath,"${library%/*}" -o "$READER"
+  g++ -std=c++23 -I"$api" "$TEST_LIB/../library/whole_reads.cc" "$library" -Wl,-rpath,"${library%/*}" -o "$READER"
 }
 setup() {
   export CLUSTER_DIR=$BATS_TEST_TMPDIR/c

@@ -131,7 +131,7 @@ compile() {
     example libcantle.3 Transactions
     echo '}'
   } >app.cc
-  compile g++ -std=c++20 app.cc
+  compile g++ -std=c++23 app.cc
   tables sessions orders accounts
   printf '%s\tv\n' order/{1..5} other | partc load orders --format tsv
   partc put accounts ann 70

@@ -48,8 +48,21 @@ fake_apt() {
   ((output >= 1 && output < 100000))
 }
 
+@test "an old or missing compiler is refused, with the release to install" {
+  check() { env -u MAKEFLAGS make -s -C "$ROOT" compiler CXX="$PWD/bin/g++"; }
+  run -2 check
+  assert_output --partial 'bin/g++ is missing; install GCC 16 or later'
+  fake g++ 'echo 9.5.0'
+  run -2 check
+  assert_output --partial 'bin/g++ is version 9.5.0; install GCC 16 or later'
+  for version in 16 16.2.0 17.1.0; do
+    fake g++ "echo $version"
+    run -0 check
+  done
+}
+
 @test "without apt, present libraries are enough and missing ones are listed" {
-  for tool in make ld.lld pkg-config; do fake "$tool" ''; done
+  for tool in ar make ld.lld pkg-config; do fake "$tool" ''; done
   fake g++ "PATH='$PATH' exec g++ \"\$@\""
   run -0 deps build
   assert_output ''
@@ -104,7 +117,7 @@ fake_apt() {
   refute_output --regexp 'clang|shellcheck|flake8|mypy|mandoc'
   read -ra groups < <(packages lint-deps | xargs)
   run -0 deps "${groups[@]}"
-  assert_output --partial 'shellcheck clang-format clang-tidy flake8 mypy'
+  assert_output --partial 'shellcheck clang-format clang-tidy-22 flake8 mypy'
 }
 
 @test "the test runner reports each file while later ones still run" {

@@ -45,7 +45,7 @@ def compiled():
     """Returns a temporary directory with the C++ program, linked to the library that the Python package uses."""
     directory, lib = tempfile.TemporaryDirectory(), Path(cantle.__file__).parents[2] / "lib"
     sources = "".join(f'#include "{path}"\n' for path in (HERE / "cpp").glob("*.cc"))  # one unit compiles faster
-    subprocess.run(["g++", "-std=c++20", "-O2", f"-I{HERE.parents[2]}/lib/api", "-o", directory.name + "/jobs", "-xc++",
+    subprocess.run(["g++", "-std=c++23", "-O2", f"-I{HERE.parents[2]}/lib/api", "-o", directory.name + "/jobs", "-xc++",
                     "-", f"-L{lib}", "-l:libcantle.so.1", f"-Wl,-rpath,{lib}", "-lhiredis"], input=sources.encode(),
                    check=True)
     return directory

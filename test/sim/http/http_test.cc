@@ -187,7 +187,7 @@ class HttpWorld {
 
   // An empty response was lost.
   void answered(Caller& c, const std::string& response) {
-    const auto has = [&](const std::string& text) { return response.find(text) != std::string::npos; };
+    const auto has = [&](const std::string& text) { return response.contains(text); };
     const bool injected = world_.chaos().refuse_block && has("commit LSN is past the end of the log");
     if (response.empty() || has("Retry-After: ") || injected) {
       c.process.after(up_to(60), [this, &c] { send(c); });

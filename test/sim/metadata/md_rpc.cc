@@ -9,7 +9,7 @@ namespace cantle::sim {
 namespace {
 
 bool has_change(const model::Metadata& map, const model::ChangeId& change) {
-  return std::find(map.changes.begin(), map.changes.end(), change) != map.changes.end();
+  return std::ranges::contains(map.changes, change);
 }
 
 Network::Answer answer_request(const model::MdGet&, const wire::EncodedFile& current, const MdBackend&) {

@@ -293,7 +293,7 @@ TEST(SimPush, s63_index_and_journal_agree_after_a_crash_at_any_step) {
     s.fill(6);
     s.world.host("p1").partd.arm_crash(n);
     for (size_t i = 0; i < 12 && s.world.host("p1").partd.alive(); ++i) {
-      s.write("p1", Scenario::name(i), Level::one, 200);
+      (void)s.write("p1", Scenario::name(i), Level::one, 200);
       s.run(100ms);
     }
     if (n % 2) s.world.cluster().power_cut(s.world.host("p1"));

@@ -209,7 +209,7 @@ TEST(SimPush, s53_a_failure_during_a_replacement_loses_nothing) {
     s.world.wait([&] { return !s.map()->partitions[0].moves.empty(); }, 5s);
     s.run(std::chrono::milliseconds(20 * seed));
     s.kill("p1");
-    s.write("p2", "k003");
+    (void)s.write("p2", "k003");
     s.kill("p2");
     s.run(500ms);
     s.start("p2");
@@ -360,10 +360,10 @@ TEST(SimPush, s25_late_and_doubled_messages_change_nothing) {
     auto& faults = s.world.cluster().network.faults();
     faults.duplicate = 0.5;
     faults.late = 0.1;
-    for (size_t i = 0; i < 40; ++i) s.write("p" + std::to_string(1 + i % 4), Scenario::name(i % 4));
+    for (size_t i = 0; i < 40; ++i) (void)s.write("p" + std::to_string(1 + i % 4), Scenario::name(i % 4));
     s.split("k002");
     s.run(2s);
-    for (size_t i = 0; i < 10; ++i) s.write("p" + std::to_string(1 + i % 4), Scenario::name(i % 4));
+    for (size_t i = 0; i < 10; ++i) (void)s.write("p" + std::to_string(1 + i % 4), Scenario::name(i % 4));
     s.settle();
   }
 }

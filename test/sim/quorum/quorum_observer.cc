@@ -45,7 +45,7 @@ const proto::QuorumReplica* QuorumObserver::replica(const model::PartitionId& pa
 bool QuorumObserver::lags(const model::PartitionId& partition) const {
   if (replicas_ == nullptr) return false;
   const auto all = host_.partd->service().quorum()->tables().lagging();
-  return std::find(all.begin(), all.end(), partition) != all.end();
+  return std::ranges::contains(all, partition);
 }
 
 std::optional<model::CopyReport> QuorumObserver::report(const model::PartitionId& partition) {
@@ -101,7 +101,7 @@ void QuorumObserver::logged(std::string_view event, Process::LogFields fields) {
   // The store looks for free space once a second, so it stays read-only for a moment after the disk has room again.
   const bool no_room = host_.medium.faults().bytes_max == 0;
   if (event == "read-only" || event == "read-write") read_only_for_space_ = event == "read-only" && no_room;
-  const bool disk_full = (no_room || read_only_for_space_) && last.value.find("READ_ONLY") != std::string::npos;
+  const bool disk_full = (no_room || read_only_for_space_) && last.value.contains("READ_ONLY");
   const bool failed = (last.key == "error" || last.key == "text") && !disk_full;
   // A repair must not hide a replication bug.
   const bool repairs = event == "divergence-repaired" || (event == "damage-found" && !world_.chaos().index_damage);

@@ -150,7 +150,7 @@ class RespListeners {
   void hear_rewrite(Listener& listener, char event, size_t key) {
     auto& heard = listener.rewrite_events[key];
     const bool overtakes = event == 'e' && heard.empty() && listener.follows(rewrites_[key].first);
-    if (heard.find(event) != std::string::npos || heard.find('s') != std::string::npos || overtakes)
+    if (heard.contains(event) || heard.contains('s') || overtakes)
       world_.violation("rewritten key " + std::to_string(key) + " has the events '" + heard + event + "'");
     heard += event;
   }

@@ -84,7 +84,7 @@ class RespPipelines {
     lines.resize(count);
     for (const auto& line : lines)
       if (line.starts_with('-') && !line.starts_with("-TRYAGAIN") && !line.starts_with("-OUTCOMEUNKNOWN") &&
-          !(world_.chaos().refuse_block && line.find("commit LSN is past the end of the log") != std::string::npos))
+          !(world_.chaos().refuse_block && line.contains("commit LSN is past the end of the log")))
         world_.violation("a pipelined command got " + line);
     return lines;
   }

@@ -404,8 +404,7 @@ TEST(SimResp, reads_of_several_keys_take_one_request_per_server_and_round) {
   std::map<std::string, size_t> requests;  // by method and server
   world.network.taps().sent = [&](const std::string& from, const std::string& to, const std::any& request) {
     const auto* call = std::any_cast<Rpc>(&request);
-    if (call != nullptr && from.starts_with("g1") && call->params.find("key:") != std::string::npos)
-      ++requests[call->method + " " + to];
+    if (call != nullptr && from.starts_with("g1") && call->params.contains("key:")) ++requests[call->method + " " + to];
   };
   const auto run = [&](const RedisPipeline& commands) {
     requests.clear();

@@ -202,7 +202,7 @@ class RespWorkload {
   }
 
   bool is_expected(const Request& request, std::string_view error) const {
-    const auto has = [&](const char* text) { return error.find(text) != std::string_view::npos; };
+    const auto has = [&](const char* text) { return error.contains(text); };
     if (has("-TRYAGAIN") || (world_.chaos().refuse_block && has("commit LSN is past the end of the log"))) return true;
     if (has("does not fit in a journal segment")) return true;  // simulated segments are small
     if (has("-EXECABORT")) return request.commands.front().front() == "WATCH";

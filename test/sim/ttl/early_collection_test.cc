@@ -156,7 +156,7 @@ class EarlyCollectionWorld : AgingTable {
     wait(random_.chance(0.8) ? Duration(1600ms) : scheduler_.between(0ms, 1s), [&] { return all_store(live_, true); });
     cluster_.network.hold(nullptr);
     if (const auto reply = await<model::RepairCheckReply>(repair))
-      if (reply->skipped.find("tombstones were collected") != std::string::npos) seen_.set(repair_refused);
+      if (reply->skipped.contains("tombstones were collected")) seen_.set(repair_refused);
 
     if (all_store(live_, true) && !disturbed) seen_.set(conflict_without_tombstone);
     for (const auto& check : checks)

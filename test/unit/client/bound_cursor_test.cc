@@ -69,7 +69,7 @@ class TenantScan {
     for (const auto& row : rows_) {
       const std::string name(model::split_point_key(model::dimensions(map.keyspace), row.second).name);
       if (selects(row.second) || scan.begin.starts_with(name) || scan.end.starts_with(name)) continue;
-      if (bytes.find(name) != std::string::npos) return name;
+      if (bytes.contains(name)) return name;
     }
     return {};
   }

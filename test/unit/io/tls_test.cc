@@ -34,7 +34,8 @@ class TlsLink : public testing::Test {
 
   static std::string make_directory() {
     std::string path = testing::TempDir() + "cantle-tls-XXXXXX";
-    return mkdtemp(path.data());
+    EXPECT_NE(mkdtemp(path.data()), nullptr);
+    return path;
   }
   static std::shared_ptr<Tls> load(TlsSettings settings, const std::string& mode = {}) {
     settings.mode = mode;

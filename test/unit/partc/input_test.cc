@@ -51,7 +51,7 @@ Lines load(std::string_view bytes, const ParserOptions& options = {}, Format for
 
 // The last line starts with `start` and contains `part`.
 testing::AssertionResult ends_in(const Lines& lines, const std::string& start, const std::string& part) {
-  if (!lines.empty() && lines.back().starts_with(start) && lines.back().find(part) != std::string::npos)
+  if (!lines.empty() && lines.back().starts_with(start) && lines.back().contains(part))
     return testing::AssertionSuccess();
   return testing::AssertionFailure() << testing::PrintToString(lines);
 }

@@ -33,7 +33,7 @@ TEST(Timeline, a_map_keeps_it_without_an_option_or_a_new_format) {
   test::RandomTable table(1);
   auto map = table.current();
   const auto commit = [&](const Operation& op) {
-    return model::apply(&map, {&op, 1}, table.context()).map([&](const Metadata& next) { map = next; });
+    return model::apply(&map, {&op, 1}, table.context()).transform([&](const Metadata& next) { map = next; });
   };
   const auto first = next_timeline({}, kTimelineTestMs, 7);
   ASSERT_TRUE(commit(start_timeline(first)));

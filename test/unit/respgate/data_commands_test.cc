@@ -32,8 +32,7 @@ class RespData : public RespHarness {
 
   testing::AssertionResult fails_with(const Args& args, const std::string& part) {
     const auto reply = run(args);
-    if (reply.kind == Reply::Kind::error && reply.text.find(part) != std::string::npos)
-      return testing::AssertionSuccess();
+    if (reply.kind == Reply::Kind::error && reply.text.contains(part)) return testing::AssertionSuccess();
     return testing::AssertionFailure() << reply.text.substr(0, 200);
   }
 };

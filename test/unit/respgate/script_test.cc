@@ -120,7 +120,7 @@ TEST_F(RespScripts, LibraryCallsCountTowardsTheInstructionLimit) {
       view.script_instructions = kScriptInstructionsMax - 30'000;
       EXPECT_TRUE(run_handler({*find_command("eval"), {"eval", data + call, "0"}, view}));
     });
-    return error.find("50 million instructions") != std::string::npos;
+    return error.contains("50 million instructions");
   };
   EXPECT_FALSE(exceeds("s:find('a?a') s:match('^b') s:gsub('a', 'b', 10) s:gmatch('.')() table.sort({2, 1})"));
   for (const char* call : {"s:find(slow)", "s:match(slow)", "s:gsub(slow, '')", "s:gmatch(slow)()", "s:gfind(slow)()",

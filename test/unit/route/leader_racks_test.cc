@@ -18,7 +18,7 @@ TEST(LeaderRacks, every_partition_is_led_from_them_evenly_and_the_plan_is_stable
       const auto next = c.plan();
       std::vector<int64_t> leaders;
       for (const auto& load : next.servers) {
-        if (wanted.find(load.server.rack) != std::string::npos)
+        if (wanted.contains(load.server.rack))
           leaders.push_back(load.planned_leaders);
         else
           EXPECT_EQ(load.planned_leaders, 0);

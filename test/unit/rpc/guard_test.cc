@@ -28,9 +28,9 @@ class Guarded : public testing::Test {
     policy.by_token_hash[model::access::hash_token("t")] = std::make_shared<model::access::Principal>(who);
     guard->set_policy(policy);
   }
-  base::Code call(std::string_view method, std::string_view params = {}) {
+  std::optional<base::Code> call(std::string_view method, std::string_view params = {}) {
     const auto reply = call_sync(loop, *peer, method, params, kLimit);
-    return reply ? base::Code{} : reply.error().code;
+    return reply ? std::nullopt : std::optional(reply.error().code);
   }
   void start_watch() {
     peer->call("watch", {}, kLimit, [](const auto&) {});
@@ -63,21 +63,21 @@ TEST_F(Guarded, reserved_connections_need_the_server_or_operator_role) {
   EXPECT_EQ(status_as("partd", "p2"), base::Code::unavailable);
   EXPECT_EQ(status_as("zkctl", ""), base::Code::unavailable);
   grant({.is_operator = true});
-  EXPECT_EQ(status_as("zkctl", ""), base::Code{});
+  EXPECT_EQ(status_as("zkctl", ""), std::nullopt);
   EXPECT_EQ(status_as("client", ""), base::Code::unavailable);
   EXPECT_EQ(status_as("partd", "p2"), base::Code::unavailable);
   grant({.is_server = true});
-  EXPECT_EQ(status_as("partd", "p2"), base::Code{});
-  EXPECT_EQ(status_as("splitter", ""), base::Code{});
+  EXPECT_EQ(status_as("partd", "p2"), std::nullopt);
+  EXPECT_EQ(status_as("splitter", ""), std::nullopt);
   EXPECT_EQ(status_as("partd", "p2", ""), base::Code::unavailable);
 }
 
 TEST_F(Guarded, the_first_policy_applies_to_open_connections) {
   peer->notify("beacon", {});
-  EXPECT_EQ(call("status"), base::Code{});
+  EXPECT_EQ(call("status"), std::nullopt);
   grant({.is_operator = true});
   peer->notify("beacon", {});
-  EXPECT_EQ(call("status"), base::Code{});
+  EXPECT_EQ(call("status"), std::nullopt);
   EXPECT_EQ(notified, 1);
   EXPECT_EQ(server.counters().accepted, 1U);
 }

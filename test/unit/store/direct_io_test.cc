@@ -25,7 +25,7 @@ class DirectIoTest : public ::testing::TestWithParam<bool> {
 
   void SetUp() override {
     const int fd = ::mkstemp(path.data());
-    ASSERT_GE(fd, 0);
+    if (fd < 0) FAIL() << "cannot create " << path;
     for (size_t i = 0; i < kPages * page; i++) content += static_cast<char>(i % 251);
     ASSERT_EQ(::write(fd, content.data(), content.size()), std::ssize(content));
     ::fsync(fd);

@@ -49,7 +49,7 @@ TEST_F(PrefetcherTest, ReadsAColdFileIntoThePageCache) {
   constexpr size_t kBytes = size_t{9} << 20;
   write("/data", std::string(kBytes, 'x'));
   const int fd = ::open((root + "/data").c_str(), O_RDWR | O_CLOEXEC);
-  ASSERT_EQ(::fdatasync(fd), 0);
+  ASSERT_TRUE(fd >= 0 && ::fdatasync(fd) == 0);
   ::posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
   void* map = ::mmap(nullptr, kBytes, PROT_READ, MAP_SHARED, fd, 0);
   std::vector<unsigned char> pages(kBytes / static_cast<size_t>(::getpagesize()));
@@ -70,7 +70,7 @@ TEST_F(PrefetcherTest, ReadsAColdFileIntoThePageCache) {
 TEST_F(PrefetcherTest, HitsClearAFaultInAnotherFileButNotAMiss) {
   write("/other", "x");
   const int fd = ::open((root + "/other").c_str(), O_RDWR | O_CLOEXEC);
-  ASSERT_EQ(::fdatasync(fd), 0);
+  ASSERT_TRUE(fd >= 0 && ::fdatasync(fd) == 0);
   ::posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
   void* map = ::mmap(nullptr, 1, PROT_READ, MAP_SHARED, fd, 0);
   Prefetcher prefetcher(root + "/data");

@@ -115,7 +115,7 @@ class ModelOperator {
         for (const auto& [unit, files] : site_.hosts[planned.number].running) {
           if (!site_.hosts[planned.number].works(unit)) continue;
           const bool uses_tls = is_zookeeper(unit) ? std::stoul(files.at("zk.tls")) >= kTlsUsed
-                                                   : files.at("cantle.conf").find("zks://") != std::string::npos;
+                                                   : files.at("cantle.conf").contains("zks://");
           const bool refuses_plaintext = is_zookeeper(unit) ? stage == kTlsRequired : site_.tls_only.contains(member);
           EXPECT_TRUE(uses_tls ? stage >= kTlsAccepted : !refuses_plaintext)
               << unit << " on " << planned.address << " cannot connect to member " << member;
@@ -176,7 +176,7 @@ class ModelOperator {
   }
 
   bool follow(const std::string& advice) {
-    const auto says = [&](const char* words) { return advice.find(words) != std::string::npos && ++tally_[words] > 0; };
+    const auto says = [&](const char* words) { return advice.contains(words) && ++tally_[words] > 0; };
     if (says("interrupted")) return true;
     if (advice == "failed") return correct_files() || restore_hosts();
     if (says("restore or replace")) return restore_hosts();

@@ -90,8 +90,7 @@ TEST(Deploy, an_old_format_needs_all_servers_stopped_unless_the_package_is_old_t
   EXPECT_EQ(find_problems(state), Words{});
   auto steps = steps_of(state);
   ASSERT_GT(steps.size(), 3U);
-  steps.erase(std::ranges::find_if(steps, [](const auto& s) { return s.find("partd@") != std::string::npos; }),
-              steps.end());
+  steps.erase(std::ranges::find_if(steps, [](const auto& s) { return s.contains("partd@"); }), steps.end());
   EXPECT_EQ(std::ranges::count_if(steps, [](const auto& s) { return s.ends_with("install-package"); }), 3);
 }
 
@@ -210,7 +209,7 @@ TEST(Deploy, the_checks_protect_existing_data) {
 }
 
 bool mentions(const Words& texts, const std::string& part) {
-  return std::ranges::any_of(texts, [&](const std::string& text) { return text.find(part) != std::string::npos; });
+  return std::ranges::any_of(texts, [&](const std::string& text) { return text.contains(part); });
 }
 
 TEST(Deploy, a_unit_that_runs_but_does_not_serve_is_restarted) {

@@ -109,7 +109,7 @@ base::Result<std::unique_ptr<RangeBackup>> RangeBackup::open(Directory& director
   const auto* start = backup->resumed_ ? &*saved : base;
   manifest.number = directory.next_range_number();
   manifest.depth = base != nullptr ? base->depth + 1 : 1;
-  manifest.ranges = start != nullptr ? start->ranges : std::vector{Range{}};
+  manifest.ranges = start != nullptr ? start->ranges : std::vector<Range>(1);
   manifest.positions = start != nullptr ? start->positions : "";
   manifest.repair_stamp = start != nullptr ? start->repair_stamp : 0;
   if (backup->resumed_) {

@@ -40,7 +40,7 @@ void VotePublisher::complete(base::Instant now, const VotePut& in, const Outbox&
 
 void VotePublisher::verify(uint64_t read_number, const std::vector<model::Vote>& votes) {
   if (!stored_ || read_number < visible_from_) return;
-  if (std::find(votes.begin(), votes.end(), *stored_) != votes.end()) return;
+  if (std::ranges::contains(votes, *stored_)) return;
   standing_.erase(stored_->token);
   stored_.reset();
 }

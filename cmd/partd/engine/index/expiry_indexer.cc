@@ -82,9 +82,9 @@ void ExpiryIndexer::build() {
     auto& row = changed[extent];
     TRY_ASSIGN(row, read_extent(txn, extent));
     if (row.expiry_indexed) return base::ok();
-    TRY_ASSIGN(const auto next, index_more(txn, extent, row, row.expiry_indexed_to, kNoExpiry));
+    TRY_ASSIGN(auto next, index_more(txn, extent, row, row.expiry_indexed_to, kNoExpiry));
     row.expiry_indexed = !next;
-    row.expiry_indexed_to = next.value_or("");
+    row.expiry_indexed_to = std::move(next).value_or("");
     return base::ok();
   });
 }

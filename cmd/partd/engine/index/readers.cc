@@ -303,7 +303,7 @@ struct Readers::Scan {
       bytes += sizeof page.rows.back() + key.size() + f.value.size();
       return true;
     };
-    rows = merge(*reader, plan, each, found).map([&](ScanEnd end) {
+    rows = merge(*reader, plan, each, found).transform([&](ScanEnd end) {
       page.end = std::move(end);
       page.end.at = at;
       return std::move(page);

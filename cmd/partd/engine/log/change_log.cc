@@ -19,7 +19,7 @@ constexpr size_t kUnfinishedBytesMax = size_t{8} << 20;  // the newest block may
 constexpr size_t kUnfinishedBlocksMax = 16;
 constexpr size_t kUnfinishedBlockMin = size_t{16} << 10;
 
-tl::unexpected<base::Error> not_retained(Lsn after) {
+std::unexpected<base::Error> not_retained(Lsn after) {
   return base::fail(Code::feed_lost, "the changes after LSN " + to_string(after) + " are no longer in the journal");
 }
 

@@ -140,7 +140,7 @@ void QuorumTails::gather_rows() {
     // The row of a child or a target is made by the divide or the merge.
     const auto makes = [&p = partition](const Reshape& reshape) {
       const auto made = made_by(reshape);
-      return std::find(made.begin(), made.end(), p) != made.end();
+      return std::ranges::contains(made, p);
     };
     if (!log->indexed() &&
         std::none_of(memtable_.pending().reshapes.begin(), memtable_.pending().reshapes.end(), makes))

@@ -178,7 +178,7 @@ std::optional<base::Duration> Monitor::round_trip(const model::ServerId& peer) c
   return std::ranges::min(it->second.round_trips);
 }
 
-bool Monitor::saw_run(uint64_t run) const { return std::ranges::find(runs_, run) != runs_.end(); }
+bool Monitor::saw_run(uint64_t run) const { return std::ranges::contains(runs_, run); }
 
 bool Monitor::surveyed() const {
   return servers_known_ && std::all_of(peers_.begin(), peers_.end(),

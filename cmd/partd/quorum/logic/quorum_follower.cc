@@ -15,7 +15,7 @@ using model::Lsn;
 
 namespace {
 
-tl::unexpected<base::Error> passed() { return base::fail(Code::cancelled, "superseded by a later message"); }
+std::unexpected<base::Error> passed() { return base::fail(Code::cancelled, "superseded by a later message"); }
 
 }  // namespace
 

@@ -150,7 +150,7 @@ std::vector<size_t> stream_subcommand_keys(const Args& args) {
   return args.size() > 2 ? std::vector<size_t>{2} : std::vector<size_t>();
 }
 
-tl::unexpected<base::Error> stream_usage_error(const Call& call) {
+std::unexpected<base::Error> stream_usage_error(const Call& call) {
   return refuse("unknown subcommand or wrong number of arguments for '" + call.args[1] + "'. " +
                 (call.command.name == "xinfo" ? "Try XINFO HELP." : "Try XGROUP HELP."));
 }

@@ -64,7 +64,7 @@ void record_delivery(View& view, const StreamGroup& target, const Stream::Pendin
 
 // XGROUP and XINFO.
 std::vector<size_t> stream_subcommand_keys(const Args& args);
-tl::unexpected<base::Error> stream_usage_error(const Call& call);
+std::unexpected<base::Error> stream_usage_error(const Call& call);
 // Finds the group that follows the subcommand's key.
 base::Result<Stream::Group> subcommand_group(const Call& call, const Stream& stream);
 

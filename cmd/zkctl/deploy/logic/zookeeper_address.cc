@@ -7,7 +7,7 @@ namespace cantle::deploy {
 namespace {
 
 bool is_loopback_ip(const std::string& ip) { return ip.starts_with("127.") || ip == "::1"; }
-bool is_ipv6(const std::string& ip) { return ip.find(':') != std::string::npos; }
+bool is_ipv6(const std::string& ip) { return ip.contains(':'); }
 
 // Java connects to an IPv4 address if the name has one, and tries no other.
 void add_dialled(Words ips, Words& candidates) {

@@ -404,7 +404,7 @@ std::vector<model::ServerId> Watcher::candidates(const Range& range) const {
   std::sort(servers.begin(), servers.end(), [&](const auto& a, const auto& b) { return rank(a) < rank(b); });
   if (range.retry.lost)
     for (const auto& server : servers_)
-      if (std::find(servers.begin(), servers.end(), server) == servers.end()) servers.push_back(server);
+      if (!std::ranges::contains(servers, server)) servers.push_back(server);
   return servers;
 }
 

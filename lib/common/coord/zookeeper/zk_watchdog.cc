@@ -16,8 +16,7 @@ constexpr unsigned kProbeTick = 2, kGraceTicks = 2, kReprobeTicks = 4, kRoundTic
 constexpr unsigned kTlsRoundTicks = 100;
 
 bool refuses_sessions(std::string_view srvr_reply) {
-  return srvr_reply.find("not currently serving") != std::string_view::npos ||
-         srvr_reply.find("Mode: read-only") != std::string_view::npos;
+  return srvr_reply.contains("not currently serving") || srvr_reply.contains("Mode: read-only");
 }
 
 }  // namespace

@@ -15,7 +15,7 @@ namespace {
 
 namespace access = model::access;
 
-tl::unexpected<base::Error> bad_roles(std::string text) { return base::fail(base::Code::identity, std::move(text)); }
+std::unexpected<base::Error> bad_roles(std::string text) { return base::fail(base::Code::identity, std::move(text)); }
 
 class PolicyBuilder {
  public:
@@ -93,7 +93,7 @@ class PolicyBuilder {
 }  // namespace
 
 std::optional<uint32_t> system_user(const std::string& name) {
-  const auto* entry = name.find('\0') == std::string::npos ? ::getpwnam(name.c_str()) : nullptr;
+  const auto* entry = !name.contains('\0') ? ::getpwnam(name.c_str()) : nullptr;
   return entry != nullptr ? std::optional(entry->pw_uid) : std::nullopt;
 }
 

@@ -10,9 +10,7 @@ size_t slot_count(const Partition& p) {
   return p.assignments.size() - std::count_if(p.moves.begin(), p.moves.end(), shares_slot);
 }
 
-bool in_goal(const Partition& p, const ServerId& server) {
-  return std::find(p.goal.begin(), p.goal.end(), server) != p.goal.end();
-}
+bool in_goal(const Partition& p, const ServerId& server) { return std::ranges::contains(p.goal, server); }
 
 bool goal_reached(const Partition& p) {
   return p.moves.empty() && p.goal.size() == p.assignments.size() &&

@@ -37,7 +37,7 @@ namespace {
 //   goal          a goal names one distinct server per replica, and needs format 2
 //   ended         ended partitions are sorted and are not also current partitions
 //   racks         replicas of a partition are in distinct racks if there are enough racks
-tl::unexpected<base::Error> broken(std::string_view rule, std::string text) {
+std::unexpected<base::Error> broken(std::string_view rule, std::string text) {
   base::Error error(base::Code::invalid, "rule " + std::string(rule) + ": " + text);
   error.detail = rule;
   return base::fail(std::move(error));

@@ -28,7 +28,7 @@ base::Status check_request(const TableCreateRequest& request) {
     if (option.size() > kCreateOptionBytesMax)
       return invalid("table option " + base::excerpt(option) + " is too long (limit " +
                      std::to_string(kCreateOptionBytesMax) + " bytes)");
-    if (option.find('=') == std::string::npos || option.find('\0') != std::string::npos)
+    if (!option.contains('=') || option.contains('\0'))
       return invalid("a table option must be NAME=VALUE, such as ttl=30m, not " + base::excerpt(option));
   }
   return base::ok();

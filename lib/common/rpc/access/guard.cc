@@ -13,7 +13,7 @@ namespace access = model::access;
 
 namespace {
 
-tl::unexpected<base::Error> denial(std::string text, const char* detail) {
+std::unexpected<base::Error> denial(std::string text, const char* detail) {
   base::Error error(base::Code::denied, std::move(text));
   error.detail = detail;
   return base::fail(std::move(error));

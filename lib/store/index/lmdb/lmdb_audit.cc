@@ -138,7 +138,7 @@ class Audit {
   base::Status check_row(uint64_t page, const Node& node, Role role) {
     if ((node.head.flags == kNamedTree) != (role == Role::names)) return bad(page, "invalid node flags");
     if (role == Role::names) {
-      if (node.value.size() != sizeof(Tree) || std::find(names_.begin(), names_.end(), node.key) == names_.end())
+      if (node.value.size() != sizeof(Tree) || !std::ranges::contains(names_, node.key))
         return bad(page, "unknown database");
       named_.push_back(load<Tree>(node.value));
       return ok();

@@ -457,6 +457,7 @@ class LmdbIndex final : public Index {
           auto& [last, list] = *static_cast<std::pair<uint64_t, std::vector<ReaderInfo>>*>(at);
           int pid = 0;
           unsigned long long txn = 0;
+          // NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion): LMDB printed these numbers
           if (sscanf(line, "%d %*s %llu", &pid, &txn) == 2)
             list.push_back({pid, txn, last > txn ? last - txn : 0, true});
           return 0;

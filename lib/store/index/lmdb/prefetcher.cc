@@ -31,7 +31,7 @@ uint64_t cgroup_memory_limit(const std::string& root) {
   uint64_t bytes = kUnlimited;
   std::ifstream cgroups(root + "/proc/self/cgroup");
   for (std::string line; std::getline(cgroups, line);) {
-    const bool v1 = line.find(":memory:/") != std::string::npos;
+    const bool v1 = line.contains(":memory:/");
     if (!v1 && !line.starts_with("0::/")) continue;
     std::filesystem::path dir = root + "/sys/fs";
     for (const auto& name : std::filesystem::path(v1 ? "cgroup/memory" : "cgroup") / line.substr(line.find('/') + 1)) {

@@ -103,8 +103,7 @@ TEST(QuorumMend, what_is_damaged_comes_from_a_log_that_is_whole) {
     ASSERT_TRUE(m.here.open());
     EXPECT_EQ(m.here.log().end, m.ends[5]);
     ASSERT_TRUE(m.gap());
-    size_t gaps = 0;
-    for (; m.gap(); gaps++) ASSERT_TRUE(m.mend());
+    while (m.gap()) ASSERT_TRUE(m.mend());
     EXPECT_EQ(m.here.engine->status().mended_blocks, flips.size());
     EXPECT_FALSE(m.here.log().hole);
     EXPECT_EQ(m.here.log().whole, m.here.log().known);

@@ -106,7 +106,7 @@ class PushRig {
   // Answers the sends to a server that are under way: confirmed, or with this error.
   void confirm(const std::string& server_name) { answer_sends(server_name, model::PushWriteReply{{1}, now.wall}); }
   void refuse(const std::string& server_name, base::Error error) {
-    answer_sends(server_name, tl::unexpected<base::Error>(std::move(error)));
+    answer_sends(server_name, std::unexpected<base::Error>(std::move(error)));
   }
   std::string sent_to() const {
     std::vector<std::string> names;

@@ -39,7 +39,7 @@ void LogRepair::replace_log(RebuiltLog log, Effects& out) {
 }
 
 void LogRepair::mended(Instant now, uint64_t number, base::Result<MendedLog> result, Effects& out) {
-  const auto next = result.map([](const MendedLog& log) { return log.next; });
+  const auto next = result.transform([](const MendedLog& log) { return log.next; });
   const bool current = mend_.fetched(now, number, next, planner_.others(), out);
   if (!current || !result || !hole_ || rebuild_.installing()) return;
   replace_log(std::move(result->log), out);
