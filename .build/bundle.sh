@@ -6,8 +6,7 @@ set -euo pipefail
 shopt -s extglob
 pattern=$1 libraries=$2 notices=$3
 shift 3
-sources=(/usr/include/{CLI/CLI.hpp,msgpack.hpp,tl/expected.hpp,rapidjson/document.h,boost/crc.hpp,absl/base/config.h})
-for archive in libstdc++.a libgcc_eh.a; do sources+=("$(realpath "$(g++ -print-file-name=$archive)")"); done
+sources=(/usr/include/{CLI/CLI.hpp,msgpack.hpp,rapidjson/document.h,boost/crc.hpp,absl/base/config.h})
 mkdir -p "$libraries" "$notices"
 
 die() {
@@ -22,10 +21,10 @@ for file; do
     # shellcheck disable=SC2053  # a glob
     [[ $arrow == '=>' && $name == $pattern && ! -e $libraries/$name ]] || continue
     [ -f "$path" ] || die "$file needs $name, which is not installed; run make deps"
-    install -m 644 "$path" "$libraries/$name"
+    install --strip -m 644 "$path" "$libraries/$name"
     # shellcheck disable=SC2016  # the loader expands this
     patchelf --set-rpath '$ORIGIN' "$libraries/$name"
-    sources+=("$(realpath "$path")")
+    [[ $name == lib@(stdc++|gcc_s).* ]] || sources+=("$(realpath "$path")")
   done <<<"$loaded"
   patchelf --set-rpath "\$ORIGIN/$(realpath --relative-to "${file%/*}" "$libraries")" "$file"
 done
@@ -38,6 +37,8 @@ mapfile -t packages < <(grep -oP '^[^ ]+(?=: /)' <<<"$owners" | sort -u)
 for package in "${packages[@]%:*}"; do install -m 644 "/usr/share/doc/$package/copyright" "$notices/$package"; done
 # The Apache licence requires this file, which Debian's package lacks.
 install -m 644 "$(dirname "$0")/NOTICE.zookeeper" "$notices"
+# GCC is not a Debian package.
+sed "s/@VERSION@/$(g++ -dumpfullversion)/" "$(dirname "$0")/NOTICE.gcc" >"$notices/NOTICE.gcc"
 "$(dirname "$0")/pending_updates.sh" "${packages[@]}"
 {
   echo "cantle includes code from these Debian packages. Each has its notice in this directory."

@@ -5,7 +5,7 @@ set -euo pipefail
 umask 022
 maintainer="${DEBFULLNAME:-cantle maintainers} <${DEBEMAIL:-cantle@example.org}>"
 cp -r "$(dirname "$0")/debian" "$1/source"
-cp "$(dirname "$0")"/{bundle.sh,pending_updates.sh,NOTICE.zookeeper} "$1/source"
+cp "$(dirname "$0")"/{bundle.sh,pending_updates.sh,NOTICE.*} "$1/source"
 cd "$1/source"
 control=$(<debian/control)
 printf '%s\n' "${control/@MAINTAINER@/"$maintainer"}" >debian/control

@@ -1,12 +1,18 @@
 #!/bin/bash
 # clean_root.sh 12|13: runs the README's two commands on a clone of HEAD, as a user with sudo in a clean Debian root.
-# Only make and sudo are installed beforehand. The compiler cache is kept between runs, beside the cached roots.
+# Only make, sudo and this machine's GCC are installed beforehand. The compiler cache is kept beside the cached roots.
 set -euo pipefail
 # shellcheck source=test/portable/roots.bash
 source "${0%/*}/roots.bash"
 
 new_root "${1:-}"
 install_packages make sudo
+gcc_prefix=$(realpath "$(dirname "$(g++ -print-libgcc-file-name)")/../../../..")
+[ "$gcc_prefix" != /usr ] || die "cannot copy GCC from /usr; put one with its own directory, such as /opt/gcc, first on PATH"
+cp -a --parents "$gcc_prefix" "$root"
+for tool in gcc g++; do cp -a "$(command -v $tool)" "$root/usr/local/bin"; done
+echo "$gcc_prefix/lib" >"$root/etc/ld.so.conf.d/00-gcc.conf"
+in_root 60 ldconfig
 echo 'user ALL=(ALL) NOPASSWD: ALL' >"$root/etc/sudoers.d/user"
 git clone --quiet --no-hardlinks . "$root/home/user/cantle"
 mkdir -p "$ROOTS/ccache-$1" "$root/home/user/.cache/ccache"

@@ -28,8 +28,8 @@ for release in 12 13; do
 
   git archive --prefix source/ HEAD .build lib/api | tar -x -C "$home"
   ! as_user 60 'venv/bin/pip install --no-index ./source/lib/api/python' >"$work/output" 2>&1 || die "pip built cantle without a compiler"
-  grep -q 'sudo apt-get install .* g++ make .*libuv1-dev' "$work/output" || die "pip did not name the missing packages: $(<"$work/output")"
-  echo "ok: without a compiler, an installation from source prints the command that installs one"
+  grep -q 'sudo apt-get install .* make .*libuv1-dev' "$work/output" || die "pip did not name the missing packages: $(<"$work/output")"
+  echo "ok: without the build tools, an installation from source prints the command that installs them"
 
   install_packages --no-install-recommends python3-pytest
   new_venv pytest-venv --system-site-packages
