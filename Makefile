@@ -53,7 +53,7 @@ export CCACHE_IGNOREOPTIONS := --param=ggc-*
 # Huge pages and larger malloc caches make g++ faster.
 COMPILER_ENV := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=1000:glibc.malloc.trim_threshold=1073741824
 CPPFLAGS := -I. -DMSGPACK_NO_BOOST
-LDFLAGS := -pthread -fuse-ld=lld -Wl,--as-needed
+LDFLAGS := -pthread -fuse-ld=lld -Wl,--as-needed,--build-id
 ABSL_LIBS := $(shell pkg-config --libs absl_btree absl_flat_hash_map absl_time absl_strings 2>/dev/null)
 LDLIBS := -luv -llmdb -lzookeeper_st -lssl -lcrypto -lxxhash -lmurmurhash -lcsv -lz -lsystemd -lisal -lzstd -laio -luring -l:libboost_context.a -lprometheus-cpp-core $(ABSL_LIBS)
 # In the place of glibc's malloc, but not of a sanitizer's; the simulation has an allocator of its own.
@@ -213,7 +213,7 @@ $(call objects_under,lib/common/coord/): private CXXFLAGS += -fdata-sections
 # cantle-local loads this into ZooKeeper's JVM, so it is never built with a sanitizer.
 OWNER_ONLY := $(B)/lib/cantle/libcantle-owner-only.so
 $(OWNER_ONLY): cmd/cantle-local/owner_only.cc lib/common/io/socket_owner.h
-	@mkdir -p $(@D) && $(CXX) -I. $(STANDARD) -O2 -Wall -Wextra -fno-exceptions -fPIC -shared -Wl,--as-needed $< -o $@.$$$$ && mv $@.$$$$ $@
+	@mkdir -p $(@D) && $(CXX) -I. $(STANDARD) -O2 -Wall -Wextra -fno-exceptions -fPIC -shared -Wl,--as-needed,--build-id $< -o $@.$$$$ && mv $@.$$$$ $@
 
 # The installed script is one file: each `source` line of main.sh is replaced by the file that it names.
 $(B)/bin/cantle-local: cmd/cantle-local/main.sh $(wildcard cmd/cantle-local/*.sh) | $(OWNER_ONLY)
