@@ -19,8 +19,9 @@ if [ -z "${OLD_BIN:-}" ]; then
     git archive "$LAST_RELEASE" | tar -x -C "$tree.new"
     mv "$tree.new" "$tree"
   fi
-  # Variables given to the calling make must not change where or how the release is built.
-  env -u MAKEFLAGS -u SAN -u TESTING -u DEBUG make -C "$tree" >&2
+  .build/deps.sh last-release >&2
+  # The release was written for Debian's compiler. Variables given to the calling make must not change its build.
+  env -u MAKEFLAGS -u SAN -u TESTING -u DEBUG PATH="/usr/bin:$PATH" make -C "$tree" >&2
   OLD_BIN=$tree/build/release/bin
 fi
 if [ ! -x "$OLD_BIN/partd" ]; then

@@ -187,7 +187,7 @@ s/again.failed, 2U/again.failed, 1U/
 /{.prefix = "a", .end = "b"}/d
 END
   g++ -std=c++23 -I"$BATS_TEST_DIRNAME/../../lib/api" -c test/library/api_test.cc -o libcantle.so.1.o
-  g++ -std=c++23 -Ilib/api -c test/library/api_test.cc -o libcantle.so.0.o
+  g++ -std=c++20 -Ilib/api -c test/library/api_test.cc -o libcantle.so.0.o
   server stop respgate
   for library in "$CANTLE_BIN/../lib/libcantle.so.1" "$OLD_BIN/../lib/libcantle.so.0"; do
     g++ "${library##*/}.o" "$library" -lgtest_main -lgtest -o api_test

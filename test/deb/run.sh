@@ -45,7 +45,9 @@ package_090() {
   if ! compgen -G "$tree/build/release/deb/cantle_*.deb" >/dev/null; then
     mkdir -p "$tree"
     git archive "$LAST_RELEASE" | tar -x -C "$tree"
-    env -u MAKEFLAGS make -C "$tree" deb DEB_COMPRESS='-Zgzip -z1' >&2
+    # The release was written for Debian's compiler and runtime, and installs its own dependencies.
+    env -u MAKEFLAGS PATH="/usr/bin:$PATH" LD_LIBRARY_PATH="/lib/$(dpkg-architecture -qDEB_HOST_MULTIARCH)" \
+      make -C "$tree" deb DEB_COMPRESS='-Zgzip -z1' >&2
   fi
   echo "$tree"/build/release/deb/cantle_*.deb
 }

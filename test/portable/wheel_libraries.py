@@ -31,8 +31,8 @@ def import_cantle() -> None:
     added = mapped_libraries() - before
     private = {path for path in added if path.match("site-packages/cantle/lib/*")}
     shared = {path.name.partition(".")[0] for path in added - private}
-    # OpenSSL loads libzstd on Debian 13, and Python's uuid module loads libuuid.
-    assert shared <= {"libssl", "libcrypto", "libstdc++", "libgcc_s", "libzstd", "libuuid"}, shared
+    # OpenSSL loads libzstd on Debian 13, Python's uuid module libuuid, and a portable libstdc++ glibc's libdl.
+    assert shared <= {"libssl", "libcrypto", "libstdc++", "libgcc_s", "libzstd", "libuuid", "libdl"}, shared
     assert any(path.name.startswith("libxxhash") for path in private), private
     for soname in "libcantle.so.1", "libuv.so.1", "libisal.so.2", "libmurmurhash.so.2":
         assert not is_loaded(soname), f"other modules would get the wheel's {soname}"
