@@ -39,7 +39,7 @@ base::Result<bool> step_in_full_map(Index& index, ApplyJob& job, uint32_t parts)
 void Applier::maybe_seal() {
   if (health_.failed() || memtable_.overlay().sealed() || (memtable_.pending().empty() && !tails_.rows_due())) return;
   const bool full = memtable_.pending().empty() || memtable_.active_bytes() >= env_.config.overlay_bytes / 2 ||
-                    memtable_.backlog() >= backlog_max() / 2;
+                    memtable_.backlog() >= backlog_max() / 2 || has_many_new_locks();
   // Under load each round is at least as long as the one before took: larger halves rewrite fewer pages for a record.
   const auto now = env_.clock.now();
   // Under heavy writes, each flush rewrites the same pages and the rows of every partition and client. So it waits
@@ -54,12 +54,18 @@ void Applier::maybe_seal() {
   if (full || old || asked) seal();
 }
 
+// A flush writes all new locks in one transaction, and holds two more copies of them meanwhile.
+bool Applier::has_many_new_locks() const {
+  return catalog_.txn_entries().unindexed_lock_bytes() >= env_.config.overlay_bytes / 4;
+}
+
 bool Applier::writes_continue() const { return env_.clock.now() - queue_.last_block() < kStreamPause; }
 
 // While there is room, slices are spread out: the journal's syncs go first. What a stream has left behind is worked
 // off as soon as it pauses.
 bool Applier::may_pause() const {
-  const bool room = memtable_.overlay_bytes() < paced_max(env_.config) && memtable_.backlog() < backlog_max() / 2;
+  const bool room = memtable_.overlay_bytes() < paced_max(env_.config) && memtable_.backlog() < backlog_max() / 2 &&
+                    !has_many_new_locks();
   return drains_.empty() && !health_.closing() && !health_.low_space() && room &&
          ((journal_.streaming() && writes_continue()) || memtable_.backlog() < paced_max(env_.config));
 }

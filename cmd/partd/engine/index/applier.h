@@ -48,6 +48,7 @@ class Applier {
   uint64_t backlog_max() const { return std::min(memtable_.backlog_max(), health_.backlog_limit()); }
   RunUse run_use() const;
   void begin_job();
+  bool has_many_new_locks() const;
   bool writes_continue() const;
   bool may_pause() const;
   uint32_t slice_parts() const;

@@ -124,7 +124,7 @@ bool TxnEntries::live_large_bytes_exceed(uint64_t limit, base::Instant now) cons
 base::Status TxnEntries::load(Source& index) {
   extents_.clear();
   stale_rows_.clear();
-  bytes_ = large_bytes_ = 0;
+  bytes_ = large_bytes_ = unindexed_lock_bytes_ = 0;
   return each_txn_row(index, "", [this](std::string_view, model::ExtentId extent, const model::RecordView& record) {
     apply(extent, record);
     return true;
@@ -140,6 +140,7 @@ TxnEntries::Previous TxnEntries::change_lock(OfExtent& of, const model::RecordVi
   if (const auto old = std::ranges::find(key.held, attempt, &model::TxnEntry::attempt); old != key.held.end()) {
     previous = old - key.held.begin() < key.indexed ? Previous::indexed : Previous::logged;
     if (previous == Previous::indexed) key.indexed--;
+    if (previous == Previous::logged) unindexed_lock_bytes_ -= txn_entry_bytes(record.key, *old);
     bytes_ -= txn_entry_bytes(record.key, *old);
     if (old->large) large_bytes_ -= txn_entry_bytes(record.key, *old);
     key.held.erase(old);
@@ -149,6 +150,7 @@ TxnEntries::Previous TxnEntries::change_lock(OfExtent& of, const model::RecordVi
     CHECK(entry);
     bytes_ += txn_entry_bytes(record.key, *entry);
     if (entry->large) large_bytes_ += txn_entry_bytes(record.key, *entry);
+    if (!indexed) unindexed_lock_bytes_ += txn_entry_bytes(record.key, *entry);
     key.held.insert(indexed ? key.held.begin() + key.indexed++ : key.held.end(), std::move(*entry));
   }
   if (key.held.empty()) of.locks.erase(it);
@@ -193,6 +195,7 @@ void TxnEntries::apply_logged(model::ExtentId extent, const model::RecordView& r
 
 TxnRowChanges TxnEntries::take_row_changes() {
   TxnRowChanges changes;
+  unindexed_lock_bytes_ = 0;
   for (auto& row_key : std::exchange(stale_rows_, {})) changes.try_emplace(std::move(row_key));
   const auto write = [&](model::ExtentId extent, const std::string& key, const model::TxnEntry& entry) {
     auto& row = changes[txn_row_key(extent, key, entry.attempt)] = {extent, key};

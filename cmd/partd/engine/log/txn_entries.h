@@ -29,6 +29,7 @@ class TxnEntries {
 
   bool empty() const { return extents_.empty(); }
   uint64_t bytes() const { return bytes_; }
+  uint64_t unindexed_lock_bytes() const { return unindexed_lock_bytes_; }
   // Leaves out the entries of removed replicas, which cannot be resolved and stay until the trash is freed. Those are
   // counted at most once a second.
   // The locks of large transactions count only in the second.
@@ -87,6 +88,7 @@ class TxnEntries {
   std::map<model::ExtentId, OfExtent> extents_;  // none is empty
   std::vector<std::string> stale_rows_;          // of indexed entries that the log has removed or replaced
   uint64_t bytes_ = 0, large_bytes_ = 0;         // the first includes the second
+  uint64_t unindexed_lock_bytes_ = 0;
   mutable uint64_t removed_bytes_ = 0, removed_large_bytes_ = 0;
   mutable base::WallMs oldest_large_ms_ = 0;
   mutable std::pair<model::AttemptId, uint64_t> largest_attempt_{};

@@ -85,6 +85,21 @@ TEST(TxnEntries, a_lock_is_shown_once_it_is_committed_and_is_no_record) {
   EXPECT_EQ(s.all(1), Rows{});
 }
 
+TEST(TxnEntries, new_locks_start_a_flush_at_a_quarter_of_the_memtable) {
+  TxnStore s;
+  s.lead();
+  const std::string value(s.config.overlay_bytes / 8, 'v');
+  s.lock("a", value);
+  s.unlock("a");
+  s.lock("b", value);
+  s.run();
+  EXPECT_EQ(s.indexed(), HeldKeys{});
+  s.lock("c", value);
+  s.run();
+  EXPECT_EQ(s.indexed(), (HeldKeys{"b", "c"}));
+  EXPECT_EQ(s.engine->txn_entries().unindexed_lock_bytes(), 0U);
+}
+
 TEST(TxnEntries, large_locks_and_spans_survive_a_restart_and_have_their_own_budget) {
   TxnStore s;
   s.lead();
