@@ -30,9 +30,10 @@ size_t MoveGate::part_bytes(const rpc::Call& call) {
   if (call.method == kRpc.pipe_relay) {
     const auto relay = wire::decode<model::PipeRelay>(call.params);
     if (!relay || !is_move_target(relay->envelope, relay->to.assignment)) return 0;
-    if (first_commits_.size() >= kMoveTargetsKept) first_commits_.clear();
-    const auto first_commit = first_commits_.try_emplace(relay->to.assignment, relay->commit).first->second;
-    return relay->from <= first_commit ? std::min<size_t>(relay->bytes, kMoveGateMemory) : 0;
+    if (backlogs_.size() >= kMoveTargetsKept) backlogs_.clear();
+    const auto from = relay->from.value, commit = relay->commit.value;
+    const auto& backlog = backlogs_.try_emplace(relay->to.assignment, from, commit).first->second;
+    return backlog.may_delay(from, commit) ? std::min<size_t>(relay->bytes, kMoveGateMemory) : 0;
   }
   const auto request = wire::decode<model::QuorumSnapshot>(call.params);
   // The first part of a small partition is far smaller than requested.

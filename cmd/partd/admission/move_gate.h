@@ -46,7 +46,7 @@ class MoveGate {
   std::function<bool()> overloaded_;
   proto::admission::CopyPace pace_;
   std::deque<Part> waiting_;
-  std::map<model::AssignmentId, model::Lsn> first_commits_;  // of the first relay to each target
+  std::map<model::AssignmentId, proto::admission::LogBacklog> backlogs_;  // at the first relay to each target
   size_t memory_ = 0, memory_max_ = kMoveGateMemory;
   uint64_t delayed_ = 0;
   base::Instant active_until_;

@@ -68,6 +68,15 @@ class QueueRig {
   std::map<std::string, size_t> last_;
 };
 
+TEST(LogBacklog, delays_only_old_blocks_of_a_move_that_keeps_up) {
+  const proto::admission::LogBacklog backlog(1, 100);
+  EXPECT_TRUE(backlog.may_delay(1, 100));
+  EXPECT_TRUE(backlog.may_delay(51, 150));
+  EXPECT_FALSE(backlog.may_delay(51, 151));
+  EXPECT_TRUE(backlog.may_delay(100, 150));
+  EXPECT_FALSE(backlog.may_delay(101, 150));
+}
+
 TEST(CopyPace, spaces_parts_at_its_rate_and_limits_their_delay) {
   CopyPace pace;
   const base::Instant now{1h};
