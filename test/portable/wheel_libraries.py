@@ -31,7 +31,8 @@ def import_cantle() -> None:
     added = mapped_libraries() - before
     private = {path for path in added if path.match("site-packages/cantle/lib/*")}
     shared = {path.name.partition(".")[0] for path in added - private}
-    # OpenSSL loads libzstd on Debian 13, Python's uuid module libuuid, and a portable libstdc++ glibc's libdl.
+    # OpenSSL loads libzstd on Debian 13, and Python's uuid module loads libuuid. Some builds of libstdc++ load libdl,
+    # which is part of glibc.
     assert shared <= {"libssl", "libcrypto", "libstdc++", "libgcc_s", "libzstd", "libuuid", "libdl"}, shared
     assert any(path.name.startswith("libxxhash") for path in private), private
     for soname in "libcantle.so.1", "libuv.so.1", "libisal.so.2", "libmurmurhash.so.2":

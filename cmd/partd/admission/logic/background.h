@@ -29,14 +29,15 @@ class CopyPace {
   base::Instant free_at_{};
 };
 
-// Decides which blocks of a move's log may be delayed: those from before the move, while it does not fall further
-// behind. Otherwise a move would never end if it changes its source, because each source sees a later beginning.
+// Decides which log blocks this server may delay for a move: those committed before its first request, and only while
+// the target's lag has not grown since then. Without the second rule, each new source would delay a longer backlog.
 class LogBacklog {
  public:
   // The arguments are LSNs: the first block that the target needs, and the last committed one.
   LogBacklog(uint64_t from, uint64_t commit) : first_from_(from), first_commit_(commit) {}
   bool may_delay(uint64_t from, uint64_t commit) const {
-    return from <= first_commit_ && from + first_commit_ >= commit + first_from_;
+    const bool lag_has_grown = commit + first_from_ > first_commit_ + from;  // no subtraction, which could wrap
+    return from <= first_commit_ && !lag_has_grown;
   }
 
  private:
