@@ -78,16 +78,16 @@ void Quorum::release_held(const model::PartitionId& partition) {
 }
 
 // A request that has lost its replica or its leader is routed again.
-bool Quorum::still_blocked(const model::PartitionId& partition, const quorum::LockWait& wait) {
+bool Quorum::still_blocked(const model::PartitionId& partition, const proto::quorum::Blocker& blocker, bool writes) {
   const auto* r = replicas_.find(partition);
   if (r == nullptr || router_.draining()) return false;
-  if (const auto id = wait.blocker.reservation)
+  if (const auto id = blocker.reservation)
     return r->machine->may_write() && waits_.reservations().holds(partition, *id);
-  if (const auto lsn = wait.blocker.uncommitted)
+  if (const auto lsn = blocker.uncommitted)
     return r->machine->may_write() && engine_.visible(partition) < *lsn && writes_.judge(*r).last_uncommitted() >= *lsn;
-  const auto is_it = [&](const model::TxnEntry& lock) { return lock.attempt == wait.blocker.attempt; };
-  if (!wait.writes) return std::ranges::any_of(engine_.txn_entries().locks(partition, wait.blocker.key), is_it);
-  return r->machine->may_write() && std::ranges::any_of(writes_.judge(*r).locks(wait.blocker.key).held,
+  const auto is_it = [&](const model::TxnEntry& lock) { return lock.attempt == blocker.attempt; };
+  if (!writes) return std::ranges::any_of(engine_.txn_entries().locks(partition, blocker.key), is_it);
+  return r->machine->may_write() && std::ranges::any_of(writes_.judge(*r).locks(blocker.key).held,
                                                         [&](const model::TxnEntry* lock) { return is_it(*lock); });
 }
 

@@ -134,7 +134,7 @@ class Quorum {
  private:
   void perform(quorum::Replica& r, proto::quorum::ReplicaEffect& effect);
   void release_held(const model::PartitionId& partition);
-  bool still_blocked(const model::PartitionId& partition, const quorum::LockWait& wait);
+  bool still_blocked(const model::PartitionId& partition, const proto::quorum::Blocker& blocker, bool writes);
   const model::TxnEntry* write_lock(const model::PartitionId& partition, std::string_view key);
   std::string name_key(const model::PartitionId& partition, std::string_view key) const;
   void turn();

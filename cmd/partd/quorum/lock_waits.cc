@@ -24,14 +24,15 @@ base::Error LockWaits::error_for(const model::PartitionId& partition, const prot
 }
 
 // A wait for a stuck lock ends early, so that the client learns the cause before its own timeout.
-bool LockWaits::is_late(const LockWait& wait, base::Instant now) const {
+bool LockWaits::is_late(const proto::quorum::Blocker& blocker, base::Instant deadline, base::Instant now) const {
   constexpr base::Duration kReplyMargin = std::chrono::milliseconds(250);
-  return now >= wait.deadline || (now + kReplyMargin >= wait.deadline && is_stuck(wait.blocker));
+  return now >= deadline || (now + kReplyMargin >= deadline && is_stuck(blocker));
 }
 
 void LockWaits::add(const model::PartitionId& partition, LockWait wait) {
   constexpr uint32_t kFullRetryMs = 20;
-  if (is_late(wait, loop_.now())) return wait.done(base::fail(error_for(partition, wait.blocker)));
+  if (is_late(wait.blocker, wait.deadline, loop_.now()))
+    return wait.done(base::fail(error_for(partition, wait.blocker)));
   if (size_ >= kLockWaitsMax || bytes_ + wait.bytes > kLockWaitBytesMax) {
     base::Error full(base::Code::overloaded, "too many requests are waiting for locked keys (limit " +
                                                  std::to_string(kLockWaitsMax) + "); retry later");
@@ -40,58 +41,90 @@ void LockWaits::add(const model::PartitionId& partition, LockWait wait) {
   }
   size_++;
   bytes_ += wait.bytes;
-  auto& waits = waits_[partition];
-  const auto at = std::ranges::upper_bound(waits, wait.rank, {}, &LockWait::rank);
-  waits.insert(at, std::move(wait));
+  const Place place{wait.rank, wait.reservation, wait.queues ? wait.owner : model::AttemptId(), arrivals_++};
+  auto& line = waits_[partition][{std::move(wait.blocker), wait.writes, wait.queues}];
+  line.emplace(place, std::move(wait));
   on_wait_();
 }
 
 void LockWaits::wake(const model::PartitionId& partition, base::Instant now) {
   const auto found = size_ == 0 || waking_ ? waits_.end() : waits_.find(partition);
   if (found == waits_.end()) return;
-  std::vector<std::pair<LockWait, base::Status>> ended;
-  auto& waits = found->second;
-  size_t kept = 0;
-  // The requests in a queue have the same blocker, which is looked up once.
-  std::optional<proto::quorum::Blocker> queue;
-  bool queue_blocked = false;
-  for (auto& wait : waits) {
-    if (wait.queues && !(queue && queue->attempt == wait.blocker.attempt && queue->key == wait.blocker.key)) {
-      queue = wait.blocker;
-      queue_blocked = still_blocked_(partition, wait);
-    }
-    const bool blocked = !wait.interrupted && (wait.queues ? queue_blocked : still_blocked_(partition, wait));
-    const bool late = blocked ? is_late(wait, now) : now >= wait.deadline;
-    if (!blocked || late) {
-      bytes_ -= wait.bytes;
-      auto status = late ? base::fail(error_for(partition, wait.blocker)) : base::ok();
-      ended.emplace_back(std::move(wait), std::move(status));
-    } else if (&waits[kept++] != &wait) {
-      waits[kept - 1] = std::move(wait);
-    }
+  std::vector<Lines::node_type> open;
+  auto& lines = found->second;
+  for (auto next = lines.begin(); next != lines.end();) {
+    const auto line = next++;
+    const auto& cause = line->first;
+    if (cause.ended || !still_blocked_(partition, cause.blocker, cause.writes)) open.push_back(lines.extract(line));
   }
-  waits.resize(kept);
-  size_ -= ended.size();
-  if (waits.empty()) waits_.erase(found);
-  resume(partition, std::move(ended));
+  if (lines.empty()) waits_.erase(found);
+  resume(partition, std::move(open), now);
 }
 
-// The first request of a queue takes the key. If the others all tried again, n requests would cost n * n / 2 tries.
-void LockWaits::resume(const model::PartitionId& partition, std::vector<std::pair<LockWait, base::Status>> ended) {
+// Serves the requests of all open lines in the order of their places.
+void LockWaits::resume(const model::PartitionId& partition, std::vector<Lines::node_type> open, base::Instant now) {
+  const auto first_place = [](const Lines::node_type& line) -> const Place& { return line.mapped().begin()->first; };
   waking_ = true;
   missed_interrupt_ = false;
-  for (auto& [wait, status] : ended) {
-    const bool stays = status && wait.queues && !wait.interrupted && !missed_interrupt_ && reservations_.empty();
-    const auto* lock = stays ? write_lock_(partition, wait.blocker.key) : nullptr;
-    if (lock == nullptr || std::tie(lock->started_ms, lock->attempt) >= std::tie(wait.rank, wait.owner) ||
-        stuck_.contains(lock->attempt)) {
-      std::exchange(wait.done, nullptr)(status);
+  std::ranges::make_heap(open, std::greater(), first_place);
+  while (!open.empty()) {
+    std::ranges::pop_heap(open, std::greater(), first_place);
+    auto line = std::move(open.back());
+    open.pop_back();
+    auto& cause = line.key();
+    if (auto next = next_blocker(partition, cause, line.mapped().begin()->second)) {
+      cause.blocker = std::move(*next);
+      put_back(partition, std::move(line));
       continue;
     }
-    wait.blocker.attempt = lock->attempt;
-    add(partition, std::move(wait));
+    const auto wait = std::move(line.mapped().extract(line.mapped().begin()).mapped());
+    size_--;
+    bytes_ -= wait.bytes;
+    const bool late = cause.ended ? is_late(cause.blocker, wait.deadline, now) : now >= wait.deadline;
+    wait.done(late ? base::fail(error_for(partition, cause.blocker)) : base::ok());
+    if (line.mapped().empty()) continue;
+    open.push_back(std::move(line));
+    std::ranges::push_heap(open, std::greater(), first_place);
   }
   waking_ = false;
+}
+
+// What the first request of a line would wait for if it tried again. The others are younger, so they would too.
+std::optional<proto::quorum::Blocker> LockWaits::next_blocker(const model::PartitionId& partition, const Cause& cause,
+                                                              const LockWait& first) const {
+  if (!cause.queues || cause.ended || missed_interrupt_) return std::nullopt;
+  const auto& key = cause.blocker.key;
+  if (cause.blocker.reservation) {
+    auto older = reservations_.blocker(partition, {first.rank, first.reservation}, key);
+    return older && still_blocked_(partition, *older, cause.writes) ? older : std::nullopt;
+  }
+  const auto* lock = reservations_.empty() ? write_lock_(partition, key) : nullptr;
+  if (lock == nullptr || std::tie(lock->started_ms, lock->attempt) >= std::tie(first.rank, first.owner) ||
+      stuck_.contains(lock->attempt))
+    return std::nullopt;
+  return proto::quorum::Blocker{key, lock->attempt};
+}
+
+void LockWaits::put_back(const model::PartitionId& partition, Lines::node_type line) {
+  if (auto added = waits_[partition].insert(std::move(line)); !added.inserted) {
+    auto& joined = added.position->second;
+    if (joined.size() < added.node.mapped().size()) joined.swap(added.node.mapped());
+    joined.merge(added.node.mapped());
+  }
+  on_wait_();
+}
+
+// Moves the chosen requests to lines that the next wake() opens.
+void LockWaits::end_waits(const model::PartitionId& partition,
+                          const std::function<bool(const Cause&, const LockWait&)>& ends) {
+  const auto found = waits_.find(partition);
+  if (found == waits_.end()) return;
+  auto& lines = found->second;
+  for (auto& [cause, line] : lines)
+    for (auto next = line.begin(); !cause.ended && next != line.end();)
+      if (const auto wait = next++; ends(cause, wait->second))
+        lines[{cause.blocker, cause.writes, cause.queues, true}].insert(line.extract(wait));
+  std::erase_if(lines, [](const auto& line) { return line.second.empty(); });
 }
 
 void LockWaits::wake_all(base::Instant now) {
@@ -100,30 +133,29 @@ void LockWaits::wake_all(base::Instant now) {
   partitions.reserve(waits_.size());
   for (const auto& [partition, waits] : waits_) partitions.push_back(partition);
   std::ranges::sort(partitions);
-  for (const auto& partition : partitions) wake(partition, now);
+  const auto late = [&](const Cause& cause, const LockWait& wait) {
+    return is_late(cause.blocker, wait.deadline, now);
+  };
+  for (const auto& partition : partitions) {
+    end_waits(partition, late);
+    wake(partition, now);
+  }
 }
 
 void LockWaits::interrupt(const model::PartitionId& partition, const model::AttemptId& owner) {
   missed_interrupt_ = true;
-  const auto found = waits_.find(partition);
-  if (found == waits_.end()) return;
-  for (auto& wait : found->second) wait.interrupted = wait.interrupted || wait.owner == owner;
+  end_waits(partition, [&](const Cause&, const LockWait& wait) { return wait.owner == owner; });
   wake(partition, loop_.now());
 }
 
-bool LockWaits::has_read(const model::PartitionId& partition, std::string_view key) const {
+bool LockWaits::has(const model::PartitionId& partition, std::string_view key, bool writes) const {
   const auto found = waits_.find(partition);
   if (found == waits_.end()) return false;
-  const auto ranked = std::ranges::upper_bound(found->second, uint64_t{0}, {}, &LockWait::rank);
-  return std::any_of(found->second.begin(), ranked,
-                     [&](const LockWait& w) { return !w.writes && w.blocker.is_lock() && w.blocker.key == key; });
-}
-
-bool LockWaits::has_write(const model::PartitionId& partition, std::string_view key) const {
-  const auto found = waits_.find(partition);
-  return found != waits_.end() && std::ranges::any_of(found->second, [&](const LockWait& w) {
-           return w.writes && w.blocker.is_lock() && w.blocker.key == key;
-         });
+  const auto& lines = found->second;
+  for (auto line = lines.lower_bound({{std::string(key), {}}}); line != lines.end() && line->first.blocker.key == key;
+       ++line)
+    if (line->first.writes == writes && line->first.blocker.is_lock()) return true;
+  return false;
 }
 
 }  // namespace cantle::partd::quorum

@@ -83,8 +83,11 @@ void Participant::wait_or_fail(const model::TxnPartRequest& request, const model
         if (lock->attempt == wait.blocker.attempt && proto::txn::must_ask_to_yield(request, *lock))
           ask_to_yield_(*lock);
     wait.owner = request.attempt;
-    wait.queues = request.queues && wait.rank == request.started_ms && wait.writes && wait.blocker.is_lock() &&
+    const bool reserves = request.reservation && wait.blocker.reservation && !wait.writes;
+    wait.queues = (reserves || (request.queues && wait.writes && wait.blocker.is_lock())) &&
+                  wait.rank == request.started_ms &&
                   std::ranges::find(request.ops, wait.blocker.key, &model::TxnOp::key) != request.ops.end();
+    if (reserves) wait.reservation = request.reservation->id;
     return waits.add(partition, std::move(wait));
   }
   auto error = waits.error_for(partition, wait.blocker);

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <optional>
 #include <vector>
 
@@ -34,6 +35,24 @@ struct LockQueue : testing::Test {
                           .owner = attempt_of(started),
                           .queues = true});
   }
+  // A reserving read, whose reservation has the ID `started`.
+  void reserve(uint8_t started) {
+    const std::array<std::string_view, 1> keys{"key"};
+    const auto later = loop.now() + std::chrono::hours(1);
+    auto older = leads ? waits.reservations().take({partition, {started, started}, later}, keys) : std::nullopt;
+    if (!older) return;
+    const auto again = [this, started](const base::Status&) {
+      tries.push_back(started);
+      reserve(started);
+    };
+    waits.add(
+        partition,
+        {.blocker = *older, .rank = started, .deadline = later, .done = again, .queues = true, .reservation = started});
+  }
+  void release(uint8_t started) {
+    waits.reservations().release(partition, started);
+    waits.wake(partition, loop.now());
+  }
   void unlock() {
     holder.reset();
     waits.wake(partition, loop.now());
@@ -42,12 +61,22 @@ struct LockQueue : testing::Test {
   io::Loop loop;
   model::PartitionId partition;
   std::optional<model::TxnEntry> holder;
+  bool leads = true;
   std::vector<int> tries;
   std::function<void()> after_try = [] {};
-  LockWaits waits{
-      loop, [this](const auto&, const LockWait& wait) { return holder && holder->attempt == wait.blocker.attempt; },
-      [this](const auto&, auto) { return holder ? &*holder : nullptr; },
-      [](const auto&, auto key) { return std::string(key); }};
+  size_t lookups = 0;
+  LockWaits waits{loop,
+                  [this](const auto&, const proto::quorum::Blocker& blocker, bool) {
+                    ++lookups;
+                    if (blocker.reservation)
+                      return leads && waits.reservations().holds(partition, *blocker.reservation);
+                    return holder && holder->attempt == blocker.attempt;
+                  },
+                  [this](const auto&, auto) {
+                    ++lookups;
+                    return holder ? &*holder : nullptr;
+                  },
+                  [](const auto&, auto key) { return std::string(key); }};
 };
 
 TEST_F(LockQueue, each_transaction_tries_once_and_the_oldest_goes_first) {
@@ -58,6 +87,42 @@ TEST_F(LockQueue, each_transaction_tries_once_and_the_oldest_goes_first) {
     unlock();
   }
   EXPECT_EQ(tries.size(), kTransactions - 1);
+  EXPECT_LE(lookups, 3 * kTransactions);
+}
+
+TEST_F(LockQueue, each_reserving_read_tries_once_and_the_oldest_goes_first) {
+  constexpr uint8_t kReads = 200;
+  reserve(1);
+  for (uint8_t started = kReads; started > 1; --started) reserve(started);
+  for (uint8_t started = 1; started <= kReads; ++started) {
+    ASSERT_TRUE(waits.reservations().holds(partition, started));
+    release(started);
+  }
+  EXPECT_EQ(tries.size(), kReads - 1);
+  EXPECT_LE(lookups, 3 * kReads);
+}
+
+TEST_F(LockQueue, reserving_reads_leave_a_server_that_no_longer_leads) {
+  for (const auto started : std::vector<uint8_t>{1, 2, 3}) reserve(started);
+  leads = false;
+  waits.wake(partition, loop.now());
+  EXPECT_EQ(tries, (std::vector{2, 3}));
+}
+
+TEST_F(LockQueue, requests_for_different_keys_go_on_in_order_of_arrival_unless_they_are_late) {
+  lock(1);
+  std::string order;
+  for (const char name : std::string("cabca"))
+    waits.add(partition, {.blocker = {{name}, holder->attempt},
+                          .writes = name != 'b',
+                          .deadline = loop.now() + std::chrono::seconds(waits.size() == 3 ? 1 : 10),
+                          .done = [&order, name](const base::Status& status) { order += status ? name : '-'; }});
+  EXPECT_TRUE(waits.has_write(partition, "a") && waits.has_read(partition, "b"));
+  EXPECT_FALSE(waits.has_read(partition, "a") || waits.has_write(partition, "b") || waits.has_write(partition, ""));
+  waits.wake_all(loop.now() + std::chrono::seconds(2));
+  unlock();
+  EXPECT_EQ(order, "-caba");
+  EXPECT_EQ(waits.size(), 0U);
 }
 
 // Its next try asks the younger one to yield, which prevents a deadlock.
