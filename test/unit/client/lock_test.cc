@@ -84,7 +84,7 @@ class LockWorld {
   Instant now{1000s};
   std::deque<Process> processes;
   std::vector<const Process*> holders;
-  uint64_t writes = 0;
+  uint64_t writes = 0, messages = 0;  // the latter are requests and watch events
   double fault_rate = 0;
   bool watches_work = true, queue_works = true;
   Instant foreign_until{};  // a client without the queue holds the lock
@@ -100,6 +100,7 @@ class LockWorld {
     perform(process);
   }
   void to_watch(Process& process, const std::function<void()>& call) {
+    ++messages;
     after(hop() + kHop, [=, this, &process, watch = process.watch] {
       if (process.watch == watch) input(process, call);
     });
@@ -138,6 +139,7 @@ class LockWorld {
   }
 
   void serve(Process& process, const Request& request) {
+    ++messages;
     const bool fails = random.chance(fault_rate) || (request.target == Target::queue && !queue_works);
     const bool writes_record = request.expect || request.value;
     const bool unknown = writes_record && random.chance(fault_rate);
@@ -313,6 +315,35 @@ TEST(Locker, waiters_beyond_the_limit_are_served_too) {
   EXPECT_EQ(world.holders.size(), kWaitersMax + 20);
 }
 
+// Queues the waiters, each of which holds the lock for its `hold`. Returns the time until the last one has it.
+Duration serve_crowd(LockWorld& world, size_t waiters, const std::function<Duration(size_t)>& hold) {
+  const auto begun = world.now;
+  for (size_t i = 0; i < waiters; ++i) {
+    auto& process = world.start();
+    process.on_acquired = [&world, self = &process, time = hold(i)] {
+      world.after(time, [&world, self] { world.release(*self); });
+    };
+    world.run(LockWorld::kWrite / 4);
+  }
+  world.run(1min);
+  EXPECT_TRUE(std::ranges::equal(world.holders, world.processes, {}, {}, [](const auto& each) { return &each; }));
+  return world.holders.back()->acquired_at - begun;
+}
+
+TEST(Locker, a_handover_costs_about_the_same_in_a_queue_of_ten_times_the_length) {
+  LockWorld few, many;
+  const auto hold = [](size_t i) { return i == 0 ? 100ms : 1ms; };
+  serve_crowd(few, 25, hold);
+  EXPECT_LT(serve_crowd(many, 250, hold), 100ms + 250 * (1ms + 3 * LockWorld::kWrite));
+  EXPECT_LT(many.messages / 250, 3 * few.messages / 25);
+}
+
+TEST(Locker, waiters_far_back_are_in_time_when_the_queue_speeds_up) {
+  LockWorld world;
+  const auto time = serve_crowd(world, 120, [](size_t i) { return i < 40 ? 50ms : 0ms; });
+  EXPECT_LT(time, 40 * 50ms + 120 * 4 * LockWorld::kWrite);
+}
+
 // A client that knows only the lock's record.
 void take_lock_without_queue(LockWorld& world) {
   if (world.record(Target::lock)) return;
@@ -369,6 +400,8 @@ TEST(LockRecords, an_owner_cannot_imitate_a_reservation_or_a_leader) {
     EXPECT_FALSE(is_reservation(holder_value(owner, 7)));
     EXPECT_FALSE(parse_leader(holder_value(owner, 7)));
     EXPECT_EQ(parse_leader(leader_value(owner, 7, token))->value, owner);
+    for (const auto& value : {holder_value(owner, 8), leader_value(owner, 8, token), reservation_value(8)})
+      EXPECT_EQ(id_in_value(value), 8U) << value;
   }
   EXPECT_TRUE(is_reservation(reservation_value(7)));
   EXPECT_FALSE(parse_leader(reservation_value(7)));

@@ -1,6 +1,7 @@
 #include "lib/client/lock/logic/lock_records.h"
 
 #include "lib/common/base/bytes.h"
+#include "lib/common/base/integer.h"
 #include "lib/common/model/record.h"
 #include "lib/common/model/space/point.h"
 
@@ -42,6 +43,11 @@ std::string reservation_value(uint64_t id) { return std::string(kReservationPref
 // A holder's value has a space before its last digits, so no owner name can imitate a reservation.
 bool is_reservation(std::string_view value) {
   return value.starts_with(kReservationPrefix) && is_decimal(value.substr(kReservationPrefix.size()));
+}
+
+uint64_t id_in_value(std::string_view value) {
+  if (parse_leader(value)) pop_word(value);
+  return base::parse_integer<uint64_t>(value.substr(value.find_last_of(" #") + 1)).value_or(0);
 }
 
 // A prefix instead of a suffix keeps the queue out of the watches and scans of the lock's key.

@@ -30,6 +30,8 @@ std::optional<Leader> parse_leader(std::string_view value);
 
 std::string reservation_value(uint64_t id);
 bool is_reservation(std::string_view value);
+// The ID in any of the three forms, or 0.
+uint64_t id_in_value(std::string_view value);
 
 // Both keys start with the point, if the table is spatial.
 std::string queue_key(size_t dimensions, std::string_view lock_key);

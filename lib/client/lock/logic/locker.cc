@@ -22,6 +22,8 @@ constexpr base::Duration kShortHold = std::chrono::milliseconds(10);
 constexpr uint64_t kShortHoldsPerRead = 16;
 // If a reservation lasts this long, its waiter may have left.
 constexpr base::Duration kReservationRecheck = std::chrono::milliseconds(50);
+constexpr size_t kWatchingWaiters = 16;  // these watch even in a fast queue
+constexpr int kHandoversPerPollMin = 4;  // in a slower queue, a watch costs less than polls
 
 bool ends_lock(Code code) {
   return code == Code::invalid || code == Code::too_large || code == Code::denied || code == Code::no_such_table;
@@ -87,6 +89,7 @@ void Locker::on_change(const std::optional<Record>& record, base::Instant now) {
     return;
   }
   note_free(record);
+  if (position_ > kWatchingWaiters && ++handovers_ % kHandoversPerPollMin == 0) next_ = now;  // it may be time to poll
   const bool first = queue_.joined() && queue_.grace_ahead() == base::Duration::zero();
   if (record ? record->value == reservation_value(own_.id) : first) return claim(record);
   recheck_at_ = std::min(recheck_at_, record ? now + kReservationRecheck : now);
@@ -96,7 +99,7 @@ Effects Locker::take_effects() {
   const bool idle = handler_ == nullptr;
   if (state_ == State::waiting && idle) effects_.wake_at = std::min(next_, recheck_at_);
   if (state_ == State::held) effects_.wake_at = idle ? std::min(next_, held_until_) : held_until_;
-  effects_.watch = state_ == State::waiting && watch_wanted_;
+  effects_.watch = state_ == State::waiting && watch_wanted_ && !far_poll_;
   return std::exchange(effects_, {});
 }
 
@@ -141,6 +144,7 @@ void Locker::on_queue_written(const Reply& reply) {
   if (state_ == State::releasing) return begin_release();
   if (reply) {
     heartbeat_at_ = sent_;
+    write_time_ = now_ - sent_;
     queue_conflicts_ = 0;
     watch_wanted_ = true;
     if (!*reply) return send({Target::queue, queue_timeout()}, &Locker::on_position_read);
@@ -156,11 +160,27 @@ void Locker::on_position_read(const Reply& reply) {
   read_lock();
 }
 
+// Polls again before half of the waiters ahead can have left; each takes two writes. The pause also stays well within
+// the grace period, so that this waiter keeps its turn if the estimate is wrong.
+void Locker::choose_watch_or_poll(size_t position) {
+  const auto served = static_cast<int64_t>(std::exchange(position_, position) - position);
+  const auto since = std::exchange(position_at_, queue_.joined() ? std::optional(now_) : std::nullopt);
+  far_poll_.reset();
+  if (position <= kWatchingWaiters || (since && served <= 0)) return;
+  const auto handover = since ? (now_ - *since) / served : base::Duration();
+  const auto estimate = std::min(handover / 2, write_time_) * static_cast<int64_t>(position);
+  const auto pause = std::clamp(estimate, kLockRetryPause, own_.grace() / 4);
+  if (pause < handover * kHandoversPerPollMin) return;
+  far_poll_ = pause;
+  watching_ = false;
+}
+
 void Locker::read_lock() { send({Target::lock, options_.timeout}, &Locker::on_lock_read); }
 
 void Locker::on_lock_read(const Reply& reply) {
   if (!reply) return keep_waiting(reply.error());
   const auto& record = *reply;
+  choose_watch_or_poll(queue_.position(record ? id_in_value(record->value) : 0));
   if (record && record->value == value_) return write_claim(expect_lock_value(value_));
   if (record && !is_reservation(record->value)) {
     free_since_.reset();
@@ -223,7 +243,10 @@ void Locker::keep_waiting(const base::Error& why) {
   if (ends_lock(why.code) || (failing_since_ ? now_ - *failing_since_ >= options_.timeout : wait_is_over()))
     return end(why);
   auto pause = std::min(own_.lifetime, queue_.shortest_lifetime()) / 5;
-  if (!busy || !watching_ || !queue_.joined()) pause = std::min(pause, kLockPolls.after(polls_++));
+  if (busy && far_poll_)
+    pause = std::min(pause, *far_poll_);
+  else if (!busy || !watching_ || !queue_.joined())
+    pause = std::min(pause, kLockPolls.after(polls_++));
   pause = jitter(pause);
   if (busy && options_.wait) pause = std::min(pause, *options_.wait - (now_ - begun_));
   next_ = std::min(next_, now_ + pause);

@@ -11,6 +11,8 @@
 // through its watch and claims the record with its own write, because it must know when the TTL began. If the lock
 // stays free, each waiter claims it once the grace periods of the earlier ones have passed.
 //
+// Each handover is reported to every watch. So a waiter far back in a fast queue polls until it is near the front.
+//
 // Invariant: the lock counts as held for two thirds of the TTL from the time at which the last successful write was
 // sent. The rest allows for clock differences and for the holder to stop.
 #pragma once
@@ -88,6 +90,7 @@ class Locker {
   void send(Request request, Handler handler);
   base::Duration queue_timeout() const;
   void update_queue(const Reply& reply);
+  void choose_watch_or_poll(size_t position);
 
   void refresh();
   void on_queue_read(const Reply& reply);
@@ -133,9 +136,13 @@ class Locker {
   base::Instant recheck_at_ = kNever;  // an earlier refresh, which a new holder makes unnecessary
   std::optional<base::Instant> failing_since_, free_since_;
   model::Version reservation_;  // the last one seen
-  uint64_t polls_ = 0, queue_conflicts_ = 0;
+  uint64_t polls_ = 0, handovers_ = 0, queue_conflicts_ = 0;
   bool maybe_written_ = false, written_before_ = false, maybe_queued_ = false;
   bool watch_wanted_ = false, watching_ = false;
+  std::optional<base::Duration> far_poll_;  // the pause of a waiter that polls instead of watching
+  size_t position_ = 0;                     // in the queue, at position_at_
+  std::optional<base::Instant> position_at_;
+  base::Duration write_time_{};  // of the last write to the queue
 
   model::Version token_;
   std::optional<base::Instant> acquired_at_;

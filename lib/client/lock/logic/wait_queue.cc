@@ -1,38 +1,46 @@
 #include "lib/client/lock/logic/wait_queue.h"
 
+#include <absl/container/flat_hash_map.h>
+#include <absl/container/flat_hash_set.h>
+#include <absl/strings/str_cat.h>
+
 #include <algorithm>
-#include <set>
-#include <sstream>
+#include <utility>
+
+#include "lib/common/base/integer.h"
 
 namespace cantle::proto::lock {
 namespace {
 
 constexpr base::Duration kWaiterGraceMax = std::chrono::seconds(1);
-constexpr int64_t kWaiterLifetimeMinMs = 1000;
+constexpr uint64_t kWaiterLifetimeMinMs = 1000;
 
 std::string format_waiters(const std::vector<Waiter>& waiters) {
   std::string text;
   for (const auto& waiter : waiters)
-    text += std::to_string(waiter.id) + " " + std::to_string(base::to_ms(waiter.lifetime)) + " " +
-            std::to_string(waiter.heartbeat) + "\n";
+    absl::StrAppend(&text, waiter.id, " ", base::to_ms(waiter.lifetime), " ", waiter.heartbeat, "\n");
   return text;
 }
 
+// Removes a number and the character `end` after it.
+std::optional<uint64_t> take_number(std::string_view& text, char end) {
+  const size_t length = text.find(end);
+  if (length == std::string_view::npos) return std::nullopt;
+  return base::parse_integer<uint64_t>(std::exchange(text, text.substr(length + 1)).substr(0, length));
+}
+
 // Empty: the text is not a queue.
-std::vector<Waiter> parse_waiters(const std::string& text) {
+std::vector<Waiter> parse_waiters(std::string_view text) {
   std::vector<Waiter> waiters;
-  std::istringstream in(text);
-  in.imbue(std::locale::classic());
-  Waiter waiter;
-  for (int64_t ms = 0; in >> waiter.id >> ms >> waiter.heartbeat;) {
-    if (ms < kWaiterLifetimeMinMs || ms > static_cast<int64_t>(base::to_ms(kWaiterLifetimeMax))) break;
-    waiter.lifetime = std::chrono::milliseconds(ms);
-    waiters.push_back(waiter);
+  absl::flat_hash_set<uint64_t> ids(static_cast<size_t>(std::ranges::count(text, '\n')));
+  while (!text.empty()) {
+    const auto id = take_number(text, ' '), ms = take_number(text, ' '), heartbeat = take_number(text, '\n');
+    if (!id || !ms || !heartbeat || *ms < kWaiterLifetimeMinMs ||
+        std::cmp_greater(*ms, base::to_ms(kWaiterLifetimeMax)))
+      return {};
+    // An append with an unknown outcome may have been repeated.
+    if (ids.insert(*id).second) waiters.push_back({*id, std::chrono::milliseconds(*ms), *heartbeat});
   }
-  if (format_waiters(waiters) != text) waiters.clear();
-  // An append with an unknown outcome may have been repeated.
-  std::set<uint64_t> ids;
-  std::erase_if(waiters, [&](const Waiter& entry) { return !ids.insert(entry.id).second; });
   return waiters;
 }
 
@@ -42,9 +50,11 @@ base::Duration Waiter::grace() const { return std::min(lifetime / 2, kWaiterGrac
 
 void WaitQueue::update(const std::optional<Record>& record, base::Instant sent, base::Instant now) {
   auto waiters = record ? parse_waiters(record->value) : std::vector<Waiter>();
+  absl::flat_hash_map<uint64_t, const Waiter*> before(waiters_.size());
+  for (const auto& waiter : waiters_) before[waiter.id] = &waiter;
   for (auto& waiter : waiters) {
-    const auto known = std::ranges::find(waiters_, waiter.id, &Waiter::id);
-    waiter.seen = known != waiters_.end() && known->heartbeat == waiter.heartbeat ? known->seen : now;
+    const auto known = before.find(waiter.id);
+    waiter.seen = known != before.end() && known->second->heartbeat == waiter.heartbeat ? known->second->seen : now;
     waiter.silent = waiter.id != own_id_ && sent - waiter.seen >= waiter.lifetime * 3 / 5;
   }
   waiters_ = std::move(waiters);
@@ -57,6 +67,13 @@ std::vector<Waiter>::const_iterator WaitQueue::own_entry() const {
 }
 
 bool WaitQueue::joined() const { return own_entry() != waiters_.end(); }
+
+// Holders leave the queue late if their writes keep conflicting with those of new waiters.
+size_t WaitQueue::position(uint64_t current) const {
+  const auto own = own_entry(), named = std::ranges::find(waiters_, current, &Waiter::id);
+  if (own == waiters_.end()) return 0;
+  return static_cast<size_t>(own - (named == waiters_.end() ? waiters_.begin() : std::min(named, own)));
+}
 
 std::optional<Waiter> WaitQueue::successor() const {
   const auto next =

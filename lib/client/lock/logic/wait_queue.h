@@ -39,6 +39,8 @@ class WaitQueue {
   void clear() { update(std::nullopt, {}, {}); }
 
   bool joined() const;
+  // How many entries before this one's remain to be served, starting with that of `current` if it has one.
+  size_t position(uint64_t current) const;
   // The first live waiter after this one or, if this one has not joined, the first of all.
   std::optional<Waiter> successor() const;
   // The sum of the grace periods of the live waiters before this one.
