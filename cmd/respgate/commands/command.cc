@@ -94,6 +94,7 @@ Outcome run_handler(const Call& call) {
     prefetch.run();
   }
   call.view.writing = command.has(Command::write);
+  call.view.arguments = call.args.size();
   const auto write_uses = call.view.workspace.write_uses;
   const bool observed =
       !command.has(Command::script) && (!call.view.event_classes.empty() || call.view.accesses != nullptr);

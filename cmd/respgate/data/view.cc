@@ -7,14 +7,17 @@
 namespace cantle::respgate {
 
 namespace {
-constexpr uint64_t kFieldsExpiredByCommand = 32;  // the others stay hidden until the background removes them
-}
+// A write removes an expired field for each of its arguments, within these limits, so it keeps up with the TTLs that it
+// sets. The others stay hidden until the background removes them.
+constexpr size_t kFieldsExpiredByCommandMin = 32, kFieldsExpiredByCommandMax = 2048;
+}  // namespace
 
 View::View(Workspace& keys) : workspace(keys), now_ms(keys.now_ms), random(keys.store.random()) {}
 
 Entry& View::load(const std::string& key) {
   auto& found = workspace.load(workspace.locate(db, key)).entry;
-  if (writing && !workspace.ttl_hashes.empty()) expire_fields(key, kFieldsExpiredByCommand);
+  if (writing && !workspace.ttl_hashes.empty())
+    expire_fields(key, std::clamp(arguments, kFieldsExpiredByCommandMin, kFieldsExpiredByCommandMax));
   return found;
 }
 

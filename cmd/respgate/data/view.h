@@ -127,6 +127,7 @@ class View {
   uint8_t db = 0;
   bool standalone = false;  // the command is not in MULTI or a script
   bool writing = false;     // the command may write, so it removes the expired fields that it finds
+  size_t arguments = 0;     // of the command
   const Subscriptions* subscriptions = nullptr;  // may be null
   uint64_t script_instructions = 0;              // of all scripts so far
   uint32_t hits = 0, misses = 0;                 // keys that read commands found or did not find

@@ -14,21 +14,30 @@ constexpr uint64_t kVisitsPerStep = 64, kExpiredFieldsPerStep = 256, kExpiredFie
 constexpr uint64_t kPrunedEntriesPerStep = 500;
 constexpr uint32_t kRescheduledRecordsPerStep = 256;
 constexpr int64_t kPostponedVisitMs = 60'000;
+constexpr int64_t kLeftToWritersMs = 1000;
 
 std::optional<FieldTtlHeader> stored_ttls(Workspace& run, const std::string& key) {
   return field_ttls_of(key, run.read(key, false).value);
 }
 
-void visit_hashes(View& view, Schedule& schedule, std::vector<Schedule::Visit> visits, int64_t now_ms,
-                  uint64_t fields_left) {
+// Writes remove expired fields too. While they keep up, a removal in the background would only make them run again.
+bool writers_keep_up(const FieldTtlHeader& hash, const Schedule::Visit& visit, int64_t now_ms) {
+  return hash.first_ms > visit.at_ms && now_ms - hash.first_ms < kLeftToWritersMs;
+}
+
+// Returns how many hashes it has left to their writers.
+size_t visit_hashes(View& view, Schedule& schedule, std::vector<Schedule::Visit> visits, int64_t now_ms,
+                    uint64_t fields_left) {
   auto& run = view.workspace;
   std::vector<KeyRead> reads;
   for (const auto& visit : visits) reads.push_back({visit.key, false});
   run.prefetch(std::exchange(reads, {}));
+  size_t left = 0;
   std::erase_if(visits, [&](const Schedule::Visit& visit) {
     const auto header = stored_ttls(run, visit.key);
     if (!header || header->ticket != visit.ticket) return true;
-    if (header->first_ms <= now_ms) return false;
+    if (header->first_ms <= now_ms && !writers_keep_up(*header, visit, now_ms)) return false;
+    left += header->first_ms <= now_ms ? 1 : 0;
     schedule.add(next_visit(visit.key, *header, now_ms, visit.wait_ms));
     return true;
   });
@@ -46,6 +55,7 @@ void visit_hashes(View& view, Schedule& schedule, std::vector<Schedule::Visit> v
       schedule.add(next_visit(visit.key, header, now_ms, visit.wait_ms));
     }
   }
+  return left;
 }
 
 }  // namespace
@@ -65,8 +75,9 @@ int64_t expire_due_fields(View& view, size_t shard, ExpiryStep step) {
   auto& schedule = edit_schedule(run, shard);
   auto due = schedule.take_due(now_ms, step == ExpiryStep::batch ? kVisitsPerStep : 1);
   if (step != ExpiryStep::postpone) {
-    visit_hashes(view, schedule, std::move(due), now_ms,
-                 step == ExpiryStep::batch ? kExpiredFieldsPerStep : kExpiredFieldsAfterFailure);
+    const auto fields = step == ExpiryStep::batch ? kExpiredFieldsPerStep : kExpiredFieldsAfterFailure;
+    const size_t visits = due.size();
+    if (visit_hashes(view, schedule, std::move(due), now_ms, fields) == visits) return now_ms + 1;
   } else if (!due.empty()) {
     due[0].at_ms = now_ms + kPostponedVisitMs;
     schedule.add(due[0]);

@@ -17,7 +17,7 @@ enum class ExpiryStep : uint8_t {
   rebuild,   // the shard itself is damaged: empty it, and ask for all hashes to be scheduled again
 };
 
-// Returns the Unix time of the shard's next entry, or 0.
+// Returns the Unix time at which the shard is due again, or 0.
 int64_t expire_due_fields(View& view, size_t shard, ExpiryStep step);
 // Drops the entries of deleted and replaced hashes from the part of a shard that follows `last`. Returns the last entry
 // of that part, or none at the end of the shard.

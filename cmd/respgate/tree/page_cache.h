@@ -5,8 +5,9 @@
 // queue does not evict the pages of other keys.
 #pragma once
 
+#include <absl/container/flat_hash_map.h>
+
 #include <list>
-#include <unordered_map>
 
 #include "lib/redis/damage_list.h"
 #include "lib/redis/page.h"
@@ -42,7 +43,7 @@ class PageCache {
   struct Queue {
     uint64_t Cached::*key;
     std::list<Cached> entries{};  // least recently used first
-    std::unordered_map<uint64_t, std::list<Cached>::iterator> index{};
+    absl::flat_hash_map<uint64_t, std::list<Cached>::iterator> index{};
     size_t bytes = 0;
 
     PagePtr find(const Cached& wanted);

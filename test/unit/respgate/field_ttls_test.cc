@@ -249,6 +249,46 @@ TEST_F(FieldTtls, ALargeHashCostsFewPagesEvenWithABacklog) {
   EXPECT_EQ(stored_fields("h"), 3U);
 }
 
+// Each changed field rewrites at most a leaf of each tree. Only the few inner pages above those grow with the hash.
+TEST_F(FieldTtls, ABatchWritesAboutAsMuchInAHashOfTenTimesTheSize) {
+  const auto bytes_written = [&](const std::string& key, int fields) {
+    fill(key, fields, "1000");
+    Args args{"hsetex", key, "px", "2000", "fields", "20"};
+    for (int i = 0; i < 20; ++i) args.insert(args.end(), {"new" + std::to_string(i), std::string(100, 'v')});
+    EXPECT_EQ(show(args), "1");
+    size_t bytes = 0;
+    for (const auto& op : store_.last_commit) bytes += op.value.size();
+    return bytes;
+  };
+  const auto small = bytes_written("small", 5000);
+  EXPECT_LT(bytes_written("large", 50000), 2 * small);
+}
+
+TEST_F(FieldTtls, TheBackgroundLeavesAHashToWritersThatKeepUp) {
+  fill("h", 3000, "100000");
+  const auto expire_batch = [&](int batch) {
+    Args args{"hpexpire", "h", "1", "fields", "500"};
+    for (int i = 0; i < 500; ++i) args.push_back("f" + std::to_string((batch * 500) + i));
+    run(args);
+    store_.time_ms += 30;
+  };
+  const auto visit_each_shard_once = [&] {
+    std::string events;
+    for (size_t shard = 0; shard < kScheduleShards; ++shard)
+      if (is_due(shard)) events += commit([&](View& view) { expire_due_fields(view, shard, ExpiryStep::batch); });
+    return events;
+  };
+  expire_batch(0);
+  for (int batch = 1; batch < 4; ++batch) {
+    expire_batch(batch);
+    EXPECT_EQ(visit_each_shard_once(), "");
+    EXPECT_EQ(stored_fields("h"), 3000U - (batch * 500));
+  }
+  EXPECT_EQ(visit_each_shard_once(), "hexpired h;");
+  expire_all();
+  EXPECT_EQ(stored_fields("h"), 1000U);
+}
+
 TEST_F(FieldTtls, AHashWithoutTtlsHasTheEncodingOfFormat3) {
   say("hset h a 1 b 2");
   const auto before = store_.records.at("h").value;
