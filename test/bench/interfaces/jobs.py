@@ -54,8 +54,11 @@ JOBS = [
     Job("append", "append"),
     Job("update", "read, modify and write", verify=counted, targets={"python": 1}),
     Job("update_many", "transaction: update 1%, key by key", verify=counted),
+    Job("hot_update", "a client per 500 records updates one key", verify=counted),
+    Job("hot_keys", "a client per 100 records increments two keys", verify=counted),
     Job("lock", "take and release a lock", targets={"python": 0.75}),
     Job("lock_parallel", "8 waiters update under one lock", verify=counted),
+    Job("lock_crowd", "the same with a waiter per 500 records", verify=counted),
     Job("election", "be elected, write and resign", verify=counted),
 
     Job("batches", "load in batches of 1,000", "empty", stored, targets={"python": 2, "asyncio": 2}),

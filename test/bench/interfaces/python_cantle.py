@@ -3,7 +3,7 @@ import itertools
 import random
 
 import cantle
-from trial import check, chunks
+from trial import WORKERS, check, chunks
 
 
 async def run(job, t):
@@ -111,12 +111,29 @@ async def append(db, t):
         check(await db.append(t.table, t.key, "a") == n + 1)
 
 
-async def update(db, t):
+async def add_one(db, t):
     async def body(txn):
         record = await txn.get(t.table, t.key)
         txn.put(t.table, t.key, b"%d" % (int(record.value) + 1 if record else 1))
+    await db.transact(body)
+
+
+async def update(db, t):
     for _ in t.loop():
-        await db.transact(body)
+        await add_one(db, t)
+
+
+async def hot_update(db, t):
+    await t.in_tasks(lambda _: add_one(db, t), itertools.count(), t.size // 500)
+
+
+async def hot_keys(db, t):
+    other = t.table + "_other"
+    await db.create_table(other)
+    both = [cantle.Op.increment(table, t.key) for table in (t.table, other)]
+    await t.in_tasks(lambda _: db.execute(both), itertools.count(), t.size // 100)
+    check(int((await db.get(other, t.key)).value) == t.done)
+    await db.drop_table(other)
 
 
 async def update_many(db, t):
@@ -137,12 +154,16 @@ async def lock(db, t):
     check(await db.get(t.table, t.key) is None, "the lock was released")
 
 
-async def lock_parallel(db, t):
+async def lock_parallel(db, t, workers=WORKERS):
     async def one(_):
         async with db.lock(t.table, t.key + b"/lock"):
             record = await db.get(t.table, t.key)
             await db.put(t.table, t.key, b"%d" % (int(record.value) + 1 if record else 1))
-    await t.in_tasks(one, itertools.count())
+    await t.in_tasks(one, itertools.count(), workers)
+
+
+async def lock_crowd(db, t):
+    await lock_parallel(db, t, t.size // 500)
 
 
 async def election(db, t):

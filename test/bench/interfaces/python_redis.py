@@ -3,7 +3,7 @@ import itertools
 import random
 
 import redis.asyncio
-from trial import check, chunks
+from trial import WORKERS, check, chunks
 
 
 async def run(job, t):
@@ -125,13 +125,27 @@ async def append(db, t):
         check(await db.append(t.key, "a") == n + 1)
 
 
-async def update(db, t):
+async def add_one(db, t):
     async def body(txn):
         value = await txn.get(t.key)
         txn.multi()
         txn.set(t.key, int(value or 0) + 1)
+    await db.transaction(body, t.key)
+
+
+async def update(db, t):
     for _ in t.loop():
-        await db.transaction(body, t.key)
+        await add_one(db, t)
+
+
+async def hot_update(db, t):
+    await t.in_tasks(lambda _: add_one(db, t), itertools.count(), t.size // 500)
+
+
+async def hot_keys(db, t):
+    other = t.key + b"/other"
+    await t.in_tasks(lambda _: db.pipeline().incr(t.key).incr(other).execute(), itertools.count(), t.size // 100)
+    check(int(await db.get(other)) == t.done)
 
 
 async def update_many(db, t):
@@ -152,11 +166,15 @@ async def lock(db, t):
     check(await db.get(t.key) is None, "the lock was released")
 
 
-async def lock_parallel(db, t):
+async def lock_parallel(db, t, workers=WORKERS):
     async def one(_):
         async with db.lock(t.key + b"/lock", timeout=15, sleep=0.01):
             await db.set(t.key, int(await db.get(t.key) or 0) + 1)
-    await t.in_tasks(one, itertools.count())
+    await t.in_tasks(one, itertools.count(), workers)
+
+
+async def lock_crowd(db, t):
+    await lock_parallel(db, t, t.size // 500)
 
 
 async def election(db, t):

@@ -86,7 +86,7 @@ class Trial:
                 if time.perf_counter() > self.deadline:
                     break
 
-    async def in_tasks(self, operation, items):
+    async def in_tasks(self, operation, items, workers=WORKERS):
         async def work():
             count = 0
             for count, item in enumerate(items, 1):
@@ -94,12 +94,12 @@ class Trial:
                 if time.perf_counter() > self.deadline:
                     break
             return count
-        await asyncio.gather(*map(operation, itertools.islice(items, WORKERS)))  # opens the connections
-        self.done = WORKERS
+        await asyncio.gather(*map(operation, itertools.islice(items, workers)))  # opens the connections
+        self.done = workers
         with self.timed():
-            self.done += sum(await asyncio.gather(*(work() for _ in range(WORKERS))))
+            self.done += sum(await asyncio.gather(*(work() for _ in range(workers))))
 
-    def in_threads(self, operation, items):
+    def in_threads(self, operation, items, workers=WORKERS):
         def work(_):
             count = 0
             for count, item in enumerate(items, 1):
@@ -107,10 +107,10 @@ class Trial:
                 if time.perf_counter() > self.deadline:
                     break
             return count
-        with ThreadPoolExecutor(WORKERS) as pool:
-            self.done = len(list(pool.map(operation, itertools.islice(items, WORKERS))))
+        with ThreadPoolExecutor(workers) as pool:
+            self.done = len(list(pool.map(operation, itertools.islice(items, workers))))
             with self.timed():
-                self.done += sum(pool.map(work, range(WORKERS)))
+                self.done += sum(pool.map(work, range(workers)))
 
     def grid(self):
         """Returns points 0.01 degrees apart, by name, and an endless iterator of the centres of boxes of 100."""
