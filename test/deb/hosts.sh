@@ -1,6 +1,17 @@
 # Hosts for the tests of zkctl deploy. Each is a nested container with systemd, sshd and its own network namespace.
 # shellcheck shell=bash
 
+# shellcheck source=test/lib/man/examples.bash
+source ./examples.bash
+MANUAL=/test/man
+fail() { echo "$1" >&2 && false; }
+# follow PAGE HEADING[:N]: runs an example of the manual in this shell.
+follow() {
+  example "$@" >/test/example.sh
+  # shellcheck source=/dev/null
+  source /test/example.sh
+}
+
 eventually() { timeout 180 bash -c "until $1; do sleep 1; done"; }
 # exits STATUS COMMAND...: the command's output is in the file out.
 exits() {

@@ -29,7 +29,7 @@ prepare_image() {
   local needs image=$1-hosts
   [ -d "$image" ] || { cp -aT "$1" "$image.new"; mv "$image.new" "$image"; }
   needs="$(dpkg-deb -f "$packages"/cantle_*.deb Depends), default-jre-headless, libzookeeper-java, openssh-server, sudo"
-  needs+=", iproute2, systemd-container, haproxy, python3-redis, tcpdump"
+  needs+=", iproute2, systemd-container, haproxy, python3-redis, tcpdump, curl, redis-tools"
   ! grep -qsxF "$needs" "$image/needs" || return 0
   in_root "$image" apt-get -qq update
   in_root "$image" apt-get -qq satisfy --no-install-recommends "$needs"
@@ -70,7 +70,8 @@ run_test() {
   fi
   mkdir "$root/test"
   cp "$packages"/{cantle,libcantle1,libcantle-dev,python3-cantle}_*.deb "$here"/*.{sh,py,service} "$here/../lib/example_config.sh" "$root/test"
-  [ "$1" != upgrade ] || cp "${DEB_090:-$(package_090)}" "$root/test/old.deb"
+  cp -r "$here/../lib/man/examples.bash" "$here/../../man" "$root/test"
+  [[ ! $1 =~ ^upgrade(_by_hand)?$ ]] || cp "${DEB_090:-$(package_090)}" "$root/test/old.deb"
   [ "$1" != guest ] ||
     in_root "$root" sh -c 'apt-get -qq update &&
       apt-get -qq install --download-only --no-install-recommends /test/*.deb openssl rclone gcc libc6-dev pkgconf python3-pytest'
@@ -96,6 +97,6 @@ END
 }
 
 shift
-[ $# -gt 0 ] || set -- guest deploy grow faults secrets boot encryption upgrade upgrade_070
+[ $# -gt 0 ] || set -- guest manual deploy grow faults secrets boot encryption upgrade upgrade_by_hand upgrade_070
 for name; do run_test "$name"; done
 echo "test-deb: ok"

@@ -34,7 +34,7 @@ cp site/zk.auth exposed.auth
 cp site/admin.conf old.conf
 
 dpkg -i cantle_*.deb
-zkctl deploy site --package cantle_*.deb
+follow cantle-upgrade.7 'A site of 0.9.0'
 zkctl deploy site --package cantle_*.deb --dry-run
 requires_tls db1 db2 db3
 exits 77 zkctl set tasks '' --coord-auth-file exposed.auth
