@@ -274,7 +274,7 @@ set_addresses() { # MACHINE IP...
 #include <unistd.h>
 int getaddrinfo(const char* host, void* service, void* hints, void* list) {
   if (host && strstr(host, ".test")) sleep(5);
-  return ((int (*)())dlsym(RTLD_NEXT, "getaddrinfo"))(host, service, hints, list);
+  return ((typeof(&getaddrinfo))dlsym(RTLD_NEXT, "getaddrinfo"))(host, service, hints, list);
 }
 END
   net_start m1
