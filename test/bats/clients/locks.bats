@@ -21,7 +21,7 @@ orders_up() {
 has_waiters() { [ "$(partc get orders cantle.waiters/k 2>/dev/null | grep -c .)" = "$1" ]; }
 pytest() {
   PYTEST_PLUGINS=cantle.pytest_plugin PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 \
-    /usr/bin/python3 -m pytest -q -p no:cacheprovider "$ROOT/test/library/python/test_"{ordered_locks,elections}.py "$@" 3>&-
+    "$PYTHON" -m pytest -q -p no:cacheprovider "$ROOT/test/library/python/test_"{ordered_locks,elections}.py "$@" 3>&-
 }
 
 @test "partc lock serves its waiters in order, and one that is terminated leaves the queue" {
@@ -49,7 +49,7 @@ pytest() {
   zkctl token create writer --writer orders >writer.token
   zkctl token create reader --reader orders >reader.token
   server reload
-  /usr/bin/python3 - <<'END'
+  "$PYTHON" - <<'END'
 import threading, time, cantle
 writer, reader = (cantle.Client(token=open(name + ".token").read().strip()) for name in ("writer", "reader"))
 seen = threading.Event()
@@ -74,7 +74,7 @@ END
   local url=$CANTLE_HTTP/v1/tables/orders/leader/k
   run -0 partc lock orders k -- curl -sf "$url"
   assert_output '{"elected":false}'
-  /usr/bin/python3 - "$url" <<'END'
+  "$PYTHON" - "$url" <<'END'
 import json, sys, urllib.request, cantle
 def lead(term):
     assert json.load(urllib.request.urlopen(sys.argv[1])) == {"elected": True, "value": "a b", "token": term.token}
