@@ -7,7 +7,7 @@ cd /test
 source ./hosts.sh
 trap '[ -e passed ] || show_journals' EXIT
 
-units_of() { echo "mdserver@m${1#db}" "partd@p${1#db}" "replpush@p${1#db}"; }
+units_of() { echo "partd@p${1#db}" "mdserver@m${1#db}" "replpush@p${1#db}"; }
 install_on() { ssh "root@$1" 'cat >/var/tmp/cantle.deb && dpkg -i --force-confold /var/tmp/cantle.deb' <"$2"; }
 restart_units() {
   local unit
