@@ -61,8 +61,9 @@ std::string repr(PyObject* value);
 
 // Wraps a call that may take the GIL or run Python code. At exit, CPython ends a daemon thread there by unwinding its
 // stack, which would release references without the GIL. The thread sleeps instead, as it does from Python 3.14 on.
+// That unwinding has no exception object, so the runtime binds the handler's reference to null.
 template <class Function>
-auto run_python(const Function& function) {
+[[gnu::no_sanitize("null")]] auto run_python(const Function& function) {
   try {
     return function();
   } catch (const abi::__forced_unwind&) {
