@@ -68,8 +68,9 @@ uint32_t murmur3_of(std::string_view key) {
 
 uint32_t xxhash_of(std::string_view key) { return XXH32(key.data(), key.size(), 0); }
 
+// No mapping is ever destroyed, because a client's thread may run while its process exits.
 const KeyMapping& slots_mapping() {
-  static const HashMapping slots(slots_hash);
+  static const auto& slots = *new HashMapping(slots_hash);
   return slots;
 }
 
@@ -78,15 +79,16 @@ const KeyMapping& slots_mapping() {
 bool has_slots(const KeyMapping& mapping) { return &mapping == &slots_mapping(); }
 
 const KeyMapping& identity_mapping() {
-  static const RangeMapping range;
+  static const auto& range = *new RangeMapping();
   return range;
 }
 
 const KeyMapping& key_mapping(const Metadata& map) {
   if (map.keyspace == Keyspace::range) return identity_mapping();
-  static const SpaceMapping space;
+  static const auto& space = *new SpaceMapping();
   if (dimensions(map.keyspace) != 0) return space;
-  static const HashMapping murmur3(murmur3_of), xxhash(xxhash_of);
+  static const auto& murmur3 = *new HashMapping(murmur3_of);
+  static const auto& xxhash = *new HashMapping(xxhash_of);
   // This runs for every request. A table has few options, and find() would need a copy of the name.
   for (const auto& [name, value] : map.options) {
     if (!base::equal_bytes(name, kHashOption)) continue;
