@@ -177,13 +177,14 @@ lists_four_tables() { "$TEST_LIB/rpc.py" "$CLUSTER_DIR/run/$1.sock" tables | jq 
 @test "profile $OLD_PROFILE: a C++ program written for libcantle $LAST_VERSION links and runs with either library" {
   git -C "$BATS_TEST_DIRNAME/../.." archive "$LAST_RELEASE" lib/api/cantle test/library/api_test.cc | tar -x
   # The steps of cantle-upgrade(7): checks and gets precede the writes of their key, and no hash table is scanned in
-  # reverse. The last line drops the expectation that a prefix with bounds is refused.
+  # reverse. The last lines drop the expectations that the largest TTL, and a prefix with bounds, are refused.
   sed -i -f - test/library/api_test.cc <<'END'
 /ops{TxnOp::increment("orders", "txn", -3)/{N;s/{\(TxnOp::increment([^)]*)\), \(.*\)};/{\2, \1};/}
 s/again.failed, 2U/again.failed, 1U/
 /TxnRequest sale{/{N;s/\(TxnOp::increment([^)]*)\),\s*\(TxnOp::head([^)]*)\)/\2, \1/}
 /a_scan_in_a_transaction_shows_what_it_commits/{n;s/ "ledger",//}
 /"instant\/", .limit = 2/s/ .reverse = true,//
+/{.ttl = Duration::max()}/d
 /{.prefix = "a", .end = "b"}/d
 END
   g++ -std=c++23 -I"$BATS_TEST_DIRNAME/../../lib/api" -c test/library/api_test.cc -o libcantle.so.1.o
