@@ -85,6 +85,7 @@ class LockWorld {
   std::deque<Process> processes;
   std::vector<const Process*> holders;
   uint64_t writes = 0, messages = 0;  // the latter are requests and watch events
+  Duration write_time = kWrite;
   double fault_rate = 0;
   bool watches_work = true, queue_works = true;
   Instant foreign_until{};  // a client without the queue holds the lock
@@ -143,7 +144,7 @@ class LockWorld {
     const bool fails = random.chance(fault_rate) || (request.target == Target::queue && !queue_works);
     const bool writes_record = request.expect || request.value;
     const bool unknown = writes_record && random.chance(fault_rate);
-    after(writes_record ? kWrite : Duration(), [=, this, &process] {
+    after(writes_record ? write_time : Duration(), [=, this, &process] {
       Reply reply = fails ? Reply(base::fail(base::Code::unavailable, "down")) : apply(request);
       if (unknown) reply = base::fail(base::Code::outcome_unknown, "no reply");
       after(hop(), [=, this, &process] {
@@ -344,6 +345,23 @@ TEST(Locker, waiters_far_back_are_in_time_when_the_queue_speeds_up) {
   EXPECT_LT(time, 40 * 50ms + 120 * 4 * LockWorld::kWrite);
 }
 
+TEST(Locker, waiters_far_back_keep_their_places_while_the_disk_is_slow) {
+  LockWorld world;
+  world.after(200ms, [&] { world.write_time = 300ms; });
+  world.after(5s, [&] { world.write_time = LockWorld::kWrite; });
+  EXPECT_LT(serve_crowd(world, 120, [](size_t i) { return i == 0 ? 150ms : 5ms; }), 7s);
+}
+
+// The waiters' heartbeats change one record, so they take turns.
+TEST(Locker, waiters_keep_their_order_on_a_disk_that_is_always_slow) {
+  for (const auto& [waiters, write_time] : {std::pair{10, 300ms}, {100, 30ms}, {250, 10ms}}) {
+    SCOPED_TRACE(waiters);
+    LockWorld world;
+    world.after(200ms, [&] { world.write_time = write_time; });
+    serve_crowd(world, waiters, [](size_t i) { return i == 0 ? 20s : 5ms; });
+  }
+}
+
 // A client that knows only the lock's record.
 void take_lock_without_queue(LockWorld& world) {
   if (world.record(Target::lock)) return;
@@ -405,6 +423,19 @@ TEST(LockRecords, an_owner_cannot_imitate_a_reservation_or_a_leader) {
   }
   EXPECT_TRUE(is_reservation(reservation_value(7)));
   EXPECT_FALSE(parse_leader(reservation_value(7)));
+}
+
+TEST(LockRecords, a_waiter_appends_only_to_a_record_that_waiters_wrote) {
+  const auto is_queue = [](const std::string& text) {
+    Record record;
+    record.value = text;
+    WaitQueue queue(9);
+    queue.update(record, {}, {});
+    return queue.entry_to_append({.id = 9, .lifetime = 2s}).has_value();
+  };
+  EXPECT_TRUE(is_queue("7 2000 0\n8 2000 10\n"));
+  for (const auto* text : {"07 2000 0\n", "7 02000 0\n", "7 2000 00\n", "+7 2000 0\n", "7 2000 0", "7 2000\n", ""})
+    EXPECT_FALSE(is_queue(text)) << text;
 }
 
 TEST(LockRecords, the_longest_keys_have_distinct_queues) {

@@ -44,7 +44,7 @@ base::Error not_renewed() { return {Code::unavailable, "the lock could not be re
 Locker::Locker(uint64_t id, Options options)
     : options_(std::move(options)),
       random_(id),
-      own_{.id = id, .lifetime = std::min(options_.ttl, kWaiterLifetimeMax)},
+      own_{.id = id, .lifetime = std::min(options_.ttl, kWaiterLifetime)},
       queue_(id),
       value_(holder_value(options_.owner, id)) {}
 
@@ -127,13 +127,15 @@ void Locker::refresh() {
 
 void Locker::on_queue_read(const Reply& reply) {
   update_queue(reply);
-  const bool due = !queue_.joined() || now_ - heartbeat_at_ >= own_.lifetime / 10;
+  auto entry = own_;
+  entry.lifetime = std::max(own_.lifetime, queue_.lifetime_needed(write_time_));
+  const bool due = !queue_.joined() || now_ - heartbeat_at_ >= std::min(entry.lifetime, queue_.own_lifetime()) / 10;
   if (!reply || !due || wait_is_over()) return read_lock();
-  ++own_.heartbeat;
-  Request request{Target::queue, queue_timeout(), std::nullopt, queue_.entry_to_append(own_), kWaiterLifetimeMax};
+  entry.heartbeat = ++own_.heartbeat;
+  Request request{Target::queue, queue_timeout(), std::nullopt, queue_.entry_to_append(entry), kWaiterLifetime};
   if (!request.value) {
     request.expect = queue_.unchanged();
-    request.value = queue_.value_with(own_);
+    request.value = queue_.value_with(entry);
   }
   if (!request.value) return read_lock();
   maybe_queued_ = true;
@@ -329,7 +331,7 @@ void Locker::continue_release() {
   }
   if (leave)
     return send({Target::queue, queue_timeout(), queue_.unchanged(), queue_.value_without_own(acquired_at_.has_value()),
-                 kWaiterLifetimeMax},
+                 kWaiterLifetime},
                 &Locker::on_left);
   handler_ = nullptr;
   effects_.released = outcome_;

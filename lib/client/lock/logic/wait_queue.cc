@@ -22,10 +22,10 @@ std::string format_waiters(const std::vector<Waiter>& waiters) {
   return text;
 }
 
-// Removes a number and the character `end` after it.
+// Removes a number and the character `end` after it. Waiters write no leading zeros.
 std::optional<uint64_t> take_number(std::string_view& text, char end) {
   const size_t length = text.find(end);
-  if (length == std::string_view::npos) return std::nullopt;
+  if (length == std::string_view::npos || (length > 1 && text.starts_with('0'))) return std::nullopt;
   return base::parse_integer<uint64_t>(std::exchange(text, text.substr(length + 1)).substr(0, length));
 }
 
@@ -89,9 +89,14 @@ base::Duration WaitQueue::grace_ahead() const {
 }
 
 base::Duration WaitQueue::shortest_lifetime() const {
-  auto shortest = kWaiterLifetimeMax;
+  auto shortest = kWaiterLifetime;
   for (const auto& waiter : waiters_) shortest = std::min(shortest, waiter.lifetime);
   return shortest;
+}
+
+// Ten heartbeats per lifetime then keep the record busy for a third of the time.
+base::Duration WaitQueue::lifetime_needed(base::Duration write_time) const {
+  return std::min(30 * std::ssize(waiters_) * write_time, kWaiterLifetimeMax);
 }
 
 std::optional<std::string> WaitQueue::entry_to_append(const Waiter& own) const {

@@ -3,7 +3,7 @@
 // The record has a line "ID LIFETIME_MS HEARTBEAT" for each waiter. A waiter joins with an append, which cannot lose a
 // race against later arrivals; all other changes are compare-and-swaps. It raises its heartbeat at least five times per
 // lifetime. Each reader times the heartbeats itself and ignores a waiter that has missed three, so no clocks are
-// compared.
+// compared. Only one compare-and-swap succeeds per write time, so a long queue on slow disks needs longer lifetimes.
 #pragma once
 
 #include <optional>
@@ -17,7 +17,8 @@
 namespace cantle::proto::lock {
 
 constexpr size_t kWaitersMax = 256;  // waiters that join at the same moment can exceed it
-constexpr base::Duration kWaiterLifetimeMax = std::chrono::seconds(15);
+constexpr base::Duration kWaiterLifetime = std::chrono::seconds(15);  // unless the lock's TTL is shorter
+constexpr base::Duration kWaiterLifetimeMax = std::chrono::seconds(100);
 
 struct Waiter {
   // How long the others leave a free lock to this waiter.
@@ -45,7 +46,10 @@ class WaitQueue {
   std::optional<Waiter> successor() const;
   // The sum of the grace periods of the live waiters before this one.
   base::Duration grace_ahead() const;
-  base::Duration shortest_lifetime() const;
+  base::Duration shortest_lifetime() const;  // at most kWaiterLifetime
+  // The lifetime that lets all waiters send their heartbeats in time.
+  base::Duration lifetime_needed(base::Duration write_time) const;
+  base::Duration own_lifetime() const { return own_entry()->lifetime; }  // requires joined()
 
   // What to append to join. Unset: it has joined, the queue is full, or the record is not a queue.
   std::optional<std::string> entry_to_append(const Waiter& own) const;
