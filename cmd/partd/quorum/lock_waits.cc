@@ -98,7 +98,7 @@ std::optional<proto::quorum::Blocker> LockWaits::next_blocker(const model::Parti
     auto older = reservations_.blocker(partition, {first.rank, first.reservation}, key);
     return older && still_blocked_(partition, *older, cause.writes) ? older : std::nullopt;
   }
-  const auto* lock = reservations_.empty() ? write_lock_(partition, key) : nullptr;
+  const auto* lock = reservations_.empty(partition) ? write_lock_(partition, key) : nullptr;
   if (lock == nullptr || std::tie(lock->started_ms, lock->attempt) >= std::tie(first.rank, first.owner) ||
       stuck_.contains(lock->attempt))
     return std::nullopt;

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <optional>
+#include <utility>
 #include <vector>
 
 namespace cantle::partd::quorum {
@@ -88,6 +89,23 @@ TEST_F(LockQueue, each_transaction_tries_once_and_the_oldest_goes_first) {
   }
   EXPECT_EQ(tries.size(), kTransactions - 1);
   EXPECT_LE(lookups, 3 * kTransactions);
+}
+
+// A try could end at a reservation of another of the transaction's keys.
+TEST_F(LockQueue, only_a_reservation_on_their_partition_makes_all_transactions_try_again) {
+  const auto reserve_other_key = [this](const model::PartitionId& where) {
+    const std::array<std::string_view, 1> keys{"other"};
+    ASSERT_FALSE(waits.reservations().take({where, {1, 1}, loop.now() + std::chrono::hours(1)}, keys));
+  };
+  for (const auto started : std::vector<uint8_t>{1, 2, 3, 4}) prepare(started);
+  auto elsewhere = partition;
+  elsewhere.bytes[0] ^= 1U;
+  reserve_other_key(elsewhere);
+  unlock();
+  EXPECT_EQ(std::exchange(tries, {}), std::vector{2});
+  reserve_other_key(partition);
+  unlock();
+  EXPECT_EQ(tries, (std::vector{3, 4}));
 }
 
 TEST_F(LockQueue, each_reserving_read_tries_once_and_the_oldest_goes_first) {

@@ -59,6 +59,7 @@ class Reservations {
   void limit_bytes(size_t bytes) { bytes_max_ = std::min(bytes_max_, bytes); }
 
   bool empty() const { return partitions_.empty(); }
+  bool empty(const model::PartitionId& partition) const { return entries(partition).empty(); }
   bool holds(const model::PartitionId& partition, uint64_t id) const;
   std::optional<Blocker> blocker(const model::PartitionId& partition, const Priority& priority,
                                  std::string_view key) const;
