@@ -93,8 +93,7 @@ Outcome run_handler(const Call& call) {
     prefetch.add(command, call.args, call.view.db);
     prefetch.run();
   }
-  call.view.writing = command.has(Command::write);
-  call.view.arguments = call.args.size();
+  call.view.write_arguments = command.has(Command::write) ? call.args.size() : 0;
   const auto write_uses = call.view.workspace.write_uses;
   const bool observed =
       !command.has(Command::script) && (!call.view.event_classes.empty() || call.view.accesses != nullptr);

@@ -16,8 +16,8 @@ View::View(Workspace& keys) : workspace(keys), now_ms(keys.now_ms), random(keys.
 
 Entry& View::load(const std::string& key) {
   auto& found = workspace.load(workspace.locate(db, key)).entry;
-  if (writing && !workspace.ttl_hashes.empty())
-    expire_fields(key, std::clamp(arguments, kFieldsExpiredByCommandMin, kFieldsExpiredByCommandMax));
+  if (write_arguments > 0 && !workspace.ttl_hashes.empty())
+    expire_fields(key, std::clamp(write_arguments, kFieldsExpiredByCommandMin, kFieldsExpiredByCommandMax));
   return found;
 }
 
@@ -52,7 +52,8 @@ std::optional<Expiry> View::expiry_of(const std::string& key) {
   } else if (is_present(slot->entry.value)) {
     return slot->entry.expiry;
   }
-  if (writing && (slot == nullptr || !workspace.ttl_hashes.empty())) load(key);  // for the events of an ended hash
+  // For the events of an ended hash.
+  if (write_arguments > 0 && (slot == nullptr || !workspace.ttl_hashes.empty())) load(key);
   return std::nullopt;
 }
 

@@ -126,8 +126,8 @@ class View {
   base::Random& random;
   uint8_t db = 0;
   bool standalone = false;  // the command is not in MULTI or a script
-  bool writing = false;     // the command may write, so it removes the expired fields that it finds
-  size_t arguments = 0;     // of the command
+  // The number of the command's arguments, or 0 if it only reads. It removes about that many expired fields of a hash.
+  size_t write_arguments = 0;
   const Subscriptions* subscriptions = nullptr;  // may be null
   uint64_t script_instructions = 0;              // of all scripts so far
   uint32_t hits = 0, misses = 0;                 // keys that read commands found or did not find

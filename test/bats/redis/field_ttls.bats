@@ -76,6 +76,26 @@ valkey() { redis-cli -e -s valkey.sock "$@"; }
 }
 
 # bats test_tags=full
+@test "writers on two gateways with different clocks remove only the expired fields of their hash" {
+  need_faketime
+  create shared
+  serve shared
+  local urls=("$URL") writers=() n
+  with_clock -2d resp_up --table shared --timeout 120s
+  urls+=("$RESP_URL")
+  for n in 0 1; do
+    seq 300 | sed "s/.*/hsetex h px 20 fields 2 a$n-& 1 b$n-& 1\nhsetex h ex 900 fields 1 kept$n-& 1/" |
+      redis-cli -u "${urls[n]}" >"replies$n" &
+    writers+=($!)
+  done
+  wait "${writers[@]}"
+  assert_equal "$(sort -u replies0 replies1)" 1
+  has_only_kept_fields() { [ "$(URL=$1 cli hkeys h | cut -c1-4 | uniq -c | xargs)" = "600 kept" ]; }
+  wait_for 30 has_only_kept_fields "${urls[0]}"
+  has_only_kept_fields "${urls[1]}"
+}
+
+# bats test_tags=full
 @test "backups, dumps and mirrors keep the TTLs, and the copies expire by themselves" {
   create source
   serve source
