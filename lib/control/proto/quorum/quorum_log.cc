@@ -47,6 +47,10 @@ bool Log::commit(Lsn lsn) {
   lsn = std::min(lsn, durable_.lsn);
   if (lsn <= commit_) return false;
   commit_ = lsn;
+  // For a follower that is further behind, the leader reads the point from the journal.
+  // Keeping kRecentPoints would take 100 KiB for each replica that has ever been busy.
+  constexpr size_t kCommittedPoints = 64;
+  while (recent_.size() > kCommittedPoints && recent_[kCommittedPoints].lsn <= commit_) recent_.pop_front();
   return true;
 }
 

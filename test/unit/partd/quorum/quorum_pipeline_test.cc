@@ -46,6 +46,16 @@ TEST(QuorumLog, KeepsEpochsAndForgetsThemWhenTheyAreCut) {
   EXPECT_FALSE(log.recent(Lsn{5}));
 }
 
+TEST(QuorumLog, RemembersTheUncommittedBlocksAndFewOthers) {
+  Log log({}, {}, {});
+  for (uint64_t lsn = 1; lsn <= 2000; ++lsn) log.append(Lsn{lsn}, at(1, lsn));
+  log.durable(at(1, 2000));
+  EXPECT_EQ(log.recent(Lsn{1}), at(1, 1));
+  log.commit(Lsn{1000});
+  EXPECT_FALSE(log.recent(Lsn{900}));
+  for (const uint64_t lsn : {990, 1000, 1001, 2000}) EXPECT_EQ(log.recent(Lsn{lsn}), at(1, lsn));
+}
+
 // One follower, by hand.
 struct FollowerRig {
   FollowerRig(LogPoint end, Lsn commit, std::vector<EpochStart> epochs) : log(end, commit, std::move(epochs)) {}
