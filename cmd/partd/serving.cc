@@ -138,6 +138,7 @@ void Serving::start() {
   scans_.add_handlers(server_);
   marks_.add_handlers(server_);
   watches_.add_handlers(server_);
+  transactions_.participant().set_is_watched(std::bind_front(&Watches::is_awaited, &watches_));
   peer_requests_.add_handlers(server_);
   repair_.add_handlers(server_);
   admin_.add_handlers(server_);

@@ -265,8 +265,11 @@ void Participant::step(const RunningPtr& running) {
   if (job.action == Action::read) return read(running, *r);
   if (const auto admitted = admit(*r, job); !admitted) return job.done(base::fail(admitted.error()));
   quorum::LogStep log_step{log_bytes(job), job.deadline};
+  const auto is_urgent = [&](const model::TxnKey& lock) {
+    return model::is_span(lock) || is_watched_(r->partition, lock.key);
+  };
   log_step.background =
-      job.action == Action::resolve && job.request.commit && std::ranges::none_of(job.request.locks, model::is_span);
+      job.action == Action::resolve && job.request.commit && std::ranges::none_of(job.request.locks, is_urgent);
   log_step.evaluate = [this, running](proto::quorum::Judge& judge, const proto::quorum::WriteSlot& slot) {
     auto& request = running->job.request;
     request.queues = request.queues && !yielding_.contains(request.attempt);

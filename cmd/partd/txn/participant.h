@@ -54,6 +54,7 @@ base::Instant lock_wait_deadline(const Job& job, const quorum::Replica* r, base:
 class Participant {
  public:
   using AskToYield = std::function<void(const model::TxnEntry& lock)>;
+  using IsWatched = std::function<bool(const model::PartitionId&, std::string_view routing_key)>;
   // Without `large_locks`, only this server's own locks limit large transactions.
   Participant(io::Loop& loop, store::Engine& engine, const QuorumRequests& quorum, AskToYield ask_to_yield,
               const LockReports* large_locks = nullptr)
@@ -68,6 +69,8 @@ class Participant {
   void limit_locks(uint64_t bytes) { entry_bytes_max_ = std::min(entry_bytes_max_, bytes); }
   // While this is on, a lack of memory may be another large transaction's doing.
   void set_competing_uploads(bool on) { competing_uploads_ = on; }
+  // A watcher sees a transaction's write when its key is unlocked, so such an unlock does not wait for other writes.
+  void set_is_watched(IsWatched fn) { is_watched_ = std::move(fn); }
   bool has_many_large_locks() const;  // on this server, for its memory budget
   void run(Job&& job);
   // Makes a step wait, or fails it at once if it must give way. It also fails on a stuck lock: while it waited, its own
@@ -112,6 +115,7 @@ class Participant {
   const LockLimit own_locks_;  // the default for large_locks_
   const LockLimit& large_locks_;
   AskToYield ask_to_yield_;
+  IsWatched is_watched_ = [](const model::PartitionId&, std::string_view) { return false; };
   uint64_t entry_bytes_max_ = kTxnEntryBytesMax;
   std::set<model::AttemptId> yielding_;
   std::deque<model::AttemptId> yielding_order_;

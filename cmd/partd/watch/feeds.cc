@@ -22,6 +22,15 @@ void Feed::remove_waiter(const std::string& prefix, uint64_t waiter) {
   if (prefixes.empty()) waiters.erase(prefix.size());
 }
 
+std::vector<uint64_t> Feed::waiters_for(std::string_view routing_key) const {
+  const auto name = routing_key.substr(std::min(routing_key.size(), name_offset));
+  std::vector<uint64_t> matching;
+  for (const auto& [length, prefixes] : waiters)
+    if (const auto match = prefixes.find(name.substr(0, length)); match != prefixes.end())
+      matching.insert(matching.end(), match->second.begin(), match->second.end());
+  return matching;
+}
+
 Feed& Feeds::open(const model::Metadata& map, const model::PartitionId& partition, const model::Interval& keys,
                   model::Lsn end, base::Instant now) {
   const auto [entry, added] = feeds_.try_emplace(partition);
@@ -71,15 +80,9 @@ void Feeds::wake_all(Feed& feed) {
 
 void Feeds::wake_matching(Feed& feed, std::string_view payload) {
   wire::RecordReader records(payload);
-  std::vector<uint64_t> matching;
-  for (model::RecordView record; !feed.waiters.empty() && records.next(record); matching.clear()) {
-    if (!model::changes_record(record.op)) continue;
-    const auto name = record.key.substr(std::min(record.key.size(), feed.name_offset));
-    for (const auto& [length, prefixes] : feed.waiters)
-      if (const auto match = prefixes.find(name.substr(0, length)); match != prefixes.end())
-        matching.insert(matching.end(), match->second.begin(), match->second.end());
-    for (const auto waiter : matching) wake_(waiter);
-  }
+  for (model::RecordView record; !feed.waiters.empty() && records.next(record);)
+    if (model::changes_record(record.op))
+      for (const auto waiter : feed.waiters_for(record.key)) wake_(waiter);
 }
 
 void Feeds::evict(Feed& feed, size_t blocks) {

@@ -13,6 +13,7 @@
 #include <functional>
 #include <map>
 #include <set>
+#include <vector>
 
 #include "lib/common/base/time.h"
 #include "lib/common/model/map/metadata.h"
@@ -38,6 +39,7 @@ struct Feed {
 
   void add_waiter(const std::string& prefix, uint64_t waiter) { waiters[prefix.size()][prefix].insert(waiter); }
   void remove_waiter(const std::string& prefix, uint64_t waiter);
+  std::vector<uint64_t> waiters_for(std::string_view routing_key) const;
 };
 
 class Feeds {

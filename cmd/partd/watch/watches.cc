@@ -395,6 +395,11 @@ void Watches::stop() {
   for (const auto& [number, poll] : impl_->polls) impl_->wake(number);
 }
 
+bool Watches::is_awaited(const model::PartitionId& partition, std::string_view routing_key) const {
+  const auto* feed = impl_->feeds.find(partition);
+  return feed != nullptr && !feed->waiters_for(routing_key).empty();
+}
+
 void Watches::report(model::StatusReply& status) const {
   status.counts.insert(status.counts.end(), {{"watch_polls", impl_->poll_count},
                                              {"watch_events", impl_->event_count},

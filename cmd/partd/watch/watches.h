@@ -30,6 +30,8 @@ class Watches {
   void tick();
   // Answers the waiting requests and refuses new ones, so that they do not delay a shutdown.
   void stop();
+  // Whether a request waits for a change of this key.
+  bool is_awaited(const model::PartitionId& partition, std::string_view routing_key) const;
   void report(model::StatusReply& status) const;
 
  private:

@@ -23,5 +23,17 @@ TEST(Feeds, a_watched_partition_without_writes_caches_no_blocks) {
   EXPECT_EQ(feed.after, feed.end);
 }
 
+TEST(Feeds, a_key_has_the_waiters_of_the_prefixes_of_its_name) {
+  Feed feed;
+  feed.name_offset = 2;
+  feed.add_waiter("job", 1);
+  feed.add_waiter("job:7", 2);
+  feed.add_waiter("user", 3);
+  EXPECT_EQ(feed.waiters_for("##job:7"), (std::vector<uint64_t>{1, 2}));
+  EXPECT_EQ(feed.waiters_for("##job:8"), std::vector<uint64_t>{1});
+  EXPECT_TRUE(feed.waiters_for("job:7").empty());
+  EXPECT_TRUE(feed.waiters_for("#").empty());
+}
+
 }  // namespace
 }  // namespace cantle::partd::watch
