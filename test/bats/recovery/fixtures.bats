@@ -20,3 +20,4 @@ opens() {
 @test "the data of 0.7.0 opens whole and takes writes" { opens 0.7.0; }
 @test "the data of 0.8.0 opens whole and takes writes" { opens 0.8.0; }
 @test "the data of 0.9.0 opens whole and takes writes" { opens 0.9.0; }
+@test "the data of 1.0.0 opens whole and takes writes" { opens 1.0.0; }

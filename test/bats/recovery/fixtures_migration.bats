@@ -151,9 +151,11 @@ restores_in_new_cluster() {
 @test "every set of backups restores whole in a new cluster" { each_release 0.5.0 restores_in_new_cluster; }
 
 continues_copies() {
+  local kind=incremental
   fixture_up "$1"
   check_replicas
-  partc backup push-hash backups/push-hash --json | jq -e '.kind == "full"'
+  if dpkg --compare-versions "$1" lt 1.0.0; then kind=full; fi # those backups have format 1
+  partc backup push-hash backups/push-hash --json | jq -e --arg kind $kind '.kind == $kind'
   grep -x 'cantle-backup: 2' backups/push-hash/000003.manifest
   restores 3 push-hash backups/push-hash
   restores 1 push-hash backups/push-hash --backup 1
@@ -181,6 +183,9 @@ continues_copies() {
 }
 
 changes_roles() {
+  local lost=0 keys='lost mirrored new'
+  # Later releases copy the primary's last writes before they fail over.
+  if dpkg --compare-versions "$1" lt 1.0.0; then lost=1 keys='mirrored new'; fi
   fixture_up "$1"
   standby_up
   mirror switchover mirror
@@ -188,8 +193,8 @@ changes_roles() {
   on_standby partc put quorum promoted value
   run -75 partc put quorum demoted value
 
-  mirror failback detached --json | jq -e '.lost_records == 1'
-  assert_equal "$(partc scan detached -o name | xargs)" 'mirrored new'
+  mirror failback detached --json | jq -e ".lost_records == $lost"
+  assert_equal "$(partc scan detached -o name | xargs)" "$keys"
 
   mirror failover switched
   partc put switched new value
