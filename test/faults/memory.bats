@@ -138,6 +138,11 @@ large_reads() {
     assert_output --partial TOO_LARGE
     partc put q other v --timeout 30s
   done
+  for job in 1 2; do partc txn - --timeout 25s < <(puts 300 100000) 2>"error$job" & jobs[job]=$!; done
+  for job in 1 2; do
+    wait "${jobs[job]}" || :
+    grep TOO_LARGE "error$job"
+  done
   assert_equal "$(partc count q --timeout 60s)" 1
 }
 

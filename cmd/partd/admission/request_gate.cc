@@ -270,9 +270,11 @@ void RequestGate::update_memory() {
   if (pressure_ != MemoryPressure::refuse) had_room_at_ = loop_.now();
 }
 
-bool RequestGate::memory_stuck() {
-  return pressure_ == MemoryPressure::refuse && loop_.now() - had_room_at_ >= kStuckAfter &&
-         server_.replies().used() < server_.replies().limit() / 4;
+std::optional<uint64_t> RequestGate::memory_stuck() {
+  if (pressure_ != MemoryPressure::refuse || loop_.now() - had_room_at_ < kStuckAfter ||
+      server_.replies().used() >= server_.replies().limit() / 4)
+    return std::nullopt;
+  return proto::admission::shortage_cause_bytes(memory_used_, storage_.config().memory.budget);
 }
 
 void RequestGate::note_shortage() {

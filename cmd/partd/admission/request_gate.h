@@ -33,8 +33,9 @@ class RequestGate {
   void report(model::StatusReply& status) const;
   // overloaded: the server is too close to its memory budget.
   base::Status check_pressure();
-  // Requests have been refused for so long that the others have ended, and their replies are not the cause.
-  bool memory_stuck();
+  // Set if requests have been refused for so long that the others have ended, and their replies are not the cause.
+  // The value is shortage_cause_bytes().
+  std::optional<uint64_t> memory_stuck();
   bool lasting_shortage() const { return shortage_.lasting(); }
   // Until that shortage ends, requests that lack memory fail with UNAVAILABLE, so that clients try another server.
   void redirect_clients() { redirecting_ = true; }

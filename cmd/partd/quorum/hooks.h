@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -56,7 +57,7 @@ struct QuorumHooks {
   std::shared_ptr<ValueBudget> values = std::make_shared<ValueBudget>();
   // RequestGate::check_pressure(), before a transaction takes many locks.
   std::function<base::Status()> check_pressure = [] { return base::ok(); };
-  std::function<bool()> memory_stuck = [] { return false; };  // RequestGate::memory_stuck()
+  std::function<std::optional<uint64_t>()> memory_stuck = [] { return std::nullopt; };  // RequestGate::memory_stuck()
 };
 
 }  // namespace cantle::partd

@@ -549,13 +549,19 @@ void Coordinators::run_at_home(const AttemptPtr& attempt, const proto::txn::Send
 
 void Coordinators::tick() {
   uploads_.expire(parts_.loop.now());
-  parts_.participant.set_competing_uploads(uploads_.count() > 1);
+  constexpr base::Duration kUntilMeasured = std::chrono::milliseconds(500);
+  if (uploads_.count() > 1) competing_until_ = parts_.loop.now() + kUntilMeasured;
+  parts_.participant.set_competing_uploads(parts_.loop.now() < competing_until_);
+  // No piece is admitted, so uploads that wait for each other's memory would never finish.
+  if (parts_.quorum.hooks.memory_stuck()) uploads_.discard_all_but_largest();
   if (upload_exhausts_memory()) uploads_.reject_unfinished();
 }
 
 // Such an upload would keep the server refusing all requests, its own included, until it expires.
 bool Coordinators::upload_exhausts_memory() const {
-  return parts_.quorum.hooks.memory_stuck() && uploads_.has_one_large() && !parts_.participant.has_many_large_locks();
+  const auto cause_bytes = parts_.quorum.hooks.memory_stuck();
+  return cause_bytes && parts_.loop.now() >= competing_until_ && uploads_.count() == 1 &&
+         uploads_.largest()->bytes > *cause_bytes && !parts_.participant.large_locks_exceed(*cause_bytes);
 }
 
 void Coordinators::retry(const RequestPtr& request, const base::Error& reason) {

@@ -86,6 +86,7 @@ class Coordinators {
   CoordinatorParts parts_;
   coord::LoopTimers timers_;
   Uploads uploads_{parts_.upload_bytes, parts_.lock_bytes};
+  base::Instant competing_until_{};  // until then, the memory in use may include several uploads
   proto::txn::SeenPositions seen_;
   struct Load {
     size_t requests = 0, bytes = 0, reserving = 0;

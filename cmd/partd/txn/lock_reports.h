@@ -50,7 +50,6 @@ class LockLimit {
   LockLimit(io::Loop& loop, const store::TxnEntries& entries, model::ServerId self, uint64_t share = UINT64_MAX)
       : loop_(loop), entries_(entries), self_(std::move(self)), share_(share) {}
 
-  uint64_t share() const { return share_; }
   LockReport own() const { return make_lock_report(entries_, self_, loop_.now(), share_); }
   void record(const LockReport& report) { received_[report.from] = {report, loop_.now() + kValidFor}; }
   void expire_reports() {

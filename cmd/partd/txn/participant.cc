@@ -204,8 +204,8 @@ base::Status Participant::check_lock_space(const quorum::Replica& r, const std::
   return space;
 }
 
-bool Participant::has_many_large_locks() const {
-  return engine_.txn_entries().live_large_bytes_exceed(large_locks_.share() / 8, loop_.now());
+bool Participant::large_locks_exceed(uint64_t bytes) const {
+  return engine_.txn_entries().live_large_bytes_exceed(bytes, loop_.now());
 }
 
 base::Status Participant::admit_large(const model::TxnPartRequest& prepare) const {
@@ -227,9 +227,11 @@ base::Status Participant::admit_large(const model::TxnPartRequest& prepare) cons
                                          "; split it, or raise that server's --memory-mib"});
   if (const auto room = quorum_.hooks.check_pressure(); !room) {
     // The attempt with the most locks keeps them, to see whether it fits once all other work has ended.
-    const bool largest = !competing_uploads_ && has_many_large_locks() &&
+    const bool largest = !competing_uploads_ && large_locks_exceed(0) &&
                          engine_.txn_entries().largest_attempt().first == prepare.attempt;
-    return largest && quorum_.hooks.memory_stuck() ? give_up(does_not_fit()) : refuse(room.error().text, !largest);
+    const auto cause_bytes = quorum_.hooks.memory_stuck();
+    if (largest && cause_bytes && large_locks_exceed(*cause_bytes)) return give_up(does_not_fit());
+    return refuse(room.error().text, !largest || cause_bytes.has_value());
   }
   const auto full = large_locks_.obstacle(prepare.started_ms);
   if (!full) return base::ok();

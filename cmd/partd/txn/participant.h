@@ -71,7 +71,7 @@ class Participant {
   void set_competing_uploads(bool on) { competing_uploads_ = on; }
   // A watcher sees a transaction's write when its key is unlocked, so such an unlock does not wait for other writes.
   void set_is_watched(IsWatched fn) { is_watched_ = std::move(fn); }
-  bool has_many_large_locks() const;  // on this server, for its memory budget
+  bool large_locks_exceed(uint64_t bytes) const;  // on this server
   void run(Job&& job);
   // Makes a step wait, or fails it at once if it must give way. It also fails on a stuck lock: while it waited, its own
   // locks would block requests that do not need that key.

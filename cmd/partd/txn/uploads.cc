@@ -83,11 +83,16 @@ size_t Uploads::count() const {
   return static_cast<size_t>(std::ranges::count_if(all_, [](const auto& weak) { return !weak.expired(); }));
 }
 
-bool Uploads::has_one_large() const {
-  return count() == 1 && std::ranges::any_of(all_, [this](const auto& weak) {
-           const auto upload = weak.lock();
-           return upload && upload->bytes >= bytes_max_ / 8;
-         });
+std::shared_ptr<const Upload> Uploads::largest() const {
+  std::shared_ptr<const Upload> found;
+  for (const auto& weak : all_)
+    if (const auto upload = weak.lock(); upload && (!found || upload->bytes > found->bytes)) found = upload;
+  return found;
+}
+
+void Uploads::discard_all_but_largest() {
+  const auto kept = largest();
+  std::erase_if(partial_, [&](const auto& entry) { return !entry.second.rejected && entry.second.upload != kept; });
 }
 
 void Uploads::reject_unfinished() {

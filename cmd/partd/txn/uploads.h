@@ -74,8 +74,9 @@ class Uploads {
                           std::vector<model::TxnOp> ops, base::Instant now);
   void expire(base::Instant now);
   size_t count() const;
-  // Whether there is just one upload, and it takes a good part of the budget.
-  bool has_one_large() const;
+  std::shared_ptr<const Upload> largest() const;  // null if there is none
+  // Only unfinished uploads are discarded. Their clients start them again.
+  void discard_all_but_largest();
   // Frees the unfinished uploads. Their next pieces fail with does_not_fit().
   void reject_unfinished();
 

@@ -45,16 +45,21 @@ class UploadsTest : public testing::Test {
 };
 
 TEST_F(UploadsTest, a_rejected_upload_is_freed_and_fails_for_good) {
-  ASSERT_TRUE(add({"a"}, 1, 0, 5));
-  EXPECT_FALSE(uploads.has_one_large());
   ASSERT_TRUE(add({"a"}, 1, 0, 50));
-  EXPECT_TRUE(uploads.has_one_large());
   uploads.reject_unfinished();
   EXPECT_EQ(uploads.count(), 0U);
+  uploads.discard_all_but_largest();
   EXPECT_EQ(add({"a"}, 1, 1).error().code, base::Code::too_large);
-  ASSERT_TRUE(add({"a"}, 2, 0, 50));
-  ASSERT_TRUE(add({"b"}, 2, 0, 20));
-  EXPECT_FALSE(uploads.has_one_large());
+}
+
+TEST_F(UploadsTest, the_largest_upload_goes_on_and_the_others_start_again) {
+  ASSERT_TRUE(add({"a"}, 1, 0, 10));
+  ASSERT_TRUE(add({"a"}, 2, 0, 20));
+  ASSERT_TRUE(add({"a"}, 3, 0, 20));
+  uploads.discard_all_but_largest();
+  EXPECT_EQ(uploads.count(), 1U);
+  EXPECT_EQ(add({"a"}, 1, 1).value().next, 0U);
+  EXPECT_EQ(add({"a"}, 2, 1).value().next, 2U);
 }
 
 TEST_F(UploadsTest, principals_have_separate_ids) {

@@ -69,4 +69,10 @@ constexpr MemoryPressure memory_pressure(uint64_t used, uint64_t budget) {
   return used < budget / 4 * 3 ? MemoryPressure::throttle : MemoryPressure::refuse;
 }
 
+// While a server refuses requests, a lone transaction is the cause if its pieces or its locks take this many bytes.
+// A quarter of the excess is enough, because they share it, and neither count includes the allocator's overhead.
+constexpr uint64_t shortage_cause_bytes(uint64_t used, uint64_t budget) {
+  return std::min(budget / 32, (used - budget / 4 * 3) / 4);
+}
+
 }  // namespace cantle::proto::admission
