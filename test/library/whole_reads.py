@@ -131,6 +131,13 @@ def run(*command, stdin="", accepted=(0,)):
     return done.stdout
 
 
+def verify(table):
+    # It waits for a replica that is down, and the test restarts that server only after more reads.
+    timeout = "10s" if with_faults else "60s"
+    return json.loads(run("partc", "verify", table.name, "--deep", "--against", table.input, "--format", "tsv",
+                          "--json", "--timeout", timeout, accepted=(0, 2)))
+
+
 def pairs(objects):
     return [(item["key"], item["value"]) for item in objects if item.get("found", True)]
 
@@ -244,8 +251,7 @@ READS = {
     "partc dump": (all_records, lambda t: json_lines(run("partc", "dump", t.name))),
     "partc get": (wanted_records, lambda t: json_lines(
         run("partc", "get", t.name, "-", "--json", stdin="\n".join(t.keys) + "\n", accepted=(3,)))),
-    "partc verify --against": (differences, lambda t: json.loads(
-        run("partc", "verify", t.name, "--deep", "--against", t.input, "--format", "tsv", "--json", accepted=(0, 2)))),
+    "partc verify --against": (differences, verify),
     "HTTP stream": (all_records, lambda t: json_lines(request(t, "scan"))),
     "HTTP pages without a limit": (all_records, http_pages),
     "HTTP page": (first_page, lambda t: pairs(json.loads(request(t, f"page?size={PAGE_SIZE}"))["records"])),
