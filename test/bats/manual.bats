@@ -102,12 +102,17 @@ END
   # shellcheck disable=SC2034  # read by own_cluster_down
   CLUSTER_DIR=$PWD/cantle-local.d
   tutorial_commands 'FIRST RECORD' | head -n 5 | grep -q '^partc put'
-  tutorial_commands 'FIRST RECORD|SHELL RECIPES' >recipes.sh
+  tutorial_commands 'FIRST RECORD|SHELL RECIPES' >printed.sh
+  # After the queue's two workers, one worker runs ten more jobs. The numbers pass 9, which tests the padding.
+  sed -n '/^for job in/,/^done/p' printed.sh | sed 's/invoice reminder/{3..12}/' >one_worker.sh
+  echo 'work >one_worker.out' >>one_worker.sh
+  sed '/^work & work/r one_worker.sh' printed.sh >recipes.sh
   run -0 timeout 120 bash -euo pipefail recipes.sh 3>&-
   assert_output --partial '3 apples'
   assert_line 'visits: 1'
   assert_line 'writing the report'
-  assert_equal "$(grep ^sending <<<"$output" | xargs)" 'sending invoice sending reminder'
+  assert_equal "$(grep ^sending <<<"$output" | sort | xargs)" 'sending invoice sending reminder'
+  assert_equal "$(<one_worker.out)" "$(printf 'sending %s\n' {3..12})"
   assert_equal "$(grep ^changed: <<<"$output")" 'changed: 2027-002'
   assert_equal "$(grep ^partitions: <<<"$output" | xargs)" 'partitions: 2 partitions: 1'
 }
