@@ -51,18 +51,48 @@ TEST_P(Sessions, ephemerals_name_their_session_and_go_with_it) {
 
 TEST_P(Sessions, a_session_with_requests_in_flight_ends_when_it_is_closed) { expect_busy_session_ends(open(10s)); }
 
-class TlsSessions : public Sessions {};
+// Reaches one ZooKeeper server through socat, which can add TLS.
+class ProxiedSessions : public Sessions {
+ protected:
+  std::unique_ptr<SyncSession> open_plain() { return open_through(loop_, "zk://", "TCP-LISTEN:0"); }
+  std::unique_ptr<SyncSession> open_with_tls() {
+    const auto files = io::TestCa(fresh_dir(), "ca").issue("zookeeper");
+    secure_loop_.set_tls(io::Tls::load(files).value());
+    return open_through(secure_loop_, "zks://", "OPENSSL-LISTEN:0,verify=0,cert=" + files.cert + ",key=" + files.key);
+  }
+  // The client library waits up to 3 s to send its queue, and 1.5 s for a reply.
+  void expect_close_gives_up(std::unique_ptr<SyncSession> session, int queued_writes) {
+    ASSERT_TRUE(session->sync("/"));
+    proxy_->signal(SIGSTOP);
+    for (int i = 0; i < queued_writes; ++i)
+      session->session().set("/large", std::string(500'000, 'x'), kAnyVersion, [](const auto&) {});
+    const auto since = loop_.refresh_now();
+    session.reset();
+    EXPECT_LT(loop_.refresh_now() - since, 8s) << queued_writes << " queued writes";
+  }
 
-TEST_P(TlsSessions, a_session_with_requests_in_flight_ends_when_it_is_closed) {
-  const auto files = io::TestCa(fresh_dir(), "ca").issue("zookeeper");
-  const auto server = url().substr(5, url().find_first_of(",/", 5) - 5), chroot = url().substr(url().find('/', 5));
-  const Child proxy({"/bin/bash", "-c",
-                     "exec socat -d -d OPENSSL-LISTEN:0,bind=127.0.0.1,verify=0,cert=" + files.cert + ",key=" +
-                         files.key + " TCP:" + server + R"( 2> >(grep -oP --line-buffered 'listening on .* \K.*'))"});
-  io::Loop secure;
-  secure.set_tls(io::Tls::load(files).value());
-  const auto secure_url = "zks://" + proxy.greeting() + chroot;
-  expect_busy_session_ends(SyncSession::open(secure, {.url = secure_url, .session_timeout = 10s}).value());
+ private:
+  std::unique_ptr<SyncSession> open_through(io::Loop& loop, const std::string& scheme, const std::string& listener) {
+    const auto server = url().substr(5, url().find_first_of(",/", 5) - 5), chroot = url().substr(url().find('/', 5));
+    const auto command = "exec socat -d -d " + listener + ",bind=127.0.0.1 TCP:" + server +
+                         R"( 2> >(grep -oP --line-buffered 'listening on .* \K.*'))";
+    proxy_ = std::make_unique<Child>(std::vector<std::string>{"/bin/bash", "-c", command});
+    return SyncSession::open(loop, {.url = scheme + proxy_->greeting() + chroot, .session_timeout = 10s}).value();
+  }
+  std::unique_ptr<Child> proxy_;
+  io::Loop secure_loop_;
+};
+
+TEST_P(ProxiedSessions, a_tls_session_with_requests_in_flight_ends_when_it_is_closed) {
+  expect_busy_session_ends(open_with_tls());
+}
+
+// 40 writes exceed the socket buffers.
+TEST_P(ProxiedSessions, closing_a_session_gives_up_on_a_silent_server) {
+  for (const int queued_writes : {0, 40}) {
+    expect_close_gives_up(open_plain(), queued_writes);
+    expect_close_gives_up(open_with_tls(), queued_writes);
+  }
 }
 
 TEST_P(Sessions, requests_made_before_the_connection_are_served_after_it) {
@@ -283,7 +313,7 @@ TEST_P(Registered, another_data_directory_under_our_id_is_not_fought) {
 
 const auto kAll = testing::Values(Kind::file, Kind::standalone, Kind::ensemble);
 INSTANTIATE_TEST_SUITE_P(Coord, Sessions, kAll, [](const auto& test) { return name_of(test.param); });
-INSTANTIATE_TEST_SUITE_P(Coord, TlsSessions, testing::Values(Kind::standalone, Kind::ensemble),
+INSTANTIATE_TEST_SUITE_P(Coord, ProxiedSessions, testing::Values(Kind::standalone, Kind::ensemble),
                          [](const auto& test) { return name_of(test.param); });
 INSTANTIATE_TEST_SUITE_P(Coord, Registered, kAll, [](const auto& test) { return name_of(test.param); });
 
