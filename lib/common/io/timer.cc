@@ -43,6 +43,9 @@ void Timer::start(base::Duration delay, base::Duration repeat) {
   uv_update_time(state_->handle.loop);
   const auto fire = [](uv_timer_t* h) {
     auto* state = static_cast<State*>(h->data);
+    // Before version 1.45, libuv also runs timers just before it polls. Deferred work keeps that poll from blocking in
+    // run_until(), which must now check its condition and deadline.
+    static_cast<Loop*>(h->loop->data)->defer([] {});
     if (state->owned) state->fn();
   };
   // +1: the loop's clock is cut to milliseconds.

@@ -60,6 +60,32 @@ TEST(Loop, run_until_ends_with_the_condition_or_the_deadline) {
   EXPECT_GE(loop.refresh_now() - before, 20ms);
 }
 
+TEST(Loop, run_until_does_not_wait_after_a_timer_that_was_already_due) {
+  Loop loop;
+  bool done = false;
+  Timer timer(loop, [&] { done = true; });
+  timer.start(1ms);
+  std::this_thread::sleep_for(10ms);
+  const auto before = loop.refresh_now();
+  EXPECT_TRUE(loop.run_for(10s, [&] { return done; }));
+  EXPECT_LT(loop.refresh_now() - before, 5s);
+}
+
+// The slow timer has the same effect as a process that is descheduled just before a turn.
+TEST(Loop, run_until_ends_if_its_deadline_passes_before_the_loop_polls) {
+  Loop loop;
+  bool rescued = false;
+  Timer rescue(loop, [&] { rescued = true; });
+  Timer slow(loop, [&] {
+    std::this_thread::sleep_for(50ms);
+    rescue.start(10s);
+  });
+  slow.start(1ms);
+  std::this_thread::sleep_for(10ms);
+  EXPECT_FALSE(loop.run_for(20ms, [] { return false; }));
+  EXPECT_FALSE(rescued);
+}
+
 TEST(Loop, a_timer_is_never_early_even_behind_a_slow_callback) {
   Loop loop;
   base::Instant started{}, fired{};
