@@ -60,11 +60,11 @@ run_tutorial() {
   cat >tutorial.sh <<'END'
 set -euxo pipefail
 trap '[ $? = 0 ] || { tail -n 20 log/* || :; kill -KILL $(jobs -pr); exit 1; }' EXIT
-trap 'exit 1' TERM INT
+trap 'trap "" TERM INT; exit 1' TERM INT # timeout signals twice, which could interrupt the cleanup
 END
   tutorial_commands 'BY HAND' "$1" |
     sed -e 's/^wait .load$/SECONDS=0; &; ((SECONDS < 60))/' -e "s/^port=.*/port=$(free_port)/" >>tutorial.sh
-  TMPDIR=$BATS_TEST_TMPDIR run timeout 240 bash tutorial.sh 3>&-
+  TMPDIR=$BATS_TEST_TMPDIR run timeout -k 20 240 bash tutorial.sh 3>&-
   assert_success
   assert_line --regexp '^new\+' # the value, then the trace of the next command
   assert_line 'visits: 2'
