@@ -115,10 +115,12 @@ stopped() { # PID: all its threads are; a sync that is under way ends first
   [ -z "$others" ]
 }
 
-in_no_commit() { # PID: it does not hold the writer lock of the embedded coordination service
-  local inode
-  inode=$(stat -c %i "$DIR/coord/writer" 2>/dev/null) || return 0
-  ! grep -qE " POSIX .* WRITE +$1 +[^ ]+:$inode " /proc/locks
+in_commit() { # PID, paused: it holds the writer lock of the embedded coordination service
+  local fd
+  for fd in "/proc/$1/fd"/*; do
+    if [[ $fd -ef $DIR/coord/writer && $(<"/proc/$1/fdinfo/${fd##*/}") == *lock:* ]]; then return 0; fi
+  done
+  return 1
 }
 
 # PID: stops it, where it stops nobody else. Stopped in a commit of the embedded coordination service it would keep the
@@ -127,10 +129,11 @@ freeze() {
   local deadline=$((${EPOCHREALTIME/[.,]/} + STOP_SECONDS * 1000000))
   while kill -STOP "$1"; do
     wait_for "$STOP_SECONDS" stopped "$1" || die 1 "process $1 did not pause within $STOP_SECONDS s"
-    ! in_no_commit "$1" || return 0
+    in_commit "$1" || return 0
     [ "${EPOCHREALTIME/[.,]/}" -lt "$deadline" ] || die 1 "cannot pause process $1: it held the coordination writer lock on every try"
     kill -CONT "$1"
-    wait_for "$STOP_SECONDS" in_no_commit "$1" || true
+    # Try again at a random moment. Waiting to see the lock free would put the signal in the next commit on a slow host.
+    sleep "0.0$((RANDOM % 2))$((RANDOM % 10))"
   done
   die 1 "process $1 has exited"
 }

@@ -98,7 +98,14 @@ for (;;) {
   select(undef, undef, undef, 0.005);
 }
 EOF
-  chmod +x "$BATS_TEST_TMPDIR/busy"
+  # As on a slow host, the gap between two commits is over before a command that saw it has exited.
+  mkdir "$BATS_TEST_TMPDIR/slow"
+  cat >"$BATS_TEST_TMPDIR/slow/grep" <<EOF
+#!/bin/sh
+trap 'sleep 0.01' EXIT
+$(command -v grep) "\$@"
+EOF
+  chmod +x "$BATS_TEST_TMPDIR/busy" "$BATS_TEST_TMPDIR/slow/grep"
   cantle-local --dir "$DIR" stop p1
   cantle-local --dir "$DIR" start p1 --no-wait --wrap "$BATS_TEST_TMPDIR/busy"
   local pid
@@ -106,7 +113,7 @@ EOF
   in_a_commit() { grep -E " WRITE +$pid +[^ ]+:$(stat -c %i "$DIR/coord/writer") " /proc/locks; }
   wait_for 10 in_a_commit
   for _ in {1..5}; do
-    run -0 cantle-local --dir "$DIR" kill --signal STOP p1
+    run -0 env PATH="$BATS_TEST_TMPDIR/slow:$PATH" cantle-local --dir "$DIR" kill --signal STOP p1
     run -1 in_a_commit
     cantle-local --dir "$DIR" kill --signal CONT p1
   done
