@@ -94,12 +94,12 @@ spawn() {
 # catches_interrupt PROGRAM PID: true once PROGRAM handles SIGINT. Until it starts, the process has the shell's handler.
 catches_interrupt() { grep -Pzq "(?s)^Name:\t$1\n.*SigCgt:\t\w+[2367abef]\n" "/proc/$2/status"; }
 
-# kill_jobs SIGNAL: signals the test's background jobs. It spares the watchdog of BATS_TEST_TIMEOUT, whose orphaned
+# kill_jobs [SIGNAL]: signals the test's background jobs. It spares the watchdog of BATS_TEST_TIMEOUT, whose orphaned
 # sleep would keep Bats' output open until the timeout. After a failure, Bats has its ID only in killer_pid.
 kill_jobs() {
   local pid
   for pid in $(jobs -pr); do
-    [ "$pid" = "${BATS_killer_pid:-${killer_pid:-}}" ] || kill -s "$1" "$pid" 2>/dev/null || true
+    [ "$pid" = "${BATS_killer_pid:-${killer_pid:-}}" ] || kill -s "${1:-TERM}" "$pid" 2>/dev/null || true
   done
 }
 
