@@ -67,7 +67,7 @@ no_snapshots() {
   wait_for 5 no_snapshots p1
 }
 
-# bats test_tags=full
+# bats test_tags=full,timed
 @test "every read shows whole transactions or fails, through kills, splits and moves" {
   tables_up 4 --servers p1,p2,p3
   touch reads
