@@ -25,8 +25,9 @@ link_sockets() {
 # Clusters that start at the same moment must not pick the same ports: a block is ours once its file
 # in a directory of this user exists and names DIR. One that names a directory gone or reused is free.
 claim_block() { # prints the base port
-  local claims tries file owner base
-  claims=${TMPDIR:-/tmp}/cantle-ports.$EUID
+  local claims=/tmp/cantle-ports.$EUID tries file owner base
+  # Parallel jobs often have a TMPDIR each, so use it only if /tmp is read-only or another user has taken the name.
+  [[ -w /tmp && (! -e $claims || -O $claims) ]] || claims=${TMPDIR:-/tmp}/${claims##*/}
   private_directory "$claims" "set TMPDIR or use --base-port"
   exec 8>"$claims/lock"
   flock 8

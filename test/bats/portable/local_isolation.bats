@@ -162,3 +162,12 @@ END
   has_exited "$(<pid)"
   server status
 }
+
+@test "a cluster's ports are not given to one that starts with another TMPDIR" {
+  cluster_up "${SMALL[@]}"
+  server down # nothing listens, as just after the choice of ports
+  mkdir tmp
+  echo "unset SRANDOM; SRANDOM=$((($(<c/run/base) - 10240) / 64)) # every try picks the same block" >pick.sh
+  run -75 env BASH_ENV="$PWD/pick.sh" TMPDIR="$PWD/tmp" cantle-local run "${SMALL[@]}" -- true
+  assert_output --partial 'no free block'
+}

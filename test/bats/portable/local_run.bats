@@ -74,7 +74,7 @@ crash() {
   assert_output $'OK\ninput'
   # shellcheck disable=SC2154  # set by run
   [[ $stderr != *'<6>'* ]]
-  assert_equal "$(ls tmp)" "cantle-ports.$EUID"
+  assert_equal "$(ls tmp)" ''
   assert_not_exists "$CLUSTER_DIR"
   assert_no_process_uses "$PWD/tmp"
 }
