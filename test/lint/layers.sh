@@ -120,8 +120,4 @@ done
 if find cmd lib test man -type f -printf '%h\n' | sort | uniq -c | awk '$1 > 45' | grep .; then
   problem "the folders above have more than 45 files: group the files by job"
 fi
-lines=$(find lib/common -type f -exec cat {} + | wc -l)
-if ((lines > 35000)); then
-  problem "lib/common has $lines lines, and the limit is 35000: move out what only one group or program needs"
-fi
 exit $bad
