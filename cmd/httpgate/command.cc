@@ -1,10 +1,12 @@
 #include "cmd/httpgate/command.h"
 
 #include <algorithm>
+#include <bit>
 #include <charconv>
 #include <set>
 
 #include "lib/client/json/fields.h"
+#include "lib/client/scan/logic/token.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/integer.h"
 #include "lib/common/base/printable.h"
@@ -203,6 +205,19 @@ base::Status read_sequence(const http::Request& request, Command& command) {
   return base::ok();
 }
 
+// Covers what a write does, but not its timeout, level or age, which a retry may change. Gateways of all releases must
+// compute the same digest.
+uint64_t request_digest(const http::Request& request, const Command& c) {
+  client::TokenWriter fields('D');
+  fields.text(c.name).text(c.table).text(c.key).number(c.point.size());
+  for (const double coordinate : c.point) fields.number(std::bit_cast<uint64_t>(coordinate));
+  fields.number(c.ttl_ms ? *c.ttl_ms + 1 : 0).number(static_cast<uint64_t>(c.by));
+  fields.number(c.keep_ttl ? 1 : 0).number(c.report_existed ? 1 : 0);
+  fields.text(request.header("if-match").value_or("")).text(request.header("if-none-match").value_or(""));
+  fields.number(base::hash128(request.body).low);
+  return std::max<uint64_t>(base::hash128(fields.finish()).low, 1);
+}
+
 base::Status read_body(const http::Request& request, Command& command) {
   if (!http::equals_ignoring_case(request.header("content-encoding").value_or("identity"), "identity") ||
       request.header("content-range"))
@@ -285,6 +300,7 @@ base::Result<Command> parse_command(const http::Request& request) {
   if (writes) {
     TRY(read_sequence(request, command));
     TRY(read_condition(request, command));
+    if (command.sequence) command.sequence->digest = request_digest(request, command);
   }
   TRY(check_combination(command));
   return command;

@@ -46,7 +46,9 @@ void add_responses(daemon::Json& json, const Route& route) {
   error(true, "403", "The token lacks the role, or a web page sent the request.");
   error(route.has_table() || op == Operation::txn, "404", "No such record (NOT_FOUND) or table (NO_SUCH_TABLE).");
   error(true, "408", "The request arrived too slowly.");
-  error(is_write(op), "409", "The write cannot be deduplicated, or the table was recreated with another keyspace.");
+  error(is_write(op), "409",
+        "Cantle-Series was already used for a different request, the write cannot be deduplicated, or the table was "
+        "recreated with another keyspace.");
   error(op == Operation::watch || op == Operation::scan, "410", "The cursor has expired.");
   error(op == Operation::get || op == Operation::batch || takes_condition(op), "412", "The condition failed.");
   if (op == Operation::txn) add_reference(json.key("412"), "responses", "FailedCheck");

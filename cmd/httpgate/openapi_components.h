@@ -63,10 +63,10 @@ constexpr std::string_view kOpenApiComponents = R"json({
   "If-None-Match": {"name": "If-None-Match", "in": "header", "schema": {"type": "string"},
     "description": "With *, the record must not exist. A read also takes ETags."},
   "Cantle-Client": {"name": "Cantle-Client", "in": "header", "schema": {"type": "string", "maxLength": 128},
-    "description": "A unique client ID. With Cantle-Series, it makes retries safe on a quorum table."},
+    "description": "A client ID, unique within its principal. With Cantle-Series, it makes retries safe."},
   "Cantle-Series": {"name": "Cantle-Series", "in": "header",
     "schema": {"type": "integer", "format": "int64", "minimum": 1},
-    "description": "The write's sequence number."},
+    "description": "The write's sequence number, on a quorum table. A different request needs a new one."},
   "Cantle-Age-Ms": {"name": "Cantle-Age-Ms", "in": "header",
     "schema": {"type": "integer", "format": "int64", "minimum": 0},
     "description": "The time since the write was first sent."}

@@ -76,6 +76,7 @@ struct ClientOptions {
 struct Sequence {
   uint64_t client = 0, series = 0;  // neither is 0
   uint64_t age_ms = 1;              // since the write was first sent; 0 promises that it was not sent before
+  uint64_t digest = 0;              // a hash of the request, to refuse a different one with this number; 0: none
 };
 
 struct WriteOptions {

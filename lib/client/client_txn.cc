@@ -171,7 +171,7 @@ class TxnFlow : public NumberedFlow {
     request_.deadline_ms = deadline_ms;
     if (request_.reservation) update_age(request_.reservation, client_.loop().wall_ms());
     if (writes_) add_number(request_);
-    return wire::encode(request_);
+    return encode_numbered(request_);
   }
   std::string encode_batch(const TxnBatch& batch, model::TxnSeq txnseq, uint32_t deadline_ms) {
     TxnBatchRequest request{.table = table_,
@@ -185,7 +185,7 @@ class TxnFlow : public NumberedFlow {
           {op.op == model::TxnOpKind::put ? model::Op::put : model::Op::del, op.key, op.value, batch.expires_ms(op)});
     add_number(request);
     ++client_.counts_.txn_batches;
-    return wire::encode(request);
+    return encode_numbered(request);
   }
   void refresh_maps() override {
     for (const auto& [table, dimensions] : dimensions_) client_.refresh_in_background(table);

@@ -14,8 +14,20 @@
 
 #include "lib/client/flow.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/wire/codec.h"
 
 namespace cantle::client {
+
+template <class Request>
+struct WithDigest {
+  const Request& request;
+  std::optional<uint64_t> digest;
+  template <class Visitor>
+  void each_field(Visitor&& visitor) const {
+    request.each_field(visitor);
+    visitor("digest", digest);
+  }
+};
 
 class NumberedFlow : public Flow {
  protected:
@@ -44,6 +56,12 @@ class NumberedFlow : public Flow {
       request.series_low = client_.lanes_.low(*number_);
       request.age_ms = age_ms();
     }
+  }
+  // Encodes a request that has its number.
+  template <class Request>
+  std::string encode_numbered(const Request& request) const {
+    if (!sequence_ || sequence_->digest == 0) return wire::encode(request);
+    return wire::encode(WithDigest<Request>{request, sequence_->digest});
   }
   bool has_drawn_number() const { return number_.has_value(); }
   void end_number() {

@@ -40,7 +40,7 @@ class WriteFlow : public NumberedFlow {
     request.hop = false;
     request.deadline_ms = deadline_ms;
     add_number(request);
-    return wire::encode(WithTableUuid<Request>{std::move(request), table_uuid_, before_ms});
+    return encode_numbered(WithTableUuid<Request>{std::move(request), table_uuid_, before_ms});
   }
   const std::optional<model::Version>& newest_seen() const { return client_.newest_; }
   // To send what it says under other numbers may write it twice.

@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "cmd/partd/engine/log/txn_entries.h"
+#include "cmd/partd/quorum/logic/claims.h"
 #include "cmd/partd/quorum/space_check.h"
+#include "cmd/partd/requests/principal.h"
 #include "cmd/partd/wire/write_methods.h"
 #include "lib/common/base/check.h"
 #include "lib/common/base/testing.h"
@@ -277,11 +279,17 @@ proto::quorum::Judged Writes::gather(const Replica& r, const wire::WriteRequest&
       request.blocker = reserved.blocker(r.partition, {}, op.key);
       if (request.blocker) return {0, 0, {}, false};
     }
-  const auto verdict =
-      judge(r).judge({write.kind, write.ops, write.expect, write.by, write.client, write.series, write.age_ms,
-                      request.ttl_ms, write.keep_ttl, write.keep_value, write.writer,
-                      write.expect.value && !wire::wants_stored(write.params, !write.table_uuid.none())},
-                     slot.epoch, slot.first);
+  const auto claim = proto::quorum::is_chosen_id(write.client, write.digest)
+                         ? proto::quorum::make_claim(principal_field(write.params), write.digest)
+                         : proto::quorum::Claim{};
+  auto& log_end = judge(r);
+  const auto client = check_claim(log_end, write.client, write.series, claim, slot.epoch, slot.first);
+  auto verdict =
+      !client ? proto::quorum::Verdict(client.error())
+              : log_end.judge({write.kind, write.ops, write.expect, write.by, *client, write.series, write.age_ms,
+                               request.ttl_ms, write.keep_ttl, write.keep_value, write.writer,
+                               write.expect.value && !wire::wants_stored(write.params, !write.table_uuid.none())},
+                              slot.epoch, slot.first);
   if (const auto* refusal = std::get_if<proto::quorum::Refusal>(&verdict)) {
     request.verdict = refusal->error;
     request.blocker = refusal->blocker;
@@ -301,13 +309,17 @@ proto::quorum::Judged Writes::gather(const Replica& r, const wire::WriteRequest&
     request.expires_ms = repeat->expires_ms;
     return {0, 0, repeat->after, true};
   }
-  const auto& fresh = std::get<proto::quorum::NewWrite>(verdict);
+  auto& fresh = std::get<proto::quorum::NewWrite>(verdict);
   if (fresh.refused)
     request.verdict = *fresh.refused;
   else
     request.verdict = fresh.outcome;
   if (write.kind != model::WriteKind::write && fresh.records.back().op == model::Op::put)
     request.expires_ms = fresh.records.back().expires_ms;
+  if (const auto claimed = append_claim(log_end, claim, fresh.records, slot.epoch, slot.first); !claimed) {
+    request.verdict = claimed.error();
+    return {0, 0, {}, false};
+  }
   return add_to_batch(r, slot, fresh.records);
 }
 

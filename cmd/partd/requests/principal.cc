@@ -2,9 +2,11 @@
 
 #include <cstdint>
 
+#include "cmd/partd/quorum/logic/claims.h"
 #include "lib/common/model/access/policy.h"
 #include "lib/common/model/fields.h"
 #include "lib/common/wire/codec.h"
+#include "lib/common/wire/request_peek.h"
 
 namespace cantle::partd {
 
@@ -48,6 +50,17 @@ std::string with_principal(std::string_view params, std::string_view principal) 
   writer.str(principal);
   writer.raw(others);
   return out;
+}
+
+std::optional<std::string> attribute_write(const rpc::Call& call, uint64_t client, uint64_t digest) {
+  const auto& who = call.caller.principal;
+  if (!who || who->is_server || !proto::quorum::is_chosen_id(client, digest)) return std::nullopt;
+  return with_principal(call.params, who->name);
+}
+
+std::optional<std::string> attribute_txn(const rpc::Call& call) {
+  if (!call.caller.principal || call.caller.principal->is_server) return std::nullopt;  // saves reading the fields
+  return attribute_write(call, wire::peek_uint(call.params, "client"), wire::peek_uint(call.params, "digest"));
 }
 
 }  // namespace cantle::partd

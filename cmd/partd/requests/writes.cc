@@ -1,5 +1,6 @@
 #include "cmd/partd/requests/writes.h"
 
+#include "cmd/partd/requests/principal.h"
 #include "cmd/partd/requests/redis_checks.h"
 #include "cmd/partd/wire/write_methods.h"
 #include "lib/common/model/default_levels.h"
@@ -23,6 +24,8 @@ void Writes::decode_write(std::string_view method, DecodeWrite decode, const rpc
                           rpc::Responder responder) {
   auto request = decode(call.params);
   if (!request) return responder.fail(request.error());
+  const auto attributed = attribute_write(call, request->client, request->digest);
+  if (attributed) request->params = *attributed;
   write(*request, method, decode, std::move(responder));
 }
 

@@ -5,6 +5,7 @@
 #include <span>
 #include <utility>
 
+#include "cmd/partd/requests/principal.h"
 #include "cmd/partd/requests/redis_checks.h"
 #include "cmd/partd/txn/chunk_sender.h"
 #include "lib/common/base/backoff.h"
@@ -14,6 +15,7 @@
 #include "lib/common/model/space/point.h"
 #include "lib/common/model/txn_failure.h"
 #include "lib/common/wire/codec.h"
+#include "lib/common/wire/request_peek.h"
 #include "lib/common/wire/series_check.h"
 
 namespace cantle::partd::txn {
@@ -139,8 +141,9 @@ struct Coordinators::Request {
   base::Instant deadline{};
   base::WallMs started_ms = 0;
   uint32_t conflicts = 0;
-  bool reserving = false;          // counted in Load::reserving
-  bool guarded = false;            // see TxnPartRequest
+  bool reserving = false;  // counted in Load::reserving
+  bool guarded = false;    // see TxnPartRequest
+  proto::quorum::Claim claim;
   std::shared_ptr<Upload> upload;  // of a large transaction; `txn` then has only the operations on its home key
   size_t releases = 0;             // of a large transaction's locks, in progress
 };
@@ -278,6 +281,9 @@ void Coordinators::receive(std::string_view params, const rpc::Responder& respon
   const auto request = std::make_shared<Request>(load_, is_piece ? std::string_view() : params);
   request->upload = std::move(upload);
   request->guarded = *guarded;
+  if (const auto digest = txn->client ? wire::peek_uint(params, "digest") : 0;
+      proto::quorum::is_chosen_id(txn->client.value_or(0), digest))
+    request->claim = proto::quorum::make_claim(principal_field(params), digest);
   request->reserving = reserving;
   if (reserving) load_->reserving++;
   request->responder = responder;
@@ -532,6 +538,7 @@ void Coordinators::run_at_home(const AttemptPtr& attempt, const proto::txn::Send
                                            : Action::decide,
           attempt->home, attempt->epoch, std::move(part)};
   job.sequence = {request.txn.client.value_or(0), request.txn.series.value_or(0), request.txn.age_ms.value_or(0)};
+  job.claim = request.claim;
   job.home_locks = attempt->machine.home_locks();
   job.cause = step.cause;
   job.values = &attempt->values;

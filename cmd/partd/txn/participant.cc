@@ -60,6 +60,18 @@ proto::quorum::Priority priority_of_step(const model::TxnPartRequest& request) {
   return {request.started_ms, request.reservation ? std::optional(request.reservation->id) : std::nullopt};
 }
 
+// Runs a step that depends on the transaction's sequence number.
+proto::txn::Evaluation with_claim(const Job& job, const proto::txn::Slot& slot, const auto& evaluate) {
+  auto sequence = job.sequence;
+  const auto client = check_claim(slot.judge, sequence.client, sequence.series, job.claim, slot.epoch, slot.first);
+  if (!client) return {base::fail(client.error().error), {}, client.error().after};
+  sequence.client = *client;
+  auto evaluation = evaluate(sequence);
+  const auto claimed = append_claim(slot.judge, job.claim, evaluation.records, slot.epoch, slot.first);
+  if (!claimed) return {base::fail(claimed.error())};
+  return evaluation;
+}
+
 }  // namespace
 
 size_t value_bytes(const model::TxnPartReply& reply) {
@@ -292,15 +304,21 @@ proto::txn::Evaluation Participant::evaluate(const Running& running, const proto
     return {base::fail(about_to_be_dropped(job.request.table))};
   // Another leader in between may have reported the attempt as aborted.
   if (job.epoch && *job.epoch != slot.epoch) return {base::fail(lost_leadership())};
-  if (job.action == Action::look_up) return proto::txn::look_up(slot, job.sequence);
-  if (!job.home_locks.empty()) return proto::txn::decide_prepared(slot, job.request, job.sequence, job.home_locks);
+  if (job.action == Action::look_up)
+    return with_claim(job, slot, [&](const auto& sequence) { return proto::txn::look_up(slot, sequence); });
+  if (!job.home_locks.empty())
+    return with_claim(job, slot, [&](const auto& sequence) {
+      return proto::txn::decide_prepared(slot, job.request, sequence, job.home_locks);
+    });
   if (auto reserved = older_reservation(running)) {
     // The reserving read may be waiting for one of this transaction's locks.
     proto::txn::Evaluation blocked;
     (job.request.holds_locks ? blocked.conflict : blocked.blocker) = std::move(reserved);
     return blocked;
   }
-  if (job.action == Action::decide) return proto::txn::decide(slot, job.request, job.sequence, job.cause);
+  if (job.action == Action::decide)
+    return with_claim(job, slot,
+                      [&](const auto& sequence) { return proto::txn::decide(slot, job.request, sequence, job.cause); });
   if (job.action == Action::resolve) return resolve(running, slot);
   if (job.action == Action::forget) return proto::txn::forget(slot, job.decisions);
   if (refuses_prepares(running.partition)) return {base::fail(paused_for_mark())};

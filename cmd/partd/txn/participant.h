@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "cmd/partd/quorum.h"
+#include "cmd/partd/quorum/logic/claims.h"
 #include "cmd/partd/txn/lock_reports.h"
 #include "cmd/partd/txn/logic/evaluate.h"
 #include "cmd/partd/txn/logic/waiting_marks.h"
@@ -37,6 +38,7 @@ struct Job {
   std::optional<model::Epoch> epoch{};  // fail unless the replica still leads in this epoch
   model::TxnPartRequest request{};
   proto::txn::Sequence sequence{};
+  proto::quorum::Claim claim{};
   int64_t cause = 0;                                // decide
   std::vector<model::TxnKey> home_locks{};          // decide, if the home was prepared
   std::vector<proto::txn::DecisionId> decisions{};  // forget

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cmd/partd/engine/log/txn_entries.h"
+#include "cmd/partd/requests/principal.h"
 #include "lib/common/rpc/typed.h"
 #include "lib/common/wire/codec.h"
 
@@ -48,7 +49,8 @@ Transactions::Transactions(io::Loop& loop, Storage& storage, MapTracker& maps, c
 void Transactions::add_handlers(rpc::Server& server) {
   for (const auto method : {kRpc.txn.name(), model::kTxnAdd, txn::kPrepare, txn::kResolve, txn::kRead, txn::kStatus})
     server.handle(std::string(method), [this, method](const rpc::Call& call, const rpc::Responder& responder) {
-      serve(method, call.params, responder);
+      const auto attributed = attribute_txn(call);
+      serve(method, attributed ? *attributed : call.params, responder);
     });
   server.handle(kRpc.txn_get, [this](const rpc::Call& call, const rpc::Responder& responder) {
     reads_.serve(call.params, responder);

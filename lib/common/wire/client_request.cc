@@ -115,6 +115,7 @@ base::Status check_common(const RequestCommon& c) {
                  : name == "series"     ? &r.series
                  : name == "series_low" ? &r.series_low
                  : name == "age_ms"     ? &r.age_ms
+                 : name == "digest"     ? &r.digest
                                         : nullptr;
   if (to == nullptr) return false;
   *ok = in.nil() || in.uint(to);

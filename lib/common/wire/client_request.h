@@ -54,6 +54,7 @@ struct WriteRequest : RequestCommon {
   ExpectView expect;                                            // cas
   int64_t by = 1;                                               // incr
   uint64_t client = 0, series = 0, series_low = 0, age_ms = 0;  // client 0: none
+  uint64_t digest = 0;                                          // of the request, as its client computed it; 0: none
   size_t bytes = 0;                                             // encoded, at most
   std::string_view params;                                      // the whole, for passing on
   std::optional<uint64_t> ttl_ms;                               // absent: the table's default; 0: never expires

@@ -1,5 +1,7 @@
 #include "test/sim/quorum/quorum_ledger.h"
 
+#include <utility>
+
 #include "lib/common/base/check.h"
 #include "lib/common/model/cut.h"
 #include "lib/common/wire/block.h"
@@ -15,6 +17,12 @@ std::string name_of(uint64_t client, uint64_t series) {
 std::string text_of(const model::WriteOutcome& o) {
   return to_string(o.epoch) + ":" + to_string(o.lsn) +
          (o.kind == model::ResultKind::place ? "" : " = " + std::to_string(o.value));
+}
+
+// A claim (cmd/partd/quorum/logic/claims.h) directly follows the last record of its write.
+bool is_claim_of(const model::RecordView& record, const model::Record& write) {
+  return record.op == model::Op::none && !record.value.empty() && record.client != write.client &&
+         record.series == write.series && record.key == write.key;
 }
 
 // Whether the condition holds.
@@ -165,6 +173,7 @@ QuorumLedger::Fault QuorumLedger::replay(Gone& gone, size_t partition, const Bui
   wire::RecordReader in(block.payload);
   model::RecordView view;
   std::vector<model::Record> group;
+  std::optional<model::Record> unclaimed;
   model::Lsn lsn = block.header.first;
   for (; in.next(view); lsn = lsn.next()) {
     if (view.version != model::quorum_version(block.header.epoch, lsn))
@@ -173,9 +182,11 @@ QuorumLedger::Fault QuorumLedger::replay(Gone& gone, size_t partition, const Bui
       if (auto fault = accept(gone, view)) return fault;
       continue;
     }
+    if (const auto write = std::exchange(unclaimed, std::nullopt); write && is_claim_of(view, *write)) continue;
     group.push_back(wire::own(view));
     if (view.client == 0) continue;
     if (auto fault = apply(gone, partition, block.header, group)) return fault;
+    unclaimed = std::move(group.back());
     group.clear();
   }
   if (!in.status()) return "the block that ends at LSN " + to_string(block.header.last()) + " has no records";

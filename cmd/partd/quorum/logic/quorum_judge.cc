@@ -205,6 +205,23 @@ std::optional<Verdict> Judge::judge_series(const Write& write) {
   return std::nullopt;
 }
 
+base::Result<model::SeriesWindow> Judge::results(uint64_t client) {
+  model::SeriesWindow all;
+  if (const auto* kept = windows_.find(client)) {
+    all = *kept;
+  } else {
+    TRY_ASSIGN(auto known, state_.series(client));
+    all = std::move(known.window);
+    if (known.whole) windows_.keep(client, all);
+  }
+  const auto now_ms = state_.log_time();
+  all.expire(now_ms);
+  for (const auto* p = next_of_client(client, buckets_[client_bucket(client)].by_client); p != nullptr;
+       p = next_of_client(client, p->older.by_client))
+    all.add({p->record.series, p->outcome, now_ms});
+  return all;
+}
+
 // A client's window does not store expiry times, so a repeat reads the time from the record.
 std::optional<base::WallMs> Judge::expiry_written(const Write& write, const model::WriteOutcome& outcome) const {
   if (write.kind == WriteKind::write) return std::nullopt;

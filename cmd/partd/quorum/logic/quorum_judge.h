@@ -155,6 +155,8 @@ class Judge {
     model::Lsn after;
   };
   base::Result<Key> look(std::string_view key) const;
+  // What is remembered of a client at the end of the log.
+  base::Result<model::SeriesWindow> results(uint64_t client);
   KeyLocks locks(std::string_view key) const;
   bool is_redis_encoded(std::string_view value) const;  // never on an ordinary table
   bool refuses_append(std::string_view result) const;   // it would damage or forge an encoded Redis value
