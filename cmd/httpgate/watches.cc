@@ -12,9 +12,14 @@ namespace {
 constexpr size_t kChunkBytes = size_t{64} << 10;
 constexpr base::Duration kHeartbeat = std::chrono::seconds(10);  // keeps proxies from closing an idle stream
 
-model::WatchOptions watch_options(const Command& c) {
+base::Result<model::WatchOptions> watch_options(const Call& call) {
+  const auto& c = call.command;
   model::WatchOptions options{.prefix = c.prefix, .from = c.from, .initial = c.initial, .tuple_prefix = c.tuple_prefix};
   if (c.timeout.count() > 0) options.timeout = c.timeout;
+  if (!c.box.empty()) {
+    TRY_ASSIGN(auto box, model::Box::parse(call.dimensions(), c.box));
+    options.box = std::make_shared<const model::Box>(std::move(box));
+  }
   return options;
 }
 
@@ -23,10 +28,9 @@ model::WatchOptions watch_options(const Command& c) {
 // The response starts with the first event, so that a bad cursor or a missing role becomes an HTTP status.
 class Watches::Stream {
  public:
-  Stream(CallPtr call, std::optional<model::Box> box)
+  Stream(CallPtr call, const model::WatchOptions& options)
       : call_(std::move(call)),
-        box_(std::move(box)),
-        watch_(call_->client(), call_->command.table, watch_options(call_->command), [this] { schedule(); }),
+        watch_(call_->client(), call_->command.table, options, [this] { schedule(); }),
         heartbeat_(call_->client().loop(), [this] {
           progress_due_ = true;
           schedule();
@@ -62,7 +66,7 @@ class Watches::Stream {
       if (!event) break;
       if (!event->is_change())
         lines += cursor_line(event->type, watch_.cursor());
-      else if (!box_ || (!event->point.empty() && box_->contains(model::point_code(event->point) + event->key)))
+      else
         lines += change_line(*event, watch_.is_encoded(*event));
     }
     return base::ok();
@@ -73,7 +77,6 @@ class Watches::Stream {
   }
 
   CallPtr call_;
-  std::optional<model::Box> box_;
   client::Watch watch_;
   io::Timer heartbeat_;
   bool progress_due_ = false;
@@ -81,11 +84,8 @@ class Watches::Stream {
 };
 
 base::Status Watches::start(const CallPtr& call) {
-  std::optional<model::Box> box;
-  if (!call->command.box.empty()) {
-    TRY_ASSIGN(box, model::Box::parse(call->dimensions(), call->command.box));
-  }
-  const auto stream = streams_.insert(streams_.end(), std::make_shared<Stream>(call, std::move(box)));
+  TRY_ASSIGN(const auto options, watch_options(*call));
+  const auto stream = streams_.insert(streams_.end(), std::make_shared<Stream>(call, options));
   call->exchange().on_closed((*stream)->lifetime().guard([this, stream] { streams_.erase(stream); }));
   (*stream)->schedule();
   return base::ok();

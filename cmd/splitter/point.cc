@@ -115,6 +115,20 @@ base::Result<Sample> read_directory(const SplitFlags& flags, const model::Partit
   return base::fail(Code::not_found, flags.data_dir + " does not hold " + name_of(p));
 }
 
+// Watch cursors show where partitions begin, so a spatial table is split just before the sampled record, not at it.
+// This keeps one byte more than is needed to stay above the previous sample, so the halves hardly change.
+std::string round_down_point(const std::string& key, const Sample& sample, const model::Partition& p, size_t dimensions) {
+  auto below = std::max(sample.first, p.interval.begin);
+  for (const auto& point : sample.points)
+    if (point.key < key) below = std::max(below, point.key);
+  const auto code_bytes = model::point_code_size(dimensions);
+  const auto shared = static_cast<size_t>(std::ranges::mismatch(key, below).in1 - key.begin());
+  if (shared >= code_bytes) return key;
+  auto code = key.substr(0, std::min(shared + 2, code_bytes));
+  code.resize(code_bytes);
+  return code;
+}
+
 // The quantile nearest the middle that is a point: inside the interval, and neither the first nor the last key.
 base::Result<std::string> median(const model::Partition& p, const Sample& sample, bool spatial) {
   const std::string* best = nullptr;
@@ -170,7 +184,9 @@ base::Result<std::string> choose_point(Cluster& cluster, const SplitFlags& flags
   }
   if (flags.at.empty()) {
     TRY_ASSIGN(const auto sample, flags.data_dir.empty() ? ask_group(cluster, map, p) : read_directory(flags, p));
-    return median(p, sample, model::dimensions(map.keyspace) != 0);
+    const auto dimensions = model::dimensions(map.keyspace);
+    TRY_ASSIGN(const auto key, median(p, sample, dimensions != 0));
+    return dimensions != 0 ? round_down_point(key, sample, p, dimensions) : key;
   }
   TRY_ASSIGN(const auto given, given_point(map, flags.at));
   if (given.point <= p.interval.begin || !p.interval.contains(given.point))

@@ -115,6 +115,10 @@ class ReadOnlyTxn : public std::enable_shared_from_this<ReadOnlyTxn> {
   base::Result<std::string> stamp_of(const std::vector<model::TxnValue>& values) const {
     ReadStamp stamp{reads_->contention(), reads_->checks(), txn_.dimensions};
     for (size_t i = 0; i < scans_.size(); ++i) stamp.dimensions[txn_.scans[i].table] = scans_[i].dimensions;
+    for (auto& check : stamp.checks) {
+      if (!model::is_range_check(check)) continue;
+      TRY_ASSIGN(check.stamp, export_range_stamp(stamp.dimensions[check.table], check.stamp.value_or("")));
+    }
     auto value = values.begin();
     for (const auto& op : txn_.ops) {
       if (op.op != model::TxnOpKind::get) continue;

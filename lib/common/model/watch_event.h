@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -11,6 +12,8 @@
 
 namespace cantle::model {
 
+class Box;
+
 struct WatchOptions {
   std::string prefix{};  // with `from`: empty, or the prefix that the cursor was created with
   std::string from{};    // a cursor; empty: start now
@@ -19,7 +22,8 @@ struct WatchOptions {
   base::Duration timeout = std::chrono::seconds(30);
   // With `initial` or `from`: `synced` waits for transactions that may have committed before their writes are logged.
   bool await_transactions = true;
-  bool tuple_prefix = false;  // `prefix` is a packed tuple, and matches whole elements only
+  bool tuple_prefix = false;         // `prefix` is a packed tuple, and matches whole elements only
+  std::shared_ptr<const Box> box{};  // of a spatial table; with `from`, the box that the cursor was created with
 };
 
 struct WatchEvent {

@@ -8,9 +8,9 @@
 #include "lib/client/scan/logic/token.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/model/key_mapping.h"
-#include "lib/common/model/map/buckets.h"
 #include "lib/common/model/map/table_config.h"
 #include "lib/common/model/prefix.h"
+#include "lib/common/model/read_stamp.h"
 #include "lib/common/model/space/box.h"
 
 namespace cantle::client {
@@ -85,13 +85,27 @@ std::string public_cursor(const model::Metadata& map, const model::ScanRequest& 
 
 }  // namespace
 
-// A hash table orders its keys by hash first, and then by key.
-std::string public_hash_position(const model::Interval& keys, const std::string& position) {
-  if (position.size() <= model::kKeyHashBytes) return position;
-  const auto hash = position.substr(0, model::kKeyHashBytes), key = position.substr(model::kKeyHashBytes);
-  if (keys.end.empty() || key < keys.end) return hash + std::max(key, keys.begin);
-  const auto next_hash = model::prefix_keys(hash).end;
-  return next_hash.empty() ? std::string(model::kRoutingKeyMax + 1, '\xff') : next_hash;
+// Such a table orders its keys by head first, and then by name.
+std::string public_hash_position(const model::Interval& keys, const std::string& position, size_t head_bytes) {
+  if (position.size() <= head_bytes) return position;
+  const auto head = position.substr(0, head_bytes), key = position.substr(head_bytes);
+  if (keys.end.empty() || key < keys.end) return head + std::max(key, keys.begin);
+  const auto next_head = model::prefix_keys(head).end;
+  return next_head.empty() ? std::string(model::kRoutingKeyMax + 1, '\xff') : next_head;
+}
+
+// In a range table, the server has already limited the range to the scan's bounds, and `user_keys` is unbounded.
+base::Result<std::string> export_range_stamp(size_t dimensions, std::string_view stamp) {
+  TRY_ASSIGN(auto decoded, model::decode_stamp(stamp));
+  if (!decoded.range) return base::fail(base::Code::malformed, "the server's stamp of a scan has no range");
+  auto& [read, user_keys, box_text] = *decoded.range;
+  read = {public_hash_position(user_keys, read.begin), public_hash_position(user_keys, read.end)};
+  if (!box_text.empty()) {
+    TRY_ASSIGN(const auto box, model::Box::parse(dimensions, box_text));
+    // Every server accepts the check of an empty range.
+    if (!box.skip_gap(read, false) || !box.skip_gap(read, true)) read.begin = read.end = std::string(1, '\0');
+  }
+  return model::encode_stamp(decoded);
 }
 
 std::string export_cursor(const model::Metadata& map, const model::ScanRequest& scan, std::string_view cursor) {

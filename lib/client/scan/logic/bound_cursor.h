@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 
+#include "lib/common/model/map/buckets.h"
 #include "lib/common/model/messages/client_messages.h"
 
 namespace cantle::client {
@@ -22,8 +23,12 @@ base::Result<std::string> import_cursor(const model::ScanRequest& scan, std::str
 // import_cursor() without the check, to renew or release the cursor's snapshots. Empty if it is damaged.
 std::string unbound_cursor(std::string_view exported);
 
-// Moves a routing key of a hash table forward, past user keys outside `keys` only, until it contains none of them.
-std::string public_hash_position(const model::Interval& keys, const std::string& position);
+// Moves a routing key forward, past names outside `keys` only, until it contains none of them. The name follows a head
+// of `head_bytes`: the hash in a hash table, or the point in a spatial table.
+std::string public_hash_position(const model::Interval& keys, const std::string& position,
+                                 size_t head_bytes = model::kKeyHashBytes);
+// Rewrites a server's stamp of a scan page so that it covers the same selected keys, and names no other key.
+base::Result<std::string> export_range_stamp(size_t dimensions, std::string_view stamp);
 
 // A page token holds only the binding and the last key that was returned.
 std::string encode_page_token(const model::ScanRequest& scan, std::string_view last_key);

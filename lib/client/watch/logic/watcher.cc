@@ -3,14 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/client/scan/logic/bound_cursor.h"
-#include "lib/client/scan/logic/tuple_prefix.h"
+#include "lib/client/watch/logic/public_position.h"
 #include "lib/client/watch/logic/witness.h"
 #include "lib/common/model/key_mapping.h"
 #include "lib/common/model/messages/large_txn.h"
-#include "lib/common/model/prefix.h"
 #include "lib/common/model/record.h"
-#include "lib/common/model/space/point.h"
+#include "lib/common/model/space/box.h"
 
 namespace cantle::proto::watch {
 
@@ -26,10 +24,6 @@ constexpr base::Duration kSourcePatience = std::chrono::seconds(1);
 // The wait of a poll that could not include all ranges of its server, or that must notice an aborted transaction.
 constexpr base::Duration kPartialWait = std::chrono::milliseconds(100);
 constexpr size_t kRecentKeysMax = 4096;
-
-model::Interval watched_keys(const model::Metadata& map, const std::string& prefix) {
-  return map.keyspace == model::Keyspace::range ? model::prefix_keys(prefix) : model::Interval{};
-}
 
 bool is_final(Code code) {
   return code == Code::invalid || code == Code::malformed || code == Code::too_large || code == Code::denied;
@@ -90,7 +84,7 @@ base::Status Watcher::resume() {
 
 void Watcher::start() {
   uuid_ = map_->table;
-  const auto keys = watched_keys(*map_, options_.prefix);
+  const auto keys = map_->keyspace == model::Keyspace::range ? selected_names(options_) : model::Interval{};
   for (const auto& partition : map_->partitions) {
     model::WatchPosition position;
     position.keys = keys.intersect(partition.interval);
@@ -102,6 +96,7 @@ void Watcher::start() {
 Watcher::Range& Watcher::add_range(model::WatchPosition position) {
   auto& range = ranges_[position.keys.begin];
   if (position.source) range.server = position.source->server;
+  range.delivered = position.scan.value_or("");
   range.position = std::move(position);
   return range;
 }
@@ -123,12 +118,11 @@ std::vector<model::Interval> Watcher::unstarted() const {
 std::string Watcher::cursor() const {
   if (!started()) return options_.from;
   auto now = positions();
-  // While a server reads the contents of a hash table, it can stop at a key that lacks the prefix.
-  for (auto& position : now.positions) {
-    if (!position.scan || !map_ || map_->keyspace != model::Keyspace::hash) continue;
-    position.scan = client::public_hash_position(model::prefix_keys(options_.prefix), *position.scan);
-    if (!position.keys.contains(*position.scan)) position.scan.reset();
-  }
+  if (!map_) return format_cursor(now);
+  now.positions.clear();
+  for (const auto& [begin, range] : ranges_)
+    if (auto position = public_position(*map_, options_, range.position, range.delivered))
+      now.positions.push_back(std::move(*position));
   return format_cursor(now);
 }
 
@@ -309,7 +303,12 @@ void Watcher::narrow(Range& range, const std::string& end) {
   if (end == range.position.keys.end) return;
   auto rest = range.position;
   rest.narrow({end, ""});
-  add_range(std::move(rest)).server = range.server;
+  // A cursor's boundary can lie just after the partition's. The keys between them are in another log, and not needed.
+  if (public_position(*map_, options_, rest, "")) {
+    auto& added = add_range(std::move(rest));
+    added.server = range.server;
+    added.delivered = range.delivered;
+  }
   range.position.narrow({"", end});
 }
 
@@ -322,11 +321,12 @@ std::optional<WatchEvent> Watcher::take_change(Range& range, model::WatchChange&
     position.crc = change.crc;
     if (!position.source) position.epoch = model::quorum_epoch(change.version);
   }
-  if (position.source && superseded(change)) return std::nullopt;
   auto key = model::split_point_key(model::dimensions(map_->keyspace), change.key);
   // The servers match only the bytes of the prefix.
-  if (options_.tuple_prefix && !client::select_keys(options_.prefix, true, {}, {}).contains(key.name))
-    return std::nullopt;
+  if (options_.tuple_prefix && !selected_names(options_).contains(key.name)) return std::nullopt;
+  if (options_.box && !options_.box->contains(change.key)) return std::nullopt;
+  if (change.lsn.value == 0) range.delivered = *position.scan;
+  if (position.source && superseded(change)) return std::nullopt;
   return WatchEvent{.type = change.value ? WatchEvent::Type::put : WatchEvent::Type::del,
                     .key = std::string(key.name),
                     .point = std::move(key.point),
@@ -353,6 +353,7 @@ void Watcher::take_result(Range& range, model::WatchResult& result, const Poll& 
   // A result without progress or error says nothing: the server is still searching, or its reply was full.
   if (advanced || result.caught_up) range.retry = {};
   range.position = std::move(result.position);
+  if (range.position.scan < range.delivered) range.delivered.clear();  // the scan has ended or started again
   range.caught_up = result.caught_up;
   if (range.caught_up && !range.synced) reach_end(range, result.lock_lsn, poll.received);
   if (!result.error) return;

@@ -87,6 +87,7 @@ class Watcher {
     bool polled = false;
     Retry retry;
     std::optional<LockWait> lock_wait{};
+    std::string delivered{};  // position.scan after the last selected key; no selected key lies between the two
   };
   struct Poll {
     std::vector<Range*> ranges;
