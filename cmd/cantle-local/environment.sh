@@ -8,7 +8,7 @@ foreign_variables() {
   for name in "${!CANTLE_@}"; do
     case ${name#CANTLE_} in
       CONFIG | COORD | CLUSTER | ENDPOINTS | PROFILE | TABLE | HTTP | RESP | RESP_CLUSTER | RESP_SENTINEL) ;;
-      TOKEN_FILE | ROLES_FILE | COORD_AUTH_FILE | AUDIT_LOG | OWNER_ONLY) ;;
+      TOKEN_FILE | ROLES_FILE | COORD_AUTH_FILE | AUDIT_LOG | OWNER_ONLY | ALL_USERS) ;;
       TLS_MODE | TLS_CA | TLS_CERT | TLS_KEY | HTTPS_CERT | HTTPS_KEY | RESP_CERT | RESP_KEY) ;;
       ID | DATA_DIR | INDEX_DIR | SOCKET | PARTD | PUSHER | ADVERTISE | ANNOUNCE) ;;
       LISTEN | LOCAL_SERVER | SENTINEL_LISTEN | REPLICA_LISTEN) ;;
@@ -36,7 +36,11 @@ credentials() {
   local token=server
   if [ "$1" = admin ]; then token='admin'; fi
   printf 'export CANTLE_CONFIG=%q\n' "$CONFIG"
-  if $ALL_USERS; then echo 'unset CANTLE_OWNER_ONLY'; else echo 'export CANTLE_OWNER_ONLY=true'; fi
+  if $ALL_USERS; then
+    printf '%s\n' 'unset CANTLE_OWNER_ONLY' 'export CANTLE_ALL_USERS=true'
+  else
+    printf '%s\n' 'unset CANTLE_ALL_USERS' 'export CANTLE_OWNER_ONLY=true'
+  fi
   if [ "$TLS_MODE" != off ]; then
     printf 'export CANTLE_TLS_%s=%q\n' MODE "$TLS_MODE" CA "$DIR/tls/ca.pem" CERT "$DIR/tls/$1.pem" KEY "$DIR/tls/$1.key"
   fi

@@ -1,8 +1,12 @@
 #include "lib/api/io_thread.h"
 
 #include <openssl/crypto.h>
+#include <strings.h>
 
+#include <algorithm>
+#include <array>
 #include <csignal>
+#include <cstdlib>
 #include <system_error>
 
 #include "lib/api/convert.h"
@@ -11,6 +15,7 @@
 #include "lib/client/transport/connections.h"
 #include "lib/common/base/log.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/io/network_policy.h"
 
 namespace cantle::api {
 namespace {
@@ -29,6 +34,13 @@ io::TlsSettings tls_settings(const ClientOptions& options) {
   return {.ca = options.tls.ca, .cert = options.tls.cert, .key = options.tls.key};
 }
 
+// A value that is not recognized turns the check on, which is the safe mistake.
+bool owner_only_in_environment() {
+  const char* value = std::getenv("CANTLE_OWNER_ONLY");
+  const auto is_value = [value](const char* word) { return ::strcasecmp(value, word) == 0; };
+  return value != nullptr && std::ranges::none_of(std::array{"", "0", "false", "no", "off"}, is_value);
+}
+
 Error out_of_resources(const std::system_error& error) {
   return {ErrorCode::overloaded,
           std::string(error.what()) + "; check the process's limits on open files, threads and memory"};
@@ -42,6 +54,7 @@ Error forked_error() {
 
 Result<std::shared_ptr<IoThread>> IoThread::open(const ClientOptions& options) {
   base::set_log_level(base::Level::fatal);
+  io::network_policy().owner_only = owner_only_in_environment();
   if (options.max_pending == 0) return Error{ErrorCode::invalid, "max_pending must be at least 1"};
   auto addresses = client::parse_endpoints(options.endpoints);
   if (!addresses) return to_public(addresses.error());

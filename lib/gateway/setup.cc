@@ -1,7 +1,6 @@
 #include "lib/gateway/setup.h"
 
 #include <algorithm>
-#include <list>
 
 #include "lib/client/cluster/cluster.h"
 #include "lib/client/endpoints/endpoints.h"
@@ -10,42 +9,10 @@
 #include "lib/common/daemon/duration.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/io/network_policy.h"
-#include "lib/common/rpc/hello.h"
 
 namespace cantle::gateway {
 
 namespace {
-
-constexpr base::Duration kOpenClusterCheck = std::chrono::seconds(2);
-
-// If no server answers in time, the gateway starts. A server that requires no token then refuses its callers.
-base::Status refuse_open_cluster(io::Loop& loop, const Discovery& discovery) {
-  const auto deadline = loop.refresh_now() + kOpenClusterCheck;
-  if (discovery.servers != nullptr) {
-    const auto listed = std::make_shared<bool>();
-    discovery.servers->refresh([listed] { *listed = true; });
-    loop.run_until([&] { return *listed; }, deadline);
-  }
-  const rpc::Identity identity{.cluster = discovery.cluster, .role = "client", .token_only = true};
-  std::optional<bool> open;
-  size_t answers = 0;
-  std::list<rpc::Peer> peers;
-  for (const auto& address : partition_servers(discovery))
-    peers.emplace_back(loop, address, rpc::PeerOptions{.identity = identity})
-        .call("hello", wire::encode(rpc::hello_of(identity)), kOpenClusterCheck, [&](const auto& reply) {
-          ++answers;
-          if (const auto hello = reply.and_then(wire::decode<rpc::HelloReply>))
-            open = !hello->anonymous.value_or(false);
-          else if (hello.error().code == base::Code::denied)
-            open = hello.error().detail == rpc::kForbidden;
-        });
-  loop.run_until([&] { return open || answers == peers.size(); }, deadline);
-  if (!open.value_or(false)) return base::ok();
-  return base::fail(base::Code::identity,
-                    std::string("other hosts could use this gateway without credentials, because the cluster requires "
-                                "none; give its servers --roles-file or --token-file") +
-                        daemon::kTrustedNetworkAdvice);
-}
 
 base::Result<Cluster> discover(io::Loop& loop, const daemon::GlobalFlags& global,
                                const std::vector<std::string>& endpoints) {
@@ -68,7 +35,16 @@ base::Result<Cluster> discover(io::Loop& loop, const daemon::GlobalFlags& global
 base::Result<Cluster> find_cluster(io::Loop& loop, const daemon::GlobalFlags& global,
                                    const std::vector<std::string>& endpoints) {
   TRY_ASSIGN(auto cluster, discover(loop, global, endpoints));
-  if (io::network_policy().exposed_gateway) TRY(refuse_open_cluster(loop, cluster.discovery));
+  const auto& policy = io::network_policy();
+  const bool exposed = policy.exposed_gateway;
+  if (!exposed && (policy.all_users || (policy.owner_only && !policy.trusted))) return cluster;
+  cluster.probe = std::make_unique<TokenProbe>(loop, cluster.discovery);
+  // If no server answers in time, an exposed gateway starts. A server that requires no token then refuses its callers.
+  if (const auto requires_token = cluster.probe->run_once(); exposed && requires_token == false)
+    return base::fail(base::Code::identity,
+                      std::string("other hosts could use this gateway without credentials, because the cluster "
+                                  "requires none; give its servers --roles-file or --token-file") +
+                          daemon::kTrustedNetworkAdvice);
   return cluster;
 }
 

@@ -5,6 +5,7 @@
 #include "lib/common/daemon/app.h"
 #include "lib/common/io/tls.h"
 #include "lib/gateway/sessions.h"
+#include "lib/gateway/token_probe.h"
 
 namespace cantle::gateway {
 
@@ -13,6 +14,7 @@ struct Cluster {
   std::unique_ptr<coord::SyncSession> session;
   std::unique_ptr<client::CoordServers> servers;
   Discovery discovery;
+  std::unique_ptr<TokenProbe> probe;  // null if the flags alone decide who is served
 };
 // Uses the coordination service if there are no endpoints. identity: other hosts can reach the gateway, and the cluster
 // requires no token.

@@ -40,6 +40,7 @@ void add_global_flags(CLI::App& app, GlobalFlags& flags) {
       ->capture_default_str();
   app.add_flag("--trusted-network")->description("Allow listening beyond loopback without TLS or credentials");
   app.add_flag("--owner-only")->description("On loopback, serve and use only processes of this user and of root");
+  app.add_flag("--all-users")->description("Serve all local users, even without credentials");
   app.add_option("--log-level", flags.log_level, "Log level")
       ->type_name("TEXT:{panic,fatal,error,warn,notice,info,debug}")
       ->capture_default_str();
@@ -53,7 +54,7 @@ void add_global_flags(CLI::App& app, GlobalFlags& flags) {
         return name == "1" ? "" : "only profile 1 exists; remove it, and pass --replication push for a push table";
       });
   group_options(app, "Connection options", "--cluster --profile");
-  group_options(app, "Security options", "--token-file --trusted-network --owner-only");
+  group_options(app, "Security options", "--token-file --trusted-network --owner-only --all-users");
   group_options(app, "TLS options", "--tls-ca --tls-cert --tls-key --tls-mode --tls-client-auth");
   group_options(app, "Output options", "--log-level --output --json");
 }

@@ -19,6 +19,7 @@
 #include "lib/common/base/check.h"
 #include "lib/common/base/fd.h"
 #include "lib/common/base/log.h"
+#include "lib/common/io/connection_origin.h"
 #include "lib/common/io/log_gate.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/io/network_policy.h"
@@ -121,13 +122,14 @@ struct Listener::Core {
   dev_t socket_dev = 0;  // of the socket file that we made
   ino_t socket_ino = 0;
   uint64_t refused = 0, starved = 0;
-  bool owner_only = false;
-  LogGate gate;
+  bool holds_fins = false;
+  LogGate gate, user_gate;
 
   base::Status bind_local(const Address& to);
   base::Status bind_tcp(const Address& to);
   base::Status bind_host(const Address& to);
   base::Status check_tls();
+  bool serves_only_owner() const;
   base::Status restrict_to_owner();
   bool admits(int connection);
   base::Status begin();
@@ -204,25 +206,41 @@ base::Status Listener::Core::check_tls() {
   return base::ok();
 }
 
-base::Status Listener::Core::restrict_to_owner() {
+bool Listener::Core::serves_only_owner() const {
+  const auto& policy = network_policy();
   const bool local = address.kind == Address::Kind::local;
-  owner_only = network_policy().owner_only && (local || is_loopback(address));
-  if (!owner_only || local || socket_owner(ip_socket_address(address.host, address.port), nullptr)) return base::ok();
-  return base::fail(base::Code::identity,
-                    "--owner-only needs sock_diag(7), which this kernel or sandbox lacks; use a token instead, as with "
-                    "cantle-local up --all-users --roles");
+  if (policy.all_users) return false;
+  if (policy.owner_only && (local || is_loopback(address))) return true;
+  return policy.lacks_credentials && (local || !tls || !tls->requires_client_certificate());
+}
+
+base::Status Listener::Core::restrict_to_owner() {
+  if (address.kind == Address::Kind::local || !serves_only_owner()) return base::ok();
+  if (!socket_owner(ip_socket_address(address.host, address.port), nullptr))
+    return base::fail(base::Code::identity,
+                      "cannot keep other users away from " + to_string(address) +
+                          ", because this kernel or sandbox lacks sock_diag(7); pass --all-users, and set "
+                          "--roles-file or --token-file if other users share this host");
+  holds_fins = hold_fins(fd.get());
+  return base::ok();
 }
 
 bool Listener::Core::admits(int connection) {
-  if (!owner_only) return true;
-  const auto user = connection_owner(connection);
-  if (user && !is_self_or_root(*user) && gate.open(loop.now()))
-    base::log(base::Level::warn, "other-user-refused",
-              {{"at", to_string(address)},
-               {"user", *user},
-               {"fix", "to admit other users, omit --owner-only, or pass --all-users to cantle-local"},
-               {"missed", gate.take_missed()}});
-  return user && is_self_or_root(*user);
+  if (!serves_only_owner()) return true;
+  const auto [other_host, user] = connection_origin(connection);
+  if (other_host || (user && is_self_or_root(*user))) return true;
+  // A port check closes without sending anything, so nothing is lost.
+  if (char byte = 0; !user && ::recv(connection, &byte, 1, MSG_PEEK | MSG_DONTWAIT) <= 0) return false;
+  if (!user_gate.open(loop.now())) return false;
+  base::log(base::Level::warn, "other-user-refused",
+            {{"at", to_string(address)},
+             {"user", user ? std::to_string(*user) : "unknown"},
+             {"fix", user ? "to admit other users, set up roles or a token and omit --owner-only, or pass --all-users"
+                          : "the client closed before its user could be checked, and its input was dropped; make it "
+                            "wait for the reply, or pass --all-users"},
+             {"missed", user_gate.take_missed()}});
+  if (const auto& notify = network_policy().on_user_refused) notify();
+  return false;
 }
 
 base::Status Listener::Core::begin() {
@@ -289,6 +307,7 @@ void Listener::Core::take(int connection) {
     ::close(connection);
     return;
   }
+  if (holds_fins) release_fin(connection);
   if ((room && !room()) || running_short(connection, address.kind)) {
     ++refused;
     ::close(connection);

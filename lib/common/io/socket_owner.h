@@ -17,9 +17,8 @@ namespace cantle::io {
 // Root can read this user's files and memory anyway.
 inline bool is_self_or_root(uid_t user) { return user == 0 || user == ::geteuid(); }
 
-// The owner of the socket at `local` that is connected to `remote`, or that listens there if `remote` is null.
-// Nothing if there is no such socket, or if it has been closed: the kernel then no longer knows the owner.
-inline std::optional<uid_t> socket_owner(const sockaddr_storage& local, const sockaddr_storage* remote) {
+// The socket at `local` that is connected to `remote`, or that listens there if `remote` is null.
+inline std::optional<inet_diag_msg> find_socket(const sockaddr_storage& local, const sockaddr_storage* remote) {
   constexpr uint8_t kListenState = 10;
   const auto copy = [](const sockaddr_storage& from, __be32* ip, __be16& port) {
     const auto& v4 = reinterpret_cast<const sockaddr_in&>(from);
@@ -54,10 +53,15 @@ inline std::optional<uid_t> socket_owner(const sockaddr_storage& local, const so
                         ::recv(fd, &reply, sizeof reply, MSG_DONTWAIT) == sizeof reply;
   ::close(fd);
   if (!answered || reply.header.nlmsg_type != SOCK_DIAG_BY_FAMILY) return std::nullopt;
-  // A lookup of a connection falls back to a listener on the same port, and a closed socket can appear to be root's.
-  if ((reply.body.idiag_state == kListenState) != (remote == nullptr) || reply.body.idiag_inode == 0)
-    return std::nullopt;
-  return reply.body.idiag_uid;
+  // A lookup of a connection falls back to a listener on the same port.
+  if ((reply.body.idiag_state == kListenState) != (remote == nullptr)) return std::nullopt;
+  return reply.body;
+}
+
+// Its owner. Nothing if there is no such socket, or if it has been closed, because it can then appear to be root's.
+inline std::optional<uid_t> socket_owner(const sockaddr_storage& local, const sockaddr_storage* remote) {
+  const auto found = find_socket(local, remote);
+  return found && found->idiag_inode != 0 ? std::optional<uid_t>(found->idiag_uid) : std::nullopt;
 }
 
 // The user at the other end of an accepted TCP or Unix connection.

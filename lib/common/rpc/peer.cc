@@ -267,8 +267,8 @@ void Peer::Core::begin(bool use_tcp) {
 void Peer::Core::failed(base::Error why) {
   if (accepted && conn && conn->bytes_in() == 0)
     if (const auto user = loopback_listener(target()); user && *user != ::geteuid())
-      why.text += "; if it is a local cluster, its owner (user " + std::to_string(*user) +
-                  ") can admit other users with cantle-local up --all-users";
+      why.text += "; without credentials, the server admits only user " + std::to_string(*user) +
+                  " and root, unless it was started with --all-users";
   if (state == State::ready) return lost(why);
   if (can_fall_back()) {
     socket_failure = why.text;
@@ -316,10 +316,15 @@ void Peer::Core::rested() {
 
 void Peer::Core::on_connected(io::Conn&) {
   // Anybody can take the port of a server that is down.
-  if (const auto to = target(); io::network_policy().owner_only && to.kind == io::Address::Kind::tcp && io::is_loopback(to))
-    if (const auto user = loopback_listener(to); !user || !io::is_self_or_root(*user))
-      return lost(not_sent(to_string(to) + (user ? " belongs to user " + std::to_string(*user) + ", and --owner-only is set"
-                                                 : " has stopped listening")));
+  const auto& policy = io::network_policy();
+  const bool open_server = policy.is_server && policy.lacks_credentials && !policy.all_users && !conn->credentials().tls;
+  if (const auto to = target(); (policy.owner_only || open_server) && to.kind == io::Address::Kind::tcp && io::is_loopback(to)) {
+    const auto user = loopback_listener(to);
+    if (!user) return lost(not_sent(to_string(to) + " has stopped listening"));
+    if (!io::is_self_or_root(*user))
+      return lost(not_sent(to_string(to) + " belongs to user " + std::to_string(*user) + "; to trust that user, " +
+                           (policy.owner_only ? "omit --owner-only and unset CANTLE_OWNER_ONLY" : "pass --all-users")));
+  }
   accepted = true;
   const bool must_greet = !options.identity.cluster.none() || !options.identity.token.empty() ||
                           options.identity.token_only || !options.identity.id.empty();

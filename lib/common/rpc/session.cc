@@ -420,8 +420,9 @@ base::Result<std::string> Session::greet(std::string_view params) {
   }
   if (said.exposed.value_or(false) && !core->enforces_roles() && identity.token.empty()) {
     base::Error error(base::Code::denied,
-                      "other hosts can reach this gateway, but the cluster requires no token; give the servers "
-                      "--roles-file or --token-file, or the gateway --trusted-network");
+                      "other hosts or users can reach this gateway, but the cluster requires no token; give the "
+                      "servers --roles-file or --token-file, or restart the gateway on loopback or with "
+                      "--trusted-network");
     error.detail = kForbidden;
     return base::fail(std::move(error));
   }

@@ -168,7 +168,7 @@ END
 behaviour() {
   jq -r --arg program "$1" '
     select(.setting | test("^(coord|id|rack|listen|metrics-listen|advertise|announce|socket|partd|pusher|data-dir)$") | not)
-    | select(.setting | test("^(tls-.*|owner-only|trusted-network|token-file|roles-file|audit-log|coord-auth-file)$") | not)
+    | select(.setting | test("^(tls-.*|owner-only|all-users|trusted-network|token-file|roles-file|audit-log|coord-auth-file)$") | not)
     | "\($program) \(.setting) \(if .setting | endswith("-listen") then .value != "" else .value end)"'
 }
 

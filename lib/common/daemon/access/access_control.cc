@@ -9,6 +9,7 @@
 #include "lib/common/daemon/access/audit_log.h"
 #include "lib/common/daemon/access/roles_file.h"
 #include "lib/common/daemon/text_input.h"
+#include "lib/common/io/network_policy.h"
 #include "lib/common/rpc/access/guard.h"
 
 namespace cantle::daemon {
@@ -64,6 +65,7 @@ base::Status load_access(const GlobalFlags& flags, DaemonFlags& own) {
     warn_if_not_a_server(flags, policy);
     (void)log.write("roles-loaded", {{"file", own.roles_file}, {"policy", policy.checksum}});
     own.guard->set_policy(std::move(policy));
+    io::network_policy().lacks_credentials = false;
   } else if (own.guard->enforcing()) {
     return base::fail(base::Code::identity, "roles-file is no longer set; restart the server to turn roles off");
   } else if (flags.audit_log.empty()) {

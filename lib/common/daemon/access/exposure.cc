@@ -65,7 +65,11 @@ base::Status check_listener(const std::string& what, const io::Address& address,
 
 void apply_network_flags(const CLI::App& app) {
   const auto is_on = [&](const char* name) { return has_value(app, name) && app.get_option(name)->as<bool>(); };
-  io::network_policy() = {.trusted = is_on("--trusted-network"), .owner_only = is_on("--owner-only")};
+  auto& policy = io::network_policy();
+  policy.trusted = is_on("--trusted-network");
+  policy.owner_only = is_on("--owner-only");
+  policy.all_users = is_on("--all-users");
+  policy.lacks_credentials = !has_value(app, "--token-file") && !has_value(app, "--roles-file");
 }
 
 base::Status check_exposure(const CLI::App& app, const GlobalFlags& flags) {
@@ -74,6 +78,7 @@ base::Status check_exposure(const CLI::App& app, const GlobalFlags& flags) {
     if (app.get_option_no_throw(prefix + "-cert") != nullptr) gateway = prefix;
   lack_of_data_ports() = gateway.empty() ? server_lack(app, flags) : gateway_lack(app, flags, gateway);
   auto& policy = io::network_policy();
+  policy.is_server = app.get_option_no_throw("--data-dir") != nullptr && app.get_option_no_throw("--socket") != nullptr;
   for (const auto* option : app.get_options()) {
     const auto name = option->get_name();
     if (!name.ends_with("-listen")) continue;
@@ -86,6 +91,8 @@ base::Status check_exposure(const CLI::App& app, const GlobalFlags& flags) {
         policy.exposed_gateway = true;
     }
   }
+  // A gateway's own token says nothing about what the cluster requires; see gateway::TokenProbe.
+  if (!gateway.empty()) policy.lacks_credentials = !policy.exposed_gateway;
   return base::ok();
 }
 

@@ -1,6 +1,7 @@
 #include "lib/common/daemon/access/token_reload.h"
 
 #include "lib/common/base/log.h"
+#include "lib/common/io/network_policy.h"
 #include "lib/common/rpc/access/own_token.h"
 
 namespace cantle::daemon {
@@ -12,6 +13,7 @@ base::Status replace_token(const GlobalFlags& flags, const std::string& old_toke
   if (token.empty())
     return base::fail(base::Code::identity, "token-file is no longer set; restart to remove the token");
   rpc::set_own_token(token);
+  if (auto& policy = io::network_policy(); policy.is_server) policy.lacks_credentials = false;
   base::log(base::Level::notice, "token-replaced", {{"file", flags.token_file}});
   return base::ok();
 }

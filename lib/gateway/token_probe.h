@@ -1,0 +1,45 @@
+// TokenProbe: finds out whether the cluster requires a token, and only then lets the gateway serve other local users.
+//
+// The servers see the gateway's user, not its caller's. In front of a cluster without credentials, the gateway must
+// therefore refuse other users itself. The probe repeats until a server answers, and runs again whenever another user
+// is refused, because a reload can turn roles on.
+//
+// Threads: the loop's. Ownership: at most one per process; no callback runs after destruction.
+#pragma once
+
+#include <list>
+#include <optional>
+
+#include "lib/common/base/lifetime.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/rpc/peer.h"
+#include "lib/gateway/sessions.h"
+
+namespace cantle::gateway {
+
+class TokenProbe {
+ public:
+  TokenProbe(io::Loop& loop, Discovery discovery);
+  ~TokenProbe();
+  TokenProbe(const TokenProbe&) = delete;
+  TokenProbe& operator=(const TokenProbe&) = delete;
+
+  // Runs the loop for one attempt. Returns whether a token is required, or nothing if no server answers in time.
+  std::optional<bool> run_once();
+
+ private:
+  void start();
+  void greet_servers();
+  void finish();
+
+  io::Loop& loop_;
+  const Discovery discovery_;
+  bool running_ = false;
+  size_t answers_ = 0;
+  std::optional<bool> requires_token_;
+  std::list<rpc::Peer> peers_;
+  io::Timer finish_timer_{loop_, [this] { finish(); }}, retry_timer_{loop_, [this] { start(); }};
+  base::Lifetime attempt_;
+};
+
+}  // namespace cantle::gateway
