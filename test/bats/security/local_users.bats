@@ -109,7 +109,8 @@ stranger_reads() { [ "$(stranger curl -s "http://127.0.0.1:$1/v1/tables/t/record
   cluster_up "${SMALL[@]}" --http
   zkctl table create t
   curl -sf --noproxy '*' -X POST "$CANTLE_HTTP/v1/tables/t/incr/visits?by=0"
-  local send="printf 'POST /v1/tables/t/incr/visits?by=%d HTTP/1.0\r\n\r\n' \$0 >/dev/tcp/127.0.0.1/$(port httpgate)"
+  local send
+  send="printf 'POST /v1/tables/t/incr/visits?by=%d HTTP/1.0\r\n\r\n' \$0 >/dev/tcp/127.0.0.1/$(port httpgate)"
   server kill httpgate --signal STOP
   stranger bash -c "$send" 100
   bash -c "$send" 1
