@@ -47,7 +47,7 @@ requires_tls() {
     exits 69 zkctl --config /dev/null cat format --coord "zk://$host:2181"
     exits 77 zkctl --config /dev/null cat format --coord "zks://$host:2181" --tls-ca site/certs/ca.pem
     on "$host" cat '/var/lib/cantle-zookeeper/*/zoo.cfg' >zoo.cfg
-    [ "$(grep -cxE '(sslQuorum|forceSnapshotSync|(client.)?portUnification)=true' zoo.cfg)" = 2 ]
+    [ "$(grep -cxE '(sslQuorum|forceSnapshotSync|portUnification)=true' zoo.cfg)" = 2 ]
   done
 }
 

@@ -4,6 +4,11 @@
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_replace.h>
 #include <absl/strings/str_split.h>
+#include <openssl/pem.h>
+
+#include <algorithm>
+#include <array>
+#include <memory>
 
 #include "cmd/zkctl/setup/ensemble.h"
 #include "cmd/zkctl/setup/instances.h"
@@ -90,6 +95,21 @@ base::Status check_file_text(const std::string& file, const std::string& text, N
   return base::ok();
 }
 
+// OpenSSL loads more kinds of key than Java's TLS 1.3 accepts, for example Ed448 and secp256k1.
+base::Status check_key_suits_zookeeper(const std::string& path) {
+  const std::unique_ptr<BIO, decltype(&BIO_free)> file(BIO_new_file(path.c_str(), "r"), BIO_free);
+  const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(
+      file ? PEM_read_bio_PrivateKey(file.get(), nullptr, nullptr, nullptr) : nullptr, EVP_PKEY_free);
+  if (!key) return base::fail(base::Code::invalid, "cannot read host.key; it must be an unencrypted PEM private key");
+  std::array<char, 64> curve{};
+  const bool has_curve = EVP_PKEY_is_a(key.get(), "EC") == 1 &&
+                         EVP_PKEY_get_group_name(key.get(), curve.data(), curve.size(), nullptr) == 1;
+  const std::string kind = has_curve ? curve.data() : EVP_PKEY_get0_type_name(key.get());
+  if (Names{"RSA", "RSA-PSS", "ED25519", "prime256v1", "secp384r1", "secp521r1"}.contains(kind)) return base::ok();
+  return base::fail(base::Code::invalid, "host.key is of type " + kind +
+                                             ", which ZooKeeper cannot use; use RSA, Ed25519, P-256, P-384 or P-521");
+}
+
 // Only for a host that identifies itself as zkctl setup arranged.
 base::Status check_credentials(const std::string& directory, const zkctl::setup::Host& host,
                                const Payload::Files& files, const model::access::Policy& roles) {
@@ -101,6 +121,9 @@ base::Status check_credentials(const std::string& directory, const zkctl::setup:
   TRY(daemon::read_coord_auth(flags));
   if (setting("tls-cert") != Words{kHostConfigDir + std::string("host.pem")}) return base::ok();
   TRY_ASSIGN(const auto tls, io::Tls::load({directory + "/ca.pem", directory + "/host.pem", directory + "/host.key"}));
+  const auto uses_tls = [](const std::string& url) { return url.starts_with("zks://"); };
+  if (files.contains("zk.tls") || std::ranges::any_of(setting("coord"), uses_tls))
+    TRY(check_key_suits_zookeeper(directory + "/host.key"));
   for (const auto& advertised : setting("advertise"))
     if (const auto address = io::parse_address(advertised); address && !io::is_wildcard(*address))
       TRY(tls->serve_as(address->host));

@@ -211,7 +211,7 @@ apt_install() {
   } </dev/null >$state/apt.log 2>&1 || { tail -n 10 $state/apt.log >&2; return 1; }
 }
 
-install-zookeeper() { apt_install default-jre-headless libzookeeper-java iproute2; }
+install-zookeeper() { apt_install default-jre-headless libzookeeper-java iproute2 openssl; }
 
 # The package is on standard input.
 install-package() {

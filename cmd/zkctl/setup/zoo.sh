@@ -86,16 +86,25 @@ peer_settings() {
 # ZooKeeper rewrites these lines when its members change, so zoo.members applies only to the first start.
 member_settings() { grep -s -e ^dynamicConfigFile= -e '^server[.]' zoo.cfg || cat "$config/zoo.members"; }
 
+# write_key_store FILE: ZooKeeper's PEM reader takes only RSA and EC keys in PKCS#8, so OpenSSL converts the key.
+# Java also needs the name of a curve instead of its parameters. The file's mode protects it, not its password.
+write_key_store() {
+  { openssl pkey -in "$config/host.key" -passin pass: -ec_param_enc named_curve 2>/dev/null || cat "$config/host.key"; } |
+    openssl pkcs12 -export -inkey /dev/stdin -passin pass: -in "$config/host.pem" -passout pass:cantle -out "$1"
+}
+
 # zk.tls is accept, use or require; see cantle-security(7). ZooKeeper cannot reload all of its certificates, so it runs
 # from copies, by which zkctl deploy tells whether it needs a restart.
 tls_settings() {
   local stage prefix members copies=${run:-$PWD}
   stage=$(<"$config/zk.tls")
   (umask 077 && cat "$config"/host.{key,pem} >"$copies/keys.pem" && cat "$config/ca.pem" >"$copies/ca.pem")
+  (umask 077 && write_key_store "$copies/keys.p12")
   # Checking a peer's name would need reverse DNS. Peers prove their membership with zk-peers.auth instead.
   for prefix in ssl ssl.quorum; do
-    printf "$prefix.%s\n" "keyStore.location=$copies/keys.pem" "trustStore.location=$copies/ca.pem" \
-      {key,trust}Store.type=PEM {protocol,enabledProtocols}=TLSv1.3 hostnameVerification=false clientAuth=need \
+    printf "$prefix.%s\n" keyStore.{"location=$copies/keys.p12",type=PKCS12,password=cantle} \
+      trustStore.{"location=$copies/ca.pem",type=PEM} \
+      {protocol,enabledProtocols}=TLSv1.3 hostnameVerification=false clientAuth=need \
       ciphersuites=TLS_AES_128_GCM_SHA256,TLS_AES_256_GCM_SHA384
   done
   echo serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory
@@ -104,6 +113,8 @@ tls_settings() {
   echo netty.server.earlyDropSecureConnectionHandshakes=true
   # Without a limit, a slow server falls ever further behind with handshakes that their clients have given up.
   echo netty.server.outstandingHandshake.limit=16
+  # ZooKeeper applies that limit only with this setting, which lets no plaintext into secureClientPort.
+  echo client.portUnification=true
   # Closing a TLS connection to a silent peer blocks, and would delay the election.
   printf '%s.closeSocketAsync=true\n' leader learner
   [ "$stage" = accept ] || echo sslQuorum=true
@@ -114,8 +125,6 @@ tls_settings() {
   [[ $members != dynamicConfigFile=* ]] || members=$(<"${members#*=}")
   if grep -q "^server[.]$id=.*:2182\$" <<<"$members"; then
     printf '%s\n' secureClientPort=2181 "secureClientPortAddress=$host" enforce.auth.{enabled=true,schemes=x509}
-  else
-    echo client.portUnification=true
   fi
 }
 

@@ -153,6 +153,16 @@ END
   run -1 grep -v '^db. probe ' calls
 }
 
+@test "deploy refuses a host key that ZooKeeper cannot use" {
+  printf '%s\n' subjectAltName=DNS:db2 extendedKeyUsage=serverAuth,clientAuth >extensions
+  openssl genpkey -algorithm ed448 >site/certs/db2.key
+  openssl req -new -key site/certs/db2.key -subj /CN=db2 |
+    openssl x509 -req -CA site/certs/ca.pem -CAkey site/certs/ca.key -extfile extensions >site/certs/db2.pem
+  zkctl setup site
+  run -4 zkctl deploy site
+  assert_output --partial 'db2: host.key is of type ED448, which ZooKeeper cannot use'
+}
+
 @test "deploy refuses a stale copy and a second deploy, and names idle cores" {
   facts() { printf '%s\n' "clock $(date +%s%3N)" "$@" | tee db{1,2,3}.facts; }
   cp -a site copy

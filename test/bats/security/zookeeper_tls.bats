@@ -43,6 +43,8 @@ ended() { wait_for 60 grep -x "status $2" "$1.log"; }
 @test "a site's ZooKeeper serves only clients with TLS and a certificate, and still needs its password" {
   env -u CANTLE_CONFIG zkctl setup other localhost
   write_site site localhost
+  # The form "EC PRIVATE KEY", which ZooKeeper itself cannot read.
+  openssl ec -in site/certs/localhost.key >site/hosts/localhost/host.key
   start_member site 1 localhost
   wait_for 120 has_mode localhost leader
   inside zkctl init
@@ -76,6 +78,45 @@ ended() { wait_for 60 grep -x "status $2" "$1.log"; }
   grep "the peer's certificate" impostor.log
   grep "the peer's certificate" misnamed.log
   grep -x forceSnapshotSync=true site/zk1/zoo.cfg
+}
+
+@test "ZooKeeper keeps at most 16 handshakes waiting when it requires TLS" {
+  write_site site localhost
+  start_member site 1 localhost
+  wait_for 120 has_mode localhost leader
+  grep -x secureClientPort=2181 site/zk1/zoo.cfg
+  inside zkctl init
+  background silent.log "${INSIDE[@]}" /usr/bin/python3 -uc '
+import select, socket
+waiting = [socket.create_connection(("127.0.0.1", 2181)) for _ in range(40)]
+while True:
+    for closed in select.select(waiting, [], [])[0]:
+        waiting.remove(closed)
+        print(len(waiting), "waiting")'
+  wait_for 8 grep -x '16 waiting' silent.log # before Netty's own limit of 10 seconds closes them
+  crash "$SPAWN_PID"
+  inside zkctl cat format
+}
+
+# bats test_tags=full
+@test "ZooKeeper serves with every kind of host key that a deploy accepts" {
+  local make_key file
+  write_site site localhost
+  printf '%s\n' subjectAltName=DNS:localhost extendedKeyUsage=serverAuth,clientAuth >extensions
+  for make_key in 'genrsa -traditional' 'ecparam -name secp384r1 -genkey' 'genpkey -algorithm ed25519' \
+    'ecparam -name secp521r1 -genkey' 'genpkey -algorithm rsa-pss'; do
+    echo "$make_key"
+    # shellcheck disable=SC2086  # several words
+    printf %s "$(openssl $make_key)" >site/certs/localhost.key # without the last newline
+    openssl req -new -key site/certs/localhost.key -subj /CN=localhost |
+      openssl x509 -req -CA site/certs/ca.pem -CAkey site/certs/ca.key -extfile extensions >site/certs/localhost.pem
+    for file in key pem; do cp "site/certs/localhost.$file" "site/hosts/localhost/host.$file"; done
+    rm -rf site/zk1
+    start_member site 1 localhost
+    wait_for 120 has_mode localhost leader
+    inside zkctl init --tls-cert site/certs/localhost.pem --tls-key site/certs/localhost.key
+    crash "$SPAWN_PID"
+  done
 }
 
 # bats test_tags=full
