@@ -130,6 +130,32 @@ start() { # PROGRAM ID FLAG...
   done
 }
 
+@test "a session that comes back with another ID has expired" {
+  local proxy registered
+  registration() { zkctl cat nodes/active/m1 --json | jq -e .created; }
+  registered_again() { [ "$(registration)" -gt "$registered" ]; }
+  sessions_are() { [ "$(grep -c ^session sessions)" = "$1" ]; }
+  zkctl init
+  spawn sessions "$TEST_LIB/zookeeper/forgetful_proxy.py" "$PORT"
+  proxy=$SPAWN_PID
+  PIDS+=("$proxy")
+  wait_for 20 test -s sessions
+  start mdserver m1 --coord "${CANTLE_COORD/:$PORT/:$(head -n 1 sessions)}" --session-ms 3000
+  wait_for 30 registration
+  registered=$(registration)
+  # Each outage costs two sessions: the one that is not adopted, and a new one.
+  kill -HUP "$proxy"
+  wait_for 30 sessions_are 3
+  wait_for 30 registered_again
+  # In a long outage, the session is resumed through a new handle of the client library.
+  registered=$(registration)
+  kill -USR1 "$proxy"
+  wait_for 30 grep coord.reconnect m1.log
+  kill -USR2 "$proxy"
+  wait_for 30 sessions_are 5
+  wait_for 30 registered_again
+}
+
 @test "the connection limit is named" {
   spawn hold.log /usr/bin/python3 -uc '
 import socket, struct, sys, time
