@@ -401,7 +401,7 @@ base::Result<int> create_new(Tool& tool, const TableCreateFlags& flags, bool qui
     spec.operations.emplace_back(prefer_first_servers(op));
   spec.operations.insert(spec.operations.end(), more.begin(), more.end());
   TRY_ASSIGN(const auto reply, tool.change(std::move(spec), timeout));
-  if (flags.grows) record_replica_choice(tool, flags, op);
+  if (flags.grows || flags.has_replicas) record_replica_choice(tool, flags, op);
   if (!quiet)
     daemon::print_object(tool.format(), {{"table", flags.name},
                                          {"uuid", to_string(op.table)},

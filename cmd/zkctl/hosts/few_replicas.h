@@ -1,4 +1,5 @@
-// The problem few-replicas: a table still has the replica count of a cluster that was too small for three.
+// The problem few-replicas: a table has fewer than three replicas, the cluster has servers for more, and nobody
+// chose that count.
 #pragma once
 
 #include "cmd/zkctl/overview.h"

@@ -96,10 +96,11 @@ range_mib() { sed -n 's/^range_mib: //p' "$1"/*.manifest; }
   zkctl table create chosen --replicas 1
   zkctl set distribution/1_old '' --force # as release 0.9.0 left it
   partc put auto k v
-  server add server
   assert_equal "$(reported)" ''
   server add server
-  zkctl table create late --replicas 1
+  assert_equal "$(reported)" 'auto lowered old'
+  server add server
+  zkctl table create late --replicas 2 --replication push
   zkctl set distribution/1_late '' --force
   assert_equal "$(reported)" 'auto lowered old'
   zkctl table set lowered replicas 3
@@ -108,11 +109,31 @@ range_mib() { sed -n 's/^range_mib: //p' "$1"/*.manifest; }
   server up --auto
   only_old() { [ "$(reported)" = old ]; }
   wait_for 60 only_old
-  assert_equal "$(zkctl table list --json | jq -j .replicas)" 31111
+  assert_equal "$(zkctl table list --json | jq -j .replicas)" 31211
   zkctl table set old replicas 1
   wait_for 30 zkctl status
   server kill p1
   assert_equal "$(partc get auto k)" v
+}
+
+@test "a single copy on two servers is a problem until somebody chooses it, also after a restore or undrop" {
+  reported() { zkctl status --json | jq -r '[.findings[] | select(.kind == "few-replicas").table] | join(" ")'; }
+  cluster_up --servers 2 --mdservers 1
+  zkctl table create t
+  zkctl table create pushed --replication push
+  partc put t k v
+  run -2 zkctl status -x
+  assert_output --partial 'table t has only one replica'
+  assert_output --partial 'add a third server'
+  partc backup t dir
+  partc restore dir --as inherited
+  partc restore dir --as second --replication push
+  zkctl table drop t --accept-loss
+  wait_for 60 zkctl table undrop t --replicas 1
+  assert_equal "$(reported)" 'inherited second'
+  zkctl table set inherited replicas 1
+  zkctl table set second replicas 2
+  wait_for 30 zkctl status -x
 }
 
 # bats test_tags=full
