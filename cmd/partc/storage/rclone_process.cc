@@ -76,7 +76,7 @@ base::Error rclone_error(int status, std::string_view log) {
   if (says("didn't find section in config"))
     return {Code::usage, "the remote is not in rclone's configuration; run rclone config, or set RCLONE_CONFIG"};
   const bool damaged = says("failed to authenticate decrypted block") || says("not an encrypted file") ||
-                       says("too short to be encrypted");
+                       says("too short to be encrypted") || says("corrupted on transfer");
   const auto code = damaged ? Code::corrupt : status == kExitNoFolder ? Code::not_found : Code::io_error;
   return {code, "rclone exited with status " + std::to_string(status) + (message.empty() ? "" : ": " + message)};
 }

@@ -85,12 +85,16 @@ class RemoteUpload final : public Upload {
 
 struct RemoteFeatures {
   bool has_rename = false;
-  std::string hash{};  // rclone's name of a checksum that the remote offers; empty: none
+  std::string hash{};  // rclone's name of a checksum that the remote computes from the stored bytes; empty: none
 };
 
 // `json` is the output of rclone backend features.
 RemoteFeatures parse_features(const std::string& json) {
   RemoteFeatures features{.has_rename = json.contains("\"Move\": true")};
+  // Object stores and wrappers such as chunker report a checksum from the upload, which does not show later damage.
+  // SlowHash alone is not enough, because a union has it if any of its remotes does.
+  const bool reads_files = json.contains("\"IsLocal\": true") || json.contains("\"String\": \"sftp://");
+  if (!reads_files || !json.contains("\"SlowHash\": true")) return features;
   const auto begin = std::min(json.find("\"Hashes\": ["), json.size());
   const auto hashes = json.substr(begin, json.find(']', begin) - begin);
   for (const std::string hash : {"md5", "sha1", "sha256"})
@@ -270,6 +274,9 @@ class RemoteStorage final : public Storage, public std::enable_shared_from_this<
       ++session_->processes;
       auto result = run_rclone(arguments, input, session_->options, ticker);
       --session_->processes;
+      // An upload that was corrupted on its way is repeated.
+      if (!result && result.error().code == base::Code::corrupt && arguments.front() == "copyto")
+        result.error().code = base::Code::io_error;
       TRY_ASSIGN(output, std::move(result));
       return base::ok();
     };

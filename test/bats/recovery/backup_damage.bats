@@ -1,5 +1,6 @@
 #!/usr/bin/env bats
 # Damaged files: a backup that exits 0 can be restored, and a check that passes has read everything.
+# shellcheck disable=SC2030,SC2031  # each test has its own RCLONE_CONFIG
 load ../../lib/cluster
 load ../../lib/recovery
 
@@ -94,6 +95,25 @@ survives_damage() {
   partc restore objects/dir --check
   downloads
   (($(downloads --verify) >= 6))
+}
+
+@test "a remote that keeps its checksums as metadata neither hides damage nor stops backups" {
+  command -v rclone || skip "needs rclone"
+  export RCLONE_CONFIG=$PWD/rclone.conf
+  printf '%s\n' '[store]' 'type = chunker' "remote = $PWD/objects" 'hash_type = md5all' >"$RCLONE_CONFIG"
+  zkctl table create small
+  head -c 100000 /dev/urandom | partc put small large -
+  partc backup small rclone:store:dir
+  # A range with one file is read with rclone cat, and one with several with rclone copy, which compares checksums.
+  for files in 1 2; do
+    if ((files == 2)); then partc put small second v; fi
+    partc backup small rclone:store:dir
+    flip "$(find objects -type f -size +50k | sort | tail -n 1)" 20000
+    run -0 partc backup small rclone:store:dir --timeout 10s
+    assert_output --partial 'replaces 1 damaged range'
+    partc restore rclone:store:dir --check
+  done
+  zkctl table drop small --accept-loss
 }
 
 # bats test_tags=full
