@@ -597,6 +597,8 @@ void add_backup_verbs(Verbs& verbs, AllFlags& f) {
       ->check(cli::Range(1, 9));
   restore->add_option("--replication", f.restore.replication, "Replication mode (default: as in the backup)")
       ->check(cli::IsMember({"push", "quorum"}));
+  restore->add_flag("--clear-ttl", f.restore.clear_ttl,
+                    "Remove all TTLs, and so restore the records that have expired since");
   restore->add_flag("--verify", f.restore.verify, "Compare the restored table with the backup");
   restore->add_flag("--check", f.restore.check, "Only check that the backup or instant is intact; needs no cluster")
       ->excludes("--verify", "--as", "--replicas", "--replication");

@@ -37,6 +37,7 @@ struct RestoreFlags : partc::CommonFlags {
   std::vector<std::string> tables{};  // in the archive; empty: all
   bool at_or_before = false;          // `at` may select any earlier instant
   bool accept_inconsistent = false, accept_unfenced = false;
+  bool clear_ttl = false;
   bool check = false;  // only read the source, without a cluster
 };
 base::Result<int> run_restore(partc::Tool& tool, const RestoreFlags& flags);

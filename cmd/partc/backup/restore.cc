@@ -75,6 +75,7 @@ uint32_t command_checksum(const RestoreFlags& flags) {
   auto text = flags.directory + "\n" + flags.table + "\n" + flags.at.value_or("") + "\n" + flags.prefix.value_or("") +
               "\n" + std::to_string(flags.number);
   for (const auto& table : flags.tables) text.append("\n").append(table);
+  if (flags.clear_ttl) text += "\n--clear-ttl";
   return base::crc32c(text);
 }
 
@@ -89,6 +90,9 @@ base::Result<uint64_t> interrupted_instant(partc::Tool& tool, const RestoreFlags
   return 0;
 }
 
+// The shared records of Redis gateways, whose TTLs are leases.
+bool is_gateway_record(std::string_view key) { return key.starts_with(respgate::internal_key("")); }
+
 class TableRestore {
  public:
   TableRestore(partc::Tool& tool, const RestoreFlags& flags, RestoreSource source, base::Duration timeout)
@@ -96,7 +100,9 @@ class TableRestore {
         flags_(flags),
         source_(std::move(source)),
         timeout_(timeout),
-        table_(flags.table.empty() ? source_.manifest.table.name : flags.table) {}
+        table_(flags.table.empty() ? source_.manifest.table.name : flags.table) {
+    if (flags.clear_ttl) source_.manifest.table.options.erase("ttl");
+  }
 
   // Counts expired records by this host's clock.
   base::Result<client::FillCounts> check_source() {
@@ -106,7 +112,7 @@ class TableRestore {
     client::FillCounts counts;
     const auto now = tool_.loop().wall_ms();
     partc::KeyAudit audit(source_.manifest.table);
-    auto status = source_.for_each([&](const Record& record) {
+    auto status = for_each([&](const Record& record) {
       meter.count();
       counts.add(record, now);
       return audit.add(record);
@@ -125,6 +131,7 @@ class TableRestore {
         .identity = {source_.instant_ms, client::fill::marker_source(command_checksum(flags_), data), 0},
         .timeline = {source_.manifest.timeline},
         .mapping = &model::key_mapping(source_.manifest.table)};
+    result.expired_advice = "; if their TTL was a mistake, restore a state from before they expired with --clear-ttl";
     result.check = [this] { return check_target(tool_, table_, source_.manifest, flags_, timeout_); };
     result.create = [this](const client::FillCreation& creation) {
       return prepare_target(tool_, table_, source_.manifest, flags_, timeout_,
@@ -156,6 +163,18 @@ class TableRestore {
   const std::string& name() const { return table_; }
 
  private:
+  // Passes on the records as they are to be written. Expired records can stay in a backup until the servers delete
+  // them, so --clear-ttl must not revive those that had expired at its instant.
+  base::Status for_each(const RecordSink& sink) const {
+    if (!flags_.clear_ttl) return source_.for_each(sink);
+    const auto& mapping = model::key_mapping(source_.manifest.table);
+    const auto state_ms = source_.instant_ms != 0 ? source_.instant_ms : source_.manifest.started_ms;
+    return source_.for_each([&](Record record) {
+      if (record.expires_ms > state_ms && !is_gateway_record(mapping.user_key(record.key))) record.expires_ms = 0;
+      return sink(record);
+    });
+  }
+
   base::Status report_damage(const partc::KeyAudit& audit) {
     TRY_ASSIGN(const auto damaged, audit.finish());
     for (const auto& key : damaged)
@@ -169,7 +188,7 @@ class TableRestore {
     Meter meter(flags_.progress, "restored", total_);
     expected_ = Digest(now);
     gateway_records_ = {};
-    return source_.for_each([&](const Record& record) {
+    return for_each([&](const Record& record) {
       meter.count();
       if (flags_.verify) {
         const auto key = mapping.user_key(record.key);

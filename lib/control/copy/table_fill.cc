@@ -46,7 +46,8 @@ base::Result<std::vector<FillCounts>> TableFill::run(std::vector<FillSource> sou
     counts.push_back(table.counts);
     if (table.counts.expired != 0)
       report_(base::Code::not_found, "warning: " + std::to_string(table.counts.expired) +
-                                         " of the records have expired and are not in table " + table.source.table);
+                                         " of the records have expired and are not in table " + table.source.table +
+                                         table.source.expired_advice);
   }
   return counts;
 }

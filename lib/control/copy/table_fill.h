@@ -44,6 +44,7 @@ struct FillSource {
   BatchLimits limits{};
   // The source is itself incomplete. The table gets this marker and stays closed.
   std::optional<model::RestoreMarker> incomplete{};
+  std::string expired_advice{};  // ends the warning about expired records
   // Refuses a table that cannot be created, or an existing one that cannot be used. Changes nothing.
   std::function<base::Status()> check{};
   std::function<base::Status(const FillCreation&)> create{};

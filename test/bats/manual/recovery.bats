@@ -96,6 +96,8 @@ mirror_shows() { partc mirror status east --json | jq -e "$1"; }
   restored orders
   run_example cantle-recovery.7 'RESTORING A TIME' /backup "$PWD" 2026-03-01T14:04:59Z "$before"
   restored orders_undo
+  run_example cantle-recovery.7 'Expired records' /backup "$PWD" 2026-03-01T14:04:59Z "$before"
+  restored orders_kept
 
   zkctl table drop orders_undo --accept-loss
   zkctl wait table:orders_undo:gone

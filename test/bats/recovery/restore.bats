@@ -102,6 +102,26 @@ leave_closed() {
   done
 }
 
+@test "--clear-ttl restores the records that a mistaken TTL has deleted, but not earlier ones" {
+  cd "$BATS_TEST_TMPDIR" || return
+  saved() {
+    partc put t invoice due
+    partc backup t backup && partc archive archive --once && partc get t invoice
+  }
+  zkctl table create t --option ttl=3s
+  partc archive archive --once
+  partc batch t <<<'{"key":"earlier","value":"v","expires_ms":1000000000000}'
+  wait_for 120 saved
+  wait_for 60 fails_with NOT_FOUND partc get t invoice --json
+  for dir in backup archive; do
+    run -0 partc restore "$dir" --as "plain-$dir"
+    assert_output --partial --clear-ttl
+    partc restore "$dir" --as "$dir" --clear-ttl --verify
+    partc put "$dir" later v
+    assert_equal "$(contents "$dir" | xargs)" '[invoice,null,due,null] [later,null,v,null]'
+  done
+}
+
 @test "--check needs no cluster, and finds damage" {
   check() { env -u CANTLE_COORD partc restore --check "$@"; }
   check all --at-or-before now --json | jq -es 'map([.table, .records, .consistent]) == [["a", 50, true], ["b", 50, false]]'
