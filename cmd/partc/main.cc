@@ -678,6 +678,13 @@ bool runs_unattended(const cli::App& app, const AllFlags& f) {
   return f.mirror.action == "run" || !f.backup.job.name.empty();
 }
 
+// These commands exit with status 2 for damaged data.
+bool handles_backups(const cli::App& app) {
+  for (const char* name : {"backup", "restore", "archive", "mirror"})
+    if (app.got_subcommand(name)) return true;
+  return false;
+}
+
 void describe(cli::App& app) {
   daemon::set_common_uses(
       app, {{"Write a record", "partc put orders 2024-001 '3 apples'"},
@@ -740,6 +747,10 @@ int main(int argc, char** argv) {
     if (!flags.get.escaped) print_literal_keys(tool, &omitted_keys);
     auto status = verbs.run();
     if (status && omitted_keys) return daemon::kExitFailed;
+    if (!status && status.error().code == base::Code::corrupt && handles_backups(app)) {
+      daemon::print_error("partc", status.error(), global.format);
+      return daemon::kExitFindings;
+    }
     const bool reads = app.got_subcommand("get") || app.got_subcommand("scan") || app.got_subcommand("txn");
     if (!status && reads && !flags.txn.stored) return base::fail(client::with_stored_hint(status.error(), "--stored"));
     return status;

@@ -1,6 +1,7 @@
 #include "cmd/partc/archive/archive.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "cmd/partc/backup/time_text.h"
 #include "lib/common/base/printable.h"
@@ -129,8 +130,8 @@ std::vector<FinalBackup> Archive::final_backups() const {
 }
 
 base::Result<Archive::Base> Archive::base_of(const SegmentTable& table) const {
-  TRY_ASSIGN(auto directory, Directory::open(folder_->folder(table.name)));
-  TRY_ASSIGN(auto manifest, directory.manifest(table.backup));
+  TRY_ASSIGN(auto directory, Directory::open(folder_->folder(table.name)).transform_error(as_damage));
+  TRY_ASSIGN(auto manifest, directory.manifest(table.backup).transform_error(as_damage));
   if (manifest.id != table.base_id || manifest.table.table != table.uuid)
     return base::fail(base::Code::corrupt, directory.manifest_path(table.backup) + " belongs to another archive");
   return Base{std::move(directory), std::move(manifest)};
@@ -140,6 +141,26 @@ base::Result<Archive::Base> Archive::open_final(const FinalBackup& saved) const 
   TRY_ASSIGN(auto directory, Directory::open(folder_->folder(saved.folder_name())));
   TRY_ASSIGN(auto manifest, directory.manifest(directory.newest()));
   return Base{std::move(directory), std::move(manifest)};
+}
+
+base::Status Archive::require_newest(const std::vector<SegmentTable>& tables) const {
+  for (const auto& table : tables) {
+    const auto folder = folder_->folder(table.name);
+    TRY_ASSIGN(const auto names, folder->list());
+    const Directory directory(folder, names);
+    for (const auto number : directory.backups()) {
+      if (number <= table.backup || directory.is_unfinished(number)) continue;
+      const auto later = directory.manifest(number);
+      if (!later && !is_damage(later.error())) return base::fail(later.error());
+      if (later && !(later->in_archive && later->has_ranges())) continue;
+      // A running writer may have stored the segment since the archive was opened.
+      TRY_ASSIGN(const auto current, open(folder_));
+      if (current.newest() > newest()) return base::ok();
+      return base::fail(base::Code::corrupt, "a segment after " + segment_path(newest()) + " is missing: " +
+                                                 directory.manifest_path(number) + " belongs to a later instant");
+    }
+  }
+  return base::ok();
 }
 
 base::Result<SegmentReader> Archive::segment(uint64_t number) const {
@@ -189,7 +210,7 @@ base::Status Archive::for_each_change(const Segment& end, const std::vector<Segm
   for (const auto& table : tables) first = std::min(first, table.since);
   std::vector<uint64_t> wanted;
   for (auto number = first; number <= end.number; number++) {
-    if (!numbers_.contains(number)) return base::fail(segment(number).error());
+    if (!numbers_.contains(number)) return base::fail(as_damage(segment(number).error()));
     wanted.push_back(number);
   }
   uint64_t previous_id = 0;
@@ -241,8 +262,12 @@ base::Status Archive::append(Cut& cut) {
   }
   TRY(write_segment(*folder_, numbered_name(next.number, kSegmentSuffix), cut));
   numbers_.insert(next.number);
-  last_ = next;
+  const auto previous = std::exchange(last_, next);
   newest_time_ms_ = next.time_ms;
+  for (const auto& table : next.tables)
+    if (const auto* before = previous ? previous->find(table.name) : nullptr;
+        before == nullptr || before->base_id != table.base_id)
+      TRY(Directory::mark_finished(*folder_->folder(table.name), table.backup));
   return base::ok();
 }
 

@@ -48,9 +48,13 @@ class Archive {
     Directory directory;
     Manifest manifest;
   };
+  // corrupt: it is missing or damaged.
   base::Result<Base> base_of(const SegmentTable& table) const;
   // not_found: saving it was interrupted.
   base::Result<Base> open_final(const FinalBackup& saved) const;
+
+  // `tables` are from the newest segment. corrupt: one has a later finished backup, so a later segment is lost.
+  base::Status require_newest(const std::vector<SegmentTable>& tables) const;
 
   base::Result<SegmentReader> segment(uint64_t number) const;
   using Visitor = std::function<base::Status(uint64_t number, const base::Result<SegmentReader>&)>;
@@ -67,7 +71,8 @@ class Archive {
   // Set if an older release wrote the archive, and `next` shares no table with it.
   std::optional<std::string> identity_warning(const Segment& next) const;
   // The cut must have the number newest() + 1. While nothing changes, a local archive replaces the newest segment
-  // instead. The time is adjusted by time_after(). After an error, the archive must be opened again.
+  // instead. The time is adjusted by time_after(), and new bases are marked as finished. After an error, the archive
+  // must be opened again.
   base::Status append(Cut& cut);
   base::Status remove_segments(const std::vector<uint64_t>& unused);
 

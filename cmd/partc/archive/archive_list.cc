@@ -30,6 +30,9 @@ class ArchiveSurvey {
     TRY(archive_.for_each_segment(numbers, std::bind_front(&ArchiveSurvey::visit, this)));
     for (const auto& table : previous_.tables)
       if (const auto checked = check_redis_keys(table); !checked) findings.push_back(checked.error());
+    if (previous_.number == archive_.newest())
+      if (const auto newest = archive_.require_newest(previous_.tables); !newest)
+        findings.emplace_back(newest.error().code, newest.error().text + "; choose an instant with partc restore --at");
     for (const auto& saved : archive_.final_backups()) add_final(saved);
     for (auto& [table, list] : periods) std::ranges::stable_sort(list, {}, &Period::first_number);
     for (const auto& [table, reason] : previous_.omitted)
@@ -188,6 +191,11 @@ void print_survey(partc::Tool& tool, const ArchiveSurvey& survey) {
 
 }  // namespace
 
+int check_status(const std::vector<base::Error>& findings) {
+  if (findings.empty()) return daemon::kExitDone;
+  return std::ranges::any_of(findings, is_damage) ? daemon::kExitFindings : daemon::exit_status(findings.front());
+}
+
 base::Result<int> list_archive(partc::Tool& tool, Archive archive, bool verify) {
   for (int attempt = 1;; attempt++) {
     ArchiveSurvey survey(archive, verify);
@@ -199,7 +207,7 @@ base::Result<int> list_archive(partc::Tool& tool, Archive archive, bool verify) 
       if (archive.oldest() != oldest) continue;
     }
     print_survey(tool, survey);
-    return survey.findings.empty() ? daemon::kExitDone : daemon::kExitFindings;
+    return check_status(survey.findings);
   }
 }
 

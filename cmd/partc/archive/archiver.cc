@@ -60,7 +60,8 @@ class Archiver final : public Destination {
     auto& known = bases_[entry->name];
     if (audit_.is_damaged(*entry)) return needs_repair(known);
     if (known.id != entry->base_id) {
-      const auto found = archive_.base_of(*entry);
+      const auto found =
+          archive_.require_newest({*entry}).and_then([&](base::Nothing) { return archive_.base_of(*entry); });
       if (!found) tool_.report(found.error().code, "warning: " + found.error().text + "; taking a new backup");
       if (!found) return true;
       known = {entry->base_id, found->manifest.started_ms};

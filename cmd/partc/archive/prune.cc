@@ -62,6 +62,7 @@ base::Status save_final(const StoragePtr& folder, const TableState& state) {
   manifest.id = model::Id128<Manifest>::draw(random).view();
   manifest.instant_ms = state.instant_ms;
   manifest.consistent = manifest.consistent && state.marked;
+  TRY(directory.mark_unfinished(manifest.number).transform_error(not_saved));
   auto written = write_ranges(*folder, manifest, state);
   if (written) written = directory.verify(manifest, ignore).transform_error(not_saved);
   if (!written) (void)directory.remove_unused_files(manifest.number, {});

@@ -50,7 +50,8 @@ base::Result<std::vector<TableState>> load_tables(const Archive& archive, const 
   std::vector<const model::KeyMapping*> mappings;
   for (const auto& table : tables) {
     if (table.since < archive.oldest())
-      return base::fail(base::Code::not_found,
+      // Pruning never removes what the newest instant needs.
+      return base::fail(segment.number == archive.newest() ? base::Code::corrupt : base::Code::not_found,
                         "table " + table.name + ": " + archive.segment_path(table.since) +
                             " was pruned or is missing; choose another --at or --table from partc archive --list");
     TRY_ASSIGN(auto found, archive.base_of(table));

@@ -32,9 +32,11 @@ base::Result<int> verify_directory(partc::Tool& tool, const BackupFlags& flags) 
   TRY_ASSIGN(const auto directory, Directory::open(folder));
   daemon::Printer out(tool.flags().format,
                       {"backup", "table", "kind", "started", "records", "bytes", "state", "instant"});
-  bool intact = true;
+  std::vector<base::Error> findings;
   std::optional<Manifest> last_intact;
-  for (const auto number : directory.backups()) {
+  auto numbers = directory.lost_backups();
+  numbers.insert_range(directory.backups());
+  for (const auto number : numbers) {
     const auto m = directory.manifest(number);
     const auto status = m.and_then([&](const Manifest& found) {
       return audit_backup(directory, found, flags.progress, last_intact ? &*last_intact : nullptr);
@@ -42,10 +44,11 @@ base::Result<int> verify_directory(partc::Tool& tool, const BackupFlags& flags) 
     if (status && status->empty()) last_intact = *m;
     if (!status) {
       tool.report(status.error().code, "backup " + std::to_string(number) + ": " + status.error().text);
+      findings.push_back(status.error());
     } else {
       for (const auto& key : *status) tool.report(base::Code::corrupt, key.text);
+      if (!status->empty()) findings.emplace_back(base::Code::corrupt, status->front().text);
     }
-    intact = intact && status && status->empty();
     const daemon::Missing none;
     if (m)
       out.row({number, m->table.name, kind_of(*m), utc_text(m->started_ms), m->records, m->data.bytes,
@@ -56,7 +59,10 @@ base::Result<int> verify_directory(partc::Tool& tool, const BackupFlags& flags) 
     else
       out.row({number, none, none, none, none, none, "unusable", none});
   }
-  return intact ? daemon::kExitDone : daemon::kExitFindings;
+  if (!findings.empty() && last_intact && last_intact->number != *numbers.rbegin())
+    tool.report(findings.back().code, "to restore the newest intact backup, pass --backup " +
+                                          std::to_string(last_intact->number) + " to partc restore");
+  return check_status(findings);
 }
 
 base::Result<model::Level> backup_level(const BackupFlags& flags, const model::Metadata& map) {

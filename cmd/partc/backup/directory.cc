@@ -5,6 +5,7 @@
 #include "cmd/partc/backup/ranges/range_reader.h"
 #include "cmd/partc/backup/segment.h"
 #include "lib/common/base/integer.h"
+#include "lib/common/base/newer_format.h"
 
 namespace cantle::backup {
 
@@ -22,6 +23,11 @@ static std::map<uint64_t, std::set<std::string>> range_files_in(const storage::N
   return files;
 }
 
+base::Error as_damage(base::Error error) {
+  if (is_damage(error)) error.code = base::Code::corrupt;
+  return error;
+}
+
 Directory::Directory(StoragePtr folder, const storage::Names& names)
     : folder_(std::move(folder)),
       backups_(numbers_in(names, kManifestSuffix)),
@@ -34,6 +40,8 @@ base::Result<Directory> Directory::open(const StoragePtr& folder) {
   Directory directory(folder, names);
   directory.sizes_ = std::move(sizes);
   if (!directory.backups_.empty()) return directory;
+  if (const auto lost = directory.lost_backups(); !lost.empty())
+    return base::fail(directory.manifest(*lost.rbegin()).error());
   return base::fail(base::Code::not_found,
                     "no complete backup in " + folder->path() +
                         (names.empty() ? ": it is empty or does not exist" : ": it has no manifest") +
@@ -57,6 +65,20 @@ base::Result<Directory> Directory::open_for_writing(const StoragePtr& folder) {
 uint64_t Directory::highest_number() const {
   return std::max(
       {newest(), data_.empty() ? 0 : *data_.rbegin(), range_files_.empty() ? 0 : range_files_.rbegin()->first});
+}
+
+std::set<uint64_t> Directory::lost_backups() const {
+  // In format 1, the backup after an interrupted one took the next number.
+  std::set<uint64_t> lost(data_.upper_bound(newest()), data_.end());
+  const uint64_t oldest = backups_.empty() ? 0 : *backups_.begin();
+  for (const auto& [number, files] : range_files_)
+    if (number > oldest && !backups_.contains(number) && !is_unfinished(number)) lost.insert(number);
+  return lost;
+}
+
+bool Directory::is_unfinished(uint64_t number) const {
+  const auto files = range_files_.find(number);
+  return files != range_files_.end() && files->second.contains(numbered_name(number, kProgressSuffix));
 }
 
 std::string Directory::data_path(uint64_t number) const { return folder_->path_of(numbered_name(number, kDataSuffix)); }
@@ -112,7 +134,10 @@ base::Status Directory::store(const std::string& name, const Manifest& manifest)
 
 base::Result<Manifest> Directory::manifest(uint64_t number) const {
   const auto name = manifest_path(number);
-  if (!backups_.contains(number)) return base::fail(base::Code::not_found, name + " is missing");
+  if (!backups_.contains(number))
+    return lost_backups().contains(number)
+               ? base::fail(base::Code::corrupt, name + " is missing, although that backup has data files")
+               : base::fail(base::Code::not_found, name + " is missing");
   auto parsed = load(numbered_name(number, kManifestSuffix));
   if (!parsed) return parsed;
   if (!parsed->unread.empty()) return base::fail(base::Code::corrupt, name + " describes an incomplete backup");
@@ -123,7 +148,7 @@ base::Result<Manifest> Directory::manifest(uint64_t number) const {
 
 base::Result<Directory::Link> Directory::open_link(const Manifest& backup) const {
   const auto file = folder_->get(numbered_name(backup.number, kDataSuffix));
-  if (!file) return base::fail(is_damage(file.error()) ? base::Code::corrupt : file.error().code, file.error().text);
+  if (!file) return base::fail(as_damage(file.error()));
   return Link{backup.id, backup.base_id, backup.base, DataReader(data_path(backup.number), file->read, backup.data)};
 }
 
@@ -139,7 +164,8 @@ base::Result<std::vector<uint64_t>> Directory::open_chain(const Manifest& last) 
       return base::fail(base::Code::corrupt,
                         "the chain of backups is too long (limit " + std::to_string(kChainMax) + ")");
     if (!chain_.contains(number)) {
-      TRY_ASSIGN(const auto backup, number == last.number ? base::Result<Manifest>(last) : manifest(number));
+      TRY_ASSIGN(const auto backup,
+                 number == last.number ? base::Result<Manifest>(last) : manifest(number).transform_error(as_damage));
       TRY_ASSIGN(auto opened, open_link(backup));
       chain_.emplace(number, std::move(opened));
     }
@@ -177,9 +203,24 @@ base::Status Directory::verify(const Manifest& last, const RecordSink& sink) con
                                              " records, but the data files hold " + std::to_string(records));
 }
 
-base::Status Directory::commit(const Manifest& next) {
+base::Status Directory::mark_unfinished(uint64_t number) {
+  if (is_unfinished(number)) return base::ok();
+  const auto name = numbered_name(number, kProgressSuffix);
+  TRY(folder_->put_bytes(name, ""));
+  range_files_[number].insert(name);
+  return base::ok();
+}
+
+base::Status Directory::commit(const Manifest& next, bool stays_unfinished) {
+  if (stays_unfinished) TRY(mark_unfinished(next.number));
   TRY(store(numbered_name(next.number, kManifestSuffix), next));
-  return remove_unused_files(next.number, next.ranges);
+  TRY_ASSIGN(auto unused, unused_files(next.number, next.ranges));
+  if (stays_unfinished) unused.erase(numbered_name(next.number, kProgressSuffix));
+  return folder_->remove({unused.begin(), unused.end()});
+}
+
+base::Status Directory::mark_finished(storage::Storage& folder, uint64_t number) {
+  return folder.remove({numbered_name(number, kProgressSuffix)});
 }
 
 // An incremental backup builds on the one before it. A backup with a damaged manifest counts as incremental.
@@ -214,16 +255,15 @@ base::Status Directory::remove(const std::vector<uint64_t>& numbers) {
 
 uint64_t Directory::next_range_number() const {
   const auto highest = highest_number();
-  return highest == newest() || data_.contains(highest) ? highest + 1 : highest;
+  return highest != newest() && is_unfinished(highest) ? highest : highest + 1;
 }
 
 base::Result<std::optional<Manifest>> Directory::progress() const {
   const auto number = next_range_number();
-  const auto name = numbered_name(number, kProgressSuffix);
-  if (const auto files = range_files_.find(number); files == range_files_.end() || !files->second.contains(name))
-    return std::nullopt;
-  auto saved = load(name);
-  if (!saved && !is_damage(saved.error()) && saved.error().code != base::Code::invalid)
+  if (!is_unfinished(number)) return std::nullopt;
+  auto saved = load(numbered_name(number, kProgressSuffix));
+  if (!saved && !is_damage(saved.error()) && saved.error().code != base::Code::invalid &&
+      !base::is_newer_format(saved.error()))
     return base::fail(saved.error());
   if (!saved || saved->number != number || !saved->has_ranges() || !require_range_files(*saved)) return std::nullopt;
   return std::move(*saved);
@@ -233,11 +273,16 @@ base::Status Directory::save_progress(const Manifest& next) {
   return store(numbered_name(next.number, kProgressSuffix), next);
 }
 
-base::Status Directory::remove_unused_files(uint64_t number, const std::vector<Range>& used) {
+base::Result<std::set<std::string>> Directory::unused_files(uint64_t number, const std::vector<Range>& used) const {
   TRY_ASSIGN(const auto names, folder_->list());
   auto unused = std::move(range_files_in(names)[number]);
   for (const auto& range : used)
     for (const auto& file : range.files) unused.erase(range_file_name(file));
+  return unused;
+}
+
+base::Status Directory::remove_unused_files(uint64_t number, const std::vector<Range>& used) {
+  TRY_ASSIGN(const auto unused, unused_files(number, used));
   return folder_->remove({unused.begin(), unused.end()});
 }
 

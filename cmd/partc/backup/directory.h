@@ -1,4 +1,7 @@
 // Directory: the numbered backups of one table. A backup exists once its manifest does, and is never modified.
+//
+// A backup has a progress file from before its first data file until it is finished. In an archive, that is when a
+// segment names it. So the files of a running or interrupted backup differ from those that have lost their manifest.
 #pragma once
 
 #include <map>
@@ -10,9 +13,12 @@
 
 namespace cantle::backup {
 
+// For an error about a file that must exist: turns not_found into corrupt.
+base::Error as_damage(base::Error error);
+
 class Directory {
  public:
-  // not_found: it holds no complete backup.
+  // not_found: it holds no complete backup. corrupt: all its manifests are lost.
   static base::Result<Directory> open(const StoragePtr& folder);
   // Creates the directory if necessary and locks out other writers.
   static base::Result<Directory> open_for_writing(const StoragePtr& folder);
@@ -25,6 +31,9 @@ class Directory {
   uint64_t newest() const { return backups_.empty() ? 0 : *backups_.rbegin(); }
   // Also counts data files that have no manifest.
   uint64_t highest_number() const;
+  // The finished backups that have data files but no manifest, except those older than every manifest.
+  std::set<uint64_t> lost_backups() const;
+  bool is_unfinished(uint64_t number) const;
   std::string data_path(uint64_t number) const;
   std::string manifest_path(uint64_t number) const;
   // Fails unless the manifest and the data files that it names were listed. In format 2, it also checks their sizes.
@@ -44,7 +53,11 @@ class Directory {
   // Reads and checks every byte that a restore would use, and passes the records to `sink`.
   base::Status verify(const Manifest& last, const RecordSink& sink) const;
 
-  base::Status commit(const Manifest& next);
+  // Call it before storing a data file. Creates an empty progress file, unless the backup has one.
+  base::Status mark_unfinished(uint64_t number);
+  // With `stays_unfinished`, the progress file stays until mark_finished().
+  base::Status commit(const Manifest& next, bool stays_unfinished = false);
+  static base::Status mark_finished(storage::Storage& folder, uint64_t number);
   // The backups below `number` that no other backup builds on, newest first.
   base::Result<std::vector<uint64_t>> unused_below(uint64_t number) const;
   base::Status remove(const std::vector<uint64_t>& numbers);
@@ -63,6 +76,7 @@ class Directory {
     uint64_t base = 0;
     DataReader data;
   };
+  base::Result<std::set<std::string>> unused_files(uint64_t number, const std::vector<Range>& used) const;
   base::Result<Link> open_link(const Manifest& backup) const;
   base::Result<Manifest> load(const std::string& name) const;
   base::Status store(const std::string& name, const Manifest& manifest);

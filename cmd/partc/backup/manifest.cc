@@ -4,6 +4,7 @@
 
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/integer.h"
+#include "lib/common/base/newer_format.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/base/text.h"
 #include "lib/common/coord/layout.h"
@@ -18,7 +19,9 @@ namespace {
 std::string checksum_line(std::string_view text) { return "sha256: " + base::sha256_hex(text) + "\n"; }
 
 auto unsupported(const std::string& what) {
-  return base::fail(base::Code::invalid, what + " is not supported by this version; use a newer partc");
+  base::Error error(base::Code::identity, what + " is not supported by this version; use a newer partc");
+  error.detail = base::kNewerFormatDetail;
+  return base::fail(std::move(error));
 }
 
 // Searches by name, so that a new keyspace needs no change here.

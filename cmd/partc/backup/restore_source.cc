@@ -31,21 +31,35 @@ Segment as_segment(const Manifest& manifest) {
           .cluster = manifest.cluster};
 }
 
+// Fails if a backup that is newer than `chosen` and older than `end` has lost its manifest.
+base::Status require_none_lost(const Directory& directory, uint64_t chosen, uint64_t end) {
+  const auto lost = directory.lost_backups();
+  const auto first = lost.upper_bound(chosen);
+  if (first == lost.end() || *first >= end) return base::ok();
+  return base::fail(base::Code::corrupt, directory.manifest(*first).error().text +
+                                             "; nothing was restored; use another copy, or pass --backup " +
+                                             std::to_string(chosen) + " to restore an older state");
+}
+
 base::Result<Manifest> choose_backup(partc::Tool& tool, const Directory& directory, const RestoreFlags& flags,
                                      const Time& time) {
   if (flags.number != 0) return directory.manifest(flags.number);
   if (!time) {
+    TRY(require_none_lost(directory, directory.newest(), UINT64_MAX));
     if (directory.highest_number() > directory.newest())
       tool.report(base::Code::not_found, "warning: backup " + std::to_string(directory.highest_number()) +
-                                             " has no manifest; restoring backup " +
-                                             std::to_string(directory.newest()));
-    return directory.manifest(directory.newest());
+                                             " is unfinished; restoring backup " + std::to_string(directory.newest()));
+    return directory.manifest(directory.newest()).transform_error([](base::Error error) {
+      if (is_damage(error)) error.text += "; to restore an older state, pass --backup";
+      return error;
+    });
   }
   std::optional<Segment> next;
   for (auto number = directory.backups().rbegin(); number != directory.backups().rend(); ++number) {
     TRY_ASSIGN(auto manifest, directory.manifest(*number));
     if (manifest.instant_ms == 0) continue;
     if (manifest.instant_ms <= time->ms()) {
+      if (manifest.instant_ms != time->ms()) TRY(require_none_lost(directory, *number, next ? next->id : UINT64_MAX));
       TRY(time->accept({as_segment(manifest), next}));
       return manifest;
     }
@@ -123,13 +137,19 @@ class InstantChooser {
     std::optional<base::Error> unreadable;  // a segment that may be the right one
     for (auto number = archive_.newest(); number != 0; number = archive_.before(number)) {
       if (number != archive_.newest() && !archive_.numbers().contains(number + 1))
-        unreadable = archive_.segment(number + 1).error();
+        unreadable = as_damage(archive_.segment(number + 1).error());
       const auto reader = archive_.segment(number);
       if (!reader && !is_damage(reader.error()) && archive_.folder()->remote()) return base::fail(reader.error());
       if (!reader) unreadable = reader.error();
       if (!reader) continue;
       const auto& segment = reader->segment();
       if (segment.time_ms > at_ms_.value_or(UINT64_MAX)) unreadable.reset();
+      if (number == archive_.newest() && segment.time_ms < at_ms_.value_or(UINT64_MAX)) {
+        const auto newest =
+            archive_.require_newest((matches(segment) ? select_tables(segment, flags_) : segment).tables);
+        if (!newest && !is_damage(newest.error())) return base::fail(newest.error());
+        if (!newest) unreadable = newest.error();
+      }
       if (!matches(segment)) {
         number = later_.emplace(first_mismatch(segment)).number;
         continue;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/common/base/bytes.h"
+#include "lib/common/base/newer_format.h"
 #include "lib/common/model/map/table_config.h"
 #include "lib/common/wire/codec.h"
 
@@ -15,11 +16,12 @@ constexpr size_t kDescriptionBytesMax = size_t{32} << 20;
 
 base::Status check_segment(const Segment& segment, uint64_t data_bytes) {
   if (segment.format != kSegmentFormat)
-    return base::fail(base::Code::invalid, "segment format " + std::to_string(segment.format) +
-                                               " is not supported by this version; use a newer partc");
+    return base::fail(base::newer_format("the segment", segment.format, kSegmentFormat));
   for (const auto& table : segment.tables) {
     TRY(model::validate_table_name(table.name));
-    for (const auto& [name, value] : table.options) TRY(model::validate_option(name, value));
+    for (const auto& [name, value] : table.options)
+      if (const auto known = model::validate_option(name, value); !known)
+        return base::fail(base::Code::identity, known.error().text + "; use a newer partc");
     if (table.bytes > data_bytes) return base::fail(base::Code::corrupt, "changes are missing");
     if (table.since > segment.number) return base::fail(base::Code::corrupt, "a base is newer than the segment");
     data_bytes -= table.bytes;

@@ -2,6 +2,7 @@
 
 #include "cmd/partc/backup/meter.h"
 #include "cmd/partc/backup/table_reader.h"
+#include "lib/common/base/newer_format.h"
 #include "lib/common/model/default_levels.h"
 #include "lib/common/model/timeline.h"
 #include "lib/control/copy/redis_table.h"
@@ -94,7 +95,8 @@ base::Status TableBackup::choose_base() {
   const auto last = directory_.manifest(*number);
   auto readable = last;
   const auto unusable = [&] {
-    return !readable && (is_damage(readable.error()) || readable.error().code == base::Code::invalid);
+    return !readable && (is_damage(readable.error()) || readable.error().code == base::Code::invalid ||
+                         base::is_newer_format(readable.error()));
   };
   while (unusable() && ++number != directory_.backups().rend()) readable = directory_.manifest(*number);
   if (!unusable()) {
@@ -119,6 +121,10 @@ base::Status TableBackup::scan(partc::Tool& tool) {
   TRY_ASSIGN(auto* client, tool.client());
   if (const auto damage = std::exchange(base_damage_, std::nullopt))
     tool.report(damage->code, "warning: " + damage->text + "; taking a full backup of table " + map_->name);
+  for (const auto number : directory_.lost_backups())
+    if (number > directory_.newest())
+      tool.report(base::Code::corrupt,
+                  "warning: " + directory_.manifest(number).error().text + "; the new backup does not need it");
   client::Rebalancer cluster(tool.coordination(), tool.metadata());
   TableReader table(*client, cluster, map_, options_.level, options_.timeout, folder_->scratch_directory());
   TRY(ranges_->scan(tool, map_, table));
@@ -148,7 +154,7 @@ base::Status TableBackup::commit(bool verify) {
     damaged_keys_ = std::move(*damaged);
     manifest_.verified = damaged_keys_.empty();
   }
-  return directory_.commit(manifest_);
+  return directory_.commit(manifest_, options_.in_archive);
 }
 
 }  // namespace cantle::backup

@@ -6,6 +6,7 @@
 
 #include "cmd/partc/backup/manifest.h"
 #include "lib/common/base/bytes.h"
+#include "lib/common/base/newer_format.h"
 #include "lib/common/base/text.h"
 #include "lib/common/coord/layout.h"
 
@@ -54,8 +55,7 @@ base::Result<State> parse_state(std::string_view text) {
   TRY_ASSIGN(const auto body, backup::without_checksum(text));
   const auto lines = coord::Lines::parse(body);
   TRY_ASSIGN(const auto format, lines.need_number("cantle-mirror"));
-  if (format != kStateFormat)
-    return base::fail(base::Code::invalid, "mirror format " + std::to_string(format) + " needs a newer partc");
+  if (format != kStateFormat) return base::fail(base::newer_format("the mirror's state", format, kStateFormat));
   State state;
   for (size_t i = 0; i < state.sites.size(); i++) {
     auto& site = state.sites[i];

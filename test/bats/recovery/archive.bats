@@ -115,7 +115,7 @@ utc_now() { date -u +%FT%T.%3NZ; }
     rm -rf dir
     cp -r good dir
     (cd dir && eval "$damage")
-    run ! partc restore dir --as never
+    run -2 partc restore dir --as never
     assert_output --partial dir/000002.segment
     run -2 partc archive dir --verify
     assert_line --regexp "^t +$first +$first +1$"

@@ -117,7 +117,7 @@ backup_reports() { assert_equal "$(partc backup "$T" dir --json "${@:2}" | jq -r
     rm -rf dir
     cp -r good dir
     (cd dir && eval "$damage")
-    run ! partc restore dir --as never
+    run -2 partc restore dir --as never
     assert_output --partial dir/00000
     run -2 partc backup --verify dir
   done
@@ -133,9 +133,9 @@ backup_reports() { assert_equal "$(partc backup "$T" dir --json "${@:2}" | jq -r
   run -1 bash -c "trap '' XFSZ; ulimit -f 8; partc backup $T dir"
   assert_output --partial 'cannot write'
   partc backup "$T" dir
-  rm dir/000002.manifest # as after a crash just before the last step
+  mv dir/000002.{manifest,progress} # as after a crash just before the last step
   run -0 partc restore dir --as survivor
-  assert_output --partial 'backup 2 has no manifest'
+  assert_output --partial 'backup 2 is unfinished'
   verified survivor --against input --format tsv
   backup_reports 'incremental 301 1 0'
 }

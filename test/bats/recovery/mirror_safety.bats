@@ -100,7 +100,7 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   partc put t k v
   once
   printf damage | dd of=dir/first.changes bs=1 seek=20 conv=notrunc
-  run -1 partc mirror status dir
+  run -2 partc mirror status dir
   assert_output --partial 'dir/first.changes'
 }
 

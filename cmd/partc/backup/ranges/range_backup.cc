@@ -216,6 +216,7 @@ base::Result<std::optional<ChangeSet>> RangeBackup::changes_until(client::Client
 }
 
 base::Status RangeBackup::apply(const ChangeSet& changes, bool saves_progress) {
+  if (!changes.empty()) TRY(checked(directory_.mark_unfinished(manifest_.number)));
   RangeWriter writer(folder_, manifest_, range_bytes(),
                      [&](const std::string&) { return saves_progress ? range_stored() : base::ok(); });
   const auto apply_change = [&](const Record& change) -> base::Status {
@@ -229,6 +230,7 @@ base::Status RangeBackup::apply(const ChangeSet& changes, bool saves_progress) {
 
 base::Status RangeBackup::read_unread(TableReader& table, Meter& meter) {
   if (manifest_.unread.empty()) return base::ok();
+  TRY(checked(directory_.mark_unfinished(manifest_.number)));
   const bool quorum = manifest_.table.replication == model::Replication::quorum;
   const auto wanted = manifest_.unread;
   const auto set_unread = [&](KeyIntervals keys) {

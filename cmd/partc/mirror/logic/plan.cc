@@ -14,7 +14,7 @@ std::string_view to_string(Phase phase) { return kPhaseNames[static_cast<size_t>
 base::Result<Phase> parse_phase(std::string_view name) {
   for (size_t i = 0; i < kPhaseNames.size(); i++)
     if (kPhaseNames[i] == name) return static_cast<Phase>(i);
-  return base::fail(base::Code::invalid, "unknown phase " + base::excerpt(name) + "; use a newer partc");
+  return base::fail(base::Code::identity, "unknown phase " + base::excerpt(name) + "; use a newer partc");
 }
 
 bool failed_over(Phase phase) { return phase == Phase::promoting || phase == Phase::detached; }
