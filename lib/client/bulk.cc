@@ -153,6 +153,10 @@ class InstantGet : public std::enable_shared_from_this<InstantGet> {
     if (step == InstantPlan::Step::deliver) return done_(std::move(values_));
     values_.clear();
     if (step == InstantPlan::Step::read) return read_each();
+    take_snapshots();
+  }
+
+  void take_snapshots() {
     const model::Interval range{*std::ranges::min_element(keys_), *std::ranges::max_element(keys_) + '\0'};
     HeldSnapshots::take(client_, map_, range, deadline_,
                         std::bind_front(&InstantGet::read_snapshot, shared_from_this()));
@@ -168,7 +172,7 @@ class InstantGet : public std::enable_shared_from_this<InstantGet> {
 
   // A snapshot returns fewer values than keys only if they exceed the limit.
   void finish(base::Result<Values> values) {
-    if (!values) return done_(std::move(values));
+    if (!values) return deadline_.allows_restart(values.error()) ? take_snapshots() : done_(std::move(values));
     size_t bytes = 0;
     for (const auto& value : *values) bytes += value ? value->value.size() : 0;
     if (const auto fits = check_get_many_bytes(bytes, bytes_max_); !fits) return done_(base::fail(fits.error()));
@@ -237,7 +241,7 @@ class RangeWalk : public std::enable_shared_from_this<RangeWalk> {
 
   Client& client_;
   ReadAhead pages_{client_, {.memory = kCountReadAhead}};  // for deleting, which needs no instant
-  InstantScan instant_{client_, {.memory = kCountReadAhead}};
+  InstantScan instant_{client_, {.memory = kCountReadAhead, .restarted = [this] { total_ = 0; }}};
   model::ScanRequest range_;
   const RangeOptions options_;
   const bool deletes_;

@@ -206,8 +206,11 @@ base::Result<model::ScanReply> ClusterStore::scan(model::ScanRequest request) {
                                                    client::ReadAheadOptions{.memory = client::kGatewayReadAhead});
     pages_->scan(std::move(request), timeout, std::move(done));
   });
-  // The client can repeat the command, which takes a new snapshot.
-  if (!page && instant_ && page.error().code == Code::snapshot_too_old) page.error().code = Code::unavailable;
+  if (page || !instant_ || page.error().code != Code::snapshot_too_old) return page;
+  // KeyScan runs the command again, until one timeout after the first loss. Then the client has to repeat it.
+  instant_.reset();
+  if (!restart_deadline_) restart_deadline_ = deadline_;
+  if (now() >= *restart_deadline_) page.error().code = Code::unavailable;
   return page;
 }
 

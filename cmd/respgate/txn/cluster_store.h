@@ -102,6 +102,7 @@ class ClusterStore final : public Store {
   bool large_ = false, heavy_ = false, sent_ = false;
   std::unique_ptr<client::ReadAhead> pages_;
   std::unique_ptr<client::InstantScan> instant_;
+  std::optional<base::Instant> restart_deadline_;  // set when an instant scan first loses its snapshot
 };
 
 }  // namespace cantle::respgate

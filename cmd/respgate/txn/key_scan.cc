@@ -27,6 +27,14 @@ std::string skip_pages(const model::KeyMapping& mapping, const std::string& enco
   return model::encode_cursor(*cursor);
 }
 
+// The client has seen nothing of an instant scan yet, so the command runs again if its snapshot is lost.
+model::ScanReply scan_store(Workspace& run, const model::ScanRequest& request, bool instant) {
+  auto page = run.store.scan(request);
+  if (!page && instant && page.error().code == base::Code::snapshot_too_old)
+    run.stop({Stop::Cause::stale, page.error()});
+  return run.require(std::move(page));
+}
+
 }  // namespace
 
 KeyScan::KeyScan(Workspace& workspace, const Options& options) : run_(workspace), options_(options) {
@@ -64,7 +72,7 @@ uint64_t KeyScan::count() {
 std::vector<ScannedKey> KeyScan::next_page() {
   if (!options_.atomic) run_.store.renew_deadline();
   run_.check_time();
-  auto page = options_.atomic ? run_.scans().read(run_, request_) : run_.require(run_.store.scan(request_));
+  auto page = options_.atomic ? run_.scans().read(run_, request_) : scan_store(run_, request_, options_.instant);
   run_.check_format();
   run_.scanned += page.records.size();
   counted_ += page.counted.value_or(0);

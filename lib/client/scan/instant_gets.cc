@@ -22,8 +22,9 @@ class InstantGets::Reader : public std::enable_shared_from_this<Reader> {
   void get(Keys keys, bool more, const Done<Values>& done) {
     if (keys.empty()) return client_.defer([done] { done(Values()); });
     if (std::exchange(started_, true)) return read_piece(keys, done);
-    with_table_map(client_, table_, ReadDeadline(client_, options_.timeout),
-                   std::bind_front(&Reader::begin, shared_from_this(), keys, more, done));
+    const ReadDeadline deadline(client_, options_.timeout);
+    with_table_map(client_, table_, deadline,
+                   std::bind_front(&Reader::begin, shared_from_this(), keys, more, deadline, done));
   }
 
   void release(const std::function<void()>& done) const {
@@ -34,23 +35,29 @@ class InstantGets::Reader : public std::enable_shared_from_this<Reader> {
  private:
   static constexpr size_t kPieceKeys = 2000, kPieceBytes = size_t{8} << 20;
 
-  void begin(Keys keys, bool more, const Done<Values>& done, const base::Result<MapPtr>& map) {
+  void begin(Keys keys, bool more, const ReadDeadline& deadline, const Done<Values>& done,
+             const base::Result<MapPtr>& map) {
     if (!map) return done(base::fail(map.error()));
     if (!reads_one_instant(**map, options_.level)) return read_piece(keys, done);
-    if (more) return take_snapshot(keys, done);
-    const auto received = [self = shared_from_this(), keys, done](base::Result<Values> values) {
-      if (!values && values.error().code == base::Code::too_large) return self->take_snapshot(keys, done);
+    if (more) return take_snapshot(keys, deadline, done);
+    const auto received = [self = shared_from_this(), keys, deadline, done](base::Result<Values> values) {
+      if (!values && values.error().code == base::Code::too_large) return self->take_snapshot(keys, deadline, done);
       done(std::move(values));
     };
     get_many(client_, table_, {keys.begin(), keys.end()}, options_, received, kPieceBytes);
   }
 
-  void take_snapshot(Keys keys, const Done<Values>& done) {
+  // Only the first piece can be read again from another snapshot.
+  void take_snapshot(Keys keys, const ReadDeadline& deadline, const Done<Values>& done) {
+    const auto was_read = [self = shared_from_this(), keys, deadline, done](base::Result<Values> values) {
+      if (!values && deadline.allows_restart(values.error())) return self->take_snapshot(keys, deadline, done);
+      done(std::move(values));
+    };
     TableSnapshot::open(client_, table_, options_.timeout,
-                        [self = shared_from_this(), keys, done](const base::Result<TableSnapshotPtr>& snapshot) {
-                          if (!snapshot) return done(base::fail(snapshot.error()));
+                        [self = shared_from_this(), keys, was_read](const base::Result<TableSnapshotPtr>& snapshot) {
+                          if (!snapshot) return was_read(base::fail(snapshot.error()));
                           self->snapshot_ = *snapshot;
-                          self->read_piece(keys, done);
+                          self->read_piece(keys, was_read);
                         });
   }
 

@@ -24,6 +24,10 @@ class ReadDeadline {
   base::Duration timeout() const { return timeout_; }
   bool passed() const { return loop_->now() >= end_; }
   bool may_queue() const { return loop_->now() < queue_end_; }
+  // Whether a read that has delivered nothing starts again after this error.
+  bool allows_restart(const base::Error& error) const {
+    return error.code == base::Code::snapshot_too_old && !passed();
+  }
   // A late step still gets enough time to succeed.
   base::Duration left() const { return std::max(end_ - loop_->now(), timeout_ / 4); }
 

@@ -38,8 +38,7 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
  public:
   using PageDone = Done<model::ScanReply>;
 
-  Stream(Client& client, const InstantScanOptions& options)
-      : client_(client), options_(options), left_(options.limit != 0 ? options.limit : UINT64_MAX) {}
+  Stream(Client& client, InstantScanOptions options) : client_(client), options_(std::move(options)) {}
 
   void next(model::ScanRequest request, base::Duration timeout, PageDone done) {
     deadline_.emplace(client_, timeout, options_.patience);
@@ -57,6 +56,7 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
     request_ = std::move(request);
     if (!request_.consistent || is_instant_cursor(request_.cursor))
       request_.cursor = stateless_cursor(std::move(request_.cursor));
+    first_cursor_ = request_.cursor;
     with_table_map(client_, request_.table, *deadline_, then(&Stream::begin, std::move(done)));
   }
 
@@ -69,18 +69,23 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
   }
 
   bool standby() const { return held_ && held_->set().standby; }
+  std::shared_ptr<const model::Mark> mark() const { return held_ ? held_->set().mark : nullptr; }
 
  private:
   template <class T>
   Done<T> then(void (Stream::*step)(const PageDone&, base::Result<T>), PageDone done) {
-    return [weak = weak_from_this(), step, done = std::move(done)](base::Result<T> result) {
-      if (const auto self = weak.lock(); self && !self->released_) (self.get()->*step)(done, std::move(result));
+    return [weak = weak_from_this(), step, attempt = attempt_, done = std::move(done)](base::Result<T> result) {
+      if (const auto self = weak.lock(); self && !self->released_ && self->attempt_ == attempt)
+        (self.get()->*step)(done, std::move(result));
     };
   }
 
   void begin(const PageDone& done, base::Result<MapPtr> map) {
     if (!map) return deliver(done, base::fail(std::move(map).error()));
     map_ = std::move(*map);
+    attempt_++;
+    left_ = options_.limit != 0 ? options_.limit : UINT64_MAX;
+    pages_.reset();
     small_.reset();
     held_.reset();
     is_at_head_ = is_unmarked_ = false;
@@ -114,7 +119,7 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
 
   // So that a small scan does not depend on its server while the caller works, and gives the snapshot back.
   void read_rest() {
-    if (!is_at_head_ || ended_ || request_.count_except) return;
+    if (!is_at_head_ || !held_ || ended_ || request_.count_except) return;
     auto request = request_;
     request.limit = kSmallReadRecords;
     held_->source(0).source(std::move(request), deadline_->timeout(), then(&Stream::take_rest, nullptr));
@@ -175,8 +180,10 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
   void deliver(const PageDone& done, base::Result<model::ScanReply> page) {
     if (auto other = map_ && !has_delivered_ ? map_with_other_replication(client_, *map_) : nullptr)
       return begin(done, std::move(other));
+    if (!page && may_restart(page.error())) return restart(done);
     has_delivered_ = true;
     if (page) {
+      has_records_ = has_records_ || !page->records.empty() || page->counted.value_or(0) != 0;
       request_.cursor = page->cursor;
       left_ -= std::min<uint64_t>(left_, page->records.size());
       if (!is_instant_ && request_.consistent) hold_snapshot_of(page->cursor);
@@ -190,6 +197,20 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
     // The caller may exit as soon as it has the last page.
     held_->release(
         [last = then(&Stream::deliver_last, done), page = std::move(page)]() mutable { last(std::move(page)); });
+  }
+
+  // Each page has a new deadline, so restarts are limited by that of the page that met the first loss.
+  bool may_restart(const base::Error& error) {
+    if (!is_instant_ || (has_records_ && !options_.restarted)) return false;
+    if (!restart_deadline_) restart_deadline_ = deadline_;
+    return restart_deadline_->allows_restart(error);
+  }
+
+  // The ranges of earlier empty pages are read again too, because the new instant can have records there.
+  void restart(const PageDone& done) {
+    request_.cursor = first_cursor_;
+    if (std::exchange(has_records_, false)) options_.restarted();
+    begin(done, map_);
   }
 
   void deliver_last(const PageDone& done, base::Result<model::ScanReply> page) { done(std::move(page)); }
@@ -206,19 +227,23 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
   const InstantScanOptions options_;
   model::ScanRequest request_;            // with the cursor and the limit of the next page
   std::optional<ReadDeadline> deadline_;  // of the current call
-  uint64_t left_;                         // records
+  std::optional<ReadDeadline> restart_deadline_;
+  std::string first_cursor_;
+  uint64_t attempt_ = 0;  // callbacks of earlier attempts are dropped
+  uint64_t left_ = 0;     // records
   MapPtr map_;
   SmallPage small_;
   size_t small_replies_ = 0, small_records_ = 0;  // that the caller has
   HeldSnapshots::Ptr held_;
   std::optional<ReadAhead> pages_;
   bool is_instant_ = false, has_delivered_ = false, ended_ = false, released_ = false;
+  bool has_records_ = false;  // the caller has records, or their number, from this attempt
   bool is_unmarked_ = false;  // `held_` is from scan_head()
   bool is_at_head_ = false;   // and the caller has not asked for a second page
 };
 
 InstantScan::InstantScan(Client& client, InstantScanOptions options)
-    : stream_(std::make_shared<Stream>(client, options)) {}
+    : stream_(std::make_shared<Stream>(client, std::move(options))) {}
 InstantScan::~InstantScan() = default;
 
 void InstantScan::scan(model::ScanRequest request, base::Duration timeout, Done<model::ScanReply> done) {
@@ -231,6 +256,7 @@ void InstantScan::release(const std::function<void()>& done) {
 }
 
 bool InstantScan::standby() const { return stream_->standby(); }
+std::shared_ptr<const model::Mark> InstantScan::mark() const { return stream_->mark(); }
 
 // --- single pages -------------------------------------------------------------------------------------
 
@@ -295,10 +321,10 @@ class InstantPage : public std::enable_shared_from_this<InstantPage> {
   void begin(MapPtr map) {
     map_ = std::move(map);
     const auto position = model::decode_cursor(request_.consistent ? request_.cursor : std::string());
-    const bool one_instant = reads_one_instant(*map_, request_.level) && !(position && position->kept != 0);
+    is_instant_ = reads_one_instant(*map_, request_.level) && !(position && position->kept != 0);
     if (request_.consistent)
-      return one_instant ? take_small(SmallPage()) : client_.scan(request_, deadline_.timeout(), finisher());
-    if (!one_instant)
+      return is_instant_ ? take_small(SmallPage()) : client_.scan(request_, deadline_.timeout(), finisher());
+    if (!is_instant_)
       return scan_full_page(client_, {.memory = kGatewayReadAhead}, request_, deadline_.timeout(), finisher(), size_);
     auto size = size_;
     size.exact = size.exact || continues_;
@@ -336,6 +362,7 @@ class InstantPage : public std::enable_shared_from_this<InstantPage> {
 
   void finish(base::Result<model::ScanReply> page) {
     if (auto other = map_with_other_replication(client_, *map_)) return begin(std::move(other));
+    if (!page && is_instant_ && deadline_.allows_restart(page.error())) return begin(map_);
     done_(std::move(page));
   }
 
@@ -346,6 +373,7 @@ class InstantPage : public std::enable_shared_from_this<InstantPage> {
   const ReadDeadline deadline_;
   const Done<model::ScanReply> done_;
   MapPtr map_;
+  bool is_instant_ = false;
 };
 
 }  // namespace

@@ -5,6 +5,9 @@
 // validated, and a long one takes a snapshot at each leader. A stream within one partition first tries scan_head.h.
 // With `consistent`, a scan always takes snapshots.
 //
+// A read that loses a snapshot before it has returned a record starts again at a new instant, until its timeout. After
+// that, or once it has returned a record, it fails with snapshot_too_old.
+//
 // `done` is called once, from the loop, and not at all once the client is gone. A timeout of 0 selects the client's
 // default. A call that takes snapshots waits for its turn until the timeout, and can end up to kSnapshotGrace later.
 #pragma once
@@ -15,6 +18,7 @@
 #include <string_view>
 
 #include "lib/client/scan/read_ahead.h"
+#include "lib/common/model/messages/mark_messages.h"
 
 namespace cantle::client {
 
@@ -26,6 +30,9 @@ struct InstantScanOptions {
   uint64_t limit = 0;               // the caller reads at most this many records in all; 0: to the end
   size_t memory = kReadAheadBytes;  // for the read-ahead
   int patience = kStreamPatience;   // it waits for its turn to take snapshots for this many timeouts
+  // For a caller that can discard the pages that it has, such as a count. If it is set, the scan also starts again
+  // after it has returned records. It then calls this, and the next page is the first one of the new instant.
+  std::function<void()> restarted{};
 };
 
 // For a caller that reads page after page. A timer keeps the snapshots alive, so the client's loop must run at least
@@ -50,6 +57,8 @@ class InstantScan {
   void release(const std::function<void()>& done = {});
   // Whether the snapshots are of a standby, which can hold part of a transaction. Known after the first page.
   bool standby() const;
+  // The log positions of the last page's instant. Null unless the scan reads the snapshots of a mark.
+  std::shared_ptr<const model::Mark> mark() const;
 
  private:
   class Stream;

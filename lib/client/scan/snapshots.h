@@ -8,6 +8,7 @@
 #include "lib/client/scan/instant_read.h"
 #include "lib/client/scan/logic/instant_cursor.h"
 #include "lib/client/scan/read_ahead.h"
+#include "lib/common/model/messages/mark_messages.h"
 
 namespace cantle::client {
 
@@ -15,6 +16,7 @@ struct SnapshotSet {
   MapPtr map;  // of the table that they show, which may have been created again
   ScanSnapshots snapshots;
   bool standby = false;
+  std::shared_ptr<const model::Mark> mark{};  // null if they were taken without one
 };
 
 // `keys` are user keys. It waits for its turn until the deadline.
