@@ -43,24 +43,38 @@ std::string progress_line(const client::LoadFigures& f, const client::Client& cl
 }
 
 void print_figures(const daemon::GlobalFlags& flags, const client::LoadFigures& f, const client::Client& client,
-                   const base::WallMs gap_end_ms, uint64_t duplicates) {
+                   const base::WallMs gap_end_ms, uint64_t duplicates, client::Existing existing) {
   const bool gap = f.longest_gap.count() > 0;
   const auto now = f.ended;
   const auto ms = [](base::Duration d) { return static_cast<double>(d.count()) / 1e6; };
-  daemon::print_object(flags.format, {{"records", f.acknowledged},
-                                      {"bytes", f.bytes},
-                                      {"rejected", f.rejected},
-                                      {"seconds", f.seconds(now)},
-                                      {"records_per_second", f.records_per_second(now)},
-                                      {"megabytes_per_second", f.bytes_per_second(now) / 1e6},
-                                      {"requests", f.requests},
-                                      {"retries", client.counts().retries},
-                                      {"latency_ms_p50", ms(f.latency.quantile(0.5))},
-                                      {"latency_ms_p99", ms(f.latency.quantile(0.99))},
-                                      {"latency_ms_max", ms(f.latency.max())},
-                                      {"longest_gap_ms", ms(f.longest_gap)},
-                                      {"longest_gap_end_unix_ms", gap ? daemon::Cell(gap_end_ms) : daemon::Missing{}},
-                                      {"duplicates", duplicates}});
+  std::vector<std::pair<std::string, daemon::Cell>> figures{
+      {"records", f.acknowledged},
+      {"bytes", f.bytes},
+      {"rejected", f.rejected},
+      {"seconds", f.seconds(now)},
+      {"records_per_second", f.records_per_second(now)},
+      {"megabytes_per_second", f.bytes_per_second(now) / 1e6},
+      {"requests", f.requests},
+      {"retries", client.counts().retries},
+      {"latency_ms_p50", ms(f.latency.quantile(0.5))},
+      {"latency_ms_p99", ms(f.latency.quantile(0.99))},
+      {"latency_ms_max", ms(f.latency.max())},
+      {"longest_gap_ms", ms(f.longest_gap)},
+      {"longest_gap_end_unix_ms", gap ? daemon::Cell(gap_end_ms) : daemon::Missing{}},
+      {"duplicates", duplicates}};
+  if (existing == client::Existing::keep) figures.emplace_back("kept", f.kept);
+  daemon::print_object(flags.format, figures);
+}
+
+base::Result<client::Existing> parse_existing(const LoadFlags& flags, const model::Metadata& map) {
+  if (flags.existing == "overwrite") return client::Existing::overwrite;
+  const auto flag = "--existing " + flags.existing;
+  if (flags.duplicates == "last")
+    return base::fail(base::Code::usage, flag + " never replaces a record, so use --duplicates first instead of last");
+  if (map.replication != model::Replication::quorum)
+    return base::fail(base::Code::invalid, flag + " needs a quorum table, because push table " + map.name +
+                                               " has no conditional writes; omit the flag to overwrite records");
+  return flags.existing == "keep" ? client::Existing::keep : client::Existing::refuse;
 }
 
 // Parses a regular file once without storing it, so that a refused file stores nothing. False for a pipe, which cannot
@@ -116,10 +130,14 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
   TRY_ASSIGN(auto input_options, parser_options(input));
   TRY_ASSIGN(auto* c, tool.client({.deadline = options.timeout}));
   TRY_ASSIGN(const auto map, tool.map(flags.table, options.timeout));
+  TRY_ASSIGN(options.existing, parse_existing(flags, *map));
+  options.has_redis_pages = client::has_redis_pages(*map);
   std::optional<LoadGuard> guard;
-  if (client::has_redis_pages(*map))
-    TRY(guard.emplace(client::RedisTable{*c, flags.table, options.timeout}, model::has_redis_field_ttls(map->options))
-            .start());
+  if (options.has_redis_pages) {
+    guard.emplace(client::RedisTable{*c, flags.table, options.timeout}, model::has_redis_field_ttls(map->options),
+                  options.existing);
+    TRY(guard->start());
+  }
   TRY_ASSIGN(const bool checked, check_file(input, guard));
   const auto duplicates = input_options.duplicates;
   if (checked && duplicates->policy() == client::Duplicates::Policy::fail) input_options.duplicates = nullptr;
@@ -178,7 +196,7 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
   if (!*result && f.acknowledged == 0) return base::fail(result->error());  // there is nothing to measure
   if (f.rejected > flags.show_rejected)
     tool.report(base::Code::invalid, std::to_string(f.rejected) + " records rejected in total");
-  print_figures(tool.flags(), f, *c, GapLog::wall_ms(loop, f.longest_gap_end), duplicates->count());
+  print_figures(tool.flags(), f, *c, GapLog::wall_ms(loop, f.longest_gap_end), duplicates->count(), options.existing);
   if (gap_log) TRY(gap_log->close());
   if (!*result) return base::fail(result->error());
   return f.rejected > 0 ? daemon::kExitFailed : daemon::kExitDone;

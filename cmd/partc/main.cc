@@ -331,6 +331,9 @@ void add_bulk_verbs(Verbs& verbs, AllFlags& f) {
   add_table(load, f.load);
   load->add_option("file", f.load.file, "Input file; - for stdin")->capture_default_str();
   add_input(load, f.load);
+  load->add_option("--existing", f.load.existing, "What to do with keys that are already in the table")
+      ->capture_default_str()
+      ->check(cli::IsMember({"overwrite", "keep", "refuse"}));
   load->add_option("--rate", f.load.rate, "Records per second (0: no limit)")
       ->capture_default_str()
       ->check(cli::NonNegativeNumber);

@@ -77,7 +77,7 @@ base::Result<int> dump(Tool& tool, const DumpFlags& flags);
 
 // --- load.cc
 struct LoadFlags : CommonFlags, InputFlags {
-  std::string file = "-", gap_log;
+  std::string file = "-", gap_log, existing = "overwrite";
   double rate = 0;
   uint64_t window = 2048, batch = 64;
   uint64_t show_rejected = 20;

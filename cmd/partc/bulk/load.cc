@@ -5,6 +5,7 @@
 
 #include "lib/common/base/printable.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/model/map/redis_format.h"
 
 namespace cantle::client {
 
@@ -54,6 +55,10 @@ BulkWriter::Hooks Loader::writer_hooks() {
   };
   hooks.drained = [this] { gaps_.idle(); };
   hooks.rejected = [this](const BulkWrite& write, const base::Error& error) {
+    if (error.code == base::Code::condition_failed && options_.existing == Existing::keep) {
+      ++figures_.kept;
+      return;
+    }
     ++figures_.rejected;
     hooks_.rejected({write.number, "key " + base::excerpt(write.key) + ": " + to_string(error)});
   };
@@ -76,10 +81,16 @@ void Loader::add(InputFeed::Portion&& portion) {
   figures_.rejected += portion.rejected.size();
   for (const auto& rejected : portion.rejected) hooks_.rejected(rejected);
   if (portion.error) return stop(*portion.error);
-  for (auto& e : portion.entries)
+  for (auto& e : portion.entries) {
+    // The pages that a deleted Redis key has left behind may be of a later value, so they must be replaced.
+    const bool only_absent =
+        options_.existing != Existing::overwrite && !(options_.has_redis_pages && model::is_redis_tree_key(e.key));
     writer_.add({{e.deleted ? model::Op::del : model::Op::put, std::move(e.key), std::move(e.value), e.expires_ms},
                  e.ttl_ms,
-                 e.line});
+                 e.line,
+                 0,
+                 only_absent});
+  }
   if (portion.last) input_over_ = true;
   writer_.send();
 }

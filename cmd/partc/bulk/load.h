@@ -7,7 +7,7 @@
 //
 // Invariants
 //   * Those of BulkWriter (lib/client/writes/bulk_writer.h), which does the writing.
-//   * Every record ends up acknowledged, rejected (with its line and why), or as the reason why the load failed.
+//   * Every record ends up acknowledged, kept, rejected (with its line and why), or as the reason why the load failed.
 // Threads: the loop's.
 #pragma once
 
@@ -21,6 +21,9 @@
 
 namespace cantle::client {
 
+// What a load does with a record whose key is already in the table.
+enum class Existing : uint8_t { overwrite, keep, refuse };
+
 struct LoadOptions {
   std::string table;
   model::Level level = model::Level::unspecified;
@@ -29,11 +32,14 @@ struct LoadOptions {
   WriteQueue::Limits group;                           // one request
   double rate = 0;                                    // records a second; 0: no limit
   std::optional<uint64_t> ttl_ms{};                   // of records without an expiry time
+  Existing existing = Existing::overwrite;
+  bool has_redis_pages = false;  // LoadGuard then decides which pages and owner records are written
 };
 
 struct LoadFigures {
   uint64_t acknowledged = 0, bytes = 0;  // records, and bytes of their keys and values
   uint64_t rejected = 0;
+  uint64_t kept = 0;  // not written, because of Existing::keep
   uint64_t requests = 0;
   uint64_t input_bytes = 0;
   base::Instant begun, ended;

@@ -31,6 +31,7 @@ base::Status read_in_batches(const client::RedisTable& table, std::span<const st
 }  // namespace
 
 base::Status LoadGuard::start() {
+  if (existing_ != client::Existing::overwrite) return base::ok();
   TRY_ASSIGN(const auto loading, table_.get(model::kRedisLoadingKey));
   may_be_divided_ = true;
   if (loading) return base::ok();
@@ -100,6 +101,10 @@ base::Status LoadGuard::check(std::vector<client::Entry>& entries) {
   for (size_t i = 0; i < entries.size(); ++i) {
     if (schedule_trees_.contains(trees[i])) entries[i].key.clear();
     if (entries[i].key.empty() || trees[i] == 0 || users_[trees[i]].empty()) continue;
+    if (existing_ != client::Existing::overwrite) {
+      if (model::is_redis_tree_key(entries[i].key)) entries[i].key.clear();
+      continue;
+    }
     used.push_back(i);
     keys.push_back(entries[i].key);
   }
@@ -153,6 +158,17 @@ base::Result<bool> LoadGuard::may_write(const client::Entry& head) {
   return true;
 }
 
+base::Result<bool> LoadGuard::write_if_absent(const client::Entry& head, std::optional<uint64_t> ttl_ms) const {
+  const client::BulkWrite write{
+      {model::Op::put, head.key, head.value, head.expires_ms}, head.ttl_ms, head.line, 0, true};
+  auto& client = table_.client;
+  const auto written = client::await<base::Nothing>(client.loop(), table_.timeout + kSlack, [&](const auto& done) {
+    client::write_together(client, table_.name, {&write, 1}, {.timeout = table_.timeout, .ttl_ms = ttl_ms}, done);
+  });
+  if (!written && written.error().code != base::Code::condition_failed) return base::fail(written.error());
+  return written.has_value();
+}
+
 base::Status LoadGuard::finish(std::optional<uint64_t> ttl_ms, client::LoadFigures& figures,
                                const std::function<void(const client::Rejected&)>& reject) {
   figures.acknowledged += skipped_;
@@ -175,14 +191,34 @@ base::Status LoadGuard::write_heads(std::optional<uint64_t> ttl_ms, client::Load
     figures.ended = table_.client.loop().now();
     return base::ok();
   };
+  const bool only_absent = existing_ != client::Existing::overwrite;
+  const auto leave_existing = [&](const client::Entry& head) {
+    ++(existing_ == client::Existing::keep ? figures.kept : figures.rejected);
+    if (existing_ == client::Existing::refuse)
+      reject({head.line, "Redis key " + respgate::describe_stored(head.key, head.value) + " already exists"});
+  };
   for (const auto& [key, head] : heads_) {
     if (cancelled_) return base::fail(base::Code::cancelled, "interrupted; run the load again to complete it");
+    if (only_absent) {
+      TRY_ASSIGN(const auto stored, table_.get(key));
+      if (stored) {
+        leave_existing(head);
+        continue;
+      }
+    }
     TRY_ASSIGN(const bool allowed, may_write(head));
     if (!allowed) {
       ++figures.rejected;
       reject({head.line,
               "Redis key " + respgate::describe_stored(key, head.value) +
                   " lacks pages or its owner record; load all parts of the dump together, without renaming keys"});
+      continue;
+    }
+    if (only_absent) {
+      TRY_ASSIGN(const bool written, write_if_absent(head, ttl_ms));
+      if (!written) leave_existing(head);
+      figures.acknowledged += written ? 1 : 0;
+      figures.bytes += written ? key.size() + head.value.size() : 0;
       continue;
     }
     ops.push_back({model::Op::put, key, head.value});

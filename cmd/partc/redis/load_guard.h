@@ -1,7 +1,8 @@
 // LoadGuard: keeps partc load from damaging the keys of a table with Redis pages.
 //
 // Invariants
-//   * No stored record of a tree that a key uses is written. An equal one is skipped; any other stops the load.
+//   * No stored record of a tree that a key uses is written. An equal one is skipped; any other stops the load,
+//     unless the load leaves existing keys alone. It then skips them all, and each key must be whole in the input.
 //   * Heads are written last, so an interrupted load leaves only garbage.
 //   * A head with missing pages never replaces a key. It is written only if the input may be part of a divided dump.
 //   * Published messages in the input are skipped, or subscribers would get them again.
@@ -20,7 +21,8 @@ namespace cantle::partc {
 
 class LoadGuard {
  public:
-  LoadGuard(client::RedisTable table, bool field_ttls) : table_(std::move(table)), field_ttls_(field_ttls) {}
+  LoadGuard(client::RedisTable table, bool field_ttls, client::Existing existing)
+      : table_(std::move(table)), field_ttls_(field_ttls), existing_(existing) {}
 
   // Call it before anything is written.
   base::Status start();
@@ -39,10 +41,13 @@ class LoadGuard {
   base::Status check_field_ttls(std::vector<client::Entry>& entries);
   base::Status write_heads(std::optional<uint64_t> ttl_ms, client::LoadFigures& figures,
                            const std::function<void(const client::Rejected&)>& reject);
+  // False: the key exists.
+  base::Result<bool> write_if_absent(const client::Entry& head, std::optional<uint64_t> ttl_ms) const;
   base::Result<bool> may_write(const client::Entry& head);
 
   const client::RedisTable table_;
   const bool field_ttls_;  // the table can store them
+  const client::Existing existing_;
   std::set<respgate::TreeId> schedule_trees_;
   std::map<respgate::TreeId, std::string> users_;  // the name of each tree's key; empty if it has none
   std::map<std::string, client::Entry> heads_;

@@ -9,6 +9,7 @@
 #include "lib/common/io/loop.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/key_mapping.h"
+#include "lib/common/model/messages/txn_messages.h"
 
 namespace cantle::client {
 namespace {
@@ -17,10 +18,48 @@ namespace {
 constexpr size_t kBulkLeadMax = size_t{1} << 22;
 
 bool is_fault_of_write(base::Code code) {
-  return code == base::Code::invalid || code == base::Code::too_large || code == base::Code::malformed;
+  return code == base::Code::invalid || code == base::Code::too_large || code == base::Code::malformed ||
+         code == base::Code::condition_failed;
+}
+
+std::vector<model::TxnOp> as_transaction(const std::string& table, std::span<const BulkWrite> writes,
+                                         std::vector<model::BatchOp> ops, std::optional<uint64_t> ttl_ms) {
+  model::Expect absent;
+  absent.absent = true;
+  std::vector<model::TxnOp> txn;
+  for (const auto& write : writes)
+    if (write.only_absent)
+      txn.push_back({.op = model::TxnOpKind::check, .table = table, .key = write.key, .expect = absent});
+  for (auto& op : ops) {
+    auto& write = txn.emplace_back(model::TxnOp{.op = model::TxnOpKind::del, .table = table, .key = std::move(op.key)});
+    if (op.op != model::Op::put) continue;
+    write.op = model::TxnOpKind::put;
+    write.value = std::move(op.value);
+    write.expires_ms = op.expires_ms;
+    if (!op.expires_ms) write.ttl_ms = ttl_ms;
+  }
+  return txn;
 }
 
 }  // namespace
+
+void write_together(Client& client, const std::string& table, std::span<const BulkWrite> writes,
+                    const WriteOptions& options, Done<base::Nothing> done) {
+  std::vector<model::BatchOp> ops(writes.begin(), writes.end());
+  for (size_t i = 0; i < ops.size(); ++i)
+    if (const auto ttl_ms = writes[i].ttl_ms; ttl_ms && !ops[i].expires_ms)
+      ops[i].expires_ms = model::expiry_after(*ttl_ms, client.loop().wall_ms());
+  if (std::ranges::none_of(writes, &BulkWrite::only_absent))
+    return client.batch(table, std::move(ops), options,
+                        [done = std::move(done)](const base::Result<model::WriteReply>& reply) {
+                          done(reply ? base::ok() : base::fail(reply.error()));
+                        });
+  client.txn(as_transaction(table, writes, std::move(ops), options.ttl_ms), {.timeout = options.timeout},
+             [done = std::move(done)](const base::Result<model::TxnReply>& reply) {
+               if (!reply) return done(base::fail(reply.error()));
+               done(reply->committed ? base::ok() : base::fail(base::Code::condition_failed, "the key already exists"));
+             });
+}
 
 BulkWriter::BulkWriter(Client& client, Options options, Hooks hooks)
     : client_(client),
@@ -85,22 +124,17 @@ void BulkWriter::drop_writes_after_error(WriteQueue::Group& group) {
 }
 
 void BulkWriter::send_group(WriteQueue::Group&& group) {
-  std::vector<model::BatchOp> ops(group.writes.begin(), group.writes.end());
-  for (size_t i = 0; i < ops.size(); ++i)
-    if (const auto ttl_ms = group.writes[i].ttl_ms; ttl_ms && !ops[i].expires_ms)
-      ops[i].expires_ms = model::expiry_after(*ttl_ms, client_.loop().wall_ms());
   const auto ticket = transfer_.sent(client_.loop().refresh_now(), group.bytes);
   if (hooks_.sent) hooks_.sent(group);
-  client_.batch(options_.table, std::move(ops), options_.write,
-                lifetime_.guard([this, ticket, kept = std::make_shared<WriteQueue::Group>(std::move(group))](
-                                    const base::Result<model::WriteReply>& reply) {
-                  reply ? transfer_.delivered(client_.loop().now(), ticket) : transfer_.cancel(ticket);
-                  take_reply(std::move(*kept), ticket.sent, reply);
-                }));
+  const auto kept = std::make_shared<WriteQueue::Group>(std::move(group));
+  write_together(client_, options_.table, kept->writes, options_.write,
+                 lifetime_.guard([this, ticket, kept](const base::Status& reply) {
+                   reply ? transfer_.delivered(client_.loop().now(), ticket) : transfer_.cancel(ticket);
+                   take_reply(std::move(*kept), ticket.sent, reply);
+                 }));
 }
 
-void BulkWriter::take_reply(WriteQueue::Group&& group, base::Instant sent,
-                            const base::Result<model::WriteReply>& reply) {
+void BulkWriter::take_reply(WriteQueue::Group&& group, base::Instant sent, const base::Status& reply) {
   if (reply) {
     if (hooks_.stored) hooks_.stored(group, sent);
     mark_finished(group);

@@ -8,14 +8,15 @@
 //   * The writes of one key are applied in the order of add(), so the last one wins.
 //   * At most `window` writes are in flight, and a base::Transfer limits their bytes.
 //   * A caller that adds only while has_room() keeps the memory bounded.
-//   * If the servers refuse a write as invalid or too large, all earlier writes are still sent. After any other error,
-//     nothing more is sent.
+//   * If the servers refuse a write as invalid or too large, or its condition fails, all earlier writes are still sent.
+//     After any other error, nothing more is sent.
 // Threads: the loop's. Ownership: the client outlives it. A hook must not destroy it.
 #pragma once
 
 #include <deque>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -27,6 +28,11 @@
 namespace cantle::client {
 
 constexpr size_t kBulkWindow = 2048;
+
+// Sends writes of different keys together. If one is `only_absent`, they are a transaction, so condition_failed means
+// that none was applied.
+void write_together(Client& client, const std::string& table, std::span<const BulkWrite> writes,
+                    const WriteOptions& options, Done<base::Nothing> done);
 
 class BulkWriter {
  public:
@@ -45,7 +51,7 @@ class BulkWriter {
     std::function<void(const WriteQueue::Group&)> sent{};
     std::function<void(const WriteQueue::Group&, base::Instant sent)> stored{};
     std::function<void()> drained{};  // the last batch in flight has ended
-    // With this hook, an invalid or too large write is skipped. Without it, the write becomes the writer's error.
+    // With this hook, a write that is refused in this way is skipped. Without it, the write becomes the writer's error.
     std::function<void(const BulkWrite&, const base::Error&)> rejected{};
   };
 
@@ -72,7 +78,7 @@ class BulkWriter {
  private:
   void drop_writes_after_error(WriteQueue::Group& group);
   void send_group(WriteQueue::Group&& group);
-  void take_reply(WriteQueue::Group&& group, base::Instant sent, const base::Result<model::WriteReply>& reply);
+  void take_reply(WriteQueue::Group&& group, base::Instant sent, const base::Status& reply);
   void take_refusal(WriteQueue::Group&& group, const base::Error& error);
   void mark_finished(const WriteQueue::Group& group);
   void fail_at(uint64_t position, base::Error error);

@@ -90,10 +90,15 @@ mirror_shows() { partc mirror status east --json | jq -e "$1"; }
 
 @test "an archive undoes a mistake" {
   local before
+  partc put orders 2023-002 pears
+  partc put orders 2023-003 ordered
   before=$(date -u +%FT%TZ)
   archive_mistake
+  partc put orders 2023-002 mistake
+  partc put orders 2023-003 shipped
   procedure 'RECORDS DELETED OR OVERWRITTEN BY MISTAKE' /backup "$PWD"
   restored orders
+  assert_equal "$(partc get orders 2023-002) $(partc get orders 2023-003)" 'pears shipped'
   run_example cantle-recovery.7 'RESTORING A TIME' /backup "$PWD" 2026-03-01T14:04:59Z "$before"
   restored orders_undo
   run_example cantle-recovery.7 'Expired records' /backup "$PWD" 2026-03-01T14:04:59Z "$before"

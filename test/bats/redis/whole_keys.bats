@@ -101,6 +101,26 @@ other_up() {
   cli lrange list 0 -1 | sort | cmp - <(elements)
 }
 
+@test "a load with --existing keep restores deleted large keys, and leaves changed ones" {
+  create undone
+  serve undone
+  fill deleted
+  fill changed
+  fill replaced
+  partc dump undone before.jsonl
+  cli lset deleted 0 later
+  cli del deleted
+  cli lpop changed
+  cli set replaced later
+  partc load undone before.jsonl --existing keep
+  serve undone
+  intact deleted
+  assert_equal "$(cli llen changed) $(cli get replaced)" '399 later'
+  run -1 partc load undone before.jsonl --existing refuse
+  assert_output --partial "Redis key 'changed' already exists"
+  partc verify undone --deep
+}
+
 @test "a partial dump shows all its keys at one instant" {
   create steady
   create steady_copy

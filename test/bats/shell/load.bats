@@ -73,3 +73,32 @@ holds() { assert_equal "$(partc dump "$T" --format tsv)" "$1"; }
   run -1 partc load "$T" --key-field id --expires-field at --time-zone Europe/Berlin <<<$'id,at\na,2030-10-27 02:30'
   assert_output --partial 'clock change'
 }
+
+@test "--existing keep and refuse write only the keys that are absent" {
+  partc put "$T" b later
+  printf '{"key":"%s","value":"old"%s}\n' a '' b '' c ',"expires_ms":4102444800000' >input
+  run -0 partc load "$T" input --existing keep --json
+  assert_equal "$(jq -c '[.records, .kept, .rejected]' <<<"$output")" '[2,1,0]'
+  holds $'a\told\nb\tlater\nc\told'
+  assert_equal "$(partc get "$T" c --json | jq .expires_ms)" 4102444800000
+  partc delete "$T" a
+  echo '{"key":"c","deleted":true}' | partc load "$T" --existing keep
+  run -1 partc load "$T" input --existing refuse --ttl 1h
+  assert_output --regexp "line 2 rejected: key .b.: .*already exists"
+  holds $'a\told\nb\tlater\nc\told'
+  partc get "$T" a --json | jq -e .expires_ms
+  run -64 partc load "$T" input --existing keep --duplicates last
+  zkctl table create "$T-push" --replication push --replicas 1
+  run -1 partc load "$T-push" input --existing keep
+  assert_output --partial 'needs a quorum table'
+}
+
+# bats test_tags=full
+@test "--existing keep never replaces a concurrent write" {
+  seq -f $'k%05g\told' 20000 >old
+  seq -f $'k%05g\tnew' 20000 -2 1 >new
+  spawn new.log partc load "$T" new --format tsv-dump --rate 10000
+  partc load "$T" old --format tsv-dump --existing keep --rate 20000
+  wait "$SPAWN_PID"
+  partc dump "$T" --format tsv | cmp - <(seq -f $'k%05g\told' 1 2 20000 | sort - new)
+}

@@ -31,6 +31,7 @@ struct BulkWrite : model::BatchOp {
   std::optional<uint64_t> ttl_ms{};  // without `expires_ms`: counts from when the write is sent; 0: never expires
   uint64_t number = 0;               // identifies the write in errors, such as its line in a file
   uint64_t position = 0;             // in the input, from 0; BulkWriter sets it
+  bool only_absent = false;          // quorum tables: fails with condition_failed if the key exists
 };
 
 class WriteQueue {
