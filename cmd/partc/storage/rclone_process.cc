@@ -1,5 +1,6 @@
 #include "cmd/partc/storage/rclone_process.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -94,7 +95,12 @@ base::Result<Object> run_rclone(Names arguments, const Descriptor& input, const 
   arguments.insert(arguments.end(), {"--quiet", "--ask-password=false", "--retries=1", "--low-level-retries=3",
                                      "--buffer-size=1M", "--timeout=" + timeout, "--contimeout=" + timeout});
   daemon::Child child;  // an upload that outlived partc could overwrite an object of the next writer
-  TRY(child.start(std::move(arguments), {.streams = {{*input, *output, *errors}}, .withholds = is_withheld}));
+  // On a remote that is a local directory, the files get their mode from rclone's umask.
+  const auto own_umask = ::umask(077);
+  const auto started =
+      child.start(std::move(arguments), {.streams = {{*input, *output, *errors}}, .withholds = is_withheld});
+  ::umask(own_umask);
+  TRY(started);
   TRY_ASSIGN(const int status, await_rclone(child, options, tick));
   if (status == 0) return file_object(output, name);
   TRY_ASSIGN(const auto log, file_object(errors, name));

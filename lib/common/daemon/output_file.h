@@ -15,8 +15,9 @@ namespace cantle::daemon {
 
 class OutputFile {
  public:
-  // `mode`, less the umask, applies if the file does not exist yet.
-  static base::Result<std::unique_ptr<OutputFile>> open(const std::string& path, unsigned mode = 0644);
+  // `mode`, less the umask, applies if the file does not exist yet. The default is private, because most output
+  // files hold records.
+  static base::Result<std::unique_ptr<OutputFile>> open(const std::string& path, unsigned mode = 0600);
   ~OutputFile();
   OutputFile(const OutputFile&) = delete;
   OutputFile& operator=(const OutputFile&) = delete;
