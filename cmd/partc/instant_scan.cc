@@ -31,9 +31,9 @@ SnapshotGuard::~SnapshotGuard() {
   release_and_wait_();
 }
 
-InstantScan::InstantScan(client::Client& client, base::Duration timeout, uint64_t limit)
+InstantScan::InstantScan(client::Client& client, base::Duration timeout, client::InstantScanOptions options)
     : client_(client),
-      scan_(client, {.limit = limit}),
+      scan_(client, std::move(options)),
       timeout_(timeout),
       guard_(client.loop(), [this](const std::function<void()>& done) { scan_.release(done); }) {}
 

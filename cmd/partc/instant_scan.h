@@ -27,11 +27,12 @@ class SnapshotGuard {
 // One scan, of any table and level; see client::InstantScan.
 class InstantScan {
  public:
-  InstantScan(client::Client& client, base::Duration timeout, uint64_t limit = 0);
+  InstantScan(client::Client& client, base::Duration timeout, client::InstantScanOptions options = {});
 
   // It refers to this object.
   client::PageSource pages() { return std::bind_front(&InstantScan::page, this); }
   bool standby() const { return scan_.standby(); }  // known after the first page
+  std::shared_ptr<const model::Mark> mark() const { return scan_.mark(); }
 
  private:
   base::Result<model::ScanReply> page(const model::ScanRequest& request);

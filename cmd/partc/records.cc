@@ -1,5 +1,8 @@
 // get, put, delete, batch.
+#include <unistd.h>
+
 #include "cmd/partc/direct.h"
+#include "cmd/partc/incomplete_output.h"
 #include "cmd/partc/instant_scan.h"
 #include "cmd/partc/pipeline.h"
 #include "cmd/partc/points.h"
@@ -14,6 +17,7 @@
 #include "lib/client/scan/instant_gets.h"
 #include "lib/client/transport/connections.h"
 #include "lib/client/txn/checked_batch.h"
+#include "lib/common/daemon/cli/app.h"
 #include "lib/common/daemon/duration.h"
 #include "lib/common/daemon/json.h"
 #include "lib/common/daemon/output_stream.h"
@@ -204,6 +208,8 @@ base::Status get_value(Tool& tool, const GetFlags& flags, const Common& common, 
 }  // namespace
 
 base::Result<int> get(Tool& tool, const GetFlags& flags) {
+  const bool is_list = flags.keys.size() > 1 || flags.keys.front() == cli::kStdinArgument;
+  IncompleteOutput output(is_list && !flags.raw && can_be_loaded(tool.flags().format) ? STDOUT_FILENO : -1);
   TRY_ASSIGN(const auto common, parse_common(flags));
   int status = daemon::kExitDone;
   // Not the leader's answer, perhaps: it says how old it may be.
@@ -242,6 +248,7 @@ base::Result<int> get(Tool& tool, const GetFlags& flags) {
     return list->read(keys, more, print);
   };
   TRY(read_key_chunks(flags, get_chunk));
+  if (status != daemon::kExitFailed) output.complete();
   return status;
 }
 

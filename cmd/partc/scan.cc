@@ -1,10 +1,14 @@
 // scan, count, dump, delete --prefix: all records of a range, page after page.
+#include <unistd.h>
+
 #include <cstdio>
 
+#include "cmd/partc/bulk/dump_reader.h"
 #include "cmd/partc/bulk/pages.h"
 #include "cmd/partc/direct.h"
 #include "cmd/partc/formats/csv_dump.h"
 #include "cmd/partc/formats/format.h"
+#include "cmd/partc/incomplete_output.h"
 #include "cmd/partc/instant_scan.h"
 #include "cmd/partc/points.h"
 #include "cmd/partc/record_counter.h"
@@ -123,10 +127,14 @@ void warn_of_standby(const std::string& table) {
        " is a standby, so the scan can hold part of a transaction; scan the primary for a consistent result");
 }
 
-// Calls `each` for every record until it says no or `limit` records were given (0: all). With `counted`, servers may
-// report a number of records instead.
-base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& each,
-                  const std::function<void(uint64_t)>& counted = {}) {
+struct WalkOptions {
+  std::function<void(uint64_t)> counted{};  // servers may report a number of records instead of the records
+  std::function<void()> restarted{};        // as in client::InstantScanOptions; `each` must then apply the limit
+  DumpPass* pass = nullptr;
+};
+
+// Calls `each` for every record until it says no or `limit` records were given (0: all).
+base::Status walk(Tool& tool, ScanFlags flags, const client::EachRecord& each, const WalkOptions& options = {}) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   TRY_ASSIGN(auto request, first_request(tool, flags, timeout));
   if (!flags.direct.empty()) {
@@ -135,11 +143,14 @@ base::Status walk(Tool& tool, const ScanFlags& flags, const client::EachRecord& 
     return walk_pages([&](const model::ScanRequest& page) { return direct->scan(page); }, request, flags, each);
   }
   TRY_ASSIGN(auto* c, tool.client({.deadline = timeout}));
-  InstantScan instant(*c, timeout, flags.limit);
-  if (counted && flags.limit == 0) request.count_except.emplace();
+  InstantScan instant(*c, timeout, {.limit = flags.limit, .restarted = options.restarted});
+  if (options.counted && flags.limit == 0) request.count_except.emplace();
+  if (options.restarted) flags.limit = 0;
+  if (options.pass != nullptr) options.pass->apply_to(request);
   const auto pages = [&, next = instant.pages()](const model::ScanRequest& part) {
     auto page = next(part);
-    if (const auto more = page ? page->counted : std::nullopt; more && counted) counted(*more);
+    if (const auto more = page ? page->counted : std::nullopt; more && options.counted) options.counted(*more);
+    if (options.pass != nullptr) options.pass->mark = instant.mark();
     return page;
   };
   TRY(walk_pages(pages, request, flags, each));
@@ -159,7 +170,7 @@ base::Status check_stanza(const model::ScanRecord& record) {
   }
   // Loading would drop the CR of a line ending.
   const bool has_crlf = record.value.find("\r\n") != std::string::npos || record.value.ends_with('\r');
-  if (has_key && !has_blank_line && !has_crlf) return base::ok();
+  if (has_key && !has_blank_line && !has_crlf && !record.value.contains(kIncompleteLine)) return base::ok();
   return base::fail(base::Code::invalid, "key " + base::escape(record.key) +
                                              ": the value is not a deb822 stanza with its key and LF line endings, so the dump "
                                              "could not be loaded; use --format jsonl");
@@ -172,7 +183,7 @@ bool selects_redis_pages(const model::ScanRequest& range) {
 
 // A large Redis value spans records, so a partial dump adds the pages of each key. Published messages are omitted.
 base::Status walk_redis_keys(Tool& tool, ScanFlags flags, const client::MapPtr& map, base::Duration timeout,
-                             const client::EachRecord& write) {
+                             DumpPass& pass, const client::EachRecord& write) {
   const client::EachRecord each = [&](const model::ScanRecord& record) {
     return respgate::is_message_key(record.key) ? base::Result<bool>(true) : write(record);
   };
@@ -182,7 +193,8 @@ base::Status walk_redis_keys(Tool& tool, ScanFlags flags, const client::MapPtr& 
     return walk(tool, flags, each);
   }
   const bool instant = client::reads_one_instant(*map, request.level);
-  if (instant && flags.limit == 0 && (request.begin + request.end + flags.after).empty()) return walk(tool, flags, each);
+  if (instant && flags.limit == 0 && (request.begin + request.end + flags.after).empty())
+    return walk(tool, flags, each, {.pass = &pass});
   TRY_ASSIGN(auto* c, tool.client());
   client::RedisTable table{*c, flags.table, timeout};
   const uint64_t limit = std::exchange(flags.limit, 0);
@@ -206,6 +218,22 @@ base::Status walk_redis_keys(Tool& tool, ScanFlags flags, const client::MapPtr& 
   return walk_pages(pages, request, flags, each_key);
 }
 
+// A dump of one instant goes through read_then_print(). Any other continues after a failover by itself.
+base::Status read_dump(Tool& tool, const ScanFlags& flags, const client::MapPtr& map, base::Duration timeout,
+                       const std::function<bool(uint64_t)>& still_wanted, const client::EachRecord& print) {
+  const auto read = [&](DumpPass& pass, const client::EachRecord& each) {
+    return client::has_redis_pages(*map) ? walk_redis_keys(tool, flags, map, timeout, pass, each)
+                                         : walk(tool, flags, each, {.pass = &pass});
+  };
+  TRY_ASSIGN(const auto request, first_request(tool, flags, timeout));
+  if (DumpPass only; !flags.direct.empty() || !client::reads_one_instant(*map, request.level)) return read(only, print);
+  TRY_ASSIGN(auto* c, tool.client());
+  // --consistent reports the LSNs that were read, so they must all be of the instant that is printed.
+  const bool may_resume = (request.begin + request.end + request.cursor).empty() && !flags.box && !flags.reverse &&
+                          flags.limit == 0 && !flags.consistent;
+  return read_then_print(*c, {map, timeout, may_resume, read, still_wanted}, print);
+}
+
 void print_count(Tool& tool, const char* name, uint64_t count) {
   if (tool.flags().format == daemon::Format::table) return daemon::print_line(std::to_string(count));
   daemon::print_object(tool.flags().format, {{name, count}});
@@ -214,6 +242,7 @@ void print_count(Tool& tool, const char* name, uint64_t count) {
 }  // namespace
 
 base::Result<int> scan(Tool& tool, const ScanFlags& flags) {
+  IncompleteOutput output(!flags.keys_only && can_be_loaded(tool.flags().format) ? STDOUT_FILENO : -1);
   TRY_ASSIGN(const auto columns, key_columns(tool, flags));
   const auto header = flags.keys_only ? columns.header({"version"}) : columns.header({"value", "version"});
   RecordPrinter out(tool, header, flags.show_ttl);
@@ -223,6 +252,7 @@ base::Result<int> scan(Tool& tool, const ScanFlags& flags) {
             r.expires_ms);
     return base::Result<bool>(!daemon::output_closed());
   }));
+  output.complete();
   return daemon::kExitDone;
 }
 
@@ -234,9 +264,10 @@ base::Result<int> count_records(Tool& tool, const ScanFlags& flags) {
   RecordCounter counter(flags.progress, "counted");
   const auto count_one = [&](const model::ScanRecord&) {
     if (++records % 1000 == 0) counter.set(records);
-    return base::Result<bool>(true);
+    return base::Result<bool>(records != flags.limit);
   };
-  TRY(walk(tool, keys, count_one, [&](uint64_t counted) { counter.set(records += counted); }));
+  TRY(walk(tool, keys, count_one,
+           {.counted = [&](uint64_t counted) { counter.set(records += counted); }, .restarted = [&] { records = 0; }}));
   counter.hide();
   print_count(tool, "records", records);
   return daemon::kExitDone;
@@ -273,10 +304,11 @@ base::Result<int> remove_range(Tool& tool, const DeleteFlags& flags) {
 }
 
 base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
+  TRY_ASSIGN(auto out, Stream::open(flags.file));
+  out.mark_if_incomplete();
   if (flags.format != "jsonl" && flags.format != "csv" && flags.format != "tsv" && flags.format != "deb822")
     return base::fail(base::Code::usage, "--format must be jsonl, csv, tsv or deb822 for a dump");
   TRY_ASSIGN(const auto format, client::parse_format(flags.format));
-  TRY_ASSIGN(auto out, Stream::open(flags.file));
   TRY_ASSIGN(const auto columns, key_columns(tool, flags));  // waits for the map, which tool.map() does not
   if (columns.dimensions != 0 && format == client::Format::deb822)
     return base::fail(base::Code::usage, "deb822 cannot hold the points of a spatial table; use --format jsonl");
@@ -305,7 +337,12 @@ base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
     return !out.gone();
   };
   if (format == client::Format::csv) TRY(out.write(client::csv_dump_header(columns.dimensions != 0)));
-  TRY(client::has_redis_pages(*map) ? walk_redis_keys(tool, flags, map, timeout, each) : walk(tool, flags, each));
+  const auto still_wanted = [&](uint64_t read) {
+    if (progress.due(tool.loop().now())) progress.show("dump: read " + std::to_string(read) + " records");
+    out.check_reader();
+    return !out.gone();
+  };
+  TRY(read_dump(tool, flags, map, timeout, still_wanted, each));
   TRY(out.flush());
   progress.end();
   const bool keeps_expiry = format == client::Format::jsonl || format == client::Format::csv;

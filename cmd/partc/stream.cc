@@ -1,5 +1,6 @@
 #include "cmd/partc/stream.h"
 
+#include <poll.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -36,7 +37,8 @@ Stream::Stream(Stream&& other) noexcept
       terminal_(other.terminal_),
       buffer_(std::move(other.buffer_)),
       gone_(other.gone_),
-      bytes_(other.bytes_) {}
+      bytes_(other.bytes_),
+      incomplete_(std::move(other.incomplete_)) {}
 
 Stream::~Stream() {
   if (fd_ >= 0) static_cast<void>(drain());
@@ -53,11 +55,17 @@ base::Status Stream::write(std::string_view bytes) {
 
 base::Status Stream::flush() {
   TRY(drain());
+  if (incomplete_) incomplete_->complete();
   if (file_) return file_->commit();
   // NFS and FUSE file systems can report a failed write only in close(2).
   const int duplicate = ::dup(fd_);
   if (duplicate >= 0 && ::close(duplicate) == 0) return base::ok();
   return base::fail(base::errno_error("cannot write the output", errno));
+}
+
+void Stream::check_reader() {
+  pollfd out{fd_, 0, 0};
+  if (::poll(&out, 1, 0) == 1 && (out.revents & POLLERR) != 0 && is_stdout(fd_)) gone_ = true;
 }
 
 base::Status Stream::drain() {

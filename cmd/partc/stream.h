@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "cmd/partc/incomplete_output.h"
 #include "lib/common/base/result.h"
 #include "lib/common/base/time.h"
 #include "lib/common/daemon/output_file.h"
@@ -25,6 +26,10 @@ class Stream {
 
   base::Status write(std::string_view bytes);
   base::Status flush();
+  // Makes the output end with kIncompleteLine if the stream is destroyed, or a signal ends partc, before flush().
+  void mark_if_incomplete() { incomplete_ = std::make_unique<IncompleteOutput>(fd_); }
+  // Updates gone() without writing.
+  void check_reader();
   // Nobody reads any more (a closed pipe): writing on is pointless, and fine.
   bool gone() const { return gone_; }
   bool terminal() const { return terminal_; }
@@ -40,6 +45,7 @@ class Stream {
   std::string buffer_;
   bool gone_ = false;
   uint64_t bytes_ = 0;
+  std::unique_ptr<IncompleteOutput> incomplete_;  // destroyed before file_
 };
 
 using daemon::Progress;

@@ -1,11 +1,11 @@
 """Concurrent transactions on the quorum tables `left` and `right`, over the `txn` RPC.
 
-usage: transfers.py bank ADDRESS...
+usage: transfers.py bank[=TABLE] ADDRESS...
        transfers.py contend ADDRESS...
 
 bank: 16 clients transfer among 100 accounts until the file `stop` exists, while two more read all accounts and check
 the total. Each transfer adds a byte to the file `transfers`, and each read to `audits`. In the end, every balance must
-match the acknowledged transfers.
+match the acknowledged transfers. With TABLE, all accounts are in that table.
 
 contend: 64 clients increment the same two keys, half of them in the opposite order. All keep going until each has
 committed five transactions.
@@ -26,10 +26,11 @@ CHECK, PUT, INCR, GET = 1, 2, 4, 6
 RETRYABLE = {"STALE_ROUTE", "NOT_LEADER", "UNAVAILABLE", "NO_QUORUM", "CATCHING_UP", "OVERLOADED", "READ_ONLY",
              "CONFLICT", "OUTCOME_UNKNOWN"}
 PATIENCE_S = 120
-ACCOUNTS = [{"table": ("left", "right")[n % 2], "key": f"a{n:02}"} for n in range(100)]
 OPENING_BALANCE = 1000
 
 mode, *addresses = sys.argv[1:]
+mode, _, only_table = mode.partition("=")
+ACCOUNTS = [{"table": only_table or ("left", "right")[n % 2], "key": f"a{n:02}"} for n in range(100)]
 failed = threading.Event()
 
 

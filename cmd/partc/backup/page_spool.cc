@@ -8,9 +8,6 @@
 namespace cantle::backup {
 namespace {
 
-constexpr uint64_t kSpoolFileBytes = uint64_t{32} << 20;
-constexpr size_t kSpoolFiles = 64;
-constexpr uint64_t kSpoolLeavesFree = uint64_t{4} << 30;  // for the backup itself
 // A shorter wait for a page costs less than writing it and reading it back.
 constexpr base::Duration kSpoolAfterWait = std::chrono::milliseconds(20);
 constexpr base::Duration kSpoolWantedFor = std::chrono::seconds(2);
@@ -22,12 +19,12 @@ void PageSpool::waited(base::Duration time) {
 }
 
 storage::Descriptor PageSpool::file_with_room() {
-  if (auto last = files_.empty() ? nullptr : files_.back().lock(); last && written_ < kSpoolFileBytes) return last;
+  if (auto last = files_.empty() ? nullptr : files_.back().lock(); last && written_ < limits_.file_bytes) return last;
   std::erase_if(files_, [](const auto& file) { return file.expired(); });
-  written_ = kSpoolFileBytes;  // the last file may now be an earlier one
+  written_ = limits_.file_bytes;  // the last file may now be an earlier one
   struct statvfs disk {};
-  if (files_.size() >= kSpoolFiles || ::statvfs(directory_.c_str(), &disk) != 0 ||
-      uint64_t{disk.f_bavail} * disk.f_frsize < kSpoolLeavesFree)
+  if (files_.size() >= SpoolLimits::kFiles || ::statvfs(directory_.c_str(), &disk) != 0 ||
+      uint64_t{disk.f_bavail} * disk.f_frsize < limits_.leaves_free)
     return nullptr;
   auto file = storage::open_scratch_file(directory_).value_or(nullptr);
   files_.push_back(file);

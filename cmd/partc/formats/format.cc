@@ -5,6 +5,7 @@
 #include "cmd/partc/formats/csv_dump.h"
 #include "cmd/partc/formats/duplicates.h"
 #include "cmd/partc/formats/input_expiry.h"
+#include "cmd/partc/incomplete_output.h"
 #include "lib/client/json/json.h"
 #include "lib/common/base/check.h"
 #include "lib/common/base/printable.h"
@@ -66,6 +67,8 @@ void Parser::finish() {
 }
 
 void Parser::take_line(std::string_view text, std::string_view ending) {
+  if (text.contains(partc::kIncompleteLine))
+    return stop(line_ + 1, "the input is incomplete, because the partc command that wrote it failed; run it again");
   if (text.ends_with('\r') && options_.encoding != "binary") {
     text.remove_suffix(1);
     ending = "\r\n";
