@@ -7,6 +7,7 @@
 #include "lib/common/io/loop.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/map/redis_guard.h"
+#include "lib/common/model/reserved_keys.h"
 #include "lib/common/model/scan_filter.h"
 #include "lib/store/index/direct_reader.h"
 #include "lib/store/journal/unapplied.h"
@@ -26,6 +27,7 @@ base::Result<std::unique_ptr<Direct>> Direct::open(Tool& tool, const std::string
   direct->options_ = options;
   direct->table_ = map->table;
   direct->guarded_ = tool.guards_redis_values && model::is_redis_table(*map);
+  direct->hides_reserved_ = tool.hides_reserved;
   direct->mapping_ = &model::key_mapping(*map);
   TRY_ASSIGN(direct->reader_, store::DirectReader::open(data_dir));
   if (!options.index_only)
@@ -121,7 +123,7 @@ base::Result<model::ScanReply> Direct::scan(model::ScanRequest request) {
   TRY_ASSIGN(const auto end, reader_->scan(here->id, range, [&](std::string_view key, const store::Found& found) {
     if (!is_live(found)) return true;
     const auto user_key = filter.accept(key);
-    if (!user_key) return true;
+    if (!user_key || (hides_reserved_ && model::is_reserved_key(*user_key))) return true;
     reply.records.push_back({.key = std::string(*user_key),
                              .value = request.keys_only ? std::string() : std::string(found.value),
                              .version = found.version,

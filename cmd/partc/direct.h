@@ -43,6 +43,7 @@ class Direct {
   const model::KeyMapping* mapping_ = nullptr;
   Options options_{};
   bool guarded_ = false;  // refuse encoded Redis values, as a server does
+  bool hides_reserved_ = false;
 };
 
 }  // namespace cantle::partc

@@ -305,7 +305,7 @@ void add_range_verbs(Verbs& verbs, AllFlags& f) {
   scan->add_flag("--reverse", f.scan.reverse, "Read in reverse order (not in hash tables)");
   scan->add_flag("--keys-only", f.scan.keys_only, "Omit the values");
   add_show_ttl(scan, f.scan);
-  scan->add_flag("--stored", f.stored, "Print encoded Redis values as they are stored");
+  scan->add_flag("--stored", f.stored, "Print encoded Redis values as stored, and reserved records");
   scan->footer(
       "example: partc scan packages --prefix lib --limit 10\n"
       "example: partc scan packages bash bat --keys-only");
@@ -398,7 +398,7 @@ void add_watch_verb(Verbs& verbs, WatchFlags& f) {
   watch->add_flag("--until-synced", f.until_synced, "Exit when the watch has caught up");
   watch->add_option("--limit", f.limit, "Exit after this many changes (0: no limit)")->capture_default_str();
   watch->add_flag("--cursors", f.cursors, "Print a cursor with every change");
-  watch->add_flag("--stored", f.stored, "Print encoded Redis values as they are stored");
+  watch->add_flag("--stored", f.stored, "Print encoded Redis values as stored, and reserved records");
   f.timeout = "30s";
   watch->add_option("--timeout", f.timeout, "Fail when a partition has been unreachable for this long")
       ->capture_default_str();
@@ -675,6 +675,13 @@ bool guards_redis_values(const cli::App& app, const AllFlags& f, daemon::Format 
   return false;
 }
 
+// Subcommands that copy or check whole tables must include cantle's own records, such as checkpoints.
+bool hides_reserved(const cli::App& app, const AllFlags& f) {
+  for (const char* name : {"backup", "restore", "archive", "mirror", "verify", "repair"})
+    if (app.got_subcommand(name)) return false;
+  return !f.stored;
+}
+
 // Other commands end when their terminal hangs up.
 bool runs_unattended(const cli::App& app, const AllFlags& f) {
   if (app.got_subcommand("archive")) return !f.archive.list && !f.archive.verify;
@@ -741,6 +748,7 @@ int main(int argc, char** argv) {
     if (!endpoints.empty() && source("--endpoints") >= source("--coord"))
       TRY(tool.use_endpoints(endpoints, app.count("--cluster") > 0 ? global.cluster : ""));
     tool.guards_redis_values = guards_redis_values(app, flags, global.format);
+    tool.hides_reserved = hides_reserved(app, flags);
     // A mirror's two sites may share a token today and not tomorrow, so replacing it takes a restart.
     if (runs_unattended(app, flags) && flags.mirror.action != "run") TRY(daemon::adopt_token(global));
     const auto reload = runs_unattended(app, flags) ? reload_on_hangup(tool) : nullptr;

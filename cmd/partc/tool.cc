@@ -113,6 +113,7 @@ base::Result<client::Client*> Tool::client(const client::RetryOptions& retry) {
   if (!parts_->client) {
     TRY_ASSIGN(parts_->client, another_client(retry));
     if (guards_redis_values) parts_->client->connections().guard_redis_values();
+    parts_->client->connections().allow_reserved(!hides_reserved);
     if (!parts_->coord && parts_->distant) parts_->preconnect(coord::Role::partd);
     if (!parts_->coord) return parts_->client.get();
     parts_->route_maps.attach(*parts_->client);

@@ -64,6 +64,7 @@ class Tool {
   const model::ClusterUuid& cluster_uuid() const;
 
   bool guards_redis_values = false;  // see lib/model/map/redis_guard.h; set it before the first client()
+  bool hides_reserved = false;       // see lib/client/reserved_access.h; likewise
 
  private:
   struct Parts;

@@ -473,7 +473,7 @@ typedef struct cantle_consumer_options {
   size_t size;
 } cantle_consumer_options;
 
-/* The consumer keeps its position in the record `checkpoint`. Both tables must be quorum tables. */
+/* The consumer keeps its position in a reserved record that `checkpoint` names. Both tables must be quorum tables. */
 cantle_consumer* cantle_consumer_open(cantle_client* client, const char* table, const char* checkpoint_table,
                                       cantle_key checkpoint, const cantle_consumer_options* options);
 /* number: 1 for a batch, whose records may be none, to claim and apply in a transaction. Otherwise 0, after `wait_ms`
@@ -486,6 +486,11 @@ cantle_future* cantle_consumer_next(cantle_consumer* consumer, int64_t wait_ms);
  * first, and the commit will discard all writes. */
 cantle_future* cantle_consumer_claim(cantle_consumer* consumer, cantle_txn* txn);
 void cantle_consumer_free(cantle_consumer* consumer);
+/* Writes the name of that reserved record to `name`, which has room for CANTLE_KEY_MAX bytes, and returns its size, or
+ * 0 if an argument is invalid. In a spatial table, the record is at the origin. Get it to inspect the checkpoint, or
+ * delete it to make the consumer start again. */
+#define CANTLE_KEY_MAX 480
+size_t cantle_checkpoint_name(cantle_key checkpoint, char* name);
 
 /* --- Locks and elections; see cantle-guide(7) --- */
 

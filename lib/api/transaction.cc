@@ -131,6 +131,8 @@ Status Client::transact(const std::function<Status(Transaction&)>& body, const T
   }
 }
 
+Key Client::checkpoint_key(const Key& key) { return api::checkpoint_key(key); }
+
 Status Client::consume(std::string table, Checkpoint checkpoint,
                        const std::function<Status(Transaction&, const std::vector<Event>&)>& apply,
                        const ConsumeOptions& options) {

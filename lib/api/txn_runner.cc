@@ -8,6 +8,7 @@
 #include "lib/common/base/backoff.h"
 #include "lib/common/base/random.h"
 #include "lib/common/model/messages/large_txn.h"
+#include "lib/common/model/reserved_keys.h"
 #include "lib/common/model/scan_filter.h"
 
 namespace cantle::api {
@@ -86,6 +87,7 @@ void TxnRunner::call(std::function<void(const client::Done<T>&)> begin, Callback
   auto run = [this, begin = std::move(begin)](Session& session, const Callback<T>& reply) {
     if (!reads_) reads_ = std::make_shared<client::TxnReads>(session.internal(), timeout_);
     reads_->set_timeout_is_default(timeout_is_default_);
+    reads_->allow_reserved();               // for claim(); add() refuses such keys
     const auto alive = shared_from_this();  // the reply may come from inside begin()
     begin([reply](base::Result<T> result) { result ? reply(std::move(*result)) : reply(to_public(result.error())); });
   };
@@ -129,7 +131,12 @@ Status TxnRunner::reject(const Error& error) {
 }
 
 Status TxnRunner::add(const TxnOp& op) {
-  return change([&] { return buffer_.add(op, txn_wall_ms()); });
+  return change([&]() -> base::Status {
+    TRY(buffer_.add(op, txn_wall_ms()));
+    if (!is_txn_write(op) || op.kind == TxnOp::Kind::remove) return base::ok();
+    if (op.key.point.empty()) return model::check_not_reserved(op.key.name);
+    return model::check_not_reserved(model::point_code(op.key.point) + op.key.name);
+  });
 }
 
 Status TxnRunner::remove_range(const std::string& table, const KeyRange& range) {

@@ -37,7 +37,8 @@ class TxnRunner : public std::enable_shared_from_this<TxnRunner> {
   void read(std::vector<TxnOp> gets, Isolation isolation, Callback<RecordHeads> done);  // gets or heads
   void scan(const std::string& table, const ScanOptions& options, Isolation isolation, Callback<Page> done);
   // Reads the key of `write`. If it has the value `expected` (unset: it is absent), `write` becomes the run's last
-  // write. Otherwise the result is false, and the commit only confirms the reads.
+  // write. Otherwise the result is false, and the commit only confirms the reads. The key may be reserved. A run with
+  // several claims commits only if all of them hold.
   void claim(std::optional<std::string> expected, TxnOp write, Callback<bool> done);
   // These do not wait. Once one has failed, all return that error until the run ends.
   Status add(const TxnOp& op);  // a write or a check

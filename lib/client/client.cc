@@ -12,6 +12,7 @@
 #include "lib/common/io/loop.h"
 #include "lib/common/model/client_version.h"
 #include "lib/common/model/messages/methods.h"
+#include "lib/common/model/reserved_keys.h"
 #include "lib/common/model/scan_filter.h"
 #include "lib/common/wire/codec.h"
 
@@ -227,11 +228,14 @@ class ScanFlow final : public Flow {
     const auto cursor = model::decode_cursor(request_.cursor);
     request_.hop = cursor && cursor->kept != 0;
     if (request_.hop) read_snapshot_at(cursor->server);
+    if (hides_reserved_ && request_.count_except) request_.count_except->emplace_back();  // set by locate()
   }
 
  private:
   const model::Partition* locate(const model::Metadata& map) override {
     table_uuid_ = map.table;
+    if (hides_reserved_ && request_.count_except)
+      request_.count_except->back() = model::reserved_keys(model::dimensions(map.keyspace));
     auto start = model::scan_start(model::key_mapping(map), request_);
     // A 0.9.0 server does not keep a cursor inside the range by itself.
     if (auto cursor = model::decode_cursor(request_.cursor); start && cursor && cursor->bound != start->bound) {
@@ -273,6 +277,8 @@ class ScanFlow final : public Flow {
       read_at(reply.lsn.value);
     if (!of_quorum())
       for (const auto& record : reply.records) client_.saw(model::attempts_bound(record.version));
+    if (hides_reserved_)
+      std::erase_if(reply.records, [](const model::ScanRecord& record) { return model::is_reserved_key(record.key); });
     done_(std::move(reply));
     return base::ok();
   }
@@ -286,6 +292,7 @@ class ScanFlow final : public Flow {
   }
 
   const model::Level level_;
+  const bool hides_reserved_ = !client_.connections().allows_reserved();
   model::ScanRequest request_;
   model::TableUuid table_uuid_;
   Done<model::ScanReply> done_;

@@ -15,6 +15,7 @@
 
 #include "lib/client/numbered_flow.h"
 #include "lib/client/refusals.h"
+#include "lib/client/reserved_access.h"
 #include "lib/client/txn/direct_reads.h"
 #include "lib/client/txn/logic/contention.h"
 #include "lib/client/txn/logic/piece_plan.h"
@@ -347,6 +348,8 @@ void Client::txn(std::vector<model::TxnOp> ops, const TxnOptions& options, Done<
   const bool large = exceeds && std::ranges::any_of(ops, model::is_write, &model::TxnOp::op);
   if (large) valid = model::check_large_txn(ops);
   if (!valid) return loop_.defer([done = std::move(done), error = valid.error()] { done(base::fail(error)); });
+  for (const auto& op : ops)
+    if (model::is_write(op.op) && op.op != model::TxnOpKind::del && refuse_reserved(*this, op.key, done)) return;
   if (direct_reads_ && direct_reads_->accepts(ops, options))
     return direct_reads_->read(std::move(ops), options, std::move(done));
   if (!large) return coordinate_txn(*this, std::move(ops), options, std::move(done));

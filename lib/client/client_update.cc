@@ -2,6 +2,7 @@
 
 #include "lib/common/base/bytes.h"
 #include "lib/client/refusals.h"
+#include "lib/client/reserved_access.h"
 #include "lib/client/write_flow.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/key_mapping.h"
@@ -72,6 +73,7 @@ void Client::cas(const std::string& table, std::string key, model::Expect expect
                  const UpdateOptions& options, Done<model::WriteReply> done) {
   if (value && value->size() > model::kValueMax)
     return loop_.defer([done = std::move(done), error = large_value_error(*value)] { done(base::fail(error)); });
+  if (value && refuse_reserved(*this, key, done)) return;
   // An older server would ignore these fields in a cas, but refuses the method update.
   if (options.keep_ttl || expect.present.value_or(false)) {
     auto request = update_request(std::move(key), std::move(expect), options);
@@ -113,6 +115,7 @@ void Client::append(const std::string& table, std::string key, std::string bytes
                     Done<model::WriteReply> done) {
   if (bytes.size() > model::kValueMax)
     return loop_.defer([done = std::move(done), error = large_value_error(bytes)] { done(base::fail(error)); });
+  if (refuse_reserved(*this, key, done)) return;
   model::AppendRequest request;
   request.key = std::move(key);
   request.value = std::move(bytes);
@@ -123,6 +126,7 @@ void Client::append(const std::string& table, std::string key, std::string bytes
 
 void Client::incr(const std::string& table, std::string key, int64_t by, const UpdateOptions& options,
                   Done<model::WriteReply> done) {
+  if (refuse_reserved(*this, key, done)) return;
   model::IncrRequest request;
   request.key = std::move(key);
   request.by = by;

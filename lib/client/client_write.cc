@@ -7,6 +7,7 @@
 #include "lib/client/marker.h"
 #include "lib/client/push/push_flow.h"
 #include "lib/client/refusals.h"
+#include "lib/client/reserved_access.h"
 #include "lib/common/model/key_mapping.h"
 #include "lib/common/model/messages/methods.h"
 
@@ -234,6 +235,8 @@ void Client::batch(const std::string& table, std::vector<model::BatchOp> ops, co
   for (const auto& op : ops)
     if (op.value.size() > model::kValueMax)
       return loop_.defer([done = std::move(done), error = large_value_error(op.value)] { done(base::fail(error)); });
+  for (const auto& op : ops)
+    if (op.op == model::Op::put && refuse_reserved(*this, op.key, done)) return;
   std::make_shared<BatchFlow>(*this, table, std::move(ops), options, std::move(done))->begin();
 }
 

@@ -2,6 +2,7 @@
 
 #include "lib/common/base/bytes.h"
 #include "lib/common/model/record.h"
+#include "lib/common/model/reserved_keys.h"
 
 namespace cantle::respgate {
 
@@ -16,7 +17,8 @@ constexpr size_t kKeyLetterAt = kReservedPrefix.size(), kKeyDatabaseAt = kKeyLet
 std::string database_prefix(uint8_t db) { return std::string(kReservedPrefix) + 'd' + static_cast<char>(db); }
 
 std::string stored_key(uint8_t db, std::string_view name) {
-  if (db == 0 && !name.empty() && name.size() <= model::kKeyMax && !name.starts_with(kReservedPrefix))
+  if (db == 0 && !name.empty() && name.size() <= model::kKeyMax && !name.starts_with(kReservedPrefix) &&
+      !model::is_reserved_key(name))
     return std::string(name);
   if (kKeyNameAt + name.size() <= model::kKeyMax) return (database_prefix(db) + 'k').append(name);
   const auto digest = base::sha256(name);

@@ -252,6 +252,8 @@ TEST_F(Api, a_consumer_retries_an_outage_and_resets_after_lost_history) {
   EXPECT_EQ(catch_up(), std::nullopt);
   EXPECT_EQ(client.get("ledger", "consumed")->value, "2");
   EXPECT_EQ(outages, 1);
+  EXPECT_EQ(code(client.get("ledger", "checkpoint")), ErrorCode::not_found);
+  EXPECT_EQ(code(client.get("ledger", Client::checkpoint_key("checkpoint"))), std::nullopt);
 
   client.drop_table("fed").value();
   client.create_table("fed").value();

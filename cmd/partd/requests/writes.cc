@@ -7,6 +7,7 @@
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/fence.h"
 #include "lib/common/model/messages/method.h"
+#include "lib/common/model/reserved_keys.h"
 #include "lib/common/model/space/point.h"
 #include "lib/common/model/timeline.h"
 
@@ -65,6 +66,11 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, DecodeW
     return responder.fail({Code::invalid, "touch needs a TTL, because table " + map->name + " has no default ttl"});
   if (map && !request.ttl_ms) request.ttl_ms = model::default_ttl_ms(*map);
   if (const auto s = check_expiry(request); !s) return responder.fail(s.error());
+  // cantle's own clients send the table's UUID, and refuse the reserved keys of applications themselves.
+  if (request.table_uuid.none())
+    for (const auto& op : request.ops)
+      if (const auto s = model::check_not_reserved(op.key); !s && op.op == model::Op::put)
+        return responder.fail(s.error());
   if (const auto dimensions = map ? model::dimensions(map->keyspace) : 0; dimensions != 0)
     for (const auto& op : request.ops)
       if (const auto s = model::check_point_key(dimensions, op.key); !s) return responder.fail(s.error());

@@ -12,6 +12,7 @@
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/messages/methods.h"
 #include "lib/common/model/messages/txn_get.h"
+#include "lib/common/model/reserved_keys.h"
 #include "lib/common/model/space/point.h"
 #include "lib/common/model/txn_failure.h"
 #include "lib/common/wire/codec.h"
@@ -64,7 +65,10 @@ base::Status bind_table(const model::Metadata& map, std::span<model::TxnOp> ops)
   const auto dimensions = model::dimensions(map.keyspace);
   const auto default_ttl_ms = model::default_ttl_ms(map);
   wire::WriteRequest named;
+  const bool may_write_reserved = ops.front().table_uuid.has_value();  // as for other writes
   for (auto& op : ops) {
+    if (!may_write_reserved && model::is_write(op.op) && op.op != model::TxnOpKind::del)
+      TRY(model::check_not_reserved(op.key));
     named.table_uuid = op.table_uuid.value_or(model::TableUuid{});
     if (op.table_uuid || &op == ops.data()) TRY(wire::check_table(named, map));
     if (map.replication != model::Replication::quorum)

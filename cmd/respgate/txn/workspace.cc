@@ -7,6 +7,7 @@
 #include "lib/client/txn/logic/read_stamp.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/model/messages/large_txn.h"
+#include "lib/common/model/reserved_keys.h"
 
 namespace cantle::respgate {
 
@@ -22,7 +23,8 @@ constexpr std::chrono::seconds kRunTimeMax{10}, kLargeRunTimeMax{30};
 }  // namespace
 
 std::string locate_key(RedisFormat format, uint8_t db, const std::string& name) {
-  if (format == RedisFormat::plain) return db == 0 && name.size() <= model::kKeyMax ? name : std::string();
+  if (format == RedisFormat::plain)
+    return db == 0 && name.size() <= model::kKeyMax && !model::is_reserved_key(name) ? name : std::string();
   return name.size() <= kKeyNameMax ? stored_key(db, name) : std::string();
 }
 

@@ -8,6 +8,7 @@
 #include "cmd/zkctl/undrop/trash.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/client/metadata/md_maps.h"
+#include "lib/client/transport/connections.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/daemon/duration.h"
 #include "lib/common/model/map/operation.h"
@@ -167,6 +168,7 @@ base::Status with_fill(Tool& tool, base::Duration timeout, const FillStep& step)
   TRY_ASSIGN(auto* servers, tool.servers());
   client::MdMaps maps(*md);
   client::Client client(tool.loop(), *servers, maps, {.identity = tool.identity(), .retry = {}});
+  client.connections().allow_reserved(true);
   client::TableFill fill(*session, *md, client, timeout, [](Code, const std::string& text) {
     std::fprintf(stderr, "zkctl: %s\n", base::printable(text).c_str());
   });

@@ -172,6 +172,14 @@ void cantle_consumer_free(cantle_consumer* consumer) {
   free_handle(consumer, [](const cantle_consumer&) {});
 }
 
+size_t cantle_checkpoint_name(cantle_key checkpoint, char* name) {
+  try {
+    return api::checkpoint_key(key_of(checkpoint)).name.copy(&required(name, "the buffer"), CANTLE_KEY_MAX);
+  } catch (const std::exception&) {
+    return 0;
+  }
+}
+
 cantle_future* cantle_execute(cantle_client* client, const cantle_request* request) {
   return new_future([&](const Complete& done) {
     const auto given = or_defaults(&required(request, "the request"));

@@ -252,6 +252,9 @@ class Client {
   Status consume(std::string table, Checkpoint checkpoint,
                  const std::function<Status(Transaction&, const std::vector<Event>&)>& apply,
                  const ConsumeOptions& options = {});
+  // The reserved key that holds the checkpoint named `key`. Get it to inspect the checkpoint, or remove it to make the
+  // consumer start again.
+  static Key checkpoint_key(const Key& key);
 
   // Needs a quorum table. condition_failed: another holder kept the lock for all of `options.wait`.
   Result<Lock> lock(std::string table, Key key, const LockOptions& options = {});

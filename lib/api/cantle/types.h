@@ -263,7 +263,7 @@ struct Event {
   Record record;
 };
 
-// The record in which Client::consume() keeps its position. It may be in any quorum table.
+// Where Client::consume() keeps its position: any quorum table, and a name. See Client::checkpoint_key().
 struct Checkpoint {
   std::string table;
   Key key;

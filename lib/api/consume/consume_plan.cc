@@ -5,16 +5,21 @@
 
 #include "lib/client/watch/logic/cursor.h"
 #include "lib/common/base/printable.h"
+#include "lib/common/model/reserved_keys.h"
 
 namespace cantle::api {
 namespace {
 
 // A checkpoint is this marker, the table's name, a space and a watch cursor. Users store it, so it must not change.
 constexpr std::string_view kCheckpointMarker = "cantle-checkpoint ";
+// Follows the table's name in a checkpoint that was moved. A 1.0 consumer takes it for another table's, and stops.
+constexpr std::string_view kMovedSuffix = ",moved";
+constexpr std::string_view kOtherConsumer = "is the checkpoint of another table or prefix";
 
 struct ParsedCheckpoint {
   std::string_view table, cursor_text;
   proto::watch::Cursor cursor;
+  bool moved = false;
 };
 
 std::optional<ParsedCheckpoint> parse_checkpoint(std::string_view value) {
@@ -24,7 +29,10 @@ std::optional<ParsedCheckpoint> parse_checkpoint(std::string_view value) {
   if (space == std::string_view::npos) return std::nullopt;
   auto cursor = proto::watch::parse_cursor(value.substr(space + 1));
   if (!cursor) return std::nullopt;
-  return ParsedCheckpoint{value.substr(0, space), value.substr(space + 1), std::move(*cursor)};
+  auto table = value.substr(0, space);
+  const bool moved = table.ends_with(kMovedSuffix);
+  if (moved) table.remove_suffix(kMovedSuffix.size());
+  return ParsedCheckpoint{table, value.substr(space + 1), std::move(*cursor), moved};
 }
 
 bool is_push_cursor(const std::string& text) {
@@ -34,6 +42,10 @@ bool is_push_cursor(const std::string& text) {
 
 }  // namespace
 
+Key checkpoint_key(const Key& key) {
+  return {model::reserved_name("checkpoint", key.point, key.name), Point(key.point.size())};
+}
+
 ConsumePlan::ConsumePlan(std::string table, std::string prefix, Checkpoint checkpoint)
     : table_(std::move(table)), prefix_(std::move(prefix)), checkpoint_(std::move(checkpoint)) {}
 
@@ -42,7 +54,16 @@ ConsumePlan::Step ConsumePlan::on_next() const {
   return ReadCheckpoint{backoff_.failures() == 0 ? base::Duration() : backoff_.peek()};
 }
 
-ConsumePlan::Step ConsumePlan::on_checkpoint(std::optional<std::string> stored) {
+ConsumePlan::Step ConsumePlan::on_checkpoint(std::optional<std::string> stored, const std::optional<std::string>& old) {
+  if (offer_ && offer_->moved_from) {
+    offer_.reset();
+    backoff_.next();
+  }
+  if (const auto parsed = !stored && old ? parse_checkpoint(*old) : std::nullopt) {
+    if (parsed->table != table_ || parsed->cursor.prefix != prefix_) return refuse_checkpoint(kOtherConsumer);
+    moved_ = true;
+    if (!parsed->moved) return offer_move(*old, parsed->cursor_text);
+  }
   if (offer_ && stored == saved_) {
     backoff_.next();
     return offer_->batch;
@@ -62,15 +83,30 @@ ConsumePlan::Step ConsumePlan::restart_from(std::optional<std::string> stored) {
   std::string from;
   if (saved_) {
     const auto parsed = parse_checkpoint(*saved_);
-    if (!parsed || parsed->table != table_ || parsed->cursor.prefix != prefix_)
-      return on_read_error(
-          {ErrorCode::invalid, "table " + checkpoint_.table + ", key " + base::excerpt(checkpoint_.key.name) +
-                                   (parsed ? " is the checkpoint of another table or prefix" : " is not a checkpoint") +
-                                   "; give each consumer a key of its own"});
+    if (!parsed) return refuse_checkpoint("is not a checkpoint");
+    if (parsed->table != table_ || parsed->cursor.prefix != prefix_) return refuse_checkpoint(kOtherConsumer);
+    moved_ = parsed->moved;
     from = parsed->cursor_text;
   }
   watching_ = true;
   return Poll{std::move(from)};
+}
+
+ConsumePlan::Step ConsumePlan::offer_move(const std::string& old, std::string_view cursor) {
+  watching_ = false;
+  saved_.reset();
+  offer_ = Offer{Batch{.needs_commit = true}, checkpoint_value(cursor), old};
+  return offer_->batch;
+}
+
+ConsumePlan::Step ConsumePlan::refuse_checkpoint(std::string_view problem) {
+  return on_read_error({ErrorCode::invalid, "table " + checkpoint_.table + ", key " +
+                                                base::excerpt(checkpoint_.key.name) + " " + std::string(problem) +
+                                                "; give each consumer a key of its own"});
+}
+
+std::string ConsumePlan::checkpoint_value(std::string_view cursor) const {
+  return std::string(kCheckpointMarker).append(table_).append(moved_ ? kMovedSuffix : "").append(" ").append(cursor);
 }
 
 ConsumePlan::Step ConsumePlan::on_read_error(const Error& error) {
@@ -84,13 +120,13 @@ ConsumePlan::Step ConsumePlan::on_changes(Changes changes, base::Instant now) {
     return on_watch_error({ErrorCode::invalid, "table " + table_ +
                                                    " is a push table, whose changes can repeat; consume needs a "
                                                    "quorum table, so use a watch"});
-  std::erase_if(changes.events, [this](const Event& event) { return is_checkpoint(event); });
+  std::erase_if(changes.events, [this](const Event& event) { return is_old_checkpoint(event); });
   backoff_.reset();
   watch_synced_ = changes.synced;
   if (!idle_save_at_) idle_save_at_ = now + kIdleSaveInterval;
   // A consumer that only catches up and exits would otherwise never save an idle cursor.
   if (watch_synced_ && !std::exchange(ever_synced_, true)) idle_save_at_ = now;
-  auto next = std::string(kCheckpointMarker) + table_ + ' ' + changes.cursor;
+  auto next = checkpoint_value(changes.cursor);
   if (changes.events.empty() && saved_ && (next == *saved_ || now < *idle_save_at_)) {
     if (now >= *idle_save_at_) idle_save_at_ = now + kIdleSaveInterval;
     reported_synced_ = reported_synced_ || watch_synced_;
@@ -106,20 +142,20 @@ ConsumePlan::Step ConsumePlan::on_watch_error(const Error& error) {
   if (error.code != ErrorCode::expired) return on_read_error(error);
   if (!saved_) return on_read_error({ErrorCode::unavailable, error.message});  // nothing to reset
   // Another instance may have kept the checkpoint current while this one was paused.
-  offer_ = Offer{Error{error.code, error.message + "; to do that, give the consumer on_reset or delete its checkpoint"},
-                 std::nullopt};
+  const auto advice = "; to do that, give the consumer on_reset or delete its checkpoint: table " + checkpoint_.table +
+                      ", key " + base::escape(checkpoint_key(checkpoint_.key).name);
+  offer_ = Offer{Error{error.code, error.message + advice}, std::nullopt};
   return ReadCheckpoint{};
 }
 
 std::optional<ConsumePlan::Claim> ConsumePlan::claim() const {
-  return offer_ ? std::optional(Claim{saved_, offer_->next}) : std::nullopt;
+  return offer_ ? std::optional(Claim{saved_, offer_->next, offer_->moved_from}) : std::nullopt;
 }
 
-// Two consumers of one range would otherwise answer each other's checkpoints forever.
-bool ConsumePlan::is_checkpoint(const Event& event) const {
+bool ConsumePlan::is_old_checkpoint(const Event& event) const {
   const auto& key = event.record.key;
-  return (checkpoint_.table == table_ && key.name == checkpoint_.key.name && key.point == checkpoint_.key.point) ||
-         parse_checkpoint(event.record.value).has_value();
+  return moved_ && checkpoint_.table == table_ && key.name == checkpoint_.key.name &&
+         key.point == checkpoint_.key.point;
 }
 
 }  // namespace cantle::api

@@ -6,13 +6,18 @@
 //   * `expected`: the transaction has failed or is still in progress, so the same batch is offered again.
 //   * anything else: another instance has moved it, and the watch restarts there.
 //
+// The checkpoint has a reserved key, which watches skip. Release 1.0 stored it under the application's key, and the
+// plan moves such a checkpoint with an empty batch before it starts; see lib/design/watches.md.
+//
 // Invariants
-//   * A batch has exactly the changes between the cursors of `expected` and `next`, except those of checkpoints.
-//   * Changes of checkpoints alone cause at most one write per kIdleSaveInterval, after one at the start.
+//   * A batch has exactly the changes between the cursors of `expected` and `next`, except those of the key from which
+//     the checkpoint was moved.
+//   * Without changes, there is at most one write per kIdleSaveInterval, after one at the start.
 #pragma once
 
 #include <optional>
 #include <string>
+#include <string_view>
 #include <variant>
 
 #include "lib/api/cantle/types.h"
@@ -26,6 +31,9 @@ struct Batch {
   bool needs_commit = false;  // even without events, to keep the checkpoint within the servers' retention
   bool synced = false;        // all changes from before the consumer's start are applied; never with needs_commit
 };
+
+// The reserved key of the checkpoint that the application names with `key`.
+Key checkpoint_key(const Key& key);
 
 class ConsumePlan {
  public:
@@ -42,12 +50,14 @@ class ConsumePlan {
 
   struct Claim {
     std::optional<std::string> expected, next;  // unset: the record does not exist
+    std::optional<std::string> moved_from{};    // the application's key has this value, and becomes `next` too
   };
 
   ConsumePlan(std::string table, std::string prefix, Checkpoint checkpoint);
 
   Step on_next() const;
-  Step on_checkpoint(std::optional<std::string> stored);
+  // `old` is the value of the application's key. It is needed only if `stored` is unset.
+  Step on_checkpoint(std::optional<std::string> stored, const std::optional<std::string>& old);
   Step on_read_error(const Error& error);
   Step on_changes(Changes changes, base::Instant now);
   Step on_watch_error(const Error& error);
@@ -58,18 +68,23 @@ class ConsumePlan {
   struct Offer {
     Result<Batch> batch;
     std::optional<std::string> next;
+    std::optional<std::string> moved_from{};
   };
 
   Step restart_from(std::optional<std::string> stored);
-  bool is_checkpoint(const Event& event) const;
+  Step offer_move(const std::string& old, std::string_view cursor);
+  Step refuse_checkpoint(std::string_view problem);
+  std::string checkpoint_value(std::string_view cursor) const;
+  bool is_old_checkpoint(const Event& event) const;
 
   const std::string table_, prefix_;
   const Checkpoint checkpoint_;
-  std::optional<std::string> saved_;  // the watch has delivered nothing after it but `offer_` and checkpoints
+  std::optional<std::string> saved_;  // the watch has delivered nothing after it but `offer_`
   std::optional<Offer> offer_;
   std::optional<base::Instant> idle_save_at_;
   base::Backoff backoff_{std::chrono::milliseconds(20), std::chrono::seconds(1)};
   bool watching_ = false;
+  bool moved_ = false;  // the application's key has held the checkpoint, so its changes are not the application's
   bool watch_synced_ = false, ever_synced_ = false, reported_synced_ = false;
 };
 

@@ -50,14 +50,23 @@ void Consumer::perform(const ConsumePlan::ReadCheckpoint& read) {
   if (read.pause != base::Duration())
     return thread_->request_unlimited<std::monostate>(
         [self](const Status&) { self->perform(ConsumePlan::ReadCheckpoint{}); }, &Session::pause, read.pause);
-  const auto then = [self](const Result<Record>& record) {
+  read_value(checkpoint_key(settings_.checkpoint.key), [self](const std::optional<std::string>& stored) {
+    const auto decide = [self, stored](const std::optional<std::string>& old) {
+      self->advance([&] { return self->plan_.on_checkpoint(stored, old); });
+    };
+    stored ? decide(std::nullopt) : self->read_value(self->settings_.checkpoint.key, decide);
+  });
+}
+
+void Consumer::read_value(const Key& key, std::function<void(const std::optional<std::string>&)> then) {
+  const auto was_read = [self = shared_from_this(), then = std::move(then)](const Result<Record>& record) {
+    if (record) return then(record->value);
+    if (record.error().code == ErrorCode::not_found) return then(std::nullopt);
     self->advance([&] {
-      if (record) return self->plan_.on_checkpoint(record->value);
-      if (record.error().code == ErrorCode::not_found) return self->plan_.on_checkpoint(std::nullopt);
       return self->plan_.on_read_error({record.error().code, "cannot read the checkpoint: " + record.error().message});
     });
   };
-  thread_->request<Record>(then, &Session::get, settings_.checkpoint.table, settings_.checkpoint.key,
+  thread_->request<Record>(was_read, &Session::get, settings_.checkpoint.table, key,
                            ReadOptions{.level = Level::linearizable});
 }
 
@@ -93,11 +102,14 @@ void Consumer::claim(TxnRunner& txn, Callback<bool> done) {
   lock.unlock();
   if (!offered)
     return done(txn.reject({ErrorCode::invalid, "the consumer has no batch to claim; wait for one first"}).error());
-  const auto& [table, key] = settings_.checkpoint;
+  const auto& key = settings_.checkpoint.key;
   // The table's default TTL must not apply: a consumer without a checkpoint starts from the beginning.
-  txn.claim(std::move(offered->expected),
-            offered->next ? TxnOp::put(table, key, *offered->next, kNeverExpires) : TxnOp::remove(table, key),
-            std::move(done));
+  const auto write = [&table = settings_.checkpoint.table, &next = offered->next](const Key& to) {
+    return next ? TxnOp::put(table, to, *next, kNeverExpires) : TxnOp::remove(table, to);
+  };
+  // The last claim reports whether both hold.
+  if (offered->moved_from) txn.claim(std::move(offered->moved_from), write(key), [](const Result<bool>&) {});
+  txn.claim(std::move(offered->expected), write(checkpoint_key(key)), std::move(done));
 }
 
 }  // namespace cantle::api

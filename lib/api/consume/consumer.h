@@ -37,6 +37,8 @@ class Consumer : public std::enable_shared_from_this<Consumer> {
   void perform(const ConsumePlan::ReadCheckpoint& read);
   void perform(const ConsumePlan::Poll& poll);
   void perform(Result<Batch> result);
+  // Reads a key of the checkpoint's table. An error goes to the plan instead of `then`.
+  void read_value(const Key& key, std::function<void(const std::optional<std::string>&)> then);
 
   const std::shared_ptr<IoThread> thread_;
   const uint64_t watch_id_;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "lib/client/refusals.h"
+#include "lib/client/reserved_access.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/model/space/point.h"
 
@@ -71,6 +72,7 @@ void Lock::send(const proto::lock::Request& request) {
   const auto with_map = [this, self = shared_from_this(), request](const base::Result<MapPtr>& map) {
     if (!map) return deliver(request.number, base::fail(map.error()));
     dimensions_ = model::dimensions((*map)->keyspace);
+    const ReservedAccess access(client_);
     send_to(proto::lock::queue_key(dimensions_, key_), request);
   };
   const auto map = client_.map_in_hand(table_);

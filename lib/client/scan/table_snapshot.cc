@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "lib/client/refusals.h"
+#include "lib/client/reserved_access.h"
 #include "lib/client/transport/connections.h"
 #include "lib/common/model/key_mapping.h"
 #include "lib/common/model/map/redis_guard.h"
@@ -104,6 +105,7 @@ void TableSnapshot::get_one(const std::string& key, bool keys_only, base::Durati
   request.cursor = model::encode_cursor(cursor);
   request.limit = 1;
   request.keys_only = keys_only;
+  const ReservedAccess access(client_);  // a get can read a reserved key
   scan(std::move(request), timeout,
        [self = shared_from_this(), key, keys_only, guarded, timeout, done](base::Result<model::ScanReply> page) {
          if (!page && !keys_only && is_encoded_scan_error(page.error())) return self->get_one(key, true, timeout, done);

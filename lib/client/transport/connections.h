@@ -67,6 +67,9 @@ class Connections {
   // Gets, scans, watches and transactions return encoded Redis values as they are stored. Writes stay guarded.
   void allow_stored_reads() { allows_stored_reads_ = true; }
   bool allows_stored_reads() const { return allows_stored_reads_; }
+  // For a client that copies whole tables: its requests see and write reserved keys. See lib/client/reserved_access.h.
+  void allow_reserved(bool allowed) { allows_reserved_ = allowed; }
+  bool allows_reserved() const { return allows_reserved_; }
 
  private:
   struct Held {
@@ -108,7 +111,7 @@ class Connections {
   io::Loop& loop_;
   Servers& servers_;
   rpc::Identity identity_;
-  bool guards_redis_values_ = false, allows_stored_reads_ = false;
+  bool guards_redis_values_ = false, allows_stored_reads_ = false, allows_reserved_ = false;
   Links links_;
   std::vector<Ordered> ordered_;
   std::vector<size_t> free_slots_;  // of ordered_

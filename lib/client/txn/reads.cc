@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/client/reserved_access.h"
 #include "lib/client/txn/read_pieces.h"
 #include "lib/client/txn/renewer.h"
 #include "lib/common/base/retryable.h"
@@ -94,6 +95,8 @@ void TxnReads::send(TxnBuilder txn, bool hold, const Done<model::TxnReply>& done
                            .dimensions = txn.dimensions,
                            .reservation = contention_.for_commit(client_.loop().wall_ms()),
                            .timeout_is_default = timeout_is_default_};
+  std::optional<ReservedAccess> access;
+  if (allows_reserved_) access.emplace(client_);
   if (!hold || !options.reservation) return client_.txn(std::move(txn.ops), options, done);
   reserve(txn, [self = shared_from_this(), txn, done](base::Result<model::TxnReply> reply) {
     if (reply || reply.error().code != base::Code::denied) return done(std::move(reply));

@@ -37,6 +37,8 @@ class TxnReads : public std::enable_shared_from_this<TxnReads> {
       : client_(client), timeout_(timeout), scan_bytes_max_(scan_bytes_max), contention_(earlier) {}
 
   void set_timeout_is_default(bool is_default) { timeout_is_default_ = is_default; }  // see TxnOptions
+  // Lets commits write reserved keys. The caller must refuse those of the application.
+  void allow_reserved() { allows_reserved_ = true; }
 
   // Repeatable within a run, which therefore keeps the values, up to model::kLargeTxnBytesMax.
   void get(const TxnBuilder& gets, const Done<std::vector<model::TxnValue>>& done);
@@ -88,7 +90,7 @@ class TxnReads : public std::enable_shared_from_this<TxnReads> {
   Client& client_;
   const base::Duration timeout_;
   const size_t scan_bytes_max_;
-  bool timeout_is_default_ = false, large_ = false;
+  bool timeout_is_default_ = false, large_ = false, allows_reserved_ = false;
   std::shared_ptr<Renewer> renewer_;  // while a large run reserves
   Contention contention_;
   std::map<Name, Read> keys_;

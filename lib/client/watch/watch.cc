@@ -9,6 +9,7 @@
 #include "lib/common/io/loop.h"
 #include "lib/common/model/map/redis_guard.h"
 #include "lib/common/model/messages/methods.h"
+#include "lib/common/model/reserved_keys.h"
 #include "lib/common/wire/codec.h"
 
 namespace cantle::client {
@@ -55,7 +56,7 @@ class Watch::Driver : public std::enable_shared_from_this<Driver> {
   base::Result<std::optional<model::WatchEvent>> next() {
     step_soon();
     if (first_event_) return std::exchange(first_event_, std::nullopt);
-    return machine_.next();
+    return next_visible();
   }
 
   proto::watch::Watcher& machine() { return machine_; }
@@ -68,9 +69,16 @@ class Watch::Driver : public std::enable_shared_from_this<Driver> {
   }
 
  private:
+  base::Result<std::optional<model::WatchEvent>> next_visible() {
+    auto event = machine_.next();
+    while (hides_reserved_ && event && *event && model::is_reserved_name((*event)->point, (*event)->key))
+      event = machine_.next();
+    return event;
+  }
+
   void notify() {
     // The machine reads replies only in next(). Its first event tells that the watch has started.
-    if (start_ != 0 && !machine_.unstarted().empty()) first_event_ = machine_.next().value_or(std::nullopt);
+    if (start_ != 0 && !machine_.unstarted().empty()) first_event_ = next_visible().value_or(std::nullopt);
     step_soon();
     on_ready_();
     if (start_ == 0 || !group_alive_) return;
@@ -119,6 +127,7 @@ class Watch::Driver : public std::enable_shared_from_this<Driver> {
   WatchGroup& group_ = client_.connections().watches();
   const base::Lifetime::Token group_alive_ = group_.lifetime().token();
   const std::string table_;
+  const bool hides_reserved_ = !client_.connections().allows_reserved();
   proto::watch::Watcher machine_;
   std::function<void()> on_ready_;
   io::Timer timer_{client_.loop(), [this] { step_soon(); }};

@@ -18,7 +18,7 @@ orders_up() {
   cluster_up --servers 1 --mdservers 1 "$@"
   zkctl table create orders --replication quorum --replicas 1
 }
-has_waiters() { [ "$(partc get orders cantle.waiters/k 2>/dev/null | grep -c .)" = "$1" ]; }
+has_waiters() { [ "$(partc get orders --escaped %FF%FEcantle/waiters/k 2>/dev/null | grep -c .)" = "$1" ]; }
 pytest() {
   PYTEST_PLUGINS=cantle.pytest_plugin PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 \
     "$PYTHON" -m pytest -q -p no:cacheprovider "$ROOT/test/library/python/test_"{ordered_locks,elections}.py "$@" 3>&-
@@ -56,7 +56,7 @@ seen = threading.Event()
 candidate = threading.Thread(target=writer.election("orders", "k", value="w").run, args=[lambda term: seen.wait(30)])
 with writer.lock("orders", "k"):
     candidate.start()
-    while candidate.is_alive() and not reader.get("orders", "cantle.waiters/k"):
+    while candidate.is_alive() and not reader.get("orders", b"\xff\xfecantle/waiters/k"):
         time.sleep(0.01)
     assert candidate.is_alive()
 assert next(reader.election("orders", "k").observe()).value == "w"

@@ -63,6 +63,10 @@ pytest() {
   pytest transaction_ranges
 }
 
+@test "lock queues and checkpoints are not among the application's records" {
+  pytest reserved
+}
+
 @test "a consumer applies each change once" {
   PYTEST_ADDOPTS='-k "not faults and not idle"' pytest consume
 }

@@ -38,6 +38,17 @@ def catch_up(db, key, apply=None, table="plain", **options):
     return db.consume(table, apply or counter(key), until_synced=True, **options)
 
 
+def saves_within(db, seconds, *keys):
+    """The values that these checkpoints of the table plain have during that time, by version."""
+    saves, end = {}, time.monotonic() + seconds
+    while time.monotonic() < end:
+        for key in keys:
+            if record := db.get("plain", cantle.checkpoint_key(key)):
+                saves[record.version] = record.value
+        time.sleep(0.01)
+    return saves
+
+
 @contextlib.contextmanager
 def running(*consumers):
     """Calls each function with a stop event, on a thread of its own."""
@@ -66,6 +77,44 @@ def test_it_resumes_from_its_checkpoint_in_bounded_batches(db, key):
     db.delete("plain", key + "3")
     catch_up(db, key, apply)
     assert sum(batches, []) == [("put", key + "new"), ("delete", key + "3")]
+
+
+def test_a_value_that_looks_like_a_checkpoint_is_delivered(db, key):
+    with db.watch("plain", prefix=key) as watch:
+        db.put("plain", key + "pasted", b"cantle-checkpoint plain " + watch.cursor)
+    catch_up(db, key)
+    assert counts(db, key) == {key + "pasted": 1}
+
+
+def test_a_record_with_the_name_of_the_checkpoint_is_delivered(db, key):
+    catch_up(db, key, checkpoint=("plain", key))
+    db.put("plain", key, "mine")
+    catch_up(db, key, checkpoint=("plain", key))
+    assert counts(db, key) == {key: 1}
+
+
+def test_a_checkpoint_of_release_1_0_is_moved_and_keeps_its_position(db, key):
+    own = key + "position"
+    db.put("plain", key + "applied", "")
+    with db.watch("plain", prefix=key) as watch:
+        cursor = watch.cursor
+    db.put("plain", own, b"cantle-checkpoint plain " + cursor)
+    db.put("plain", key + "pending", "")
+    with pytest.raises(cantle.InvalidArgument, match="another table or prefix"):
+        catch_up(db, key, checkpoint=("plain", own), prefix="")
+
+    with running(*[lambda stop: catch_up(db, key, checkpoint=("plain", own))] * 3):
+        pass
+    assert counts(db, key) == {key + "pending": 1}
+    # Without this record, an instance of 1.0 would start again.
+    assert db.get("plain", own).value == b"cantle-checkpoint plain,moved " + cursor
+
+    db.delete("plain", cantle.checkpoint_key(own))
+    catch_up(db, key, checkpoint=("plain", own))
+    assert counts(db, key) == {key + "applied": 1, key + "pending": 2}
+    db.delete("plain", own)
+    catch_up(db, key, checkpoint=("plain", own))
+    assert counts(db, key) == {key + "applied": 1, key + "pending": 2}
 
 
 def test_without_initial_it_saves_its_start_at_once(db, key):
@@ -144,9 +193,8 @@ def test_checkpoints_in_the_consumed_range_cause_no_feedback(db, key):
     with running(consumer("a"), consumer("a"), consumer("b")):
         db.put("plain", key + "order", "")
         wait_until(lambda: counts(db, key + "a") == counts(db, key + "b") == expected)
-        with db.watch("plain", prefix=key) as watch:
-            time.sleep(1)
-            assert len(watch.poll(0)) <= 3  # each instance may save once when it has caught up
+        # Each instance may save once more when it has caught up.
+        assert len(saves_within(db, 1, key + "a", key + "b")) <= 2 + 3
     assert counts(db, key + "a") == counts(db, key + "b") == expected
 
 
@@ -154,7 +202,7 @@ def test_the_checkpoint_outlives_the_default_ttl_and_a_range_delete(db, key):
     db.create_table("brief", options={"ttl": "1h"})
     db.put("plain", key, "")
     catch_up(db, key, lambda txn, events: txn.delete_range("brief", prefix=key), checkpoint=("brief", key))
-    assert db.get("brief", key).expires is None
+    assert db.get("brief", cantle.checkpoint_key(key)).expires is None
     db.drop_table("brief")
 
 
@@ -182,8 +230,8 @@ def test_lost_history_runs_on_reset_once_or_raises(db, key):
 def test_wrong_settings_are_refused_and_overwrite_nothing(db, key):
     db.put("hashed", key + "data", "mine")
     catch_up(db, key)
-    for options, message in [({"checkpoint": ("hashed", key + "data")}, "is not a checkpoint"),
-                             ({"prefix": ""}, "another table or prefix"),
+    catch_up(db, key, checkpoint=("hashed", key + "data"))
+    for options, message in [({"prefix": ""}, "another table or prefix"),
                              ({"table": "hashed"}, "another table or prefix"),
                              ({"table": "pushed", "checkpoint": ("hashed", key + "push")}, "push table"),
                              ({"checkpoint": ("pushed", key)}, "quorum"),
@@ -271,8 +319,6 @@ def test_an_idle_consumer_saves_once_a_minute(db, key):
     def consume(stop):
         db.consume("plain", counter(key), checkpoint=("plain", key), prefix=key, stop=stop)
 
-    with db.watch("plain", prefix=key) as watch, running(consume):
-        saves, end = [], time.monotonic() + 70
-        while time.monotonic() < end:
-            saves += watch.poll(1)
-    assert len({save.value for save in saves}) == len(saves) == 2
+    with running(consume):
+        saves = saves_within(db, 70, key)
+    assert len(set(saves.values())) == len(saves) == 2

@@ -61,7 +61,8 @@ def test_stop_and_close_end_a_campaign_and_an_observer(cantle_cluster, db, key):
     with db.lock("plain", key), ThreadPoolExecutor() as pool:
         stopped = pool.submit(election.run, terms.append, stop=stop)
         closed = [pool.submit(election.run, terms.append), pool.submit(list, election.observe())]
-        while not (queue := db.get("plain", "cantle.waiters/" + key)) or queue.value.count(b"\n") < 2:
+        queue_key = b"\xff\xfecantle/waiters/" + key.encode()
+        while not (queue := db.get("plain", queue_key)) or queue.value.count(b"\n") < 2:
             time.sleep(0.005)
         stop.set()
         assert stopped.result() is None

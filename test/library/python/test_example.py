@@ -15,6 +15,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+import cantle
+
 EXAMPLE = pathlib.Path(__file__).parents[3] / "etc/examples/tickets.py"
 TENANTS = ["acme", "acme-labs", "acme\0"]
 
@@ -83,7 +85,8 @@ def test_tickets_are_assigned_listed_and_counted(cantle_client, instances):
 
 def test_everything_counts_once_through_faults(cantle_cluster, cantle_client, instances):
     db, done, titles, acknowledged = cantle_client, threading.Event(), itertools.count(), {}
-    eventually(lambda: db.get("ticket_state", ("checkpoint",)))  # an initial scan would merge a ticket's changes
+    # An initial scan would merge a ticket's changes.
+    eventually(lambda: db.get("ticket_state", cantle.checkpoint_key(("checkpoint",))))
 
     def open_tickets(seed):
         rng = random.Random(seed)

@@ -12,7 +12,8 @@ from cantle import Op
 
 
 def await_waiters(db, table, key, count):
-    queue = cantle.Key("cantle.waiters/" + key.name, key.point) if table == "places" else "cantle.waiters/" + key
+    queues = b"\xff\xfecantle/waiters/"
+    queue = cantle.Key(queues + b"1,2/" + key.name.encode(), (0, 0)) if table == "places" else queues + key.encode()
     while (record.value.count(b"\n") if (record := db.get(table, queue)) else 0) != count:
         time.sleep(0.005)
 

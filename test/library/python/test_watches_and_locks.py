@@ -122,7 +122,7 @@ def test_a_cancelled_wait_never_takes_the_lock(cantle_cluster, db, key):
 
     with db.lock("plain", key):
         clients = [asyncio.run(cancel_after(delay)) for delay in (0, 0.1)]
-        while db.get("plain", "cantle.waiters/" + key):
+        while db.get("plain", b"\xff\xfecantle/waiters/" + key.encode()):
             time.sleep(0.01)
     watch = db.watch("plain", prefix=key, initial=True)
     deadline = time.monotonic() + 1.5

@@ -440,7 +440,7 @@ TEST(LockRecords, a_waiter_appends_only_to_a_record_that_waiters_wrote) {
 
 TEST(LockRecords, the_longest_keys_have_distinct_queues) {
   const std::string stem(model::kKeyMax - 1, 'k');
-  EXPECT_EQ(queue_key(0, "report"), "cantle.waiters/report");
+  EXPECT_EQ(queue_key(0, "report"), "\377\376cantle/waiters/report");
   EXPECT_EQ(queue_key(0, stem + "a").size(), model::kKeyMax);
   EXPECT_NE(queue_key(0, stem + "a"), queue_key(0, stem + "b"));
 }

@@ -11,6 +11,7 @@
 
 from . import _native
 from ._client import AsyncClient, Client
+from ._consume import checkpoint_key
 from ._election import AsyncElection, AsyncTerm, Election, Leader, Term
 from ._errors import (Cancelled, ConditionFailed, CursorExpired, Denied, Error, InvalidArgument, LockBusy, LockLost,
                       NoSuchTable, NotFound, OutcomeUnknown, Overloaded, ServerError, TooLarge, Unavailable)
@@ -30,7 +31,7 @@ __all__ = [
     "ConditionFailed", "CursorExpired", "Denied", "Election", "Error", "Event", "Executed", "Float32",
     "InvalidArgument", "Key", "Leader", "Lock", "LockBusy", "LockLost", "NoSuchTable", "NotFound", "Op",
     "OutcomeUnknown", "Overloaded", "Page", "Range", "Record", "ServerError", "Table", "Term", "TokenPage", "TooLarge",
-    "Transaction", "Unavailable", "Watch", "pack", "transactional", "unpack",
+    "Transaction", "Unavailable", "Watch", "checkpoint_key", "pack", "transactional", "unpack",
 ]
 
 # Tracebacks then show cantle.Unavailable instead of the private module.

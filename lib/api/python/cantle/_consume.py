@@ -13,7 +13,7 @@ from ._connection import Connection
 from ._errors import CursorExpired, OutcomeUnknown, Overloaded, Unavailable, wrong_type
 from ._methods import awaitable
 from ._transaction import AsyncTransaction, BaseTransaction, Transaction, transact, transact_async
-from ._types import AnyKey, Event, KeyData, Seconds
+from ._types import AnyKey, Event, Key, KeyData, Record, Seconds
 
 STOP_INTERVAL_MS = 100
 OUTAGES = (Unavailable, Overloaded, OutcomeUnknown)
@@ -76,11 +76,21 @@ class _Consumer:
         logging.getLogger("cantle").warning("the consumer of table %s will retry: %s", self._table, outage)
 
 
+def checkpoint_key(key: AnyKey) -> bytes | Key:
+    """Returns the reserved key that holds the checkpoint named `key`.
+
+    Get it to inspect the checkpoint, or delete it to make the consumer start again.
+    """
+    name = c.checkpoint_name(key)
+    dimensions = len(key.point) if isinstance(key, Key | Record) else 0
+    return Key(name, (0.0,) * dimensions) if dimensions else name
+
+
 def consume(self: Connection, table: str, apply: Callable[[Transaction, list[Event]], object], *,
             checkpoint: tuple[str, AnyKey], prefix: KeyData = b"", initial: bool = False,
             on_reset: Callable[[Transaction], object] | None = None, stop: Stop | None = None,
             until_synced: bool = False, batch_size: int | None = None, timeout: Seconds | None = None) -> None:
-    """Calls apply(txn, events) for the table's changes, in transactions that also advance the record `checkpoint`.
+    """Calls apply(txn, events) for the table's changes, in transactions that also advance the checkpoint.
 
     So each change takes effect exactly once, even with several instances. Without a checkpoint, it starts now, or
     with the current records if `initial`. If the history is gone, it runs on_reset(txn) and starts again, or raises

@@ -82,6 +82,13 @@ Ref consumer_claim(Arguments& in) {
   return future(cantle_consumer_claim(handle<cantle_consumer>(consumer), handle<cantle_txn>(txn)));
 }
 
+Ref checkpoint_name(Arguments& in) {
+  std::array<char, CANTLE_KEY_MAX> name{};
+  const size_t size = cantle_checkpoint_name(in.key(in.take<1>()[0]), name.data());
+  if (size == 0) raise_invalid("the checkpoint's key is invalid; pass the key that you give to consume()");
+  return new_bytes({name.data(), size});
+}
+
 const Exports kTransactionExports{{"txn_begin", txn_begin},
                                   {"txn_read", txn_read},
                                   {"txn_scan", txn_scan},
@@ -97,7 +104,8 @@ const Exports kTransactionExports{{"txn_begin", txn_begin},
                                   {"as_failed_check", as_failed_check},
                                   {"consumer_open", consumer_open},
                                   {"consumer_next", consumer_next},
-                                  {"consumer_claim", consumer_claim}};
+                                  {"consumer_claim", consumer_claim},
+                                  {"checkpoint_name", checkpoint_name}};
 
 }  // namespace
 }  // namespace cantle::python

@@ -2,13 +2,12 @@
 
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/integer.h"
-#include "lib/common/model/record.h"
-#include "lib/common/model/space/point.h"
+#include "lib/common/model/reserved_keys.h"
 
 namespace cantle::proto::lock {
 namespace {
 
-constexpr std::string_view kReservationPrefix = "reserved for waiter #", kQueueKeyPrefix = "cantle.waiters/";
+constexpr std::string_view kReservationPrefix = "reserved for waiter #";
 
 bool is_decimal(std::string_view text) {
   return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
@@ -50,13 +49,9 @@ uint64_t id_in_value(std::string_view value) {
   return base::parse_integer<uint64_t>(value.substr(value.find_last_of(" #") + 1)).value_or(0);
 }
 
-// A prefix instead of a suffix keeps the queue out of the watches and scans of the lock's key.
 std::string queue_key(size_t dimensions, std::string_view lock_key) {
-  std::string key(lock_key);
-  key.insert(key.size() - model::split_point_key(dimensions, lock_key).name.size(), kQueueKeyPrefix);
-  if (key.size() <= model::kKeyMax) return key;
-  const auto hash = std::to_string(base::hash128(lock_key).low);
-  return key.substr(0, model::kKeyMax - hash.size()) + hash;
+  const auto [point, name] = model::split_point_key(dimensions, lock_key);
+  return model::origin_code(dimensions) + model::reserved_name("waiters", point, name);
 }
 
 }  // namespace cantle::proto::lock

@@ -3,7 +3,7 @@
 //   KEY                  "OWNER ID"                  held
 //                        "OWNER ID TOKEN"            held by the leader of an election
 //                        "reserved for waiter #ID"   free, and that waiter's turn
-//   cantle.waiters/KEY   see wait_queue.h
+//   queue_key(KEY)       see wait_queue.h
 #pragma once
 
 #include <cstdint>
@@ -33,7 +33,7 @@ bool is_reservation(std::string_view value);
 // The ID in any of the three forms, or 0.
 uint64_t id_in_value(std::string_view value);
 
-// Both keys start with the point, if the table is spatial.
+// A reserved key (lib/common/model/reserved_keys.h). Both keys start with a point, if the table is spatial.
 std::string queue_key(size_t dimensions, std::string_view lock_key);
 
 }  // namespace cantle::proto::lock
