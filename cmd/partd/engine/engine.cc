@@ -304,6 +304,9 @@ std::map<model::PartitionId, Expiring> Engine::expiring() const { return impl_->
 std::map<model::PartitionId, base::WallMs> Engine::next_expiries() const {
   return impl_->expiry_finder.next_expiries();
 }
+bool Engine::may_have_expired(const model::PartitionId& partition, std::string_view key, base::WallMs now) const {
+  return impl_->expiry_finder.may_have_expired(partition, key, now);
+}
 void Engine::find_expired(const model::PartitionId& partition, std::string from, base::WallMs now, Swept done) {
   impl_->expiry_finder.find(partition, from, now, std::move(done));
 }

@@ -554,6 +554,8 @@ class Engine {
   std::map<model::PartitionId, Expiring> expiring() const;
   // For live replicas that may hold records with a TTL: the time from which find_expired() has rows to read.
   std::map<model::PartitionId, base::WallMs> next_expiries() const;
+  // Quorum tables: false if the key certainly has no record that has expired by `now`. It never reads the index.
+  bool may_have_expired(const model::PartitionId& partition, std::string_view key, base::WallMs now) const;
   // Like a sweep() that selects the index's expired records, but it reads only those, roughly in the order of their
   // expiry. `from` is empty or the last page's `next`. A record that the caller does not delete is in the next pass.
   void find_expired(const model::PartitionId& partition, std::string from, base::WallMs now, Swept done);

@@ -1,6 +1,7 @@
 #include "cmd/partd/quorum/writes.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/quorum/logic/claims.h"
@@ -103,8 +104,14 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Re
 
 bool Writes::waits_for_disk(const Replica& r, const wire::WriteRequest& request, std::string_view method,
                             const rpc::Responder& responder) {
-  std::span<const std::string_view> reads;
-  if (request.kind != model::WriteKind::write) reads = request.keys;
+  std::span<const std::string_view> reads = request.keys;
+  std::vector<std::string_view> expiring;
+  if (request.kind == model::WriteKind::write) {
+    // A put or delete reads only the records that may have expired. A warm index never waits for the disk.
+    if (engine_.index().cold())
+      std::ranges::copy_if(request.keys, std::back_inserter(expiring), batching(r).judge.store().may_have_expired);
+    reads = expiring;
+  }
   if (!cold_.must_wait(r.partition, reads)) return false;
   const auto added = cold_.add(r.partition, reads, request.params.size(),
                                [this, &how = method_of(method), params = std::string(request.params), responder] {
@@ -233,6 +240,9 @@ Writes::Batching& Writes::batching(const Replica& r) {
     return map != nullptr && map->keyspace == model::Keyspace::hash;
   };
   state.stamp_issued = hooks_.stamp_issued;
+  state.may_have_expired = [this, id = r.partition](std::string_view key) {
+    return engine_.may_have_expired(id, key, hooks_.expiry_time());
+  };
   entry = std::make_unique<Batching>(std::move(state));
   return *entry;
 }

@@ -169,9 +169,10 @@ void Participant::run(Job&& job) {
   const auto wait_until = lock_wait_deadline(job, r, loop_.now());
   const auto running = std::make_shared<Running>(std::move(job), wait_until);
   if (r == nullptr || running->job.request.since) return step(running);
+  const auto now_ms = quorum_.hooks.expiry_time();
   std::vector<std::string_view> keys;
   for (const auto& op : running->job.request.ops) {
-    if (model::is_blind_write(op)) continue;
+    if (model::is_blind_write(op) && !engine_.may_have_expired(r->partition, op.key, now_ms)) continue;
     keys.reserve(running->job.request.ops.size());
     keys.emplace_back(op.key);
   }

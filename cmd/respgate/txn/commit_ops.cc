@@ -55,7 +55,6 @@ class CommitBuilder {
     // commit.
     ops_.resize(written);
     for (auto& [key, value] : run_.records) ops_.push_back(value.empty() ? del(key) : put(key, std::move(value)));
-    if (run_.reports_expiry) expose_expiries(written);
     run_.reads.add_checks(ops_);
     ops_.insert(ops_.end(), run_.watch_checks.begin(), run_.watch_checks.end());
     if (run_.reports_expiry) write_name_records(run_, ops_);
@@ -94,22 +93,6 @@ class CommitBuilder {
   }
   static std::string header_of(const std::string& key, const Workspace::Slot& slot) {
     return is_digest_key(key) ? name_header(slot.name) : std::string();
-  }
-
-  // The servers delete an expired key that a transaction reads or checks. A compare-and-swap that expects no key would
-  // not, so an absent key is read too. A commit has only a limited number of gets.
-  void expose_expiries(size_t written) {
-    std::vector<KeyRead> keys;
-    for (const auto& [key, slot] : run_.slots)
-      if (const auto* state = slot.written ? run_.reads.use(key, false) : nullptr;
-          slot.written && (state == nullptr || !state->found))
-        keys.push_back({key, false});
-    if (written <= model::kTxnKeysMax) {
-      for (auto& read : keys) ops_.push_back({.table = store_.table(), .key = std::move(read.key), .head = 0});
-      return;
-    }
-    if (!run_.require(run_.reads.fetch(keys, true))) run_.stop({});
-    for (const auto& read : keys) run_.read(read.key, false);
   }
 
   void suspect(TreeId tree, uint64_t ttl_ms = 0) { run_.garbage.push_back(garbage_of(store_.mapping(), tree, ttl_ms)); }

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "lib/common/base/bytes.h"
+#include "lib/common/model/expiry.h"
 #include "lib/store/index/content.h"
 
 namespace cantle::store {
@@ -72,6 +73,19 @@ std::map<model::PartitionId, base::WallMs> ExpiryFinder::next_expiries() const {
     if (due_ms != kNoExpiry) found[partition] = due_ms;
   }
   return found;
+}
+
+bool ExpiryFinder::may_have_expired(const model::PartitionId& partition, std::string_view key, base::WallMs now) const {
+  const Log* log = catalog_.find_log(partition);
+  if (log == nullptr) return false;
+  const auto& parts = log->row().parts;
+  const auto part = std::ranges::find_if(parts, [key](const Part& p) { return p.interval.contains(key); });
+  if (part == parts.end()) return false;
+  if (catalog_.expiries().next_due(part->extent, key) <= now) return true;
+  // A search would sort the memtable's latest writes one at a time, so it is avoided when possible.
+  if (memtable_.first_expiry() > now) return false;
+  const Entry* entry = memtable_.overlay().find(part->extent, key).entry;
+  return entry != nullptr && !entry->deleted && model::has_expired(entry->expires_ms(), now);
 }
 
 void ExpiryFinder::find(const model::PartitionId& partition, const std::string& from, base::WallMs now,

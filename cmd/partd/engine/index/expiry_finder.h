@@ -22,6 +22,7 @@ class ExpiryFinder {
       : env_(env), catalog_(catalog), memtable_(memtable), readers_(readers), indexer_(indexer) {}
 
   std::map<model::PartitionId, base::WallMs> next_expiries() const;
+  bool may_have_expired(const model::PartitionId& partition, std::string_view key, base::WallMs now) const;
   void find(const model::PartitionId& partition, const std::string& from, base::WallMs now, Engine::Swept done);
 
  private:

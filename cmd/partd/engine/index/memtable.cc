@@ -89,6 +89,7 @@ void Memtable::put_records(Log& log, std::string_view payload, const PayloadPlac
         if (log.quorum()) recent_deletes_.add(log.row().partition, model::quorum_lsn(r.version), r.key);
       } else {
         runs_.put(part->extent, r.key);
+        if (r.expires_ms != 0 && log.quorum()) active_expiry_ = std::min(active_expiry_, r.expires_ms);
       }
     }
     if (log.quorum() && model::is_txn_record(r.op)) catalog_.txn_entries().apply_logged(part->extent, r);
@@ -107,6 +108,7 @@ void Memtable::begin_job(RunUse runs, bool pack_tombstones) {
   pending_.txn_rows = catalog_.txn_entries().take_row_changes();
   if (pending_.from.sequence == 0) pending_.from = pending_.upto;
   auto half = overlay_.seal();
+  sealed_expiry_ = std::exchange(active_expiry_, kNoExpiry);
   const auto& tables = catalog_.compression();
   CompressionPolicy<model::ExtentId> compression;
   if (!tables.exempt.empty())
@@ -131,6 +133,7 @@ void Memtable::end_job() {
     freeing_ = flushed =
         std::make_shared<std::pair<std::shared_ptr<Half>, Pending>>(overlay_.sealed(), job_->take_pending());
   overlay_.drop_sealed();
+  sealed_expiry_ = kNoExpiry;
   job_.reset();
   if (flushed)
     env_.executor.run(

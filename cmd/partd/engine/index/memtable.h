@@ -14,6 +14,7 @@
 #include "cmd/partd/engine/index/record_cache.h"
 #include "cmd/partd/engine/log/segments.h"
 #include "cmd/partd/engine/state/map_lookup.h"
+#include "lib/store/index/expiry_index.h"
 #include "lib/store/index/tombstone_runs.h"
 
 namespace cantle::store {
@@ -48,6 +49,8 @@ class Memtable {
     runs_.clear();
     range_counts_.clear();
   }
+  // No record of a quorum table in the memtable expires before this time.
+  base::WallMs first_expiry() const { return std::min(active_expiry_, sealed_expiry_); }
   TombstoneRuns& tombstone_runs() { return runs_; }
   // The deletes since a partition was last searched for a run of tombstones, and a key to search around.
   struct Deletes {
@@ -96,6 +99,7 @@ class Memtable {
   Pending pending_;                                     // of the active half; sealed's goes with the job
   MapLookup<model::PartitionId, AppliedPoint> points_;  // of `pending_`
   base::Instant active_since_{};
+  base::WallMs active_expiry_ = kNoExpiry, sealed_expiry_ = kNoExpiry;
   std::shared_ptr<ApplyJob> job_;
   std::weak_ptr<void> freeing_;  // a flushed half that the background lane has not freed yet
 };

@@ -27,4 +27,12 @@ base::WallMs ExpiryRanges::next_due(const Part& part) const {
   return due_ms;
 }
 
+base::WallMs ExpiryRanges::next_due(model::ExtentId extent, std::string_view key) const {
+  const auto found = extents_.find(extent);
+  if (found == extents_.end()) return kNoExpiry;
+  const auto range = std::ranges::partition_point(
+      found->second, [key](const Change::Range& r) { return !r.keys.end.empty() && r.keys.end <= key; });
+  return range != found->second.end() && range->keys.contains(key) ? range->due_ms : kNoExpiry;
+}
+
 }  // namespace cantle::store

@@ -6,6 +6,7 @@
 
 #include <map>
 #include <set>
+#include <string_view>
 #include <vector>
 
 #include "lib/common/base/time.h"
@@ -30,6 +31,8 @@ class ExpiryRanges {
   void apply(const Change& change);
   // kNoExpiry if the part has no record with a TTL.
   base::WallMs next_due(const Part& part) const;
+  // The same for the range that contains one key.
+  base::WallMs next_due(model::ExtentId extent, std::string_view key) const;
   const std::set<model::ExtentId>& unindexed() const { return unindexed_; }
 
  private:

@@ -33,6 +33,17 @@ std::optional<uint64_t> kept_expiry(const std::optional<HeldValue>& held) {
   return held ? std::optional(held->expires_ms) : std::nullopt;
 }
 
+model::WriteOp expiry_op(std::string_view key, const HeldValue& held) {
+  return {model::Op::del, key, {}, held.expires_ms, held.version};
+}
+
+size_t encoded_bytes(std::span<const model::WriteOp> ops) {
+  constexpr size_t kEncodingBytesMax = 44;
+  size_t bytes = 0;
+  for (const auto& op : ops) bytes += kEncodingBytesMax + op.key.size() + op.value.size();
+  return bytes;
+}
+
 bool needs_record(const model::ExpectView& e) { return e.version || e.value || e.present; }
 
 // `detail` has the value that a transaction recorded with its refusal.
@@ -119,24 +130,45 @@ Verdict Judge::judge(const Write& write, model::Epoch epoch, Lsn first) {
       return Refusal{{Code::unavailable, "the key is locked by a transaction; retry"},
                      {},
                      Blocker{std::string(op.key), held.front()->attempt}};
-  if (write.kind == WriteKind::write) return add(write, write.ops, model::ResultKind::place, epoch, first);
+  if (write.kind == WriteKind::write) return judge_put(write, epoch, first);
   if (write.kind == WriteKind::expire) return judge_expire(write, epoch, first);
   CHECK(write.ops.size() == 1);
-  auto key = look(write.ops[0].key);
+  const auto key = look(write.ops[0].key);
   if (!key) return Refusal{key.error(), {}};
-  if (auto& held = key->held;
-      held && held->expires_ms != 0 && model::has_expired(held->expires_ms, state_.wall_time())) {
-    if (write.kind == WriteKind::cas && needs_record(write.expect)) return refuse_expired(write, *held, epoch, first);
-    held.reset();
+  if (!is_expired(*key)) return judge_key(write, *key, epoch, first);
+  const auto expiry = expiry_op(write.ops[0].key, *key->held);
+  return judge_after_expiry(write, {&expiry, 1}, epoch, first);
+}
+
+bool Judge::is_expired(const Key& key) const {
+  return key.held && key.held->expires_ms != 0 && model::has_expired(key.held->expires_ms, state_.wall_time());
+}
+
+bool Judge::may_have_expired(std::string_view key) const {
+  if (const auto* newest = newest_of_key(key); newest != nullptr) return newest->record.expires_ms != 0;
+  return state_.may_have_expired && state_.may_have_expired(key);
+}
+
+Verdict Judge::judge_put(const Write& write, model::Epoch epoch, Lsn first) {
+  std::vector<model::WriteOp> expiries;
+  for (const auto& op : write.ops) {
+    if (!may_have_expired(op.key)) continue;
+    // Errors are ignored, because a put must be able to replace a damaged record.
+    if (const auto key = look(op.key); key && is_expired(*key)) expiries.push_back(expiry_op(op.key, *key->held));
   }
+  if (!expiries.empty()) return judge_after_expiry(write, expiries, epoch, first);
+  return add(write, write.ops, model::ResultKind::place, epoch, first);
+}
+
+Verdict Judge::judge_key(const Write& write, const Key& key, model::Epoch epoch, Lsn first) {
   switch (write.kind) {
-    case WriteKind::append: return judge_append(write, *key, epoch, first);
-    case WriteKind::incr: return judge_incr(write, *key, epoch, first);
-    case WriteKind::cas:
+    case WriteKind::append: return judge_append(write, key, epoch, first);
+    case WriteKind::incr: return judge_incr(write, key, epoch, first);
+    case WriteKind::cas: return judge_cas(write, key, epoch, first);
     case WriteKind::expire:
     case WriteKind::write: break;
   }
-  return judge_cas(write, *key, epoch, first);
+  return add(write, write.ops, model::ResultKind::place, epoch, first);
 }
 
 base::Result<Judge::Key> Judge::look(std::string_view key) const {
@@ -297,24 +329,25 @@ Verdict Judge::judge_expire(const Write& write, model::Epoch epoch, Lsn first) {
   return verdict;
 }
 
-// Deletes the record, or the condition could hold again on a leader with a slower clock.
-Verdict Judge::refuse_expired(const Write& write, const HeldValue& held, model::Epoch epoch, Lsn first) {
-  const auto error = condition_failed("the key does not exist", std::nullopt);
-  const model::WriteOp op{model::Op::del, write.ops[0].key, {}, held.expires_ms, held.version};
-  Write expire;
-  expire.kind = WriteKind::expire;
-  auto verdict = add(expire, {&op, 1}, model::ResultKind::place, epoch, first);
+// The expiries come first, so that the records of a batch still have consecutive LSNs.
+Verdict Judge::judge_after_expiry(const Write& write, std::span<const model::WriteOp> expiries, model::Epoch epoch,
+                                  Lsn first) {
+  auto verdict = add({.kind = WriteKind::expire, .ops = expiries}, expiries, model::ResultKind::place, epoch, first);
   auto* deleted = std::get_if<NewWrite>(&verdict);
   if (deleted == nullptr) return verdict;
-  deleted->refused = error;
-  if (write.client == 0 || write.age_ms == 0) return verdict;
-
-  auto remembered = refuse(write, error, epoch, first.next());
-  if (auto* both = std::get_if<NewWrite>(&remembered))
-    both->records.insert(both->records.begin(), deleted->records.front());
-  else
-    cut(first);
-  return remembered;
+  if (encoded_bytes(expiries) + encoded_bytes(write.ops) > model::kBatchBytesMax) {
+    deleted->refused = base::Error(Code::overloaded, "expired records had to be deleted before this batch; retry");
+    deleted->refused->retry_after_ms = kPendingRetryMs;
+    return verdict;
+  }
+  auto written = judge_key(write, {}, epoch, Lsn{first.value + expiries.size()});
+  auto* both = std::get_if<NewWrite>(&written);
+  if (both == nullptr) {
+    deleted->refused = std::move(std::get<Refusal>(written).error);
+    return verdict;
+  }
+  both->records.insert(both->records.begin(), deleted->records.begin(), deleted->records.end());
+  return written;
 }
 
 base::WallMs Judge::expiry_of(const Write& write, const model::WriteOp& op) const {

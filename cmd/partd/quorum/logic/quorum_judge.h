@@ -25,7 +25,8 @@
 //     was judged by. So no answer, a refusal neither, tells of anything that may still be lost (S24).
 //   * Of a client's number there is one NewWrite: a repeat gets its outcome, while it is under way and after. It is not
 //     written again below the client's window (SERIES_OLD), nor when it may have been forgotten (SERIES_EXPIRED).
-//   * An expired record counts as absent, and a verdict that relies on this also replaces or deletes the record.
+//   * An expired record counts as absent. Every write of its key first logs its expiry, even if the write then fails.
+//     A watch therefore sees the expiry, and a leader with a slower clock cannot find the record again.
 //   * What a Refusal says did not happen.
 //   * No write gets into the log while a transaction has a lock on one of its keys.
 //   * Memory is bounded by kPendingMax and kWindowsMax; in a leader its bound on uncommitted bytes comes first.
@@ -85,13 +86,15 @@ struct CommittedState {
   model::PartitionId partition{};
   std::function<void(const model::PartitionId&)> stamp_issued{};  // for an absent key; optional
   std::function<bool()> is_redis_table{}, is_hash_table{};
+  // False if the key certainly has no expired record, which saves a put or delete from reading it. Unset: always false.
+  std::function<bool(std::string_view key)> may_have_expired{};
 };
 
 // A request whose fields were checked (lib/wire/client_request.h).
 struct Write {
   model::WriteKind kind = model::WriteKind::write;
   std::span<const model::WriteOp> ops;  // 1 or more, with different keys; of cas, append and incr 1
-  model::ExpectView expect;             // cas; empty: no condition
+  model::ExpectView expect{};           // cas; empty: no condition
   int64_t by = 1;                       // incr
   uint64_t client = 0, series = 0;      // 0: it does not say whose it is
   uint64_t age_ms = 0;                  // since it was first sent
@@ -157,6 +160,8 @@ class Judge {
   base::Result<Key> look(std::string_view key) const;
   // What is remembered of a client at the end of the log.
   base::Result<model::SeriesWindow> results(uint64_t client);
+  // Whether a put or delete has to look at the key, to log the expiry of its record.
+  bool may_have_expired(std::string_view key) const;
   KeyLocks locks(std::string_view key) const;
   bool is_redis_encoded(std::string_view value) const;  // never on an ordinary table
   bool refuses_append(std::string_view result) const;   // it would damage or forge an encoded Redis value
@@ -202,7 +207,11 @@ class Judge {
   std::optional<base::WallMs> expiry_written(const Write& write, const model::WriteOutcome& outcome) const;
   Verdict judge_cas(const Write& write, const Key& key, model::Epoch epoch, model::Lsn first);
   Verdict judge_expire(const Write& write, model::Epoch epoch, model::Lsn first);
-  Verdict refuse_expired(const Write& write, const HeldValue& held, model::Epoch epoch, model::Lsn first);
+  bool is_expired(const Key& key) const;
+  Verdict judge_put(const Write& write, model::Epoch epoch, model::Lsn first);
+  Verdict judge_key(const Write& write, const Key& key, model::Epoch epoch, model::Lsn first);
+  Verdict judge_after_expiry(const Write& write, std::span<const model::WriteOp> expiries, model::Epoch epoch,
+                             model::Lsn first);
   base::WallMs expiry_of(const Write& write, const model::WriteOp& op) const;
   Verdict refuse(const Write& write, base::Error error, model::Epoch epoch, model::Lsn first);
   Verdict judge_append(const Write& write, const Key& key, model::Epoch epoch, model::Lsn first);

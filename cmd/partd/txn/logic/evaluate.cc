@@ -223,8 +223,8 @@ class PartEvaluator {
     return writes_[key.write];
   }
 
-  // Appends records, after the deletes of the expired records that counted as absent: a leader with a slower clock
-  // must not find them again.
+  // Appends records, after the deletes of the expired records that were read or are replaced. A leader with a slower
+  // clock must not find them again, and a watch must see each expiry.
   Evaluation finish(std::vector<model::Record> all) {
     CHECK(!out_.blocker && !out_.conflict);
     auto next = all.insert(all.begin(), expired_.size(), model::Record());
@@ -273,6 +273,14 @@ class PartEvaluator {
     return Held();
   }
 
+  // For a write that does not depend on the old record, and may therefore replace a damaged one.
+  void note_expiry(const std::string& key) {
+    if (!slot_.judge.may_have_expired(key)) return;
+    const auto found = slot_.judge.look(key);
+    if (found && found->held && model::has_expired(found->held->expires_ms, now_))
+      expired_[key] = found->held->expires_ms;
+  }
+
   base::Result<bool> is_unchanged(const model::TxnOp& op) const {
     TRY_ASSIGN(const auto found, slot_.judge.look(op.key));
     if (found.after != model::Lsn{} || expired_.contains(op.key)) return false;
@@ -297,6 +305,8 @@ class PartEvaluator {
       if (first && !model::is_blind_write(op)) {
         TRY_ASSIGN(const auto held, look(op.key));
         if (held) record = {Op::put, op.key, std::string(held->value), {}, 0, 0, 0, held->expires_ms};
+      } else if (first) {
+        note_expiry(op.key);
       }
       const size_t old_size = record.value.size();
       auto applied = apply_op(op, record, now_, reply);
