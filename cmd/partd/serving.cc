@@ -96,6 +96,7 @@ QuorumHooks Serving::quorum_hooks() {
   hooks.memory_stuck = [this] { return gate_->memory_stuck(); };
   hooks.check_ttl = std::bind_front(&PushHost::check_ttl, &push_);
   hooks.expiry_time = std::bind_front(&Expiry::now, &expiry_);
+  hooks.raise_expiry_floor = std::bind_front(&Expiry::raise_floor, &expiry_);
   hooks.confirm_expiry = std::bind_front(&Expiry::confirm, &expiry_);
   hooks.stamp_issued = [this](const model::PartitionId& partition) {
     collector_.hold_for_stamp(partition, config_.timing.stamp_hold);
@@ -128,6 +129,7 @@ void Serving::start() {
   quorum_.limit_partial_blocks(config_.memory.partial_blocks);
   quorum_.limit_reservations(config_.memory.reservations);
   scans_.kept().limit_memory(config_.memory.snapshots);
+  expiry_.follow_quorum_expiries(engine_);
   quorum_.add_handlers(server_);
   writes_.add_handlers(server_);
   transactions_.add_handlers(server_);

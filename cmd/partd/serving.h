@@ -104,7 +104,7 @@ class Serving {
   ParkedRequests parked_{loop_, session_, maps_, tables_};
   HorizonGuard guard_{engine_, push_};
   TombstoneCollector collector_{loop_, storage_, peers_.links(), tables_, push_, repair_};
-  Expiry expiry_{loop_, peers_.links(), tables_, push_, quorum_};
+  Expiry expiry_{loop_, run_.clock(), tables_, push_, quorum_};
   ExpirySweeper expiry_sweeper_{loop_, engine_, tables_, quorum_, expiry_};
   Writes writes_{loop_, tables_, parked_, push_, quorum_, guard_};
   Transactions transactions_{loop_, storage_, maps_, tables_, parked_, quorum_, growth_check()};

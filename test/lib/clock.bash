@@ -10,7 +10,7 @@ need_faketime() { [ -e "$FAKETIME_LIB" ] || skip "libfaketime is not installed";
 # set_clock SECONDS SERVER...: sets the offset of their wall clocks.
 set_clock() {
   local name
-  for name in "${@:2}"; do printf '%+d' "$1" >clock.new; mv clock.new "$name.clock"; done
+  for name in "${@:2}"; do printf '%+.12g' "$1" >clock.new; mv clock.new "$name.clock"; done
 }
 
 # with_clock OFFSET COMMAND...: runs a command whose wall clock is off by that much, such as -2h.

@@ -2,7 +2,7 @@
 
 test/bats/clients/whole_reads.bats starts the cluster.
 
-usage: whole_reads.py READER [--faults]
+usage: whole_reads.py READER [--faults | --expiring]
 
 READER is the program built from whole_reads.cc. Each table has one writer, so its states form a list. A read passes
 only if its result is that of a state between the read's start and its end.
@@ -10,6 +10,8 @@ only if its result is that of a state between the read's start and its end.
 Without --faults, no read may fail. With it, reads may fail with an error, and continue until the file `stop` exists.
 Each success adds a byte to the file `reads`, and the file `enough.TABLE` appears once every read of that table has
 succeeded three times.
+
+With --expiring, each transaction writes a pair of records with one TTL, and a read must show both or neither.
 """
 import asyncio
 import collections
@@ -40,7 +42,7 @@ PAGE_SIZE = 1000
 SUCCESSES = 3
 
 reader_program, *flags = sys.argv[1:]
-with_faults = flags == ["--faults"]
+with_faults, expiring = flags == ["--faults"], flags == ["--expiring"]
 ended = threading.Event()
 db = cantle.Client(timeout=30)
 async_db = cantle.AsyncClient(timeout=30)
@@ -58,7 +60,7 @@ class Table:
         self.wanted_filler = self.filler[::4]
         a_side, z_side = ([f"{side}/{n:02}" for n in range(ACCOUNTS)] for side in SIDES)
         self.keys = a_side + self.wanted_filler + z_side
-        self.states = [{f"{SIDES[n % 2]}/{n:02}": "1000" for n in range(ACCOUNTS)}]
+        self.states = [self.first_state()]
         self.committed = 0  # the index of the newest state that is known to be committed
         self.gateway = os.environ.get("RESP_" + name)
         self.input = pathlib.Path(name + ".tsv")
@@ -67,6 +69,12 @@ class Table:
         run("partc", "load", name, self.input, "--format", "tsv", "--timeout", "60s")
         self.reader = subprocess.Popen([reader_program, os.environ["CANTLE_LOCAL_ENDPOINTS"]], text=True,
                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+
+    def first_state(self):
+        return {f"{SIDES[n % 2]}/{n:02}": "1000" for n in range(ACCOUNTS)}
+
+    def shows_a_state(self, expectation, result, first):
+        return any(map(expectation(self, result), self.states[first:]))
 
     def write(self):
         """Each transaction moves an amount between two accounts, and renames the first to the other side."""
@@ -83,6 +91,29 @@ class Table:
             self.committed += 1
 
 
+class ExpiringTable(Table):
+    """Has pairs of equal records, one on each side. The first pair is permanent, and the last is never written."""
+
+    def first_state(self):
+        return {f"{side}/{n:02}": "1000" for side in SIDES for n in range(ACCOUNTS - 1)}
+
+    def shows_a_state(self, expectation, result, first):
+        if expectation is count:
+            return (result - len(self.filler)) % 2 == 0
+        if expectation is differences:
+            return result["missing"] % 2 == result["other_values"] % 2 == result["not_in_input"] == 0
+        accounts = dict(accounts_of([(key, "") for key in result] if expectation is all_keys else result))
+        completed = {side + key[1:]: value for key, value in accounts.items() for side in SIDES}
+        return expectation(self, result)(completed)
+
+    def write(self):
+        rng, writer = random.Random(self.name), cantle.Client(timeout=240)
+        while not ended.wait(0.03):
+            number, ttl = rng.randrange(1, ACCOUNTS - 1), rng.uniform(0.25, 0.5)
+            writer.execute([Op.put(self.name, f"{side}/{number:02}", str(self.committed), ttl=ttl) for side in SIDES])
+            self.committed += 1
+
+
 def accounts_of(records):
     return [(key, value) for key, value in records if not key.startswith("m/")]
 
@@ -91,17 +122,17 @@ def accounts_of(records):
 
 def all_records(table, records):
     accounts = sorted(accounts_of(records))
-    return lambda state: len(records) == ACCOUNTS + len(table.filler) and accounts == sorted(state.items())
+    return lambda state: len(records) == len(state) + len(table.filler) and accounts == sorted(state.items())
 
 
 def wanted_records(table, records):
     accounts = sorted(accounts_of(records))
-    return lambda state: len(records) == ACCOUNTS + len(table.wanted_filler) and accounts == sorted(state.items())
+    return lambda state: len(records) == len(state) + len(table.wanted_filler) and accounts == sorted(state.items())
 
 
 def all_keys(table, keys):
     accounts = sorted(key for key in keys if not key.startswith("m/"))
-    return lambda state: len(keys) == ACCOUNTS + len(table.filler) and accounts == sorted(state)
+    return lambda state: len(keys) == len(state) + len(table.filler) and accounts == sorted(state)
 
 
 def count(table, number):
@@ -187,8 +218,11 @@ def redis_export(table):
 
     assert file.read(11).endswith(b"\xfe\x00")
     records = []
-    while (kind := file.read(1)) == b"\x00":
-        records.append((string(), string()))
+    while (kind := file.read(1)) in (b"\x00", b"\xfc"):
+        if kind == b"\xfc":
+            file.read(8)  # the expiry time of the next record
+        else:
+            records.append((string(), string()))
     assert kind == b"\xff", kind
     return records
 
@@ -237,7 +271,7 @@ def python_reads(name, client, result_of, list_of):
     return {
         f"{name} scan": (all_records, lambda t: texts(list_of(client.scan(t.name)))),
         f"{name} scan with a limit": (all_records, lambda t: texts(list_of(
-            client.scan(t.name, limit=ACCOUNTS + len(t.filler) + 5)))),
+            client.scan(t.name, limit=2 * ACCOUNTS + len(t.filler))))),
         f"{name} scan_page": (all_records, scan_pages),
         f"{name} page": (first_page, lambda t: texts(result_of(client.page(t.name, size=PAGE_SIZE)).records)),
         f"{name} count": (count, lambda t: result_of(client.count(t.name))),
@@ -262,6 +296,8 @@ READS = {
     "Redis MGET": (wanted_records, redis_mget),
     "Redis export": (all_records, redis_export),
     "c scanner": (all_records, lambda t: native(t, "c", "scanner")),
+    "read-only transaction": (wanted_records, lambda t: texts(
+        db.execute([Op.get(t.name, key) for key in t.keys]).records)),
     **native_reads("c"),
     **native_reads("c++"),
     **python_reads("Python", db, lambda result: result, list),
@@ -274,9 +310,9 @@ def check_read(table, name):
     expectation, read = READS[name]
     first = table.committed
     result = read(table)
-    states, last = table.states[first:], table.committed
-    assert any(map(expectation(table, result), states)), \
-        f"{name} of {table.name} returned none of the {len(states)} states that it had: {str(result)[:600]}"
+    last = table.committed
+    assert table.shows_a_state(expectation, result, first), \
+        f"{name} of {table.name} returned none of the states that it had: {str(result)[:600]}"
     return last > first
 
 
@@ -311,7 +347,8 @@ def read_all(table):
 
 
 def main():
-    tables = [Table(f"{keyspace}_{size}") for keyspace in ("range", "hash") for size in ("small", "large")]
+    kind = ExpiringTable if expiring else Table
+    tables = [kind(f"{keyspace}_{size}") for keyspace in ("range", "hash") for size in ("small", "large")]
     with concurrent.futures.ThreadPoolExecutor(2 * len(tables)) as pool:
         writers = [pool.submit(table.write) for table in tables]
         readers = {pool.submit(read_all, table) for table in tables}

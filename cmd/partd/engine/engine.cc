@@ -311,6 +311,9 @@ void Engine::find_expired(const model::PartitionId& partition, std::string from,
   impl_->expiry_finder.find(partition, from, now, std::move(done));
 }
 void Engine::on_push_expiry(ExpiryListener listener) { impl_->memtable.on_push_expiry(std::move(listener)); }
+void Engine::on_quorum_expiry(std::function<void(base::WallMs)> listener) {
+  impl_->memtable.on_quorum_expiry(std::move(listener));
+}
 const model::TombstoneState& Engine::tombstone_state(const model::PartitionId& partition) const {
   static const model::TombstoneState kNone;
   const Log* log = impl_->catalog.find_log(partition);

@@ -562,6 +562,8 @@ class Engine {
   // Push tables: called just before the tombstone of an expired record becomes visible, also if it is a duplicate.
   using ExpiryListener = std::function<void(const model::TableUuid&, const model::PartitionId&, const Offer&)>;
   void on_push_expiry(ExpiryListener listener);
+  // Quorum tables: the same on every replica, with the time at which the record expired.
+  void on_quorum_expiry(std::function<void(base::WallMs)> listener);
   // Valid until the loop's next turn. Empty for an unknown partition.
   const model::TombstoneState& tombstone_state(const model::PartitionId& partition) const;
   // Durable and visible when called back. `change` runs on another thread, possibly more than once.

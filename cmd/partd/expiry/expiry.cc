@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cmd/partd/push/logic/hlc.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/map/table_config.h"
 #include "lib/common/wire/block.h"
@@ -11,6 +12,23 @@ namespace cantle::partd {
 using base::Code;
 
 constexpr uint16_t kExpiriesPerWrite = 4096;
+static_assert(proto::expiry::ExpiryFloor::kLeadMaxMs == 2 * proto::kSkewMaxMs);
+
+base::WallMs Expiry::now() {
+  const auto time = push_.safe_time();
+  return floor_.is_after(time) ? std::max(time, floor()) : time;
+}
+
+// An unconfirmed wall clock expires nothing by itself, but is good enough to judge another server's time.
+base::WallMs Expiry::clock_time() const {
+  const proto::health::Now local{loop_.now(), loop_.wall_ms()};
+  return clock_.time(local).value_or(local.wall);
+}
+
+// Followers do this too, because one with a slower clock may become the leader.
+void Expiry::follow_quorum_expiries(store::Engine& engine) {
+  engine.on_quorum_expiry(lifetime_.guard([this](base::WallMs expires_ms) { raise_floor(expires_ms); }));
+}
 
 void Expiry::remove(const std::string& table, model::Level level, const Rows& rows, Done done) {
   // The write path answers while it performs effects, and cannot be entered again from there.

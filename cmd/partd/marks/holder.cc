@@ -43,6 +43,7 @@ void Holder::step(const model::MarkStepRequest& request, Done done, const std::s
   auto& attempt = it->second;
   if (const auto begun = attempt.hold.begin(request.step, loop_.now()); !begun) return done(base::fail(begun.error()));
   attempt.waiting = std::move(done);
+  attempt.expired_by = request.expired_by;
   if (request.step == MarkStep::hold) pause(attempt, attempt.hold.lapses_at(), true);
   check(request.id);
 }
@@ -169,7 +170,8 @@ void Holder::check(uint64_t id) {
       return close(id, base::fail(unlocked.error()));
   if (!ready) return close(id, base::fail(ready.error()));
   if (!*ready) return;
-  model::Mark mark{loop_.wall_ms(), attempt.hold.ranges()};
+  const bool held = attempt.hold.step() == MarkStep::hold;
+  model::Mark mark{held ? quorum_.hooks.expiry_time() : loop_.wall_ms(), attempt.hold.ranges()};
   if (attempt.hold.step() != MarkStep::release) return std::exchange(attempt.waiting, nullptr)(std::move(mark));
   for (const auto& table : attempt.request.tables) transactions_.waiting_marks().taken(table.uuid);
   turns_.taken(attempt.principal);
@@ -193,7 +195,9 @@ base::Status Holder::keep_snapshots(uint64_t id, const Attempt& attempt, model::
   const auto status = engine_.status();
   TRY(scans_.admit(attempt.principal, status));
   TRY_ASSIGN(const auto pins, engine_.pin_together(attempt.partitions));
-  const auto as_of = quorum_.hooks.expiry_time();
+  // A time that is too far ahead does not raise the floor, and is then not used for the snapshots either.
+  quorum_.hooks.raise_expiry_floor(attempt.expired_by.value_or(0));
+  const auto as_of = std::min(attempt.expired_by.value_or(UINT64_MAX), quorum_.hooks.expiry_time());
   const auto sharers = std::min<size_t>(attempt.request.sharers.value_or(0), proto::marks::ReaderQueue::kNumbersMax);
   for (size_t i = 0; i < pins.size(); i++) {
     const KeptScans::Kept kept{pins[i], map->name, map->txnseq, as_of, attempt.principal, id};

@@ -43,6 +43,7 @@ class Holder {
     base::Instant began;
     Done waiting;
     std::string principal;
+    std::optional<base::WallMs> expired_by{};  // from the release; a 1.0 coordinator sends none
   };
   void open(const model::MarkStepRequest& request, Done done, const std::string& principal);
   base::Status admit(const model::MarkRequest& request, const std::string& principal);

@@ -180,7 +180,7 @@ base::Result<std::set<model::ServerId>> Marks::servers_of(const model::MarkReque
 
 void Marks::send(const std::shared_ptr<Taking>& taking, const std::vector<proto::marks::Taker::Send>& sends) {
   for (const auto& each : sends) {
-    model::MarkStepRequest request{taking->id, each.step};
+    model::MarkStepRequest request{taking->id, each.step, {}, each.expired_by};
     if (each.step == model::MarkStep::quiet) request.mark = taking->request;
     const auto done = lifetime_.guard([this, taking, each](base::Result<model::Mark> reply) {
       if (taking->taker.result()) return;

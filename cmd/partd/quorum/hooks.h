@@ -45,8 +45,9 @@ struct QuorumHooks {
       repair;
   std::function<model::ServerVerdict(const model::ServerId&)> verdict_of;  // of any server, this one included
   std::function<base::Status(const wire::WriteRequest&)> check_ttl;
-  // Expiry::now() and Expiry::confirm().
+  // Expiry::now(), Expiry::raise_floor() and Expiry::confirm().
   std::function<base::WallMs()> expiry_time;
+  std::function<void(base::WallMs)> raise_expiry_floor;
   std::function<void(const std::string& table, model::Level, const std::vector<model::RowVersion>&,
                      std::function<void(base::Status)>)>
       confirm_expiry;

@@ -138,6 +138,7 @@ class Scans::ScanAnswer {
   void report_examined(uint64_t records) { examined_ = records; }
   void report_whole(bool whole) { whole_ = whole; }
   Expiry::Rows& expired() { return expired_; }
+  base::WallMs first_expiry() const { return first_expiry_; }  // of the records in the page
   void add(std::string_view routing_key, std::string_view value, model::Version version, base::WallMs expires_ms,
            bool deleted = false) {
     if (!deleted && model::has_expired(expires_ms, as_of_)) {
@@ -150,6 +151,7 @@ class Scans::ScanAnswer {
     const bool expires = expires_ms != 0 && !deleted;
     const auto key = filter_.accept(routing_key);
     if (!key) return;
+    if (expires) first_expiry_ = std::min(first_expiry_, expires_ms);
     if (count_ == 0) records_.reserve(kScanReplyReserve);
     wire::BufferedWriter w(records_);
     w.map((keys_only_ ? 2U : 3U) + (deleted || expires ? 1U : 0U));
@@ -209,7 +211,7 @@ class Scans::ScanAnswer {
  private:
   bool keys_only_;
   model::ScanFilter filter_;
-  base::WallMs as_of_;
+  base::WallMs as_of_, first_expiry_ = UINT64_MAX;
   bool tombstones_;
   Expiry::Rows expired_;
   std::string records_;
@@ -363,6 +365,7 @@ void Scans::scan_anew(ScanPlan plan, rpc::Responder responder) {
         if (plan.may_answer)
           if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
         plan.may_answer = nullptr;
+        plan.as_of = expiry_.now();
         // Its other scans may have started meanwhile.
         auto status = engine_.status();
         status.pins--;  // this one
@@ -444,7 +447,9 @@ void Scans::finish_page(const ScanPlan& plan, ScanAnswer& answer, const store::S
                         const rpc::Responder& responder) {
   if (plan.may_answer)
     if (const auto may = plan.may_answer(); !may) return responder.fail(may.error());
-  const bool whole = plan.unlocked_at == end.at, more = end.more || answer.filter().resume();
+  // Since the request arrived, another may have deleted a record that expired together with one in this page.
+  const bool whole = plan.unlocked_at == end.at && answer.first_expiry() > expiry_.floor();
+  const bool more = end.more || answer.filter().resume();
   if (plan.box) answer.report_examined(end.examined);
   answer.report_whole(whole);
   if (plan.pin && !more) end_snapshot(plan);
@@ -470,6 +475,7 @@ std::optional<Scans::ScanPlan> Scans::keep_rest(ScanPlan plan, model::Lsn at) {
   const auto pins = engine_.pin_together({plan.log});
   if (!pins || pins->front().at() != at || !pins->front().interval().contains(plan.serve)) return std::nullopt;
   plan.pin = pins->front();
+  plan.as_of = std::max(plan.as_of, expiry_.floor());
   const uint64_t mark = loop_.random().u64() | 1;  // as for a mark, it lasts until its reader releases it
   plan.kept = kept_scans_.keep({plan.pin, plan.request.table, plan.txnseq, plan.as_of, plan.principal, mark}, status,
                                loop_.now());

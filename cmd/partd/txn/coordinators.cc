@@ -193,6 +193,7 @@ struct Coordinators::Attempt {
     part.reservation = request->txn.reservation;
     part.partial = request->txn.partial == true;
     part.since = step.since;
+    part.expired_by = step.expired_by;
     part.queues = machine.queues();
     if (const auto& op = model::txn_home(ops); step.step == Step::prepare || step.step == Step::prepare_home)
       part.home = {op.table, *op.table_uuid, op.key};

@@ -143,7 +143,7 @@ void LeaderReads::answer(const model::TxnGetRequest& request, const Plan& plan, 
   std::string encoded;
   encoded.reserve(plan.keys.size() * kTypicalRecordBytes);
   wire::BufferedWriter out(encoded);
-  out.map(4);
+  out.map(5);
   out.str("records");
   out.array(plan.keys.size());
   size_t bytes = 0, unanswered = 0;
@@ -164,6 +164,8 @@ void LeaderReads::answer(const model::TxnGetRequest& request, const Plan& plan, 
   wire::put(out, plan.reply.leaders);
   out.str("txnseq");
   wire::put(out, plan.reply.txnseq);
+  out.str("expired_by");
+  out.uint(now);
   out.flush();
 
   const auto read_at = loop_.refresh_now();

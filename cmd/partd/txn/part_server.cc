@@ -183,6 +183,7 @@ void PartServer::run(std::string_view method, const quorum::Replica& led, model:
     quorum_.waits.wake(partition, loop_.now());
     return done(model::TxnPartReply{});
   }
+  if (request.expired_by != 0) quorum_.hooks.raise_expiry_floor(request.expired_by);
   const auto action = method == kPrepare ? Action::prepare : method == kResolve ? Action::resolve : Action::read;
   Job job{action, led.assignment, std::nullopt, std::move(request)};
   job.deadline = loop_.now() + part_timeout(job.request);

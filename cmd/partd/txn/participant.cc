@@ -455,6 +455,8 @@ void Participant::evaluated(const RunningPtr& running) {
     return wait_or_fail(job.request, running->partition,
                         {*blocker, !reads, rank, log_bytes(job), running->wait_until, again}, !e.blocker);
   }
+  if (e.reply && (job.action == Action::read || job.action == Action::prepare))
+    e.reply->expired_by = quorum_.hooks.expiry_time();
   if (e.reply || !store::is_record_damage(e.reply.error())) return job.done(std::move(e.reply));
   loop_.defer(lifetime_.guard([this, running, again] {
     quorum_.hooks.repair(running->partition, running->evaluation.damaged, rpc::Responder::local(again),

@@ -49,6 +49,7 @@ struct RangeChecks::Work {
   Job job;
   std::vector<Check> checks{};
   size_t next = 0;
+  std::optional<base::WallMs> checked_until{};
 };
 
 void RangeChecks::run(const model::Metadata& map, Job job) {
@@ -70,7 +71,9 @@ base::Result<bool> RangeChecks::is_verifiable(const Work& work) const {
 
 void RangeChecks::step(const WorkPtr& work) {
   const auto& job = work->job;
-  if (work->next == work->checks.size()) return job.done(model::TxnPartReply{{true}});
+  if (work->next == work->checks.size())
+    return job.done(model::TxnPartReply{
+        .result = {true}, .expired_by = quorum_.hooks.expiry_time(), .checked_until = work->checked_until});
   if (loop_.now() >= job.deadline)
     return job.done(base::fail(Code::unavailable,
                                "timed out checking the scanned ranges; scan fewer keys or, if many were deleted, lower "
@@ -118,13 +121,15 @@ void RangeChecks::scanned(const WorkPtr& work, const base::Result<store::Engine:
   if (!page && !store::is_record_damage(page.error()))
     return work->job.done(base::fail(Code::unavailable, "cannot check a scanned range: " + page.error().text));
   auto& check = work->checks[work->next];
-  const auto now = quorum_.hooks.expiry_time();
   const auto has_changed = [&](const store::Engine::ScanRow& row) {
-    const bool expired = !row.record.deleted && row.record.expires_ms > check.stamp.expired_by &&
-                         model::has_expired(row.record.expires_ms, now);
-    return (expired || model::quorum_lsn(row.record.version) > check.stamp.lsn) && check.rest.contains(row.key);
+    return model::quorum_lsn(row.record.version) > check.stamp.lsn && check.rest.contains(row.key);
   };
   if (work->ends(page && std::ranges::none_of(page->rows, has_changed))) return;
+  auto& until = work->checked_until;
+  for (const auto& [key, record] : page->rows)
+    if (!record.deleted && record.expires_ms > check.stamp.expired_by && check.rest.contains(key))
+      until = std::min(until.value_or(UINT64_MAX), record.expires_ms);
+  if (work->ends(!model::has_expired(until.value_or(0), quorum_.hooks.expiry_time()))) return;
   if (!check.reads_tombstones) {
     // Asked after the page, so that no record can be deleted between the two.
     const auto deleted = engine_.recent_deletes().any_after(

@@ -242,7 +242,8 @@ void DirectReads::receive(const Message& message, const base::Result<std::string
     for (size_t i = std::exchange(next, end); i < end && read->done; i++) {
       const auto [op, part] = message.keys[i];
       if (positions[part] != nullptr)
-        read->machine.add(op, decoded->records[i], message.parts[part].seen, *positions[part]);
+        read->machine.add(op, decoded->records[i], message.parts[part].seen, *positions[part],
+                          decoded->expired_by.value_or(0));
       else
         coordinate(*read);
     }

@@ -4,6 +4,7 @@
 # bats file_tags=early
 load ../../lib/cluster
 load ../../lib/resp
+load ../../lib/clock
 
 setup_file() {
   local library=$CANTLE_BIN/../lib/libcantle.so.1 api=$TEST_LIB/../../lib/api
@@ -65,6 +66,23 @@ no_snapshots() {
   tables_up 1
   timeout 280 "${CLIENTS[@]}" 3>&-
   wait_for 5 no_snapshots p1
+}
+
+# bats test_tags=full
+@test "every read shows all or none of the records that expire together, although the clocks differ" {
+  need_faketime
+  tables_up 2 --replicas 1
+  local table
+  for table in {range,hash}_{small,large}; do
+    routegen apply --table "$table"
+    "$TEST_LIB/rpc.py" "$CLUSTER_DIR/run/p1.sock" route "{\"table\": \"$table\"}" |
+      jq -e '[.partitions[].servers[].server] | unique == ["p1", "p2"]'
+  done
+  server stop p2
+  set_clock 0.2 p2
+  start_with_clock p2
+  wait_for 30 is_fit p2
+  timeout 280 "${CLIENTS[@]}" --expiring 3>&-
 }
 
 # bats test_tags=full,timed

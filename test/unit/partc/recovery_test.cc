@@ -190,7 +190,9 @@ TEST(MarkTaker, holds_only_when_every_key_has_a_leader_and_releases_only_after_a
 
   EXPECT_EQ(taker.on_reply({p2, MarkStep::quiet}, high).size(), 2U);
   EXPECT_TRUE(taker.on_reply({p2, MarkStep::hold}, high).empty());
-  EXPECT_EQ(taker.on_reply({p1, MarkStep::hold}, low).at(0).step, MarkStep::release);
+  const auto release = taker.on_reply({p1, MarkStep::hold}, low).at(0);
+  EXPECT_EQ(release.step, MarkStep::release);
+  EXPECT_EQ(release.expired_by, high.time_ms);
   EXPECT_TRUE(taker.on_reply({p1, MarkStep::release}, low).empty());
 
   auto unconfirmed = taker;

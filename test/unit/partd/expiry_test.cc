@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "cmd/partd/expiry/logic/expiry_floor.h"
 #include "cmd/partd/quorum/logic/quorum_judge.h"
 #include "cmd/partd/quorum/logic/quorum_read.h"
 #include "cmd/partd/repair/logic/page.h"
@@ -94,6 +95,49 @@ class ExpiryJudge : public testing::Test {
                        [](uint64_t) { return model::ClientSeries{}; }, [] { return uint64_t{0}; },
                        [this] { return now; }}};
 };
+
+TEST_F(ExpiryJudge, a_write_that_finds_no_record_logs_its_expiry_first) {
+  write.expect.absent = true;
+  for (const auto kind : {model::WriteKind::cas, model::WriteKind::incr, model::WriteKind::append}) {
+    judge.reset();
+    const auto verdict = std::get<quorum::NewWrite>(submit(kind, put));
+    EXPECT_FALSE(verdict.refused);
+    ASSERT_EQ(verdict.records.size(), 2U);
+    EXPECT_EQ(verdict.records[0].op, model::Op::del);
+    EXPECT_EQ(verdict.records[0].expires_ms, 100U);
+    EXPECT_EQ(verdict.records[1].value, "1");
+    EXPECT_EQ(verdict.outcome.lsn.value, 2U);
+  }
+}
+
+TEST_F(ExpiryJudge, a_batch_follows_its_expiries_and_waits_if_both_would_not_fit_in_a_block) {
+  auto store = judge.store();
+  store.may_have_expired = [](std::string_view key) { return key != "fresh"; };
+  quorum::Judge batches(store);
+  std::vector<model::WriteOp> ops{{model::Op::put, "fresh", "1"}, put, {model::Op::del, "gone", ""}};
+  std::string log;
+  const auto small = std::get<quorum::NewWrite>(batches.judge({.ops = ops}, {1}, {1}));
+  for (const auto& record : small.records) log += std::string(record.key) + (record.expires_ms != 0 ? "! " : " ");
+  EXPECT_EQ(log, "k! gone! fresh k gone ");
+
+  batches.reset();
+  const std::string value(model::kBatchBytesMax - 200, 'v');
+  ops[0].value = value;
+  const auto refused = std::get<quorum::NewWrite>(batches.judge({.ops = ops}, {1}, {1}));
+  EXPECT_EQ(refused.records.size(), 2U);
+  EXPECT_EQ(refused.refused.value().code, base::Code::overloaded);
+  EXPECT_EQ(std::get<quorum::NewWrite>(batches.judge({.ops = ops}, {1}, {3})).records.size(), 3U);
+}
+
+TEST(ExpiryFloor, follows_a_faster_server_but_not_a_wrong_clock) {
+  ExpiryFloor floor;
+  floor.raise(kNoon + 200, kNoon);
+  floor.raise(kNoon + 100, kNoon);
+  floor.raise(kNoon + ExpiryFloor::kLeadMaxMs + 1, kNoon);
+  EXPECT_EQ(floor.get(kNoon), kNoon + 200);
+  EXPECT_EQ(floor.get(kNoon - 3'600'000), 0U);
+  EXPECT_EQ(floor.get(kNoon), 0U);
+}
 
 TEST_F(ExpiryJudge, a_failed_condition_deletes_the_record_and_remembers_a_retry) {
   write.expect.value = "7";

@@ -78,6 +78,8 @@ void Memtable::put_records(Log& log, std::string_view payload, const PayloadPlac
     const auto* left = r.value.size() >= env_.config.spill_value && crowded() ? place : nullptr;
     if (r.op == model::Op::del && r.expires_ms != 0 && !log.quorum() && expiry_listener_)
       expiry_listener_(log.row().table, log.row().partition, {r.key, r.version});
+    if (r.op == model::Op::del && r.expires_ms != 0 && log.quorum() && quorum_expiry_listener_)
+      quorum_expiry_listener_(r.expires_ms);
     if (model::changes_record(r.op)) {
       range_counts_.written(part->extent, r.key);
       overlay_.put(part->extent, r, newest, left);

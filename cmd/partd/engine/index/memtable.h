@@ -36,6 +36,7 @@ class Memtable {
   using Listener = std::function<void(const model::BlockHeader&, std::string_view payload)>;
   void on_visible(Listener listener) { listener_ = std::move(listener); }
   void on_push_expiry(Engine::ExpiryListener listener) { expiry_listener_ = std::move(listener); }
+  void on_quorum_expiry(std::function<void(base::WallMs)> listener) { quorum_expiry_listener_ = std::move(listener); }
   void publish(const model::BlockHeader& header, std::string_view payload) const {
     if (listener_) listener_(header, payload);
   }
@@ -91,6 +92,7 @@ class Memtable {
 
   Listener listener_;
   Engine::ExpiryListener expiry_listener_;
+  std::function<void(base::WallMs)> quorum_expiry_listener_;
   Overlay overlay_;
   TombstoneRuns runs_;
   std::map<model::PartitionId, Deletes> deletes_;

@@ -17,6 +17,7 @@ Taker::Taker(std::vector<model::MarkTable> tables, std::set<model::ServerId> ser
 }
 
 std::vector<Taker::Send> Taker::begin(MarkStep step) {
+  const auto expired_by = step == MarkStep::release ? std::optional(std::ranges::max(times_)) : std::nullopt;
   step_ = step;
   waiting_ = servers_;
   ranges_.clear();
@@ -24,7 +25,7 @@ std::vector<Taker::Send> Taker::begin(MarkStep step) {
   error_.reset();
   std::vector<Send> sends;
   sends.reserve(servers_.size());
-  for (const auto& server : servers_) sends.push_back({server, step});
+  for (const auto& server : servers_) sends.push_back({server, step, expired_by});
   return sends;
 }
 

@@ -7,6 +7,9 @@
 //
 // No release is sent before every hold was answered, so all logs had the reported ends at one instant. Without write
 // locks, that instant divides no transaction. A lost message or a lapse can only fail the attempt.
+//
+// The reply to a hold has the server's expiry time, and the release has the latest of these. No server has deleted a
+// record that expires after it, so snapshots that all use this time show records that expire together, or none of them.
 #pragma once
 
 #include <optional>
@@ -24,6 +27,7 @@ class Taker {
   struct Send {
     model::ServerId to;
     model::MarkStep step = model::MarkStep::cancel;
+    std::optional<uint64_t> expired_by{};
   };
 
   // `servers` may lead partitions of the tables, and is not empty.

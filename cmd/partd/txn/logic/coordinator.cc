@@ -8,6 +8,7 @@
 #include "lib/client/txn/logic/seen_positions.h"
 #include "lib/common/base/check.h"
 #include "lib/common/base/retryable.h"
+#include "lib/common/model/expiry.h"
 #include "lib/common/model/txn_failure.h"
 
 namespace cantle::proto::txn {
@@ -157,6 +158,7 @@ void Coordinator::keep(size_t part, model::TxnPartReply reply) {
     const auto get = std::ranges::find(indexes, model::TxnOpKind::get, [&](uint32_t op) { return kinds_[op]; });
     return note_failure(part, base::fail(model::txn_reply_too_large(static_cast<size_t>(get - indexes.begin()))));
   }
+  expired_by_ = std::max(expired_by_, reply.expired_by.value_or(0));
   replies_[part] = std::move(reply);
 }
 
@@ -178,6 +180,9 @@ Next Coordinator::replied(size_t part, base::Result<model::TxnPartReply> reply) 
     const bool by_position = std::exchange(replies_[part].position, std::nullopt).has_value();
     if (by_position && !reply->position) return {.sends = {Send{Step::read_again, part}}};
     if (!by_position) compare_stamps(part, reply->stamps);
+  } else if (step_ == Step::expire) {
+    note_failure(part, reply);
+    if (reply && reply->result.committed) drop_expired(part, std::move(*reply));
   } else {
     note_failure(part, reply);
     if (reply) keep(part, std::move(*reply));
@@ -189,9 +194,39 @@ bool Coordinator::needs_second_round() const {
   return key_parts_ > 1 && !std::ranges::equal(seen_, std::span(replies_).first(key_parts_), part_is_unchanged);
 }
 
+bool Coordinator::is_expired(const std::optional<base::WallMs>& expires_ms) const {
+  return model::has_expired(expires_ms.value_or(0), expired_by_);
+}
+
+Next Coordinator::expire_or_end() {
+  const auto has_expired = [this](const model::TxnValue& value) { return is_expired(value.expires_ms); };
+  Next next;
+  for (size_t index = 0; index < parts_.size(); index++)
+    if (is_expired(replies_[index].checked_until) || std::ranges::any_of(replies_[index].result.values, has_expired))
+      next.sends.push_back({.step = Step::expire, .part = index, .expired_by = expired_by_});
+  if (next.sends.empty()) return end(values());
+  step_ = Step::expire;
+  awaited_ = next.sends.size();
+  next.release = take_locks();  // the deletes would wait for them
+  return next;
+}
+
+// Only the expired values are taken from `again`, because the others may have changed since they were validated.
+void Coordinator::drop_expired(size_t part, model::TxnPartReply again) {
+  auto& got = replies_[part].result.values;
+  bool replaced = is_expired(replies_[part].checked_until) || again.result.values.size() != got.size();
+  for (size_t i = 0; i < got.size() && !replaced; i++) {
+    if (!is_expired(got[i].expires_ms)) continue;
+    got[i] = std::move(again.result.values[i]);
+    replaced = got[i].found;
+  }
+  if (replaced && !error_) error_ = base::Error(Code::conflict, "a key was written while its record was expiring");
+}
+
 Next Coordinator::round_ended() {
   // A failed check stands on its own. Any other failure counts only if all checks hold.
   if (error_ && (!failure_ || !*failure_)) return end(base::fail(*error_));
+  if (step_ == Step::expire) return end(failure_ ? *failure_ : values());
   if (const auto index = std::exchange(prepares_next_, std::nullopt); index && (!failure_ || !*failure_))
     return prepare_large(*index, true);
   if (!failure_ && step_ == Step::prepare && !writes_) return send(Step::read_locked, 0, 1, true);
@@ -206,7 +241,7 @@ Next Coordinator::round_ended() {
     next.release = take_locks();
     return next;
   }
-  return writes_ ? send(Step::commit, 0, 1, true) : end(values());
+  return writes_ ? send(Step::commit, 0, 1, true) : expire_or_end();
 }
 
 Next Coordinator::home_replied(const base::Result<model::TxnPartReply>& reply) {

@@ -8,8 +8,11 @@
 //   read-only, after kOptimisticReads conflicts
 //                 prepare the other parts, with shared locks  read the home  (then release the locks)
 //
-// A read-only transaction checks its ranges last. A queueing one (evaluate.h) with kPrepareHomeParts or more parts
-// also prepares its home. Otherwise a later transaction could lock the home's keys and then have to yield.
+// A read-only transaction has one expiry time: the latest that its parts have reported. If a part has found a record
+// that expires by then, a last step has that part delete it. A get of the record is then absent, and a check fails.
+//
+// A read-only transaction checks its ranges after its keys. A queueing one (evaluate.h) with kPrepareHomeParts or more
+// parts also prepares its home. Otherwise a later transaction could lock the home's keys and then have to yield.
 //
 // A large transaction locks its guards (is_guard()) last and unlocks them first, so that they are locked no longer than
 // in a small one. If its home key is a guard, the decision checks it, and it is prepared only for range checks.
@@ -45,7 +48,8 @@ enum class Step : uint8_t {
   read_again,
   read_locked,
   prepare_home,
-  check_ranges
+  check_ranges,
+  expire
 };
 // prepare_home must not be a message either: a late duplicate would overwrite the decision's index row.
 constexpr bool at_home(Step step) {
@@ -59,6 +63,7 @@ struct Send {
   bool holds_locks = false;
   int64_t cause = 0;                          // refuse: the encoded operation error, or 0 for a failed check
   std::optional<model::TxnPosition> since{};  // read_again: ask only whether the partition has changed
+  base::WallMs expired_by = 0;                // expire: the transaction's expiry time
 };
 
 struct Next {
@@ -110,6 +115,9 @@ class Coordinator {
   void keep(size_t part, model::TxnPartReply reply);
   void compare_stamps(size_t part, const std::vector<model::Version>& stamps);
   bool needs_second_round() const;
+  bool is_expired(const std::optional<base::WallMs>& expires_ms) const;
+  Next expire_or_end();
+  void drop_expired(size_t part, model::TxnPartReply again);
   Next round_ended();
   Next home_replied(const base::Result<model::TxnPartReply>& reply);
   Next end(base::Result<model::TxnReply> answer);
@@ -124,6 +132,7 @@ class Coordinator {
   std::optional<size_t> prepares_next_;  // a part of a large transaction
   Step step_ = Step::read;
   size_t awaited_ = 0, key_parts_ = 0, read_bytes_ = 0;
+  base::WallMs expired_by_ = 0;
   std::vector<model::TxnPartReply> replies_;  // by part
   std::vector<model::TxnPosition> seen_;
   std::vector<model::TxnKey> locks_, home_locks_;

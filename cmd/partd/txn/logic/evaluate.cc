@@ -108,9 +108,11 @@ bool check_holds(const model::TxnOp& op, const Held& held) {
 }
 
 // The first failed check, or else the first error that a value causes, or else the values of the gets.
+// `checked_until` gets the first expiry time of the records that the checks found.
 template <class Lookup, class Unchanged>
 base::Result<model::TxnReply> checks_and_gets(const quorum::Judge& judge, const model::TxnPartRequest& request,
-                                              const Lookup& lookup, const Unchanged& unchanged) {
+                                              const Lookup& lookup, const Unchanged& unchanged,
+                                              std::optional<base::WallMs>& checked_until) {
   model::TxnReply reply;
   std::optional<base::Error> error;
   size_t bytes = request.read_bytes.value_or(0);
@@ -119,6 +121,8 @@ base::Result<model::TxnReply> checks_and_gets(const quorum::Judge& judge, const 
     if (model::is_write(op.op) || (op.op == TxnOpKind::get && (request.stamps_only || error))) continue;
     TRY_ASSIGN(const auto held, lookup(op));
     const bool hidden = request.guarded && held && judge.is_redis_encoded(held->value);
+    if (op.op != TxnOpKind::get && held && held->expires_ms != 0)
+      checked_until = std::min(checked_until.value_or(UINT64_MAX), held->expires_ms);
     bool holds = true;
     if (op.op == TxnOpKind::get) {
       if (reply.values.empty()) reply.values.reserve(request.ops.size() - i);
@@ -203,14 +207,16 @@ class PartEvaluator {
   bool run(bool with_writes) {
     if (with_writes && is_fenced()) return false;
     if (meets_lock()) return false;
+    std::optional<base::WallMs> checked_until;
     auto result = checks_and_gets(
         slot_.judge, request_, [this](const model::TxnOp& op) { return look(op.key); },
-        std::bind_front(&PartEvaluator::is_unchanged, this));
+        std::bind_front(&PartEvaluator::is_unchanged, this), checked_until);
     // The transaction has failed already, and only a failed check takes precedence.
     if (!with_writes && !result && model::is_operation_error(result.error())) result = model::TxnReply{true};
     if (result && result->committed && with_writes)
       if (const auto applied = apply_writes(*result); !applied) result = base::fail(applied.error());
-    out_.reply = result ? base::Result<model::TxnPartReply>(model::TxnPartReply{std::move(*result)})
+    out_.reply = result ? base::Result<model::TxnPartReply>(
+                              model::TxnPartReply{.result = std::move(*result), .checked_until = checked_until})
                         : base::fail(result.error());
     // Deleting an expired record is a write, even if the key is only checked.
     return out_.damaged.empty() && (expired_.empty() || !meets_lock());
@@ -364,7 +370,7 @@ class PartReader {
     model::TxnPartReply reply;
     TRY_ASSIGN(reply.result, checks_and_gets(
                                  judge_, request_, [this](const model::TxnOp& op) { return look(op); },
-                                 std::bind_front(&PartReader::is_unchanged, this)));
+                                 std::bind_front(&PartReader::is_unchanged, this), reply.checked_until));
     add_stamps(judge_.store(), request_, {position_.partition, position_.epoch, position_.lsn}, reply.result);
     for (const auto i : skipped_)
       if (i < reply.result.values.size()) reply.result.values[i] = {.skipped = true};

@@ -39,7 +39,7 @@ std::optional<uint32_t> DirectRead::head(size_t op) const {
 }
 
 void DirectRead::add(size_t op, const model::TxnGetRecord& record, const model::TxnPosition& seen,
-                     const model::TxnPosition& position) {
+                     const model::TxnPosition& position, base::WallMs expired_by) {
   using State = model::TxnGetRecord::State;
   if (record.state == State::unanswered) {
     failed_ = true;
@@ -48,6 +48,9 @@ void DirectRead::add(size_t op, const model::TxnGetRecord& record, const model::
   } else if (!second_round_) {
     unchanged_ = unchanged_ && proto::txn::is_unchanged_since(seen, position, {&record.stamp, 1});
     keep(op, record);
+    if (record.state == State::absent) expired_by_ = std::max(expired_by_, expired_by);
+    if (record.expires_ms != 0) first_expiry_ = std::min(first_expiry_, record.expires_ms);
+    failed_ = failed_ || first_expiry_ <= expired_by_;
   }
 }
 

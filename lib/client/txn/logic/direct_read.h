@@ -6,6 +6,8 @@
 //
 // Invariants
 //   * It ends with a reply only if all checks hold. Failed checks, conflicts and errors are left to a coordinator.
+//   * It returns no record that has expired by the time of a server that reported an absent key. That key may have had
+//     the same expiry time, so a coordinator must make the record expire too.
 //   * It has changed nothing, so it can be given up at any time.
 #pragma once
 
@@ -30,8 +32,9 @@ class DirectRead {
   void begin_round(size_t messages) { awaited_ = messages_ = messages; }
   std::optional<uint32_t> head(size_t op) const;  // to ask for in this round
   // `seen` is the partition's position from before the round began, and `position` the one in the reply.
+  // `expired_by` is from the reply too.
   void add(size_t op, const model::TxnGetRecord& record, const model::TxnPosition& seen,
-           const model::TxnPosition& position);
+           const model::TxnPosition& position, base::WallMs expired_by);
   // After all records of a message.
   Next message_ended();
   model::TxnReply take_reply();
@@ -43,6 +46,7 @@ class DirectRead {
   std::span<const model::TxnOp> ops_;
   std::vector<model::TxnValue> values_;  // by operation; until the reply, an absent key has its stamp as its version
   size_t awaited_ = 0, messages_ = 0, bytes_ = 0;
+  base::WallMs expired_by_ = 0, first_expiry_ = UINT64_MAX;  // of the absent keys, and of the records
   const bool partial_;
   bool second_round_ = false, unchanged_ = true, failed_ = false;
 };

@@ -60,8 +60,9 @@ enum class MarkStep : uint8_t { quiet = 1, hold = 2, release = 3, cancel = 4 };
 struct MarkStepRequest {
   uint64_t id = 0;
   MarkStep step = MarkStep::cancel;
-  MarkRequest mark{};  // quiet only
-  CANTLE_FIELDS(id, step, mark)
+  MarkRequest mark{};                    // quiet only
+  std::optional<uint64_t> expired_by{};  // release only: the snapshots omit the records that expire by this time
+  CANTLE_FIELDS(id, step, mark, expired_by)
 };
 
 // `scan.keep`: restarts the idle time of snapshots, or drops them.

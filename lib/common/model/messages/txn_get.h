@@ -56,7 +56,8 @@ struct TxnGetReply {
   std::vector<TxnPosition> positions{};  // of the partitions that the server has read
   std::vector<TxnGetLeader> leaders{};   // of those in which it follows another server
   TxnSeq txnseq{};                       // of the server's map
-  CANTLE_FIELDS(records, positions, leaders, txnseq)
+  std::optional<uint64_t> expired_by{};  // an absent key may have had a record that expired by this time
+  CANTLE_FIELDS(records, positions, leaders, txnseq, expired_by)
 };
 
 }  // namespace cantle::model

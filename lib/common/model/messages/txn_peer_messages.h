@@ -62,11 +62,12 @@ struct TxnPartRequest {
   bool yield = false;                           // txn.status and txn.read: only make the attempt stop queueing
   std::optional<std::vector<TxnPart>> parts{};  // makes this a batch, which is answered with a TxnBatchReply
   bool large = false;                           // txn.prepare: return the locks as a span
-  bool renew = false;    // txn.read: extend the reservation; with `release`, instead of ending it
-  bool guarded = false;  // txn.prepare and txn.read: refuse to read encoded Redis values
+  bool renew = false;       // txn.read: extend the reservation; with `release`, instead of ending it
+  bool guarded = false;     // txn.prepare and txn.read: refuse to read encoded Redis values
+  uint64_t expired_by = 0;  // txn.read: the records that expire by this time have expired, whatever the clock says
   CANTLE_FIELDS(table, table_uuid, txnseq, hop, deadline_ms, attempt, ops, started_ms, holds_locks, stamps_only, home,
                 locks, commit, reservation, release, read_bytes, partial, since, queues, yield, parts, large, renew,
-                guarded)
+                guarded, expired_by)
 };
 
 // Locates an operation whose key is already a routing key.
@@ -75,12 +76,14 @@ inline std::string_view routed_key(const TxnOp& op) {
 }
 
 struct TxnPartReply {
-  TxnReply result{};                      // `failed` indexes the request's `ops`
-  std::vector<TxnKey> locks{};            // txn.prepare: those taken. txn.status: those that the decision lists
-  std::vector<Version> stamps{};          // txn.read: one for each operation; it changes whenever the key does
-  bool pending = false;                   // txn.status: ask again later. txn.read: a write is in progress
-  std::optional<TxnPosition> position{};  // txn.read, unless a record has expired; with `since`, if nothing changed
-  CANTLE_FIELDS(result, locks, stamps, pending, position)
+  TxnReply result{};                        // `failed` indexes the request's `ops`
+  std::vector<TxnKey> locks{};              // txn.prepare: those taken. txn.status: those that the decision lists
+  std::vector<Version> stamps{};            // txn.read: one for each operation; it changes whenever the key does
+  bool pending = false;                     // txn.status: ask again later. txn.read: a write is in progress
+  std::optional<TxnPosition> position{};    // txn.read, unless a record has expired; with `since`, if nothing changed
+  std::optional<uint64_t> expired_by{};     // the server's expiry time after it has read the keys
+  std::optional<uint64_t> checked_until{};  // when the first of the records that the checks found expires
+  CANTLE_FIELDS(result, locks, stamps, pending, position, expired_by, checked_until)
 };
 
 // With neither field, the part has taken no lock and must be sent again by itself.

@@ -322,6 +322,42 @@ TEST(TxnCoordinator, a_read_ends_after_one_round_only_if_no_key_is_newer_than_a_
   EXPECT_FALSE(ends({}));
 }
 
+// The first part's server has reached time 100 and deleted its record. The second still has one that expired at 90.
+class TxnExpiry : public testing::Test {
+ protected:
+  static Coordinator after_reading(const TxnOp& second, const model::TxnPartReply& slow) {
+    Coordinator c({{TxnOpKind::get, "t", "a"}, second}, {{0}, {1}}, {});
+    c.start();
+    c.replied(0, model::TxnPartReply{.result = got({}), .expired_by = 100});
+    c.replied(1, slow);
+    c.replied(0, model::TxnPartReply{});
+    const auto next = c.replied(1, model::TxnPartReply{});
+    EXPECT_EQ(next.sends.size(), 1U);
+    EXPECT_EQ(next.sends.at(0).step, Step::expire);
+    EXPECT_EQ(next.sends.at(0).expired_by, 100U);
+    return c;
+  }
+  static model::TxnReply got(model::TxnValue value) {
+    model::TxnReply reply{true};
+    reply.values.push_back(std::move(value));
+    return reply;
+  }
+};
+
+TEST_F(TxnExpiry, a_get_is_absent_once_the_slower_server_has_deleted_its_record) {
+  auto c = after_reading({TxnOpKind::get, "t", "z"}, {.result = got({true, "v", {}, 90}), .expired_by = 50});
+  auto rewritten = c;
+  EXPECT_FALSE(c.replied(1, model::TxnPartReply{got({})}).answer.value().value().values.at(1).found);
+  EXPECT_TRUE(rewritten.replied(1, model::TxnPartReply{got({true, "new"})}).retry);
+}
+
+TEST_F(TxnExpiry, a_check_that_found_the_record_does_not_hold) {
+  auto c = after_reading({TxnOpKind::check, "t", "z"}, {.result = {true}, .expired_by = 50, .checked_until = 90});
+  auto rewritten = c;
+  EXPECT_EQ(c.replied(1, model::TxnPartReply{{false, 0}}).answer.value().value().failed, 1U);
+  EXPECT_TRUE(rewritten.replied(1, model::TxnPartReply{{true}}).retry);
+}
+
 TEST(TxnCoordinator, a_read_falls_back_to_locks_after_repeated_conflicts) {
   const std::vector<TxnOp> ops{txn_absent("a"), txn_absent("b")};
   EXPECT_EQ(Coordinator(ops, {{0}, {1}}, {false, kOptimisticReads - 1}).start().sends.at(0).step, Step::read);
