@@ -33,6 +33,7 @@ class KeptScans {
   struct Kept {
     std::optional<store::Engine::Pin> pin{};
     std::string table{};
+    model::TableUuid table_uuid{};
     model::TxnSeq txnseq{};  // of the map when the snapshot was taken
     base::WallMs as_of = 0;  // records expire by this time on every page
     std::string principal{};

@@ -44,7 +44,7 @@ base::Status Scanner::next(const model::Metadata& map, base::Duration timeout, c
 
 void Scanner::deliver(base::Result<model::ScanReply> reply) {
   const auto done = std::exchange(done_, nullptr);
-  // InstantScan never mixes two tables, so this only checks that the keys are decoded with the right keyspace.
+  // The servers refuse to continue a scan in another table, so this only checks how the keys are decoded.
   const auto same = client::check_scanned_table(client_, table_, uuid_, keyspace_, /*first_page=*/true);
   if (!reply || !same) {
     error_ = to_public(reply ? same.error() : reply.error());

@@ -200,7 +200,7 @@ base::Status Holder::keep_snapshots(uint64_t id, const Attempt& attempt, model::
   const auto as_of = std::min(attempt.expired_by.value_or(UINT64_MAX), quorum_.hooks.expiry_time());
   const auto sharers = std::min<size_t>(attempt.request.sharers.value_or(0), proto::marks::ReaderQueue::kNumbersMax);
   for (size_t i = 0; i < pins.size(); i++) {
-    const KeptScans::Kept kept{pins[i], map->name, map->txnseq, as_of, attempt.principal, id};
+    const KeptScans::Kept kept{pins[i], map->name, map->table, map->txnseq, as_of, attempt.principal, id};
     mark.ranges[i].snapshot = scans_.keep(kept, status, loop_.now());
     if (sharers == 0) continue;
     for (auto& number : mark.ranges[i].shared.emplace(sharers)) number = scans_.keep(kept, status, loop_.now());

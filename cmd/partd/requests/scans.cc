@@ -4,6 +4,7 @@
 #include "cmd/partd/requests/asking.h"
 #include "cmd/partd/requests/principal.h"
 #include "cmd/partd/requests/snapshot_count.h"
+#include "lib/client/scan/logic/cursor_table.h"
 #include "lib/common/model/default_levels.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/fence.h"
@@ -25,6 +26,7 @@ struct Scans::ScanPlan {
   model::ScanStart start;
   model::ScanFilter filter;
   std::shared_ptr<const model::Box> box;
+  model::TableUuid table;
   model::PartitionId log;
   model::Interval serve;  // the partition's, up to a stuck lock
   model::TxnSeq txnseq;
@@ -56,7 +58,7 @@ struct Scans::ScanPlan {
   }
   bool backup() const { return request.consistent && request.backup.value_or(false); }
   // The cursor to go on with; empty at the end.
-  std::string cursor(bool more, const std::string& resume, model::Lsn lsn) const {
+  std::string cursor(bool more = false, const std::string& resume = {}) const {
     std::string bound;
     if (more)
       bound = resume;
@@ -70,12 +72,13 @@ struct Scans::ScanPlan {
       if (!box->skip_gap(rest, request.reverse)) return "";
       bound = request.reverse ? rest.end : rest.begin;
     }
-    return more ? model::encode_cursor({request.reverse, bound, lsn, kept, kept != 0 ? server : model::ServerId{}})
-                : model::encode_cursor({request.reverse, bound, lsn});
+    const auto tag = client::table_tag(table);
+    return more ? model::encode_cursor({request.reverse, bound, tag, kept, kept != 0 ? server : model::ServerId{}})
+                : model::encode_cursor({request.reverse, bound, tag});
   }
   // The same after `page` has filtered what was read.
-  std::string cursor(const model::ScanFilter& page, bool more, const std::string& resume, model::Lsn lsn) const {
-    return cursor(more || page.resume(), page.resume().value_or(resume), lsn);
+  std::string cursor(const model::ScanFilter& page, bool more, const std::string& resume) const {
+    return cursor(more || page.resume(), page.resume().value_or(resume));
   }
 };
 
@@ -100,6 +103,19 @@ base::Status check_scan(const model::ScanRequest& r) {
                                            " intervals, whose bounds are no longer than a key");
   if (r.level > model::Level::any) return base::fail(Code::invalid, "level must be 1 (one) to 6 (any)");
   return r.reservation ? proto::quorum::check_reservation(*r.reservation) : base::ok();
+}
+
+// Clients repeat a snapshot's page after CONFLICT, so that one needs another code.
+base::Error table_was_replaced(const std::string& table, const model::ScanCursor& cursor) {
+  return {cursor.kept != 0 ? Code::snapshot_too_old : Code::conflict,
+          "table " + table + " was dropped and created again after the scan began; start the scan again"};
+}
+
+base::Status check_same_table(const model::ScanRequest& request, std::string_view params, const model::Metadata& map) {
+  TRY(wire::check_table_field(params, map));
+  if (request.cursor.empty()) return base::ok();
+  TRY_ASSIGN(const auto cursor, model::decode_cursor(request.cursor));
+  return client::belongs_to(cursor, map.table) ? base::ok() : base::fail(table_was_replaced(map.name, cursor));
 }
 
 base::Error no_states() {
@@ -239,7 +255,8 @@ void Scans::scan(std::string_view params, rpc::Responder responder, bool parked,
   if (auto ok = check_scan(*request); !ok) return responder.fail(ok.error());
   const auto map = tables_.installed(request->table);
   if (map && !map->dropped)
-    if (const auto same = wire::check_table_field(params, *map); !same) return responder.fail(same.error());
+    if (const auto same = check_same_table(*request, params, *map); !same) return responder.fail(same.error());
+  if (map) plan.table = map->table;
   if (map) plan.keys.mapping = &model::key_mapping(*map);
   if (!plan.keys.mapping->is_identity()) plan.keys.user_keys = {request->begin, request->end};
   plan.wanted = limited(request->limit, model::kScanRecordsMax);
@@ -295,7 +312,7 @@ void Scans::scan(std::string_view params, rpc::Responder responder, bool parked,
   plan.log = where.log;
   plan.txnseq = where.txnseq;
   fit(plan, where.partition->interval);
-  if (plan.nothing) return responder.ok(ScanAnswer(false).finish(plan.cursor(false, "", {}), {}, plan.txnseq));
+  if (plan.nothing) return responder.ok(ScanAnswer(false).finish(plan.cursor(), {}, plan.txnseq));
   if (plan.backup()) return scan_anew(std::move(plan), std::move(responder));
   if (r.level == model::Level::one) return scan_one(plan, std::move(responder));
   scan_many(plan, where, std::move(responder));
@@ -326,23 +343,23 @@ void Scans::scan_quorum(ScanPlan plan, std::string_view params, rpc::Responder r
   keys.routing_keys = {request.reverse ? request.begin : plan.start.bound,
                        request.reverse ? plan.start.bound : request.end};
   keys.box = plan.box;
-  quorum_.scan(request, keys, params, std::move(responder),
-               [this, plan = std::move(plan)](const Quorum::ScanPlace& place, rpc::Responder to) mutable {
-                 plan.log = place.log;
-                 plan.txnseq = place.txnseq;
-                 plan.may_answer = place.may_answer;
-                 plan.lag_ms = place.lag_ms;
-                 plan.epoch = place.epoch;
-                 plan.unlocked_at = place.unlocked_at;
-                 fit(plan, place.interval);
-                 if (plan.nothing)
-                   return to.ok(ScanAnswer(false).finish(plan.cursor(false, "", {}), {}, plan.txnseq, std::nullopt,
-                                                         plan.stamp({}, {})));
-                 if (plan.request.with_stamp == true && plan.request.brief != true && !plan.keys.user_keys.empty())
-                   quorum_.requests().hooks.stamp_issued(plan.log);
-                 if (plan.request.consistent) return scan_anew(std::move(plan), std::move(to));
-                 scan_one(plan, std::move(to));
-               });
+  quorum_.scan(
+      request, keys, params, std::move(responder),
+      [this, plan = std::move(plan)](const Quorum::ScanPlace& place, rpc::Responder to) mutable {
+        plan.log = place.log;
+        plan.txnseq = place.txnseq;
+        plan.may_answer = place.may_answer;
+        plan.lag_ms = place.lag_ms;
+        plan.epoch = place.epoch;
+        plan.unlocked_at = place.unlocked_at;
+        fit(plan, place.interval);
+        if (plan.nothing)
+          return to.ok(ScanAnswer(false).finish(plan.cursor(), {}, plan.txnseq, std::nullopt, plan.stamp({}, {})));
+        if (plan.request.with_stamp == true && plan.request.brief != true && !plan.keys.user_keys.empty())
+          quorum_.requests().hooks.stamp_issued(plan.log);
+        if (plan.request.consistent) return scan_anew(std::move(plan), std::move(to));
+        scan_one(plan, std::move(to));
+      });
 }
 
 // --- consistent scans: one state of the partition for all pages ------------------------------------------------------
@@ -370,8 +387,8 @@ void Scans::scan_anew(ScanPlan plan, rpc::Responder responder) {
         auto status = engine_.status();
         status.pins--;  // this one
         if (const auto room = kept_scans_.admit(plan.principal, status); !room) return responder.fail(room.error());
-        plan.kept =
-            kept_scans_.keep({*pin, plan.request.table, plan.txnseq, plan.as_of, plan.principal}, status, loop_.now());
+        plan.kept = kept_scans_.keep({*pin, plan.request.table, plan.table, plan.txnseq, plan.as_of, plan.principal},
+                                     status, loop_.now());
         plan.opened = true;
         plan.pin = std::move(*pin);
         plan.server = peers_.self();
@@ -394,6 +411,11 @@ void Scans::scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::strin
   }
   const auto kept = kept_scans_.find(cursor.kept, plan.request.table, loop_.now());
   if (!kept) return responder.fail(kept.error());
+  // The keys would be decoded with the keyspace of the new table.
+  if ((*kept)->table_uuid != plan.table) {
+    kept_scans_.let_go(cursor.kept);
+    return responder.fail(table_was_replaced(plan.request.table, cursor));
+  }
   plan.pin = (*kept)->pin;
   plan.as_of = (*kept)->as_of;
   plan.txnseq = (*kept)->txnseq;
@@ -405,7 +427,7 @@ void Scans::scan_kept(ScanPlan plan, const model::ScanCursor& cursor, std::strin
   if (release) kept_scans_.let_go(plan.kept);
   if (plan.nothing || release) {
     end_snapshot(plan);
-    return responder.ok(ScanAnswer(false).finish(plan.cursor(false, "", {}), plan.pin->at(), plan.txnseq));
+    return responder.ok(ScanAnswer(false).finish(plan.cursor(), plan.pin->at(), plan.txnseq));
   }
   count_or_scan_page(plan, responder);
 }
@@ -418,7 +440,7 @@ void Scans::count_or_scan_page(const ScanPlan& plan, const rpc::Responder& respo
   const auto answer = [this, plan, responder, at = plan.pin->at()](const Counted& counted) {
     if (counted.resume && *counted.resume <= plan.range.from) return scan_page(plan, responder);
     if (!counted.resume) end_snapshot(plan);
-    const auto cursor = plan.cursor(counted.resume.has_value(), counted.resume.value_or(""), at);
+    const auto cursor = plan.cursor(counted.resume.has_value(), counted.resume.value_or(""));
     responder.ok(wire::encode(model::ScanReply{
         .records = {}, .cursor = cursor, .lsn = at, .txnseq = plan.txnseq, .counted = counted.records}));
   };
@@ -456,14 +478,14 @@ void Scans::finish_page(const ScanPlan& plan, ScanAnswer& answer, const store::S
   const auto kept = plan.request.keep == true && whole && more && !plan.pin ? keep_rest(plan, end.at) : std::nullopt;
   const auto& last = kept ? *kept : plan;
   send_page(last, answer.expired(),
-            answer.finish(last.cursor(answer.filter(), end.more, end.resume, end.at), end.at, plan.txnseq, plan.lag_ms,
+            answer.finish(last.cursor(answer.filter(), end.more, end.resume), end.at, plan.txnseq, plan.lag_ms,
                           plan.stamp(answer.filter(), end)),
             responder);
 }
 
 // The page was read without a write lock in the range, so this snapshot shows whole transactions without a mark.
 std::optional<Scans::ScanPlan> Scans::keep_rest(ScanPlan plan, model::Lsn at) {
-  const bool ends_here = plan.cursor(false, "", {}).empty();
+  const bool ends_here = plan.cursor().empty();
   const auto* replica = quorum_.requests().replicas.find(plan.log);
   if (!ends_here || replica == nullptr || !model::is_linearizable(plan.request.level)) return std::nullopt;
   // A standby can hold part of a transaction, which a mark reports.
@@ -477,8 +499,8 @@ std::optional<Scans::ScanPlan> Scans::keep_rest(ScanPlan plan, model::Lsn at) {
   plan.pin = pins->front();
   plan.as_of = std::max(plan.as_of, expiry_.floor());
   const uint64_t mark = loop_.random().u64() | 1;  // as for a mark, it lasts until its reader releases it
-  plan.kept = kept_scans_.keep({plan.pin, plan.request.table, plan.txnseq, plan.as_of, plan.principal, mark}, status,
-                               loop_.now());
+  plan.kept = kept_scans_.keep(
+      {plan.pin, plan.request.table, plan.table, plan.txnseq, plan.as_of, plan.principal, mark}, status, loop_.now());
   plan.opened = true;
   plan.server = peers_.self();
   return plan;
@@ -586,7 +608,7 @@ void Scans::scan_replicas(const ScanPlan& plan, const push::ReadPlan& reads, con
     answer.expired() = result.partial_expiries;
     for (const auto& r : result.records) answer.add(r.key, r.value, r.version, r.expires_ms.value_or(0));
     send_page(plan, answer.expired(),
-              answer.finish(plan.cursor(answer.filter(), result.more, result.resume, {}), {}, plan.txnseq),
+              answer.finish(plan.cursor(answer.filter(), result.more, result.resume), {}, plan.txnseq),
               state->responder);
   };
   if (reads.here)

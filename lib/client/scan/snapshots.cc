@@ -82,7 +82,8 @@ base::Result<std::string> snapshot_cursor(const model::Metadata& map, const Scan
   if (start.bound.empty())
     start.bound = start.below ? std::string(model::kRoutingKeyMax + 1, '\xff') : std::string(1, 0);
   const auto snapshot = snapshot_at(snapshots, start);
-  return model::encode_cursor({request.reverse, start.bound, {}, snapshot->number, snapshot->server});
+  const auto table_tag = model::decode_cursor(request.cursor).value_or(model::ScanCursor{}).lsn;
+  return model::encode_cursor({request.reverse, start.bound, table_tag, snapshot->number, snapshot->server});
 }
 
 }  // namespace

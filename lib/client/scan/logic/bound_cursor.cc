@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "lib/client/scan/logic/cursor_table.h"
 #include "lib/client/scan/logic/instant_cursor.h"
 #include "lib/client/scan/logic/token.h"
 #include "lib/common/base/bytes.h"
@@ -19,7 +20,7 @@ namespace {
 
 constexpr char kBoundCursorTag = 'B', kPageTokenTag = 'P';
 
-// It covers the table's name, not its UUID, so that a token still works after a restore.
+// It covers the table's name, not its UUID, so that a page token still works after a restore.
 uint64_t scan_binding(const model::ScanRequest& scan) {
   TokenWriter fields(scan.reverse ? 'r' : 'f');
   fields.text(scan.table).text(scan.begin).text(scan.end).text(scan.box.value_or(""));
@@ -74,6 +75,7 @@ std::string public_position(const model::Metadata& map, const model::ScanRequest
 std::string public_cursor(const model::Metadata& map, const model::ScanRequest& scan, std::string_view cursor) {
   if (auto plain = model::decode_cursor(cursor)) {
     plain->bound = public_position(map, scan, plain->bound, scan.reverse);
+    if (!has_table_tag(*plain)) plain->lsn = table_tag(map.table);
     return model::encode_cursor(*plain);
   }
   auto instant = decode_instant_cursor(cursor);
