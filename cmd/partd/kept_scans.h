@@ -2,13 +2,18 @@
 //
 // Each reader has its own random number for each partition, which its cursors name. The readers of one mark share the
 // pins, which last until the last of their numbers is dropped. A number is dropped when its reader releases it, falls
-// silent or disconnects, or when the index has grown too much: a pin keeps the index from reusing pages.
+// silent or disconnects. Two more rules keep long reads from harming others:
+//
+//   * A pin keeps the index from reusing pages. All pins together retain what the oldest one does, so a snapshot ends
+//     once the index has grown by too much since it was taken. A compaction then returns that space.
+//   * If there is no room for a new snapshot, those whose readers are idle give way, the longest idle first.
 //
 // Threads: the loop's.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -26,7 +31,10 @@ class KeptScans {
  public:
   static constexpr size_t kPrincipalShare = 320;  // of store::kPinsMax
   static constexpr uint64_t kMemoryMax = uint64_t{512} << 20;
-  static constexpr uint64_t kGrowthMin = uint64_t{16} << 20, kGrowthMax = uint64_t{8} << 30;
+  static constexpr uint64_t kGrowthMin = uint64_t{1} << 20, kGrowthMax = uint64_t{8} << 30;
+  static constexpr uint64_t kGrowthWhenReadOnly = uint64_t{16} << 20;  // so that a dump survives some deletes
+  // A reader is idle after this long without a page. It is longer than two of a client's pauses between keep-alives.
+  static constexpr base::Duration kIdleAfter = std::chrono::seconds(5);
   // Longer than a client's pause between two keep-alives, so that it can reconnect.
   static constexpr base::Duration kReconnectGrace = std::chrono::seconds(3);
 
@@ -45,8 +53,14 @@ class KeptScans {
 
   // overloaded: there is no room for another snapshot. Without roles, all callers have the empty name.
   base::Status admit(const std::string& principal, const store::EngineStatus& engine);
+  // admit() for a reader that would have to wait. It ends idle snapshots until there is room, and calls `engine` after
+  // each. A principal never gives way to one that has more snapshots.
+  base::Status make_room(const std::string& principal, const std::function<store::EngineStatus()>& engine,
+                         base::Instant now);
+  // Why readers are waiting, if make_room() has kept refusing them.
+  std::optional<std::string> waiting(base::Instant now) const;
   uint64_t keep(Kept kept, const store::EngineStatus& engine, base::Instant now);
-  // Restarts the idle time. snapshot_too_old: the number was dropped.
+  // For a page. snapshot_too_old: the number was dropped.
   base::Result<const Kept*> find(uint64_t number, const std::string& table, base::Instant now);
   void renew(const model::ScanKeepRequest& request, uint64_t connection, base::Instant now);
 
@@ -56,7 +70,8 @@ class KeptScans {
   void let_go(uint64_t number) { kept_.erase(number); }
   void cancel_mark(uint64_t mark);
   void disconnected(uint64_t connection, base::Instant now);
-  void expire(base::Instant now, uint64_t index_bytes);
+  // `room` is Engine::index_room(). Returns true if a snapshot has ended because of the index's growth.
+  [[nodiscard]] bool expire(base::Instant now, const store::EngineStatus& engine, uint64_t room);
 
   size_t count() const { return kept_.size(); }
   bool empty() const { return kept_.empty(); }
@@ -65,15 +80,27 @@ class KeptScans {
  private:
   struct Lease {
     Kept kept;
-    uint64_t index_bytes_max = 0;
-    base::Instant used{};
+    uint64_t growth_before = 0;            // `growth_` when it was taken
+    base::Instant used{};                  // by a page or a keep-alive
+    base::Instant read{};                  // when its reader last asked for a page, here or on another server
     std::optional<uint64_t> connection{};  // of the last keep-alive, if it was attached
     bool disconnected = false, finished = false;
   };
 
+  struct Refusals {
+    base::Instant first, last;
+    std::string text;
+  };
+
+  void measure(const store::IndexSpace& index);
+  bool end_longest_idle(const std::string& principal, base::Instant now);
+
   base::Random& random_;
   uint64_t memory_max_ = kMemoryMax;
   std::map<uint64_t, Lease> kept_;
+  store::IndexSpace index_;  // when it was last measured
+  uint64_t growth_ = 0;      // bytes that the index has ever allocated while a snapshot was open
+  std::optional<Refusals> refusals_;
 };
 
 }  // namespace cantle::partd

@@ -66,6 +66,14 @@ groups:
           summary: "{{ $labels.instance }} has a slow index: {{ $labels.kind }}"
           description: "Run zkctl status -x for the fix."
 
+      - alert: CantleReadersWaiting
+        expr: cantle_conditions{kind="readers-waiting"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no room for the snapshots of scans and counts"
+          description: "Run zkctl status -x for the fix."
+
       - alert: CantleClockUnfit
         expr: sum without (reason) (cantle_unfit{reason=~"clock-.*"}) > 0
         for: 1m
@@ -203,7 +211,7 @@ groups:
           description: "Run zkctl status -x for the reason."
 
       - alert: CantleDataCondition
-        expr: cantle_conditions{kind!~"rebuilding|clock|cut-off|slow|merges-behind|blocking-reads|memory-short"} > 0
+        expr: cantle_conditions{kind!~"rebuilding|clock|cut-off|slow|merges-behind|blocking-reads|memory-short|readers-waiting"} > 0
         for: 5m
         labels: {severity: critical}
         annotations:

@@ -108,6 +108,19 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'cantle_conditions{instance="bad",kind="readers-waiting"}', values: 1x90}
+      - {series: 'cantle_conditions{instance="good",kind="readers-waiting"}', values: 0x32 1 0x50}
+    alert_rule_test:
+      - alertname: CantleReadersWaiting
+        eval_time: 33m
+        exp_alerts:
+          - exp_labels: {kind: readers-waiting, instance: bad, severity: warning}
+            exp_annotations:
+              summary: "bad has no room for the snapshots of scans and counts"
+              description: Run zkctl status -x for the fix.
+
+  - interval: 1m
+    input_series:
       - {series: 'cantle_unfit{instance="bad",reason="clock-wrong"}', values: 1x90}
       - {series: 'cantle_unfit{instance="good",reason="clock-unconfirmed"}', values: 0x32 1 0x50}
       - {series: 'cantle_unfit{instance="good",reason="disk-full"}', values: 1x90}

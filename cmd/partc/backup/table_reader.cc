@@ -131,8 +131,10 @@ void TableReader::read_replica(size_t index, const model::ScanRequest& request, 
 
 void TableReader::keep_snapshot(const model::ScanCursor& cursor) {
   if (cursor.kept == 0) return;
-  client_.call(cursor.server, kRpc.scan_keep, wire::encode(model::ScanKeepRequest{map_->name, {cursor.kept}}),
-               kKeepSnapshotEvery, [](const base::Result<std::string_view>&) {});
+  // A backup that waits for its storage is not idle.
+  const model::ScanKeepRequest request{.table = map_->name, .snapshots = {cursor.kept}, .reading = true};
+  client_.call(cursor.server, kRpc.scan_keep, wire::encode(request), kKeepSnapshotEvery,
+               [](const base::Result<std::string_view>&) {});
 }
 
 // Snapshots that are not released in time expire by themselves.

@@ -357,6 +357,7 @@ void Engine::purge_trash(const model::TableUuid& table, Done done) {
   impl_->reclaimer.purge_trash(table, std::move(done));
 }
 void Engine::compact() { impl_->reclaimer.compact(); }
+uint64_t Engine::index_room() const { return impl_->health.index_room(); }
 ChangeLog& Engine::changes() { return impl_->changes; }
 Index& Engine::index() { return *impl_->catalog.index(); }
 

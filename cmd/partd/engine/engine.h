@@ -524,6 +524,8 @@ class Engine {
   void purge_trash(const model::TableUuid& table, Done done);
   // Returns the free pages of the index to the file system in the background, after any freeing in progress.
   void compact();
+  // By how many bytes the index can grow before the server turns read-only.
+  uint64_t index_room() const;
 
   // --- sweeping -----------------------------------------------------------------------------------
   // One step of a pass over a replica's index: examines up to kSweepPageRows rows without copying values. A pass

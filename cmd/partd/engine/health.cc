@@ -52,6 +52,11 @@ uint64_t Health::reusable_bytes() const {
   return model::allocated_free_bytes(s.file_bytes, s.allocated_bytes, s.free_bytes);
 }
 
+uint64_t Health::index_room() const {
+  return std::min(saturating_sub(index_disk().free, index_reserve()),
+                  saturating_sub(map_room(index_space_), map_reserve(index_space_)));
+}
+
 uint64_t Health::overrun_max() const { return (map_full() ? map_reserve(index_space_) : index_reserve()) / 4; }
 
 uint64_t Health::keep_free(uint64_t backlog) const {

@@ -50,6 +50,7 @@ class Health {
   // Free pages of the index that still occupy the disk. Current while wants_space().
   uint64_t reusable_bytes() const;
   uint64_t index_reserve() const { return reserve(index_disk().total); }
+  uint64_t index_room() const;
   // The most unapplied journal that the index is expected to have room for.
   uint64_t backlog_limit() const { return backlog_limit_; }
   // How much a quorum follower may still accept after it has become read-only.

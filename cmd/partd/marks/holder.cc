@@ -103,7 +103,9 @@ base::Status Holder::check_large_locks(const std::vector<model::PartitionId>& pa
 }
 
 base::Status Holder::admit(const model::MarkRequest& request, const std::string& principal) {
-  if (request.snapshots) TRY(scans_.admit(principal, engine_.status()));
+  if (request.snapshots)
+    TRY(scans_.make_room(
+        principal, [this] { return engine_.status(); }, loop_.now()));
   const auto waited = turns_.asked(principal, std::chrono::milliseconds(request.waited_ms), loop_.now());
   for (const auto& [id, attempt] : attempts_)
     for (const auto& busy : attempt.request.tables)
@@ -192,8 +194,9 @@ void Holder::check_all() {
 base::Status Holder::keep_snapshots(uint64_t id, const Attempt& attempt, model::Mark& mark) {
   const auto map = tables_.by_uuid(mark.ranges.front().table);
   if (!map) return base::fail(Code::no_such_table, "the table was dropped");
+  TRY(scans_.make_room(
+      attempt.principal, [this] { return engine_.status(); }, loop_.now()));
   const auto status = engine_.status();
-  TRY(scans_.admit(attempt.principal, status));
   TRY_ASSIGN(const auto pins, engine_.pin_together(attempt.partitions));
   // A time that is too far ahead does not raise the floor, and is then not used for the snapshots either.
   quorum_.hooks.raise_expiry_floor(attempt.expired_by.value_or(0));

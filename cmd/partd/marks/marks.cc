@@ -92,6 +92,12 @@ void Marks::report(model::StatusReply& status) const {
   status.counts.push_back({"snapshots_open", engine.pins});
   status.counts.push_back({"snapshot_memory_bytes", scans_.memory(engine)});
   status.counts.push_back({"snapshot_marks", snapshot_marks_});
+  if (const auto reason = scans_.waiting(loop_.now()))
+    status.problems.push_back({"readers-waiting",
+                               {},
+                               {},
+                               "scans and counts are waiting: " + *reason,
+                               "run fewer long reads at once, or raise --memory-mib if memory is the limit"});
 }
 
 base::Status Marks::take(const rpc::Call& call, const rpc::Responder& responder) {

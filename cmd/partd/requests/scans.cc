@@ -239,7 +239,8 @@ class Scans::ScanAnswer {
 void Scans::add_handlers(rpc::Server& server) { server.handle(kRpc.scan, std::bind_front(&Scans::serve_scan, this)); }
 
 void Scans::expire() {
-  if (!kept_scans_.empty()) kept_scans_.expire(loop_.now(), engine_.status().index.file_bytes);
+  if (!kept_scans_.empty() && kept_scans_.expire(loop_.now(), engine_.status(), engine_.index_room()))
+    engine_.compact();
 }
 
 void Scans::serve_scan(const rpc::Call& call, rpc::Responder responder) {
@@ -371,7 +372,10 @@ void Scans::scan_anew(ScanPlan plan, rpc::Responder responder) {
   plan.principal = principal_field(plan.params);
   // Without roles, backups count as a principal of their own, so that other readers cannot block them.
   if (plan.principal.empty() && plan.backup()) plan.principal = "backup";
-  if (const auto room = kept_scans_.admit(plan.principal, engine_.status()); !room) return responder.fail(room.error());
+  if (const auto room = kept_scans_.make_room(
+          plan.principal, [this] { return engine_.status(); }, loop_.now());
+      !room)
+    return responder.fail(room.error());
   engine_.pin(
       log, lifetime_.guard([this, plan = std::move(plan), responder](base::Result<store::Engine::Pin> pin) mutable {
         if (!pin && pin.error().code == Code::not_found)  // divided, or set aside, since the map was looked at

@@ -266,7 +266,7 @@ void renew_snapshots(Client& client, const std::string& table, InstantCursor& cu
   const auto now = client.loop().wall_ms();
   if (now >= cursor.renewed_ms && now - cursor.renewed_ms < kCursorRenewalMs) return;
   cursor.renewed_ms = now;
-  send_scan_keep(client, table, cursor.snapshots, KeepAction::keep);
+  send_scan_keep(client, table, cursor.snapshots, KeepAction::keep, {}, /*reading=*/true);
 }
 
 // Returns the cursor that continues at `position`. A box can skip snapshots, so those before it are released.

@@ -109,7 +109,7 @@ ReadAheadOptions snapshot_source(Client& client, const MapPtr& map, const ScanSn
 }
 
 void send_scan_keep(Client& client, const std::string& table, const ScanSnapshots& snapshots, KeepAction action,
-                    std::function<void()> done) {
+                    std::function<void()> done, bool reading) {
   struct Pending {
     size_t replies = 0;
     std::function<void()> done;
@@ -121,7 +121,8 @@ void send_scan_keep(Client& client, const std::string& table, const ScanSnapshot
   for (const auto& snapshot : snapshots) by_server[snapshot.server].push_back(snapshot.number);
   const auto pending = std::make_shared<Pending>(Pending{by_server.size() + 1, std::move(done)});
   for (const auto& [server, numbers] : by_server) {
-    const model::ScanKeepRequest request{table, numbers, action == KeepAction::release, action == KeepAction::attach};
+    const model::ScanKeepRequest request{table, numbers, action == KeepAction::release, action == KeepAction::attach,
+                                         reading};
     client.call(server, kRpc.scan_keep, wire::encode(request), kKeepSnapshotsEvery,
                 [pending](const base::Result<std::string_view>&) { pending->count(); });
   }
@@ -152,6 +153,16 @@ HeldSnapshots::~HeldSnapshots() {
       [client = &client_, set = set_] { send_scan_keep(*client, set.map->name, set.snapshots, KeepAction::release); });
 }
 
+ReadAheadOptions HeldSnapshots::source(size_t memory) const {
+  auto options = snapshot_source(client_, set_.map, set_.snapshots, memory);
+  options.source = [read = std::move(options.source), reading = reading_](
+                       model::ScanRequest request, base::Duration timeout, Done<model::ScanReply> done) {
+    *reading = true;
+    read(std::move(request), timeout, std::move(done));
+  };
+  return options;
+}
+
 void HeldSnapshots::release(std::function<void()> done) {
   released_ = true;
   send_scan_keep(client_, set_.map->name, set_.snapshots, KeepAction::release, std::move(done));
@@ -159,7 +170,7 @@ void HeldSnapshots::release(std::function<void()> done) {
 
 void HeldSnapshots::keep_alive() {
   if (released_) return;
-  send_scan_keep(client_, set_.map->name, set_.snapshots, KeepAction::attach);
+  send_scan_keep(client_, set_.map->name, set_.snapshots, KeepAction::attach, {}, std::exchange(*reading_, false));
   client_.after(kKeepSnapshotsEvery, [weak = weak_from_this()] {
     if (const auto self = weak.lock()) self->keep_alive();
   });

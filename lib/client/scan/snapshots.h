@@ -29,9 +29,9 @@ ReadAheadOptions snapshot_source(Client& client, const MapPtr& map, const ScanSn
 // `attach` keeps snapshots for a reader in this process, so a server drops them soon after the process dies.
 enum class KeepAction : uint8_t { keep, attach, release };
 // `done` may be null, and may be called from inside the call. A failure is ignored: idle snapshots expire, and the next
-// page reports that.
+// page reports that. `reading`: see model::ScanKeepRequest.
 void send_scan_keep(Client& client, const std::string& table, const ScanSnapshots& snapshots, KeepAction action,
-                    std::function<void()> done = {});
+                    std::function<void()> done = {}, bool reading = false);
 
 // Keeps snapshots alive until it is released or destroyed. It may outlive the client.
 class HeldSnapshots : public std::enable_shared_from_this<HeldSnapshots> {
@@ -48,7 +48,7 @@ class HeldSnapshots : public std::enable_shared_from_this<HeldSnapshots> {
   HeldSnapshots& operator=(const HeldSnapshots&) = delete;
 
   const SnapshotSet& set() const { return set_; }
-  ReadAheadOptions source(size_t memory) const { return snapshot_source(client_, set_.map, set_.snapshots, memory); }
+  ReadAheadOptions source(size_t memory) const;
   // As send_scan_keep().
   void release(std::function<void()> done);
 
@@ -59,6 +59,8 @@ class HeldSnapshots : public std::enable_shared_from_this<HeldSnapshots> {
   const base::Lifetime::Token client_alive_;
   const SnapshotSet set_;
   bool released_ = false;
+  // Whether a source() has asked for a page since the last keep-alive.
+  const std::shared_ptr<bool> reading_ = std::make_shared<bool>(false);
 };
 
 }  // namespace cantle::client

@@ -1,4 +1,5 @@
 """snapshot_readers.py CHECK SOCKET...: readers of table q that use the RPC protocol, as the principal `reader`."""
+import select
 import struct
 import subprocess
 import sys
@@ -98,7 +99,7 @@ def disconnected():
 
 
 def queued():
-    """Holds the principal's whole share for several of a scan's timeouts."""
+    """Holds the principal's whole share for several of a scan's timeouts, and then lets its readers become idle."""
     client, clients, held = Client(sys.argv[2], "reader"), connect_all(), []
     request = {"tables": [{"name": "q", "uuid": client.ok("route", {"table": "q"})["table_uuid"]}], "snapshots": True}
 
@@ -113,15 +114,21 @@ def queued():
         if error and "too many snapshots" in repr(error):
             break
         held += [] if error else mark[b"ranges"]
-        keep_all()
+        keep_all(reading=True)
     command = ["partc", "--token-file", "reader.token", "scan", "q", "--consistent", "-o", "tsv", "--timeout", "1s"]
     scan = subprocess.Popen(command, stdout=subprocess.PIPE)
     for _ in range(4):
         time.sleep(1)
-        keep_all()
+        keep_all(reading=True)
     assert scan.poll() is None
-    keep_all(release=True)
+    status = subprocess.run(["zkctl", "status"], capture_output=True, text=True).stdout
+    assert "readers-waiting: scans and counts are waiting: too many snapshots" in status, status
+    deadline = time.monotonic() + 30
+    while not select.select([scan.stdout], [], [], 1)[0]:
+        assert time.monotonic() < deadline
+        keep_all()
     assert len(scan.communicate(timeout=60)[0].splitlines()) == 2000 and scan.returncode == 0
+    assert count("scans_kept") > len(held) / 2
 
 
 globals()[sys.argv[1]]()

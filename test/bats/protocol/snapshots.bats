@@ -65,7 +65,7 @@ scans_return() {
 }
 
 # bats test_tags=full
-@test "a scan waits for its turn beyond its timeout while other readers hold all snapshots" {
+@test "a scan waits beyond its timeout while other readers use all snapshots, and idle readers give way" {
   start_with_roles
   check queued
 }

@@ -160,13 +160,25 @@ TEST_F(SharedMarks, no_reader_waits_for_a_mark_that_never_ends) {
 
 class SnapshotLeases : public testing::Test {
  protected:
-  SnapshotLeases() { engine.disk.free = uint64_t{4} << 30; }
   uint64_t keep(uint64_t mark, const std::string& principal = "") {
     return scans.keep({.table = "t", .principal = principal, .mark = mark}, engine, now);
   }
   void pass(base::Duration time) {
     now = now + time;
-    scans.expire(now, engine.index.file_bytes);
+    if (scans.expire(now, engine, room)) compactions++;
+  }
+  void grow(uint64_t bytes) {
+    engine.index.allocated_bytes += bytes;
+    room -= std::min(room, bytes);
+    pass(100ms);
+  }
+  // Each snapshot retains 100 MiB of memory.
+  bool make_room(const std::string& principal = "") {
+    const auto status = [this] {
+      engine.pinned_bytes = scans.count() * (uint64_t{100} << 20);
+      return engine;
+    };
+    return scans.make_room(principal, status, now).has_value();
   }
   bool readable(uint64_t number) { return scans.find(number, "t", now).has_value(); }
   void attach(uint64_t number, uint64_t connection) { scans.renew({"t", {number}, false, true}, connection, now); }
@@ -174,6 +186,8 @@ class SnapshotLeases : public testing::Test {
   base::SeededRandom random{1};
   KeptScans scans{random};
   store::EngineStatus engine;
+  uint64_t room = uint64_t{4} << 30;
+  int compactions = 0;
   base::Instant now{100s};
 };
 
@@ -240,7 +254,7 @@ TEST_F(SnapshotLeases, a_shared_snapshot_counts_once_against_its_principal) {
   EXPECT_TRUE(scans.admit("modest", engine));
 }
 
-TEST_F(SnapshotLeases, full_memory_delays_new_readers_and_ends_none) {
+TEST_F(SnapshotLeases, full_memory_delays_new_readers) {
   scans.limit_memory(uint64_t{32} << 20);
   const auto number = keep(1, "greedy");
   engine.pinned_bytes = uint64_t{32} << 20;
@@ -267,15 +281,52 @@ TEST_F(SnapshotLeases, end_when_the_index_has_grown_by_a_quarter_of_the_free_spa
   const std::vector<std::pair<uint64_t, uint64_t>> growth_by_free_space{
       {uint64_t{4} << 30, uint64_t{1} << 30}, {0, KeptScans::kGrowthMin}, {uint64_t{1} << 40, KeptScans::kGrowthMax}};
   for (const auto& limits : growth_by_free_space) {
-    engine.disk.free = limits.first;
+    room = limits.first;
     const auto number = keep(1);
-    engine.index.file_bytes += limits.second;
-    pass(1s);
+    grow(limits.second);
     EXPECT_TRUE(readable(number));
-    engine.index.file_bytes++;
-    pass(1s);
+    grow(1);
     EXPECT_FALSE(readable(number));
   }
+}
+
+TEST_F(SnapshotLeases, the_oldest_ends_first_and_a_compaction_does_not_hide_growth) {
+  const uint64_t eighth = room / 8;
+  const auto oldest = keep(1);
+  grow(eighth);
+  const auto newer = keep(2);
+  engine.index.allocated_bytes -= eighth;
+  pass(100ms);
+  grow(eighth + 1);
+  EXPECT_FALSE(readable(oldest));
+  EXPECT_TRUE(readable(newer));
+  EXPECT_EQ(compactions, 1);
+}
+
+TEST_F(SnapshotLeases, only_idle_readers_give_way_and_only_as_many_as_needed) {
+  std::vector<uint64_t> numbers;
+  for (uint64_t mark = 1; mark <= 6; mark++, pass(1ms)) numbers.push_back(keep(mark));
+  EXPECT_FALSE(make_room());
+  EXPECT_FALSE(scans.waiting(now));
+  pass(1s);
+  EXPECT_FALSE(make_room());
+  EXPECT_EQ(scans.waiting(now), "too many snapshots open on this server (limit 512 MiB of memory)");
+
+  pass(KeptScans::kIdleAfter);
+  EXPECT_FALSE(scans.waiting(now));
+  EXPECT_TRUE(readable(numbers[0]));
+  scans.renew({.table = "t", .snapshots = {numbers[1]}, .reading = true}, 1, now);
+  scans.renew({.table = "t", .snapshots = {numbers[2]}}, 1, now);
+  EXPECT_TRUE(make_room());
+  for (size_t i = 0; i < numbers.size(); i++) EXPECT_EQ(readable(numbers[i]), i != 2) << i;
+}
+
+TEST_F(SnapshotLeases, a_principal_does_not_give_way_to_one_with_more_snapshots) {
+  const auto paused = keep(1, "modest");
+  pass(KeptScans::kIdleAfter);
+  for (uint64_t mark = 2; mark <= 6; mark++) keep(mark, "greedy");
+  EXPECT_FALSE(make_room("greedy"));
+  EXPECT_TRUE(readable(paused));
 }
 
 }  // namespace

@@ -106,13 +106,24 @@ bool Reclaimer::compaction_helps() const {
          env_.clock.now() >= compacted_at_ + pause;
 }
 
+// LMDB reuses its oldest free pages first, so overwrites refill every hole of an earlier compaction even if the data
+// does not grow. Pages that ended snapshots have left behind would stay allocated too.
+bool Reclaimer::has_grown() {
+  constexpr uint64_t kCompactedGrowthMin = uint64_t{4} << 20;
+  const uint64_t allocated = health_.index_space().allocated_bytes;
+  allocated_min_ = std::min(allocated_min_, allocated);
+  const uint64_t growth = allocated - allocated_min_;
+  return !health_.wants_space() && growth > std::max(kCompactedGrowthMin, (health_.index_room() + growth) / 4);
+}
+
 void Reclaimer::tick() {
   if (compacting_) return;
   // Freeing cannot finish while the index has no room to grow.
   if (compaction_wanted_ && (!freeing() || health_.index_full()))
     compaction_wanted_ = false;
-  else if (!compaction_helps())
+  else if (!has_grown() && !compaction_helps())
     return;
+  allocated_min_ = UINT64_MAX;
   compacting_ = true;
   compact_step(std::make_shared<Compaction>());
 }

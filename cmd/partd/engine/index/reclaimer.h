@@ -1,5 +1,5 @@
-// Reclaimer: reports what uses disk space, purges the trash on request and compacts the index, on request or
-// when its free pages are needed on a nearly full disk.
+// Reclaimer: reports what uses disk space, purges the trash on request and compacts the index: on request, when
+// its free pages are needed on a nearly full disk, and whenever it has grown by a quarter of the free space.
 #pragma once
 
 #include "cmd/partd/engine/catalog.h"
@@ -24,6 +24,7 @@ class Reclaimer {
   bool freeing() const;
   model::SpaceReport space_report(const IndexSpace& index) const;
   bool compaction_helps() const;
+  bool has_grown();
   void add_replica(model::TableUsage& usage, const TenureRow& row) const;
   void compact_step(const std::shared_ptr<Compaction>& progress);
 
@@ -35,6 +36,7 @@ class Reclaimer {
 
   bool compaction_wanted_ = false, compacting_ = false;
   base::Instant compacted_at_{};
+  uint64_t allocated_min_ = UINT64_MAX;  // bytes of the index on disk, since the last compaction began
   std::string compact_error_;
 };
 

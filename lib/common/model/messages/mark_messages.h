@@ -70,8 +70,9 @@ struct ScanKeepRequest {
   std::string table;
   std::vector<uint64_t> snapshots;
   bool release = false;
-  bool attach = false;  // drop them soon after this connection closes
-  CANTLE_FIELDS(table, snapshots, release, attach)
+  bool attach = false;            // drop them soon after this connection closes
+  std::optional<bool> reading{};  // true: the reader is not idle, although its pages may come from other servers
+  CANTLE_FIELDS(table, snapshots, release, attach, reading)
 };
 
 }  // namespace cantle::model
