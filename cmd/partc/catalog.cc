@@ -94,6 +94,8 @@ MarkedState marked_state(const model::Mark& mark, const model::TableUuid& table)
     state.timeline = range.timeline;
     (model::is_closed(range.fence) ? state.any_closed : state.any_open) = true;
     state.any_opened = state.any_opened || (range.fence != 0 && !model::is_closed(range.fence));
+    state.partial = state.partial || model::may_be_partial(range.fence);
+    state.fence = std::max(state.fence, range.fence);
   }
   return state;
 }

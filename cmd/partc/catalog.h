@@ -28,6 +28,8 @@ struct MarkedState {
   model::Timeline timeline{};
   bool any_closed = false, any_open = false;
   bool any_opened = false;  // open after it was closed
+  bool partial = false;     // it can hold part of a transaction
+  uint64_t fence = 0;       // the highest
 };
 MarkedState marked_state(const model::Mark& mark, const model::TableUuid& table);
 

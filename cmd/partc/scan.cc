@@ -124,7 +124,8 @@ base::Status walk_pages(client::PageSource pages, const model::ScanRequest& firs
 
 void warn_of_standby(const std::string& table) {
   warn("warning: table " + table +
-       " is a standby, so the scan can hold part of a transaction; scan the primary for a consistent result");
+       " is fenced and not at an instant of a primary, so the scan can hold part of a transaction; scan the primary, "
+       "or finish the restore");
 }
 
 struct WalkOptions {

@@ -167,6 +167,7 @@ Contents Workload::read(const model::Metadata& map) {
   Records records;
   model::ScanRequest request;
   request.table = map.name;
+  if (starts_closed(map)) request.backup = true;  // a killed mirror leaves its tables between two instants
   do {
     const auto begin = [&](const auto& done) { client_.scan(request, kReadTimeout, done); };
     const auto page = value_of(client::await<model::ScanReply>(tool_.loop(), 2 * kReadTimeout, begin),

@@ -61,9 +61,9 @@ def main():
         for answer in answers(s):
             print(json.dumps(plain(answer)))
         return 0
-    params = json.loads(sys.argv[3]) if len(sys.argv) > 3 else {}
     # Hex ids are given as {"hex": "..."}.
-    params = {k: bytes.fromhex(v["hex"]) if isinstance(v, dict) and set(v) == {"hex"} else v for k, v in params.items()}
+    params = json.loads(sys.argv[3] if len(sys.argv) > 3 else "{}",
+                        object_hook=lambda v: bytes.fromhex(v["hex"]) if set(v) == {"hex"} else v)
     s.sendall(msgpack.packb([0, 1, method, [params]], use_bin_type=True))
     for answer in answers(s):
         _, _, error, result = plain(answer)

@@ -57,7 +57,8 @@ bool is_outage(const Segment& previous, uint64_t time_ms) { return is_late(previ
 
 std::string standby_warning(const std::string& table) {
   return "warning: table " + table +
-         " was read from a standby, so it can hold part of a transaction; back up the primary";
+         " is fenced and was not at an instant of a primary, so it can hold part of a transaction; back up the "
+         "primary, or start the mirror";
 }
 
 std::string omission_text(const std::string& table, const std::string& reason, uint64_t time_ms) {

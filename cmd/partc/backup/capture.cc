@@ -7,6 +7,7 @@
 #include "cmd/partc/backup/logic/omission.h"
 #include "cmd/partc/backup/logic/positions.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/model/fence.h"
 #include "lib/common/model/map/redis_format.h"
 #include "lib/common/model/restore_marker.h"
 #include "lib/common/model/timeline.h"
@@ -17,6 +18,7 @@ namespace cantle::backup {
 // Short, because a scan that is in progress loses its snapshot if it is left idle.
 constexpr base::Duration kCutWait = std::chrono::seconds(2);
 constexpr base::Duration kTurnEvery = std::chrono::milliseconds(10);
+constexpr base::Duration kMirrorWait = std::chrono::seconds(5);
 constexpr int kMarksPerCut = 3;
 // With more tables, the feeds poll. A 0.9.0 server refuses more than 768 waiting watches on one connection, and each
 // costs a server some time at every tick.
@@ -200,6 +202,19 @@ base::Status Capture::require_all() const {
   return names.empty() ? base::ok() : base::fail(base::Code::unavailable, "table " + names[0] + " is not copied yet");
 }
 
+// Waits briefly for a standby's mirror to reach an instant. After that, the state is stored as inconsistent.
+static base::Result<model::Mark> mark_instant(client::Marker& marker, io::Loop& loop,
+                                              const model::MarkRequest& request) {
+  base::Result<model::Mark> mark;
+  (void)client::retry_transient(loop, kMirrorWait, [&]() -> base::Status {
+    mark = marker.attempt(request);
+    if (!mark || std::ranges::none_of(mark->ranges, model::is_between_instants, &model::MarkRange::fence))
+      return base::ok();
+    return base::fail(model::between_instants_error(base::Code::unavailable));
+  });
+  return mark;
+}
+
 // The list of tables is read after the mark, so it has every table that a write before the mark can have touched.
 // Options that are equal before and after the mark are those of its instant.
 base::Result<model::Mark> Capture::take_mark() {
@@ -207,7 +222,7 @@ base::Result<model::Mark> Capture::take_mark() {
     auto ordered = included_maps();
     std::erase_if(ordered, [](const auto& map) { return map->replication != model::Replication::quorum; });
     const auto before = listed_;
-    TRY_ASSIGN(auto mark, marker_.attempt(client::mark_request(ordered)));
+    TRY_ASSIGN(auto mark, mark_instant(marker_, client_.loop(), client::mark_request(ordered)));
     taken_ = client_.loop().refresh_now();
     TRY(refresh());
     TRY(require_all());
@@ -235,7 +250,7 @@ base::Status Capture::begin_cut() {
       entry.options = listed_.at(name).options;
       if (model::redis_format(entry.options) == model::RedisFormat::paged) table.feed->omit_messages();
       entry.timeline = unordered(table) ? model::timeline_of(*table.feed->map()).value : marked.timeline.value;
-      entry.standby = marked.any_closed;
+      entry.standby = marked.partial;
       table.cutting = entry;
       unordered(table) ? table.feed->end_now() : table.feed->end_at(*mark);
     }

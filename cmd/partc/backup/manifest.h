@@ -53,7 +53,7 @@ struct Manifest {
   uint64_t instant_ms = 0;              // the records are the table's at this time; 0: each partition has its own
   model::ClusterUuid cluster{};         // none in backups of older releases
   uint64_t timeline = 0;
-  bool standby = false;     // the table was fenced, so it may hold part of a transaction
+  bool standby = false;     // the table may hold part of a transaction: model::may_be_partial()
   bool in_archive = false;  // segments refer to this backup
 
   // The rest is for format 2, in which `data` has only the size of the files that this backup has added.

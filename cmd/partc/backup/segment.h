@@ -26,7 +26,7 @@ struct SegmentTable {
   uint64_t bytes = 0;      // the changes are a data file of this size
   uint32_t crc = 0;
   uint64_t timeline = 0;
-  bool standby = false;     // it was fenced at the mark, so it may hold part of a transaction
+  bool standby = false;     // it may hold part of a transaction: model::may_be_partial()
   std::string stopped{};    // mirror: why the table no longer advances
   uint64_t stopped_ms = 0;  // mirror: its last instant in that case
   CANTLE_FIELDS(name, uuid, options, backup, base_id, since, continues, cursor, bytes, crc, timeline, standby, stopped,

@@ -11,7 +11,6 @@
 #include "cmd/partc/backup/logic/positions.h"
 #include "cmd/partc/backup/page_spool.h"
 #include "cmd/partc/bulk/logic/dump_plan.h"
-#include "cmd/partc/catalog.h"
 #include "lib/client/scanned_table.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/scan_filter.h"
@@ -116,10 +115,7 @@ class DumpReader {
     records_ = 0;
   }
 
-  // Only a standby's snapshots are known to be instants of the primary, so its dump starts over.
-  bool can_resume() const {
-    return source_.may_resume && first_mark_ && !marked_state(*first_mark_, map_.table).any_closed;
-  }
+  bool can_resume() const { return source_.may_resume && first_mark_; }
 
   base::Result<bool> take(const model::ScanRecord& record) {
     if (printing_) return print(record);
@@ -170,8 +166,7 @@ class DumpReader {
 
   // The last change of each key between the first instant and the current one.
   base::Result<backup::ChangeSet> read_changes() {
-    if (!pass_.mark || marked_state(*pass_.mark, map_.table).any_closed)
-      return base::fail(base::Code::conflict, "it has become a standby");
+    if (!pass_.mark) return base::fail(base::Code::conflict, "it is no longer a quorum table");
     const auto from = proto::watch::format_cursor(proto::marks::cursor_at(*first_mark_, map_.table));
     backup::Feed feed(client_, source_.map, from, directory_, [] {});
     feed.end_at(*pass_.mark);

@@ -4,6 +4,7 @@
 #include "cmd/partc/backup/target.h"
 #include "cmd/partc/mirror/coverage.h"
 #include "cmd/partc/mirror/table_sync.h"
+#include "lib/common/model/fence.h"
 #include "lib/common/model/map/redis_format.h"
 #include "lib/common/model/map/table_options.h"
 #include "lib/common/model/restore_marker.h"
@@ -17,6 +18,10 @@ using proto::mirror::Source;
 
 static bool is_site_option(std::string_view name) {
   return !model::is_inherited(name, model::OptionInheritance::mirror);
+}
+
+static base::Error changed(const std::string& table) {
+  return {base::Code::diverged, "table " + table + " was dropped, opened or rolled back in the standby"};
 }
 
 base::Status Standby::recover() {
@@ -36,12 +41,18 @@ base::Status Standby::recover() {
     copies[map->name] = promotable.contains(map->name) ? classify(*map, mark, last_) : Copy::partial;
 
   std::erase_if(maps, [&](const auto& map) { return copies[map->name] != Copy::complete; });
+  std::vector<std::string> complete;
   for (const auto& map : maps) {
-    TRY_ASSIGN(const auto fence, site_.timelines(options_.timeout).renew_fence(site_.client(), map, mark));
-    targets_[map->name] = {map, fence};
+    targets_[map->name] = {map, partc::marked_state(mark, map->table).fence};
+    complete.push_back(map->name);
+  }
+  TRY(hide(complete));
+  for (const auto& map : maps) {
+    TRY(site_.timelines(options_.timeout).close_old_map(*map));
     const auto& entry = *reader->segment().find(map->name);
     TRY(apply(entry, [&](const auto& sink) { return reader->for_each_change(entry, sink); }));
   }
+  TRY(show(complete));
 
   auto segment = last_;
   for (auto& entry : segment.tables) {
@@ -103,10 +114,15 @@ base::Result<Standby::Copy> Standby::inspect(const std::string& table) {
   return empty ? Copy::none : Copy::foreign;
 }
 
+base::Status Standby::require_listed(const std::vector<client::MapPtr>& maps) {
+  TRY_ASSIGN(const auto catalog, partc::read_catalog(site_.tool(), options_.timeout));
+  for (const auto& map : maps)
+    if (const auto found = catalog.find(map->name); found == catalog.end() || found->second.table_uuid != map->table)
+      return base::fail(changed(map->name));
+  return base::ok();
+}
+
 base::Result<model::Mark> Standby::verify(const backup::Segment& segment) {
-  const auto changed = [](const std::string& table) {
-    return base::fail(base::Code::diverged, "table " + table + " was dropped, opened or rolled back in the standby");
-  };
   std::vector<client::MapPtr> maps;
   for (const auto& entry : segment.tables)
     if (const auto target = targets_.find(entry.name); is_promotable(entry) && target != targets_.end())
@@ -114,16 +130,53 @@ base::Result<model::Mark> Standby::verify(const backup::Segment& segment) {
   client::Marker marker(site_.client());
   model::Mark mark;
   TRY(client::retry_transient(site_.tool().loop(), options_.timeout, [&]() -> base::Status {
-    TRY_ASSIGN(const auto catalog, partc::read_catalog(site_.tool(), options_.timeout));
-    for (const auto& map : maps)
-      if (const auto found = catalog.find(map->name); found == catalog.end() || found->second.table_uuid != map->table)
-        return changed(map->name);
+    TRY(require_listed(maps));
     TRY_ASSIGN(mark, marker.attempt(client::mark_request(maps)));
     return base::ok();
   }));
   for (const auto& map : maps)
-    if (classify(*map, mark, segment) != Copy::complete) return changed(map->name);
+    if (classify(*map, mark, segment) != Copy::complete) return base::fail(changed(map->name));
   return mark;
+}
+
+uint64_t Standby::highest_fence(const std::vector<std::string>& tables) const {
+  uint64_t highest = 0;
+  for (const auto& name : tables) highest = std::max(highest, targets_.at(name).fence);
+  return highest;
+}
+
+base::Status Standby::hide(const std::vector<std::string>& tables) {
+  const auto random = site_.tool().loop().random().u64();
+  return raise_fences(tables, model::fence_between_instants(highest_fence(tables), random));
+}
+
+base::Status Standby::show(const std::vector<std::string>& tables) {
+  return raise_fences(tables, model::fence_at_instant(highest_fence(tables)));
+}
+
+base::Status Standby::raise_fences(const std::vector<std::string>& tables, uint64_t fence) {
+  if (tables.empty()) return base::ok();
+  std::vector<client::MapPtr> maps;
+  maps.reserve(tables.size());
+  for (const auto& name : tables) maps.push_back(targets_.at(name).map);
+  auto request = client::mark_request(maps);
+  request.fence = fence;
+  client::Marker marker(site_.client());
+  model::Mark mark;
+  bool retry = false;
+  TRY(client::retry_transient(site_.tool().loop(), options_.timeout, [&]() -> base::Status {
+    if (std::exchange(retry, true)) TRY(require_listed(maps));
+    TRY_ASSIGN(mark, marker.attempt(request));
+    return base::ok();
+  }));
+  for (const auto& map : maps) {
+    const auto marked = partc::marked_state(mark, map->table);
+    if (marked.any_open) return base::fail(changed(map->name));
+    if (marked.fence != fence)
+      return base::fail(base::Code::unavailable, "another process has just fenced table " + map->name + "; retry");
+    targets_.at(map->name).fence = fence;
+  }
+  return base::ok();
 }
 
 void Standby::forget_unlisted(const partc::Catalog& listed) {
@@ -159,13 +212,16 @@ base::Result<std::string> Standby::refusal(const client::MapPtr& map, bool went_
   return reason;
 }
 
-// Returns a new fence. Closes an open table only if it was found empty or may be discarded.
+// Returns the table's fence. Closes an open table only if it was found empty or may be discarded.
 base::Result<uint64_t> Standby::take_over(const client::MapPtr& map) {
   const auto& facts = facts_.at(map->name);
-  if (facts.approved) return site_.close({map}, options_.timeout);
   TRY_ASSIGN(const auto mark, site_.mark({map}, options_.timeout));
   const auto marked = partc::marked_state(mark, map->table);
-  if (!marked.any_open) return site_.timelines(options_.timeout).renew_fence(site_.client(), map, mark);
+  if (facts.approved && (marked.any_open || !starts_closed(*map))) return site_.close({map}, options_.timeout);
+  if (!marked.any_open) {
+    TRY(site_.timelines(options_.timeout).close_old_map(*map));
+    return marked.fence;
+  }
   if (facts.copy != Copy::none || marked.any_opened)
     return base::fail(base::Code::unavailable, "table " + map->name + " has just been opened in the standby");
   // After a crash, records that a client wrote before the fence must not count as a partial copy.
@@ -211,6 +267,7 @@ base::Result<std::string> Standby::adopt(const model::Metadata& source, bool in_
     TRY_ASSIGN(map, site_.timelines(options_.timeout).start(*map, model::timeline_of(source)));
   }
   targets_[source.name] = {map, fence};
+  if (in_place) TRY(hide({source.name}));
   TRY_ASSIGN(const auto mark, site_.mark({map}, options_.timeout));
   return copy_id(map->table, partc::marked_state(mark, map->table).timeline.value);
 }
@@ -260,16 +317,25 @@ base::Status Standby::store(backup::Cut& cut) {
     }
   }
   TRY(carry_over(cut));
-  TRY(verify(cut.segment));
+  TRY_ASSIGN(const auto mark, verify(cut.segment));
+  std::vector<std::string> changing;
+  for (size_t i = 0; i < followed; i++) {
+    const auto& name = cut.segment.tables[i].name;
+    const auto& target = targets_.at(name);
+    if (partc::marked_state(mark, target.map->table).fence > target.fence)
+      return base::fail(model::fence_error(target.fence));
+    if (!cut.changes[i].empty() || !model::is_at_instant(target.fence)) changing.push_back(name);
+  }
   auto state = directory_.state();
   TRY(backup::write_segment(directory_.segment_path(state.primary()), cut));
   last_ = cut.segment;
   // A later table of the same name has no claim to the standby's.
   std::erase_if(state.tables, [&](const auto& name) { return !last_.find(name) && !last_.omitted.contains(name); });
   TRY(directory_.save(std::move(state)));
+  TRY(hide(changing));
   for (size_t i = 0; i < followed; i++)
     TRY(apply(last_.tables[i], std::bind_front(&backup::ChangeSet::for_each, &cut.changes[i])));
-  return base::ok();
+  return show(changing);
 }
 
 // Adds the entries of the last segment that the cut lacks.

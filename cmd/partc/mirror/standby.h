@@ -3,6 +3,9 @@
 // A segment is stored before it is applied, and replaced only afterwards. Applying the stored segment again therefore
 // always brings its tables to its instant. A complete copy changes in no other way. The entry of a table that is no
 // longer followed passes from segment to segment, as the record of where its copy came from.
+//
+// Readers see only instants of the primary (lib/common/model/fence.h): a table is hidden from them before it is
+// written, and shown again once every table has the whole segment.
 #pragma once
 
 #include "cmd/partc/backup/follower.h"
@@ -54,6 +57,11 @@ class Standby final : public backup::Destination {
   base::Result<Copy> inspect(const std::string& table);
   base::Result<std::string> adopt(const model::Metadata& source, bool in_place);
   base::Result<uint64_t> take_over(const client::MapPtr& map);
+  base::Status require_listed(const std::vector<client::MapPtr>& maps);
+  base::Status hide(const std::vector<std::string>& tables);
+  base::Status show(const std::vector<std::string>& tables);
+  uint64_t highest_fence(const std::vector<std::string>& tables) const;
+  base::Status raise_fences(const std::vector<std::string>& tables, uint64_t fence);
   base::Status rewrite(backup::Segment segment);
   base::Status carry_over(backup::Cut& cut);
   base::Result<proto::mirror::Source> source_of(const backup::SegmentTable& entry, const backup::Segment& next);

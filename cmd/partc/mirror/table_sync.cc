@@ -35,6 +35,7 @@ class TableRows {
         has_messages_(client::has_redis_pages(map)) {
     request_.table = map.name;
     request_.level = model::Level::linearizable;
+    request_.backup = true;  // also reads a standby that is between two instants
   }
 
   // Moves to the first or next record.

@@ -40,7 +40,9 @@ base::Result<DamagedKeys> verify_redis_keys(const client::RedisTable& table, con
     return true;
   };
   TRY(client::walk(scan->pages(), request, 0, each));
-  if (scan->standby()) return base::fail(base::Code::read_only, "the table is a standby; verify the primary");
+  if (scan->standby())
+    return base::fail(base::Code::read_only,
+                      "the table is fenced and can hold part of a transaction; verify the primary");
   scan.reset();
   counter.hide();
   TRY_ASSIGN(auto damaged, audit.finish());

@@ -143,7 +143,8 @@ void Holder::raise_fence(const model::PartitionId& partition, const std::string&
   quorum::LogStep log_step{key.size() + kFenceRecordBytes, attempt.hold.lapses_at()};
   log_step.evaluate = [record, views = std::vector<model::RecordView>()](proto::quorum::Judge& judge,
                                                                          const proto::quorum::WriteSlot& slot) mutable {
-    if (!judge.begin({}, slot.epoch, slot.first))
+    const bool stays_open = model::is_mirror_fence(model::fence_of(record.value)) && !model::is_closed(judge.fence());
+    if (!stays_open && !judge.begin({}, slot.epoch, slot.first))
       if (auto appended = judge.append({record}, slot.epoch, slot.first)) views = std::move(*appended);
     return quorum::LogStep::Outcome{views, {}};
   };

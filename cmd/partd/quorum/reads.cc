@@ -5,6 +5,7 @@
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/quorum/write_locks.h"
 #include "lib/common/model/default_levels.h"
+#include "lib/common/model/fence.h"
 #include "lib/common/model/map/redis_guard.h"
 #include "lib/common/model/messages/methods.h"
 #include "lib/common/wire/codec.h"
@@ -15,6 +16,19 @@ namespace cantle::partd::quorum {
 using base::Code;
 
 constexpr uint32_t kSessionRetryMs = 5;  // a commit notice comes within 2 ms
+
+// The levels one and any promise no instant, so they wait neither for locks nor for a mirror.
+static bool needs_instant(model::Level level) { return level != model::Level::any && level != model::Level::one; }
+
+static base::Status refuse_between_instants() {
+  auto error = model::between_instants_error(Code::overloaded);
+  error.retry_after_ms = kSessionRetryMs;
+  return base::fail(std::move(error));
+}
+
+base::Status Reads::require_instant(const Replica& r) const {
+  return model::is_between_instants(engine_.fence(r.partition)) ? refuse_between_instants() : base::ok();
+}
 
 // What is committed, and answered, must be seen: the overlay may be behind while it is full.
 base::Status Reads::may_read(const Replica& r, base::Instant now) const {
@@ -193,9 +207,10 @@ void Reads::get(wire::GetView request, std::string_view params, rpc::Responder r
   const auto level = request.level;
   const auto may = may_answer(*r, level, request.session);
   if (!may) return refuse_read(*r, may.error(), call, responder);
-  if (level != model::Level::any && level != model::Level::one && !engine_.txn_entries().empty() &&
-      waits_for_lock(*r, request, params, responder, as_of))
-    return;
+  if (needs_instant(level)) {
+    if (const auto whole = require_instant(*r); !whole) return responder.fail(whole.error());
+    if (!engine_.txn_entries().empty() && waits_for_lock(*r, request, params, responder, as_of)) return;
+  }
   responder.set_partition(r->partition);
   Answering a{r->assignment, model::is_linearizable(level), visible(*r), *may, std::move(responder), as_of};
   if (engine_.needs_disk(r->partition, request.key))
@@ -234,6 +249,9 @@ void Reads::scan(const model::ScanRequest& request, const proto::quorum::KeyRang
   if (r == nullptr) return;
   const auto may = may_answer(*r, request.level, request.session.value_or(0));
   if (!may) return refuse_read(*r, may.error(), call, responder);
+  // Backups and mirrors reach an instant by other means.
+  const bool instant = needs_instant(request.level) && request.backup != true;
+  if (const auto whole = instant ? require_instant(*r) : base::ok(); !whole) return responder.fail(whole.error());
   ScanPlace place{r->partition, where.partition->interval, where.txnseq, nullptr, *may};
   if (!wait || wait->partition != r->partition)
     wait = ScanWait{r->partition, wait ? wait->deadline : loop_.now() + timeout};
@@ -257,9 +275,13 @@ void Reads::scan(const model::ScanRequest& request, const proto::quorum::KeyRang
       place.unlocked_at = engine_.visible(r->partition);
   }
   if (model::is_linearizable(request.level))
-    place.may_answer = [this, alive = lifetime_.token(), id = r->assignment]() -> base::Status {
+    place.may_answer = [this, alive = lifetime_.token(), id = r->assignment, instant,
+                        fence = engine_.fence(r->partition)]() -> base::Status {
       auto* replica = alive ? replicas_.find(id) : nullptr;
       if (replica == nullptr) return base::fail(Code::unavailable, "the replica was removed");
+      // A mirror may have written while the page was read.
+      if (const auto now = engine_.fence(replica->partition); instant && now != fence && model::is_mirror_fence(now))
+        return refuse_between_instants();
       return replica->machine->may_read(loop_.refresh_now());
     };
   here(place, std::move(responder));

@@ -61,6 +61,8 @@ class Reads {
   std::vector<proto::quorum::Blocker> write_locks(const model::PartitionId& partition,
                                                   const proto::quorum::KeyRange& range) const;
   base::Status may_read(const Replica& r, base::Instant now) const;
+  // overloaded: the replica is a standby's, and its mirror has applied only part of the primary's changes.
+  base::Status require_instant(const Replica& r) const;
   // What is seen here, as the children of a split will count it, too.
   model::Lsn visible(const Replica& r) const;
 

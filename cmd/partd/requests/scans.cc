@@ -492,8 +492,8 @@ std::optional<Scans::ScanPlan> Scans::keep_rest(ScanPlan plan, model::Lsn at) {
   const bool ends_here = plan.cursor().empty();
   const auto* replica = quorum_.requests().replicas.find(plan.log);
   if (!ends_here || replica == nullptr || !model::is_linearizable(plan.request.level)) return std::nullopt;
-  // A standby can hold part of a transaction, which a mark reports.
-  if (model::is_closed(model::effective_fence(engine_.fence(plan.log), replica->machine->starts_closed())))
+  // A mark tells the reader that the table can hold part of a transaction.
+  if (model::may_be_partial(model::effective_fence(engine_.fence(plan.log), replica->machine->starts_closed())))
     return std::nullopt;
   const auto status = engine_.status();
   plan.principal = principal_field(plan.params);

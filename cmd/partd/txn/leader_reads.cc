@@ -101,6 +101,7 @@ LeaderReads::Part LeaderReads::find_part(const model::TxnGetRequest& request, st
   if (r == nullptr) return {};
   auto may = r->machine->may_write();
   if (may) may = quorum_.reads.may_read(*r, loop_.now());
+  if (may) may = quorum_.reads.require_instant(*r);
   const auto epoch = r->machine->election().leads();
   if (may && epoch) {
     const auto& judge = quorum_.writes.judge(*r);

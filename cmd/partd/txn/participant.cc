@@ -421,6 +421,7 @@ std::optional<proto::quorum::Blocker> Participant::take_reservation(const Runnin
 void Participant::read(const RunningPtr& running, const quorum::Replica& r) {
   auto& job = running->job;
   if (const auto may = quorum_.reads.may_read(r, loop_.now()); !may) return job.done(base::fail(may.error()));
+  if (const auto whole = quorum_.reads.require_instant(r); !whole) return job.done(base::fail(whole.error()));
   const auto epoch = r.machine->election().leads();
   if (!epoch || (job.epoch && job.epoch != epoch)) return job.done(base::fail(lost_leadership()));
   if (auto blocker = take_reservation(*running, r)) {

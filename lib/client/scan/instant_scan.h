@@ -55,7 +55,8 @@ class InstantScan {
   // Ends the scan and drops a pending callback. `done` may be null. It runs once the servers have released the
   // snapshots, perhaps inside this call; a program that is about to exit waits for it.
   void release(const std::function<void()>& done = {});
-  // Whether the snapshots are of a standby, which can hold part of a transaction. Known after the first page.
+  // Whether the snapshots can hold part of a transaction (model::may_be_partial()).
+  // Known after the first page.
   bool standby() const;
   // The log positions of the last page's instant. Null unless the scan reads the snapshots of a mark.
   std::shared_ptr<const model::Mark> mark() const;

@@ -53,7 +53,7 @@ class ScanMarker : public std::enable_shared_from_this<ScanMarker> {
 
   void finish(const model::Mark& mark) {
     if (mark.ranges.empty()) return fail({base::Code::malformed, "the server's mark has no snapshots"});
-    SnapshotSet set{map_, {}, std::ranges::any_of(mark.ranges, model::is_closed, &model::MarkRange::fence)};
+    SnapshotSet set{map_, {}, std::ranges::any_of(mark.ranges, model::may_be_partial, &model::MarkRange::fence)};
     set.mark = std::make_shared<const model::Mark>(mark);
     for (const auto& range : mark.ranges) set.snapshots.push_back({range.keys.begin, range.server, range.snapshot});
     done_(std::move(set));

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "lib/client/marker.h"
-#include "lib/common/base/check.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/model/fence.h"
 #include "lib/control/cluster/listing.h"
@@ -83,24 +82,13 @@ base::Result<uint64_t> Timelines::close(Client& client, const std::vector<MapPtr
   return set_access(client, tables, true);
 }
 
-base::Result<uint64_t> Timelines::renew_fence(Client& client, const MapPtr& table, const model::Mark& observed) {
-  auto request = mark_request({table});
-  for (const auto& range : observed.ranges)
-    if (range.table == table->table) request.fence = std::max(request.fence, range.fence);
-  CHECK(model::is_closed(request.fence));
-  request.fence = renewed_fence(request.fence, md_.loop().random().u64());
-  TRY_ASSIGN(const auto mark, Marker(client).take(request, timeout_));
-  for (const auto& range : mark.ranges)
-    if (range.fence != request.fence)
-      return base::fail(base::Code::unavailable,
-                        "another process has just opened or fenced table " + table->name + "; retry");
-  if (starts_closed(*table)) return request.fence;
-  // Close the map of a table that was fenced before format 6. A promotion would have started a timeline first.
-  TRY_ASSIGN(const auto map, current(*table));
-  if (timeline_of(*map) != model::Timeline{}) return request.fence;
+base::Status Timelines::close_old_map(const model::Metadata& table) {
+  if (starts_closed(table)) return base::ok();
+  // A promotion would have started a timeline first.
+  TRY_ASSIGN(const auto map, current(table));
+  if (timeline_of(*map) != model::Timeline{}) return base::ok();
   const auto closed = Rebalancer(coord_, md_).commit(map->name, {model::set_closed(true)}, map->txnid);
-  if (!closed && closed.error().code != base::Code::conflict) return base::fail(closed.error());
-  return request.fence;
+  return closed || closed.error().code == base::Code::conflict ? base::ok() : base::fail(closed.error());
 }
 
 base::Status Timelines::open(Client& client, const std::vector<MapPtr>& tables) {

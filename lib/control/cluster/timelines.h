@@ -14,9 +14,6 @@
 
 namespace cantle::client {
 
-// A closed fence just above the closed fence `observed`, so that model::next_fence(observed, ...) outranks it.
-constexpr uint64_t renewed_fence(uint64_t observed, uint64_t random) { return observed + 2 * (1 + random % 4096); }
-
 class Timelines {
  public:
   // `timeout` applies to each request for a map or a fence.
@@ -35,9 +32,8 @@ class Timelines {
 
   // Returns the fence for BatchWriter.
   base::Result<uint64_t> close(Client& client, const std::vector<MapPtr>& tables);
-  // Replaces the fence of a quorum table that is closed in `observed`. If the table was opened since, it stays open and
-  // the call fails.
-  base::Result<uint64_t> renew_fence(Client& client, const MapPtr& table, const model::Mark& observed);
+  // Closes the map of a table that was fenced before cluster format 6, when only its logs were closed.
+  base::Status close_old_map(const model::Metadata& table);
   // A quorum table opens only when all its leaders are on its timeline.
   base::Status open(Client& client, const std::vector<MapPtr>& tables);
 

@@ -41,6 +41,7 @@ fail_over_without_p1() {
   return "$result"
 }
 lossless_failover() { assert_equal "$(partc mirror failover dir "$@" --json | jq -c '[.loss_window_ms, .old_primary_fenced]')" '[0,true]'; }
+is_hidden() { partc get "$1" k --timeout 300ms 2>&1 | grep 'between two instants'; }
 status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
 
 @test "a recreated table stops until a resync, which also replaces its options" {
@@ -62,6 +63,53 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   partc mirror switchover dir
   west partc put t permanent v
   assert_equal "$(west contents t | jq -c '[.[0], .[3]]' | xargs)" '[new,null] [permanent,null]'
+}
+
+@test "a standby is not read while its mirror has applied part of an instant" {
+  table a
+  table b
+  partc put a k old
+  once
+  west table own
+  west zkctl table set b max_rate 1
+  seq -f $'k%05g\tv' 20000 | partc load b --format tsv
+  partc put a k new
+  start_mirror
+  wait_for 60 west bash -c 'partc get a k --level any | grep new'
+  crash "$SPAWN_PID"
+
+  refused() {
+    run -75 west partc "$@" --timeout 300ms
+    assert_output --partial 'between two instants'
+  }
+  refused get a k
+  refused get a k --level session
+  refused get a k other
+  refused count a
+  refused scan a --consistent
+  printf '%s\n' '{"get": {"table": "a", "key": "k"}}' '{"put": {"table": "own", "key": "k", "value": "v"}}' >copy.jsonl
+  refused txn <copy.jsonl
+  run -75 west partc put a k mine
+  assert_output --partial 'the table is a standby'
+
+  west zkctl table unset b max_rate
+  once
+  assert_equal "$(west partc get a k) $(west partc count b)" 'new 20000'
+}
+
+# bats test_tags=full
+@test "a standby is not read during its first copy, and a backup of it then needs a flag" {
+  table t
+  west table t --option max_rate=10
+  seq -f $'k%05g\tv' 20000 | partc load t --format tsv
+  start_mirror
+  wait_for 60 west is_hidden t
+  crash "$SPAWN_PID"
+  west zkctl table unset t max_rate
+  west partc backup t partial --json | jq -e '.consistent == false'
+  run -5 west partc restore partial --as copy
+  west partc mirror open t --accept-loss
+  run -3 west partc get t k20000
 }
 
 @test "a failover copies and fences a primary that answers, and otherwise needs flags" {
@@ -213,14 +261,20 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
 }
 
 # bats test_tags=full
-@test "a backup or scan of a standby does not claim to be consistent" {
+@test "a backup or scan of a standby is consistent, and one of a table that is only fenced does not claim to be" {
   table t
   once
-  west partc backup --all all --json | jq -e '.consistent == false'
-  run -5 west partc restore all --as copy
-  west partc restore all --as copy --accept-inconsistent
+  west partc backup --all all --json | jq -e '.consistent'
+  west partc restore all --as copy
   run -0 west partc scan t --consistent
-  assert_output --partial 'table t is a standby'
+  assert_output ''
+  west zkctl table drop copy --accept-loss
+  lossless_failover
+  partc backup --all old --json | jq -e '.consistent == false'
+  run -5 partc restore old --as copy
+  partc restore old --as copy --accept-inconsistent
+  run -0 partc scan t --consistent
+  assert_output --partial 'table t is fenced'
 }
 
 # bats test_tags=full
@@ -328,25 +382,27 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
 }
 
 # bats test_tags=full
-@test "a table that is opened while a mirror starts keeps its writes" {
-  local name audit size deadline
-  cantle-local --dir own up --servers 1 --mdservers 1 --roles
-  for name in a b c t; do table "$name"; done
-  own partc mirror run dir --from "$EAST" --once
+@test "a table that is opened while a mirror writes keeps its writes, even if the mirror's fence arrives late" {
+  local uuid
+  table a
+  table t
+  once
+  west zkctl table set a max_rate 1
+  seq -f $'k%05g\tv' 20000 | partc load a --format tsv
   partc put t k theirs
-  partc mirror run dir --once
-  audit=$(own printenv CANTLE_AUDIT_LOG)
-  size=$(stat -c %s "$audit") deadline=$((SECONDS + 60))
-  background mirror.log partc mirror run dir
-  # The first audited request is the fence of table a, which follows the inspection of all tables.
-  while (($(stat -c %s "$audit") == size)); do ((SECONDS < deadline)); done
+  start_mirror
+  wait_for 60 west is_hidden t
   kill -STOP "$SPAWN_PID"
-  own partc mirror open t --accept-loss
-  own partc put t k mine
+  west partc mirror open t --accept-loss
+  west partc put t k mine
+  uuid=$(west zkctl table show t --json | jq -r .table_uuid)
+  "$TEST_LIB/rpc.py" "$BATS_FILE_TMPDIR/west/run/p1.sock" fence \
+    '{"tables": [{"name": "t", "uuid": {"hex": "'"${uuid//-/}"'"}}], "fence": '$((1 << 60 | 0xfffffd))'}'
+  west zkctl table unset a max_rate
   kill -CONT "$SPAWN_PID"
   wait_for 60 shows '.not_mirrored == [{table: "t", reason: "opened"}]'
-  own partc put t other v
-  assert_equal "$(own partc get t k)" mine
+  west partc put t other v
+  assert_equal "$(west partc get t k)" mine
 }
 
 # bats test_tags=full

@@ -2,7 +2,7 @@
 //
 // Clients send transfers to both clusters. The mirror's commands follow each other at random, and are killed at random.
 // Whenever a cluster is the open primary, its accounts must add up to 0. Until a failover accepts a loss, it must
-// also have every acknowledged transfer.
+// also have every acknowledged transfer. If the standby answers a read, its accounts must add up to 0 too.
 #include <gtest/gtest.h>
 
 #include "cmd/partc/mirror/steps.h"
@@ -30,6 +30,7 @@ class MirrorWorld final : ToolWorld {
       const auto command = draw_command();
       const Duration longest = command == Command::run ? 2s : random_.chance(0.4) ? 500ms : 30s;
       (void)perform(command, first().scheduler.between(10ms, longest));
+      if (goes_on()) audit_standby();
       if (goes_on()) audit(1s);
     }
     calm_down();
@@ -40,6 +41,7 @@ class MirrorWorld final : ToolWorld {
 
   // Promotions between the first and last faults whose totals were checked.
   uint64_t switchovers = 0, failovers = 0;
+  uint64_t standby_reads = 0;
   int64_t standby_transfers() const { return sites_[1].acknowledged; }
 
  private:
@@ -77,10 +79,26 @@ class MirrorWorld final : ToolWorld {
     state_ = directory.state();
     // A failover leaves out a table that was being copied, and says so.
     partial_ = failed_over() && state_.tables.size() < kBankTables;
+    const auto last = directory.segment(state_.primary()).value();
+    followed_ = state_.roles.phase == Phase::following && last && last->segment().omitted.empty() &&
+                last->segment().tables.size() == kBankTables &&
+                std::ranges::none_of(last->segment().tables, &std::string::empty, &backup::SegmentTable::base_id);
     // Until its tables are fenced, the standby would acknowledge writes that the first copy overwrites.
     const auto stored = directory.segment(0).value();
     if (!sites_[0].writing || !stored || stored->segment().tables.size() < kBankTables) return;
     sites_[1].start_clients();
+  }
+
+  // The mirror may have been killed while it applied a segment.
+  void audit_standby() {
+    if (!followed_) return;
+    const auto sums = std::make_shared<std::optional<BankCluster::Sums>>();
+    sites_[state_.standby()].audit(sums);
+    advance(now() + 100ms);
+    if (!*sums) return;
+    standby_reads++;
+    if ((*sums)->accounts != 0)
+      first().violation("the standby's accounts add up to " + std::to_string((*sums)->accounts));
   }
 
   // False if there is no open primary, or it does not answer in time.
@@ -114,6 +132,7 @@ class MirrorWorld final : ToolWorld {
   Command last_ = Command::switchover;
   uint64_t audited_generation_ = 0;
   bool lossless_ = true, partial_ = false;
+  bool followed_ = false;  // the last segment has every table
 };
 
 Verdict run_mirror(uint64_t seed) { return MirrorWorld(seed).run(); }
@@ -123,18 +142,21 @@ const Simulation mirror_simulation("mirror", run_mirror);
 TEST(SimMirror, every_promoted_standby_has_the_right_total) { run_seeds("mirror", narrow(25), run_mirror); }
 
 TEST(SimMirror, the_workload_has_switchovers_and_failovers) {
-  uint64_t switchovers = 0, failovers = 0;
+  uint64_t switchovers = 0, failovers = 0, standby_reads = 0;
   int64_t standby_transfers = 0;
-  for (uint64_t seed = 1; seed <= 30 && (switchovers == 0 || failovers == 0 || standby_transfers == 0); seed++) {
+  for (uint64_t seed = 1;
+       seed <= 30 && (switchovers == 0 || failovers == 0 || standby_transfers == 0 || standby_reads == 0); seed++) {
     MirrorWorld world(seed);
     ASSERT_EQ(world.run().violation, "") << "seed " << seed;
     switchovers += world.switchovers;
     failovers += world.failovers;
+    standby_reads += world.standby_reads;
     standby_transfers += world.standby_transfers();
   }
   EXPECT_GT(switchovers, 0U);
   EXPECT_GT(failovers, 0U);
   EXPECT_GT(standby_transfers, 0);
+  EXPECT_GT(standby_reads, 0U);
 }
 
 }  // namespace

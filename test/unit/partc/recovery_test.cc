@@ -174,6 +174,35 @@ TEST(Fence, admits_only_its_writer_and_grows) {
   EXPECT_FALSE(model::admits(closed, 0) || model::admits(open, closed) || model::admits(closed + 2, closed));
 }
 
+TEST(Fence, only_a_mirror_hides_a_table_and_a_promotion_outranks_it) {
+  std::mt19937_64 random(1);
+  for (int round = 0; round < 1000; round++) {
+    const auto bits = round == 0 ? UINT64_MAX : random();
+    auto fence = model::next_fence(random() >> 20, true, bits);
+    ASSERT_TRUE(model::may_be_partial(fence) && !model::is_mirror_fence(fence));
+    const auto promotion = model::next_fence(fence, false, bits);
+    ASSERT_FALSE(model::is_mirror_fence(model::effective_fence(promotion, true)));
+    for (int instant = 0; instant < 50; instant++) {
+      const auto hidden = model::fence_between_instants(fence, random()), shown = model::fence_at_instant(hidden);
+      ASSERT_TRUE(fence < hidden && hidden < shown && shown < promotion);
+      ASSERT_TRUE(model::is_closed(hidden) && model::is_between_instants(hidden) && model::may_be_partial(hidden));
+      ASSERT_TRUE(model::is_closed(shown) && !model::is_between_instants(shown) && !model::may_be_partial(shown));
+      fence = shown;
+    }
+  }
+}
+
+TEST(MarkHold, keeps_no_snapshot_between_instants_and_does_not_wait_to_hide_an_open_partition) {
+  using proto::marks::Hold;
+  using proto::marks::LeaderState;
+  const auto hidden = model::fence_between_instants(0, 0), shown = model::fence_at_instant(hidden);
+  EXPECT_FALSE(Hold({{}}, {.snapshots = true}, {}).check({LeaderState{.end = {}, .fence = hidden}}, {}));
+  EXPECT_TRUE(Hold({{}}, {.snapshots = true}, {}).check({LeaderState{.end = {}, .fence = shown}}, {}).value());
+  EXPECT_TRUE(Hold({{}}, {}, {}).check({LeaderState{.end = {}, .fence = hidden}}, {}).value());
+  EXPECT_FALSE(Hold({{}}, {.fence = hidden}, {}).check({LeaderState{.end = {}, .fence = 1}}, {}).value());
+  EXPECT_TRUE(Hold({{}}, {.fence = hidden}, {}).check({LeaderState{.end = {}, .fence = 2}}, {}).value());
+}
+
 TEST(MarkTaker, holds_only_when_every_key_has_a_leader_and_releases_only_after_all_holds) {
   const model::ServerId p1{"p1"}, p2{"p2"}, p3{"p3"};
   const model::Mark low{5, {{.keys = {"", "m"}}}}, high{7, {{.keys = {"m", ""}}}};

@@ -22,6 +22,7 @@ uint32_t lapse_for_allowance(base::Duration commit_allowance) {
 Hold::Hold(std::vector<model::MarkRange> ranges, const model::MarkRequest& request, base::Instant now)
     : ranges_(std::move(ranges)),
       fence_(request.fence),
+      snapshots_(request.snapshots),
       lapse_ms_(request.lapse_ms),
       lapses_at_(now + model::mark_round_limit(lapse_ms_, MarkStep::quiet)) {}
 
@@ -50,7 +51,10 @@ base::Result<bool> Hold::check(const std::vector<std::optional<LeaderState>>& le
       return base::fail(base::Code::unavailable, "a transaction is still in progress");
     if (fence_ != 0 && leader->fence != fence_ && leader->fence == model::effective_fence(fence_, true))
       return base::fail(base::Code::unavailable, "the partition map still closes the table");
-    ready = ready && !leader->locked && leader->fence >= fence_ && (step_ == MarkStep::quiet || leader->settled);
+    if (snapshots_ && model::is_between_instants(leader->fence))
+      return base::fail(model::between_instants_error(base::Code::unavailable));
+    const bool fenced = leader->fence >= fence_ || (model::is_mirror_fence(fence_) && !model::is_closed(leader->fence));
+    ready = ready && !leader->locked && fenced && (step_ == MarkStep::quiet || leader->settled);
     ranges_[i].end = leader->end;
     ranges_[i].fence = leader->fence;
   }

@@ -39,6 +39,7 @@ class Hold {
  private:
   std::vector<model::MarkRange> ranges_;
   uint64_t fence_;
+  bool snapshots_;
   uint32_t lapse_ms_;
   base::Instant lapses_at_;
   model::MarkStep step_ = model::MarkStep::quiet;

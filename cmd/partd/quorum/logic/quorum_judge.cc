@@ -91,10 +91,14 @@ Lsn Judge::last_uncommitted(std::string_view key) const {
   return std::max(newest == nullptr ? Lsn{} : newest->lsn, txns_.overlay(key, {}).after);
 }
 
-std::optional<Refusal> Judge::check_fence(uint64_t writer) const {
+uint64_t Judge::fence() const {
   uint64_t fence = state_.fence ? state_.fence() : 0;
   for (const auto& [lsn, pending] : fences_) fence = std::max(fence, pending);
-  if (model::admits(fence, writer)) return std::nullopt;
+  return fence;
+}
+
+std::optional<Refusal> Judge::check_fence(uint64_t writer) const {
+  if (model::admits(fence(), writer)) return std::nullopt;
   return Refusal{model::fence_error(writer), fences_.empty() ? Lsn{} : fences_.rbegin()->first};
 }
 

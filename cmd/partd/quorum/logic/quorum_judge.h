@@ -169,6 +169,7 @@ class Judge {
   model::Lsn last_uncommitted() const { return pending_.empty() ? model::Lsn{} : pending_.back().lsn; }
   model::Lsn last_uncommitted(std::string_view key) const;
   model::Lsn shown() const { return shown_; }
+  uint64_t fence() const;  // at the end of the log
   // Set if the fence at the end of the log does not admit this writer.
   std::optional<Refusal> check_fence(uint64_t writer) const;
   base::Result<std::vector<model::RecordView>> append(std::vector<model::Record> records, model::Epoch epoch,

@@ -9,6 +9,7 @@
 #include "lib/common/base/check.h"
 #include "lib/common/base/compare.h"
 #include "lib/common/model/expiry.h"
+#include "lib/common/model/fence.h"
 #include "lib/common/model/map/redis_guard.h"
 #include "lib/common/model/read_stamp.h"
 #include "lib/common/model/txn_failure.h"
@@ -206,7 +207,7 @@ class PartEvaluator {
   // False if it must wait or cannot go on; out() says which. Otherwise `out().reply` is the outcome.
   bool run(bool with_writes) {
     if (with_writes && is_fenced()) return false;
-    if (meets_lock()) return false;
+    if (is_hidden() || meets_lock()) return false;
     std::optional<base::WallMs> checked_until;
     auto result = checks_and_gets(
         slot_.judge, request_, [this](const model::TxnOp& op) { return look(op.key); },
@@ -253,6 +254,13 @@ class PartEvaluator {
     if (!refusal || std::ranges::none_of(keys_, &PartKey::exclusive)) return false;
     out_.reply = base::fail(refusal->error);
     out_.after = refusal->after;
+    return true;
+  }
+
+  // A transaction that writes to an open table can also read a standby's.
+  bool is_hidden() {
+    if (!model::is_between_instants(slot_.judge.fence())) return false;
+    out_.reply = base::fail(model::between_instants_error(Code::overloaded));
     return true;
   }
 

@@ -1,5 +1,6 @@
 #include "lib/common/rpc/access/params.h"
 
+#include "lib/common/model/fence.h"
 #include "lib/common/model/local.h"
 #include "lib/common/model/messages/client_messages.h"
 #include "lib/common/model/messages/mark_messages.h"
@@ -38,6 +39,7 @@ Arguments arguments_of(const model::TableCreateRequest& r) {
 }
 
 Arguments arguments_of(const model::MarkRequest& r) {
+  if (model::is_mirror_fence(r.fence)) return std::nullopt;  // a mirror sets two at every instant
   auto text = "fence=" + std::to_string(r.fence);
   for (const auto& table : r.tables) text += " table=" + table.name;
   return text;
