@@ -29,7 +29,6 @@ declare -A groups=(
     util-linux-extra=fincore systemd=systemd-analyze xz-utils=xz universal-ctags=ctags-universal'
   [lint]='mandoc shellcheck clang-format clang-tidy-22 flake8 mypy'
   [clang]='clang-22 libclang-rt-22-dev='
-  [last-release]='g++=/usr/bin/g++ libexpected-dev=tl/expected.hpp'
   [bundle]='patchelf'
   [python]='python3 python3-dev=python3-config'
   [wheel-test]='git python3-venv=py:ensurepip'

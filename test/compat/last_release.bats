@@ -6,20 +6,14 @@
   local file failed=''
   cd "$BATS_TEST_TMPDIR"
   git -C "$BATS_TEST_DIRNAME/../.." archive "$LAST_RELEASE" | tar -x
-  # A step of cantle-upgrade(7). That release's test uses a push table, which has no exact instant for --at.
-  sed -i 's/ --at now / --at-or-before now /' README.md
-  # Another step: get adds no newline in a pipe.
-  # shellcheck disable=SC2016
-  sed -i 's/^partc get orders .*/echo "$(&)"/' man/cantle-tutorial.7
   # The examples use this release's Python package and library.
   rm -r lib/api/python/cantle
   ln -s "$(realpath "$CANTLE_BIN/../python/cantle")" lib/api/python
-  sed -i 's/libcantle.so.0/libcantle.so.1/' test/bats/*/*.bats
-  for file in manual ttl txn clients/python gateways/httpgate gateways/respgate portable/testing recovery/procedures \
-    security/tls; do
+  for file in manual manual/programs txn clients/python gateways/httpgate gateways/respgate portable/testing \
+    recovery/procedures security/tls; do
     # The inner Bats must inherit nothing from this one.
     env -i HOME="$HOME" LANG="${LANG:-C}" PATH="${PATH//$BATS_LIBEXEC:/}" TMPDIR="${TMPDIR:-/tmp}" CANTLE_BIN="$CANTLE_BIN" \
-      bats --filter 'example|tutorial|README|lock in the manual' "test/bats/$file.bats" 3>&- >results ||
+      bats --filter 'example|tutorial|README' "test/bats/$file.bats" 3>&- >results ||
       failed+=" $file"
     cat results
     grep -q '^ok' results || failed+=" $file"

@@ -1,3 +1,3 @@
 # shellcheck shell=bash
 # The release that this tree must serve beside, and roll back to.
-export LAST_VERSION=0.9.0 LAST_RELEASE=f05d089f
+export LAST_VERSION=1.0.0 LAST_RELEASE=542aabf1

@@ -19,9 +19,8 @@ if [ -z "${OLD_BIN:-}" ]; then
     git archive "$LAST_RELEASE" | tar -x -C "$tree.new"
     mv "$tree.new" "$tree"
   fi
-  .build/deps.sh last-release >&2
-  # The release was written for Debian's compiler. Variables given to the calling make must not change its build.
-  env -u MAKEFLAGS -u SAN -u TESTING -u DEBUG PATH="/usr/bin:$PATH" make -C "$tree" >&2
+  # Variables given to the calling make must not change the release's build.
+  env -u MAKEFLAGS -u SAN -u TESTING -u DEBUG make -C "$tree" >&2
   OLD_BIN=$tree/build/release/bin
 fi
 if [ ! -x "$OLD_BIN/partd" ]; then
@@ -37,6 +36,5 @@ fi
 CANTLE_BIN=$(realpath "${CANTLE_BIN:-build/release/bin}")
 export OLD_BIN CANTLE_BIN
 status=0
-for file in test/compat/*.bats; do OLD_PROFILE=1 test/lib/release/bats_file.sh "$@" "$file" || status=$?; done
-OLD_PROFILE=none test/lib/release/bats_file.sh "$@" test/compat/upgrade.bats || status=$?
+for file in test/compat/*.bats; do test/lib/release/bats_file.sh "$@" "$file" || status=$?; done
 exit "$status"

@@ -1,6 +1,5 @@
 #!/usr/bin/env bats
 # A rolling upgrade from the last release, and its rollback. The tests are consecutive stages on one cluster.
-# run.sh runs this file once for each OLD_PROFILE.
 load ../lib/cluster
 load ../lib/recovery
 load ../lib/resp
@@ -12,7 +11,6 @@ standby() { CANTLE_COORD=$STANDBY "$@"; }
 setup_file() {
   export BATS_NO_PARALLELIZE_WITHIN_FILE=true CLUSTER_DIR=$BATS_FILE_TMPDIR/standby
   cd "$BATS_FILE_TMPDIR" || return
-  if [ "$OLD_PROFILE" != none ]; then local -x CANTLE_LOCAL_PROFILE=$OLD_PROFILE; fi
   old cantle-local --dir "$CLUSTER_DIR" up --servers 1 --mdservers 1
   cluster_env
   export STANDBY=$CANTLE_COORD CLUSTER_DIR=$PWD/c
@@ -113,12 +111,12 @@ works() {
   wait_for 60 "$1" zkctl fsck
 }
 
-@test "profile $OLD_PROFILE: new tools work with old servers" {
+@test "new tools work with old servers" {
   works old
   works new
 }
 
-@test "profile $OLD_PROFILE: processes are upgraded one at a time under load, and nothing acknowledged is lost" {
+@test "processes are upgraded one at a time under load, and nothing acknowledged is lost" {
   cantle-local --dir standby stop r1 p1 m1
   cantle-local --dir standby start m1 p1 r1
   start_load upgrade
@@ -136,7 +134,7 @@ works() {
   works new
 }
 
-@test "profile $OLD_PROFILE: old tools work with new servers" {
+@test "old tools work with new servers" {
   for kind in push quorum; do
     old splitter merge "$kind" key:k0000000 key:k0000999 --timeout 60s
     old splitter split "$kind" key:k0000000 --timeout 60s
@@ -145,7 +143,7 @@ works() {
   works old
 }
 
-@test "profile $OLD_PROFILE: the cluster rolls back under load, with the tables that new tools created" {
+@test "the cluster rolls back under load, with the tables that new tools created" {
   zkctl table create new-range
   zkctl table create new-redis --redis
   for table in new-range new-redis; do partc load "$table" input --format tsv; done
@@ -159,7 +157,7 @@ works() {
   works old
 }
 
-@test "profile $OLD_PROFILE: a second upgrade ends with zkctl upgrade and a switchover" {
+@test "a second upgrade ends with zkctl upgrade and a switchover" {
   server down
   server start m{1..3} p{1..4} r{1..4} respgate
   start_load final
@@ -174,24 +172,12 @@ works() {
 
 lists_four_tables() { "$TEST_LIB/rpc.py" "$CLUSTER_DIR/run/$1.sock" tables | jq -e '.tables | length == 4'; }
 
-@test "profile $OLD_PROFILE: a C++ program written for libcantle $LAST_VERSION links and runs with either library" {
+@test "a C++ program written for libcantle $LAST_VERSION links and runs with either library" {
   git -C "$BATS_TEST_DIRNAME/../.." archive "$LAST_RELEASE" lib/api/cantle test/library/api_test.cc | tar -x
-  # The steps of cantle-upgrade(7): checks and gets precede the writes of their key, and no hash table is scanned in
-  # reverse. The last lines drop the expectations that the largest TTL, and a prefix with bounds, are refused.
-  sed -i -f - test/library/api_test.cc <<'END'
-/ops{TxnOp::increment("orders", "txn", -3)/{N;s/{\(TxnOp::increment([^)]*)\), \(.*\)};/{\2, \1};/}
-s/again.failed, 2U/again.failed, 1U/
-/TxnRequest sale{/{N;s/\(TxnOp::increment([^)]*)\),\s*\(TxnOp::head([^)]*)\)/\2, \1/}
-/a_scan_in_a_transaction_shows_what_it_commits/{n;s/ "ledger",//}
-/"instant\/", .limit = 2/s/ .reverse = true,//
-/{.ttl = Duration::max()}/d
-/{.prefix = "a", .end = "b"}/d
-END
-  g++ -std=c++23 -I"$BATS_TEST_DIRNAME/../../lib/api" -c test/library/api_test.cc -o libcantle.so.1.o
-  g++ -std=c++20 -Ilib/api -c test/library/api_test.cc -o libcantle.so.0.o
+  g++ -std=c++23 -Ilib/api -c test/library/api_test.cc -o api_test.o
   server stop respgate
-  for library in "$CANTLE_BIN/../lib/libcantle.so.1" "$OLD_BIN/../lib/libcantle.so.0"; do
-    g++ "${library##*/}.o" "$library" -lgtest_main -lgtest -o api_test
+  for library in {"$CANTLE_BIN","$OLD_BIN"}/../lib/libcantle.so.1; do
+    g++ api_test.o "$library" -lgtest_main -lgtest -o api_test
     drop_tables
     zkctl table create orders --replication quorum
     zkctl table create pushed --replication push
@@ -199,8 +185,7 @@ END
     zkctl table create ledger --replication quorum --keyspace hash --buckets 2
     # The program lists the tables at once, and a server without a replica learns of a table later.
     for name in p{1..4}; do wait_for 30 lists_four_tables "$name"; done
-    # limits_pending_requests fills max_pending with a watch, and watches now have a limit of their own.
     LD_LIBRARY_PATH=${library%/*} ENDPOINTS=$(zkctl cat nodes/active/p1 | sed -n 's/^tcp: //p') ./api_test \
-      --gtest_filter='Api.*:-Api.limits_pending_requests'
+      --gtest_filter='Api.*'
   done
 }

@@ -6,8 +6,6 @@
 # DEB_LINT=0 skips lintian. DEB_090 names the cantle package of release 0.9.0, which is otherwise built from git.
 set -euo pipefail
 here=$(realpath "$(dirname "$0")")
-# shellcheck source=test/compat/releases.bash
-source "$here/../compat/releases.bash"
 packages=$(realpath "$1")
 clean=$(realpath -m "${DEB_ROOT:-build/deb-root}")
 trixie=$(realpath -m "${DEB_TRIXIE_ROOT:-build/roots/trixie-systemd}")
@@ -41,11 +39,12 @@ prepare_image() {
 }
 
 package_090() {
-  local tree=build/compat/$LAST_RELEASE-deb
+  local commit=f05d089f
+  local tree=build/compat/$commit-deb
   if ! compgen -G "$tree/build/release/deb/cantle_*.deb" >/dev/null; then
     mkdir -p "$tree"
-    git archive "$LAST_RELEASE" | tar -x -C "$tree"
-    # The release was written for Debian's compiler and runtime, and installs its own dependencies.
+    git archive "$commit" | tar -x -C "$tree"
+    # That release was written for Debian's compiler and runtime, and installs its own dependencies.
     env -u MAKEFLAGS PATH="/usr/bin:$PATH" LD_LIBRARY_PATH="/lib/$(dpkg-architecture -qDEB_HOST_MULTIARCH)" \
       make -C "$tree" deb DEB_COMPRESS='-Zgzip -z1' >&2
   fi

@@ -5,7 +5,7 @@
 set -u
 # shellcheck source=test/lib/release/results.bash
 source "${0%/*}/results.bash"
-file=${*: -1} name="${OLD_PROFILE:-}$*" own=${*: -1}
+file=${*: -1} name="$*" own=${*: -1}
 if grep -qE '/man\b|README' "$file"; then own+=' man README.md'; fi
 key=$(inputs_key "${STAGE:-} $(inputs_key '' "$own")" "$NO_DOCS :!*.bats :!test/unit :!test/sim :!test/fuzz :!test/mutants")
 if summary=$(earlier_pass "$name" "$key"); then
