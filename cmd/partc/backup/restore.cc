@@ -14,6 +14,7 @@
 #include "cmd/partc/redis/key_audit.h"
 #include "lib/common/daemon/duration.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/model/reserved_keys.h"
 #include "lib/common/model/restore_marker.h"
 #include "lib/control/copy/redis_table.h"
 #include "lib/control/copy/roles.h"
@@ -170,7 +171,9 @@ class TableRestore {
     const auto& mapping = model::key_mapping(source_.manifest.table);
     const auto state_ms = source_.instant_ms != 0 ? source_.instant_ms : source_.manifest.started_ms;
     return source_.for_each([&](Record record) {
-      if (record.expires_ms > state_ms && !is_gateway_record(mapping.user_key(record.key))) record.expires_ms = 0;
+      const auto key = mapping.user_key(record.key);
+      if (record.expires_ms > state_ms && !is_gateway_record(key) && !model::is_reserved_key(key))
+        record.expires_ms = 0;
       return sink(record);
     });
   }

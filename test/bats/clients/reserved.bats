@@ -109,3 +109,15 @@ END
   has_checkpoint "$saved" kept
   assert_equal "$(partc count kept)" 2
 }
+
+# bats test_tags=full
+@test "restore --clear-ttl leaves the queue of a lock to expire" {
+  zkctl table create queued --replicas 1
+  background holder.log partc lock queued job -- sleep 300
+  wait_for 60 partc get queued job
+  background waiter.log partc lock queued job -- true
+  wait_for 60 partc get queued --escaped %ff%fecantle/waiters/job
+  partc backup queued backup
+  partc restore backup --as queued-copy --clear-ttl
+  assert_equal "$(partc scan queued-copy --stored --json --show-ttl | jq -r 'select(.expires_ms | not).key')" job
+}
