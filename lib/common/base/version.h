@@ -2,5 +2,5 @@
 #pragma once
 
 #ifndef CANTLE_VERSION
-#define CANTLE_VERSION "1.0.0"
+#define CANTLE_VERSION "1.1.0"
 #endif
