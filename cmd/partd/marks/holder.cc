@@ -202,6 +202,7 @@ base::Status Holder::keep_snapshots(uint64_t id, const Attempt& attempt, model::
   // A time that is too far ahead does not raise the floor, and is then not used for the snapshots either.
   quorum_.hooks.raise_expiry_floor(attempt.expired_by.value_or(0));
   const auto as_of = std::min(attempt.expired_by.value_or(UINT64_MAX), quorum_.hooks.expiry_time());
+  mark.time_ms = as_of;  // a dump that continues from these snapshots drops earlier records by it
   const auto sharers = std::min<size_t>(attempt.request.sharers.value_or(0), proto::marks::ReaderQueue::kNumbersMax);
   for (size_t i = 0; i < pins.size(); i++) {
     const KeptScans::Kept kept{pins[i], map->name, map->table, map->txnseq, as_of, attempt.principal, id};
