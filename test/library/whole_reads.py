@@ -2,7 +2,7 @@
 
 test/bats/clients/whole_reads.bats starts the cluster.
 
-usage: whole_reads.py READER [--faults | --expiring]
+usage: whole_reads.py READER [--faults | --expiring | --standby]
 
 READER is the program built from whole_reads.cc. Each table has one writer, so its states form a list. A read passes
 only if its result is that of a state between the read's start and its end.
@@ -12,6 +12,9 @@ Each success adds a byte to the file `reads`, and the file `enough.TABLE` appear
 succeeded three times.
 
 With --expiring, each transaction writes a pair of records with one TTL, and a read must show both or neither.
+
+With --standby, the writers use the cluster at PRIMARY_ENDPOINTS, which is mirrored to the one that is read. A read may
+then show an earlier state, but none from before the previous read's.
 """
 import asyncio
 import collections
@@ -44,6 +47,7 @@ SUCCESSES = 3
 reader_program, *flags = sys.argv[1:]
 with_faults, expiring = flags == ["--faults"], flags == ["--expiring"]
 ended = threading.Event()
+write_endpoints = os.environ["PRIMARY_ENDPOINTS" if flags == ["--standby"] else "CANTLE_LOCAL_ENDPOINTS"]
 db = cantle.Client(timeout=30)
 async_db = cantle.AsyncClient(timeout=30)
 opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -66,9 +70,12 @@ class Table:
         self.input = pathlib.Path(name + ".tsv")
         records = {**self.states[0], **dict.fromkeys(self.filler, FILLER_VALUE)}
         self.input.write_text("".join(f"{key}\t{value}\n" for key, value in records.items()))
-        run("partc", "load", name, self.input, "--format", "tsv", "--timeout", "60s")
+        self.load()
         self.reader = subprocess.Popen([reader_program, os.environ["CANTLE_LOCAL_ENDPOINTS"]], text=True,
                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+
+    def load(self, *where):
+        run("partc", "load", self.name, self.input, "--format", "tsv", "--timeout", "60s", *where)
 
     def first_state(self):
         return {f"{SIDES[n % 2]}/{n:02}": "1000" for n in range(ACCOUNTS)}
@@ -78,7 +85,7 @@ class Table:
 
     def write(self):
         """Each transaction moves an amount between two accounts, and renames the first to the other side."""
-        rng, writer = random.Random(self.name), cantle.Client(timeout=240)
+        rng, writer = random.Random(self.name), cantle.Client(write_endpoints, timeout=240)
         while not ended.wait(0.002):
             state = dict(self.states[-1])
             source, target = rng.sample(sorted(state), 2)
@@ -107,11 +114,27 @@ class ExpiringTable(Table):
         return expectation(self, result)(completed)
 
     def write(self):
-        rng, writer = random.Random(self.name), cantle.Client(timeout=240)
+        rng, writer = random.Random(self.name), cantle.Client(write_endpoints, timeout=240)
         while not ended.wait(0.03):
             number, ttl = rng.randrange(1, ACCOUNTS - 1), rng.uniform(0.25, 0.5)
             writer.execute([Op.put(self.name, f"{side}/{number:02}", str(self.committed), ttl=ttl) for side in SIDES])
             self.committed += 1
+
+
+class StandbyTable(Table):
+    seen = 0  # the standby has reached at least this state
+
+    def load(self):
+        super().load("--endpoints", write_endpoints)
+        deadline = time.monotonic() + 120
+        while db.count(self.name) != len(self.states[0]) + len(self.filler):
+            assert time.monotonic() < deadline, "the mirror has not copied the records"
+            time.sleep(0.1)
+
+    def shows_a_state(self, expectation, result, first):
+        matches = expectation(self, result)
+        self.seen = next((n for n in range(self.seen, len(self.states)) if matches(self.states[n])), None)
+        return self.seen is not None
 
 
 def accounts_of(records):
@@ -343,11 +366,12 @@ def read_all(table):
             pathlib.Path("enough." + table.name).touch()
     table.reader.communicate(timeout=60)
     print(f"{table.name}: {successes.total()} reads, {overlaps} during a commit; {table.committed} transactions")
+    assert ended.is_set() or getattr(table, "seen", 1) > 0, "no transaction has reached the standby"
     assert ended.is_set() or (overlaps > 0 and table.reader.returncode == 0)
 
 
 def main():
-    kind = ExpiringTable if expiring else Table
+    kind = ExpiringTable if expiring else StandbyTable if flags == ["--standby"] else Table
     tables = [kind(f"{keyspace}_{size}") for keyspace in ("range", "hash") for size in ("small", "large")]
     with concurrent.futures.ThreadPoolExecutor(2 * len(tables)) as pool:
         writers = [pool.submit(table.write) for table in tables]

@@ -19,19 +19,30 @@ setup() {
   CLIENTS=(/usr/bin/python3 -B "$TEST_LIB/../library/whole_reads.py" "$READER")
 }
 teardown() {
-  kill "${GATEWAYS[@]}" ${CLIENTS_PID:+"$CLIENTS_PID"} 2>/dev/null || true
-  cat clients.log 2>/dev/null || true
+  kill "${GATEWAYS[@]}" ${CLIENTS_PID:+"$CLIENTS_PID"} ${MIRROR_PID:+"$MIRROR_PID"} 2>/dev/null || true
+  cat clients.log mirror.log 2>/dev/null || true
+  if [ -d primary ]; then CLUSTER_DIR=$PWD/primary cluster_down; fi
   own_cluster_down
 }
 
-# tables_up SERVERS [FLAG...]: the flags are those of zkctl table create. Each hash table gets a Redis gateway.
+# tables_up SERVERS [FLAG...]: the flags are those of zkctl table create.
 tables_up() {
+  create_tables "$@"
+  gateways_up
+}
+create_tables() {
   cluster_up --servers "$1" --mdservers 1 --http
   local size
   for size in small large; do
     zkctl table create "range_$size" --timeout 120s "${@:2}" >/dev/null
     wait_for 120 splitter split "range_$size" --at m/12000
     zkctl table create "hash_$size" --keyspace hash --buckets 4 --timeout 120s "${@:2}" >/dev/null
+  done
+}
+# Each hash table gets a Redis gateway.
+gateways_up() {
+  local size
+  for size in small large; do
     resp_up --table "hash_$size"
     GATEWAYS+=("$RESP_PID")
     export "RESP_hash_$size=$RESP_URL"
@@ -83,6 +94,20 @@ no_snapshots() {
   start_with_clock p2
   wait_for 30 is_fit p2
   timeout 280 "${CLIENTS[@]}" --expiring 3>&-
+}
+
+# bats test_tags=full
+@test "every read of a standby shows an instant of the primary" {
+  CLUSTER_DIR=$PWD/primary
+  create_tables 1
+  local primary=$CANTLE_COORD
+  export PRIMARY_ENDPOINTS=$CANTLE_LOCAL_ENDPOINTS CLUSTER_DIR=$PWD/c
+  cluster_up --servers 2 --mdservers 1 --http
+  partc mirror run mirror --from "$primary" --once
+  gateways_up
+  spawn mirror.log partc mirror run mirror --interval 100ms
+  MIRROR_PID=$SPAWN_PID
+  timeout 280 "${CLIENTS[@]}" --standby 3>&-
 }
 
 # bats test_tags=full,timed
