@@ -51,7 +51,8 @@ void Gateway::handle(const http::ExchangePtr& exchange) {
   if (readiness_.shutting_down()) request.keep_alive = false;
   const auto host = check_not_from_web_page(request, options_.hosts);
   if (host) return serve(call);
-  if (!check_not_from_web_page(request, {"*"})) return call->fail(host.error());  // marked by a browser
+  static const std::vector<std::string> kAnyHost{"*"};
+  if (!check_not_from_web_page(request, kAnyHost)) return call->fail(host.error());  // marked by a browser
   // A caller that knows a secret of the cluster is not a web page, so it may use any name.
   const std::string token(bearer_token(request).value_or(""));
   if (token.empty()) return call->fail(host.error());

@@ -11,6 +11,7 @@
 #include "cmd/partc/backup/logic/positions.h"
 #include "cmd/partc/backup/page_spool.h"
 #include "cmd/partc/bulk/logic/dump_plan.h"
+#include "cmd/partc/tool.h"
 #include "lib/client/scanned_table.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/scan_filter.h"
@@ -90,7 +91,7 @@ class DumpReader {
       if (printing_) return base::fail(with_space_advice(std::move(status).error()));
       const auto step = std::exchange(changes_failed_, false)
                             ? plan.changes_failed()
-                            : plan.read_failed(status.error().code, {records_ != earlier, can_resume()});
+                            : plan.read_failed(status.error().code, {records_ != earlier, is_resumable()});
       if (step == DumpPlan::Step::fail) return status;
       // The server's text would tell the user to start again.
       const bool lost = status.error().code == base::Code::snapshot_too_old;
@@ -115,10 +116,10 @@ class DumpReader {
     records_ = 0;
   }
 
-  bool can_resume() const { return source_.may_resume && first_mark_; }
+  bool is_resumable() const { return source_.may_resume && first_mark_; }
 
   base::Result<bool> take(const model::ScanRecord& record) {
-    if (printing_) return print(record);
+    if (printing_) return print_live(record);
     if (records_++ == 0) first_mark_ = pass_.mark;
     last_key_ = record.key;
     if (records_ % kDumpPageRecords == 0 && !source_.still_wanted(records_)) return wanted_ = false;
@@ -159,7 +160,7 @@ class DumpReader {
     const auto end = model::key_mapping(map_).routing_key(last_key_);
     TRY(changes.for_each([&](const backup::Record& change) {
       // The current pass has yet to read the keys after the last one.
-      return !wanted_ || (is_partial_ && change.key > end) ? base::ok() : print_change(change);
+      return !wanted_ || (is_partial_ && change.key > end) ? base::ok() : merge_change(change);
     }));
     return print_queue_up_to(std::nullopt);
   }
@@ -185,13 +186,13 @@ class DumpReader {
     return feed.take().changes;
   }
 
-  base::Status print_change(const backup::Record& change) {
+  base::Status merge_change(const backup::Record& change) {
     TRY(print_queue_up_to(change.key));
     if (!change.value || !wanted_) return base::ok();
-    TRY(print({.key = std::string(model::key_mapping(map_).user_key(change.key)),
-               .value = std::string(*change.value),
-               .version = {},
-               .expires_ms = model::expiry_field(change.expires_ms)}));
+    TRY(print_live({.key = std::string(model::key_mapping(map_).user_key(change.key)),
+                    .value = std::string(*change.value),
+                    .version = {},
+                    .expires_ms = model::expiry_field(change.expires_ms)}));
     return base::ok();
   }
 
@@ -202,12 +203,12 @@ class DumpReader {
       if (record == nullptr) break;
       const int order = replaced ? model::key_mapping(map_).routing_key(record->key).compare(*replaced) : -1;
       if (order > 0) break;
-      if (order < 0) TRY(print(*record));
+      if (order < 0) TRY(print_live(*record));
     }
     return base::ok();
   }
 
-  base::Result<bool> print(const model::ScanRecord& record) {
+  base::Result<bool> print_live(const model::ScanRecord& record) {
     if (is_partial_) keep_snapshots();
     if (model::has_expired(record.expires_ms.value_or(0), expired_by_)) return true;
     TRY_ASSIGN(wanted_, std::invoke(print_, record));

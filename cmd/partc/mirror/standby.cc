@@ -20,7 +20,7 @@ static bool is_site_option(std::string_view name) {
   return !model::is_inherited(name, model::OptionInheritance::mirror);
 }
 
-static base::Error changed(const std::string& table) {
+static base::Error copy_changed(const std::string& table) {
   return {base::Code::diverged, "table " + table + " was dropped, opened or rolled back in the standby"};
 }
 
@@ -118,7 +118,7 @@ base::Status Standby::require_listed(const std::vector<client::MapPtr>& maps) {
   TRY_ASSIGN(const auto catalog, partc::read_catalog(site_.tool(), options_.timeout));
   for (const auto& map : maps)
     if (const auto found = catalog.find(map->name); found == catalog.end() || found->second.table_uuid != map->table)
-      return base::fail(changed(map->name));
+      return base::fail(copy_changed(map->name));
   return base::ok();
 }
 
@@ -129,13 +129,14 @@ base::Result<model::Mark> Standby::verify(const backup::Segment& segment) {
       maps.push_back(target->second.map);
   client::Marker marker(site_.client());
   model::Mark mark;
-  TRY(client::retry_transient(site_.tool().loop(), options_.timeout, [&]() -> base::Status {
+  const auto attempt = [&]() -> base::Status {
     TRY(require_listed(maps));
     TRY_ASSIGN(mark, marker.attempt(client::mark_request(maps)));
     return base::ok();
-  }));
+  };
+  TRY(client::retry_transient(site_.tool().loop(), options_.timeout, attempt));
   for (const auto& map : maps)
-    if (classify(*map, mark, segment) != Copy::complete) return base::fail(changed(map->name));
+    if (classify(*map, mark, segment) != Copy::complete) return base::fail(copy_changed(map->name));
   return mark;
 }
 
@@ -164,14 +165,15 @@ base::Status Standby::raise_fences(const std::vector<std::string>& tables, uint6
   client::Marker marker(site_.client());
   model::Mark mark;
   bool retry = false;
-  TRY(client::retry_transient(site_.tool().loop(), options_.timeout, [&]() -> base::Status {
+  const auto attempt = [&]() -> base::Status {
     if (std::exchange(retry, true)) TRY(require_listed(maps));
     TRY_ASSIGN(mark, marker.attempt(request));
     return base::ok();
-  }));
+  };
+  TRY(client::retry_transient(site_.tool().loop(), options_.timeout, attempt));
   for (const auto& map : maps) {
     const auto marked = partc::marked_state(mark, map->table);
-    if (marked.any_open) return base::fail(changed(map->name));
+    if (marked.any_open) return base::fail(copy_changed(map->name));
     if (marked.fence != fence)
       return base::fail(base::Code::unavailable, "another process has just fenced table " + map->name + "; retry");
     targets_.at(map->name).fence = fence;
