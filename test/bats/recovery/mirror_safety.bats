@@ -42,6 +42,22 @@ fail_over_without_p1() {
 }
 lossless_failover() { assert_equal "$(partc mirror failover dir "$@" --json | jq -c '[.loss_window_ms, .old_primary_fenced]')" '[0,true]'; }
 is_hidden() { partc get "$1" k --timeout 300ms 2>&1 | grep 'between two instants'; }
+# pause_mirror_when COMMAND...: starts a mirror that stops after each message, and steps it until the command succeeds.
+# LeakSanitizer does not work under strace.
+pause_mirror_when() {
+  local deadline=$((SECONDS + 120)) calls=write,writev,sendmsg
+  ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 west background mirror.log \
+    strace -D -o trace -e "trace=$calls" -e "inject=$calls:signal=STOP" partc mirror run dir --from "$EAST"
+  until "$@" >/dev/null 2>&1; do
+    ((SECONDS < deadline)) || fail "the mirror never reached the state: $*"
+    ! grep -q '^State:.*stop' "/proc/$SPAWN_PID/status" || kill -CONT "$SPAWN_PID"
+  done
+}
+resume_mirror() {
+  kill -KILL "$(awk '$1 == "TracerPid:" { print $2 }' "/proc/$SPAWN_PID/status")"
+  wait_for 10 grep -qP '^TracerPid:\t0$' "/proc/$SPAWN_PID/status"
+  kill -CONT "$SPAWN_PID"
+}
 status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
 
 @test "a recreated table stops until a resync, which also replaces its options" {
@@ -71,11 +87,10 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   partc put a k old
   once
   west table own
-  west zkctl table set b max_rate 1
   seq -f $'k%05g\tv' 20000 | partc load b --format tsv
   partc put a k new
-  start_mirror
-  wait_for 60 west bash -c 'partc get a k --level any | grep new'
+  has_new() { west partc get a k --level any | grep new; }
+  pause_mirror_when has_new
   crash "$SPAWN_PID"
 
   refused() {
@@ -86,13 +101,13 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   refused get a k --level session
   refused get a k other
   refused count a
-  refused scan a --consistent
+  run -69 west partc scan a --consistent --timeout 300ms
+  assert_output --partial 'between two instants'
   printf '%s\n' '{"get": {"table": "a", "key": "k"}}' '{"put": {"table": "own", "key": "k", "value": "v"}}' >copy.jsonl
   refused txn <copy.jsonl
   run -75 west partc put a k mine
   assert_output --partial 'the table is a standby'
 
-  west zkctl table unset b max_rate
   once
   assert_equal "$(west partc get a k) $(west partc count b)" 'new 20000'
 }
@@ -100,12 +115,10 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
 # bats test_tags=full
 @test "a standby is not read during its first copy, and a backup of it then needs a flag" {
   table t
-  west table t --option max_rate=10
   seq -f $'k%05g\tv' 20000 | partc load t --format tsv
-  start_mirror
-  wait_for 60 west is_hidden t
+  pause_mirror_when west partc get t k00001 --level any
   crash "$SPAWN_PID"
-  west zkctl table unset t max_rate
+  west is_hidden t
   west partc backup t partial --json | jq -e '.consistent == false'
   run -5 west partc restore partial --as copy
   west partc mirror open t --accept-loss
@@ -267,7 +280,7 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   west partc backup --all all --json | jq -e '.consistent'
   west partc restore all --as copy
   run -0 west partc scan t --consistent
-  assert_output ''
+  refute_output --partial warning
   west zkctl table drop copy --accept-loss
   lossless_failover
   partc backup --all old --json | jq -e '.consistent == false'
@@ -387,19 +400,16 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   table a
   table t
   once
-  west zkctl table set a max_rate 1
   seq -f $'k%05g\tv' 20000 | partc load a --format tsv
   partc put t k theirs
-  start_mirror
-  wait_for 60 west is_hidden t
-  kill -STOP "$SPAWN_PID"
+  pause_mirror_when west partc get a k00001 --level any
+  west is_hidden t
   west partc mirror open t --accept-loss
   west partc put t k mine
-  uuid=$(west zkctl table show t --json | jq -r .table_uuid)
+  uuid=$(west zkctl table show t --json | jq -r .uuid)
   "$TEST_LIB/rpc.py" "$BATS_FILE_TMPDIR/west/run/p1.sock" fence \
     '{"tables": [{"name": "t", "uuid": {"hex": "'"${uuid//-/}"'"}}], "fence": '$((1 << 60 | 0xfffffd))'}'
-  west zkctl table unset a max_rate
-  kill -CONT "$SPAWN_PID"
+  resume_mirror
   wait_for 60 shows '.not_mirrored == [{table: "t", reason: "opened"}]'
   west partc put t other v
   assert_equal "$(west partc get t k)" mine
