@@ -27,6 +27,7 @@ bool kernel_keeps_owner_after_close() {
   const uid_t user = ::geteuid() != 0 ? ::geteuid() : 1;
   const base::Fd listener(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
   base::Fd client(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  if (listener.get() < 0 || client.get() < 0) return false;
   auto to = ip_socket_address("127.0.0.1", 0);
   sockaddr_storage from{};
   if (::bind(listener.get(), as_sockaddr(to), sizeof to) != 0 || ::listen(listener.get(), 1) != 0) return false;
