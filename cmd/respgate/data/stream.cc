@@ -33,6 +33,11 @@ struct StreamItemReader {
   int64_t signed_number() { return static_cast<int64_t>(number()); }
   StreamId id() { return {number(), number()}; }
   Stream::Group group(Stream::Name name) { return {std::string(name), id(), signed_number()}; }
+  Stream::Consumer consumer(Stream::Name name) {
+    Stream::Consumer out{std::string(name), signed_number()};
+    if (!rest.empty()) out.active_ms = signed_number();
+    return out;
+  }
   Stream::Pending pending(StreamId entry) {
     Stream::Pending out{.id = entry, .delivered_ms = signed_number(), .deliveries = number()};
     out.consumer = rest;
@@ -203,7 +208,7 @@ std::vector<Stream::Consumer> Stream::consumers(Name group) const {
   const auto prefix = consumer_key(group, {});
   visit_suffixes(group_tree(), prefix, ranks_with_prefix(group_tree(), prefix), Direction::forward,
                  [&](Name name, std::string_view value) {
-                   out.push_back({std::string(name), StreamItemReader{group_tree(), value}.signed_number()});
+                   out.push_back(StreamItemReader{group_tree(), value}.consumer(name));
                    return true;
                  });
   return out;
@@ -215,8 +220,16 @@ size_t Stream::consumer_count(Name group) const {
 
 bool Stream::has_consumer(Name group, Name name) const { return group_tree().contains(consumer_key(group, name)); }
 
+std::optional<Stream::Consumer> Stream::find_consumer(Name group, Name name) const {
+  const auto value = group_tree().get(consumer_key(group, name));
+  if (!value) return std::nullopt;
+  return StreamItemReader{group_tree(), *value}.consumer(name);
+}
+
 void Stream::put_consumer(Name group, const Consumer& consumer) {
-  group_tree().put(consumer_key(group, consumer.name), packed_numbers({static_cast<uint64_t>(consumer.seen_ms)}));
+  auto value = packed_numbers({static_cast<uint64_t>(consumer.seen_ms)});
+  if (consumer.active_ms != consumer.seen_ms) base::put_u64_be(value, static_cast<uint64_t>(consumer.active_ms));
+  group_tree().put(consumer_key(group, consumer.name), value);
 }
 
 void Stream::erase_consumer(Name group, Name name) {

@@ -48,7 +48,8 @@ class Stream : public Collection {
   };
   struct Consumer {
     std::string name{};
-    int64_t seen_ms = 0;
+    int64_t seen_ms = 0;          // of its last read or claim, even one that found nothing
+    int64_t active_ms = seen_ms;  // when it last got a pending entry; -1: never
   };
   // An entry that was delivered but not acknowledged.
   struct Pending {
@@ -84,6 +85,7 @@ class Stream : public Collection {
   std::vector<Consumer> consumers(Name group) const;  // by name
   size_t consumer_count(Name group) const;
   bool has_consumer(Name group, Name name) const;
+  std::optional<Consumer> find_consumer(Name group, Name name) const;
   void put_consumer(Name group, const Consumer& consumer);
   void erase_consumer(Name group, Name name);  // with its pending entries
 

@@ -183,7 +183,7 @@ struct ItemAppender {
     if (item.consumer.seen_ms < 0 || !stream.find_group(item.group) ||
         stream.has_consumer(item.group, item.consumer.name))
       return false;
-    stream.put_consumer(item.group, item.consumer);
+    stream.put_consumer(item.group, {item.consumer.name, item.consumer.seen_ms});  // items have no active time
     return true;
   }
   static bool add(Stream& stream, const rdb::GroupPending& item) {

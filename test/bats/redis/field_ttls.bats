@@ -165,6 +165,8 @@ valkey() { redis-cli -e -s valkey.sock "$@"; }
   serve compared
   resp_python resp/differential.py "$URL" "unix://$PWD/valkey.sock" --only field_ttls --modes small large events \
     --seed "${SEED:-1}" --seeds "${SEEDS:-2}" --commands 1500
+  resp_python resp/differential.py "$URL" "unix://$PWD/valkey.sock" --only consumer_groups --modes small events \
+    --seed "${SEED:-1}" --seeds "${SEEDS:-2}" --commands 500
 }
 
 # bats test_tags=full

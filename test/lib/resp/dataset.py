@@ -158,10 +158,9 @@ def contents(url, ignored):
 def main(action, url, *rest):
     if action == "compare":
         ignored = [name.encode() for name in ("radix-tree-keys", "radix-tree-nodes", *rest[1:])]
-        is_redis8 = redis8.is_at(url)
         ignored += redis8.NEW_XINFO_FIELDS
         for (name, left), (_, right) in zip(contents(url, ignored), contents(rest[0], ignored), strict=True):
-            if is_redis8 and left[:1] == right[:1] == (b"stream",):
+            if left[:1] == right[:1] == (b"stream",):
                 redis8.align_streams(right[1], left[1], b"replayed" in ignored)
             assert left == right, f"difference in {name}:\n{left!s:.3000}\n{right!s:.3000}"
         return

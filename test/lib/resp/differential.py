@@ -118,19 +118,20 @@ def as_in_valkey(reply):
     return ("-", re.sub(rb"(?<=script: )\w{40}, |(?<=calling )Redis ", b"", reply[1])) if reply[0] == "-" else reply
 
 
-def assert_same(commands, our_replies, their_replies, is_redis8):
+def assert_same(commands, our_replies, their_replies, is_redis8, is_valkey):
     queued = []
     for command, ours, theirs in zip(commands, our_replies, their_replies):
         if theirs == ("+", b"QUEUED"):
             queued.append(command)
         if command == ["exec"] and ours[0] == theirs[0] == "*" and ours[1] and len(ours[1]) == len(theirs[1] or []):
-            assert_same(queued, ours[1], theirs[1], is_redis8)
+            assert_same(queued, ours[1], theirs[1], is_redis8, is_valkey)
         elif ours != theirs:
             inner = unwrapped(command)
             if is_redis8:
-                ours, theirs = redis8.comparable(inner, ours, theirs)
-            if inner[0] == "xinfo":
-                ours = redis8.without_fields(ours, redis8.NEW_XINFO_FIELDS)
+                theirs = redis8.as_redis7(inner, theirs)
+            if inner[0] == "xinfo" and not is_valkey:
+                ignored = redis8.NEW_XINFO_FIELDS | redis8.ESTIMATED_XINFO_FIELDS
+                ours, theirs = (redis8.without_fields(reply, ignored) for reply in (ours, theirs))
             if inner[0] in NORMALISE:
                 ours, theirs = (NORMALISE[inner[0]](inner, reply) for reply in (ours, theirs))
             assert ours == theirs, "{!s:.800}\n  respgate: {!s:.600}\n  redis:    {!s:.600}".format(
@@ -221,11 +222,13 @@ class Run:
             commands = [each for command in commands for each in redis8.with_same_effect(command, unwrapped(command))]
         if self.is_ahead:
             commands = [command for command in commands if not redis8.depends_on_version(command, unwrapped(command))]
+            commands = [each for command in commands for each in redis8.with_consumer(command, unwrapped(command))]
         theirs = self.servers[1].pipeline(commands)
         if self.is_redis8:
             commands, theirs = accepted_by_redis8(commands, theirs)
         ours = self.servers[0].pipeline(commands)
-        assert_same(commands, [as_in_valkey(r) for r in ours] if self.is_valkey else ours, theirs, self.is_redis8)
+        assert_same(commands, [as_in_valkey(r) for r in ours] if self.is_valkey else ours, theirs, self.is_redis8,
+                    self.is_valkey)
         if self.listeners:
             self.compare_events(commands)
         return ours

@@ -19,8 +19,9 @@ STRICTER = {
     "xsetid": b"ERR The ID specified in XSETID is smaller than current max_deleted_entry_id",
 }
 NEW_KEYSPACE_FIELD = ",subexpiry=0"  # in INFO
+# Redis 7.0 lacks the first two, and both releases estimate the others differently once entries have been deleted or
+# trimmed. generators/consumer_groups.py compares all four with Valkey.
 NEW_XINFO_FIELDS = {b"active-time", b"inactive"}
-# Redis 8 estimates these differently once entries have been deleted or trimmed.
 ESTIMATED_XINFO_FIELDS = {b"entries-read", b"lag"}
 
 
@@ -45,7 +46,11 @@ def with_same_effect(command, inner):
     # For a negative offset, Redis 8 can return members of a large sorted set instead of none.
     if re.match("z(rev)?range", str(inner[0])) and any(a == "limit" and str(b)[0] == "-" for a, b in pairwise(inner)):
         return []
-    # Redis 8 creates the consumer even if it gets no entries.
+    return [command]
+
+
+def with_consumer(command, inner):
+    """The commands to send to Redis 7.0, which does not create a consumer that gets no entries."""
     if inner[0] in ("xclaim", "xautoclaim") and len(inner) > 3:
         return [["xgroup", "createconsumer", *inner[1:4]], command]
     if inner[0] == "xreadgroup" and "streams" in inner:
@@ -86,17 +91,10 @@ def without_fields(reply, names):
 def align_streams(ours, theirs, replayed):
     """Removes the known differences from two decoded replies of XINFO STREAM FULL."""
     for our_group, their_group in zip(ours[b"groups"], theirs[b"groups"]):
-        if theirs[b"length"] != theirs[b"entries-added"]:
-            del our_group[b"lag"], their_group[b"lag"]
-        # An append-only file may only mention a consumer in the XCLAIM of a deleted entry.
+        del our_group[b"lag"], their_group[b"lag"]  # each server estimates it from the fields that are compared
+        # An append-only file may mention a consumer only in the XCLAIM of a deleted entry, or not at all.
         if replayed:
-            their_group[b"consumers"] = [consumer for consumer in their_group[b"consumers"]
-                                         if consumer[b"pending"] or consumer in our_group[b"consumers"]]
-
-
-def comparable(command, ours, theirs):
-    """The replies of respgate and of Redis 8, without their known differences."""
-    if command[0] == "xinfo":
-        ours = without_fields(ours, ESTIMATED_XINFO_FIELDS)
-        theirs = without_fields(theirs, ESTIMATED_XINFO_FIELDS | NEW_XINFO_FIELDS)
-    return ours, as_redis7(command, theirs)
+            names = [{consumer[b"name"] for consumer in group[b"consumers"]} for group in (our_group, their_group)]
+            for group in our_group, their_group:
+                group[b"consumers"] = [consumer for consumer in group[b"consumers"]
+                                       if consumer[b"pending"] or consumer[b"name"] in names[0] & names[1]]

@@ -37,7 +37,7 @@ TEST_F(RespStream, ids_and_idle_times_use_the_servers_clock) {
   store_.clock_error_ms = 3'600'000;
   store_.time_ms += 7;
   EXPECT_EQ(show({"xinfo", "consumers", "s", "g"}),
-            "[[name, c, pending, 1, idle, 7, inactive, 7], [name, d, pending, 0, idle, 7, inactive, 7]]");
+            "[[name, c, pending, 1, idle, 7, inactive, 7], [name, d, pending, 0, idle, 7, inactive, -1]]");
   EXPECT_EQ(show({"xclaim", "s", "g", "d", "8", id, "justid"}), "[]");
   EXPECT_EQ(show({"xautoclaim", "s", "g", "d", "7", "0", "justid"}), "[0-0, [" + id + "], []]");
   store_.time_ms += 2;
@@ -59,10 +59,52 @@ TEST_F(RespStream, a_blocked_read_resumes_after_the_last_id_that_it_saw) {
   EXPECT_EQ(show(wait.retry), "[[s, [[4-0, [a, b]]]]]");
 }
 
-TEST_F(RespStream, a_blocked_consumer_writes_nothing_that_would_wake_the_others) {
+TEST_F(RespStream, the_lag_counts_only_entries_that_a_trim_has_left) {
+  add_entries(35);
+  const auto position = [this] {
+    const auto group = run({"xinfo", "groups", "s"}).items.at(0);
+    return "read " + show_reply(group.items.at(9)) + ", lag " + show_reply(group.items.at(11));
+  };
+  run({"xreadgroup", "group", "g", "c", "count", "5", "streams", "s", ">"});
+  run({"xtrim", "s", "maxlen", "10"});
+  EXPECT_EQ(position(), "read 5, lag 10");
+  run({"xreadgroup", "group", "g", "c", "count", "4", "streams", "s", ">"});
+  EXPECT_EQ(position(), "read 29, lag 6");
+  run({"xtrim", "s", "maxlen", "0"});
+  EXPECT_EQ(position(), "read 29, lag 0");
+}
+
+TEST_F(RespStream, a_read_or_claim_that_finds_nothing_resets_the_idle_time_once_a_second) {
+  for (const auto& poll : std::vector<Args>{{"xreadgroup", "group", "g", "c", "block", "0", "streams", "s", ">"},
+                                            {"xreadgroup", "group", "g", "c", "streams", "s", "0"},
+                                            {"xclaim", "s", "g", "c", "0", "9"},
+                                            {"xautoclaim", "s", "g", "c", "0", "0"}}) {
+    SCOPED_TRACE(testing::PrintToString(poll));
+    run({"del", "s"});
+    add_entries(0);
+    run(poll);
+    EXPECT_EQ(show({"xinfo", "consumers", "s", "g"}), "[[name, c, pending, 0, idle, 0, inactive, -1]]");
+    run({"xadd", "s", "1", "a", "b"});
+    run({"xreadgroup", "group", "g", "c", "streams", "s", ">"});
+    run({"xack", "s", "g", "1"});
+    const auto before = store_.commits;
+    store_.time_ms += 999;
+    run(poll);
+    EXPECT_EQ(store_.commits, before);
+    store_.time_ms += 1;
+    run(poll);
+    EXPECT_EQ(show({"xinfo", "consumers", "s", "g"}), "[[name, c, pending, 0, idle, 0, inactive, 1000]]");
+  }
+}
+
+TEST_F(RespStream, a_woken_consumer_that_finds_nothing_writes_nothing_that_would_wake_the_others) {
   add_entries(0);
+  std::vector<Unit> units;
+  units.push_back(unit_of({"xreadgroup", "group", "g", "c", "block", "0", "streams", "s", ">"}));
+  units[0].turn.ticket = 1;
   const auto before = store_.commits;
-  EXPECT_TRUE(run_command({"xreadgroup", "group", "g", "c", "block", "0", "streams", "s", ">"}).wait);
+  run_pipeline(units);
+  EXPECT_TRUE(units[0].wait);
   EXPECT_EQ(store_.commits, before);
 }
 

@@ -75,7 +75,7 @@ Outcome xgroup_createconsumer(const Call& call) {
   TRY_ASSIGN(auto* stream, xgroup_stream(call));
   TRY_ASSIGN(const auto group, subcommand_group(call, *stream));
   if (stream->has_consumer(group.name, call.args[4])) return Reply::integer(0);
-  stream->put_consumer(group.name, {call.args[4], stream_now_ms(call.view, call.args[2])});
+  stream->put_consumer(group.name, {call.args[4], stream_now_ms(call.view, call.args[2]), -1});
   call.view.changed(call.args[2]);
   return Reply::integer(1);
 }
@@ -112,27 +112,31 @@ void xgroup_events(EventList& list) { list.add('t', "xgroup-" + lower(list.call.
 StreamProgress::StreamProgress(const Stream& stream)
     : counters_(stream.counters()), size_(stream.size()), first_(size_ > 0 ? stream.id_at(0) : StreamId{}) {}
 
+// A group that is before the first entry may have lost entries to a trim, so its count does not continue.
 void StreamProgress::advance(Stream::Group& group, StreamId delivered) const {
-  const bool counted = group.entries_read >= 0 && group.entries_read < INT64_MAX && !has_gaps_from(delivered);
+  const bool counted = group.entries_read >= 0 && group.entries_read < INT64_MAX && group.last_delivered >= first_ &&
+                       !has_gaps_from(group.last_delivered);
   group.entries_read = counted ? group.entries_read + 1 : added_up_to(delivered);
   group.last_delivered = delivered;
 }
 
 std::optional<uint64_t> StreamProgress::lag(const Stream::Group& group) const {
   const bool counted = counters_.entries_added > 0 && group.entries_read >= 0 && !has_gaps_from(group.last_delivered);
+  if (counted && (size_ == 0 || group.last_delivered < first_)) return size_;
   const auto entries_read = counted ? group.entries_read : added_up_to(group.last_delivered);
   if (entries_read < 0) return std::nullopt;
   return counters_.entries_added - entries_read;
 }
 
 bool StreamProgress::has_gaps_from(StreamId id) const {
-  return size_ > 0 && counters_.max_deleted_id >= std::max(id, first_);
+  return size_ > 0 && counters_.max_deleted_id != StreamId{} && counters_.max_deleted_id >= id;
 }
 
 int64_t StreamProgress::added_up_to(StreamId id) const {
   const auto added = counters_.entries_added;
-  if (added == 0 || id == counters_.last_id || (size_ == 0 && id < counters_.last_id))
-    return static_cast<int64_t>(added);
+  if (added == 0 || (size_ == 0 && id <= counters_.last_id)) return static_cast<int64_t>(added);
+  if (id != StreamId{} && id < counters_.max_deleted_id) return -1;
+  if (id == counters_.last_id) return static_cast<int64_t>(added);
   if (id > first_ || has_gaps_from(first_)) return -1;
   return static_cast<int64_t>(added - size_ + (id == first_ ? 1 : 0));
 }

@@ -33,9 +33,10 @@ Outcome xinfo_consumers(const Call& call) {
   for (const auto& consumer : stream->consumers(group.name)) {
     auto row = named_xinfo(consumer.name);
     add_xinfo(row, "pending", Reply::integer(stream->pending_count(group.name, consumer.name)));
-    const auto idle = Reply::integer(stream_idle_ms(stream_now_ms(call.view, call.args[2]), consumer.seen_ms));
-    add_xinfo(row, "idle", idle);
-    add_xinfo(row, "inactive", idle);  // only the last successful read or claim is stored
+    const auto now_ms = stream_now_ms(call.view, call.args[2]);
+    add_xinfo(row, "idle", Reply::integer(stream_idle_ms(now_ms, consumer.seen_ms)));
+    add_xinfo(row, "inactive",
+              Reply::integer(consumer.active_ms < 0 ? -1 : stream_idle_ms(now_ms, consumer.active_ms)));
     if (!out.add(std::move(row))) break;
   }
   return out;
@@ -77,7 +78,7 @@ Reply full_group_info(const Stream& stream, const Stream::Group& group, size_t l
     if (out.oversized() || consumers.oversized()) break;
     auto row = named_xinfo(consumer.name);
     add_xinfo(row, "seen-time", Reply::integer(consumer.seen_ms));
-    add_xinfo(row, "active-time", Reply::integer(consumer.seen_ms));
+    add_xinfo(row, "active-time", Reply::integer(consumer.active_ms));
     add_pending_list(row, stream, group.name, consumer.name, limit);
     consumers.add(std::move(row));
   }

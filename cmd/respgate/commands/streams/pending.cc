@@ -9,6 +9,14 @@ namespace cantle::respgate {
 namespace {
 
 constexpr size_t kPendingBatchBytes = size_t{64} << 10;
+constexpr int64_t kIdleResolutionMs = 1000;
+
+void store_consumer(View& view, const std::string& key, const StreamGroup& target, const Stream::Consumer& consumer) {
+  if (!view.event_classes.empty() && !target.stream.has_consumer(target.group.name, consumer.name))
+    view.add_event('t', "xgroup-createconsumer", key);
+  target.stream.put_consumer(target.group.name, consumer);
+  view.changed(key);
+}
 
 Outcome xack(const Call& call) {
   TRY_ASSIGN(auto* stream, call.view.find<Stream>(call.key()));
@@ -96,8 +104,7 @@ ClaimResult claim_entry(const Call& call, const StreamGroup& target, const Claim
   if (!options.ids_only) ++pending.deliveries;
   if (options.deliveries >= 0) pending.deliveries = options.deliveries;
   record_delivery(call.view, target, pending);
-  if (out.items.empty()) touch_consumer(call.view, call.key(), target, {pending.consumer, now_ms});
-  call.view.changed(call.key());
+  if (out.items.empty()) mark_consumer_active(call.view, call.key(), target, pending.consumer);
   out.add(options.ids_only ? stream_id_reply(id) : stream_entry_reply(id, std::move(*fields)));
   return ClaimResult::claimed;
 }
@@ -143,6 +150,7 @@ Outcome xclaim(const Call& call) {
     target.stream.put_group(target.group);
     call.view.changed(call.key());
   }
+  mark_consumer_seen(call.view, call.key(), target, call.args[3]);
   target.stream.prefetch(ids);
   auto out = Reply::array();
   for (const auto id : ids) claim_entry(call, target, options, id, target.stream.find_pending(call.args[2], id), out);
@@ -186,15 +194,21 @@ Outcome xautoclaim(const Call& call) {
     }
   }
   TRY_ASSIGN(const auto target, find_stream_group(call.view, call.key(), call.args[2]));
+  mark_consumer_seen(call.view, call.key(), target, call.args[3]);
   return claim_idle_entries(call, target, options, range.first, count);
 }
 
 }  // namespace
 
-void touch_consumer(View& view, const std::string& key, const StreamGroup& target, const Stream::Consumer& consumer) {
-  if (!view.event_classes.empty() && !target.stream.has_consumer(target.group.name, consumer.name))
-    view.add_event('t', "xgroup-createconsumer", key);
-  target.stream.put_consumer(target.group.name, consumer);
+void mark_consumer_seen(View& view, const std::string& key, const StreamGroup& target, const std::string& name) {
+  const auto now_ms = stream_now_ms(view, key);
+  const auto old = target.stream.find_consumer(target.group.name, name);
+  if (!old || stream_idle_ms(now_ms, old->seen_ms) >= kIdleResolutionMs)
+    store_consumer(view, key, target, {name, now_ms, old ? old->active_ms : -1});
+}
+
+void mark_consumer_active(View& view, const std::string& key, const StreamGroup& target, const std::string& name) {
+  store_consumer(view, key, target, {name, stream_now_ms(view, key)});
 }
 
 std::vector<Stream::Pending> pending_batch(const StreamGroup& target, std::optional<Stream::Name> consumer,

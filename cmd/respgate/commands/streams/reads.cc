@@ -170,6 +170,12 @@ Outcome xreadgroup(const Call& call) {
     if (!after && target.group.last_delivered < target.stream.counters().last_id)
       with_entries.push_back(request.keys[i]);
   }
+  // Any write to a stream wakes its blocked consumers. If those wrote in turn, they could keep waking each other.
+  if (call.view.turn.ticket == 0)
+    for (const auto& key : request.keys) {
+      TRY_ASSIGN(const auto target, find_stream_group(call.view, key, *request.group));
+      mark_consumer_seen(call.view, key, target, *request.consumer);
+    }
   for (const auto& key : with_entries)
     if (call.view.yield_to_waiters(key, wait_group_of(request)))
       return reads_history ? Reply::null_array() : await_entries(call.view, request, call.args);
@@ -179,10 +185,13 @@ Outcome xreadgroup(const Call& call) {
     TRY_ASSIGN(const auto after, group_read_position(request.ids[i]));
     auto entries =
         after ? redeliver_entries(call.view, request, target, *after) : deliver_new_entries(call.view, request, target);
-    if (!after && !has_stream_results(entries)) continue;
-    touch_consumer(call.view, request.keys[i], target, {*request.consumer, stream_now_ms(call.view, request.keys[0])});
-    call.view.changed(request.keys[i]);
-    add_stream_result(out, request.keys[i], std::move(entries));
+    const bool found = has_stream_results(entries);
+    if (found) {
+      const auto mark = after || request.acknowledged ? mark_consumer_seen : mark_consumer_active;
+      mark(call.view, request.keys[i], target, *request.consumer);
+      call.view.changed(request.keys[i]);
+    }
+    if (found || after) add_stream_result(out, request.keys[i], std::move(entries));
   }
   if (has_stream_results(out)) return out;
   return await_entries(call.view, request, call.args);

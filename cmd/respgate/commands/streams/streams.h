@@ -39,7 +39,7 @@ class StreamProgress {
   std::optional<uint64_t> lag(const Stream::Group& group) const;
 
  private:
-  bool has_gaps_from(StreamId id) const;
+  bool has_gaps_from(StreamId id) const;   // whether XDEL has deleted this or a later entry
   int64_t added_up_to(StreamId id) const;  // -1: unknown
 
   Stream::Counters counters_;
@@ -57,9 +57,11 @@ base::Result<StreamGroup> find_stream_group(View& view, const std::string& key, 
 // The next pending entries from `first` on, at most `limit` and about 64 KiB. Prefetches their stream entries.
 std::vector<Stream::Pending> pending_batch(const StreamGroup& target, std::optional<Stream::Name> consumer,
                                            StreamId first, size_t limit);
+// Creates the consumer, or resets its idle time if that has reached a second. Polling thus rarely causes a write.
+void mark_consumer_seen(View& view, const std::string& key, const StreamGroup& target, const std::string& name);
+// For a consumer that has got a pending entry: creates it, or resets its idle and inactive times.
+void mark_consumer_active(View& view, const std::string& key, const StreamGroup& target, const std::string& name);
 // Stream::put_pending(), within the transaction's limits of memory and time.
-// Creates the consumer, or updates the time at which it was last seen.
-void touch_consumer(View& view, const std::string& key, const StreamGroup& target, const Stream::Consumer& consumer);
 void record_delivery(View& view, const StreamGroup& target, const Stream::Pending& pending);
 
 // XGROUP and XINFO.

@@ -109,7 +109,7 @@ def xinfo(command, reply, name=None):
     kind, content = reply
     if name in (b"radix-tree-keys", b"radix-tree-nodes"):
         return shape(command, reply)
-    if kind == ":" and (name == b"idle" or int(content) > time.time() * 900):
+    if kind == ":" and (name in (b"idle", b"inactive") and content != b"-1" or int(content) > time.time() * 900):
         return roughly(reply)
     if not isinstance(content, list):
         return reply
