@@ -15,10 +15,12 @@
 #include "cmd/partc/stream.h"
 #include "cmd/partc/ttl.h"
 #include "cmd/partc/verbs.h"
+#include "lib/common/base/printable.h"
 #include "lib/common/daemon/duration.h"
 #include "lib/common/daemon/interrupt.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/io/signal.h"
+#include "lib/common/model/map/redis_guard.h"
 
 namespace cantle::partc {
 
@@ -77,6 +79,15 @@ base::Result<client::Existing> parse_existing(const LoadFlags& flags, const mode
   return flags.existing == "keep" ? client::Existing::keep : client::Existing::refuse;
 }
 
+// Only a Redis table keeps other clients from damaging such a record, and pauses the sweeper while it is loaded.
+base::Status refuse_redis_record(const client::Entry& entry, const std::string& table) {
+  if (entry.deleted || (!model::is_redis_encoded(entry.value) && !entry.key.starts_with(model::kRedisReservedPrefix)))
+    return base::ok();
+  return base::fail(base::Code::invalid, "line " + std::to_string(entry.line) + ": key " + base::excerpt(entry.key) +
+                                             " is a stored record of a Redis table, but table " + table +
+                                             " is not one; load it into a table created with --redis");
+}
+
 // Parses a regular file once without storing it, so that a refused file stores nothing. False for a pipe, which cannot
 // be read twice.
 base::Result<bool> check_file(LoadFlags flags, std::optional<LoadGuard>& guard) {
@@ -90,11 +101,15 @@ base::Result<bool> check_file(LoadFlags flags, std::optional<LoadGuard>& guard) 
   Progress progress(flags.progress);
   progress.due(base::SystemClock().now());  // a short check shows nothing
   std::vector<client::Entry> entries;
+  base::Status admitted;
   const auto add = [&](client::Entry&& entry) {
-    if (guard) entries.push_back(std::move(entry));
+    if (guard)
+      entries.push_back(std::move(entry));
+    else if (admitted)
+      admitted = refuse_redis_record(entry, flags.table);
   };
   const auto check_entries = [&] {
-    auto checked = guard ? guard->check(entries) : base::ok();
+    auto checked = guard ? guard->check(entries) : admitted;
     entries.clear();
     return checked;
   };
@@ -163,10 +178,13 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
   std::optional<client::InputFeed::Portion> unchecked;  // the guard cannot run in a callback
   const auto add = [&](client::InputFeed::Portion&& portion) {
     parsed += portion.entries.size();
-    if (guard)
+    if (guard) {
       unchecked = std::move(portion);
-    else
-      loader.add(std::move(portion));
+      return;
+    }
+    for (const auto& entry : portion.entries)
+      if (const auto admitted = refuse_redis_record(entry, flags.table); !admitted) return loader.stop(admitted.error());
+    loader.add(std::move(portion));
   };
   TRY_ASSIGN(feed, client::InputFeed::open(loop, flags.file, format, input_options, add));
   // Ctrl-C: what is under way is waited for, so that the figures are true.

@@ -127,7 +127,7 @@ class StandbyTable(Table):
     def load(self):
         super().load("--endpoints", write_endpoints)
         deadline = time.monotonic() + 120
-        while db.count(self.name) != len(self.states[0]) + len(self.filler):
+        while sum(db.count(self.name, prefix=side) for side in SIDES + "m") != len(self.states[0]) + len(self.filler):
             assert time.monotonic() < deadline, "the mirror has not copied the records"
             time.sleep(0.1)
 
@@ -340,9 +340,10 @@ def check_read(table, name):
 
 
 def read_all(table):
-    names = [name for name in READS if table.gateway or not name.startswith("Redis")]
+    # The other interfaces would also see the gateways' own records in a Redis table.
+    names = [name for name in READS if name.startswith("Redis") == bool(table.gateway)]
     rng, successes, overlaps = random.Random(table.name), collections.Counter(), 0
-    rounds = sys.maxsize if with_faults else 1 if table.filler else 4
+    rounds = sys.maxsize if with_faults else 1 if table.filler else 40 if table.gateway else 4
 
     def next_round():
         lacking = [name for name in names if not with_faults or successes[name] < SUCCESSES]
@@ -372,7 +373,7 @@ def read_all(table):
 
 def main():
     kind = ExpiringTable if expiring else StandbyTable if flags == ["--standby"] else Table
-    tables = [kind(f"{keyspace}_{size}") for keyspace in ("range", "hash") for size in ("small", "large")]
+    tables = [kind(f"{keyspace}_{size}") for keyspace in ("range", "hash", "redis") for size in ("small", "large")]
     with concurrent.futures.ThreadPoolExecutor(2 * len(tables)) as pool:
         writers = [pool.submit(table.write) for table in tables]
         readers = {pool.submit(read_all, table) for table in tables}

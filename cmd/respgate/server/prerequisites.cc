@@ -69,7 +69,8 @@ void verify_login(const Table& table, Need need, const client::Done<base::Nothin
 
 base::Status check_rights(const Caller& caller, const Command* command, const Args& args) {
   const auto need = need_of(caller, command, args);
-  const auto allowed = need ? caller.table->rights()->allows(*need) : base::ok();
+  auto allowed = need ? caller.table->rights()->allows(*need) : base::ok();
+  if (need && allowed) allowed = caller.table->check_cached_map();
   if (!allowed) return base::fail(resp_error(allowed.error(), false));
   const auto& known = caller.gateway.settings.known();
   return known || !needs_settings(caller, command) || !caller.table->upgraded() ? base::ok() : known;
@@ -133,13 +134,7 @@ void refresh_access(const CallerPtr& caller, const std::function<void()>& done) 
 }
 
 void refresh_format(const CallerPtr& caller, const std::function<void()>& done) {
-  const auto& table = *caller->table;
-  if (table.upgraded()) return done();
-  table.client().maps().fetch(
-      table.name(), nullptr, {}, client::kMapTimeout, [table, done](const base::Result<client::MapPtr>& map) {
-        if (!map) return done();
-        table.client().with_map(table.name(), (*map)->txnseq, [done](const base::Result<client::MapPtr>&) { done(); });
-      });
+  caller->table->upgraded() ? done() : caller->table->refresh_map(done);
 }
 
 }  // namespace cantle::respgate

@@ -14,10 +14,40 @@ namespace {
 
 constexpr base::Duration kMapRetryDelay = std::chrono::milliseconds(100);
 
+std::unexpected<base::Error> needs_new_table(const std::string& name, const char* problem) {
+  return base::fail(Code::invalid,
+                    "table " + name + " " + problem + "; create it with zkctl table create " + name + " --redis");
+}
+
+base::Status check_redis_table(const model::Metadata& map) {
+  if (model::redis_format(map.options) == model::RedisFormat::paged) return base::ok();
+  if (map.replication != model::Replication::quorum || map.keyspace != model::Keyspace::hash)
+    return needs_new_table(map.name, "is not a quorum hash table");
+  return base::fail(Code::invalid, "table " + map.name +
+                                       " is not a Redis table, so other clients could damage its Redis values; "
+                                       "convert it with " +
+                                       model::redis_upgrade_command(map.name));
+}
+
 }  // namespace
 
 void Table::verify(client::Done<base::Nothing> done) const {
-  verify_until(client().loop().now() + timeout_, std::move(done));
+  const auto deadline = client().loop().now() + timeout_;
+  if (check_cached_map()) return verify_until(deadline, std::move(done));
+  refresh_map([self = *this, deadline, done = std::move(done)] { self.verify_until(deadline, done); });
+}
+
+base::Status Table::check_cached_map() const {
+  const auto map = client().map_in_hand(name_);
+  return map ? check_redis_table(*map) : base::ok();
+}
+
+void Table::refresh_map(const std::function<void()>& done) const {
+  client().maps().fetch(
+      name_, nullptr, {}, client::kMapTimeout, [self = *this, done](const base::Result<client::MapPtr>& map) {
+        if (!map) return done();
+        self.client().with_map(self.name_, (*map)->txnseq, [done](const base::Result<client::MapPtr>&) { done(); });
+      });
 }
 
 void Table::verify_until(base::Instant deadline, client::Done<base::Nothing> done) const {
@@ -26,11 +56,10 @@ void Table::verify_until(base::Instant deadline, client::Done<base::Nothing> don
       return self.client().after(kMapRetryDelay, [self, deadline, done] { self.verify_until(deadline, done); });
     if (!map && map.error().detail == rpc::kUnauthenticated) self.session_.rejected = true;
     if (!map && map.error().code != Code::no_such_table) return done(base::fail(map.error()));
-    if (map && (*map)->replication == model::Replication::quorum && (*map)->keyspace == model::Keyspace::hash)
-      return done(base::ok());
-    if (map) self.client().refresh_in_background(self.name_);
-    done(base::fail(Code::invalid, "table " + self.name_ + (map ? " is not a quorum hash table" : " does not exist") +
-                                       "; create it with zkctl table create " + self.name_ + " --redis"));
+    if (!map) return done(needs_new_table(self.name_, "does not exist"));
+    const auto suitable = check_redis_table(**map);
+    if (!suitable) self.client().refresh_in_background(self.name_);
+    done(suitable);
   });
 }
 

@@ -20,8 +20,13 @@ class Table {
   Table(gateway::Session& session, std::string name, base::Duration timeout)
       : session_(session), lease_(session.lease()), name_(std::move(name)), timeout_(timeout) {}
 
-  // Checks that the servers accept the token, and that this is a quorum table with a hash keyspace.
+  // Checks that the servers accept the token, and that this is a Redis table. In any other, the servers would let other
+  // clients damage the encoded values.
   void verify(client::Done<base::Nothing> done) const;
+  // The second check alone, by the cached map if there is one. The table may have been replaced since verify().
+  base::Status check_cached_map() const;
+  // Fetches the map again. If that fails, the cached map stays.
+  void refresh_map(const std::function<void()>& done) const;
   // Reads the keys at one instant, linearizably.
   void read(std::vector<std::string> keys, const client::TxnOptions& options, client::Done<Snapshot> done) const;
   // The same without values.

@@ -165,8 +165,6 @@ void Membership::start_round() {
   };
   const auto begin = [this, round, run](const base::Status& verified) {
     if (!verified) return end_round(*round, base::fail(resp_error(verified.error(), false)));
-    if (const auto upgraded = table().require_upgrade("sharing state with other gateways"); !upgraded)
-      return end_round(*round, base::fail(upgraded.error()));
     if (locality_) {
       locality_->update(table());
       addresses_.servers = locality_->servers();

@@ -164,7 +164,7 @@ all_have_read() { ! kill -0 "$READERS" || (($(find . -maxdepth 1 -name 'reads.*'
 read_through_crashes() {
   local server
   use_python_package
-  zkctl table create resp --keyspace hash --buckets 8
+  zkctl table create resp --keyspace hash --buckets 8 --option redis_format=4
   records input 60000
   partc load resp input --format tsv --timeout 60s
   resp_up --timeout 60s

@@ -37,15 +37,16 @@ create_tables() {
     zkctl table create "range_$size" --timeout 120s "${@:2}" >/dev/null
     wait_for 120 splitter split "range_$size" --at m/12000
     zkctl table create "hash_$size" --keyspace hash --buckets 4 --timeout 120s "${@:2}" >/dev/null
+    zkctl table create "redis_$size" --redis --buckets 4 --timeout 120s "${@:2}" >/dev/null
   done
 }
-# Each hash table gets a Redis gateway.
+# Each Redis table gets a gateway.
 gateways_up() {
   local size
   for size in small large; do
-    resp_up --table "hash_$size"
+    resp_up --table "redis_$size"
     GATEWAYS+=("$RESP_PID")
-    export "RESP_hash_$size=$RESP_URL"
+    export "RESP_redis_$size=$RESP_URL"
   done
 }
 
@@ -57,7 +58,7 @@ while_reading() {
 succeeds_or_readers_ended() { ! kill -0 "$CLIENTS_PID" || "$@"; }
 reads_reached() { (($(wc -c <reads) >= $1)); }
 more_reads() { while_reading reads_reached $(($(wc -c <reads) + 60)); }
-enough_reads() { ls enough.{range,hash}_{small,large}; }
+enough_reads() { ls enough.{range,hash,redis}_{small,large}; }
 
 without_server() {
   server kill "$1"
@@ -84,7 +85,7 @@ no_snapshots() {
   need_faketime
   tables_up 2 --replicas 1
   local table
-  for table in {range,hash}_{small,large}; do
+  for table in {range,hash,redis}_{small,large}; do
     routegen apply --table "$table"
     "$TEST_LIB/rpc.py" "$CLUSTER_DIR/run/p1.sock" route "{\"table\": \"$table\"}" |
       jq -e '[.partitions[].servers[].server] | unique == ["p1", "p2"]'
@@ -122,6 +123,7 @@ no_snapshots() {
   for size in small large; do
     wait_for 120 splitter split "range_$size" key:a/10 --at a/10
     wait_for 120 splitter split "hash_$size" key:a/10
+    wait_for 120 splitter split "redis_$size" key:a/10
     more_reads
   done
   zkctl node replace p2 p4 --timeout 240s

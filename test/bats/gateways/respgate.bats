@@ -92,8 +92,8 @@ session() { printf '%s\n' "$@" | cli | grep . | cut -d' ' -f1-3 | paste -sd';'; 
 
 # bats test_tags=full
 @test "bad input and exceeded limits get an error and affect nothing else" {
-  zkctl table create plain --keyspace hash --buckets 4 --replication quorum --replicas 1
-  resp_up --table plain --timeout 120s --max-connections 8 --max-buffer-mib 16
+  zkctl table create limited --keyspace hash --buckets 4 --replicas 1 --option redis_format=4
+  resp_up --table limited --timeout 120s --max-connections 8 --max-buffer-mib 16
   resp_python resp_limits.py
 }
 
@@ -114,7 +114,7 @@ session() { printf '%s\n' "$@" | cli | grep . | cut -d' ' -f1-3 | paste -sd';'; 
   resp_up --table later --timeout 120s
   URL=$RESP_URL run -1 cli -e ping
   assert_output --partial 'table later does not exist'
-  zkctl table create later --keyspace hash --buckets 1 --replication quorum --replicas 1
+  zkctl table create later --redis --buckets 1 --replicas 1
   URL=$RESP_URL wait_for 60 cli -e set k v
   resp_down
   zkctl table create pushed --replication push --keyspace hash --buckets 1 --replicas 1

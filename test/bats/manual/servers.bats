@@ -72,7 +72,7 @@ port_of() { awk -v name="$1" '$1 == name { print $2 }' "$CLUSTER_DIR/ports"; }
   assert_equal "$(redis-cli -s gate.sock get k)" v
 
   zkctl table create plain --keyspace hash
-  run_example respgate.8 'Serving an ordinary table' resp plain
+  run_example respgate.8 'Converting an ordinary table' resp plain
   zkctl table show plain | grep -E 'redis_format\W+4'
 }
 

@@ -28,9 +28,8 @@ teardown() {
 # [HASH=murmur3] differential MODE SEEDS COMMANDS [FLAG...]
 # It uses a new table, because the pages of earlier runs would slow down its scans.
 differential() {
-  local table=$1_$3 format=(--option redis_format=4)
-  [ "$1" != plain ] || format=()
-  zkctl table create "$table" --replication quorum --keyspace hash --buckets 4 --replicas 1 "${format[@]}" \
+  local table=$1_$3
+  zkctl table create "$table" --replication quorum --keyspace hash --buckets 4 --replicas 1 --option redis_format=4 \
     --hash "${HASH:-murmur3}"
   resp_up --table "$table" --timeout 120s "${@:4}"
   resp_python resp/differential.py "$RESP_URL" "unix://$PWD/redis.sock" --modes "$1" --seed "${SEED:-1}" \
@@ -48,10 +47,6 @@ differential() {
 
 @test "random commands get the same replies on values that span many pages" {
   differential large 2 400
-}
-
-@test "random commands get the same replies on a table that has not been upgraded" {
-  differential plain 2 1000
 }
 
 @test "random commands get the same replies with hash slots and divided pipelines" {
@@ -74,5 +69,5 @@ differential() {
 @test "longer runs of random commands get the same replies" {
   SEED=${SEED:-11}
   differential large 2 3000
-  differential plain 4 3000
+  differential small 4 5000
 }

@@ -58,14 +58,11 @@ start_listeners() {
 }
 
 # bats test_tags=full
-@test "a table gets databases and messages with its upgrade, and dropping it ends every wait" {
-  zkctl table create old --replication quorum --replicas 1 --keyspace hash --buckets 1
+@test "dropping the table ends every wait" {
+  zkctl table create old --redis --replicas 1 --buckets 1
   resp_up --table old --timeout 120s
   URL=$RESP_URL
-  run cli <<<$'set k 0\nselect 1\nflushdb\nselect 0\npublish c m\nblpop q 0.01\nget k'
-  assert_output --regexp 'redis_format 4.*no database.*redis_format 4.*0$'
-  zkctl table set old redis_format 4
-  cli -e select 1
+  cli -e set k 0
   start_listeners
   zkctl table drop old --accept-loss
   wait_for 60 grep '^ERR' waiter.log

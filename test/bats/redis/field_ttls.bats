@@ -40,15 +40,10 @@ valkey_up() {
 }
 valkey() { redis-cli -e -s valkey.sock "$@"; }
 
-@test "a table moves to format 4 online, and untouched fields expire with events and invalidations" {
-  create online 1
+@test "untouched fields expire with events and invalidations" {
+  create online
   serve online
   cli hset h kept 1 short 2
-  has_version 7.0.15
-  assert_equal "$(cli eval 'return redis.REDIS_VERSION' 0)" 7.0.15
-  run cli hexpire h 100 fields 1 short
-  assert_output --partial 'zkctl table set online redis_format 4'
-  zkctl table set online redis_format 4
   assert_equal "$(cli hexpire h 100 fields 1 short)" 1
   has_version 7.4.0
   assert_equal "$(cli eval 'return redis.REDIS_VERSION' 0)" 7.4.0

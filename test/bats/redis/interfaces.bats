@@ -120,23 +120,42 @@ address() { zkctl cat nodes/active/p1 | sed -n 's/^tcp: //p'; }
   grep '"put"' events | jq -es "$omitted"
 }
 
-@test "a collection in a table without redis_format is safe from appends" {
+@test "a collection that respgate 1.0 stored in a table without redis_format is safe from appends" {
   create unmarked
-  serve unmarked
-  cli hset hash f v
-  cli rpush list a
-  cli sadd set a
-  cli zadd sorted 1 a
-  cli set string a
+  partc put unmarked hash $'\xff\xfeRESPh\x01f\x01v'
+  partc put unmarked list $'\xff\xfeRESPl\x01a'
+  partc put unmarked set $'\xff\xfeRESPe\x01a'
+  partc put unmarked sorted $'\xff\xfeRESPz\x01a\x08\x3f\xf0\x01\x01\x01\x01\x01\x01'
+  partc put unmarked string a
   for key in hash list set sorted; do
     refused partc append unmarked "$key" x
     refused partc txn - <<<'{"append": {"table": "unmarked", "key": "'"$key"'", "value": "x"}}'
     run ! partc incr unmarked "$key"
   done
   partc append unmarked string b
+  zkctl table set unmarked redis_format 4
   serve unmarked
-  assert_equal "$(cli hget hash f) $(cli lindex list 0) $(cli smembers set) $(cli zscore sorted a) $(cli get string)" \
-    'v a a 1 ab'
+  assert_equal "$(cli hget hash f) $(cli lindex list 0) $(cli smembers set) $(cli zrange sorted 0 -1) $(cli get string)" \
+    'v a a a ab'
+}
+
+@test "the stored records of a Redis table load only into a Redis table" {
+  create dumped --option redis_format=4
+  serve dumped
+  cli set string a
+  cli hset hash f v
+  partc dump dumped all.jsonl
+  partc dump dumped hash.tsv --format tsv --prefix hash
+  create unprotected
+  run -1 partc load unprotected all.jsonl --keep-going
+  assert_output --partial 'load it into a table created with --redis'
+  run -1 partc load unprotected - --format tsv-dump < <(cat hash.tsv)
+  assert_output --partial "key 'hash' is a stored record of a Redis table"
+  assert_equal "$(partc count unprotected)" 0
+  zkctl table set unprotected redis_format 4
+  partc load unprotected all.jsonl
+  serve unprotected
+  assert_equal "$(cli hget hash f)" v
 }
 
 @test "an ordinary table may use the reserved prefix" {

@@ -52,8 +52,8 @@ has_no_message() { # TABLE KEY [FLAG...]
 
 @test "an ordinary table keeps a record with the key of a message, but a Redis table does not load it" {
   zkctl table create ordinary --keyspace hash
-  partc load ordinary - --format jsonl <<<'{"key_b64": "//5SRVNQbQA=", "value": "secret"}
-{"key": "k", "value": "kept"}'
+  partc put --escaped ordinary %FF%FERESPm%00 secret
+  partc put ordinary k kept
   partc backup ordinary backup
   partc restore backup --as ordinary_copy
   partc dump ordinary_copy dump.jsonl
@@ -66,7 +66,7 @@ has_no_message() { # TABLE KEY [FLAG...]
 # bats test_tags=full
 @test "an archive omits messages, also if the table is upgraded meanwhile" {
   serve archived --keyspace hash
-  cli -e set first kept
+  partc put archived first kept
   spawn archive.log partc archive dir archived --interval 200ms
   restores() { # KEY
     local name=at_$SRANDOM

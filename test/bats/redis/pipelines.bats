@@ -42,7 +42,7 @@ check() { resp_python resp/pipelines.py "$1" "$RESP_PID" "${@:2}"; }
 
 # bats test_tags=full
 @test "an unavailable partition fails only the commands on its keys" {
-  zkctl table create single --keyspace hash --replication quorum --replicas 1
+  zkctl table create single --keyspace hash --replication quorum --replicas 1 --option redis_format=4
   wait_for 60 partc scan single
   server kill p3
   for command in get set; do

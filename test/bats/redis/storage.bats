@@ -32,27 +32,41 @@ has() { [ "$(reserved "$1" "$2")" = "$3" ]; }
 answers() { [[ $(cli set k v) == "$1"* ]]; }
 counted() { curl -fsS "http://$METRICS/metrics" | grep "^cantle_redis_$1_total [1-9]"; }
 
-@test "a running gateway uses the new format after one command, which a reserved key prevents" {
+@test "an ordinary table is refused until one command converts it, which a reserved key prevents" {
   create plain
+  partc put plain string a
   serve plain
-  fill list
-  has plain p 0
-  run cli xadd stream 1-1 f v
-  assert_output --partial 'zkctl table set plain redis_format 4'
-  cli set $'\xff\xfeRESPx' v
+  run -1 cli -e hset hash f v
+  assert_output --partial 'convert it with zkctl table set plain redis_format 4'
+  partc put plain $'\xff\xfeRESPx' v
   run -4 zkctl table set plain redis_format 4
   assert_output --partial 'has the prefix that redis_format 4 reserves'
-  assert_equal "$(cli getdel $'\xff\xfeRESPx')" v
+  partc delete plain $'\xff\xfeRESPx'
 
   zkctl table set plain redis_format 4
+  assert_equal "$(cli get string)" a
+  fill list
   assert_equal "$(cli xadd stream 1-1 f v)" 1-1
-  cli rpush list last
-  cli rpop list
   intact list
   has plain o 1
-  assert_equal "$(cli dbsize)" 2
+  assert_equal "$(cli dbsize)" 3
   run -1 zkctl table set plain redis_format --default
   assert_output --partial 'cannot be changed or unset'
+}
+
+# bats test_tags=full
+@test "an open connection is refused once an ordinary table has replaced its table" {
+  create replaced --option redis_format=4
+  serve replaced
+  spawn replies.log redis-cli -u "$URL" -r -1 -i 0.05 get k
+  cli set k served
+  wait_for 60 grep served replies.log
+  kill -STOP "$SPAWN_PID"
+  zkctl table drop replaced --accept-loss
+  create replaced
+  kill -CONT "$SPAWN_PID"
+  wait_for 60 grep 'table replaced is not a Redis table' replies.log
+  kill "$SPAWN_PID"
 }
 
 @test "the sweeper frees deleted, overwritten and expired collections, and keeps renamed ones" {

@@ -243,11 +243,6 @@ aof_command() {
 }
 
 @test "unsupported keys are listed, and skipped only on request" {
-  zkctl table create older --keyspace hash --replicas 1
-  resp_up --table older
-  run -1 respgate import "$SNAPSHOTS/valkey9-field-ttl.rdb" --gateway "$RESP_URL"
-  assert_output --regexp "key 'session' of database 0 at offset [0-9]+: hash fields with TTLs need .* redis_format 4"
-  assert_output --partial 'nothing was written'
   imports '.verified == 2' "$SNAPSHOTS/valkey9-field-ttl.rdb"
   assert_equal "$(cli hpexpiretime session fields 2 token user | xargs)" '4102444800000 -1'
   flush
@@ -346,13 +341,13 @@ has_keys() { [ "$(cli dbsize)" -gt 0 ]; }
 }
 
 # bats test_tags=full
-@test "a table that has not been upgraded is exported, and an import names the upgrade" {
+@test "an import or export of an ordinary table names the command that converts it" {
   zkctl table create plain --replication quorum --keyspace hash --buckets 4 --replicas 1
   resp_up --table plain --timeout 120s
   run -1 respgate import "$SNAPSHOTS/redis6.rdb" --gateway "$RESP_URL"
-  assert_output --regexp 'zkctl table set plain redis_format 4.*nothing was written'
-  URL=$RESP_URL cli hset h f v
-  respgate export - --gateway "$RESP_URL" | imports '.verified == 1' -
+  assert_output --partial 'zkctl table set plain redis_format 4'
+  run -1 respgate export plain.rdb --gateway "$RESP_URL"
+  assert_output --partial 'zkctl table set plain redis_format 4'
 }
 
 # bats test_tags=full

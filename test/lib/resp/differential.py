@@ -3,7 +3,6 @@
 Odd seeds use RESP2 and even seeds RESP3. The modes are:
   small    small values in several databases
   large    values that span many pages, in several databases
-  plain    small values in database 0, for a table that has not been upgraded
   events   as small, and it also compares the keyspace notifications
 Modes small and large must send every command in each protocol. Nothing depends on timing: an expiry time is in the past
 or hours away, and no two TTLs are close to each other. redis8.py has the exceptions for Redis 8.
@@ -21,7 +20,6 @@ Every module in generators/ is loaded. It defines any of these names:
   check(run)   runs at the end of each seed, for commands that depend on replies; see Run.compare and Run.servers
   NORMALISE    {command: function(command, reply)}; see replies.py
   READ         {type: [command, arguments after the key]}, which reads a whole value
-  UPGRADED     True if mode plain must skip the module, or the set of commands that it must skip
   VALKEY       True if the module needs Valkey 9 as the reference, and so runs only if --only names it
   ELSEWHERE    {command: the test file that covers it}, for commands whose replies cannot be compared
 """
@@ -149,10 +147,10 @@ class Run:
         self.is_redis8 = bool(urls) and redis8.is_at(urls[1])
         self.is_valkey = any(getattr(module, "VALKEY", False) for module in modules)
         self.is_ahead = bool(urls) and [redis8.version_at(url) for url in urls] == ["7.4", "7.0"]
-        self.large, self.plain, self.protocol = mode == "large", mode == "plain", 3 - seed % 2
-        self.modules = [m for m in modules if not (self.plain and getattr(m, "UPGRADED", None) is True)]
+        self.large, self.protocol = mode == "large", 3 - seed % 2
+        self.modules = modules
         self.random = random.Random(f"{mode} {seed}")
-        self.databases = [0] if self.plain else [0, 1, 15]
+        self.databases = [0, 1, 15]
         self.all_keys = sum(KEYS.values(), [])
         self.ttls = self.random.sample(range(10**4, 3 * 10**8, 10**4), 20000)
         # A few members are longer than a page.
@@ -167,8 +165,7 @@ class Run:
 
     def templates(self, name):
         return [(module, text) for module in self.modules
-                for text in getattr(module, name, "").replace("\n", ";").split(";")
-                if text.strip() and not (self.plain and text.split()[0] in getattr(module, "UPGRADED", ()))]
+                for text in getattr(module, name, "").replace("\n", ";").split(";") if text.strip()]
 
     def word(self, name, module=None):
         choices = getattr(module, "WORDS", {}).get(name)
@@ -292,14 +289,14 @@ def check_coverage(url, used):
     names = {name.decode() for _, name in Connection(url).call("command", "list")[1] if b"|" not in name}
     for (mode, protocol), sent in used.items():
         missing = names - sent - set(merged("ELSEWHERE"))
-        assert mode == "plain" or not missing, f"never sent in mode {mode}, RESP{protocol}: {sorted(missing)}"
+        assert not missing, f"never sent in mode {mode}, RESP{protocol}: {sorted(missing)}"
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("urls", nargs=2, metavar="URL",
                         help="of the gateways, with commas, then of Redis; both are flushed")
-    parser.add_argument("--modes", nargs="+", choices=["small", "large", "plain", "events"], default=["small", "large"])
+    parser.add_argument("--modes", nargs="+", choices=["small", "large", "events"], default=["small", "large"])
     parser.add_argument("--only", nargs="+", choices=MODULES, help="use only these generators")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--seeds", type=int, default=2)

@@ -17,12 +17,9 @@ asking; cluster info; readonly; readwrite; unsubscribe [M]; punsubscribe [GLOB];
 ELSEWHERE = {"sentinel": "gateways.py"}
 NORMALISE = {"time": shape, "lastsave": shape, "memory": shape}
 EXACT = {"pubsub"}  # in MULTI and scripts, Redis checks the arity of a subcommand earlier
-UPGRADED = {"publish", "spublish"}
 
 
 def subscribed(run):
-    if run.plain:
-        return [["ping"]]
     kinds = run.random.sample(["", "p", "s"], 3)
     return [*([kind + "subscribe", "c"] for kind in kinds + kinds[:1]), ["ping"], ["ping", "x"], ["exists", "s1"],
             ["unsubscribe", "other"], *([kind + "unsubscribe"] for kind in reversed(kinds))]

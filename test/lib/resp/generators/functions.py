@@ -1,5 +1,4 @@
 """Function libraries."""
-UPGRADED = True
 TOP_LEVEL = """
 function load [replace] LIBRARY; function load replace LIBRARY; function load [junk] INVALID
 function delete [one|two|ONE]; function flush [sync|async|junk]; function stats|kill|junk

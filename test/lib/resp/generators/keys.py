@@ -16,7 +16,7 @@ FAR_SECONDS = 4 * 10**9  # absolute expiry times are later, and every TTL ends e
 
 
 def odd_key(run):
-    return run.random.choice([b"\0\xff"] if run.plain else ["k" * 479, "k" * 2000, b"\xff\xfeRESPd\x01s1"])
+    return run.random.choice(["k" * 479, "k" * 2000, b"\xff\xfeRESPd\x01s1"])
 
 
 def watch(run):

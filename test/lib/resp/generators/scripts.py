@@ -129,5 +129,4 @@ def check(run):
     run.compare([generate(run) for generate in (message_pack, structure) for _ in range(50)])
     select = ["eval", "redis.call('select', ARGV[1]) return redis.call('incr', 'selected')", 0, run.databases[-1]]
     run.compare([["select", 0], select, ["get", "selected"], ["multi"], select, ["get", "selected"], ["exec"]])
-    if not run.plain:
-        run.compare([[name, "return redis.call('publish', 'script', 'x')", 0] for name in names])
+    run.compare([[name, "return redis.call('publish', 'script', 'x')", 0] for name in names])

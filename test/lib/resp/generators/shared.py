@@ -5,7 +5,6 @@ import time
 
 from resp import Connection, encode
 
-UPGRADED = True
 CHANNELS, PATTERNS = ["room:1", "room:2", "other"], ["room:*", "*2"]
 CACHED = [f"cached:{n}" for n in range(4)]
 

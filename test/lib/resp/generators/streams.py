@@ -3,7 +3,6 @@ import time
 
 from replies import Near, shape
 
-UPGRADED = True
 TEMPLATES = """
 xadd XS [nomkstream] NEW M V [M,V]; xadd XS NEW M V; xadd XS NEW a b; xadd XS ID M V; xlen XS; xdel XS ID [ID] [ID]
 xadd XS maxlen,LENGTH|maxlen,=,LENGTH|minid,ID NEW M V; xtrim XS maxlen,LENGTH|minid,=,ID|limit,I [limit,I|minid,0]
