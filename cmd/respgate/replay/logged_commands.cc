@@ -28,23 +28,13 @@ Outcome replay_set(const Call& call) {
   return run_gateway_command(call.view, call.args);
 }
 
-std::vector<size_t> msetex_keys(const Args& args) {
-  std::vector<size_t> positions;
-  const auto count = parse_integer(args[1]).value_or(0);
-  for (size_t i = 2; std::ssize(positions) < count && i + 1 < args.size(); i += 2) positions.push_back(i);
-  return positions;
-}
-
-// MSETEX count key value... [NX|XX] [expiry]
+// MSETEX count key value... [NX|XX] [expiry]. Its condition has held.
 Outcome replay_msetex(const Call& call) {
-  const auto positions = msetex_keys(call.args);
-  for (const auto at : positions) {
-    Args args{"set", call.args[at], call.args[at + 1]};
-    for (const auto& option : std::span(call.args).subspan(positions.back() + 2))
-      if (!is_word(option, "nx") && !is_word(option, "xx")) args.push_back(option);
-    TRY(run_gateway_command(call.view, args));
-  }
-  return Reply::ok();
+  auto args = call.args;
+  const auto options = args.begin() + 2 + 2 * std::ssize(call.command.key_positions(args));
+  const auto is_condition = [](const auto& option) { return is_word(option, "nx") || is_word(option, "xx"); };
+  args.erase(std::remove_if(options, args.end(), is_condition), args.end());
+  return run_gateway_command(call.view, args);
 }
 
 // The commands that take options and FIELDS count field... in any order. The gateway needs the options first.
@@ -103,7 +93,7 @@ Commands newer_commands() {
       {"hgetex", -5, kWrite, kOneKey, replay_fields},
       {"hpexpireat", -6, kWrite, kOneKey, replay_fields},
       {"hsetex", -6, kWrite, kOneKey, replay_fields},
-      {"msetex", -4, kWrite | Command::overwrites, {.find = msetex_keys}, replay_msetex},
+      {"msetex", -4, kWrite | Command::overwrites, find_command("msetex")->keys, replay_msetex},
       {"set", -3, kWrite | Command::overwrites, kOneKey, replay_set},
   };
   for (const auto& command : logged_stream_commands()) all.push_back(command);

@@ -10,19 +10,8 @@ namespace cantle::respgate::replay {
 
 namespace {
 
-// How a deletion treats consumer groups: it ignores them, removes their pending entries, or spares what they need.
-bool is_delete_policy(const std::string& word) { return word == "keepref" || word == "delref" || word == "acked"; }
-
-bool delete_by_policy(Stream& stream, StreamId id, const std::string& policy) {
-  for (const auto& group : stream.groups()) {
-    if (policy == "acked" && (group.last_delivered < id || stream.find_pending(group.name, id))) return false;
-    if (policy == "delref") stream.erase_pending(group.name, id);
-  }
-  return stream.erase(id);
-}
-
 struct LoggedTrim {
-  std::string policy = "keepref";
+  DeletePolicy policy = DeletePolicy::keepref;
   std::optional<size_t> max_length{};
   StreamId min_id{};
   bool create = true;
@@ -48,8 +37,8 @@ base::Result<LoggedTrim> logged_trim_args(const Args& args) {
       trim.create = false;
     } else if (word == "idmp" || word == "idmpauto") {
       trim.idempotent = true;
-    } else if (is_delete_policy(word)) {
-      trim.policy = word;
+    } else if (const auto policy = delete_policy_arg(word)) {
+      trim.policy = *policy;
     } else if (values == 0) {
       break;
     }
@@ -63,13 +52,14 @@ void trim_by_policy(Stream& stream, const LoggedTrim& trim) {
                            : stream.count_before(trim.min_id);
   };
   if (excess() == 0) return;
-  if (trim.policy == "keepref") return stream.erase_oldest(excess());
+  if (trim.policy == DeletePolicy::keepref) return stream.erase_oldest(excess());
   auto last = StreamId::max();
-  if (trim.policy == "acked")
-    for (const auto& group : stream.groups()) last = std::min(last, group.last_delivered);
+  const auto groups = stream.groups();
+  if (trim.policy == DeletePolicy::acked)
+    for (const auto& group : groups) last = std::min(last, group.last_delivered);
   const auto counters = stream.counters();
   for (size_t kept = 0; kept < stream.size() && excess() > (trim.max_length ? 0 : kept) && stream.id_at(kept) <= last;)
-    if (!delete_by_policy(stream, stream.id_at(kept), trim.policy)) ++kept;
+    if (delete_entry(stream, groups, stream.id_at(kept), trim.policy) != Deletion::deleted) ++kept;
   stream.set_counters(counters);  // trimming does not change max_deleted_id
 }
 
@@ -91,19 +81,16 @@ Outcome replay_trim(const Call& call) {
 
 struct LoggedIds {
   std::vector<StreamId> ids{};
-  std::string policy = "keepref";
   std::optional<uint64_t> deliveries{};
   bool force = false;
 };
 
 // Options and IDS count id..., in any order.
-base::Result<LoggedIds> logged_id_args(const Args& args, size_t first) {
+base::Result<LoggedIds> xnack_args(const Args& args) {
   LoggedIds parsed;
-  for (size_t i = first; i < args.size(); ++i) {
+  for (size_t i = 4; i < args.size(); ++i) {
     const auto word = lower(args[i]);
-    if (is_delete_policy(word)) {
-      parsed.policy = word;
-    } else if (word == "force") {
+    if (word == "force") {
       parsed.force = true;
     } else if (word == "retrycount" && ++i < args.size()) {
       TRY_ASSIGN(parsed.deliveries, count_arg(args[i]));
@@ -119,21 +106,10 @@ base::Result<LoggedIds> logged_id_args(const Args& args, size_t first) {
   return parsed;
 }
 
-// XDELEX key ... and XACKDEL key group ...
-Outcome replay_delete_entries(const Call& call) {
-  const bool acknowledge = call.command.name == "xackdel";
-  TRY_ASSIGN(const auto parsed, logged_id_args(call.args, acknowledge ? 3 : 2));
-  TRY_ASSIGN(auto* stream, call.view.find<Stream>(call.key()));
-  if (stream == nullptr) return Reply::ok();
-  for (const auto id : parsed.ids)
-    if (!acknowledge || stream->erase_pending(call.args[2], id)) delete_by_policy(*stream, id, parsed.policy);
-  return Reply::ok();
-}
-
 // XNACK key group SILENT|FAIL|FATAL ... As in a snapshot, the released entries go to the consumer "".
 Outcome replay_xnack(const Call& call) {
   const auto &group = call.args[2], &mode = call.args[3];
-  TRY_ASSIGN(const auto parsed, logged_id_args(call.args, 4));
+  TRY_ASSIGN(const auto parsed, xnack_args(call.args));
   TRY_ASSIGN(const auto target, find_stream_group(call.view, call.key(), group));
   for (const auto id : parsed.ids) {
     const auto old = target.stream.find_pending(group, id);
@@ -151,9 +127,7 @@ Outcome replay_xnack(const Call& call) {
 
 Commands logged_stream_commands() {
   return {
-      {"xackdel", -6, kWrite, kOneKey, replay_delete_entries},
       {"xadd", -5, kWrite, kOneKey, replay_trim},
-      {"xdelex", -5, kWrite, kOneKey, replay_delete_entries},
       {"xnack", -7, kWrite, kOneKey, replay_xnack},
       {"xtrim", -4, kWrite, kOneKey, replay_trim},
   };

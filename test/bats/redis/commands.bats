@@ -66,6 +66,19 @@ differential() {
 }
 
 # bats test_tags=full
+@test "DELEX, INCREX, XACKDEL, XDELEX and SET IFNE get the same replies and events as from Redis 8.8" {
+  background redis8.log "${REDIS8_SERVER:-redis-server}" --port 0 --unixsocket "$PWD/redis8.sock" --save ''
+  wait_for 60 redis-cli -e -s redis8.sock ping
+  local name lacks=
+  for name in delex increx xackdel xdelex; do
+    redis-cli -s redis8.sock command list | grep -x "$name" || lacks+=" $name"
+  done
+  [ -z "$lacks" ] || skip "the server lacks$lacks; name Redis 8.8 or later in REDIS8_SERVER"
+  resp_python resp/differential.py "$CANTLE_RESP" "unix://$PWD/redis8.sock" --only redis8_commands \
+    --modes small large events --seed "${SEED:-1}" --seeds "${SEEDS:-2}" --commands 1500
+}
+
+# bats test_tags=full
 @test "longer runs of random commands get the same replies" {
   SEED=${SEED:-11}
   differential large 2 3000

@@ -7,13 +7,14 @@ import re
 import sys
 
 import generators.field_ttls
+import generators.redis8_commands
 import redis8
 from resp import Connection
 
 LATER_ARITY = {"zrank": -3, "zrevrank": -3}  # they take WITHSCORE, as in Redis 7.2
 EXTENSIONS = {"dumppart", "dumpsnapshot", "expiryclock", "ready", "restorepart", "sentinel"}
-# Redis 7.0 lacks these. test/bats/redis/field_ttls.bats compares them with Valkey.
-LATER = set(generators.field_ttls.ELSEWHERE)
+# Redis 7.0 lacks these. test/bats/redis/field_ttls.bats and commands.bats compare them with Valkey 9 and Redis 8.8.
+LATER = {*generators.field_ttls.ELSEWHERE, *generators.redis8_commands.ELSEWHERE}
 
 
 def command_rows(rows):

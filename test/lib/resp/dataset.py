@@ -93,8 +93,7 @@ def large(_, count, pad):
 
 
 def random_commands(_, count, seed):
-    modules = [module for name, module in differential.MODULES.items()
-               if name != "connections" and not getattr(module, "VALKEY", False)]
+    modules = [differential.MODULES[name] for name in differential.STANDARD if name != "connections"]
     run = differential.Run([], modules, "large" if seed % 2 else "small", seed)
     for i in range(count):
         if i % differential.FILL_EVERY == 0:

@@ -21,6 +21,7 @@ Every module in generators/ is loaded. It defines any of these names:
   NORMALISE    {command: function(command, reply)}; see replies.py
   READ         {type: [command, arguments after the key]}, which reads a whole value
   VALKEY       True if the module needs Valkey 9 as the reference, and so runs only if --only names it
+  REDIS8       likewise for Redis 8.8
   ELSEWHERE    {command: the test file that covers it}, for commands whose replies cannot be compared
 """
 import argparse
@@ -36,6 +37,7 @@ from resp import Connection
 
 MODULES = {path.stem: importlib.import_module(f"generators.{path.stem}")
            for path in sorted(pathlib.Path(__file__).with_name("generators").glob("*.py"))}
+STANDARD = [name for name, module in MODULES.items() if not {"VALKEY", "REDIS8"} & vars(module).keys()]
 WRAPPERS = [f"redis.setresp({v}) return redis.{f}(unpack(ARGV))" for v in (2, 3) for f in ("call", "pcall")]
 LARGE = 400  # elements of a large collection
 FILL_EVERY = 200  # commands
@@ -302,8 +304,7 @@ def main():
     parser.add_argument("--seeds", type=int, default=2)
     parser.add_argument("--commands", type=int, default=1000, help="per seed and mode")
     args = parser.parse_args()
-    modules = [module for name, module in MODULES.items()
-               if (name in args.only if args.only else not getattr(module, "VALKEY", False))]
+    modules = [MODULES[name] for name in args.only or STANDARD]
     used, failed = collections.defaultdict(set), False
     for mode in args.modes:
         for seed in range(args.seed, args.seed + args.seeds):

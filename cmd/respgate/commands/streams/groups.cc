@@ -168,7 +168,7 @@ base::Result<Stream::Group> subcommand_group(const Call& call, const Stream& str
 Commands stream_group_commands() {
   Commands all{
       {"xgroup", -2, kWrite, {.find = stream_subcommand_keys}, xgroup, xgroup_kind, custom_events(xgroup_events)}};
-  for (const auto family : {stream_read_commands, stream_pending_commands})
+  for (const auto family : {stream_read_commands, stream_pending_commands, stream_delete_commands})
     for (const auto& command : family()) all.push_back(command);
   return all;
 }

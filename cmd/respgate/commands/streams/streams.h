@@ -64,6 +64,14 @@ void mark_consumer_active(View& view, const std::string& key, const StreamGroup&
 // Stream::put_pending(), within the transaction's limits of memory and time.
 void record_delivery(View& view, const StreamGroup& target, const Stream::Pending& pending);
 
+// How a deletion treats consumer groups: it ignores them, removes their pending entries, or spares what they need.
+enum class DeletePolicy : uint8_t { keepref, delref, acked };
+std::optional<DeletePolicy> delete_policy_arg(std::string_view arg);
+// The values are those of XDELEX's reply.
+enum class Deletion : int8_t { absent = -1, deleted = 1, spared = 2 };
+// `groups` are all groups of the stream.
+Deletion delete_entry(Stream& stream, std::span<const Stream::Group> groups, StreamId id, DeletePolicy policy);
+
 // XGROUP and XINFO.
 std::vector<size_t> stream_subcommand_keys(const Args& args);
 std::unexpected<base::Error> stream_usage_error(const Call& call);
@@ -73,5 +81,6 @@ base::Result<Stream::Group> subcommand_group(const Call& call, const Stream& str
 // stream_group_commands() includes these.
 Commands stream_read_commands();
 Commands stream_pending_commands();
+Commands stream_delete_commands();
 
 }  // namespace cantle::respgate

@@ -12,6 +12,7 @@ hgetex H [ex,TTL|px,PTTL|exat,AT|pxat,PAT|persist] FIELDS; hgetex H ex,TTL|persi
 hsetex H [nx|xx] [fnx|fxx] [ex,TTL|px,PTTL|exat,AT|pxat,PAT|keepttl] PAIRS; hsetex H ex TTL PAIRS
 hsetex H fnx|nx|keepttl fxx|xx|persist PAIRS; copy H H replace; rename H H; exists H; type H; expire H 500000
 set S V; set S V ifeq V [get] [ex,TTL|keepttl|nx]; set S x ifeq x; set S x; delifeq S V|x
+msetex 1,S,V|2,S,V,K,V|2,S,V|0,S,V [nx|xx] [ex,TTL|px,PTTL|exat,4102444800|keepttl]; msetex 1 S V nx|keepttl xx|ex,TTL
 xadd stream 0-* a V; xtrim stream maxlen 0|1; xread [count,5] streams stream|missing +; zadd z1 1 M
 zrank z1 M withscore
 """.replace("FIELDS", "fields,1,M|fields,2,M,M|fields,3,M,M,M").replace("PAIRS", "fields,1,M,V|fields,2,M,V,M,V")
@@ -26,7 +27,7 @@ WORDS = {
 # These are older commands, whose errors Valkey words differently.
 EXACT = {"copy", "rename", "exists", "type", "expire", "xadd", "xtrim", "xread", "zadd", "zrank"}
 ELSEWHERE = dict.fromkeys("""delifeq hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire hpexpireat
-    hpexpiretime hpttl hsetex httl waitaof""".split(), "test/bats/redis/field_ttls.bats")
+    hpexpiretime hpttl hsetex httl msetex waitaof""".split(), "test/bats/redis/field_ttls.bats")
 
 
 def field_times(command, reply):
