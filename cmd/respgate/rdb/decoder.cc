@@ -14,6 +14,7 @@ namespace {
 
 constexpr size_t kLzfWindow = 8192, kLzfLiteralMax = 32;
 constexpr const char* kBadLzf = "invalid compressed string";
+constexpr const char* kMemberTtls = "set members with TTLs are not supported";
 
 // Moves one LZF instruction to `block`, and returns the size of its output.
 size_t copy_lzf_instruction(Input& in, std::string& block) {
@@ -43,10 +44,13 @@ std::string module_type_name(uint64_t id) {
 
 }  // namespace
 
-void Decoder::value(Tag tag, const ItemSink& sink) {
+void Decoder::value(Tag tag, const ItemSink& sink, const HashTemplates& templates) {
   sink_ = &sink;
+  if (version_ > kValkeyVersion && tag == Tag::valkey_path_hash) return skip_path_hash();
   if (version_ >= kValkeyVersion && tag > Tag::valkey_hash_ttls) return unknown("value", tag);
-  ttl_base_ = tag == Tag::redis_hash_ttls || tag == Tag::redis_hash_listpack_ttls ? in_.little(8) : 1;
+  const bool has_ttl_base = tag == Tag::redis_hash_ttls || tag == Tag::redis_hash_listpack_ttls ||
+                            tag == Tag::set_ttls || tag == Tag::set_listpack_ttls;
+  ttl_base_ = has_ttl_base ? in_.little(8) : 1;
   switch (tag) {
     case Tag::string: pieces([&](std::string_view piece) { emit(Chunk{std::string(piece)}); }); break;
     case Tag::list:
@@ -67,6 +71,12 @@ void Decoder::value(Tag tag, const ItemSink& sink) {
     case Tag::hash_listpack: packed(Packing::listpack, Tag::hash); break;
     case Tag::redis_rc_hash_listpack_ttls:
     case Tag::redis_hash_listpack_ttls: packed(Packing::listpack, Tag::redis_hash_ttls); break;
+    case Tag::hash_names_listpack:
+    case Tag::hash_template_listpack:
+    case Tag::hash_names_values:
+    case Tag::hash_template_values: template_hash(tag, templates); break;
+    case Tag::set_listpack_ttls: packed(Packing::listpack, Tag::set_ttls); break;
+    case Tag::set_ttls: repeat([&] { expiring_member(); }); break;
     case Tag::intset: intset(); break;
     case Tag::stream_v1:
     case Tag::stream_v2:
@@ -74,6 +84,7 @@ void Decoder::value(Tag tag, const ItemSink& sink) {
     case Tag::stream_v4:
     case Tag::stream_v5: stream(tag); break;
     case Tag::array: skip_array(); break;
+    case Tag::bitmap: skip_bitmap(); break;
     case Tag::module_value: module_data(); break;
     default: unknown("value", tag);
   }
@@ -84,7 +95,7 @@ void Decoder::unknown(const char* kind, Tag tag) {
   auto problem = std::string("unknown ") + kind + " type " + std::to_string(static_cast<int>(tag));
   if (!is_known_version(version_))
     problem += " of RDB version " + std::to_string(version_) +
-               "; this release reads the types of Redis 8.8 and Valkey 9.1, so remove newer ones on the source";
+               "; this release reads the types of Redis 8.12 and Valkey 9.2, so remove newer ones on the source";
   in_.check(base::fail(base::Code::invalid, problem));
 }
 
@@ -116,6 +127,10 @@ void Decoder::packed(Packing packing, Tag type) {
     switch (type) {
       case Tag::list: emit(ListElement{elements.text()}); break;
       case Tag::set: emit(SetMember{elements.text()}); break;
+      case Tag::set_ttls:
+        emit(SetMember{elements.text()});
+        if (elements.integer() != 0) unsupported_ = kMemberTtls;
+        break;
       case Tag::zset: emit(ScoredMember{elements.text(), parse_score(elements.text())}); break;
       default: {
         HashField field{elements.text(), elements.text()};
@@ -156,6 +171,67 @@ void Decoder::zipmap() {
   }
   in_.require(map.ok() && map.offset() + 1 == node.size() && (announced == count || announced == kLarge),
               "invalid zipmap");
+}
+
+std::string Decoder::field_names() {
+  ListpackWriter names;
+  repeat([&] {
+    names.add_text(text());
+    if (!unsupported_.empty() || names.bytes() > kNodeBytesMax)
+      in_.check(base::fail(base::Code::too_large, "the field names of a hash template exceed 64 MiB"));
+  });
+  return names.finish();
+}
+
+// A DUMP payload carries the field names, and a file refers to a template. The values follow in the same order, either
+// as strings or as a listpack that starts with the template's ID.
+void Decoder::template_hash(Tag tag, const HashTemplates& templates) {
+  const auto names_of = [&](uint64_t id) {
+    const auto found = templates.find(id);
+    in_.require(found != templates.end(), "a hash refers to an unknown template");
+    return found != templates.end() ? std::string_view(found->second) : std::string_view();
+  };
+  const bool carries_names = tag == Tag::hash_names_listpack || tag == Tag::hash_names_values;
+  std::string carried;
+  if (carries_names) {
+    const auto form = in_.length();
+    in_.require(form <= 1, "unknown form of a hash's field names");
+    carried = form == 0 ? text() : field_names();
+  }
+  if (tag == Tag::hash_names_values || tag == Tag::hash_template_values) {
+    for (PackedReader names(Packing::listpack, carries_names ? carried : names_of(in_.length()), in_); names.more();)
+      emit(HashField{names.text(), text()});
+    return;
+  }
+  const auto node = text();
+  if (!unsupported_.empty()) return;
+  PackedReader values(Packing::listpack, node, in_);
+  const auto id = static_cast<uint64_t>(values.integer());
+  for (PackedReader names(Packing::listpack, carries_names ? carried : names_of(id), in_); names.more();)
+    emit(HashField{names.text(), values.text()});
+  in_.require(!values.more(), "a hash has more values than field names");
+}
+
+void Decoder::expiring_member() {
+  if (in_.length() != 0) unsupported_ = kMemberTtls;
+  emit(SetMember{text()});
+}
+
+void Decoder::skip_bitmap() {
+  in_.length();  // in bytes
+  pieces([](std::string_view) {});
+  unsupported_ = "compressed bitmaps are not supported";
+}
+
+void Decoder::skip_path_hash() {
+  repeat([&] {
+    text();  // the path
+    repeat([&] {
+      text();
+      text();
+    });
+  });
+  unsupported_ = "path hashes are not supported";
 }
 
 void Decoder::skip_array() {

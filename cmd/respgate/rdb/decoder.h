@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <string_view>
 
@@ -16,6 +17,9 @@ namespace cantle::respgate::rdb {
 
 constexpr size_t kNodeBytesMax = size_t{64} << 20;  // of a name, an element or a packed node
 
+// The field names that the hashes of a file share, by template ID. Each value is a listpack.
+using HashTemplates = std::map<uint64_t, std::string>;
+
 class Decoder {
  public:
   // `expanded_max` limits the total size of the decompressed strings.
@@ -23,7 +27,8 @@ class Decoder {
       : in_(input), version_(version), expanded_left_(expanded_max) {}
 
   std::string text();
-  void value(Tag tag, const ItemSink& sink);
+  void value(Tag tag, const ItemSink& sink, const HashTemplates& templates = {});
+  std::string field_names();  // reads a count and that many names, and returns them as a listpack
   void module_data();
   void key_metadata();
   void unknown(const char* kind, Tag tag);  // fails, because the size of the data is unknown too
@@ -45,7 +50,11 @@ class Decoder {
   void packed(Packing packing, Tag type);
   void intset();
   void zipmap();
+  void template_hash(Tag tag, const HashTemplates& templates);
   void skip_array();
+  void skip_bitmap();
+  void skip_path_hash();
+  void expiring_member();
   void skip_module_fields();
   void emit_field(HashField field, std::optional<int64_t> at_ms);
   void redis_field();

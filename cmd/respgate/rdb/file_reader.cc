@@ -4,7 +4,6 @@
 
 #include "cmd/respgate/protocol/numbers.h"
 #include "cmd/respgate/rdb/aof.h"
-#include "cmd/respgate/rdb/decoder.h"
 #include "lib/common/base/integer.h"
 #include "lib/common/base/printable.h"
 
@@ -46,7 +45,8 @@ base::Status FileReader::read_value(const ItemSink& sink) {
   if (!tag) return base::ok();
   Decoder decoder(in_, version_);
   base::Status accepted;
-  decoder.value(*tag, [&](const Item& item) { return accepted = sink(item); });
+  decoder.value(
+      *tag, [&](const Item& item) { return accepted = sink(item); }, templates_);
   if (accepted && !in_.ok()) return damage("in");
   if (record_.unsupported.empty()) record_.unsupported = decoder.unsupported();
   return accepted;
@@ -57,6 +57,10 @@ base::Status FileReader::read_header() {
   std::string header;
   while (header.size() < kHeaderBytes && !in_.at_end()) header += in_.bytes(1);
   TRY(in_.status());
+  if (header.starts_with("VCS\1"))
+    return base::fail(base::Code::invalid,
+                      "Valkey has compressed this file as a stream; set rdbcompression to yes and save it again, or "
+                      "import from the server's URL");
   const size_t magic = header.starts_with("REDIS") ? 5 : header.starts_with("VALKEY") ? 6 : 0;
   version_ = base::parse_integer<decltype(version_)>(header.substr(magic)).value_or(0);
   if (magic == 0 || header.size() < kHeaderBytes || version_ == 0)
@@ -82,6 +86,11 @@ bool FileReader::read_annotation(Tag tag) {
     case Tag::table_sizes: skip_lengths(2); break;
     case Tag::slot_info: skip_lengths(3); break;
     case Tag::property: read_property(); break;
+    case Tag::no_eviction:
+    case Tag::hash_template:
+      if (version_ >= kValkeyVersion) Decoder(in_, version_).unknown("record", tag);
+      if (tag == Tag::hash_template) read_template();
+      break;
     case Tag::key_metadata: {  // or valkey_slot_import
       if (version_ >= kValkeyVersion)
         in_.check(base::fail(base::Code::invalid,
@@ -107,6 +116,16 @@ void FileReader::read_property() {
   const auto number = parse_integer(decoder.text()).value_or(0);
   if (name == "aof-base") properties_.aof_base = number != 0;
   if (name == "ctime") properties_.created_ms = std::clamp<int64_t>(number, 0, UINT32_MAX) * 1000;
+}
+
+void FileReader::read_template() {
+  constexpr size_t kTemplateBytesMax = size_t{256} << 20, kOverheadBytes = 100;
+  const auto id = in_.length();
+  const auto [added, is_new] = templates_.emplace(id, Decoder(in_, version_).field_names());
+  in_.require(is_new, "two hash templates have the same ID");
+  template_bytes_ += added->second.size() + kOverheadBytes;
+  if (template_bytes_ > kTemplateBytesMax)
+    in_.check(base::fail(base::Code::too_large, "the hash templates exceed 256 MiB; import fewer keys at a time"));
 }
 
 base::Result<bool> FileReader::read_footer() {

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "cmd/respgate/rdb/decoder.h"
 #include "cmd/respgate/rdb/input.h"
 #include "cmd/respgate/rdb/item.h"
 
@@ -53,6 +54,7 @@ class FileReader final : public RecordReader {
   base::Status read_header();
   bool read_annotation(Tag tag);
   void read_property();
+  void read_template();
   base::Result<bool> read_footer();
   void skip_trailer();
   std::unexpected<base::Error> damage(const char* relation) const;
@@ -62,6 +64,8 @@ class FileReader final : public RecordReader {
   Record record_, next_;
   std::optional<Tag> unread_;
   FileProperties properties_;
+  HashTemplates templates_;
+  size_t template_bytes_ = 0;
   bool has_checksum_ = false;
 };
 

@@ -11,12 +11,15 @@
 
 namespace cantle::respgate::rdb {
 
-constexpr unsigned kWrittenVersion = 10;   // Redis 7.0
-constexpr unsigned kFieldTtlVersion = 12;  // Redis 7.4
-constexpr unsigned kRedisVersionMax = 14;  // Redis 8.8
-constexpr unsigned kValkeyVersion = 80;    // Valkey 9
+constexpr unsigned kWrittenVersion = 10;    // Redis 7.0
+constexpr unsigned kFieldTtlVersion = 12;   // Redis 7.4
+constexpr unsigned kRedisVersionMax = 17;   // Redis 8.12
+constexpr unsigned kValkeyVersion = 80;     // Valkey 9.0
+constexpr unsigned kValkeyVersionMax = 81;  // Valkey 9.2
 
-constexpr bool is_known_version(uint64_t version) { return version <= kRedisVersionMax || version == kValkeyVersion; }
+constexpr bool is_known_version(uint64_t version) {
+  return version <= kRedisVersionMax || (version >= kValkeyVersion && version <= kValkeyVersionMax);
+}
 
 // The first byte of a record. Redis and Valkey assign the numbers from 22 to 243 independently.
 enum class Tag : uint8_t {
@@ -42,12 +45,22 @@ enum class Tag : uint8_t {
   stream_v3 = 21,
   valkey_hash_ttls = 22,
   redis_rc_hash_ttls = 22,  // release candidates of Redis 7.4
+  valkey_path_hash = 23,
   redis_rc_hash_listpack_ttls = 23,
   redis_hash_ttls = 24,
   redis_hash_listpack_ttls = 25,
   stream_v4 = 26,
   stream_v5 = 27,
   array = 28,
+  hash_names_listpack = 29,     // the field names, and then the values
+  hash_template_listpack = 30,  // the values, for the field names of an earlier hash_template record
+  hash_names_values = 31,
+  hash_template_values = 32,
+  bitmap = 33,
+  set_listpack_ttls = 34,
+  set_ttls = 35,
+  no_eviction = 241,
+  hash_template = 242,
   key_metadata = 243,
   valkey_slot_import = 243,
   slot_info = 244,

@@ -11,6 +11,9 @@ namespace cantle::respgate::replay {
 namespace {
 
 Outcome replay_array(const Call&) { return refuse("arrays are not supported"); }
+Outcome replay_bitmap(const Call&) { return refuse("compressed bitmaps are not supported"); }
+Outcome replay_member_ttl(const Call&) { return refuse("set members with TTLs are not supported"); }
+Outcome replay_path_hash(const Call&) { return refuse("path hashes are not supported"); }
 Outcome replay_module(const Call&) { return refuse("module data is not supported"); }
 // It would count from the time of the replay, which is 0.
 Outcome replay_relative_ttl(const Call&) { return refuse("a relative TTL of a hash field is not supported in a log"); }
@@ -86,6 +89,8 @@ Outcome replay_bitop(const Call& call) {
 Commands newer_commands() {
   Commands all{
       {"bitop", -4, kStore, {2, -1, 1}, replay_bitop},
+      {"bitconvert", 2, kWrite, kOneKey, replay_bitmap},
+      {"bitroarop", -4, kStore, {2, -1, 1}, replay_bitmap},
       {"delex", -2, kWrite | Command::overwrites, kOneKey, replay_delete},
       {"delifeq", 3, kWrite | Command::overwrites, kOneKey, replay_delete},
       {"hexpireat", -6, kWrite, kOneKey, replay_fields},
@@ -100,9 +105,13 @@ Commands newer_commands() {
   for (const char* name : {"hexpire", "hpexpire"}) all.push_back({name, -2, kWrite, kOneKey, replay_relative_ttl});
   for (const char* name : {"ardel", "ardelrange", "arinsert", "armset", "arring", "arseek", "arset"})
     all.push_back({name, -2, kWrite, kOneKey, replay_array});
+  for (const char* name : {"saddex", "spersist", "spexpireat"})
+    all.push_back({name, -2, kWrite, kOneKey, replay_member_ttl});
+  for (const char* name : {"phdel", "phmset", "phpathdel", "phset"})
+    all.push_back({name, -2, kWrite, kOneKey, replay_path_hash});
   for (const char* name : {"vadd", "vrem", "vsetattr"}) all.push_back({name, -2, kWrite, kOneKey, replay_module});
   // These change nothing that is imported.
-  for (const char* name : {"pfdebug", "ping", "publish", "replconf", "spublish", "xcfgset", "xidmprecord"})
+  for (const char* name : {"bless", "pfdebug", "ping", "publish", "replconf", "spublish", "xcfgset", "xidmprecord"})
     all.push_back({name, -1, kRead});
   return all;
 }

@@ -107,6 +107,8 @@ TEST(Aof, a_truncated_transaction_is_dropped_only_in_the_last_file) {
 TEST(Aof, a_value_that_cannot_be_computed_is_never_imported) {
   EXPECT_EQ(after_preamble("set a 3 newoption; incr a; bitop or c a b; rename a d"), "0:b=2 0:c=? 0:d=?");
   EXPECT_EQ(after_preamble("del a; JSON.SET j $ 1; arset r 0 x; del j; set r 1; lpush b x"), "0:b=2 0:r=1");
+  EXPECT_EQ(after_preamble("bitconvert a; bless set b no-evict; phset p x f v; saddex s members 1 m"),
+            "0:a=? 0:b=2 0:p=? 0:s=?");
   EXPECT_TRUE(replay_of({aof_of("renamed-flush")}).starts_with("f.aof: cannot replay 'renamed-flush' at offset 0"));
 }
 

@@ -63,14 +63,14 @@ TEST_F(Rdb, every_truncation_and_bit_flip_is_detected) {
 TEST_F(Rdb, errors_name_the_key_and_the_offset) {
   EXPECT_EQ(survey(file_of("\xfe\3\x63\2k\n")),
             "error: offset 15, in key 'k%0a' of database 3 at offset 11: unknown value type 99");
-  EXPECT_EQ(survey(file_of("\0\1k\1v\xf1"s)),
-            "error: offset 15, after key 'k' of database 0 at offset 9: unknown record type 241");
+  EXPECT_EQ(survey(file_of("\0\1k\1v\xf0"s)),
+            "error: offset 15, after key 'k' of database 0 at offset 9: unknown record type 240");
   EXPECT_EQ(survey("REDIS0009\1\1k\x81" + std::string(8, '\x7f')),
             "error: offset 21, in key 'k' of database 0 at offset 9: the data is truncated");
 }
 
 TEST_F(Rdb, a_newer_file_is_refused_only_for_an_unknown_type) {
-  for (const std::string header : {"REDIS0020", "VALKEY081"}) {
+  for (const std::string header : {"REDIS0020", "VALKEY082"}) {
     EXPECT_EQ(survey(with_checksum(header + "\0\1k\1v\xff"s)), "k()");
     EXPECT_NE(survey(header + "\x30\1k").find("unknown value type 48 of RDB version"), std::string::npos);
   }
@@ -119,6 +119,46 @@ TEST_F(Rdb, field_ttls_are_read_in_every_encoding) {
     EXPECT_EQ(show({"hpexpiretime", "h", "fields", "2", "f", "g"}), "[" + std::to_string(at_ms) + ", -1]");
   }
   EXPECT_TRUE(survey(file_of("\x18\1h" + std::string(8, '\xff') + "\1\5\1f\1v")).ends_with("time of a hash field"));
+}
+
+TEST_F(Rdb, restore_takes_the_hashes_and_sets_of_redis_8_12_and_valkey_9_2) {
+  const auto names = listpack_of({"f", "g"}), values = listpack_of({"7", "v", "w"});
+  for (const auto& payload : {"\x1d\0"s + names + values + "\x11\0"s, "\x1d\1\2\1f\1g" + values + "\x11\0"s,
+                              "\x1f\0"s + names + "\1v\1w\x11\0"s, "\4\2\1f\1v\1g\1w\x51\0"s}) {
+    EXPECT_EQ(show({"restore", "h", "0", with_checksum(payload), "replace"}), "OK");
+    EXPECT_EQ(show({"hgetall", "h"}), "[f, v, g, w]");
+  }
+  for (const auto& wrong : {listpack_of({"7", "v"}), listpack_of({"7", "v", "w", "x"})})
+    EXPECT_EQ(run({"restore", "x", "0", payload_of("\x1d\0"s + names + wrong)}).text, "ERR Bad data format");
+  const auto set = [](const char* expiry) {
+    return with_checksum("\x22" + std::string(8, '\0') + listpack_of({"a", expiry, "b", "0"}) + "\x11\0"s);
+  };
+  EXPECT_EQ(run({"restore", "s", "0", set("9")}).text, "ERR Bad data format: set members with TTLs are not supported");
+  EXPECT_EQ(show({"restore", "s", "0", set("0")}), "OK");
+  EXPECT_EQ(show({"smembers", "s"}), "[a, b]");
+}
+
+TEST_F(Rdb, hashes_get_their_field_names_from_the_templates_of_the_file) {
+  const auto templates = "REDIS0017\xf2\7\2\1f\1g\xf2\3\1\1n"s;
+  const auto bytes = with_checksum(templates + "\x1e\1h" + listpack_of({"7", "v", "w"}) + "\xf1\x20\1i\3\1x\xff");
+  FileReader file([rest = bytes]() mutable { return std::exchange(rest, ""); });
+  std::string fields;
+  const auto add = [&](const Item& item) {
+    fields += file.record().text + ":" + std::get<HashField>(item).member + "=" + std::get<HashField>(item).value + " ";
+    return base::ok();
+  };
+  while (file.next().value_or(false)) ASSERT_TRUE(file.read_value(add));
+  EXPECT_EQ(fields, "h:f=v h:g=w i:n=x ");
+  EXPECT_TRUE(survey(templates + "\x20\1h\4\1x\xff").ends_with("a hash refers to an unknown template"));
+}
+
+TEST_F(Rdb, the_new_types_of_redis_8_12_and_valkey_9_2_affect_only_their_keys) {
+  const auto end = "\0\1k\1v\xff"s;
+  EXPECT_EQ(survey(with_checksum("REDIS0017\x21\1b\1\3xyz\x23\1s" + std::string(8, '\1') + "\2\1\1x\0\1y"s + end)),
+            "b(compressed bitmaps ar)s(set members with TTLs)k()");
+  EXPECT_EQ(survey(with_checksum("VALKEY081\x17\1p\2\1x\1\1f\1v\1y\2\1f\1v\1g\1w" + end)),
+            "p(path hashes are not s)k()");
+  EXPECT_NE(survey("VCS\1\1\0\1\4\x22"s).find("set rdbcompression to yes"), std::string::npos);
 }
 
 TEST_F(Rdb, listpack_sizes_follow_the_dialect) {
