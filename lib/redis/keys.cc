@@ -55,8 +55,10 @@ std::optional<NamedRecord> split_record(std::string_view stored, std::string_vie
 
 std::string message_prefix() { return std::string(kReservedPrefix) + 'm'; }
 std::string message_key(uint8_t slot) { return message_prefix() + static_cast<char>(slot); }
+std::string message_part_prefix() { return internal_key("message:"); }
 bool is_message_key(std::string_view stored) {
-  return stored.starts_with(kReservedPrefix) && stored.substr(kKeyLetterAt).starts_with('m');
+  return stored.starts_with(kReservedPrefix) &&
+         (stored.substr(kKeyLetterAt).starts_with('m') || stored.starts_with(message_part_prefix()));
 }
 std::string internal_key(std::string_view name) { return (std::string(kReservedPrefix) + 'n').append(name); }
 

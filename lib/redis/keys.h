@@ -32,7 +32,8 @@ std::optional<NamedRecord> split_record(std::string_view stored, std::string_vie
 std::string message_prefix();
 std::string message_key(uint8_t slot);
 // Redis never stores a message, so no copy of an upgraded table includes these records.
-bool is_message_key(std::string_view stored);
+std::string message_part_prefix();             // of the records that hold the payload of a large message
+bool is_message_key(std::string_view stored);  // of either kind
 std::string internal_key(std::string_view name);
 
 }  // namespace cantle::respgate

@@ -1,6 +1,7 @@
 #include "cmd/respgate/data/view.h"
 
 #include "cmd/respgate/changes/keyspace_events.h"
+#include "cmd/respgate/protocol/parser.h"
 #include "cmd/respgate/txn/errors.h"
 #include "cmd/respgate/txn/workspace.h"
 
@@ -126,10 +127,19 @@ void View::put_internal(std::string_view name, std::string value) {
 
 base::Status View::publish(const Message& message) {
   TRY(require_upgrade("publish/subscribe"));
-  const auto encoded = encode_message(message);
+  if (message.payload.size() > kRequestBytesMax) workspace.refuse("a published message may have at most 16 MiB");
+  auto encoded = encode_message(message);
   const auto slot = message_slot(message.channel);
+  if (workspace.published[slot] + encoded.size() > model::kValueMax) {
+    const auto reference = reference_to(message);
+    charge(message.payload.size());
+    for (size_t offset = 0; const auto& key : part_keys(reference))
+      workspace.records[key] =
+          message.payload.substr(std::exchange(offset, offset + model::kValueMax), model::kValueMax);
+    encoded = encode_message(reference);
+  }
   if ((workspace.published[slot] += encoded.size()) > model::kValueMax)
-    workspace.refuse("the messages of one command, MULTI block or script exceed 1 MiB");
+    workspace.refuse("one MULTI block or script publishes too many messages; divide it");
   append_message(message.shard ? slot : workspace.ordered_slot, encoded);
   return base::ok();
 }

@@ -39,6 +39,9 @@ struct Broker::Feed {
   std::deque<Message> messages;  // of one record, or all that arrive before the watch has caught up
   size_t early_bytes = 0;
   bool yielded = false;
+  // While the first message's payload is being read: its unread parts, and the bytes so far.
+  std::deque<std::string> unread_parts;
+  std::string payload;
 };
 
 void Broker::join(uint64_t id, ClientLink& link, const Table& table, const client::Done<base::Nothing>& done) {
@@ -93,7 +96,7 @@ void Broker::pump(const FeedPtr& feed) {
   feed->yielded = false;
   for (turn_bytes_ = 0; turn_bytes_ < kDeliveredPerTurn;) {
     if (feed->links.empty()) return;
-    const auto more = advance(*feed);
+    const auto more = advance(feed);
     if (!more) return fail(feed, more.error());
     if (!*more) return;
   }
@@ -107,10 +110,19 @@ void Broker::pump_later(const FeedPtr& feed) {
   });
 }
 
-// Handles one message or event. False: there is none.
-base::Result<bool> Broker::advance(Feed& feed) {
+// Handles one message or event. False: there is none, or the next message is still being read.
+base::Result<bool> Broker::advance(const FeedPtr& owner) {
+  auto& feed = *owner;
+  if (!feed.unread_parts.empty()) return false;
   if (!feed.deadline && !feed.messages.empty()) {
-    deliver(feed, feed.messages.front());
+    const auto& message = feed.messages.front();
+    if (message.in_parts && !subscriptions.matches(message).empty()) {
+      feed.unread_parts.assign_range(part_keys(message));
+      if (feed.unread_parts.empty()) return base::fail(base::Code::malformed, "a published message has no parts");
+      read_part(owner);
+      return false;
+    }
+    deliver(feed, message);
     feed.messages.pop_front();
     return true;
   }
@@ -129,6 +141,23 @@ base::Result<bool> Broker::advance(Feed& feed) {
       std::ranges::move(messages, std::back_inserter(feed.messages));
   }
   return true;
+}
+
+void Broker::read_part(const FeedPtr& feed) {
+  const auto take = [this, weak = std::weak_ptr(feed)](const base::Result<Snapshot>& read) {
+    const auto alive = weak.lock();
+    if (!alive || alive->links.empty()) return;
+    if (!read) return fail(alive, read.error());
+    const auto& part = read->at(alive->unread_parts.front());
+    if (!part.found) return fail(alive, {base::Code::unavailable, "a large message expired before it was read"});
+    alive->payload += part.value;
+    alive->unread_parts.pop_front();
+    if (!alive->unread_parts.empty()) return read_part(alive);
+    alive->messages.front().payload = std::exchange(alive->payload, {});
+    alive->messages.front().in_parts = false;
+    pump_later(alive);
+  };
+  feed->table.read({feed->unread_parts.front()}, {.timeout = feed->table.timeout()}, take);
 }
 
 void Broker::deliver(const Feed& feed, const Message& message) {

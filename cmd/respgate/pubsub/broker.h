@@ -44,7 +44,8 @@ class Broker {
   FeedPtr open(const Table& table);
   void pump(const FeedPtr& feed);
   void pump_later(const FeedPtr& feed);
-  base::Result<bool> advance(Feed& feed);
+  base::Result<bool> advance(const FeedPtr& owner);
+  void read_part(const FeedPtr& feed);
   void deliver(const Feed& feed, const Message& message);
   void fail(const FeedPtr& feed, const base::Error& error);
 

@@ -54,7 +54,10 @@ class CommitBuilder {
     // The Redis keys come first, so that the partition of one, which normally has its pages too, coordinates the
     // commit.
     ops_.resize(written);
-    for (auto& [key, value] : run_.records) ops_.push_back(value.empty() ? del(key) : put(key, std::move(value)));
+    for (auto& [key, value] : run_.records) {
+      ops_.push_back(value.empty() ? del(key) : put(key, std::move(value)));
+      if (key.starts_with(message_part_prefix())) ops_.back().ttl_ms = kMessagePartTtlMs;
+    }
     run_.reads.add_checks(ops_);
     ops_.insert(ops_.end(), run_.watch_checks.begin(), run_.watch_checks.end());
     if (run_.reports_expiry) write_name_records(run_, ops_);

@@ -26,6 +26,7 @@ serve() { # TABLE FLAG...
 publish() {
   cli -e publish logins "secret-$1"
   cli -e spublish room "secret-$1"
+  printf 'secret-%01100000d' 0 | cli -e -x publish logins
   cli -e set "$1" kept
 }
 has_no_message() { # TABLE KEY [FLAG...]

@@ -293,8 +293,27 @@ class Limits(Case):
         until(publish)
         self.assertEqual(metric("subscribers_dropped_total"), 1)
 
+    def test_a_message_may_be_as_large_as_a_request_and_keeps_its_place(self):
+        reader = self.subscriber("subscribe large")
+        numbers = "".join(f"{n:08}" for n in range(2**21))
+        for size in 2**20, 3 * 2**20 + 1, 2**24 - 1000:
+            payloads = ["before", numbers[:size], "after"]
+            for payload in payloads:
+                self.a(["publish", "large", payload])
+            for payload in payloads:
+                self.expect(reader, ["message", "large", payload])
+        payloads = [numbers[:700_000], numbers[1:700_001], "last"]
+        self.a.many("multi", *(["publish", "large", payload] for payload in payloads), "exec")
+        for payload in payloads:
+            self.expect(reader, ["message", "large", payload])
+        shard_reader = self.subscriber("ssubscribe large")
+        self.a(["spublish", "large", numbers[:2**21]])
+        self.expect(shard_reader, ["smessage", "large", numbers[:2**21]])
+
     def test_sizes(self):
-        for command, error in [(["publish", "c", "x" * 2**20], "1 MiB"), (["subscribe", "c" * 4097], "4096"),
+        script = "for i = 1, ARGV[1] do redis.call('publish', 'c', string.rep('x', ARGV[2])) end"
+        for command, error in [(["eval", script, 0, 1, 2**24 + 1], "16 MiB"), (["subscribe", "c" * 4097], "4096"),
+                               (["eval", script, 0, 2000, 1000], "too many messages"),
                                (["psubscribe", *range(10001)], "10000"), (["subscribe", *range(130000)], "32 MiB")]:
             self.assertIn(error, self.b(command))
 
