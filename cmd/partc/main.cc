@@ -91,7 +91,7 @@ void add_input(cli::App* sub, InputFlags& f) {
   sub->add_flag("--decimal-comma", f.decimal_comma, "Read a coordinate such as 1,234 as 1.234");
   sub->add_option("--ttl-field", f.ttl_field, "Field or column that holds each record's TTL (seconds, or 30s, 5m, 7d)");
   sub->add_option("--expires-field", f.expires_field,
-                  "Field or column that holds each record's expiry time (2030-01-31 23:59:00Z, or Unix time)")
+                  "Field or column that holds each record's expiry date or time (2030-01-31 23:59:00Z, or Unix time)")
       ->excludes("--ttl-field");
   sub->add_option("--time-zone", f.time_zone, "Time zone of expiry times that have none, such as UTC or Europe/Berlin")
       ->needs("--expires-field");

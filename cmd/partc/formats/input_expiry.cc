@@ -31,20 +31,22 @@ base::Result<int64_t> read_date_text(std::string text, const std::string& zone_n
   };
   if (text.ends_with(" UTC")) text.replace(text.size() - 4, 4, "Z");
   std::ranges::replace(text, 'T', ' ');
-  for (const std::string format : {"%Y-%m-%d %H:%M:%E*S", "%Y-%m-%d %H:%M"}) {
+  for (const std::string format : {"%Y-%m-%d %H:%M:%E*S", "%Y-%m-%d %H:%M", "%Y-%m-%d"}) {
+    const bool date_only = !format.contains(':');
     absl::Time time;
-    if (absl::ParseTime(format + " %Ez", text, &time, nullptr)) return absl::ToUnixMillis(time);
+    if (!date_only && absl::ParseTime(format + " %Ez", text, &time, nullptr)) return absl::ToUnixMillis(time);
     if (!absl::ParseTime(format, text, &time, nullptr)) continue;
     absl::TimeZone zone;
     if (zone_name.empty() || !absl::LoadTimeZone(zone_name, &zone))
       return refuse(" has no time zone; name it with --time-zone, such as UTC or Europe/Berlin");
     const auto civil = absl::ToCivilSecond(time, absl::UTCTimeZone());
+    if (date_only) return absl::ToUnixMillis(absl::FromCivil(civil, zone));  // also if a clock change skips midnight
     const auto local = zone.At(civil);
     if (local.kind != absl::TimeZone::TimeInfo::UNIQUE)
       return refuse(" is skipped or repeated by a clock change; add its offset, such as +01:00");
     return absl::ToUnixMillis(local.pre + (time - absl::FromCivil(civil, absl::UTCTimeZone())));
   }
-  return refuse(" is not a time; expected 2030-01-31 23:59:00Z, Unix seconds or milliseconds, or never");
+  return refuse(" is not a time; expected 2030-01-31, 2030-01-31 23:59:00Z, Unix seconds or milliseconds, or never");
 }
 
 base::Result<uint64_t> read_expiry_text(const std::string& text, const std::string& zone) {
@@ -76,10 +78,10 @@ base::Result<uint64_t> parse_expiry(std::string_view text) {
 
 base::Status set_lifetime(Entry& entry, const ParserOptions& options, std::string_view name, std::string_view text) {
   const std::string field(base::trim_blanks(text));
-  if (field.empty()) return base::ok();
+  if (field.empty() && !options.expiry_times) return base::ok();
   // Redis writes -1 for a permanent key, and PostgreSQL infinity.
   base::Result<uint64_t> ms = 0;
-  if (field != "never" && field != "-1" && field != "infinity")
+  if (!field.empty() && field != "never" && field != "-1" && field != "infinity")
     ms = options.expiry_times ? read_expiry_text(field, options.time_zone) : read_ttl_text(name, field);
   if (!ms) return base::fail(base::Code::invalid, "field " + base::excerpt(name) + ": " + ms.error().text);
   (options.expiry_times ? entry.expires_ms : entry.ttl_ms) = *ms;

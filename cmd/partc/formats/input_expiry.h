@@ -15,7 +15,7 @@ constexpr const char* kBadExpiryField = "field 'expires_ms' must be a Unix time 
 base::Result<uint64_t> parse_expiry(std::string_view text);
 
 // Sets the TTL or the expiry time of `entry` from the text of the field that --ttl-field or --expires-field names.
-// A blank field sets neither.
+// A blank expiry time means never, and a blank TTL sets nothing.
 base::Status set_lifetime(Entry& entry, const ParserOptions& options, std::string_view name, std::string_view text);
 
 }  // namespace cantle::client

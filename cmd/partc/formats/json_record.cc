@@ -240,7 +240,8 @@ class ObjectReader {
 
   base::Status read_ttl() {
     TRY_ASSIGN(const auto ttl, field(options_.ttl_field));
-    if (!ttl || ttl->kind == Kind::null || record_.entry.deleted) return base::ok();
+    if (!ttl || record_.entry.deleted) return base::ok();
+    if (ttl->kind == Kind::null) return set_lifetime(record_.entry, options_, options_.ttl_field, "");
     const auto plain = without_type_wrapper(*ttl);
     return set_lifetime(record_.entry, options_, options_.ttl_field,
                         plain.kind == Kind::nested ? plain.json : plain.text);

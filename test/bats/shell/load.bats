@@ -74,6 +74,15 @@ holds() { assert_equal "$(partc dump "$T" --format tsv)" "$1"; }
   assert_output --partial 'clock change'
 }
 
+# bats test_tags=full
+@test "--expires-field takes a date as the start of that day, and an empty field as never" {
+  # In Havana, the clocks skip midnight on that day in March.
+  printf '%s\n' id,at a,2100-01-01 b,2100-03-14 c, >file
+  partc load "$T" file --key-field id --expires-field at --time-zone America/Havana --ttl 1h
+  assert_equal "$(partc dump "$T" | jq -r '(.expires_ms // 0) / 1000 | todate' | xargs)" \
+    "2100-01-01T05:00:00Z 2100-03-14T05:00:00Z 1970-01-01T00:00:00Z"
+}
+
 @test "--existing keep and refuse write only the keys that are absent" {
   partc put "$T" b later
   printf '{"key":"%s","value":"old"%s}\n' a '' b '' c ',"expires_ms":4102444800000' >input

@@ -347,7 +347,18 @@ TEST(Input, expiry_times_come_in_several_notations) {
   EXPECT_EQ(at("infinity"), Lines{"a=1 expires 0"});
   EXPECT_TRUE(ends_in(at("2030-01-01 00:00:00"), "rejected 2", "--time-zone"));
   for (const char* time : {"0", "3600"}) EXPECT_TRUE(ends_in(at(time), "rejected 2", "--ttl-field"));
-  for (const char* time : {"01/02/2030", "2030-01-01"}) EXPECT_TRUE(ends_in(at(time), "rejected 2", "not a time"));
+  for (const char* time : {"01/02/2030", "2030-01-01 -05", "2030-02-30"})
+    EXPECT_TRUE(ends_in(at(time, "UTC"), "rejected 2", "not a time")) << time;
+  EXPECT_EQ(at("2030-01-01", "UTC"), want);
+  EXPECT_TRUE(ends_in(at("2030-01-01"), "rejected 2", "--time-zone"));
+}
+
+TEST(Input, an_empty_or_null_expiry_time_means_never) {
+  const ParserOptions options{.key_field = "", .ttl_field = "at", .expiry_times = true};
+  for (const char* text :
+       {"key,value,at\na,1,\n", R"({"key":"a","value":1,"at":null})", R"({"key":"a","value":1,"at":""})"})
+    EXPECT_EQ(load(text, options), Lines{"a=1 expires 0"}) << text;
+  EXPECT_TRUE(ends_in(load(R"({"key":"a","value":1})", options), "error: no record", "--expires-field"));
 }
 
 TEST(Input, a_mongodb_id_may_have_any_type) {
