@@ -110,7 +110,7 @@ void add_input(cli::App* sub, InputFlags& f) {
       ->excludes(header);
   sub->add_option("--escapes", f.escapes, "Escaping in CSV and TSV fields")->type_name("TEXT:{backslash,quotes,none}");
   sub->add_flag("--short-rows", f.short_rows, "Accept CSV and TSV rows that omit trailing columns");
-  sub->add_option("--last-row", f.last_row, "Skip the last row, or keep it although it looks like a row of totals")
+  sub->add_option("--last-row", f.last_row, "Skip or keep a last row that looks like a row of totals")
       ->type_name("TEXT:{skip,keep}");
   sub->add_option("--skip-lines", f.skip_lines, "Ignore this many lines at the start");
   sub->add_option("--encoding", f.encoding,

@@ -56,6 +56,11 @@ bool may_be_totals(const RowSplitter& row, size_t key) {
   return (is_totals_label(row[0]) || (key != 0 && is_totals_label(row[key]))) && has_digit(row.text());
 }
 
+bool is_summary(const RowSplitter& row, size_t key) {
+  const bool footer = row.size() == 1 && (row[0].ends_with(" row)") || row[0].ends_with(" rows)"));
+  return may_be_totals(row, key) || ((footer || row[key].empty() || row[0] == "All") && has_digit(row.text()));
+}
+
 bool may_be_escaped(const RowSplitter& row) {
   if (row.text().find('\\') == std::string_view::npos) return false;
   std::string decoded;

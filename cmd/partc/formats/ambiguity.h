@@ -14,6 +14,10 @@ bool may_be_header(const Entry& first, std::string_view next_key, std::string_vi
 // True for a row that has a number, and a label such as "Total (3 items)" in its first column or in column `key`.
 bool may_be_totals(const RowSplitter& row, size_t key);
 
+// True if --last-row skip may drop the row. This also covers a sum without a key, the row "All" of pandas, and the
+// footer "(3 rows)" of psql.
+bool is_summary(const RowSplitter& row, size_t key);
+
 // True if the backslashes in the row are all valid escapes, so that it has two readings. C:\Users has only one.
 bool may_be_escaped(const RowSplitter& row);
 

@@ -28,6 +28,7 @@ class DelimitedParser final : public Parser {
     std::string point;
     uint64_t line;
     bool first, totals;
+    std::string label;  // with --last-row skip, the first field
   };
 
   void line(std::string_view text, std::string_view ending) override {
@@ -51,7 +52,12 @@ class DelimitedParser final : public Parser {
                   "are data");
     if (begins_ == 0 && options().header.value_or(!pairs_ || format_ == Format::csv))
       return stop(1, "the input is empty, but a header was expected; JSON lines may be empty with --format jsonl");
-    if (options().last_row == LastRow::skip) return;
+    if (held_ && options().last_row == LastRow::skip) {
+      const auto row = "the last row, which starts with " + base::excerpt(held_->label);
+      if (held_->totals) return warn(held_->line, "skipped " + row);
+      return stop(held_->line,
+                  row + ", is not a row of totals; remove --last-row skip, or remove the row from the file");
+    }
     if (held_ && held_->totals)
       return stop(held_->line, "the last row may be a row of totals; use --last-row skip or --last-row keep");
     release({}, {});
@@ -170,14 +176,17 @@ class DelimitedParser final : public Parser {
       std::erase(entry->value, '\\');
     }
     const bool first = entry && std::exchange(first_record_, false);
-    const bool totals = !first && !options().last_row && !columns_->is_dump() && may_be_totals(row, columns_->key());
-    held_ = {std::move(entry), std::move(point), begins_, first && !has_header_ && !options().header, totals};
+    const bool totals =
+        may_skip ? is_summary(row, columns_->key())
+                 : !first && !options().last_row && !columns_->is_dump() && may_be_totals(row, columns_->key());
+    held_ = {std::move(entry), std::move(point), begins_, first && !has_header_ && !options().header, totals, {}};
+    if (may_skip) held_->label = row[0];
     if (!held_->first && !totals && !may_skip) release({}, {});
   }
 
   void release(std::string_view next_key, std::string_view next_value) {
     if (!held_) return;
-    auto& [entry, point, at, first, totals] = *held_;
+    auto& [entry, point, at, first, totals, label] = *held_;
     if (!entry) {
       reject(at, entry.error().text);
     } else if (first && may_be_header(*entry, next_key, next_value)) {

@@ -50,7 +50,10 @@ holds() { assert_equal "$(partc dump "$T" --format tsv)" "$1"; }
   printf 'item,n\napples,1\nTotal,1\n' >totals.csv
   run -1 partc load "$T" totals.csv --key-field item --value-field n
   assert_output --partial '--last-row skip'
-  partc load "$T" totals.csv --key-field item --value-field n --last-row skip
+  run -1 partc load "$T" <(head -n 2 totals.csv) --key-field item --value-field n --last-row skip
+  assert_output --partial "'apples', is not a row of totals"
+  run -0 partc load "$T" totals.csv --key-field item --value-field n --last-row skip
+  assert_output --partial "line 3: skipped the last row, which starts with 'Total'"
   echo '{"header":{},"kvs":[{"key":"Yg=="}]}' >keys.json
   run -1 partc load "$T" keys.json
   assert_output --partial --empty-values

@@ -524,7 +524,10 @@ TEST(Input, a_last_row_of_totals_needs_a_flag) {
   options.last_row = LastRow::keep;
   EXPECT_EQ(load("id,n\na,1\nTotal,1\n", options), (Lines{"a=1", "Total=1"}));
   options.last_row = LastRow::skip;
-  for (const std::string last : {"All,1\n", "(1 row)"}) EXPECT_EQ(load("id,n\na,1\n" + last, options), Lines{"a=1"});
+  for (const std::string last : {"Total,1\n\n", "All,1\n", ",1\n", "(1 row)"})
+    EXPECT_EQ(load("id,n\na,1\n" + last, options), Lines{"a=1"}) << last;
+  EXPECT_TRUE(ends_in(warnings("id,n\na,1\nTotal,1\n", options), "line 3: skipped", "'Total'"));
+  EXPECT_TRUE(ends_in(load("id,n\na,1\nplums,7\n", options), "error: line 3", "'plums', is not a row of totals"));
 }
 
 TEST(Input, exported_records_stay_permanent) {
