@@ -4,6 +4,7 @@
 
 #include "cmd/partc/formats/format.h"
 #include "cmd/partc/formats/json_record.h"
+#include "cmd/partc/formats/next_page.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/base/text.h"
 #include "lib/common/base/utf8.h"
@@ -103,6 +104,9 @@ class JsonArrayParser final : public JsonObjectsParser {
     if (envelope_depth_ > 0) stop(envelope_begins_, "the JSON object is not closed; the input may be truncated");
     if (!started_) stop(current_line_, "the input is empty, but JSON was expected");
     if (!valueless_.empty()) refuse_key_list();
+    if (!next_page_.empty() && !error())
+      reject(envelope_begins_, "the export is incomplete: its field " + base::excerpt(next_page_) +
+                                   " says that more pages follow; append the other pages to the input");
     JsonObjectsParser::end();
   }
 
@@ -231,12 +235,11 @@ class JsonArrayParser final : public JsonObjectsParser {
     if (!found && format_ == Format::geojson) return take_object(envelope, envelope_begins_);  // a single feature
     const auto members = parse_input_object(envelope);
     if (!members) return stop(envelope_begins_, base::is_utf8(envelope) ? members.error().text : kNotUtf8);
-    const auto has = [&](std::string_view name) {
-      return std::any_of(members->begin(), members->end(), [&](const auto& m) { return m.name == name; });
-    };
-    if (format_ == Format::etcd && has("more"))
+    next_page_ = next_page_field(*members);
+    if (format_ == Format::etcd && !std::exchange(next_page_, {}).empty())
       reject(envelope_begins_, "the etcd export was cut short; export it again without --limit");
-    if (!found && !(format_ == Format::etcd && has("header")))  // etcd omits an empty array
+    // etcd omits an empty array.
+    if (!found && !(format_ == Format::etcd && std::ranges::contains(*members, "header", &JsonMember::name)))
       stop(envelope_begins_,
            "the object has no field " + base::excerpt(options().records) + "; check --records and --format");
   }
@@ -247,6 +250,7 @@ class JsonArrayParser final : public JsonObjectsParser {
   std::vector<std::string> path_;  // each member as "name":
 
   std::string object_, envelope_;
+  std::string next_page_;  // the field of the last envelope that announces another page
   Next next_ = Next::document;
   size_t depth_ = 0, envelope_depth_ = 0;
   size_t matched_ = 0;  // members of the path whose objects are open

@@ -86,6 +86,17 @@ holds() { assert_equal "$(partc dump "$T" --format tsv)" "$1"; }
     "2100-01-01T05:00:00Z 2100-03-14T05:00:00Z 1970-01-01T00:00:00Z"
 }
 
+# bats test_tags=full
+@test "the first page of an export stores nothing without the others" {
+  echo '{"Items":[{"id":{"S":"a"}}],"LastEvaluatedKey":{"id":{"S":"a"}}}' >pages
+  run -1 partc load "$T" pages --records Items --key-field id.S --value-field id.S
+  assert_output --partial "'LastEvaluatedKey' says that more pages follow"
+  holds ""
+  echo '{"Items":[{"id":{"S":"b"}}]}' >>pages
+  partc load "$T" pages --records Items --key-field id.S --value-field id.S
+  holds $'a\ta\nb\tb'
+}
+
 @test "--existing keep and refuse write only the keys that are absent" {
   partc put "$T" b later
   printf '{"key":"%s","value":"old"%s}\n' a '' b '' c ',"expires_ms":4102444800000' >input

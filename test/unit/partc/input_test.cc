@@ -379,6 +379,19 @@ TEST(Input, an_etcd_key_list_is_refused_and_a_rejected_key_is_named) {
   EXPECT_TRUE(ends_in(load(R"({"header":{},"kvs":[],"more":true})"), "rejected 1", "cut short"));
 }
 
+TEST(Input, the_last_page_of_an_export_must_not_announce_another) {
+  const ParserOptions options{.key_field = "id", .value_field = "id", .records = "rows"};
+  const auto page = [](const std::string& rest) { return R"({"rows":[{"id":1,"next":2}],)" + rest + "}\n"; };
+  for (const char* more : {R"("LastEvaluatedKey":{"id":{"S":"b"}})", R"("nextPageToken":"x")", R"("has_more":true)",
+                           R"("@odata.nextLink":"x")", R"("metadata":{"continue":"x"})"}) {
+    EXPECT_TRUE(ends_in(load(page(more), options), "rejected 1", "more pages")) << more;
+    EXPECT_EQ(load(page(more) + page(R"("n":1)"), options), Lines(2, "1=1")) << more;
+  }
+  for (const char* last :
+       {R"("LastEvaluatedKey":{})", R"("nextPageToken":"")", R"("next":null)", R"("has_more":false,"next_cursor":"x")"})
+    EXPECT_EQ(load(page(last), options), Lines{"1=1"}) << last;
+}
+
 TEST(Input, fields_may_be_nested_encoded_or_a_ttl) {
   const auto* nested = R"({"u":{"ids":[7,8],"n":"YQ=="},"u.n":"Yg==","t":"1m"})";
   EXPECT_EQ(load(nested, {.key_field = "u.ids.1", .value_field = ".u.ids", .ttl_field = "t"}),
