@@ -7,6 +7,7 @@
 
 #include "cmd/partc/bulk/input_feed.h"
 #include "cmd/partc/formats/duplicates.h"
+#include "cmd/partc/formats/input_expiry.h"
 #include "cmd/partc/points.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/daemon/duration.h"
@@ -23,6 +24,7 @@ base::Status prepare_input(Tool& tool, const CommonFlags& flags, InputFlags* inp
   input->far_expiry = model::redis_format(map->options) != model::RedisFormat::plain;
   // Without a default TTL the records are permanent anyway.
   input->exports_are_permanent = !flags.ttl && model::default_ttl_ms(*map) != 0;
+  input->allow_unknown_ttls = flags.ttl.has_value();
   input->warn = [&tool](const std::string& text) { tool.report(base::Code::invalid, "warning: " + text); };
   return base::ok();
 }
@@ -89,14 +91,30 @@ base::Result<client::ParserOptions> parser_options(const InputFlags& flags) {
   return options;
 }
 
+base::Status settle_ttl(const InputFlags& flags, client::Entry& entry) {
+  if (entry.ttl_ms != client::kUnknownTtl) return base::ok();
+  entry.ttl_ms.reset();
+  if (flags.allow_unknown_ttls) return base::ok();
+  return base::fail(base::Code::invalid,
+                    "line " + std::to_string(entry.line) + ": key " + base::excerpt(entry.key) +
+                        " has a lease, and the export does not say when it ends; remove such keys from the file, or "
+                        "give all records a lifetime with --ttl, such as --ttl 60s or --ttl never");
+}
+
 base::Status read_records(const std::string& path, const InputFlags& flags, client::Sink sink,
                           const std::function<base::Status()>& check) {
   TRY_ASSIGN(const auto format, client::parse_format(flags.format));
   TRY_ASSIGN(const auto options, parser_options(flags));
-  TRY_ASSIGN(const auto parser, client::make_parser(format, options, std::move(sink)));
+  base::Status settled = base::ok();
+  const auto add = [&](client::Entry&& entry) {
+    if (settled) settled = settle_ttl(flags, entry);
+    if (settled) sink.entry(std::move(entry));
+  };
+  const auto check_so_far = [&] { return settled && check ? check() : settled; };
+  TRY_ASSIGN(const auto parser, client::make_parser(format, options, {.entry = add, .rejected = sink.rejected}));
   TRY_ASSIGN(auto input, daemon::TextInput::open(path, options.encoding));
-  auto status = client::parse_input(input, *parser, [&](size_t) { return check ? check() : base::ok(); });
-  if (status && check) status = check();
+  auto status = client::parse_input(input, *parser, [&](size_t) { return check_so_far(); });
+  if (status) status = check_so_far();
   if (!status) return base::fail(std::move(status).error().wrap(daemon::input_name(path)));
   return status;
 }

@@ -30,12 +30,16 @@ struct InputFlags {
   std::string key_separator = "/";
   std::string expires_field{}, time_zone{}, last_row{}, duplicates = "fail";
   bool empty_values = false;
+  bool allow_unknown_ttls = false;  // not a flag; true with --ttl, and for a command that stores nothing
 };
 
 // Completes `input` with what the parser must know about the table, and with a way to warn.
 base::Status prepare_input(Tool& tool, const CommonFlags& flags, InputFlags* input);
 
 base::Result<client::ParserOptions> parser_options(const InputFlags& flags);
+
+// Leaves a record with client::kUnknownTtl to --ttl, or fails if that flag is missing. read_records() calls it.
+base::Status settle_ttl(const InputFlags& flags, client::Entry& entry);
 
 // Parses a whole file, or stdin for "-". `check` runs between pieces and may end the input with an error.
 base::Status read_records(const std::string& path, const InputFlags& flags, client::Sink sink,

@@ -178,6 +178,8 @@ base::Result<int> load(Tool& tool, const LoadFlags& flags) {
   std::optional<client::InputFeed::Portion> unchecked;  // the guard cannot run in a callback
   const auto add = [&](client::InputFeed::Portion&& portion) {
     parsed += portion.entries.size();
+    for (auto& entry : portion.entries)
+      if (const auto s = settle_ttl(input, entry); !s) return loader.stop(s.error());
     if (guard) {
       unchecked = std::move(portion);
       return;

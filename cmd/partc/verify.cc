@@ -209,6 +209,7 @@ base::Result<int> verify(Tool& tool, const VerifyFlags& flags) {
     auto input = flags;
     TRY(prepare_input(tool, flags, &input));
     input.exports_are_permanent = true;
+    input.allow_unknown_ttls = true;
     TRY(check_values(*c, input, timeout, &findings));
   }
   if (findings.records_read) check_redis_keys(tool, {*c, flags.table, timeout}, flags.progress, &findings);

@@ -11,6 +11,10 @@ namespace cantle::client {
 
 constexpr const char* kBadExpiryField = "field 'expires_ms' must be a Unix time in milliseconds, or 0 for never";
 
+// The Entry::ttl_ms of a record that expires although its export does not say when, such as an etcd key with a lease.
+// Pass every parsed entry through partc::settle_ttl(), which replaces it.
+constexpr uint64_t kUnknownTtl = UINT64_MAX;
+
 // The text of the expires_ms field of a dump.
 base::Result<uint64_t> parse_expiry(std::string_view text);
 

@@ -110,8 +110,8 @@ class ObjectReader {
       TRY(options_.key_field.empty() ? read_pair() : read_named(text));
     if (options_.dimensions != 0) TRY(read_point());
     if (!options_.ttl_field.empty()) TRY(read_ttl());
-    if (format_ == Format::etcd && is_set("lease"))
-      record_.warning = "an etcd export has no lease times, so keys with a lease get --ttl or the table's default";
+    if (format_ == Format::etcd && is_set("lease") && !record_.entry.ttl_ms && !record_.entry.expires_ms)
+      record_.entry.ttl_ms = kUnknownTtl;
     if (format_ == Format::consul && is_set("flags")) record_.warning = "the flags of Consul keys are not stored";
     return base::ok();
   }

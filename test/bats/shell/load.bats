@@ -97,6 +97,21 @@ holds() { assert_equal "$(partc dump "$T" --format tsv)" "$1"; }
   holds $'a\ta\nb\tb'
 }
 
+@test "etcd keys with a lease are stored only with --ttl" {
+  echo '{"header":{},"kvs":[{"key":"YQ==","value":"MQ=="},{"key":"Yg==","value":"Mg==","lease":7}]}' >etcd.json
+  for subcommand in load batch; do
+    run -1 partc "$subcommand" "$T" etcd.json
+    assert_output --regexp "key 'b' has a lease.*--ttl"
+  done
+  run -1 partc load "$T" <(cat etcd.json)
+  assert_output --regexp "key 'b' has a lease.*--ttl"
+  holds ""
+  partc load "$T" <(cat etcd.json) --ttl 1h
+  run -0 partc get "$T" b --json --show-ttl
+  assert_equal "$(jq '.ttl_ms / 3600000 | round' <<<"$output")" 1
+  partc verify "$T" --against etcd.json
+}
+
 @test "--existing keep and refuse write only the keys that are absent" {
   partc put "$T" b later
   printf '{"key":"%s","value":"old"%s}\n' a '' b '' c ',"expires_ms":4102444800000' >input

@@ -8,6 +8,7 @@
 #include "cmd/partc/bulk/input_feed.h"
 #include "cmd/partc/formats/csv_dump.h"
 #include "cmd/partc/formats/duplicates.h"
+#include "cmd/partc/formats/input_expiry.h"
 #include "lib/client/json/json.h"
 #include "lib/common/base/random.h"
 #include "lib/common/model/map/redis_format.h"
@@ -437,9 +438,9 @@ TEST(Input, etcd_and_consul_exports_need_no_flags) {
   const auto* consul =
       "[\n\t{\n\t\t\"key\": \"/a\",\n\t\t\"flags\": 0,\n\t\t\"value\": \"MQ==\"\n\t},\n"
       "\t{\n\t\t\"key\": \"/b\",\n\t\t\"flags\": 4,\n\t\t\"value\": \"\"\n\t}\n]\n";
-  for (const char* text : {etcd, consul}) EXPECT_EQ(load(text), (Lines{"/a=1", "/b="}));
+  EXPECT_EQ(load(etcd), (Lines{"/a=1 ttl " + std::to_string(kUnknownTtl), "/b="}));
+  EXPECT_EQ(load(consul), (Lines{"/a=1", "/b="}));
   EXPECT_EQ(load(R"([{"flags":0,"key":"a","value":"MQ=="}])"), Lines{"a=1"});
-  EXPECT_TRUE(ends_in(warnings(etcd, {}), "line 1", "lease"));
   EXPECT_TRUE(ends_in(warnings(consul, {}), "line 7", "flags"));
   EXPECT_EQ(load(R"({"header":{"revision":4}})"), Lines{});
 }
