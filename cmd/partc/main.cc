@@ -114,7 +114,7 @@ void add_input(cli::App* sub, InputFlags& f) {
       ->type_name("TEXT:{skip,keep}");
   sub->add_option("--skip-lines", f.skip_lines, "Ignore this many lines at the start");
   sub->add_option("--encoding", f.encoding,
-                  "Input encoding, such as windows-1252, or binary (default: detect Unicode)");
+                  "Input encoding, such as windows-1252, or binary (default: by byte order mark, or UTF-8)");
   daemon::group_options(*sub, "Input options",
                         "--key-separator --point-fields --decimal-comma --ttl-field --expires-field --time-zone "
                         "--empty-values --records --base64 --skip-lines --encoding");

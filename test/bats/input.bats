@@ -27,6 +27,17 @@ on_terminal() { script -qec "$*" /dev/null </dev/null | sed 's/\r$//'; }
   done
 }
 
+# bats test_tags=full
+@test "UTF-16 without a byte order mark is refused, not guessed" {
+  printf 'key,value\nid,1\n' | iconv -t UTF-16LE >file
+  run -1 partc load "$T" file
+  assert_output --partial '--encoding utf-16le'
+  partc load "$T" file --encoding utf-16le
+  run -1 partc delete "$T" - < <(echo id | iconv -t UTF-16LE)
+  assert_output --partial 'save it as UTF-8'
+  holds $'id\t1'
+}
+
 @test "--key-fields joins several columns or fields into the key" {
   printf 'id,region,n\n1,eu,a\n1,us,b\n' >sales.csv
   partc load "$T" sales.csv --key-fields region,id --value-field n

@@ -7,6 +7,9 @@
 
 namespace cantle::client {
 
+constexpr const char* kHasNul =
+    "the text contains NUL bytes; UTF-16 without a byte order mark needs --encoding utf-16le or utf-16be";
+
 // Key-value TSV has no column name to recognize a header by. False only if the first record is evidently data, like
 // order-1 before order-2. `next_key` is empty if there is no second row.
 bool may_be_header(const Entry& first, std::string_view next_key, std::string_view next_value);

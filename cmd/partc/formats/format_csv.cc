@@ -74,6 +74,8 @@ class DelimitedParser final : public Parser {
                  options().escapes != Escapes::none && parse_scan_row(text, options().dimensions != 0);
       if (scanned_) return;
       list_candidates(text, ending);
+      if (text.contains('\0') && options().encoding.empty() && format_ != Format::tsv_dump)
+        return stop(begins_, kHasNul + ("; if they are data, use --encoding utf-8" + dump_advice()));
     }
     choose_delimiter(text, ending);
     if (columns_ && !error() && !has_header_) take_row(*rows_, ending);

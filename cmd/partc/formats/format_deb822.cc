@@ -1,5 +1,6 @@
 #include <strings.h>
 
+#include "cmd/partc/formats/ambiguity.h"
 #include "cmd/partc/formats/format.h"
 #include "lib/common/base/text.h"
 
@@ -53,6 +54,8 @@ class Deb822Parser final : public Parser {
              "second " + key_fields_[repeated_] + " field in one stanza; separate stanzas with a blank line");
     } else if (bytes_ > model::kValueMax) {
       reject(begins_, "the stanza exceeds the limit of " + std::to_string(model::kValueMax) + " bytes");
+    } else if (parts_.front().empty() && stanza_.contains('\0')) {
+      reject(begins_, kHasNul);
     } else if (parts_.front().empty()) {
       reject(begins_, "the stanza has no field " + key_fields_.front() + "; check --key-field and --format");
     } else if (auto key = join_key(options(), parts_); !key) {

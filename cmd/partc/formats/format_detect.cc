@@ -3,6 +3,7 @@
 #include <cctype>
 #include <vector>
 
+#include "cmd/partc/formats/ambiguity.h"
 #include "cmd/partc/formats/format.h"
 #include "cmd/partc/formats/scan_row.h"
 #include "lib/common/base/printable.h"
@@ -133,6 +134,8 @@ class DetectingParser final : public Parser {
     if (!has_row_options() && is_deb822_field(lines_.back())) return choose(Format::deb822);
     const bool tabs = options().delimiter == 0 ? lines_.front().contains('\t') : options().delimiter == '\t';
     const bool for_json = !options().records.empty() || (pairs && !options().value_field.empty());
+    if (lines_.front().contains('\0') && options().encoding.empty() && (for_json || (pairs && !tabs)))
+      return stop(first_line_, kHasNul);
     if (for_json || (pairs && !tabs && lines_.front().starts_with('[')))
       return stop(first_line_, "cannot infer the format from " + base::excerpt(lines_.front()) +
                                    "; use --format, --key-field, or --skip-lines if it is a title");

@@ -2,6 +2,7 @@
 #include <utility>
 #include <vector>
 
+#include "cmd/partc/formats/ambiguity.h"
 #include "cmd/partc/formats/format.h"
 #include "cmd/partc/formats/json_record.h"
 #include "cmd/partc/formats/next_page.h"
@@ -38,6 +39,7 @@ class JsonlParser final : public JsonObjectsParser {
   void line(std::string_view text, std::string_view ending) override {
     const auto content = base::trim_blanks(text);
     if (content.empty()) return;
+    if (content.substr(0, 2).contains('\0')) return reject(line_number(), kHasNul);
     if (content.starts_with('[') || content == "{")
       return reject(line_number(), "expected one JSON object per line; use --format json for arrays and indented JSON");
     auto record = read_json_record(text, Format::jsonl, options());
@@ -118,6 +120,8 @@ class JsonArrayParser final : public JsonObjectsParser {
       escaped_ = !escaped_ && c == '\\';
     } else if (c == ' ' || c == '\t' || c == '\r' || c == '\n') {
       after_space_ = true;
+    } else if (c == '\0') {
+      stop(current_line_, kHasNul);
     } else if (depth_ > 0) {
       inside_object(c);
     } else if (started_ = true; next_ == Next::document && (envelope_depth_ > 0 || (c == '{' && !path_.empty()))) {

@@ -152,30 +152,12 @@ base::Status refuse_binary_formats(std::string_view head) {
   return base::ok();
 }
 
-// Recognizes UTF-16 without a byte order mark by its first line: mostly ASCII, with no control characters and no
-// single-byte tab. Binary keys in a TSV dump fail these conditions. `low` is the offset of a code unit's low byte.
-// libmagic needs the mark, and RapidJSON's test of the first four bytes would silently convert such keys.
-bool looks_like_utf16(std::string_view head, size_t low) {
-  size_t units = 0, ascii = 0;
-  for (size_t i = 0; i < head.size(); i += 2) {
-    if (i + 1 == head.size()) return false;
-    const auto c = static_cast<unsigned char>(head[i + low]), high = static_cast<unsigned char>(head[i + 1 - low]);
-    const bool separator = c == '\t' || c == '\n';
-    if (high == '\t' || high == '\n' || (high != 0 && separator)) return false;
-    if (high == 0 && c < ' ' && !separator && c != '\r') return false;
-    ++units;
-    if (high == 0) ++ascii;
-    if (c == '\n') break;
-  }
-  return units >= 2 && 4 * ascii >= 3 * units;
-}
-
 // Empty: no conversion is needed.
-std::string detect_encoding(std::string_view head) {
+std::string encoding_of_byte_order_mark(std::string_view head) {
   if (head.starts_with("\xff\xfe\0\0"sv)) return "UTF-32LE";
   if (head.starts_with("\0\0\xfe\xff\0\0"sv)) return "UTF-32BE";
-  if (head.starts_with("\xff\xfe") || looks_like_utf16(head, 0)) return "UTF-16LE";
-  if (head.starts_with("\xfe\xff") || looks_like_utf16(head, 1)) return "UTF-16BE";
+  if (head.starts_with("\xff\xfe")) return "UTF-16LE";
+  if (head.starts_with("\xfe\xff")) return "UTF-16BE";
   return "";
 }
 
@@ -208,10 +190,8 @@ class Transcode : public DecodeStage {
  private:
   base::Status start() {
     TRY(pull_line(kEncodingSample));
-    // In UTF-16LE one more byte belongs to the newline.
-    if (pending_.size() % 2 != 0 && looks_like_utf16(pending_ + '\0', 0)) TRY(pull());
     TRY(refuse_binary_formats(pending_));
-    if (encoding_.empty()) encoding_ = detect_encoding(std::string_view(pending_).substr(0, kEncodingSample));
+    if (encoding_.empty()) encoding_ = encoding_of_byte_order_mark(pending_);
     if (encoding_.empty()) return base::ok();
     iconv_t converter = iconv_open("UTF-8", encoding_.c_str());
     if (reinterpret_cast<intptr_t>(converter) == -1)
@@ -226,6 +206,12 @@ class Transcode : public DecodeStage {
   uint64_t line_ = 1;
 };
 
+// True if the text starts with two characters whose bytes alternate with NUL, as ASCII does in UTF-16.
+bool starts_like_utf16(std::string_view text) {
+  const auto ascii_at = [&](size_t i) { return text[i] >= ' ' && text[i] <= '~' && text[i ^ 1] == '\0'; };
+  return text.size() >= 4 && ((ascii_at(0) && ascii_at(2)) || (ascii_at(1) && ascii_at(3)));
+}
+
 // A lone CR is a line ending only if the start of the input has no LF. Otherwise it is data.
 class NormalizeLines : public DecodeStage {
  public:
@@ -237,6 +223,9 @@ class NormalizeLines : public DecodeStage {
       TRY(pull_line(kLineEndingSample));
       state_->cr_ends_lines = pending_.find('\n') >= kLineEndingSample && pending_.find('\r') < kLineEndingSample - 1;
       if (pending_.starts_with("\xef\xbb\xbf")) pending_.erase(0, 3);
+      // A reader that splits lines itself knows whether its format allows NUL, and has an --encoding flag to name.
+      if (!state_->keep_line_endings && starts_like_utf16(pending_))
+        return base::fail(Code::invalid, "the input looks like UTF-16 without a byte order mark; save it as UTF-8");
     }
     if (state_->keep_line_endings) return pass_through();
     while (!ended_ && (pending_.empty() || pending_ == "\r")) TRY(pull());

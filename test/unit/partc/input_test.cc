@@ -114,12 +114,21 @@ TEST(Input, encoding_line_endings_and_gzip_do_not_change_the_records) {
     const auto crlf = replaced(text, '\n', "\r\n");
     for (const auto& bytes :
          {text, crlf, replaced(text, '\n', "\r"), "\xef\xbb\xbf" + text, "\n \n" + text + "\n\t\n\n",
-          "\xff\xfe" + widened(crlf, 0, 1), "\xfe\xff" + widened(text, 1, 0), widened(text, 0, 1), widened(text, 1, 0),
-          "\xff\xfe\0\0"s + widened(text, 0, 3), gzipped("\xff\xfe" + widened(crlf, 0, 1)),
-          gzipped(text.substr(0, 5)) + gzipped(text.substr(5)), gzipped(text) + std::string(512, '\0'),
-          zstd_frame(crlf), zstd_frame(text.substr(0, 5)) + zstd_frame(text.substr(5))}) {
+          "\xff\xfe" + widened(crlf, 0, 1), "\xfe\xff" + widened(text, 1, 0), "\xff\xfe\0\0"s + widened(text, 0, 3),
+          gzipped("\xff\xfe" + widened(crlf, 0, 1)), gzipped(text.substr(0, 5)) + gzipped(text.substr(5)),
+          gzipped(text) + std::string(512, '\0'), zstd_frame(crlf),
+          zstd_frame(text.substr(0, 5)) + zstd_frame(text.substr(5))}) {
       EXPECT_EQ(load(bytes, options, format), want) << testing::PrintToString(bytes);
       EXPECT_EQ(load(bytes, options), want) << testing::PrintToString(bytes);
+    }
+    for (const auto& [encoding, bytes] :
+         {std::pair{"utf-16le", widened(text, 0, 1)}, {"utf-16be", widened(text, 1, 0)}}) {
+      auto flags = options;
+      flags.strict = true;
+      for (const auto given : {format, Format::automatic})
+        EXPECT_TRUE(ends_in(load(bytes, flags, given), "error: line 1", "--encoding utf-16le")) << text;
+      flags.encoding = encoding;
+      EXPECT_EQ(load(bytes, flags), want) << text;
     }
   }
 }
@@ -147,7 +156,7 @@ TEST(Input, damaged_and_foreign_files_are_named) {
 }
 
 TEST(Input, a_line_is_returned_before_more_input_is_requested) {
-  for (const auto& first : {"a\t1\n"s, gzipped("a\t1\n"), zstd_frame("a\t1\n"), widened("a\t1\n", 0, 1)}) {
+  for (const auto& first : {"a\t1\n"s, gzipped("a\t1\n"), zstd_frame("a\t1\n"), "\xff\xfe" + widened("a\t1\n", 0, 1)}) {
     int reads = 0;
     daemon::TextInput input([&]() -> base::Result<std::string> { return ++reads == 1 ? first : ""; });
     EXPECT_EQ(input.read().value_or("error"), "a\t1\n");
