@@ -73,6 +73,7 @@ void Parser::take_line(std::string_view text, std::string_view ending) {
     text.remove_suffix(1);
     ending = "\r\n";
   }
+  for (; line_ < options_.skip_lines && text.contains('\r'); ++line_) text.remove_prefix(text.find('\r') + 1);
   if (++line_ > options_.skip_lines && !too_long_) line(text, ending);
   too_long_ = false;
   part_.clear();

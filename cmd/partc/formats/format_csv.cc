@@ -32,6 +32,21 @@ class DelimitedParser final : public Parser {
   };
 
   void line(std::string_view text, std::string_view ending) override {
+    for (size_t cr = 0; (cr = text.find('\r')) != std::string_view::npos && cr_ends_rows();) {
+      take_text(text.substr(0, cr), "\r");
+      if (error()) return;
+      if (rows_ && !rows_->in_row()) allow_cr_line_endings();
+      text.remove_prefix(cr + 1);
+    }
+    take_text(text, ending);
+  }
+  // MySQL does not escape a CR in a value. No header has one, though.
+  bool cr_ends_rows() const {
+    if (options().cr_ends_lines || (!columns_ && options().header.value_or(!pairs_ || format_ == Format::csv)))
+      return true;
+    return !scanned_ && options().encoding != "binary" && options().escapes != Escapes::backslash;
+  }
+  void take_text(std::string_view text, std::string_view ending) {
     if (!columns_ && !scanned_)
       take_first_row(text, ending);
     else if (!scanned_)

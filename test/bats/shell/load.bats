@@ -112,6 +112,14 @@ holds() { assert_equal "$(partc dump "$T" --format tsv)" "$1"; }
   partc verify "$T" --against etcd.json
 }
 
+# bats test_tags=full
+@test "rows that end in CR load although the file also has an LF" {
+  # The file exceeds the limit for one line, and its only LF is near the start.
+  { printf 'id,n\r0,"a\nb"\r'; seq -f "%g,$(printf %01000d 0)" 9000 | tr '\n' '\r'; } >file
+  partc load "$T" file --key-field id --value-field n
+  assert_equal "$(partc count "$T") $(partc get "$T" 0)" $'9001 a\nb'
+}
+
 @test "--existing keep and refuse write only the keys that are absent" {
   partc put "$T" b later
   printf '{"key":"%s","value":"old"%s}\n' a '' b '' c ',"expires_ms":4102444800000' >input

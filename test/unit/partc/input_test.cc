@@ -177,7 +177,7 @@ TEST(Input, binary_tsv_dumps_are_not_mistaken_for_utf16) {
     write_entry(Format::tsv, key, value, &dump);
     EXPECT_EQ(load(dump, {}, Format::tsv_dump), Lines{key + "=" + value});
   }
-  EXPECT_EQ(load("a\tx\ry\n", {}, Format::tsv), Lines{"a=x\ry"});
+  EXPECT_EQ(load("a\tx\ry\n", {}, Format::tsv_dump), Lines{"a=x\ry"});
   EXPECT_EQ(load("\xff\xfe\t1\r\n", {.key_field = "", .encoding = "binary"}, Format::tsv), Lines{"\xff\xfe=1\r"});
 }
 
@@ -225,6 +225,21 @@ TEST(Input, cells_keep_their_text) {
   EXPECT_TRUE(ends_in(load("id, n\nk,pw\n", note), "error: line 2", "--delimiter"));
   EXPECT_EQ(load("id, n\nk, pw\n", {.key_field = "id", .value_field = "n", .delimiter = ','}), Lines{"k= pw"});
   EXPECT_EQ(load("key,value\na,\"1\nPackage: b\nc\td\"\n"), Lines{"a=1\nPackage: b\nc\td"});
+}
+
+TEST(Input, a_cr_ends_a_row_although_the_file_also_has_an_lf) {
+  ParserOptions options{.key_field = "id", .value_field = "n"};
+  const Lines want{"1=a", "2=b"};
+  for (const char* text : {"id,n\r1,a\r2,b\n", "id,n\n1,a\r2,b\r\n", "id\tn\r1\ta\r2\tb\n", "id,n\r\r\n1,a\r\r\n2,b"})
+    EXPECT_EQ(load(text, options), want) << text;
+  EXPECT_EQ(load("id,n\r1,\"a\nb\rc\r\nd\"\r2,b\r", options), (Lines{"1=a\nb\rc\r\nd", "2=b"}));
+  EXPECT_EQ(load("key,value\r1,a\r2,b\n"), want);
+  for (const auto escapes : {Escapes::backslash, Escapes::quotes, Escapes::none}) {
+    options.escapes = escapes;
+    EXPECT_EQ(load("id,n\r1,a\r2,b\n", options), want);
+  }
+  options.skip_lines = 1;
+  EXPECT_EQ(load("Title\rid,n\r1,a\r2,b\n", options), want);
 }
 
 TEST(Input, csv_dialects_give_the_same_row) {
