@@ -7,6 +7,7 @@
 
 #include "cmd/partc/bulk/input_feed.h"
 #include "cmd/partc/formats/duplicates.h"
+#include "cmd/partc/formats/format_row.h"
 #include "cmd/partc/formats/input_expiry.h"
 #include "cmd/partc/points.h"
 #include "lib/common/base/printable.h"
@@ -84,10 +85,11 @@ base::Result<client::ParserOptions> parser_options(const InputFlags& flags) {
   if (flags.header || flags.no_header) options.header = flags.header;
   if (flags.escapes == "backslash") options.escapes = client::Escapes::backslash;
   if (flags.escapes == "quotes") options.escapes = client::Escapes::quotes;
+  if (flags.escapes == "both") options.escapes = client::kBothEscapes;
   if (flags.escapes == "none") options.escapes = client::Escapes::none;
   if (!flags.escapes.empty() && !options.escapes)
     return base::fail(base::Code::usage,
-                      "--escapes must be backslash, quotes or none, not " + base::excerpt(flags.escapes));
+                      "--escapes must be backslash, quotes, both or none, not " + base::excerpt(flags.escapes));
   return options;
 }
 

@@ -108,7 +108,7 @@ void add_input(cli::App* sub, InputFlags& f) {
   auto* header = sub->add_flag("--header", f.header, "Treat the first row as column headings");
   sub->add_flag("--no-header", f.no_header, "Treat the first row as data; columns are named 1, 2, ...")
       ->excludes(header);
-  sub->add_option("--escapes", f.escapes, "Escaping in CSV and TSV fields")->type_name("TEXT:{backslash,quotes,none}");
+  sub->add_option("--escapes", f.escapes, "Escaping in CSV and TSV fields")->type_name("TEXT:{backslash,quotes,both,none}");
   sub->add_flag("--short-rows", f.short_rows, "Accept CSV and TSV rows that omit trailing columns");
   sub->add_option("--last-row", f.last_row, "Skip or keep a last row that looks like a row of totals")
       ->type_name("TEXT:{skip,keep}");

@@ -61,12 +61,21 @@ bool is_summary(const RowSplitter& row, size_t key) {
   return may_be_totals(row, key) || ((footer || row[key].empty() || row[0] == "All") && has_digit(row.text()));
 }
 
-bool may_be_escaped(const RowSplitter& row) {
-  if (row.text().find('\\') == std::string_view::npos) return false;
-  std::string decoded;
-  for (size_t i = 0; i < row.size(); ++i)
-    if (row.quoted(i) || !unescape_tsv(row[i], &decoded)) return false;
+bool may_be_escaped(std::string_view line, std::string_view delimiters) {
+  // The position before the line wraps around, and so is past its end too.
+  const auto ends_field = [&](size_t at) { return at >= line.size() || delimiters.contains(line[at]); };
+  for (size_t at = line.find('\\'); at != std::string_view::npos; at = line.find('\\', at + 2)) {
+    if (ends_field(at + 1) || line[at + 1] == '"' || kEscapeLetters.contains(line[at + 1])) continue;
+    if (line[at + 1] != 'N' || !ends_field(at - 1) || !ends_field(at + 2)) return line == kEndOfCopy;
+  }
   return true;
+}
+
+bool has_doubled_quote(const RowSplitter& row) {
+  for (size_t i = 0; i < row.size(); ++i)
+    if (const size_t at = row[i].find('"'); row.quoted(i) && at != std::string_view::npos)
+      return at == 0 || row[i][at - 1] != '\\';
+  return false;
 }
 
 bool has_only_formula_escapes(const RowSplitter& row) {

@@ -21,8 +21,12 @@ bool may_be_totals(const RowSplitter& row, size_t key);
 // footer "(3 rows)" of psql.
 bool is_summary(const RowSplitter& row, size_t key);
 
-// True if the backslashes in the row are all valid escapes, so that it has two readings. C:\Users has only one.
-bool may_be_escaped(const RowSplitter& row);
+// True if MySQL, PostgreSQL or partc dump could have written every backslash in the line as an escape, with one of
+// these delimiters. Such a line has two readings. C:\Users has only one.
+bool may_be_escaped(std::string_view line, std::string_view delimiters);
+
+// True if a quoted field had a doubled quote, which shows that the row is CSV. MySQL writes \" instead.
+bool has_doubled_quote(const RowSplitter& row);
 
 // True if partc dump wrote this row, and its only escapes are those before formulas.
 bool has_only_formula_escapes(const RowSplitter& row);

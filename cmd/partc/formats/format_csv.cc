@@ -15,11 +15,15 @@ namespace cantle::client {
 namespace {
 
 constexpr const char* kCutRow = "the last row is incomplete; the input may be truncated";
+constexpr std::string_view kDelimiters = ",;|\t";
 
 class DelimitedParser final : public Parser {
  public:
   DelimitedParser(Format format, const ParserOptions& given, Sink sink)
-      : Parser(std::move(sink), given), format_(format), pairs_(given.key_field.empty()) {}
+      : Parser(std::move(sink), given),
+        format_(format),
+        pairs_(given.key_field.empty()),
+        backslashes_known_(given.escapes || given.delimiter == '\\') {}
 
  private:
   // A record that the next row, or the end of the input, may show to be a header or a row of totals.
@@ -35,7 +39,7 @@ class DelimitedParser final : public Parser {
     for (size_t cr = 0; (cr = text.find('\r')) != std::string_view::npos && cr_ends_rows();) {
       take_text(text.substr(0, cr), "\r");
       if (error()) return;
-      if (rows_ && !rows_->in_row()) allow_cr_line_endings();
+      if (rows_ && first_ending_ == "\r") allow_cr_line_endings();  // the next LF may be far away
       text.remove_prefix(cr + 1);
     }
     take_text(text, ending);
@@ -44,9 +48,15 @@ class DelimitedParser final : public Parser {
   bool cr_ends_rows() const {
     if (options().cr_ends_lines || (!columns_ && options().header.value_or(!pairs_ || format_ == Format::csv)))
       return true;
-    return !scanned_ && options().encoding != "binary" && options().escapes != Escapes::backslash;
+    return !scanned_ && options().encoding != "binary" && !has_backslashes(options().escapes);
   }
   void take_text(std::string_view text, std::string_view ending) {
+    if (text == kEndOfCopy && has_backslashes(options().escapes) && !in_row()) return;
+    if (!backslashes_known_ && text.contains('\\')) {
+      const char delimiter = rows_ ? rows_->delimiter() : options().delimiter;
+      may_have_escapes_ = may_be_escaped(text, delimiter != 0 ? std::string_view(&delimiter, 1) : kDelimiters);
+      backslashes_known_ = !may_have_escapes_;
+    }
     if (!columns_ && !scanned_)
       take_first_row(text, ending);
     else if (!scanned_)
@@ -56,15 +66,21 @@ class DelimitedParser final : public Parser {
   void split_line(std::string_view text, std::string_view ending) {
     if (!rows_->in_row()) begins_ = line_number();
     const auto complete = rows_->add_line(text, ending);
-    if (!complete) return stop(begins_, complete.error().text, complete.error().code);
+    if (!complete) return cannot_split(complete.error().text, complete.error().code);
     if (*complete) take_row(*rows_, ending);
   }
   void long_line(uint64_t at, std::string why) override { stop(at, why, base::Code::too_large); }
+  bool in_row() const { return rows_ ? rows_->in_row() : !candidates_.empty(); }
+  // Escapes that were read as data are the likelier cause.
+  void cannot_split(const std::string& why, base::Code code = base::Code::invalid) {
+    stop(begins_, may_have_escapes_ ? why + "; or " + backslash_doubt() : why, code);
+  }
   void end() override {
-    if (rows_ ? rows_->in_row() : !candidates_.empty())
-      return stop(begins_,
-                  "a quoted field has no closing quote; the input may be truncated, or use --escapes none if quotes "
-                  "are data");
+    if (in_row() && has_backslashes(options().escapes))
+      return stop(begins_, "the last row ends in a backslash or inside quotes; the input may be truncated");
+    if (in_row())
+      return cannot_split(
+          "a quoted field has no closing quote; the input may be truncated, or use --escapes none if quotes are data");
     if (begins_ == 0 && options().header.value_or(!pairs_ || format_ == Format::csv))
       return stop(1, "the input is empty, but a header was expected; JSON lines may be empty with --format jsonl");
     if (held_ && options().last_row == LastRow::skip) {
@@ -92,6 +108,7 @@ class DelimitedParser final : public Parser {
       if (text.contains('\0') && options().encoding.empty() && format_ != Format::tsv_dump)
         return stop(begins_, kHasNul + ("; if they are data, use --encoding utf-8" + dump_advice()));
     }
+    first_ending_ = ending;
     choose_delimiter(text, ending);
     if (columns_ && !error() && !has_header_) take_row(*rows_, ending);
   }
@@ -103,9 +120,9 @@ class DelimitedParser final : public Parser {
     const bool shows_header =
         (key_value && ending == "\r\n") || text == "\"key\"\t\"value\"" || text.ends_with("\tkey_b64\tvalue_b64");
     has_header_ = options().header.value_or(!tab_pairs || !options().ttl_field.empty() || shows_header);
-    crlf_ = ending == "\r\n";
     const auto escapes = options().escapes.value_or(tab_pairs && !has_header_ ? Escapes::none : Escapes::quotes);
-    const std::string delimiters = options().delimiter != 0 ? std::string(1, options().delimiter) : ",;|\t";
+    const std::string delimiters =
+        options().delimiter != 0 ? std::string(1, options().delimiter) : std::string(kDelimiters);
     for (const char c : delimiters) {
       const bool may_pad = has_header_ && options().delimiter == 0 && c != '\t';
       if (may_pad) candidates_.push_back(std::make_unique<RowSplitter>(c, escapes, true));
@@ -132,11 +149,11 @@ class DelimitedParser final : public Parser {
       if (!best || (best->size() == 1 && row->size() > 1) || (best->delimiter() == row->delimiter() && !best->spaced()))
         best = std::move(row);
     }
-    if (problem) return stop(begins_, problem->text, problem->code);
+    if (problem) return cannot_split(problem->text, problem->code);
     if (best && best->size() > 1 && !has_header_ && !open.empty()) return two_delimiters(*best, *open.front());
     if (best && (best->size() > 1 || open.empty())) return start_rows(std::move(best));
     candidates_ = std::move(open);
-    if (candidates_.empty()) stop(begins_, missing_key_column());
+    if (candidates_.empty()) cannot_split(missing_key_column());
   }
 
   void two_delimiters(const RowSplitter& one, const RowSplitter& other) {
@@ -170,21 +187,27 @@ class DelimitedParser final : public Parser {
     if (!has_header_ && row.size() == 1 && options().short_rows && options().delimiter == 0)
       return stop(begins_, "the first row has no delimiter; use --delimiter, or --skip-lines for a title");
     if (const auto status = columns_->resolve(); !status) return stop(begins_, status.error().text);
-    // Commas imply CSV quoting. Tabs are also used with backslash escapes, and with no escapes.
-    escapes_known_ = options().escapes || row.delimiter() != '\t' || columns_->is_dump();
-    for (size_t i = 0; has_header_ && i < row.size(); ++i) escapes_known_ = escapes_known_ || row.quoted(i);
+    // Commas imply CSV quoting. With tabs, quotes are often data.
+    quotes_known_ = options().escapes || row.delimiter() != '\t' || columns_->is_dump();
+    for (size_t i = 0; has_header_ && i < row.size(); ++i) quotes_known_ = quotes_known_ || row.quoted(i);
+    backslashes_known_ = backslashes_known_ || columns_->is_dump();
+    // MySQL does not escape a CR in a value. It writes a header only with tabs and LF, unless the query adds one.
+    const bool escaped = has_backslashes(options().escapes);
+    cr_may_be_data_ = (escaped || !options().escapes) && format_ != Format::tsv_dump && !columns_->is_dump() &&
+                      (!has_header_ || (first_ending_ == "\n" && (escaped || row.delimiter() == '\t')));
   }
 
   void take_row(const RowSplitter& row, std::string_view ending) {
     if (row.blank()) return;
     release(row[columns_->key()], row[columns_->value()]);
     if (error()) return;
+    const bool escapes = std::exchange(may_have_escapes_, false) && !has_doubled_quote(row);
+    const bool formulas = escapes && pairs_ && !has_header_ && row.delimiter() == '\t' && has_only_formula_escapes(row);
+    if (escapes && !formulas) return stop(begins_, backslash_doubt());
     const bool may_skip = options().last_row == LastRow::skip;
     if (ending.empty() && !may_skip && (format_ == Format::tsv_dump || columns_->may_be_cut(row)))
       return reject(begins_, kCutRow);
-    const bool formulas =
-        !escapes_known_ && pairs_ && !has_header_ && may_be_escaped(row) && has_only_formula_escapes(row);
-    if (const auto why = doubt_about(row, formulas); !why.empty()) return stop(begins_, why);
+    if (const auto why = doubt_about(row, ending); !why.empty()) return stop(begins_, why);
     if (const auto* why = binary_data(row)) return reject(begins_, why);
     std::string point;
     auto entry = columns_->read(row, &point);
@@ -220,23 +243,28 @@ class DelimitedParser final : public Parser {
     return pairs_ && !has_header_ ? ", --format tsv-dump for the output of partc dump" : "";
   }
 
+  std::string backslash_doubt() const {
+    return "a backslash may be an escape, as in MySQL and PostgreSQL exports: use --escapes backslash, or --escapes "
+           "both if fields are also quoted" +
+           dump_advice() + "; if it is data, use --escapes quotes for CSV, or --escapes none";
+  }
+
   // Empty if the row has one reading.
-  std::string doubt_about(const RowSplitter& row, bool formulas) const {
+  std::string doubt_about(const RowSplitter& row, std::string_view ending) const {
     if (row.unspaced())
       return "the header has a space after each delimiter, but this row does not; use --delimiter to keep all spaces";
-    if (escapes_known_) return "";
-    bool null = false;
-    for (size_t i = 0; i < row.size(); ++i) {
-      // A spreadsheet quotes only the fields that need it, and Excel those with a comma too.
-      const bool needed = has_header_ && row[i].find_first_of(crlf_ ? "\t\r\n\"," : "\t\r\n\"") != std::string::npos;
-      if (row.quoted(i) ? !needed : row[i].starts_with('"'))
+    if (cr_may_be_data_ && !ending.empty() && ending != first_ending_ && !row.quoted(row.size() - 1))
+      return std::string("the line endings differ, so a CR may be data, as in MySQL exports: use --encoding binary; ") +
+             (options().escapes ? "otherwise convert the line endings"
+                                : "otherwise use --escapes quotes for CSV, or --escapes none");
+    if (quotes_known_) return "";
+    // A spreadsheet quotes only the fields that need it, and Excel those with a comma too.
+    const char* special = first_ending_ == "\r\n" ? "\t\r\n\"," : "\t\r\n\"";
+    for (size_t i = 0; i < row.size(); ++i)
+      if (row.quoted(i) ? !has_header_ || row[i].find_first_of(special) == std::string::npos : row[i].starts_with('"'))
         return "quotes may be spreadsheet quoting or data; use --escapes quotes" + dump_advice() +
                ", or --escapes none";
-      null = null || row[i] == "\\N";
-    }
-    // A header that ends in CRLF comes from a spreadsheet or a CSV library, and those have no backslash escapes.
-    if (formulas || (has_header_ && crlf_ && !null) || !may_be_escaped(row)) return "";
-    return "a backslash may be an escape or data; use --escapes backslash" + dump_advice() + ", or --escapes none";
+    return "";
   }
 
   const char* binary_data(const RowSplitter& row) const {
@@ -268,8 +296,11 @@ class DelimitedParser final : public Parser {
   const bool pairs_;                                      // no key field: the columns are key and value
   std::vector<std::unique_ptr<RowSplitter>> candidates_;  // while the first row is incomplete
   std::string first_line_;                                // quoted, for messages
-  bool has_header_ = false, crlf_ = false, escapes_known_ = false, first_record_ = true;
-  bool scanned_ = false;  // the input is the output of scan or get
+  std::string first_ending_;                              // of the first row
+  bool has_header_ = false, quotes_known_ = false, cr_may_be_data_ = false, first_record_ = true;
+  bool backslashes_known_;         // from a flag, or from a backslash that cannot be an escape
+  bool may_have_escapes_ = false;  // in the current row
+  bool scanned_ = false;           // the input is the output of scan or get
   std::unique_ptr<RowSplitter> rows_;
   std::optional<Columns> columns_;
   std::optional<Held> held_;

@@ -6,14 +6,15 @@
 namespace cantle::client {
 
 bool unescape_tsv(std::string_view text, std::string* out) {
-  // 0xef starts a full-width sign or a byte order mark.
-  constexpr std::string_view kLetters = "tnrbfv\\=+-@\xef", kBytes = "\t\n\r\b\f\v\\=+-@\xef";
+  using namespace std::string_view_literals;
+  constexpr auto kBytes = "\0\t\n\r\b\f\v\r\\=+-@\xef"sv;
+  static_assert(kBytes.size() == kEscapeLetters.size());
   if (text == "\\N") return true;
   while (true) {
     const size_t at = text.find('\\');
     *out += text.substr(0, at);
     if (at == std::string_view::npos) return true;
-    const size_t letter = at + 1 < text.size() ? kLetters.find(text[at + 1]) : std::string_view::npos;
+    const size_t letter = at + 1 < text.size() ? kEscapeLetters.find(text[at + 1]) : std::string_view::npos;
     if (letter == std::string_view::npos) return false;
     *out += kBytes[letter];
     text.remove_prefix(at + 2);
@@ -37,7 +38,7 @@ bool RowSplitter::blank() const {
 }
 
 base::Result<bool> RowSplitter::add_line(std::string_view line, std::string_view ending) {
-  if (!in_quotes_) {
+  if (!in_field_) {
     text_.clear();
     fields_.clear();
     row_bytes_ = spaces_ = 0;
@@ -48,9 +49,11 @@ base::Result<bool> RowSplitter::add_line(std::string_view line, std::string_view
     return base::fail(base::Code::too_large, "the row exceeds the limit of " + std::to_string(kLineMax) +
                                                  " bytes; a closing quote may be missing");
   while (true) {
-    in_quotes_ = in_quotes_ || (escapes_ == Escapes::quotes && line.starts_with('"'));
-    TRY_ASSIGN(const bool more, in_quotes_ ? take_quoted(line, ending) : take_unquoted(line));
-    if (!more) return !in_quotes_;
+    in_field_ = in_field_ || (escapes_ == Escapes::quotes && line.starts_with('"'));
+    TRY_ASSIGN(const bool more, has_backslashes(escapes_) ? take_escaped(line, ending)
+                                : in_field_               ? take_quoted(line, ending)
+                                                          : base::Result<bool>(take_plain(line)));
+    if (!more) return !in_field_;
     if (size() == kColumnsMax)
       return base::fail(base::Code::too_large, "the row has more than " + std::to_string(kColumnsMax) + " columns");
     if (!padded_ || line.empty()) continue;
@@ -69,7 +72,7 @@ size_t RowSplitter::parse(std::string_view text) {
     auto& self = *static_cast<RowSplitter*>(splitter);
     self.text_.append(static_cast<const char*>(bytes), size);
     self.fields_.push_back({self.text_.size(), true, false});
-    self.in_quotes_ = false;
+    self.in_field_ = false;
   };
   return text.empty() ? 0 : csv_parse(&parser_, text.data(), text.size(), on_field, nullptr, this);
 }
@@ -79,7 +82,7 @@ base::Result<bool> RowSplitter::take_quoted(std::string_view& line, std::string_
     const auto piece = line.substr(0, std::min(line.find(delimiter_), line.size() - 1) + 1);
     const size_t used = parse(piece);
     line.remove_prefix(used);
-    if (!in_quotes_) return true;
+    if (!in_field_) return true;
     if (used == piece.size()) continue;
     line.remove_prefix(std::min(line.find_first_not_of(' '), line.size()));
     if (!line.empty() && line.front() != delimiter_)
@@ -91,14 +94,43 @@ base::Result<bool> RowSplitter::take_quoted(std::string_view& line, std::string_
   return false;
 }
 
-base::Result<bool> RowSplitter::take_unquoted(std::string_view& line) {
+base::Result<bool> RowSplitter::take_escaped(std::string_view& line, std::string_view ending) {
+  bool null = false;
+  if (!in_field_) {
+    null = line.starts_with("\\N") && (line.size() == 2 || line[2] == delimiter_);
+    enclosed_ = escapes_ == kBothEscapes && line.starts_with('"');
+    if (enclosed_) line.remove_prefix(1);
+  }
+  // Each round takes the text before the next character that may end the field.
+  const char last = enclosed_ ? '"' : delimiter_;
+  while (true) {
+    auto piece = line.substr(0, line.find(last));
+    line.remove_prefix(piece.size());
+    const bool escaped = (piece.size() - (piece.find_last_not_of('\\') + 1)) % 2 != 0;
+    if (escaped) piece.remove_suffix(1);
+    if (!unescape_tsv(piece, &text_)) return base::fail(base::Code::invalid, kBadEscape);
+    in_field_ = line.empty() && (escaped || enclosed_);
+    if (in_field_) {
+      text_ += ending;
+      return false;
+    }
+    if (!escaped && !(enclosed_ && line.starts_with("\"\""))) break;
+    text_ += last;
+    line.remove_prefix(escaped ? 1 : 2);
+  }
+  fields_.push_back({text_.size(), enclosed_, null});
+  if (enclosed_) line.remove_prefix(1);
+  if (line.empty()) return false;
+  if (line.front() != delimiter_)
+    return base::fail(base::Code::invalid, "text follows a closing quote; use --escapes backslash if quotes are data");
+  line.remove_prefix(1);
+  return true;
+}
+
+bool RowSplitter::take_plain(std::string_view& line) {
   const size_t end = line.find(delimiter_);
-  const auto field = line.substr(0, end);
-  if (escapes_ != Escapes::backslash)
-    text_ += field;
-  else if (!unescape_tsv(field, &text_))
-    return base::fail(base::Code::invalid, kBadEscape);
-  fields_.push_back({text_.size(), false, escapes_ == Escapes::backslash && field == "\\N"});
+  text_ += line.substr(0, end);
+  fields_.push_back({text_.size(), false, false});
   if (end == std::string_view::npos) return false;
   line.remove_prefix(end + 1);
   return true;

@@ -3,6 +3,7 @@
 
 #include <csv.h>
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,11 +15,23 @@ namespace cantle::client {
 
 constexpr size_t kColumnsMax = 16384;
 
-// Appends `text` with the escapes of daemon::escape_tsv() and of PostgreSQL's COPY decoded. \N, which is NULL, appends
-// nothing. False if it has any other backslash.
+// Backslash escapes in fields that may also be quoted, as MySQL writes them with ENCLOSED BY '"'.
+constexpr Escapes kBothEscapes{3};
+constexpr bool has_backslashes(std::optional<Escapes> escapes) {
+  return escapes == Escapes::backslash || escapes == kBothEscapes;
+}
+
+// What MySQL, PostgreSQL and daemon::escape_tsv() write after a backslash, apart from a delimiter, quote or newline.
+// 0xef starts a full-width sign or a byte order mark.
+constexpr std::string_view kEscapeLetters = "0tnrbfv\r\\=+-@\xef";
+
+constexpr std::string_view kEndOfCopy = "\\.";  // the line after the rows of a PostgreSQL table
+
+// Appends `text` with those escapes decoded. \N, which is NULL, appends nothing. False if it has any other backslash.
 bool unescape_tsv(std::string_view text, std::string* out);
 constexpr const char* kBadEscape =
-    R"(invalid escape (expected \t, \n, \r or \\); use --escapes none to read backslashes literally)";
+    R"(invalid escape (expected one such as \t, \n or \\); use --escapes both if fields are also quoted, )"
+    "or --escapes none to read backslashes literally";
 
 class RowSplitter {
  public:
@@ -28,10 +41,10 @@ class RowSplitter {
   RowSplitter(const RowSplitter&) = delete;
   RowSplitter& operator=(const RowSplitter&) = delete;
 
-  // True if the line completes a row, false if a quoted field continues on the next line and so contains `ending`.
+  // True if the line completes a row, false if a field continues on the next line and so contains `ending`.
   // Unusable after an error.
   base::Result<bool> add_line(std::string_view line, std::string_view ending);
-  bool in_row() const { return in_quotes_; }
+  bool in_row() const { return in_field_; }
   char delimiter() const { return delimiter_; }
 
   // The fields of the row that was just completed. Fields past the end are empty.
@@ -55,7 +68,8 @@ class RowSplitter {
   };
   // These consume a field and its delimiter. True if another field follows.
   base::Result<bool> take_quoted(std::string_view& line, std::string_view ending);
-  base::Result<bool> take_unquoted(std::string_view& line);
+  base::Result<bool> take_escaped(std::string_view& line, std::string_view ending);
+  bool take_plain(std::string_view& line);
   size_t parse(std::string_view text);
 
   const char delimiter_;
@@ -65,7 +79,8 @@ class RowSplitter {
   std::string text_;
   std::vector<Field> fields_;
   size_t row_bytes_ = 0, spaces_ = 0;
-  bool in_quotes_ = false, unspaced_ = false;
+  bool in_field_ = false, unspaced_ = false;
+  bool enclosed_ = false;  // the field that take_escaped() is reading started with a quote
 };
 
 }  // namespace cantle::client

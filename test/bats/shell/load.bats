@@ -120,6 +120,18 @@ holds() { assert_equal "$(partc dump "$T" --format tsv)" "$1"; }
   assert_equal "$(partc count "$T") $(partc get "$T" 0)" $'9001 a\nb'
 }
 
+@test "an export of MySQL or PostgreSQL needs --escapes, whatever its delimiter" {
+  printf '%s\n' 'id|n' '1|a\|b\nc' '\.' >postgres
+  run -1 partc load "$T" postgres --key-field id --value-field n
+  assert_output --partial '--escapes backslash'
+  partc load "$T" postgres --key-field id --value-field n --escapes backslash
+  printf '2,"a\\"\\\nb"\n' >mysql
+  run -1 partc load "$T" mysql --no-header
+  assert_output --partial '--escapes both'
+  partc load "$T" mysql --no-header --escapes both
+  holds $'1\ta|b\\nc\n2\ta"\\nb'
+}
+
 @test "--existing keep and refuse write only the keys that are absent" {
   partc put "$T" b later
   printf '{"key":"%s","value":"old"%s}\n' a '' b '' c ',"expires_ms":4102444800000' >input

@@ -93,14 +93,18 @@ def tables(table: str, rng: random.Random) -> None:
         data = text.getvalue().encode()
         names = header if has_header else [str(n + 1) for n in range(width)]
         flags = ["--key-field", "id"] if has_header else ["--no-header", "--key-field", names[key]]
+        want = {row[key]: dict(zip(names, row, strict=True)) for row in rows}
         result = partc("load", table, *flags, data=data)
         got = {name.decode(): json.loads(value) for name, value in take(table).items()}
         if result.returncode == 0:
-            assert got == {row[key]: dict(zip(names, row, strict=True)) for row in rows}, (data, got)
+            assert got == want, (data, got)
         else:
-            # \N is PostgreSQL's NULL, so even a header does not settle what it means.
-            assert not has_header or "\\N" in itertools.chain(*rows), (data, result.stderr)
+            # A backslash may be an escape, so even a header does not settle what it means.
+            assert not has_header or b"\\" in data, (data, result.stderr)
             assert not got and b"--" in result.stderr, (data, result.stderr)
+            if has_header:
+                must("load", table, *flags, "--escapes", "quotes", data=data)
+                assert {name.decode(): json.loads(value) for name, value in take(table).items()} == want, data
         if width == 2 and not has_header:
             refused = partc("load", table, data=data).returncode != 0
             assert take(table) == ({} if refused else {k.encode(): v.encode() for k, v in rows}), data

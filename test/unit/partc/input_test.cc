@@ -8,6 +8,7 @@
 #include "cmd/partc/bulk/input_feed.h"
 #include "cmd/partc/formats/csv_dump.h"
 #include "cmd/partc/formats/duplicates.h"
+#include "cmd/partc/formats/format_row.h"
 #include "cmd/partc/formats/input_expiry.h"
 #include "lib/client/json/json.h"
 #include "lib/common/base/random.h"
@@ -212,6 +213,49 @@ TEST(Input, a_postgresql_text_export_needs_its_escapes_named) {
   EXPECT_TRUE(ends_in(load("id\tbody\r\n2\t\\N\r\n", kById), "error: line 2", "--escapes backslash"));
 }
 
+TEST(Input, backslash_escapes_are_read_with_any_delimiter) {
+  const Lines want{R"(1={"1":"1","2":"a\nb","3":null})", R"(2={"1":"2","2":"\\N\u0000","3":"\"\r\\"})"};
+  for (const char* delimiter : {"\t", ",", ";", "|"}) {
+    const std::pair<Escapes, const char*> files[] = {
+        {Escapes::backslash, "1 a\\nb \\N\n2 \\\\N\\0 \"\\r\\\\\n\\.\n\n"},
+        {Escapes::backslash, "1 a\\\nb \\N\n2 \\\\N\\0 \"\r\\\\\n"},
+        {kBothEscapes, "1 \"a\\\nb\" \\N\n2 \"\\\\N\\0\" \"\\\"\r\\\\\"\n"},
+        {kBothEscapes, "\"1\" \"a\nb\" \\N\r\n\"2\" \"\\\\N\\0\" \"\"\"\\\r\\\\\"\r\n"}};
+    ParserOptions options{.key_field = "1", .header = false};
+    for (const auto& [escapes, text] : files) {
+      const auto file = replaced(text, ' ', delimiter);
+      options.escapes.reset();
+      EXPECT_TRUE(ends_in(load(file, options), "error: line 1", "--escapes backslash")) << file;
+      options.escapes = escapes;
+      EXPECT_EQ(load(file, options), want) << file;
+    }
+    options.value_field = "2";
+    EXPECT_EQ(load(replaced("1 \\ a\\\\\\ \\\\ b\n", ' ', delimiter), options),
+              Lines{replaced("1= a\\ \\", ' ', delimiter)});
+    for (const char* cut : {"1 a\\", "1 a\\\n", "1 \"a\\\"\n"})
+      EXPECT_TRUE(ends_in(load(replaced(cut, ' ', delimiter), options), "error: line 1", "truncated")) << cut;
+  }
+}
+
+TEST(Input, backslashes_are_data_only_if_the_file_shows_it) {
+  const ParserOptions options{.key_field = "id", .value_field = "n"};
+  for (const char* text :
+       {"id,n\nk,C:\\temp\n", "\"id\",\"n\"\r\n\"k\",\"a\\\"b\"\r\n", "id|n\nk|a\\|b\n", "id;n\n\\.\n"})
+    EXPECT_TRUE(ends_in(load(text, options), "error: line 2", "--escapes both")) << text;
+  EXPECT_EQ(load("id,n\n1,C:\\New\n2,C:\\temp\n", options), (Lines{"1=C:\\New", "2=C:\\temp"}));
+  EXPECT_EQ(load("id,n\n1,\"[\"\"a\\nb\"\"]\"\n", options), Lines{R"(1=["a\nb"])"});
+}
+
+TEST(Input, a_cr_at_the_end_of_a_mysql_value_is_not_dropped) {
+  const auto* text = "1\ta\n2\tb\r\n";
+  EXPECT_TRUE(ends_in(load(text), "error: line 2", "--escapes none"));
+  EXPECT_EQ(load(text, {.key_field = "", .escapes = Escapes::none}), (Lines{"1=a", "2=b"}));
+  ParserOptions options{.key_field = "", .escapes = Escapes::backslash};
+  EXPECT_TRUE(ends_in(load(text, options), "error: line 2", "--encoding binary"));
+  options.encoding = "binary";
+  EXPECT_EQ(load(text, options), (Lines{"1=a", "2=b\r"}));
+}
+
 TEST(Input, cells_keep_their_text) {
   const ParserOptions note{.key_field = "id", .value_field = "n"};
   const std::pair<const char*, const char*> files[] = {{"id,n\nk,\"a\r\nb\"\n", "a\r\nb"},
@@ -219,8 +263,8 @@ TEST(Input, cells_keep_their_text) {
                                                        {"id,n\rk,\"a\rb\"\r", "a\rb"},
                                                        {"id,n, year\nk, pw ,2027\n", " pw "},
                                                        {"id, n\nk,  pw \n", " pw "},
-                                                       {"id\tn\r\nk\tC:\\temp\r\n", "C:\\temp"},
-                                                       {"id\tn\nk\t\"C:\\temp\n\"\n", "C:\\temp\n"}};
+                                                       {"id\tn\r\nk\tC:\\Temp\r\n", "C:\\Temp"},
+                                                       {"id\tn\nk\t\"C:\\Temp\n\"\n", "C:\\Temp\n"}};
   for (const auto& [text, cell] : files) EXPECT_EQ(load(text, note), Lines{"k="s + cell}) << text;
   EXPECT_TRUE(ends_in(load("id, n\nk,pw\n", note), "error: line 2", "--delimiter"));
   EXPECT_EQ(load("id, n\nk, pw\n", {.key_field = "id", .value_field = "n", .delimiter = ','}), Lines{"k= pw"});
