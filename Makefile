@@ -124,7 +124,7 @@ SCRIPTS := $(notdir $(wildcard cmd/cantle-local))
 CORE_PROGRAMS := $(filter-out httpgate respgate,$(BINARIES)) $(SCRIPTS)
 UNIT_DIRS := $(sort $(patsubst %/,%,$(dir $(filter test/unit/%,$(GROUPED)))))
 
-.PHONY: all programs deps demo-deps lint-deps clang-deps peers-deps queue-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-queues test-soak test-mutants test-long bench bench-aging bench-interfaces bench-scale bench-peers lint fmt clean help
+.PHONY: all programs deps demo-deps lint-deps clang-deps peers-deps databases-deps queue-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-queues test-soak test-mutants test-long bench bench-aging bench-interfaces bench-scale bench-peers lint fmt clean help
 all: ## build the programs, libcantle and the Python package
 	+@$(BUILD) programs
 programs: $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS))
@@ -140,7 +140,7 @@ compiler:
 # .build/deps.sh lists the packages of each group.
 deps: compiler ## install what is needed to build, run and test (apt, as root or through sudo)
 	@.build/deps.sh build python run zookeeper test
-lint-deps clang-deps peers-deps: %-deps: deps
+lint-deps clang-deps peers-deps databases-deps: %-deps: deps
 	@.build/deps.sh $*
 NODE_DEPS := bullmq@6.9.14 ioredis@6.2.0
 queue-deps: deps
@@ -278,10 +278,10 @@ TEST_SEEDS := 100
 test: deps ## unit tests, a few seeds of each simulation, and process tests of every program and feature
 	+@$(BUILD) test-build
 	@test/run.sh $(B) beside=models beside=sim:$(QUICK_SEEDS) beside=conformance unit processes:'!slow,!timed,!full' timed:'!full'
-test-full: deps ## the same with more seeds and all process tests but the slow ones
+test-full: databases-deps ## the same with more seeds and all process tests but the slow ones
 	+@$(BUILD) test-build
 	@SUITE_TIMEOUT=7200 test/run.sh $(B) beside=models beside=sim:$(TEST_SEEDS) beside=conformance unit processes:'!slow,!timed' timed
-test-slice: deps ## a tenth of the files with full tests, chosen by the commit hash (SLICE=0..9)
+test-slice: databases-deps ## a tenth of the files with full tests, chosen by the commit hash (SLICE=0..9)
 	+@$(BUILD) programs $(TEST_TOOLS)
 	@SLICE=$(or $(SLICE),$$((16#$$(git rev-parse --short=7 HEAD) % 10))) test/run.sh $(B) processes:'!slow,!timed' timed
 RELEASE_STAGES := lint test-full,NO_SKIPS=1 test-compat test-deb test-deb-trixie test-dist test-wheel test-image \

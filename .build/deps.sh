@@ -39,6 +39,7 @@ declare -A groups=(
   [peers]='etcd-server=etcd etcd-client=etcdctl time=/usr/bin/time libnghttp2-dev=nghttp2/nghttp2.h wrk fio
     rocksdb-tools=db_bench python3-hiredis=py:hiredis'
   [queues]='ruby-sidekiq=sidekiq'
+  [databases]='mariadb-server-core=mariadbd mariadb-client-core=mariadb postgresql=/usr/lib/postgresql'
 )
 command -v podman >/dev/null || groups[image]+=' buildah'
 
@@ -118,7 +119,7 @@ status=0 list=''
 for entry in "${missing[@]}"; do
   is_present "$entry" && continue
   list+=$(printf '\n  %-28s%s' "${entry%%=*}" "${entry#*=}")
-  [[ " ${groups[test]} ${groups[zookeeper]} ${groups[python]} " == *[[:space:]]"$entry"[[:space:]]* ]] || status=1
+  [[ " ${groups[test]} ${groups[databases]} ${groups[zookeeper]} ${groups[python]} " == *[[:space:]]"$entry"[[:space:]]* ]] || status=1
 done
 [ -n "$list" ] || exit 0
 echo "deps: cannot install packages without apt and root or sudo. These are missing (Debian package, what it provides):$list" >&2
