@@ -85,7 +85,7 @@ base::Result<client::ParserOptions> parser_options(const InputFlags& flags) {
   if (flags.header || flags.no_header) options.header = flags.header;
   if (flags.escapes == "backslash") options.escapes = client::Escapes::backslash;
   if (flags.escapes == "quotes") options.escapes = client::Escapes::quotes;
-  if (flags.escapes == "both") options.escapes = client::kBothEscapes;
+  if (flags.escapes == "both") options.escapes = client::Escapes::both;
   if (flags.escapes == "none") options.escapes = client::Escapes::none;
   if (!flags.escapes.empty() && !options.escapes)
     return base::fail(base::Code::usage,

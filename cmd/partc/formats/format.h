@@ -67,8 +67,9 @@ struct Sink {
   std::function<void(Rejected&&)> rejected;
 };
 
-// How a CSV or TSV field contains a delimiter or a newline.
-enum class Escapes : uint8_t { backslash, quotes, none };
+// How a CSV or TSV field contains a delimiter or a newline. With `both`, backslash escapes are in fields that may also
+// be quoted, as MySQL writes them with ENCLOSED BY '"'.
+enum class Escapes : uint8_t { backslash, quotes, none, both };
 
 enum class LastRow : uint8_t { skip, keep };
 

@@ -98,7 +98,7 @@ base::Result<bool> RowSplitter::take_escaped(std::string_view& line, std::string
   bool null = false;
   if (!in_field_) {
     null = line.starts_with("\\N") && (line.size() == 2 || line[2] == delimiter_);
-    enclosed_ = escapes_ == kBothEscapes && line.starts_with('"');
+    enclosed_ = escapes_ == Escapes::both && line.starts_with('"');
     if (enclosed_) line.remove_prefix(1);
   }
   // Each round takes the text before the next character that may end the field.

@@ -15,10 +15,8 @@ namespace cantle::client {
 
 constexpr size_t kColumnsMax = 16384;
 
-// Backslash escapes in fields that may also be quoted, as MySQL writes them with ENCLOSED BY '"'.
-constexpr Escapes kBothEscapes{3};
 constexpr bool has_backslashes(std::optional<Escapes> escapes) {
-  return escapes == Escapes::backslash || escapes == kBothEscapes;
+  return escapes == Escapes::backslash || escapes == Escapes::both;
 }
 
 // What MySQL, PostgreSQL and daemon::escape_tsv() write after a backslash, apart from a delimiter, quote or newline.

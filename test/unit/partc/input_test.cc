@@ -219,8 +219,8 @@ TEST(Input, backslash_escapes_are_read_with_any_delimiter) {
     const std::pair<Escapes, const char*> files[] = {
         {Escapes::backslash, "1 a\\nb \\N\n2 \\\\N\\0 \"\\r\\\\\n\\.\n\n"},
         {Escapes::backslash, "1 a\\\nb \\N\n2 \\\\N\\0 \"\r\\\\\n"},
-        {kBothEscapes, "1 \"a\\\nb\" \\N\n2 \"\\\\N\\0\" \"\\\"\r\\\\\"\n"},
-        {kBothEscapes, "\"1\" \"a\nb\" \\N\r\n\"2\" \"\\\\N\\0\" \"\"\"\\\r\\\\\"\r\n"}};
+        {Escapes::both, "1 \"a\\\nb\" \\N\n2 \"\\\\N\\0\" \"\\\"\r\\\\\"\n"},
+        {Escapes::both, "\"1\" \"a\nb\" \\N\r\n\"2\" \"\\\\N\\0\" \"\"\"\\\r\\\\\"\r\n"}};
     ParserOptions options{.key_field = "1", .header = false};
     for (const auto& [escapes, text] : files) {
       const auto file = replaced(text, ' ', delimiter);
