@@ -9,6 +9,7 @@
 #include "cmd/httpgate/json_lines.h"
 #include "cmd/httpgate/scans.h"
 #include "lib/client/bulk.h"
+#include "lib/client/cancellation.h"
 #include "lib/client/scan/instant_gets.h"
 #include "lib/common/daemon/json.h"
 
@@ -40,13 +41,13 @@ void get_group(const CallPtr& call, const std::shared_ptr<KeyList>& list, size_t
     if (object && ended) lines += "]}\n";
     call->stream(lines);
     if (ended) return call->exchange().end_stream();
-    call->exchange().when_writable([call, list, next] { get_group(call, list, next); });
+    call->exchange().when_writable(client::Cancellation::carry([call, list, next] { get_group(call, list, next); }));
   });
 }
 
 client::RangeOptions range_options(const CallPtr& call) {
   return {.timeout = call->command.timeout,
-          .progress = [call](uint64_t) { return !call->exchange().closed(); },
+          .progress = [call](uint64_t) { return call->exchange().close_at_eof(); },
           .dry_run = call->command.dry_run,
           .write_level = call->command.level};
 }
@@ -73,6 +74,7 @@ base::Status count_records(const CallPtr& call) {
 
 base::Status delete_prefix(const CallPtr& call) {
   TRY_ASSIGN(auto range, selected_range(*call));
+  if (!call->command.dry_run) call->exchange().close_at_eof();  // even the first page must not be deleted later
   client::remove_range(call->client(), std::move(range), range_options(call), [call](base::Result<uint64_t> count) {
     const bool dry_run = call->command.dry_run;
     if (count) {

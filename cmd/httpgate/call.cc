@@ -34,6 +34,7 @@ int status_of(const base::Error& error) {
     case Code::no_quorum:
     case Code::catching_up:
     case Code::overloaded:
+    case Code::cancelled:
     case Code::read_only: return 503;
     case Code::outcome_unknown: return 504;
     default: return 502;

@@ -6,6 +6,7 @@
 #include "cmd/httpgate/records.h"
 #include "cmd/httpgate/scans.h"
 #include "cmd/httpgate/txn.h"
+#include "lib/client/cancellation.h"
 #include "lib/common/daemon/json.h"
 #include "lib/common/io/loop.h"
 
@@ -67,6 +68,10 @@ void Gateway::serve(const CallPtr& call) {
   if (call->command.operation == Operation::health) return report_health(*call);
   if (call->command.operation == Operation::ready) return report_readiness(call);
   if (call->command.operation == Operation::openapi) return call->respond({.body = openapi_description()});
+  // Scans and watches replace this callback with their own.
+  const auto cancellation = client::Cancellation::create();
+  call->exchange().on_closed([cancellation] { cancellation.cancel(); });
+  const client::Cancellation::Scope scope(cancellation);
   if (call->command.operation == Operation::tables) return list_tables(call);
   if (call->command.operation == Operation::txn) {
     if (const auto started = run_txn(call); !started) call->fail(started.error());
@@ -79,7 +84,8 @@ void Gateway::find_map(const CallPtr& call, base::Instant deadline) {
   call->client().with_map(call->command.table, {}, [this, call, deadline](const base::Result<client::MapPtr>& map) {
     if (call->exchange().closed()) return;
     if (!map && status_of(map.error()) >= 503 && loop_.now() + kMapRetryDelay < deadline)
-      return timers_.after(kMapRetryDelay, [this, call, deadline] { find_map(call, deadline); });
+      return timers_.after(kMapRetryDelay,
+                           client::Cancellation::carry([this, call, deadline] { find_map(call, deadline); }));
     if (!map) return call->fail(map.error());
     call->map = *map;
     call->client().refresh_in_background(call->command.table, kMapAgeMax);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cmd/httpgate/json_lines.h"
+#include "lib/client/cancellation.h"
 #include "lib/client/json/fields.h"
 #include "lib/client/scan/instant_scan.h"
 #include "lib/client/scan/logic/bound_cursor.h"
@@ -37,7 +38,8 @@ class ScanStream : public std::enable_shared_from_this<ScanStream> {
 
   void start() {
     // Without a pending page, closing destroys this object, which releases the snapshots too.
-    call_->exchange().on_closed([weak = weak_from_this()] {
+    call_->exchange().on_closed([weak = weak_from_this(), cancellation = client::Cancellation::current()] {
+      cancellation.cancel();
       if (const auto self = weak.lock()) self->scan_.release();
     });
     fetch();
@@ -58,7 +60,8 @@ class ScanStream : public std::enable_shared_from_this<ScanStream> {
     request_.cursor = page->cursor;
     call_->stream(lines);
     if (left_ == 0 || page->cursor.empty()) return call_->exchange().end_stream();
-    call_->exchange().when_writable(std::bind_front(&ScanStream::fetch, shared_from_this()));
+    call_->exchange().when_writable(
+        client::Cancellation::carry(std::bind_front(&ScanStream::fetch, shared_from_this())));
   }
 
   const CallPtr call_;

@@ -13,7 +13,7 @@
  *   in any order; freeing NULL does nothing.
  * Threads: any thread may use any handle, but not while another thread frees it. Only cantle_future_wait() waits for
  *   the cluster, and the library never calls application code.
- * Cancellation: freeing a future discards its result. The request goes on, so a write may still be applied.
+ * Cancellation: cantle_future_cancel() stops a request. Freeing a future only discards its result.
  * Fork: in the child, requests on inherited handles fail with CANTLE_CANCELLED. Free them and open a new client.
  *
  * In options, zero selects the default, and NULL selects all defaults. Times are in milliseconds.
@@ -185,6 +185,10 @@ void cantle_tuple_free(cantle_tuple* tuple);
 
 /* Returns NULL if the result is not ready after `wait_ms`, which may be 0. Signals do not end the wait. */
 const cantle_result* cantle_future_wait(cantle_future* future, int64_t wait_ms);
+/* Stops a call on a cantle_client, or a commit: it sends and retries nothing more, but what it has sent may still be
+ * applied. The result is then CANTLE_CANCELLED, CANTLE_OUTCOME_UNKNOWN, or that of the last request. Connecting,
+ * closing and cantle_end_scan() cannot be cancelled. To stop the other calls, free their handle. */
+void cantle_future_cancel(cantle_future* future);
 void cantle_future_free(cantle_future* future);
 
 /* A queue tells an event loop which futures are ready. Its descriptor is readable while it holds tags. */
@@ -423,7 +427,7 @@ cantle_future* cantle_txn_error(cantle_txn* txn);
 cantle_future* cantle_txn_commit(cantle_txn* txn);
 /* As a commit that discards the writes and checks. Use it before reporting a decision that is based on the reads. */
 cantle_future* cantle_txn_confirm(cantle_txn* txn);
-/* Abandons the transaction, unless its commit has been requested. */
+/* Abandons the transaction and cancels its pending reads, unless its commit has been requested. */
 void cantle_txn_free(cantle_txn* txn);
 
 typedef struct cantle_request {

@@ -190,7 +190,7 @@ std::optional<Error> IoThread::admit(bool limited, Task task) {
                                             "); wait for some to finish, or raise max_pending"};
   ++pending_;
   if (limited) ++limited_;
-  loop_->post([this, task = std::move(task)] { task(*session_); });
+  loop_->post(client::Cancellation::carry([this, task = std::move(task)] { task(*session_); }));
   return std::nullopt;
 }
 

@@ -2,6 +2,7 @@
 //
 // Invariants
 //   * Every request gets exactly one callback.
+//   * A request runs in the client::Cancellation scope of its caller, and its callback in none.
 //   * After close() nothing new is accepted, and the thread ends with the last pending request.
 //   * A thread that uses TLS is closed at exit, before OpenSSL frees its global state.
 //   * In a forked child, which has no such thread, requests fail and nothing else has an effect.
@@ -66,6 +67,7 @@ class IoThread {
     // Shared, so that passing the callback along never copies what it has captured.
     const auto shared = std::make_shared<Callback<T>>(done ? std::move(done) : [](const Result<T>&) {});
     const auto reply = [this, shared](Result<T> result) noexcept {
+      const client::Cancellation::Scope none({});
       release(limited);
       std::exchange(*shared, nullptr)(std::move(result));
     };

@@ -38,6 +38,7 @@ base::Status Scanner::next(const model::Metadata& map, base::Duration timeout, c
   if (options_.limit != 0)
     request_.limit = static_cast<uint32_t>(std::min<uint64_t>(options_.limit - delivered_, model::kScanRecordsMax));
   done_ = done;
+  const client::Cancellation::Scope scope(cancellation_);
   scan_.scan(request_, timeout, std::bind_front(&Scanner::deliver, this));
   return base::ok();
 }
@@ -60,6 +61,7 @@ void Scanner::deliver(base::Result<model::ScanReply> reply) {
 
 void Scanner::close(const std::function<void()>& released) {
   error_ = Error{ErrorCode::cancelled, "the scanner is closed"};
+  cancellation_.cancel();
   if (const auto done = std::exchange(done_, nullptr)) done(*error_);
   scan_.release(released);
 }

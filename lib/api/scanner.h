@@ -10,6 +10,7 @@
 
 #include "lib/api/cantle/result.h"
 #include "lib/api/cantle/types.h"
+#include "lib/client/cancellation.h"
 #include "lib/client/scan/instant_scan.h"
 
 namespace cantle::api {
@@ -34,6 +35,7 @@ class Scanner {
   client::Client& client_;
   const std::string table_;
   const ScanOptions options_;
+  const client::Cancellation cancellation_ = client::Cancellation::create();
   client::InstantScan scan_;
   model::ScanRequest request_;
   model::TableUuid uuid_{};

@@ -70,19 +70,20 @@ void Session::with_map(const std::string& table, std::optional<Duration> timeout
 
 void Session::find_map(const std::shared_ptr<Pending>& pending) {
   client_.with_map(pending->table, {}, [this, pending](const base::Result<client::MapPtr>& map) {
+    if (client::Cancellation::current().cancelled()) return pending->failed(to_public(client::Cancellation::error()));
     // Narrower than base::is_retryable(): the endpoints report as unavailable every failure that is not a refusal.
     if (!map && map.error().code == base::Code::unavailable && loop_.now() + kRetryPause < pending->deadline)
-      return timers_.after(kRetryPause, [this, pending] { find_map(pending); });
+      return client_.after(kRetryPause, [this, pending] { find_map(pending); });
     if (!map) return pending->failed(to_public(map.error()));
     const auto sent = pending->try_send(**map, loop_.now());
     if (sent) return;
     // The table may have been recreated with another keyspace since its map was cached.
     client_.refresh_in_background(pending->table);
     endpoints_.fetch(pending->table, nullptr, {}, std::min(client::kMapTimeout, pending->deadline - loop_.now()),
-                     [this, pending, sent](const base::Result<client::MapPtr>& fresh) {
+                     client::Cancellation::carry([this, pending, sent](const base::Result<client::MapPtr>& fresh) {
                        const auto again = fresh ? pending->try_send(**fresh, loop_.now()) : sent;
                        if (!again) pending->failed(to_public(again.error()));
-                     });
+                     }));
   });
 }
 

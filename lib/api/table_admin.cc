@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "lib/client/cancellation.h"
 #include "lib/client/transport/connections.h"
 #include "lib/client/transport/hedge.h"
 #include "lib/common/base/retryable.h"
@@ -48,6 +49,7 @@ class TableChange : public std::enable_shared_from_this<TableChange> {
 
   template <class Method>
   void send(const model::ServerId& server, const Method& method, typename Method::Request request) {
+    if (cancellation_.cancelled()) return fail(client::Cancellation::error());
     const auto left = time_left();
     request.deadline_ms = static_cast<uint32_t>(std::min<int64_t>(left / std::chrono::milliseconds(1), UINT32_MAX));
     const rpc::CallOptions how{.timeout = left + client::kAnswerGrace, .abandon = rpc::Abandon::always};
@@ -110,6 +112,7 @@ class TableChange : public std::enable_shared_from_this<TableChange> {
   }
 
   void find(bool cached) {
+    if (cancellation_.cancelled()) return fail(client::Cancellation::error());
     auto servers = client_.connections().partition_servers();
     if (!servers.empty())
       std::rotate(servers.begin(), servers.begin() + static_cast<ptrdiff_t>(first_server_ % servers.size()),
@@ -173,6 +176,7 @@ class TableChange : public std::enable_shared_from_this<TableChange> {
   const std::string table_;
   const base::Instant deadline_;
   client::Done<base::Nothing> done_;
+  const client::Cancellation cancellation_ = client::Cancellation::current();
   base::Duration pause_ = kFirstPause;
   size_t first_server_ = 0, faults_ = 0;
   std::string lookup_error_ = "no partition server is reachable";

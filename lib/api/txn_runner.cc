@@ -91,6 +91,7 @@ void TxnRunner::call(std::function<void(const client::Done<T>&)> begin, Callback
     const auto alive = shared_from_this();  // the reply may come from inside begin()
     begin([reply](base::Result<T> result) { result ? reply(std::move(*result)) : reply(to_public(result.error())); });
   };
+  const client::Cancellation::Scope scope(cancellation_);
   // The pending requests may all be waiting for this run's reservations.
   finishing_ ? thread_->request_unlimited(std::move(done), std::move(run))
              : thread_->request(std::move(done), std::move(run));
@@ -208,6 +209,7 @@ void TxnRunner::start_read(const std::shared_ptr<const Read>& wanted, const Call
         default_ttls_ms_[table] = ttl_ms.value();
         start_read(wanted, done);
       };
+      const client::Cancellation::Scope scope(cancellation_);
       return thread_->request<uint64_t>(resume, &Session::default_ttl_ms, own->op.table,
                                         std::chrono::duration_cast<Duration>(timeout_));
     }
@@ -295,7 +297,12 @@ void TxnRunner::finish(bool commit, Callback<bool> done) {
       refuse(to_public(added.error()));
   const auto buffer = std::make_shared<WriteBuffer>(std::exchange(buffer_, WriteBuffer()));
   refusal_.reset();
-  step<bool>(std::move(done), [this, commit, buffer](const auto& then) {
+  ++pending_finishes_;
+  const auto finished = [this, done = std::move(done)](Result<bool> result) {
+    --pending_finishes_;
+    done(std::move(result));
+  };
+  step<bool>(finished, [this, commit, buffer](const auto& then) {
     finishing_ = true;
     scanned_writes_.clear();
     if (!commit || failure_ || claim_lost_) return send_commit(client::TxnBuilder{}, then);
@@ -384,6 +391,7 @@ void TxnRunner::start_next_run(const Callback<bool>& done) {
 
 void TxnRunner::abandon() {
   if (thread_->inherited()) return;
+  if (pending_finishes_ == 0) cancellation_.cancel();
   step([this] {
     ended_ = true;
     thread_->post([self = shared_from_this()](Session&) {

@@ -10,6 +10,7 @@
 // Threads: any. Ownership: pending calls keep it alive.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <map>
 #include <memory>
@@ -50,8 +51,11 @@ class TxnRunner : public std::enable_shared_from_this<TxnRunner> {
   // Confirms the reads and, with `commit`, applies the checks and writes. False: a conflict, and the next run may
   // begin. Any other result ends the transaction.
   void finish(bool commit, Callback<bool> done);
-  // Ends the transaction without confirming its reads, and frees the keys that it has reserved.
+  // Ends the transaction without confirming its reads, and frees the keys that it has reserved. A finish() that is
+  // pending completes first.
   void abandon();
+  // Stops all requests of the transaction, also those of a pending finish().
+  const client::Cancellation& cancellation() const { return cancellation_; }
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -97,6 +101,8 @@ class TxnRunner : public std::enable_shared_from_this<TxnRunner> {
   const base::Duration timeout_;
   const bool timeout_is_default_;
   const Clock::time_point began_ = Clock::now();
+  const client::Cancellation cancellation_ = client::Cancellation::create();
+  std::atomic<size_t> pending_finishes_ = 0;
   std::mutex mutex_;  // guards the next three members, and keeps steps in the order of their calls; no step takes it
   WriteBuffer buffer_;
   std::vector<TxnOp> last_writes_;  // of claim()

@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "lib/client/cancellation.h"
 #include "lib/client/scan/instant_scan.h"
 #include "lib/client/scan/table_snapshot.h"
 #include "lib/client/transport/connections.h"
@@ -266,6 +267,7 @@ class TableSearch : public std::enable_shared_from_this<TableSearch> {
   static constexpr base::Duration kPerServer = std::chrono::seconds(1), kPause = std::chrono::milliseconds(100);
 
   void ask_servers() {
+    if (cancellation_.cancelled()) return done_(base::fail(Cancellation::error()));
     auto& connections = client_.connections();
     const auto servers = connections.partition_servers();
     Hedge hedge{.servers = servers.size(), .deadline = deadline_};
@@ -296,6 +298,7 @@ class TableSearch : public std::enable_shared_from_this<TableSearch> {
   Client& client_;
   const base::Instant deadline_;
   Done<std::vector<model::ListedTable>> done_;
+  const Cancellation cancellation_ = Cancellation::current();
   base::Error last_{Code::unavailable, "no partition server is reachable"};
 };
 

@@ -39,8 +39,8 @@ MapPtr Client::map_in_hand(const std::string& table) const {
 void Client::with_map(const std::string& table, model::TxnSeq at_least, Done<MapPtr> done) {
   auto& t = tables_[table];
   if (t.map && t.map->txnseq >= at_least)
-    return loop_.defer(lifetime_.guard([done = std::move(done), map = t.map] { done(map); }));
-  t.waiting.push_back({at_least, std::move(done)});
+    return loop_.defer(lifetime_.guard(Cancellation::carry([done = std::move(done), map = t.map] { done(map); })));
+  t.waiting.push_back({at_least, Cancellation::carry(std::move(done))});
   if (!t.fetching) fetch_map(table, at_least);
 }
 
@@ -137,13 +137,14 @@ void Client::got_map(const std::string& table, base::Result<MapPtr> map) {
 
 void Client::call(const model::ServerId& server, std::string method, std::string params, base::Duration timeout,
                   Done<std::string_view> done) {
-  connections_->call(server, {std::move(method), std::move(params), {.timeout = timeout}}, std::move(done));
+  connections_->call(server, {std::move(method), std::move(params), {.timeout = timeout}},
+                     Cancellation::carry(std::move(done)));
 }
 
-void Client::defer(std::function<void()> fn) { loop_.defer(lifetime_.guard(std::move(fn))); }
+void Client::defer(std::function<void()> fn) { loop_.defer(lifetime_.guard(Cancellation::carry(std::move(fn)))); }
 
 void Client::after(base::Duration delay, std::function<void()> fn) {
-  connections_->timers().after(delay, std::move(fn));
+  connections_->timers().after(delay, Cancellation::carry(std::move(fn)));
 }
 
 // --- reads --------------------------------------------------------------------------------------------

@@ -85,6 +85,8 @@ void Flow::map_failed(base::Error error) {
 }
 
 void Flow::attempt(const MapPtr& map) {
+  if (cancellation_.cancelled()) return give_up(Cancellation::error());
+  const Cancellation::Scope scope(cancellation_);  // locate() may start other flows
   acted_on_ = map->txnseq;
   const model::Partition* partition = locate(*map);
   if (!partition) return;
@@ -122,6 +124,7 @@ void Flow::wait_for_turn(const model::Partition& partition) {
 }
 
 void Flow::route(const model::Partition& partition) {
+  if (cancellation_.cancelled()) return give_up(Cancellation::error());  // while it waited for its turn
   gap_ = of_quorum_ && purpose_ == Purpose::read ? client_.tables_[table_].gaps.find(partition_) : 0;
   of_leader_ = of_quorum_ && needs_leader();
   // A first attempt at a known leader needs no ranking.
@@ -204,6 +207,7 @@ void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others)
   client_.connections().call(
       server, {std::string(method()), std::move(params), options, bulk ? Channel::bulk : Channel::small, key_hashes()},
       [self = shared_from_this(), server, others, bytes, sent, limit](base::Result<std::string_view> result) {
+        const Cancellation::Scope scope(self->cancellation_);
         const bool refused =
             !result && result.error().code == Code::overloaded && !model::is_rate_limited(result.error());
         self->client_.connections().throttle().answered(self->lane_, refused && self->has_send_window());
@@ -254,6 +258,7 @@ void Flow::attempt_failed(const model::ServerId& server, const base::Error& erro
   Next next = attempts_.failed(error, now, others, client_.random_);
   if (error.code == Code::outcome_unknown) attempt_ended_unknown();
   if (!next.retry) return give_up(error);
+  if (cancellation_.cancelled()) return give_up(Cancellation::error());
   ++client_.counts_.retries;
   last_error_ = std::make_unique<base::Error>(error);
   if (error.code == Code::stale_route && next.at_least <= acted_on_) {
@@ -325,6 +330,7 @@ void Flow::learn_leader(const model::ServerId& server, const base::Error& error)
 
 // What a server says of itself is not enough to act on: where it is, and who is not there.
 void Flow::give_up(const base::Error& last) {
+  const Cancellation::Scope scope(cancellation_);
   auto error = attempts_.answer(last);
   if (model::is_table_full(error)) return failed(error);
   switch (error.code) {

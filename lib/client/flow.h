@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/client/cancellation.h"
 #include "lib/client/client.h"
 #include "lib/client/transport/logic/key_order.h"
 #include "lib/client/watch/start_gate.h"
@@ -111,6 +112,7 @@ class Flow : public std::enable_shared_from_this<Flow> {
   void learn_leader(const model::ServerId& server, const base::Error& error);
   std::string place() const;  // of the last attempt, for people
 
+  const Cancellation cancellation_ = Cancellation::current();
   base::Duration attempt_limit_ = client_.options_.attempt;
   unsigned timeouts_ = 0;
   uint64_t lane_ = 0;  // in the client's Throttle

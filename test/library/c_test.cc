@@ -43,6 +43,24 @@ class CInterface : public testing::Test {
   const cantle_bytes value = cantle_text("1");
 };
 
+TEST_F(CInterface, cancelling_a_future_stops_its_call_and_freeing_it_does_not) {
+  auto* unreachable = open_client("unix:/nonexistent/socket");
+  for (auto* future : {cantle_delete_prefix(unreachable, "orders", cantle_text("c/"), nullptr),
+                       cantle_get_many(unreachable, "orders", &key, 1, nullptr),
+                       cantle_create_table(unreachable, "other", nullptr), cantle_list_tables(unreachable, 0)}) {
+    cantle_future_cancel(future);
+    EXPECT_EQ(code_of(future), CANTLE_CANCELLED);
+  }
+  cantle_future_cancel(nullptr);
+  cantle_client_free(unreachable);
+
+  auto* closing = open_client();
+  cantle_future_free(cantle_put(closing, "orders", cantle_text_key("c/freed"), value, nullptr));
+  EXPECT_EQ(code_of(cantle_close(closing)), CANTLE_OK);
+  cantle_client_free(closing);
+  EXPECT_EQ(code_of(cantle_get(client, "orders", cantle_text_key("c/freed"), nullptr)), CANTLE_OK);
+}
+
 TEST_F(CInterface, a_watch_reports_the_write_that_follows_its_opening) {
   ASSERT_EQ(code_of(cantle_put(client, "orders", key, value, nullptr)), CANTLE_OK);  // caches the map
   cantle_watch_options options{};

@@ -21,8 +21,9 @@ class WriterHandle {
       session.writers().try_emplace(id, table, options, written);
     });
   }
-  // Discards the writes that have not been sent.
+  // Discards the writes that have not been sent, and retries none.
   ~WriterHandle() {
+    cancellation_.cancel();
     thread_->post([id = id_](Session& session) { session.writers().erase(id); });
   }
   WriterHandle(const WriterHandle&) = delete;
@@ -33,6 +34,7 @@ class WriterHandle {
     const auto run = [id = id_, flush](Session& session, std::vector<Write> given, Callback<std::monostate> reply) {
       session.writers().at(id).write(session, std::move(given), flush, std::move(reply));
     };
+    const client::Cancellation::Scope scope(cancellation_);
     thread_->request(std::move(done), run, std::move(writes));
   }
   uint64_t written() const { return *written_; }
@@ -41,6 +43,7 @@ class WriterHandle {
   static inline std::atomic<uint64_t> last_id = 0;
 
   const std::shared_ptr<IoThread> thread_;
+  const client::Cancellation cancellation_ = client::Cancellation::create();
   const uint64_t id_ = ++last_id;
   const std::shared_ptr<std::atomic<uint64_t>> written_ = std::make_shared<std::atomic<uint64_t>>(0);
 };

@@ -60,7 +60,7 @@ void cantle_writer_free(cantle_writer* writer) {
 }
 
 cantle_future* cantle_delete_range(cantle_client* client, const cantle_range* range, const cantle_options* options) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     const auto keys = key_range_of(range);
     const auto how = options_of(options, kLevel | kDryRun);
     usable(client).thread->request<uint64_t>(done, &api::Session::remove_range, table_of(range->table), keys,

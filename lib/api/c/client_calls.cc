@@ -54,7 +54,7 @@ void cantle_client_free(cantle_client* client) {
 }
 
 cantle_future* cantle_create_table(cantle_client* client, const char* name, const cantle_table_options* options) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     const auto given = or_defaults(options);
     TableOptions table{.keyspace = text_of(given.keyspace),
                        .replication = text_of(given.replication),
@@ -68,14 +68,14 @@ cantle_future* cantle_create_table(cantle_client* client, const char* name, cons
 }
 
 cantle_future* cantle_drop_table(cantle_client* client, const char* name, int64_t timeout_ms) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     usable(client).thread->request<std::monostate>(done, &api::Session::drop_table, table_of(name),
                                                    duration_of(timeout_ms, "the timeout"));
   });
 }
 
 cantle_future* cantle_list_tables(cantle_client* client, int64_t timeout_ms) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     usable(client).thread->request<std::vector<Table>>(done, &api::Session::tables,
                                                        duration_of(timeout_ms, "the timeout"));
   });

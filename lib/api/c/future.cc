@@ -64,11 +64,23 @@ cantle_future* new_future(const std::function<void(const Complete&)>& start) noe
   }
 }
 
+cantle_future* new_cancellable_future(const std::function<void(const Complete&)>& start) noexcept {
+  return new_future([&start](const Complete& done) {
+    const client::Cancellation::Scope scope(client::Cancellation::create());
+    done.state->set_cancellation(client::Cancellation::current());
+    start(done);
+  });
+}
+
 }  // namespace cantle::capi
 
 const cantle_result* cantle_future_wait(cantle_future* future, int64_t wait_ms) {
   if (future == nullptr) return &cantle::capi::kNullFuture;
   return future->state ? future->state->wait(wait_ms) : &cantle::capi::kNoMemory;
+}
+
+void cantle_future_cancel(cantle_future* future) {
+  if (future != nullptr && future->state) future->state->cancel();
 }
 
 // A forked child keeps the memory: destroying a condition variable would wait for the parent's threads.

@@ -14,6 +14,7 @@
 
 #include "lib/api/c/outcome.h"
 #include "lib/api/origin.h"
+#include "lib/client/cancellation.h"
 
 namespace cantle::capi {
 
@@ -29,11 +30,17 @@ class FutureState {
   // Replaces an earlier callback. It runs at once if the result is ready.
   void on_ready(std::function<void()> callback);
   bool inherited() const { return origin_.inherited(); }
+  // Call it before the future is returned.
+  void set_cancellation(client::Cancellation cancellation) { cancellation_ = std::move(cancellation); }
+  void cancel() const {
+    if (!ready_) cancellation_.cancel();
+  }
 
  private:
   void publish();
 
   const api::Origin origin_{};
+  client::Cancellation cancellation_;
   Outcome outcome_;
   std::atomic<bool> ready_ = false;
   std::mutex mutex_;
@@ -54,6 +61,8 @@ struct Complete {
 
 // `start` reports a wrong argument by throwing Exception, before it has passed on its Complete.
 cantle_future* new_future(const std::function<void(const Complete&)>& start) noexcept;
+// The same for a request that cantle_future_cancel() stops.
+cantle_future* new_cancellable_future(const std::function<void(const Complete&)>& start) noexcept;
 
 }  // namespace cantle::capi
 

@@ -148,7 +148,7 @@ void cantle_lock_free(cantle_lock* lock) {
 
 cantle_future* cantle_leader(cantle_client* client, const char* table, cantle_key key, const char* known_token,
                              int64_t wait_ms) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     auto& thread = *usable(client).thread;
     const auto wait = duration_of(wait_ms, "the wait").value_or(Duration::zero());
     const auto answered = [done, name = key_of(key)](const Result<std::optional<Leader>>& found) {

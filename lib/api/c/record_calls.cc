@@ -22,7 +22,7 @@ void write_record(api::IoThread& thread, const char* table, Write write, const R
 extern "C" {
 
 cantle_future* cantle_get(cantle_client* client, const char* table, cantle_key key, const cantle_options* options) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     usable(client).thread->request<Record>(done, &Session::get, table_of(table), key_of(key),
                                            options_of(options, kLevel).read());
   });
@@ -30,7 +30,7 @@ cantle_future* cantle_get(cantle_client* client, const char* table, cantle_key k
 
 cantle_future* cantle_get_many(cantle_client* client, const char* table, const cantle_key* keys, size_t count,
                                const cantle_options* options) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     std::vector<Key> wanted;
     for (const auto& key : array_of(keys, count, "the list of keys")) wanted.push_back(key_of(key));
     usable(client).thread->request<Records>(done, &Session::get_many, table_of(table), std::move(wanted),
@@ -40,7 +40,7 @@ cantle_future* cantle_get_many(cantle_client* client, const char* table, const c
 
 cantle_future* cantle_put(cantle_client* client, const char* table, cantle_key key, cantle_bytes value,
                           const cantle_options* options) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     auto& thread = *usable(client).thread;
     const auto how = options_of(options, kTtl | kLevel | kExpect | kKeepTtl);
     if (!how.keep_ttl) return write_record(thread, table, {key_of(key), bytes_of(value, "the value")}, how, done);
@@ -50,13 +50,13 @@ cantle_future* cantle_put(cantle_client* client, const char* table, cantle_key k
 }
 
 cantle_future* cantle_delete(cantle_client* client, const char* table, cantle_key key, const cantle_options* options) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     write_record(*usable(client).thread, table, {key_of(key), {}}, options_of(options, kLevel | kExpect), done);
   });
 }
 
 cantle_future* cantle_batch(cantle_client* client, const cantle_op* ops, size_t count, const cantle_options* options) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     auto given = ops_of(ops, count);
     if (given.empty()) refuse("a batch needs at least one operation");
     std::vector<Write> writes;
@@ -74,7 +74,7 @@ cantle_future* cantle_batch(cantle_client* client, const cantle_op* ops, size_t 
 
 cantle_future* cantle_delete_existing(cantle_client* client, const char* table, cantle_key key,
                                       const cantle_options* options) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     usable(client).thread->request<bool>(done, &Session::remove_existing, table_of(table), key_of(key),
                                          options_of(options, kOnlyTimeout).timeout);
   });
@@ -82,7 +82,7 @@ cantle_future* cantle_delete_existing(cantle_client* client, const char* table, 
 
 cantle_future* cantle_append(cantle_client* client, const char* table, cantle_key key, cantle_bytes bytes,
                              const cantle_options* options) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     usable(client).thread->request<int64_t>(done, &Session::append, table_of(table), key_of(key),
                                             bytes_of(bytes, "the value"), options_of(options, kTtl).update());
   });
@@ -90,14 +90,14 @@ cantle_future* cantle_append(cantle_client* client, const char* table, cantle_ke
 
 cantle_future* cantle_increment(cantle_client* client, const char* table, cantle_key key, int64_t by,
                                 const cantle_options* options) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     usable(client).thread->request<Counter>(done, &Session::increment_counter, table_of(table), key_of(key), by,
                                             options_of(options, kTtl).update());
   });
 }
 
 cantle_future* cantle_touch(cantle_client* client, const char* table, cantle_key key, const cantle_options* options) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     usable(client).thread->request<Written>(done, &Session::touch, table_of(table), key_of(key),
                                             options_of(options, kTtl).update());
   });

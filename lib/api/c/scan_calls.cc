@@ -23,7 +23,7 @@ ScanOptions scan_of(const cantle_range* range, const cantle_options* options) {
 extern "C" {
 
 cantle_future* cantle_scan(cantle_client* client, const cantle_range* range, const cantle_options* options) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     const auto scan = scan_of(range, options);
     usable(client).thread->request<Page>(done, &api::Session::scan, table_of(range->table), scan);
   });
@@ -37,14 +37,14 @@ cantle_future* cantle_end_scan(cantle_client* client, const char* table, cantle_
 }
 
 cantle_future* cantle_get_page(cantle_client* client, const cantle_range* range, const cantle_options* options) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     const auto scan = scan_of(range, options);
     usable(client).thread->request<Page>(done, &api::Session::page, table_of(range->table), scan);
   });
 }
 
 cantle_future* cantle_count(cantle_client* client, const cantle_range* range, const cantle_options* options) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     const auto scan = scan_of(range, options);
     usable(client).thread->request<uint64_t>(done, &api::Session::count, table_of(range->table), scan);
   });

@@ -69,7 +69,8 @@ cantle_future* scan_in_txn(cantle_txn* txn, const cantle_range* range, api::Isol
 
 cantle_future* finish_run(cantle_txn* txn, bool commit) {
   return new_future([&](const Complete& done) {
-    usable(txn).runner->finish(commit, [done](Result<bool> consistent) {
+    done.state->set_cancellation(usable(txn).runner->cancellation());
+    txn->runner->finish(commit, [done](Result<bool> consistent) {
       if (!consistent) return done(std::move(consistent));
       consistent.value() ? done.succeed() : done(Result<Conflict>(Conflict{}));
     });
@@ -181,7 +182,7 @@ size_t cantle_checkpoint_name(cantle_key checkpoint, char* name) {
 }
 
 cantle_future* cantle_execute(cantle_client* client, const cantle_request* request) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     const auto given = or_defaults(&required(request, "the request"));
     TxnRequest txn{.ops = ops_of(given.ops, given.op_count),
                    .stamp = given.stamp,

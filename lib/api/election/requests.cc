@@ -36,6 +36,7 @@ class LeaderWait : public std::enable_shared_from_this<LeaderWait> {
   void read() {
     changed_ = std::exchange(reading_, true);
     if (changed_) return;
+    const client::Cancellation::Scope scope(cancellation_);
     session_.get(table_, key_, {.level = Level::linearizable},
                  [self = shared_from_this()](const Result<Record>& record) { self->on_record(record); });
   }
@@ -80,6 +81,7 @@ class LeaderWait : public std::enable_shared_from_this<LeaderWait> {
   const Key key_;
   const Version known_;
   Callback<std::optional<Leader>> done_;
+  const client::Cancellation cancellation_ = client::Cancellation::current();
   std::shared_ptr<LeaderWait> self_;
   std::shared_ptr<const LockSet::Cancel> cancel_;
   std::optional<client::Watch> watch_;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "lib/client/cancellation.h"
 #include "lib/common/base/retryable.h"
 #include "lib/common/model/default_levels.h"
 
@@ -15,6 +16,7 @@ bool reads_one_instant(const model::Metadata& map, model::Level level) {
 void with_table_map(Client& client, const std::string& table, const ReadDeadline& deadline, const Done<MapPtr>& done) {
   if (auto map = client.map_in_hand(table)) return done(std::move(map));
   client.with_map(table, {}, [&client, table, deadline, done](base::Result<MapPtr> map) {
+    if (Cancellation::current().cancelled()) return done(base::fail(Cancellation::error()));
     if (!map && map.error().code == base::Code::outcome_unknown) map.error().code = base::Code::unavailable;
     if (map || !base::is_retryable(map.error().code) || deadline.passed()) return done(std::move(map));
     client.after(kMapRefreshMin, [&client, table, deadline, done] { with_table_map(client, table, deadline, done); });

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/client/cancellation.h"
 #include "lib/client/marker.h"
 #include "lib/common/base/backoff.h"
 #include "lib/common/model/fence.h"
@@ -22,9 +23,14 @@ constexpr base::Duration kKeepSnapshotsEvery = model::kScanKeptIdle / 5;
 class ScanMarker : public std::enable_shared_from_this<ScanMarker> {
  public:
   ScanMarker(Client& client, MapPtr map, model::Interval keys, const ReadDeadline& deadline, Done<SnapshotSet> done)
-      : client_(client), map_(std::move(map)), keys_(std::move(keys)), deadline_(deadline), done_(std::move(done)) {}
+      : client_(client),
+        map_(std::move(map)),
+        keys_(std::move(keys)),
+        deadline_(deadline),
+        done_(Cancellation::carry(std::move(done))) {}
 
   void attempt() {
+    if (cancellation_.cancelled()) return fail(Cancellation::error());
     auto wanted = mark_request({map_});
     wanted.snapshots = true;
     if (const auto keys = model::key_mapping(*map_).scan_interval(keys_); !keys.empty())
@@ -70,6 +76,7 @@ class ScanMarker : public std::enable_shared_from_this<ScanMarker> {
   const model::Interval keys_;
   const ReadDeadline deadline_;
   const Done<SnapshotSet> done_;
+  const Cancellation cancellation_ = Cancellation::current();
   Marker marker_{client_};
   base::Backoff backoff_{std::chrono::milliseconds(10), std::chrono::milliseconds(400)};
 };

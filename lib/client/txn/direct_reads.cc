@@ -39,6 +39,7 @@ struct DirectReads::Read {
   TxnOptions options;
   Done<model::TxnReply> done;  // null once it has ended here
   base::Instant deadline;
+  Cancellation cancellation = Cancellation::current();
   MapPtr map{};  // of the first round; stamps of absent keys from different partitions cannot be compared
   DirectRead machine{ops, options.partial};
 };
@@ -176,7 +177,8 @@ void DirectReads::flush() {
       if (!read->map) read->map = map;
       const auto given = read->options.dimensions.find(table);
       const bool fits = given == read->options.dimensions.end() || given->second == model::dimensions(map->keyspace);
-      if (!fits || read->map != map || read->deadline - client_.loop().now() < kDirectTimeMin || !round.add(read))
+      if (!fits || read->cancellation.cancelled() || read->map != map ||
+          read->deadline - client_.loop().now() < kDirectTimeMin || !round.add(read))
         coordinate(*read);
     }
     round.send();
@@ -312,6 +314,7 @@ void DirectReads::reply(Read& read) {
   ++client_.counts_.requests;
   ++client_.counts_.direct_reads;
   if (read.options.returned_ops) *read.options.returned_ops = std::move(read.ops);
+  const Cancellation::Scope scope(read.cancellation);
   std::exchange(read.done, nullptr)(std::move(result));
 }
 
@@ -320,6 +323,7 @@ void DirectReads::coordinate(Read& read) {
   keys_ -= read.ops.size();
   ++client_.counts_.direct_read_fallbacks;
   read.options.timeout = std::max<base::Duration>(read.deadline - client_.loop().now(), std::chrono::milliseconds(1));
+  const Cancellation::Scope scope(read.cancellation);
   coordinate_txn(client_, std::move(read.ops), read.options, std::exchange(read.done, nullptr));
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/client/cancellation.h"
 #include "lib/client/reserved_access.h"
 #include "lib/client/txn/read_pieces.h"
 #include "lib/client/txn/renewer.h"
@@ -44,7 +45,7 @@ void TxnReads::get(const TxnBuilder& gets, const Done<std::vector<model::TxnValu
 void TxnReads::get_in_pieces(const TxnBuilder& gets, const Done<std::vector<model::TxnValue>>& done) {
   const auto send_piece = [self = shared_from_this(), dimensions = gets.dimensions](std::vector<model::TxnOp> piece,
                                                                                     const Done<model::TxnReply>& then) {
-    self->client_.loop().defer([self, part = TxnBuilder{std::move(piece), dimensions}, then] {
+    self->client_.defer([self, part = TxnBuilder{std::move(piece), dimensions}, then] {
       self->get(part, [then](base::Result<std::vector<model::TxnValue>> values) {
         if (!values) return then(base::fail(values.error()));
         then(model::TxnReply{.committed = true, .values = std::move(*values)});
@@ -234,6 +235,7 @@ void TxnReads::conclude(model::TxnReply reply, size_t own_ops, const Done<Verdic
 
 // A request ends the reservations only on the partitions that it names.
 void TxnReads::release(std::vector<model::TxnOp> reads) {
+  const Cancellation::Scope always({});  // others may be waiting for the keys of a cancelled transaction
   if (renewer_) return std::exchange(renewer_, nullptr)->release();
   for (const auto& [name, read] : keys_)
     if (!read.used) reads.push_back({.table = std::get<0>(name), .key = std::get<1>(name), .head = 0});

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "lib/client/cancellation.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/model/messages/large_txn.h"
 
@@ -39,6 +40,7 @@ void Renewer::renew_later() {
 }
 
 void Renewer::release() {
+  const Cancellation::Scope always({});
   stop();
   released_ = true;
   if (!held_.empty()) send(run_.for_commit(client_.loop().wall_ms()), [](const base::Result<model::TxnReply>&) {});

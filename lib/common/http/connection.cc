@@ -56,7 +56,7 @@ void Connection::on_bytes(io::Conn&, std::string_view bytes) {
 
 void Connection::on_eof(io::Conn&) {
   eof_ = true;
-  if (exchange_ && exchange_->streaming()) return close();
+  if (exchange_ && (exchange_->streaming() || exchange_->closes_at_eof_)) return close();
   process();
 }
 

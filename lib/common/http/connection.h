@@ -44,6 +44,7 @@ class Connection final : public io::ConnHandler, public std::enable_shared_from_
   void write_response(const Response& response, bool stream);
   void write_chunk(std::string_view bytes);
   void end_exchange(bool complete);
+  bool at_eof() const { return eof_; }
   bool congested();  // if so, on_drained follows
   // Ignores the server's total, and requests no on_drained.
   bool congested() const { return conn_->unsent() >= io::kOutputHigh; }

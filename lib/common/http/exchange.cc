@@ -32,6 +32,11 @@ void Exchange::abort_stream() {
   if (!closed()) connection_->end_exchange(false);
 }
 
+bool Exchange::close_at_eof() {
+  closes_at_eof_ = true;
+  return !closed() && !connection_->at_eof();
+}
+
 void Exchange::when_writable(std::function<void()> resume) {
   if (closed()) return;
   if (connection_->congested())

@@ -34,6 +34,9 @@ class Exchange {
   void abort_stream();
   // Calls `resume` as soon as there is room for more output, which may be at once. Drops it if the exchange closes.
   void when_writable(std::function<void()> resume);
+  // Treats the end of the client's input as a disconnect from now on, as a stream does. TCP reports a client that has
+  // gone like one that has only closed its sending side. Returns false if that has already happened.
+  bool close_at_eof();
   // Called from the loop after the exchange has closed.
   void on_closed(std::function<void()> closed) { on_closed_ = std::move(closed); }
 
@@ -42,7 +45,7 @@ class Exchange {
   Connection* connection_;
   Request request_;
   std::unique_ptr<Reservation> reservation_;
-  bool streaming_ = false;
+  bool streaming_ = false, closes_at_eof_ = false;
   std::string_view shutdown_notice_;
   std::function<void()> resume_, on_closed_;
 };

@@ -109,6 +109,10 @@ pytest() {
   pytest values
 }
 
+@test "a cancelled call sends no further request" {
+  pytest cancellation
+}
+
 @test "exit handlers keep their client, and an exiting child leaves its parent's scan" {
   pytest exit
 }

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "lib/client/cancellation.h"
 #include "test/unit/client/fake_cluster.h"
 
 namespace cantle::client {
@@ -73,6 +74,40 @@ TEST_F(BulkTest, ranges_are_counted_and_deleted_across_pages_and_partitions) {
   EXPECT_NE(cancelled.error().text.find("at least 2 records were deleted"), std::string::npos);
   EXPECT_EQ(remove("b").value(), 3u);
   EXPECT_EQ(cluster.records.size(), 1u);
+}
+
+TEST_F(BulkTest, a_cancelled_call_sends_no_further_request) {
+  cluster.maps = {map_of(1, {"", "150"})};
+  std::vector<std::string> keys;
+  for (int i = 100; i < 200; i++) keys.push_back(std::to_string(i));
+  const std::vector<std::function<void(Done<uint64_t>)>> calls{
+      [&](const auto& done) { remove_range(client, prefix_range("t", "1"), {}, done); },
+      [&](const auto& done) { count_range(client, prefix_range("t", "1"), {}, done); },
+      [&](const auto& done) {
+        get_many(client, "t", keys, {}, [done](const auto& values) { done(values.transform(&Values::size)); });
+      }};
+  base::SeededRandom random(1);
+  for (size_t round = 0; round < 30; round++) {
+    for (const auto& key : keys) cluster.records[key] = "v";
+    const auto cancellation = Cancellation::create();
+    uint64_t requests_left = 1 + random.below(20), sent = 0;
+    cluster.before = [&](const std::string&, std::string_view) -> std::optional<base::Error> {
+      if (cancellation.cancelled() || --requests_left > 0) return std::nullopt;
+      cancellation.cancel();
+      sent = client.counts().attempts;
+      return random.chance(0.5) ? std::optional(base::Error(base::Code::unavailable, "retry")) : std::nullopt;
+    };
+    const auto result = await<uint64_t>(loop, 20s, [&](auto done) {
+      const Cancellation::Scope scope(cancellation);
+      calls[round % calls.size()](done);
+    });
+    ASSERT_FALSE(result) << round;
+    EXPECT_EQ(result.error().code, base::Code::cancelled) << round;
+    EXPECT_EQ(client.counts().attempts, sent) << round;
+    ASSERT_TRUE(put());  // other calls are not affected
+    cluster.before = nullptr;
+    ASSERT_TRUE(loop.run_for(20s, [&] { return cluster.log.size() == client.counts().attempts; }));
+  }
 }
 
 TEST_F(BulkTest, a_divided_batch_returns_the_versions_in_the_order_of_its_operations) {

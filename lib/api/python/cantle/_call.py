@@ -16,7 +16,7 @@ T = TypeVar("T")
 
 
 class Call(Generic[T]):
-    """A request that has been sent. After an interrupted wait, it can be waited for again."""
+    """A request that has been started. An exception in wait(), such as Ctrl-C, cancels it; one in ready() does not."""
 
     __slots__ = ("_future", "_decode")
 
@@ -25,12 +25,23 @@ class Call(Generic[T]):
         self._decode = decode
 
     def wait(self) -> T:
-        self.ready(math.inf)
+        try:
+            self.ready(math.inf)
+        except BaseException:
+            self.cancel()
+            raise
         return self._decode(self._future)
 
     async def wait_async(self) -> T:
-        await self.ready_async(math.inf)
+        try:
+            await self.ready_async(math.inf)
+        except BaseException:
+            self.cancel()
+            raise
         return self.result()
+
+    def cancel(self) -> None:
+        c.future_cancel(self._future)
 
     def ready(self, timeout: float) -> bool:
         hub = current_hub()

@@ -159,7 +159,7 @@ class Election(_Election):
             lock = self._candidate(Lock)
             try:
                 with lock._acquiring() as call:
-                    if not any(map(call.ready, _waits(stop))):
+                    if not _is_ready_before(stop, call):
                         raise _Withdrawn
                     lock.token = call.result()
                 try:
@@ -182,16 +182,26 @@ class Election(_Election):
     def observe(self, *, stop: Stop | None = None) -> Iterator[Leader]:
         """Yields the current leader and each new one. It waits through outages, and can miss a short term."""
         known = None
-        while any(map((call := self._next_leader(known, OBSERVE_WAIT_SECONDS)).ready, _waits(stop))):
+        while _is_ready_before(stop, call := self._next_leader(known, OBSERVE_WAIT_SECONDS)):
             if leader := call.result():
                 yield (known := leader)
 
 
+def _is_ready_before(stop: Stop | None, call: Call[Any]) -> bool:
+    try:
+        return any(map(call.ready, _waits(stop)))
+    finally:
+        call.cancel()
+
+
 async def _ready_before(stop: Stop | None, call: Call[Any]) -> bool:
-    for wait in _waits(stop):
-        if await call.ready_async(wait):
-            return True
-    return False
+    try:
+        for wait in _waits(stop):
+            if await call.ready_async(wait):
+                return True
+        return False
+    finally:
+        call.cancel()
 
 
 class AsyncElection(_Election):

@@ -26,6 +26,11 @@ Ref future_wait(Arguments& in) {
   return new_bool(false);
 }
 
+Ref future_cancel(Arguments& in) {
+  cantle_future_cancel(handle<cantle_future>(in.take<1>()[0]));
+  return none();
+}
+
 Ref queue_new(Arguments&) {
   cantle_queue* const queue = cantle_queue_new();
   if (queue == nullptr)
@@ -52,11 +57,9 @@ Ref queue_take(Arguments& in) {
   return new_list(std::span(tags.data(), count), new_int);
 }
 
-const Exports kFutureExports{{"future_wait", future_wait},
-                             {"queue_new", queue_new},
-                             {"queue_fd", queue_fd},
-                             {"queue_add", queue_add},
-                             {"queue_take", queue_take}};
+const Exports kFutureExports{{"future_wait", future_wait}, {"future_cancel", future_cancel},
+                             {"queue_new", queue_new},     {"queue_fd", queue_fd},
+                             {"queue_add", queue_add},     {"queue_take", queue_take}};
 
 }  // namespace
 }  // namespace cantle::python

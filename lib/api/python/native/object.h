@@ -92,7 +92,12 @@ Ref own(T* created) {
   return Ref(capsule);
 }
 
-inline Ref future(cantle_future* created) { return own<cantle_future_free>(created); }
+// An exception can drop a future before anybody has waited for it.
+inline void cancel_and_free(cantle_future* dropped) {
+  cantle_future_cancel(dropped);
+  cantle_future_free(dropped);
+}
+inline Ref future(cantle_future* created) { return own<cancel_and_free>(created); }
 
 // The reverse of own(). None becomes NULL, which the library reports as an invalid argument.
 template <class T>
