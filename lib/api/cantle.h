@@ -483,8 +483,9 @@ cantle_consumer* cantle_consumer_open(cantle_client* client, const char* table, 
 /* number: 1 for a batch, whose records may be none, to claim and apply in a transaction. Otherwise 0, after `wait_ms`
  * or at most 3 seconds; synced: the changes from before the consumer was opened are applied.
  * CANTLE_EXPIRED: to start again, claim this result in a transaction that clears the derived data.
- * Call it again whatever the outcome of that transaction, and after an outage. It repeats a batch until it has been
- * applied, and pauses between attempts. Only one call may be pending. */
+ * Call it again whatever the outcome of that transaction, and after an outage. It offers the same changes until they
+ * have been applied, and pauses between attempts. After a claim that was not committed, as after a timeout or
+ * CANTLE_TOO_LARGE, it offers fewer at a time. Only one call may be pending. */
 cantle_future* cantle_consumer_next(cantle_consumer* consumer, int64_t wait_ms);
 /* Makes this run of the transaction move the checkpoint past the last batch. number: 1; or 0 if another instance was
  * first, and the commit will discard all writes. */

@@ -158,7 +158,9 @@ Status Client::consume(std::string table, Checkpoint checkpoint,
     auto outcome = batch || resets ? transact(body, {options.timeout}) : Status(batch.error());
     if (outcome) continue;
     const auto code = outcome.error().code;
-    if (code != ErrorCode::unavailable && code != ErrorCode::overloaded && code != ErrorCode::outcome_unknown)
+    const bool can_shrink = code == ErrorCode::too_large && batch && batch->events.size() > 1;
+    if (code != ErrorCode::unavailable && code != ErrorCode::overloaded && code != ErrorCode::outcome_unknown &&
+        !can_shrink)
       return outcome;
     if (options.on_retry) options.on_retry(outcome.error());
   }

@@ -1,5 +1,6 @@
 #include "lib/api/consume/consume_plan.h"
 
+#include <algorithm>
 #include <string_view>
 #include <utility>
 
@@ -46,11 +47,28 @@ Key checkpoint_key(const Key& key) {
   return {model::reserved_name("checkpoint", key.point, key.name), Point(key.point.size())};
 }
 
-ConsumePlan::ConsumePlan(std::string table, std::string prefix, Checkpoint checkpoint)
-    : table_(std::move(table)), prefix_(std::move(prefix)), checkpoint_(std::move(checkpoint)) {}
+void BatchSize::on_failed(size_t events) {
+  size_ = std::max<size_t>(1, events / 4);
+  applied_ = 0;
+  if (std::exchange(grown_, false)) wait_ = std::min(2 * wait_, kWaitMax);
+}
+
+void BatchSize::on_applied(size_t events) {
+  if (events < size_ || ++applied_ < wait_) return;
+  if (size_ == limit_) wait_ = kWaitMin;
+  grown_ = size_ < limit_;
+  size_ = std::min(2 * size_, limit_);
+  applied_ = 0;
+}
+
+ConsumePlan::ConsumePlan(std::string table, std::string prefix, Checkpoint checkpoint, size_t batch_size_max)
+    : table_(std::move(table)),
+      prefix_(std::move(prefix)),
+      checkpoint_(std::move(checkpoint)),
+      batch_size_(batch_size_max) {}
 
 ConsumePlan::Step ConsumePlan::on_next() const {
-  if (watching_ && !offer_) return Poll{};
+  if (watching_ && !offer_) return Poll{batch_size_.events()};
   return ReadCheckpoint{backoff_.failures() == 0 ? base::Duration() : backoff_.peek()};
 }
 
@@ -64,17 +82,21 @@ ConsumePlan::Step ConsumePlan::on_checkpoint(std::optional<std::string> stored, 
     moved_ = true;
     if (!parsed->moved) return offer_move(*old, parsed->cursor_text);
   }
+  const size_t events = offer_ && offer_->batch ? offer_->batch->events.size() : 0;
   if (offer_ && stored == saved_) {
     backoff_.next();
-    return offer_->batch;
+    if (!offer_->claimed || events <= 1) return offer_->batch;
+    batch_size_.on_failed(events);
+    offer_.reset();
   }
   const bool applied = watching_ && offer_ && stored == offer_->next;
   offer_.reset();
   if (!applied) return restart_from(std::move(stored));
   saved_ = std::move(stored);
+  batch_size_.on_applied(events);
   backoff_.reset();
   if (watch_synced_ && !std::exchange(reported_synced_, true)) return Result<Batch>(Batch{.synced = true});
-  return Poll{};
+  return Poll{batch_size_.events()};
 }
 
 ConsumePlan::Step ConsumePlan::restart_from(std::optional<std::string> stored) {
@@ -89,7 +111,7 @@ ConsumePlan::Step ConsumePlan::restart_from(std::optional<std::string> stored) {
     from = parsed->cursor_text;
   }
   watching_ = true;
-  return Poll{std::move(from)};
+  return Poll{batch_size_.events(), std::move(from)};
 }
 
 ConsumePlan::Step ConsumePlan::offer_move(const std::string& old, std::string_view cursor) {
@@ -148,8 +170,10 @@ ConsumePlan::Step ConsumePlan::on_watch_error(const Error& error) {
   return ReadCheckpoint{};
 }
 
-std::optional<ConsumePlan::Claim> ConsumePlan::claim() const {
-  return offer_ ? std::optional(Claim{saved_, offer_->next, offer_->moved_from}) : std::nullopt;
+std::optional<ConsumePlan::Claim> ConsumePlan::claim() {
+  if (!offer_) return std::nullopt;
+  offer_->claimed = true;
+  return Claim{saved_, offer_->next, offer_->moved_from};
 }
 
 bool ConsumePlan::is_old_checkpoint(const Event& event) const {

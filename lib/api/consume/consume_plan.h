@@ -3,7 +3,8 @@
 // The application applies a batch in a transaction that replaces the checkpoint `Claim::expected` with `Claim::next`.
 // It never reports the outcome, which it may not know. The plan reads the checkpoint instead:
 //   * `next`: the batch is applied, and the watch continues.
-//   * `expected`: the transaction has failed or is still in progress, so the same batch is offered again.
+//   * `expected`: the transaction has failed or is still in progress. The batch may be too large or too slow to commit,
+//     so the watch restarts there with smaller batches. A single event, or an unclaimed batch, is offered again.
 //   * anything else: another instance has moved it, and the watch restarts there.
 //
 // The checkpoint has a reserved key, which watches skip. Release 1.0 stored it under the application's key, and the
@@ -35,6 +36,23 @@ struct Batch {
 // The reserved key of the checkpoint that the application names with `key`.
 Key checkpoint_key(const Key& key);
 
+// The most events in a batch. It shrinks after a failure, and grows again after some full batches are applied. A
+// failure can cost a whole timeout, so each failed attempt to grow doubles the wait for the next.
+class BatchSize {
+ public:
+  explicit BatchSize(size_t limit) : limit_(limit), size_(limit) {}
+  size_t events() const { return size_; }
+  void on_failed(size_t events);
+  void on_applied(size_t events);
+
+ private:
+  static constexpr size_t kWaitMin = 4, kWaitMax = 1024;  // in batches
+
+  size_t limit_, size_;
+  size_t wait_ = kWaitMin, applied_ = 0;
+  bool grown_ = false;
+};
+
 class ConsumePlan {
  public:
   static constexpr base::Duration kIdleSaveInterval = std::chrono::minutes(1);
@@ -42,7 +60,8 @@ class ConsumePlan {
   struct ReadCheckpoint {  // then call on_checkpoint() or on_read_error()
     base::Duration pause{};
   };
-  struct Poll {                            // then call on_changes() or on_watch_error()
+  struct Poll {  // then call on_changes() or on_watch_error()
+    size_t batch_size = 0;
     std::optional<std::string> restart{};  // first open a new watch from this cursor, which may be empty
   };
   // A result ends the application's call. The error `expired` offers a claim that deletes the checkpoint.
@@ -53,7 +72,7 @@ class ConsumePlan {
     std::optional<std::string> moved_from{};    // the application's key has this value, and becomes `next` too
   };
 
-  ConsumePlan(std::string table, std::string prefix, Checkpoint checkpoint);
+  ConsumePlan(std::string table, std::string prefix, Checkpoint checkpoint, size_t batch_size_max);
 
   Step on_next() const;
   // `old` is the value of the application's key. It is needed only if `stored` is unset.
@@ -62,13 +81,14 @@ class ConsumePlan {
   Step on_changes(Changes changes, base::Instant now);
   Step on_watch_error(const Error& error);
 
-  std::optional<Claim> claim() const;
+  std::optional<Claim> claim();
 
  private:
   struct Offer {
     Result<Batch> batch;
     std::optional<std::string> next;
     std::optional<std::string> moved_from{};
+    bool claimed = false;
   };
 
   Step restart_from(std::optional<std::string> stored);
@@ -81,6 +101,7 @@ class ConsumePlan {
   const Checkpoint checkpoint_;
   std::optional<std::string> saved_;  // the watch has delivered nothing after it but `offer_`
   std::optional<Offer> offer_;
+  BatchSize batch_size_;
   std::optional<base::Instant> idle_save_at_;
   base::Backoff backoff_{std::chrono::milliseconds(20), std::chrono::seconds(1)};
   bool watching_ = false;

@@ -15,7 +15,8 @@ Consumer::Consumer(std::shared_ptr<IoThread> thread, uint64_t watch_id, Settings
     : thread_(std::move(thread)),
       watch_id_(watch_id),
       settings_(std::move(settings)),
-      plan_(settings_.table, settings_.watch.prefix, settings_.checkpoint) {}
+      plan_(settings_.table, settings_.watch.prefix, settings_.checkpoint,
+            settings_.batch_size != 0 ? settings_.batch_size : WatchReader::kBatchSizeMax) {}
 
 Consumer::~Consumer() {
   thread_->post([id = watch_id_](Session& session) { session.close_watch(id); });
@@ -77,9 +78,9 @@ void Consumer::perform(const ConsumePlan::Poll& poll) {
     thread_->post([id = watch_id_, settings = std::move(settings)](Session& session) {
       session.close_watch(id);
       session.open_watch(id, settings.table, settings.watch);
-      if (settings.batch_size != 0) session.watch(id).set_batch_size(settings.batch_size);
     });
   }
+  thread_->post([id = watch_id_, size = poll.batch_size](Session& session) { session.watch(id).set_batch_size(size); });
   thread_->next_changes(watch_id_, wait_, [self = shared_from_this()](Result<Changes> changes) {
     self->advance([&] {
       return changes ? self->plan_.on_changes(std::move(changes).value(), base::SystemClock().now())

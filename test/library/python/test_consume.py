@@ -164,6 +164,37 @@ def test_an_outage_repeats_the_batch(db, key, error, caplog):
     assert "first" in caplog.text
 
 
+@pytest.mark.parametrize("error", [cantle.Unavailable, cantle.TooLarge])
+def test_batches_shrink_until_they_commit_and_then_grow_again(db, key, error):
+    catch_up(db, key)
+    names, sizes = [f"{key}{n:03}" for n in range(300)], []
+    db.execute(Op.put("plain", name, "") for name in names)
+
+    def apply(txn, events):
+        sizes.append(len(events))
+        assert len(sizes) < 20 or sizes[-1] != sizes[0], "the same batch is repeated"
+        counter(key)(txn, events)
+        if len(events) > 5 and events[0].name < names[40]:
+            raise error("too many events")
+
+    catch_up(db, key, apply)
+    assert counts(db, key) == dict.fromkeys(names, 1)
+    assert max(sizes[-3:]) > 5
+
+
+def test_one_event_that_is_too_large_ends_it_after_the_earlier_ones(db, key):
+    db.execute(Op.put("plain", f"{key}{n}", "") for n in range(9))
+
+    def apply(txn, events):
+        counter(key)(txn, events)
+        if any(event.name == key + "6" for event in events):
+            txn.put("hashed", key, bytes(2**20 + 1))
+
+    with pytest.raises(cantle.TooLarge):
+        catch_up(db, key, apply)
+    assert counts(db, key) == {f"{key}{n}": 1 for n in range(6)}
+
+
 def test_an_instance_that_is_overtaken_applies_nothing_twice(db, key):
     db.execute(Op.put("plain", f"{key}{n}", "") for n in range(6))
     runs = []

@@ -10,7 +10,7 @@ from typing import Any, Protocol
 from . import _native as c
 from ._call import Call
 from ._connection import Connection
-from ._errors import CursorExpired, OutcomeUnknown, Overloaded, Unavailable, wrong_type
+from ._errors import CursorExpired, Error, OutcomeUnknown, Overloaded, TooLarge, Unavailable, wrong_type
 from ._methods import awaitable
 from ._transaction import AsyncTransaction, BaseTransaction, Transaction, transact, transact_async
 from ._types import AnyKey, Event, Key, KeyData, Record, Seconds
@@ -38,10 +38,12 @@ class _Consumer:
         self._table, self._apply, self._on_reset, self._stop = table, apply, on_reset, stop
         self._until_synced, self._synced = until_synced, False
         self._work: Callable[[Any], Any] | None = None
+        self._event_count = 0
 
     def batches(self) -> Iterator[Call[bool]]:
         """Each call returns whether a transaction has to claim its batch."""
         while not (self._until_synced and self._synced) and not (self._stop is not None and self._stop.is_set()):
+            self._event_count = 0
             yield Call(c.consumer_next(self._handle, STOP_INTERVAL_MS), self._accept)
 
     def _accept(self, future: c.Future) -> bool:
@@ -52,6 +54,7 @@ class _Consumer:
                 raise
             self._work = self._on_reset
             return True
+        self._event_count = len(events)
         # Each run gets its own list, because the function may empty it.
         self._work = (lambda txn: self._apply(txn, list(events))) if events else None
         return c.as_bool(future)
@@ -72,8 +75,12 @@ class _Consumer:
             raise TypeError("apply and on_reset of an AsyncClient must be defined with async def")
         return await running
 
-    def report(self, outage: Exception) -> None:
-        logging.getLogger("cantle").warning("the consumer of table %s will retry: %s", self._table, outage)
+    def retries(self, error: Error) -> bool:
+        """The library follows a failed batch with a smaller one."""
+        if not isinstance(error, OUTAGES) and not (isinstance(error, TooLarge) and self._event_count > 1):
+            return False
+        logging.getLogger("cantle").warning("the consumer of table %s will retry: %s", self._table, error)
+        return True
 
 
 def checkpoint_key(key: AnyKey) -> bytes | Key:
@@ -94,15 +101,17 @@ def consume(self: Connection, table: str, apply: Callable[[Transaction, list[Eve
 
     So each change takes effect exactly once, even with several instances. Without a checkpoint, it starts now, or
     with the current records if `initial`. If the history is gone, it runs on_reset(txn) and starts again, or raises
-    CursorExpired. It retries outages, and returns once `stop` is set or, with `until_synced`, it has caught up.
+    CursorExpired. It retries outages, and takes fewer events after a timeout or TooLarge. It returns once `stop` is set
+    or, with `until_synced`, it has caught up.
     """
     consumer = _Consumer(self, table, apply, checkpoint, prefix, initial, on_reset, stop, until_synced, batch_size)
     for batch in consumer.batches():
         try:
             if batch.wait():
                 transact(self, consumer.run, timeout)
-        except OUTAGES as outage:
-            consumer.report(outage)
+        except Error as error:
+            if not consumer.retries(error):
+                raise
 
 
 async def consume_async(self: Connection, table: str,
@@ -117,5 +126,6 @@ async def consume_async(self: Connection, table: str,
         try:
             if await batch.wait_async():
                 await transact_async(self, consumer.run_async, timeout)
-        except OUTAGES as outage:
-            consumer.report(outage)
+        except Error as error:
+            if not consumer.retries(error):
+                raise
