@@ -113,6 +113,10 @@ pytest() {
   pytest cancellation
 }
 
+@test "a second import and a free-threaded Python get an ImportError" {
+  pytest imports
+}
+
 @test "exit handlers keep their client, and an exiting child leaves its parent's scan" {
   pytest exit
 }

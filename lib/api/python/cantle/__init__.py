@@ -9,7 +9,7 @@
         print(record.name, record.text)
 """
 
-from . import _native
+from . import _interpreter, _native  # noqa: F401 (the first checks that the second can be loaded)
 from ._client import AsyncClient, Client
 from ._consume import checkpoint_key
 from ._election import AsyncElection, AsyncTerm, Election, Leader, Term

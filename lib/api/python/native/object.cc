@@ -43,17 +43,24 @@ std::string repr(PyObject* value) {
 Global::Global(const char* module, const char* name) : module_(module), name_(name) { all_globals().push_back(this); }
 
 void Global::bind_all() {
-  for (Global* global : all_globals()) global->bind();
+  for (const Global* global : all_globals()) {
+    if (global->object_ == nullptr || global->look_up().get() == global->object_) continue;
+    PyErr_SetString(PyExc_ImportError,
+                    "cantle is already imported in this process, and cannot be imported a second time; use it in only "
+                    "one interpreter, and keep its modules in sys.modules");
+    throw Raised();
+  }
+  for (Global* global : all_globals())
+    if (global->object_ == nullptr) global->bind();
 }
 
-void Global::bind() {
-  object_ = Ref(PyObject_GetAttrString(Ref(PyImport_ImportModule(module_)).get(), name_)).release();
-}
+Ref Global::look_up() const { return Ref(PyObject_GetAttrString(Ref(PyImport_ImportModule(module_)).get(), name_)); }
+
+void Global::bind() { object_ = look_up().release(); }
 
 void Dataclass::bind() {
   Global::bind();
   const Ref names(PySequence_Tuple(Ref(PyObject_GetAttrString(get(), "__dataclass_fields__")).get()));
-  slots_.clear();
   for (Py_ssize_t i = 0; i < PyTuple_Size(names.get()); ++i) {
     const Ref slot(PyObject_GetAttr(get(), PyTuple_GetItem(names.get(), i)));
     if (!Py_IS_TYPE(slot.get(), &PyMemberDescr_Type)) raise_type_error(repr(get()) + " needs slots=True");

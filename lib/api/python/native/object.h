@@ -138,6 +138,7 @@ class Global {
   Global(const Global&) = delete;
   Global& operator=(const Global&) = delete;
   virtual ~Global() = default;
+  // Raises ImportError for a second copy of the modules, because all interpreters of a process share these objects.
   static void bind_all();
 
   PyObject* get() const { return object_; }
@@ -150,6 +151,8 @@ class Global {
   virtual void bind();
 
  private:
+  Ref look_up() const;
+
   const char* module_;
   const char* name_;
   PyObject* object_ = nullptr;  // never released
