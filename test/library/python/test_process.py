@@ -97,6 +97,24 @@ def test_a_child_uses_the_parents_client_but_not_its_lock(spawn, key):
     assert child.communicate(timeout=60) == ("cancelled\n0 False True\n", "")
 
 
+def test_a_child_leaves_its_parents_lock_and_term_without_an_error(spawn, key):
+    child = spawn(f"""
+        db, parent = cantle.Client(), os.getpid()
+        def fork(holder):
+            if os.fork():
+                print(os.wait()[1], holder.held)
+        def end_child():
+            if os.getpid() != parent:
+                os._exit(0)
+        with db.lock("plain", {key!r}) as lock:
+            fork(lock)
+        end_child()
+        db.election("plain", {key!r}).run(fork)
+        end_child()
+        """)
+    assert child.communicate(timeout=60) == ("0 True\n0 True\n", "")
+
+
 def test_forks_work_while_tls_clients_are_busy(spawn):
     with Cluster("--servers", "1", "--mdservers", "1", "--tls", "--roles", "--tcp-only") as cluster:
         cluster.client().create_table("secure")

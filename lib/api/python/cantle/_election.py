@@ -165,11 +165,11 @@ class Election(_Election):
                 try:
                     term = Term(lock, stop)
                     lead(term)
-                    if term.held:
+                    if term.held or lock._inherited():
                         return
                 finally:
                     with contextlib.suppress(LockLost):
-                        lock.release()
+                        lock.__exit__(None)
             except _Withdrawn:
                 return
             except _END_OF_TERM:
@@ -219,11 +219,11 @@ class AsyncElection(_Election):
                 try:
                     term = AsyncTerm(lock, stop)
                     await lead(term)
-                    if term.held:
+                    if term.held or lock._inherited():
                         return
                 finally:
                     with contextlib.suppress(LockLost):
-                        await lock.release()
+                        await lock.__aexit__(None)
             except _Withdrawn:
                 return
             except _END_OF_TERM:

@@ -55,6 +55,7 @@ class _Holder:
         c.lock_new(None, *self._arguments)  # only checks the arguments
         self._wait = c.to_seconds(wait, "wait")
         self._handle: Any = None
+        self._client: c.Client | None = None  # that has acquired the lock
         self._in_use = threading.Lock()
         self.token = ""
 
@@ -81,7 +82,8 @@ class _Holder:
         if not self._in_use.acquire(blocking=False):
             raise InvalidArgument("this lock object is in use; call lock() once for each thread or task")
         try:
-            self._handle = c.lock_new(self._connection._handle(), *self._arguments)
+            self._client = self._connection._handle()
+            self._handle = c.lock_new(self._client, *self._arguments)
             yield Call(c.lock_acquire(self._handle, self._wait), c.as_version)
             _kept.add(self)
         except BaseException as error:
@@ -97,15 +99,21 @@ class _Holder:
         try:
             yield call
         except Error as error:
+            if self._inherited():
+                raise
             # After any other failure the work was protected, and the lock expires by itself.
             if isinstance(error, ConditionFailed) or not was_held:
                 raise LockLost(*error.args) from None
         finally:
             self._forget()
 
+    def _inherited(self) -> bool:
+        """The lock belongs to the parent process, which still holds it."""
+        return self._client is not None and c.inherited(self._client)
+
     def _forget(self) -> None:
         _kept.discard(self)
-        self._handle = None
+        self._handle = self._client = None
         self._in_use.release()
 
     def _ending(self, timeout: Seconds | None) -> tuple[Call[bool], float]:
@@ -137,7 +145,9 @@ class Lock(_Holder):
         return self
 
     def __exit__(self, raised: type[BaseException] | None, *details: object) -> None:
-        if self._handle:
+        if self._inherited():
+            self._forget()
+        elif self._handle:
             with contextlib.suppress(*[LockLost] if raised else []):
                 self.release()
 
@@ -166,6 +176,8 @@ class AsyncLock(_Holder):
         return self
 
     async def __aexit__(self, raised: type[BaseException] | None, *details: object) -> None:
-        if self._handle:
+        if self._inherited():
+            self._forget()
+        elif self._handle:
             with contextlib.suppress(*[LockLost] if raised else []):
                 await self.release()
