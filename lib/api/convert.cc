@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "lib/api/option_names.h"
 #include "lib/client/bulk.h"
 #include "lib/client/refusals.h"
 #include "lib/client/scan/logic/tuple_prefix.h"
@@ -108,8 +109,8 @@ std::optional<Record> txn_record(const Key& key, model::TxnValue state) {
 }
 
 Error to_public(const base::Error& error) {
-  return {public_code(error.code),
-          base::printable(to_string(client::with_stored_hint(error, "a client from Client::connect_stored()")))};
+  const auto message = base::printable(to_string(client::with_stored_hint(error, "--stored")));
+  return {public_code(error.code), translate_options(message, Interface::tools, Interface::cpp)};
 }
 
 Record make_record(Key key, std::string value, const model::Version& version, uint64_t expires_ms) {

@@ -1,5 +1,7 @@
 #include "lib/api/txn_runner.h"
 
+#include <absl/strings/str_replace.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -51,6 +53,14 @@ Error range_delete_error(const std::string& table, Error error) {
   if (error.code == ErrorCode::too_large)  // the advice after the limit would be about scans
     error.message =
         error.message.substr(0, error.message.find("; ")) + "; narrow the range, or delete it outside a transaction";
+  return error;
+}
+
+// Each read is sent as a transaction of its own, so the limits that it meets are not those of the caller's transaction.
+Error read_error(Error error) {
+  if (error.code == ErrorCode::too_large)
+    absl::StrReplaceAll({{"the transaction has", "the call has"}, {"in one transaction", "in each call"}},
+                        &error.message);
   return error;
 }
 
@@ -222,7 +232,7 @@ void TxnRunner::start_read(const std::shared_ptr<const Read>& wanted, const Call
         snapshot ? reads_->snapshot_get(needed, then) : reads_->get(needed, then);
       },
       [this, wanted, done](auto values) {
-        done(values ? with_own_writes(*wanted, std::move(values).value()) : fail(values.error()));
+        done(values ? with_own_writes(*wanted, std::move(values).value()) : fail(read_error(values.error())));
       });
 }
 

@@ -53,7 +53,7 @@ void WatchReader::deliver(bool even_if_empty) {
           base::Error(base::Code::invalid, "key " + base::escape((*next)->key) +
                                                " was set to an encoded Redis string, which only a Redis client can "
                                                "read; call next() again to continue after this change; to read the "
-                                               "stored record, use a client from Client::connect_stored()")));
+                                               "stored record, use --stored")));
     }
     if ((*next)->type == model::WatchEvent::Type::synced) {
       synced_ = true;

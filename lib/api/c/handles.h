@@ -8,6 +8,7 @@
 #include "lib/api/c/arguments.h"
 #include "lib/api/c/future.h"
 #include "lib/api/io_thread.h"
+#include "lib/api/option_names.h"
 
 namespace cantle::capi {
 
@@ -28,7 +29,8 @@ H* new_handle(const Initialize& initialize) noexcept {
       initialize(*handle);
     } catch (const Exception& refusal) {
       handle->thread.reset();
-      handle->error = Error{refusal.code(), refusal.what()};
+      handle->error =
+          Error{refusal.code(), api::translate_options(refusal.what(), api::Interface::cpp, api::Interface::c)};
     }
     return handle.release();
   } catch (const std::bad_alloc&) {

@@ -2,6 +2,8 @@
 
 #include "lib/api/consume/consume_plan.h"
 
+#include "lib/api/option_names.h"
+
 namespace cantle::capi {
 namespace {
 
@@ -53,7 +55,8 @@ void Outcome::publish_records() {
 
 void Outcome::describe(const Error& error) {
   view_.code = static_cast<cantle_code>(error.code);
-  view_.message = error.message.c_str();
+  message_ = api::translate_options(error.message, api::Interface::cpp, api::Interface::c);
+  view_.message = message_.c_str();
   if (error.code == ErrorCode::condition_failed) view_.number = error.check ? static_cast<int64_t>(*error.check) : -1;
 }
 

@@ -65,6 +65,7 @@ class Outcome {
 
   cantle_result view_{};
   std::shared_ptr<const void> source_;
+  std::string message_;
   std::vector<cantle_record> records_, scanned_;
   std::vector<cantle_page> pages_;
   std::vector<cantle_table> tables_;

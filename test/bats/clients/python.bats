@@ -117,6 +117,10 @@ pytest() {
   pytest imports
 }
 
+@test "errors give advice that works in Python" {
+  pytest advice
+}
+
 @test "exit handlers keep their client, and an exiting child leaves its parent's scan" {
   pytest exit
 }

@@ -82,9 +82,9 @@ _BY_CODE = dict(enumerate([NotFound, ConditionFailed, NoSuchTable, InvalidArgume
                            Overloaded, OutcomeUnknown, CursorExpired, Cancelled, ServerError], start=1))
 
 
-# The library shares its messages with the command-line tools. These say what to do in Python.
+# Advice that applies only to Python. lib/api/option_names.h translates the names of options.
 _HINTS = {
-    "--tls-": "in Python, pass tls_ca, tls_cert and tls_key, or set CANTLE_TLS_CA, CANTLE_TLS_CERT and CANTLE_TLS_KEY",
+    "tls_c": "the TLS options default to CANTLE_TLS_CA, CANTLE_TLS_CERT and CANTLE_TLS_KEY",
     "not authenticated": "pass the token to the client, or set CANTLE_TOKEN_FILE",
     "needs a point": "use cantle.Key(name, point)",
 }

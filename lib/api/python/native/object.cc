@@ -1,5 +1,7 @@
 #include "lib/api/python/native/object.h"
 
+#include "lib/api/option_names.h"
+
 namespace cantle::python {
 namespace {
 
@@ -23,7 +25,8 @@ void raise_wrong_type(const char* what, const char* expected, PyObject* value) {
 }
 
 Ref error_for(cantle_code code, const std::string& message) {
-  return error_factory(new_int(code), new_bytes({message.data(), message.size()}));
+  const auto text = api::translate_options(message, api::Interface::c, api::Interface::python);
+  return error_factory(new_int(code), new_bytes({text.data(), text.size()}));
 }
 
 void raise(const Ref& exception) {
