@@ -50,7 +50,7 @@ BulkWriter::Hooks Loader::writer_hooks() {
     const auto now = client_.loop().now();
     gaps_.acknowledged(now);
     figures_.latency.add(now - sent);
-    figures_.acknowledged += group.writes.size();
+    for (const auto& write : group.writes) figures_.acknowledged += 1 + write.replaced.size();
     figures_.bytes += group.bytes;
   };
   hooks.drained = [this] { gaps_.idle(); };

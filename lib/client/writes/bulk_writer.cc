@@ -116,6 +116,10 @@ void BulkWriter::send() {
 void BulkWriter::drop_writes_after_error(WriteQueue::Group& group) {
   WriteQueue::Group dropped;
   for (auto& write : std::exchange(group, {}).writes) {
+    if (write.position >= error_position_ && !write.replaced.empty()) {
+      queue_.separate(std::move(write), error_position_, partition_of_);
+      continue;
+    }
     auto& to = write.position < error_position_ ? group : dropped;
     to.bytes += write.key.size() + write.value.size();
     to.writes.push_back(std::move(write));
@@ -149,6 +153,10 @@ void BulkWriter::take_reply(WriteQueue::Group&& group, base::Instant sent, const
 void BulkWriter::take_refusal(WriteQueue::Group&& group, const base::Error& error) {
   const bool own_fault = is_fault_of_write(error.code);
   if (own_fault && group.writes.size() > 1) return queue_.apart(std::move(group));
+  if (auto& only = group.writes.front(); own_fault && !only.replaced.empty()) {
+    const auto position = only.position;
+    return queue_.separate(std::move(only), position, partition_of_);
+  }
   const auto& first = *std::ranges::min_element(group.writes, {}, &BulkWrite::position);
   if (own_fault && hooks_.rejected) {
     hooks_.rejected(first, error);
@@ -163,7 +171,10 @@ void BulkWriter::take_refusal(WriteQueue::Group&& group, const base::Error& erro
 }
 
 void BulkWriter::mark_finished(const WriteQueue::Group& group) {
-  for (const auto& write : group.writes) finished_[write.position - written_] = true;
+  for (const auto& write : group.writes) {
+    finished_[write.position - written_] = true;
+    for (const auto& replaced : write.replaced) finished_[replaced.position - written_] = true;
+  }
   for (; !finished_.empty() && finished_.front(); finished_.pop_front()) ++written_;
 }
 

@@ -5,7 +5,7 @@
 //   writer.send();   // continue in `changed`, until the input has ended and the writer is idle()
 //
 // Invariants
-//   * The writes of one key are applied in the order of add(), so the last one wins.
+//   * The writes of one key are applied in the order of add(), so the last one wins. Those in between may be skipped.
 //   * At most `window` writes are in flight, and a base::Transfer limits their bytes.
 //   * A caller that adds only while has_room() keeps the memory bounded.
 //   * If the servers refuse a write as invalid or too large, or its condition fails, all earlier writes are still sent.

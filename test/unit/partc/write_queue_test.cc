@@ -23,7 +23,7 @@ std::string text(const WriteQueue::Group& group) {
 
 TEST(WriteQueue, the_records_of_a_key_go_one_after_the_other) {
   WriteQueue q;
-  for (const char* v : {"1", "2", "3"}) q.add(write("a", v), all_one);
+  for (const char* v : {"1", "1.5", "2"}) q.add(write("a", v), all_one);
   q.add(write("b", "1"), all_one);
   auto first = q.next({});
   ASSERT_TRUE(first);
@@ -32,6 +32,7 @@ TEST(WriteQueue, the_records_of_a_key_go_one_after_the_other) {
   q.done(std::move(*first), all_one);
   auto second = q.next({});
   EXPECT_EQ(text(*second), "a=2 ");
+  q.add(write("a", "3"), all_one);
   // Refused as a group, sent again alone: still before a=3.
   q.apart(std::move(*second));
   second = q.next({});

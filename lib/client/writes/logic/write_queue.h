@@ -9,6 +9,8 @@
 // Invariants
 //   * Of one key at most one record is out at a time, and its records go out in the order of add(): so the last one
 //     of the input wins, whatever is retried and however the partitions are split meanwhile.
+//   * Records that wait for the same earlier one are sent as one: the last, which carries the others in `replaced`.
+//     Those count as waiting until it is done.
 //   * A group lies in one partition as `partition_of` saw it, and holds no key twice.
 #pragma once
 
@@ -32,6 +34,8 @@ struct BulkWrite : model::BatchOp {
   uint64_t number = 0;               // identifies the write in errors, such as its line in a file
   uint64_t position = 0;             // in the input, from 0; BulkWriter sets it
   bool only_absent = false;          // quorum tables: fails with condition_failed if the key exists
+  bool must_send = false;            // it is not merged with other writes of its key
+  std::vector<BulkWrite> replaced{};  // earlier writes of its key that are not sent, oldest first
 };
 
 class WriteQueue {
@@ -52,6 +56,9 @@ class WriteQueue {
   void done(Group&& group, const PartitionOf& partition_of);
   // The group is to be sent again, each record by itself: to find the one that is refused.
   void apart(Group&& group);
+  // For a record that is out, has replaced others and will not be stored: all of them wait again. Those from position
+  // `singly_from` on are then sent one at a time.
+  void separate(BulkWrite&& entry, uint64_t singly_from, const PartitionOf& partition_of);
   void reroute(const PartitionOf& partition_of);
 
   size_t waiting() const { return waiting_; }  // records added and not yet out
