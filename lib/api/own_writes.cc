@@ -23,7 +23,7 @@ base::Result<int64_t> own_number(const BufferedOp& at, const model::TxnValue& st
                     describe_txn_key(at.op, at.dimensions) + ": the value is not a signed 64-bit decimal integer");
 }
 
-base::Status add_increments(const Increments& added, model::TxnValue& state) {
+base::Status add_increments(const WriteRun& added, model::TxnValue& state) {
   const auto& write = *added.first;
   TRY_ASSIGN(const auto number, own_number(write, state));
   if (number + added.lowest_sum < INT64_MIN || number + added.highest_sum > INT64_MAX)
@@ -33,16 +33,44 @@ base::Status add_increments(const Increments& added, model::TxnValue& state) {
   return base::ok();
 }
 
+base::Status check_append(const BufferedOp& write, size_t length) {
+  if (length <= model::kValueMax) return base::ok();
+  return base::fail(base::Code::too_large, describe_txn_key(write.op, write.dimensions) +
+                                               ": appending would grow the value past the limit of " +
+                                               std::to_string(model::kValueMax) + " bytes");
+}
+
+// Applies as many of the appends in the run that ends with `end` as the first `head` bytes need.
+base::Status add_appends(const BufferedOp& end, size_t head, model::TxnValue& state) {
+  const auto* first = end.run.first;
+  const size_t start = state.value.size();
+  TRY(check_append(*first, start + end.run.appended));
+  const auto suffices = [&](const BufferedOp& at) { return start + at.run.appended >= head; };
+  const auto* at = &end;
+  while (at != first && suffices(*at->earlier)) at = suffices(*at->run.jump) ? at->run.jump : at->earlier.get();
+  if (at != &end) state.length = start + end.run.appended;
+  state.value.resize(start + at->run.appended);
+  for (; at != first->earlier.get(); at = at->earlier.get())
+    if (const auto& bytes = at->op.value; at->op.op == model::TxnOpKind::append)
+      bytes.copy(state.value.data() + start + at->run.appended - bytes.size(), bytes.size());
+  return base::ok();
+}
+
+// The last operation of each run of writes_to_send(), oldest first.
+std::vector<const BufferedOp*> run_ends(const BufferedOp& last) {
+  std::vector<const BufferedOp*> ends{&last};
+  while (ends.back()->run.first->sent_ops > 1) ends.push_back(ends.back()->run.first->earlier.get());
+  std::ranges::reverse(ends);
+  return ends;
+}
+
 base::Status write_own_value(const BufferedOp& write, model::TxnValue& state) {
   const auto& op = write.op;
   if (op.op == model::TxnOpKind::append) {
-    if (state.value.size() + op.value.size() > model::kValueMax)
-      return base::fail(base::Code::too_large, describe_txn_key(op, write.dimensions) +
-                                                   ": appending would grow the value past the limit of " +
-                                                   std::to_string(model::kValueMax) + " bytes");
+    TRY(check_append(write, state.value.size() + op.value.size()));
     state.value += op.value;
   } else if (op.op == model::TxnOpKind::incr) {
-    return add_increments({&write, op.by, op.by, op.by}, state);
+    return add_increments({.first = &write, .sum = op.by, .lowest_sum = op.by, .highest_sum = op.by}, state);
   } else {
     state.value = op.value;
   }
@@ -77,19 +105,42 @@ std::vector<const BufferedOp*> writes_to_send(const BufferedOp& last) {
   return writes;
 }
 
-base::Status apply_own_writes(const BufferedOp& last, uint64_t default_ttl_ms, model::TxnValue& state) {
-  const auto* first = last.increments.first;
-  for (const auto* write : writes_to_send(first != nullptr ? *first : last)) {
-    TRY(write_own_value(*write, state));
-    write_own_header(*write, default_ttl_ms, state);
+// The jump pointers are those of a skew-binary random-access list.
+void extend_run(BufferedOp& last, const BufferedOp& earlier) {
+  const auto& op = last.op;
+  const auto& before = earlier.run;
+  const bool check = model::is_check(op.op);
+  auto& run = last.run;
+  if (check || (before.first != nullptr && before.first->op.op == op.op && !model::is_blind_write(op))) {
+    const auto& middle = before.jump->run;
+    run = before;
+    run.depth++;
+    run.jump = before.depth - middle.depth == middle.depth - middle.jump->run.depth ? middle.jump : &earlier;
+  } else {
+    run.first = run.jump = &last;
   }
-  return first != nullptr ? add_increments(last.increments, state) : base::ok();
+  if (!check) run.last = &last;
+  if (op.op == model::TxnOpKind::append) run.appended += op.value.size();
+  if (op.op == model::TxnOpKind::incr) run.sum += op.by;
+  run.lowest_sum = std::min(run.lowest_sum, run.sum);
+  run.highest_sum = std::max(run.highest_sum, run.sum);
+}
+
+base::Status apply_own_writes(const BufferedOp& last, uint64_t default_ttl_ms, model::TxnValue& state, size_t head) {
+  for (const auto* end : run_ends(last)) {
+    const auto& run = end->run;
+    switch (run.first->op.op) {
+      case model::TxnOpKind::append: TRY(add_appends(*end, end == &last ? head : SIZE_MAX, state)); break;
+      case model::TxnOpKind::incr: TRY(add_increments(run, state)); break;
+      default: state.value = run.last->op.value;
+    }
+    write_own_header(*run.first, default_ttl_ms, state);
+  }
+  return base::ok();
 }
 
 void apply_own_headers(const BufferedOp& last, uint64_t default_ttl_ms, model::TxnValue& state) {
-  const auto* first = last.increments.first;
-  for (const auto* write : writes_to_send(first != nullptr ? *first : last))
-    write_own_header(*write, default_ttl_ms, state);
+  for (const auto* end : run_ends(last)) write_own_header(*end->run.first, default_ttl_ms, state);
 }
 
 Status evaluate_own_checks(const BufferedOp& last, model::TxnValue state) {

@@ -6,6 +6,7 @@
 
 #include <absl/numeric/int128.h>
 
+#include <cstdint>
 #include <memory>
 #include <vector>
 
@@ -17,10 +18,14 @@ namespace cantle::api {
 struct BufferedOp;
 using BufferedOpPtr = std::shared_ptr<const BufferedOp>;
 
-// The increments at the end of a list, so that a read need not repeat them one by one.
-struct Increments {
-  const BufferedOp* first = nullptr;
-  absl::int128 sum = 0, lowest_sum = 0, highest_sum = 0;  // of those after the first, and its extremes on the way
+// The writes of one kind at the end of a list, so that a read need not repeat them one by one. It includes the checks
+// among them. A write that replaces the whole record starts a new run.
+struct WriteRun {
+  const BufferedOp *first = nullptr, *last = nullptr;     // writes
+  absl::int128 sum = 0, lowest_sum = 0, highest_sum = 0;  // of the increments, and its extremes on the way
+  size_t appended = 0;                                    // bytes
+  size_t depth = 0;                                       // the number of operations after `first`
+  const BufferedOp* jump = nullptr;  // an earlier one; these pointers reach any in a logarithmic number of steps
 };
 
 // A write, or a check of the value that earlier writes leave.
@@ -43,15 +48,20 @@ struct BufferedOp {
   bool checks_need_stored = false;
   size_t least_value_size = 0;
   size_t sent_ops = 0, sent_bytes = 0;  // of writes_to_send()
-  Increments increments;
+  WriteRun run;
 };
+
+// Sets `last.run`. `earlier` is the operation before it, or an empty one.
+void extend_run(BufferedOp& last, const BufferedOp& earlier);
 
 // The last put or delete that replaces the whole record, and the writes after it, oldest first.
 std::vector<const BufferedOp*> writes_to_send(const BufferedOp& last);
 
 // Changes the stored `state` into the one that the writes leave. It has no version until the commit. Its expiry time
-// is an estimate, because the server counts a TTL from the commit.
-base::Status apply_own_writes(const BufferedOp& last, uint64_t default_ttl_ms, model::TxnValue& state);
+// is an estimate, because the server counts a TTL from the commit. If the caller needs only the first `head` bytes, the
+// value may be cut after them, and `state.length` is then set.
+base::Status apply_own_writes(const BufferedOp& last, uint64_t default_ttl_ms, model::TxnValue& state,
+                              size_t head = SIZE_MAX);
 // The same without the value.
 void apply_own_headers(const BufferedOp& last, uint64_t default_ttl_ms, model::TxnValue& state);
 

@@ -244,7 +244,8 @@ Result<RecordHeads> TxnRunner::with_own_writes(const Read& wanted, std::vector<m
     const auto& op = wanted.stored.ops[i];
     const auto& own = wanted.own[i];
     auto state = own && own->replaced ? model::TxnValue{} : std::move(*next++);
-    const auto applied = own ? apply_own_writes(*own, default_ttls_ms_.at(op.table), state) : base::ok();
+    const auto applied =
+        own ? apply_own_writes(*own, default_ttls_ms_.at(op.table), state, op.head.value_or(UINT32_MAX)) : base::ok();
     if (!applied) return fail(applied.error());
     const auto length = state.length.value_or(state.value.size());
     if (op.head && *op.head < state.value.size()) state.value.resize(*op.head);

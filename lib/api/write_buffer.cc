@@ -29,12 +29,7 @@ void summarize_list(BufferedOp& last, const BufferedOp& earlier) {
   last.least_value_size = op.value.size() + (check || op.op == model::TxnOpKind::append ? earlier.least_value_size : 0);
   last.sent_ops = (check ? 0 : 1) + (blind ? 0 : earlier.sent_ops);
   last.sent_bytes = (check ? 0 : model::txn_op_bytes(op)) + (blind ? 0 : earlier.sent_bytes);
-  const auto& [first, sum, lowest, highest] = earlier.increments;
-  if (check) last.increments = earlier.increments;
-  if (op.op == model::TxnOpKind::incr)
-    last.increments = first == nullptr ? Increments{&last}
-                                       : Increments{first, sum + op.by, std::min(lowest, sum + op.by),
-                                                    std::max(highest, sum + op.by)};
+  extend_run(last, earlier);
 }
 
 // A large transaction cannot divide the operations on one key among requests.
@@ -125,10 +120,15 @@ base::Status WriteBuffer::remove_range(const std::string& table, const model::In
   ranges_.emplace_back(table, keys);
   deleted_[table].add(keys);
   if (const auto scanned = changes_.find(table); scanned != changes_.end()) scanned->second.ranges.emplace_back(keys);
-  for (auto at = entries_.lower_bound({table, keys.begin}); at != entries_.end(); ++at) {
-    const auto& [name, entry] = *at;
-    if (name.first != table || !keys.contains(name.second)) break;
-    if (entry.last && !entry.last->deleted) TRY(add_to_key(delete_of(table, name.second), entry.last, 0));
+  if (!live_) {
+    live_.emplace();
+    for (const auto& [name, entry] : entries_)
+      if (entry.last && !entry.last->deleted) live_->insert(live_->end(), name);
+  }
+  for (auto at = live_->lower_bound({table, keys.begin});
+       at != live_->end() && at->first == table && keys.contains(at->second);) {
+    const Name name = *at++;  // the delete removes it from the set
+    TRY(add_to_key(delete_of(table, name.second), entries_.at(name).last, 0));
   }
   return base::ok();
 }
@@ -230,6 +230,10 @@ BufferedOpPtr WriteBuffer::find(const model::TxnOp& op) const {
 }
 
 void WriteBuffer::note_change(const Name& name, const BufferedOpPtr& last) {
+  if (live_ && last && !last->deleted)
+    live_->insert(name);
+  else if (live_)
+    live_->erase(name);
   if (const auto scanned = changes_.find(name.first); scanned != changes_.end())
     scanned->second.keys[name.second] = last;
 }
@@ -256,6 +260,7 @@ Result<client::TxnBuilder> WriteBuffer::take_commit(std::vector<model::TxnValue>
   if (failed_check_) return *failed_check_;
   savepoints_.clear();
   changes_.clear();
+  live_.reset();
   auto next = stored.begin();
   for (auto& [name, entry] : entries_) {
     const auto last = std::exchange(entry.last, nullptr);  // frees each value once it has been copied

@@ -9,6 +9,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -66,8 +67,9 @@ class WriteBuffer {
   base::Status check_size() const;
 
   std::map<Name, Entry> entries_;
-  client::TxnBuilder txn_;             // the checks for the servers, and the dimensions of all tables
-  std::vector<size_t> check_indexes_;  // one for each of txn_.ops
+  std::optional<std::set<Name>> live_;  // the keys whose writes leave a record; kept from the first range delete on
+  client::TxnBuilder txn_;              // the checks for the servers, and the dimensions of all tables
+  std::vector<size_t> check_indexes_;   // one for each of txn_.ops
   size_t checks_added_ = 0;
   std::optional<Error> failed_check_;
   std::vector<std::pair<std::string, model::Interval>> ranges_;  // deleted, in order
