@@ -339,6 +339,20 @@ TEST(Locker, a_handover_costs_about_the_same_in_a_queue_of_ten_times_the_length)
   EXPECT_LT(many.messages / 250, 3 * few.messages / 25);
 }
 
+TEST(Locker, a_handover_costs_about_the_same_if_ten_times_as_many_waiters_arrive_at_once) {
+  const auto messages_per_handover = [](size_t waiters) {
+    LockWorld world;
+    for (size_t i = 0; i < waiters; ++i) {
+      auto& process = world.start();
+      process.on_acquired = [&world, self = &process] { world.after(1ms, [&world, self] { world.release(*self); }); };
+    }
+    world.run(20s);
+    EXPECT_EQ(world.holders.size(), waiters);
+    return world.messages / waiters;
+  };
+  EXPECT_LT(messages_per_handover(2000), 2 * messages_per_handover(200));
+}
+
 TEST(Locker, waiters_far_back_are_in_time_when_the_queue_speeds_up) {
   LockWorld world;
   const auto time = serve_crowd(world, 120, [](size_t i) { return i < 40 ? 50ms : 0ms; });

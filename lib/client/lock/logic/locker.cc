@@ -14,6 +14,8 @@ namespace {
 
 constexpr base::Duration kLockRetryPause = std::chrono::milliseconds(20);
 constexpr base::Backoff kLockPolls(kLockRetryPause, std::chrono::milliseconds(500));
+// A full queue has enough waiters to keep the lock busy between two of these polls.
+constexpr base::Backoff kFullQueuePolls(std::chrono::milliseconds(500), kWaiterLifetime / 5);
 constexpr base::Backoff kQueueRetries(std::chrono::milliseconds(1), std::chrono::milliseconds(200));
 constexpr base::Duration kQueueRequestTimeout = std::chrono::seconds(2);
 // Reading the queue would slow down a short hold of an uncontended lock, so only one in kShortHoldsPerRead does that.
@@ -148,8 +150,8 @@ void Locker::on_queue_written(const Reply& reply) {
     heartbeat_at_ = sent_;
     write_time_ = now_ - sent_;
     queue_conflicts_ = 0;
-    watch_wanted_ = true;
     if (!*reply) return send({Target::queue, queue_timeout()}, &Locker::on_position_read);
+    watch_wanted_ = true;
     queue_.update(*reply, {}, now_);
   } else if (condition_failed(reply)) {
     next_ = now_ + jitter(kQueueRetries.after(queue_conflicts_++));
@@ -159,6 +161,7 @@ void Locker::on_queue_written(const Reply& reply) {
 
 void Locker::on_position_read(const Reply& reply) {
   update_queue(reply);
+  watch_wanted_ = !queue_.is_full_of_others();
   read_lock();
 }
 
@@ -168,6 +171,11 @@ void Locker::choose_watch_or_poll(size_t position) {
   const auto served = static_cast<int64_t>(std::exchange(position_, position) - position);
   const auto since = std::exchange(position_at_, queue_.joined() ? std::optional(now_) : std::nullopt);
   far_poll_.reset();
+  if (queue_.is_full_of_others()) {
+    far_poll_ = kFullQueuePolls.after(full_polls_++);
+    watching_ = false;
+    return;
+  }
   if (position <= kWatchingWaiters || (since && served <= 0)) return;
   const auto handover = since ? (now_ - *since) / served : base::Duration();
   const auto estimate = std::min(handover / 2, write_time_) * static_cast<int64_t>(position);
@@ -246,7 +254,7 @@ void Locker::keep_waiting(const base::Error& why) {
     return end(why);
   auto pause = std::min(own_.lifetime, queue_.shortest_lifetime()) / 5;
   if (busy && far_poll_)
-    pause = std::min(pause, *far_poll_);
+    pause = queue_.joined() ? std::min(pause, *far_poll_) : *far_poll_;
   else if (!busy || !watching_ || !queue_.joined())
     pause = std::min(pause, kLockPolls.after(polls_++));
   pause = jitter(pause);

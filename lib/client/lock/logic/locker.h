@@ -12,6 +12,7 @@
 // stays free, each waiter claims it once the grace periods of the earlier ones have passed.
 //
 // Each handover is reported to every watch. So a waiter far back in a fast queue polls until it is near the front.
+// One that finds the queue full never watches, and polls less and less often.
 //
 // Invariant: the lock counts as held for two thirds of the TTL from the time at which the last successful write was
 // sent. The rest allows for clock differences and for the holder to stop.
@@ -136,7 +137,7 @@ class Locker {
   base::Instant recheck_at_ = kNever;  // an earlier refresh, which a new holder makes unnecessary
   std::optional<base::Instant> failing_since_, free_since_;
   model::Version reservation_;  // the last one seen
-  uint64_t polls_ = 0, handovers_ = 0, queue_conflicts_ = 0;
+  uint64_t polls_ = 0, full_polls_ = 0, handovers_ = 0, queue_conflicts_ = 0;
   bool maybe_written_ = false, written_before_ = false, maybe_queued_ = false;
   bool watch_wanted_ = false, watching_ = false;
   std::optional<base::Duration> far_poll_;  // the pause of a waiter that polls instead of watching

@@ -32,8 +32,8 @@ std::optional<uint64_t> take_number(std::string_view& text, char end) {
 // Empty: the text is not a queue.
 std::vector<Waiter> parse_waiters(std::string_view text) {
   std::vector<Waiter> waiters;
-  absl::flat_hash_set<uint64_t> ids(static_cast<size_t>(std::ranges::count(text, '\n')));
-  while (!text.empty()) {
+  absl::flat_hash_set<uint64_t> ids(std::min<size_t>(std::ranges::count(text, '\n'), kWaitersMax));
+  while (!text.empty() && waiters.size() < kWaitersMax) {
     const auto id = take_number(text, ' '), ms = take_number(text, ' '), heartbeat = take_number(text, '\n');
     if (!id || !ms || !heartbeat || *ms < kWaiterLifetimeMinMs ||
         std::cmp_greater(*ms, base::to_ms(kWaiterLifetimeMax)))

@@ -16,7 +16,7 @@
 
 namespace cantle::proto::lock {
 
-constexpr size_t kWaitersMax = 256;  // waiters that join at the same moment can exceed it
+constexpr size_t kWaitersMax = 256;  // further entries are ignored, and the next rewrite removes them
 constexpr base::Duration kWaiterLifetime = std::chrono::seconds(15);  // unless the lock's TTL is shorter
 constexpr base::Duration kWaiterLifetimeMax = std::chrono::seconds(100);
 
@@ -40,6 +40,7 @@ class WaitQueue {
   void clear() { update(std::nullopt, {}, {}); }
 
   bool joined() const;
+  bool is_full_of_others() const { return waiters_.size() >= kWaitersMax && !joined(); }
   // How many entries before this one's remain to be served, starting with that of `current` if it has one.
   size_t position(uint64_t current) const;
   // The first live waiter after this one or, if this one has not joined, the first of all.
