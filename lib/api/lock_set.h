@@ -1,9 +1,13 @@
 // LockSet: the locks of one public Client, by ID.
-// Threads: the loop's, except for LockHolder and Grant.
+//
+// Each waiter reads the lock's queue and sends heartbeats. So only kActiveWaitersMax waiters of one lock are active,
+// and the others wait here, in order and without requests. Threads: the loop's, except for LockHolder and Grant.
 #pragma once
 
 #include <map>
 #include <mutex>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "lib/api/cantle/types.h"
@@ -36,6 +40,8 @@ class LockSet {
  public:
   using Cancel = std::function<void(const Error&)>;
 
+  static constexpr size_t kActiveWaitersMax = 32;
+
   explicit LockSet(client::Client& client) : client_(client) {}
 
   void acquire(uint64_t id, std::string table, std::string key, const client::LockOptions& options,
@@ -51,12 +57,31 @@ class LockSet {
   void release_all(std::function<void()> done);
 
  private:
+  using Name = std::pair<std::string, std::string>;  // table and key
+  struct Request {
+    client::LockOptions options;
+    std::function<void(const Error&)> on_lost;
+    Callback<Grant> done;
+    base::Instant begun;
+    std::unique_ptr<io::Timer> deadline{};
+  };
+  struct Waiters {
+    size_t active = 0;
+    std::map<uint64_t, Request> inactive;  // by ID
+  };
   struct Entry {
-    std::shared_ptr<client::Lock> lock;
+    Name name;
+    std::shared_ptr<client::Lock> lock;  // null while the waiter is inactive
     std::shared_ptr<LockHolder> holder;  // null while the lock is being acquired
   };
 
+  Request take_inactive(const Name& name, uint64_t id);
+  void activate(uint64_t id);
+  void start(uint64_t id, Request request);
+  void activate_waiters(const Name& name, size_t limit);
+
   client::Client& client_;
+  std::map<Name, Waiters> waiters_;
   std::map<uint64_t, Entry> entries_;
   std::vector<std::weak_ptr<const Cancel>> other_waits_;
   size_t releasing_ = 0;

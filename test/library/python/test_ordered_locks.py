@@ -1,6 +1,7 @@
 """The order of a lock's waiters, the lifetime of a lock object, and the errors of a lost lock."""
 import asyncio
 import gc
+import json
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -35,6 +36,46 @@ def test_waiters_are_served_in_order_and_the_holder_cannot_overtake_them(db, key
         take(5)
     assert order == [0, 1, 2, 3, 4, 5]
     await_waiters(db, table, name, 0)
+
+
+def test_ten_times_the_waiters_in_one_client_need_about_ten_times_the_requests(cantle_cluster, db, key):
+    def requests():
+        servers = [json.loads(cantle_cluster.run("partc", "status", "--server", f"p{n}", "--json")) for n in (1, 2, 3)]
+        return sum(count["value"] for server in servers for count in server["counts"]
+                   if count["name"] in ("gets", "writes", "watch_events"))
+
+    async def serve(waiters):
+        async def take():
+            async with client.lock("plain", key):
+                pass
+
+        before = requests()
+        async with cantle_cluster.async_client(timeout=60) as client:
+            await asyncio.gather(*(take() for _ in range(waiters)))
+        return requests() - before
+
+    few = asyncio.run(serve(60))
+    assert asyncio.run(serve(600)) < 25 * few
+
+
+def test_a_waiter_without_a_place_in_the_queue_can_give_up(cantle_cluster, db, key):
+    async def crowd():
+        async def take(wait=None):
+            async with client.lock("plain", key, wait=wait):
+                pass
+
+        async with cantle_cluster.async_client(timeout=60) as client:
+            with db.lock("plain", key):
+                tasks = [asyncio.create_task(take()) for _ in range(40)]
+                await asyncio.to_thread(await_waiters, db, "plain", key, 32)
+                for wait in 0, 0.1:
+                    with pytest.raises(cantle.LockBusy):
+                        await take(wait)
+                tasks.pop(35).cancel()
+            await asyncio.gather(*tasks)
+
+    asyncio.run(crowd())
+    await_waiters(db, "plain", key, 0)
 
 
 def test_a_killed_waiter_does_not_keep_the_lock_for_its_ttl(db, key, spawn):
