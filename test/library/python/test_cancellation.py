@@ -29,6 +29,14 @@ CALLS = [
     'await db.transact(rewrite)',
     'await db.increment("t", "counter")',
     'await db.election("t", "leader").leader()',
+    'await db.consume("t", tally, prefix="kept/", initial=True, checkpoint=("t", os.urandom(8)), until_synced=True)',
+]
+# The same through the C interface.
+C_CALLS = [
+    'c.cantle_delete_prefix(client, b"t", text(b"doomed/"), None)',
+    'c.cantle_count(client, byref(Range(b"t", text(b"kept/"))), None)',
+    'c.cantle_scan(client, byref(Range(b"t", text(b"kept/"))), None)',
+    'c.cantle_get_many(client, b"t", keys, c_size_t(len(keys)), None)',
 ]
 PROGRAM = """
 import signal
@@ -38,6 +46,8 @@ db = cantle.AsyncClient(timeout=120)
 async def rewrite(txn):
     for record in await txn.scan("t", prefix="kept/"):
         txn.put("t", b"copy/" + record.key, "v")
+async def tally(txn, events):
+    txn.increment("t", "tally", len(events))
 async def repeat():
     print("running")
     while True:
@@ -54,9 +64,42 @@ except KeyboardInterrupt as kept:  # its traceback keeps the call's objects aliv
     asyncio.run(finish())
     print("closed")
 """
+C_PROGRAM = """
+import signal
+from ctypes import CDLL, Structure, byref, c_char, c_char_p, c_int64, c_size_t, c_void_p
+def structure(*types):
+    return type("Fields", (Structure,), {"_fields_": [(f"field{n}", kind) for n, kind in enumerate(types)]})
+Bytes, Rest, Handle = structure(c_char_p, c_size_t), c_char * 256, type("Handle", (c_void_p,), {})
+Key, Range = structure(Bytes, c_void_p, c_size_t), structure(c_char_p, Bytes, Rest)
+Options = structure(c_char_p, c_char_p * 4, c_int64, Rest)
+def text(data):
+    return Bytes(data, len(data))
+c = CDLL("libcantle.so.1")  # the package has loaded it
+for name in "open", "delete_prefix", "count", "scan", "get_many", "close", "future_wait":
+    getattr(c, "cantle_" + name).restype = Handle
+client = c.cantle_open(byref(Options(os.environ["CANTLE_LOCAL_ENDPOINTS"].encode(), field2=120_000)))
+keys = (Key * 5000)(*(Key(text(b"kept/%05d" % n)) for n in range(5000)))
+interrupts = []
+signal.signal(signal.SIGINT, lambda *_: interrupts.append(1))
+print("ready")
+input()
+print("running")
+while not interrupts:
+    future = CALL
+    while not interrupts and not c.cantle_future_wait(future, c_int64(20)):
+        pass
+    c.cantle_future_cancel(future)
+    c.cantle_future_free(future)
+print("cancelled")
+input()
+c.cantle_future_wait(c.cantle_close(client), c_int64(120_000))
+print("closed")
+"""
 
 
 def program(call, form):
+    if form == "C":
+        return C_PROGRAM.replace("CALL", call)
     source = PROGRAM.replace("CALL", call)
     if form == "blocking":
         for word in "await ", "async ", "Async", "asyncio.run":
@@ -65,8 +108,8 @@ def program(call, form):
 
 
 def expect(children, line):
-    for child, call in zip(children, CALLS):
-        assert child.stdout.readline() == line, (call, child.communicate())
+    for number, child in enumerate(children):
+        assert child.stdout.readline() == line, (number, child.communicate())
 
 
 def resume(children, line):
@@ -105,9 +148,9 @@ def server_stopped_at_a_random_moment(cluster):
     time.sleep(1)  # lets any retry arrive
 
 
-@pytest.mark.parametrize("form", ["blocking", "asyncio"])
+@pytest.mark.parametrize("form", ["blocking", "asyncio", "C"])
 def test_ctrl_c_or_a_cancelled_task(cluster, spawn, form):
-    children = [spawn(program(call, form), cluster.environment) for call in CALLS]
+    children = [spawn(program(call, form), cluster.environment) for call in (C_CALLS if form == "C" else CALLS)]
     expect(children, "ready\n")
     resume(children, "running\n")
     with server_stopped_at_a_random_moment(cluster):
