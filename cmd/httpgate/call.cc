@@ -1,5 +1,7 @@
 #include "cmd/httpgate/call.h"
 
+#include <absl/strings/str_replace.h>
+
 #include "lib/client/refusals.h"
 #include "lib/client/transport/connections.h"
 #include "lib/common/daemon/json.h"
@@ -86,6 +88,8 @@ void Call::fail(base::Error error) {
     client().refresh_in_background(command.table);
   if (!command.stored && (!command.is_write() || command.operation == Operation::txn))
     error = client::with_stored_hint(std::move(error), "the parameter stored=true");
+  if (command.operation == Operation::batch)
+    absl::StrReplaceAll({{"partc batch --per-partition", "the parameter per_partition=true"}}, &error.text);
   daemon::Json json;
   json.object();
   if (exchange_->streaming()) json.member("type", "error");

@@ -124,6 +124,7 @@ raw() { socat -t 30 - "TCP:${1#http://}" | tr -d '\r'; }
   request 200 GET "$T/scan?begin=k1&end=k2201&reverse&keys_only&limit=2" --http1.0
   assert_json '.key, .value' 'k2200 null k2199 null'
   request 400 POST "$T/batch" --data-binary @all
+  assert_output --partial per_partition=true
   request 409 POST "$T/batch" --data-binary @all -H 'Cantle-Client: c' -H 'Cantle-Series: 1'
   request 200 POST "$T/batch?per_partition=true" --data-binary @all
   request 200 GET "$T/scan?prefix=%FF&consistent=true"
