@@ -195,7 +195,8 @@ prefer_static = $(or $(wildcard $(patsubst -l%,$(ARCHIVE_DIR)lib%.a,$(filter $(S
 $(BINARIES:%=$(B)/bin/%): private LDLIBS := -Wl,--gc-sections,-z,nostart-stop-gc $(foreach l,$(LDLIBS),$(call prefer_static,$(l)))
 $(B)/bin/partc $(B)/bin/zkctl: private LDLIBS += -static-libstdc++ -static-libgcc
 endif
-RESPGATE_LIBS := -llua5.1-cjson -llua5.1-bitop -llua5.1 -llzf
+# Lua is static because cmd/respgate/script/string_table.cc replaces one of its internal functions.
+RESPGATE_LIBS := -llua5.1-cjson -llua5.1-bitop -l:liblua5.1.a -Wl,--wrap=luaS_newlstr -llzf
 $(B)/bin/respgate $(B)/test/unit_respgate $(B)/test/sim $(B)/test/drill: private LDLIBS += $(RESPGATE_LIBS)
 
 # The client library. Raise the number in its name when a change to lib/api/cantle breaks compiled programs.

@@ -16,6 +16,7 @@ die() {
 
 for file; do
   [ "$(head -c 2 "$file")" != '#!' ] || continue
+  [ "${file##*/}" != respgate ] || sources+=(/usr/include/lua5.1/lua.h)
   loaded=$(ldd "$file")
   while read -r name arrow path _; do
     # shellcheck disable=SC2053  # a glob

@@ -16,7 +16,8 @@ from pathlib import Path
 
 ALLOW = Path("test/lint/unused.allow")
 PUBLIC = ("lib/api/cantle/", "lib/api/cantle.h")
-ENTRY_POINT = re.compile(r"main|cantle_\w*|PyInit_\w+|k\w+Exports")  # the last two are the Python module's
+# PyInit_ and Exports are the Python module's. Lua calls new_lua_string.
+ENTRY_POINT = re.compile(r"main|cantle_\w*|PyInit_\w+|k\w+Exports|new_lua_string")
 NOT_CODE = re.compile(r'''//.*|/\*(?s:.*?)\*/|R"(\w*)\((?s:.*?)\)\1"|'''
                       r'''"(?:[^"\\\n]|\\.)*"|(?<![0-9])'(?:[^'\\]|\\.)+?\'''')
 WORD = re.compile(r"(\.|->|::)?\b([A-Za-z_]\w*)( [-+|]?= |[(<])?")

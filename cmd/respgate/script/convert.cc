@@ -2,6 +2,8 @@
 
 #include <cstdlib>
 
+#include "cmd/respgate/script/lua_state.h"
+
 namespace cantle::respgate {
 
 namespace {
@@ -12,6 +14,7 @@ void push_collection(lua_State* lua, const Reply& reply, bool resp3) {
   const bool is_map = resp3 && reply.kind == Reply::Kind::map, is_set = resp3 && reply.kind == Reply::Kind::set;
   lua_newtable(lua);
   for (size_t i = 0; i < reply.items.size(); ++i) {
+    LuaState::of(lua).count_step();
     if (!is_map && !is_set) lua_pushinteger(lua, static_cast<lua_Integer>(i + 1));
     push_reply(lua, reply.items[i], resp3);
     if (is_map) push_reply(lua, reply.items[++i], resp3);
@@ -26,6 +29,7 @@ class ReplyReader {
   ReplyReader(lua_State* lua, bool resp3) : lua_(lua), resp3_(resp3) {}
 
   void pop(Reply& out, int depth) {
+    LuaState::of(lua_).count_step();
     const int top = lua_gettop(lua_);
     switch (lua_type(lua_, top)) {
       case LUA_TSTRING: take_text(out, Reply::Kind::bulk); break;

@@ -28,6 +28,7 @@ void push_strings(lua_State* lua, std::span<const std::string> values) {
   lua_createtable(lua, static_cast<int>(values.size()), 0);
   int index = 0;
   for (const auto& value : values) {
+    LuaState::of(lua).count_step();
     push_text(lua, value);
     lua_rawseti(lua, -2, ++index);
   }

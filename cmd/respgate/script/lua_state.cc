@@ -16,6 +16,7 @@ constexpr int kHookInterval = 100;  // instructions
 constexpr int kHookEvents = LUA_MASKCOUNT | LUA_MASKCALL;
 // One instruction can copy megabytes, so allocation also triggers a check.
 constexpr size_t kUncheckedBytesMax = size_t{1} << 20;
+constexpr size_t kUncheckedStepsMax = 256, kBytesPerStep = 1024;
 
 }  // namespace
 
@@ -75,6 +76,7 @@ bool LuaState::prepare(const std::function<void(lua_State*)>& setup) {
 
 void LuaState::check() {
   check_at_ = instructions_ + kHookInterval;
+  unchecked_steps_ = 0;
   if (instructions_ > kScriptInstructionsMax) stop(Stop::instructions);
   if (stopped_ == Stop::none && memory_ > collect_at_) collect_garbage();
   if (stopped_ == Stop::none && !may_continue_()) stop(Stop::owner);
@@ -88,6 +90,10 @@ void LuaState::check() {
 void LuaState::count_instructions(uint64_t count) {
   instructions_ += count;
   if (instructions_ >= check_at_ || instructions_ > kScriptInstructionsMax || stopped_ != Stop::none) check();
+}
+
+void LuaState::count_step() {
+  if (++unchecked_steps_ > kUncheckedStepsMax) check();
 }
 
 uint64_t LuaState::instructions_left() const {
@@ -124,10 +130,19 @@ void LuaState::hook(lua_State* lua, lua_Debug* info) {
 }
 
 // Lua 5.1 cannot collect garbage during an allocation, so the limit on live data is left to the next check.
+LuaState::Stop LuaState::reason_to_refuse(size_t bytes) {
+  unchecked_steps_ += 1 + (bytes / kBytesPerStep);
+  if (unchecked_steps_ > kUncheckedStepsMax && stopped_ == Stop::none) {
+    unchecked_steps_ = 0;
+    if (!may_continue_()) return Stop::owner;
+  }
+  if (bytes > kScriptMemoryMax || memory_ + bytes > 2 * kScriptMemoryMax) return Stop::memory;
+  return total_memory_ + bytes > kAllScriptsMemoryMax ? Stop::total_memory : Stop::none;
+}
+
 bool LuaState::may_grow(size_t bytes) {
-  const bool too_large = bytes > kScriptMemoryMax || memory_ + bytes > 2 * kScriptMemoryMax;
-  if (too_large || total_memory_ + bytes > kAllScriptsMemoryMax) {
-    stop(too_large ? Stop::memory : Stop::total_memory);
+  if (const auto reason = reason_to_refuse(bytes); reason != Stop::none) {
+    stop(reason);
     std::ranges::fill(std::exchange(input_, {}), '\0');
     return false;
   }

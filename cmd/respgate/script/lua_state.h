@@ -1,5 +1,8 @@
 // LuaState: a Lua interpreter with limits on its memory and instructions. Once it has stopped, every instruction raises
 // an error, so a script cannot catch that error and continue.
+//
+// A conversion or library call runs no instructions, however long it takes. So allocations count as steps, and after
+// some steps without a check, the allocator itself asks whether the script may continue.
 #pragma once
 
 #include <cstdint>
@@ -38,9 +41,10 @@ class LuaState {
 
   void* api = nullptr;  // the run's RedisApi, to which an image must not point
 
-  // For library functions. These two raise an error if the script must stop.
+  // For library functions. These three raise an error if the script must stop.
   void check();
   void count_instructions(uint64_t count);
+  void count_step();  // of a long loop; it does not count against the limit on instructions
   uint64_t instructions_left() const;
   // Counts a buffer outside Lua's heap that only grows.
   void count_buffer(size_t bytes);
@@ -61,6 +65,7 @@ class LuaState {
   static void hook(lua_State* lua, lua_Debug* info);
   void* resize(void* block, size_t old_size, size_t size);
   bool may_grow(size_t bytes);
+  Stop reason_to_refuse(size_t bytes);
   void collect_garbage();
   void stop(Stop reason);
 
@@ -70,7 +75,7 @@ class LuaState {
   std::shared_ptr<LuaImage> image_;
   bool restored_ = false;
   size_t memory_ = 0, buffer_ = 0, collect_at_ = kScriptMemoryMax;
-  size_t unchecked_bytes_ = 0;
+  size_t unchecked_bytes_ = 0, unchecked_steps_ = 0;
   uint64_t check_at_ = 0;  // instructions
   bool may_raise_ = false;
   std::span<char> input_;

@@ -45,6 +45,14 @@ load_library() {
   assert_output 120
 }
 
+# With Lua's own hash they would all collide, and the script would reach its time limit.
+@test "a script handles many strings that differ only in an ID" {
+  run -0 cli eval "local text, jobs = ('x'):rep(400), {}
+    for id = 100001, 200000 do jobs[#jobs + 1] = text .. id .. '}' end
+    return #jobs" 0
+  assert_output 100000
+}
+
 # bats test_tags=full
 @test "a script that runs out of memory in cjson.decode leaks nothing" {
   exhaust() {

@@ -2,7 +2,9 @@
 #include <gtest/gtest.h>
 
 #include "cmd/respgate/rdb/payload.h"
+#include "cmd/respgate/script/convert.h"
 #include "cmd/respgate/script/lua_state.h"
+#include "cmd/respgate/script/sandbox.h"
 #include "cmd/respgate/script/script_cache.h"
 #include "cmd/respgate/txn/fibers.h"
 #include "test/unit/respgate/harness.h"
@@ -101,6 +103,48 @@ TEST_F(RespScripts, AScriptRunsEvenIfItDoesNotFitItsImage) {
       cache_.memory_in_use, instructions, [] { return true; }, image)
       .prepare([](lua_State* lua) { lua_newuserdata(lua, 8192); });
   EXPECT_EQ(image->restore(), nullptr);
+}
+
+TEST_F(RespScripts, EqualStringsAreOneValueAcrossGarbageCollections) {
+  EXPECT_EQ(eval("local kept, count = {}, 0 "
+                 "for round = 1, 3 do "
+                 "  for i = 1, 3000 do kept[('x'):rep(i % 70) .. i .. '\\0.'] = round local garbage = i .. 'g' end "
+                 "  collectgarbage() "
+                 "end "
+                 "for _, round in pairs(kept) do count = count + round end return count"),
+            "9000");
+}
+
+TEST_F(RespScripts, TheTimeLimitEndsALongConversion) {
+  constexpr int kElements = 100'000;
+  const auto reply = Reply::bulks(Args(kElements, "same"));
+  std::string json = "[0";
+  for (int i = 0; i < kElements; ++i) json += ",\"" + std::to_string(i) + '"';
+  json += ']';
+  Reply result;
+  using LuaAction = std::function<void(lua_State*)>;
+  const LuaAction push = [&](lua_State* lua) { push_reply(lua, reply, false); };
+  const LuaAction pop = [&](lua_State* lua) { pop_reply(lua, false, result); };
+  const LuaAction push_decoder = [&](lua_State* lua) {
+    open_sandbox(lua, 0);
+    lua_getglobal(lua, "cjson");
+    lua_getfield(lua, -1, "decode");
+    push_text(lua, json);
+  };
+  const LuaAction decode = [](lua_State* lua) { lua_call(lua, 1, 1); };
+  const LuaAction nothing = [](lua_State*) {};
+  for (const auto& [prepare, convert] :
+       {std::pair(nothing, push), std::pair(push, pop), std::pair(push_decoder, decode)}) {
+    uint64_t instructions = 0;
+    int checks_left = INT_MAX;
+    LuaState state(cache_.memory_in_use, instructions, [&] { return --checks_left > 0; });
+    EXPECT_FALSE(state.protect([&](lua_State* lua) {
+      prepare(lua);
+      checks_left = 10;
+      convert(lua);
+    }));
+    EXPECT_EQ(state.stopped(), LuaState::Stop::owner);
+  }
 }
 
 TEST_F(RespScripts, ALibraryOpensOnceAndIsNeverVisibleUnguarded) {
