@@ -62,6 +62,12 @@ base::Result<std::string> Call::stored_key(std::string_view name) const {
   return model::join_point_key(dimensions(), command.point, name);
 }
 
+client::RetryScope Call::limit_retries() {
+  retry_check_ = std::make_shared<const client::RetryCheck>(
+      [this](const client::PendingRetry& retry) { return exchange_->sender().allow_retry(retry.elapsed); });
+  return client::RetryScope(retry_check_);
+}
+
 void Call::respond(const http::Response& response) {
   observe(response.status);
   exchange_->respond(response);

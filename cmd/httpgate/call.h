@@ -3,6 +3,7 @@
 
 #include "cmd/httpgate/command.h"
 #include "cmd/httpgate/sessions.h"
+#include "lib/client/retry_scope.h"
 #include "lib/common/http/exchange.h"
 
 namespace cantle::httpgate {
@@ -24,6 +25,9 @@ class Call {
   // The key to send to the servers: `name`, joined with the command's point in a spatial table.
   base::Result<std::string> stored_key(std::string_view name) const;
 
+  // Writes that start in this scope are retried only as long as io::Sender allows.
+  client::RetryScope limit_retries();
+
   void respond(const http::Response& response);
   // Sends JSON lines, or part of one object. The first call starts a response with status 200.
   void stream(std::string_view lines);
@@ -42,6 +46,7 @@ class Call {
   base::Instant start_;
   Session* session_ = nullptr;
   Session::Lease lease_;
+  std::shared_ptr<const client::RetryCheck> retry_check_;
 };
 
 using CallPtr = std::shared_ptr<Call>;

@@ -138,6 +138,7 @@ base::Status write_record(const CallPtr& call) {
                                      .keep_ttl = c.keep_ttl,
                                      .dimensions = call->dimensions()};
   const bool put = c.operation == Operation::put;
+  const auto scope = call->limit_retries();
   if (c.operation == Operation::touch)
     client.touch(c.table, std::move(key), c.expect.value_or(model::Expect()), update, write_answerer(call));
   else if (c.report_existed)
@@ -161,6 +162,7 @@ base::Status write_batch(const CallPtr& call) {
   TRY_ASSIGN(auto batch,
              parse_batch(std::exchange(call->exchange().request().body, {}), call->dimensions(), c.ttl_ms.has_value()));
   auto& ops = batch.ops;
+  const auto scope = call->limit_retries();
   if (!batch.versions.empty()) {
     const auto done = checked_batch_answerer(call, batch);
     client::checked_batch(call->client(), c.table, std::move(ops), batch.versions, write_options(*call), done);

@@ -16,6 +16,7 @@ base::Status run_txn(const CallPtr& call) {
   if (!input->scans.empty()) command.table = input->scans.front().table;  // for the slow-request log
   if (!input->ops.empty()) command.table = input->ops.front().table;
   const client::TxnBuilder& txn = *input;
+  const auto scope = call->limit_retries();
   client::execute_txn(call->client(), txn, {.timeout = command.timeout, .sequence = command.sequence},
                       [call, input](const base::Result<client::TxnOutcome>& outcome) {
                         if (!outcome) return call->fail(outcome.error());

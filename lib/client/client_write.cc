@@ -157,6 +157,7 @@ class BatchFlow final : public PushFlow {
       leave_queue();
       done(std::move(result));
     };
+    const RetryScope scope(retry_check_);
     for (auto& [partition, some] : parts) {
       auto part = std::make_shared<BatchFlow>(
           client_, table_, std::move(some.ops), options_,

@@ -47,7 +47,8 @@ Flow::Flow(Client& client, std::string table, Purpose purpose, base::Duration ti
       attempts_({.deadline = timeout.count() > 0 ? timeout : client.options_.retry.deadline,
                  .repeat_unknown = client.options_.retry.repeat_unknown},
                 client.loop_.now()),
-      last_watch_(client.connections().watches().starts().last()) {
+      last_watch_(client.connections().watches().starts().last()),
+      begun_(client.loop_.now()) {
   if (purpose == Purpose::read) attempts_.read_only();
 }
 
@@ -123,8 +124,14 @@ void Flow::wait_for_turn(const model::Partition& partition) {
       });
 }
 
+bool Flow::may_retry() const {
+  const auto check = retry_check_.lock();
+  return !check || (*check)({client_.loop_.now() - begun_, attempts_.maybe_happened()});
+}
+
 void Flow::route(const model::Partition& partition) {
   if (cancellation_.cancelled()) return give_up(Cancellation::error());  // while it waited for its turn
+  if (last_error_ && !may_retry()) return give_up(*last_error_);
   gap_ = of_quorum_ && purpose_ == Purpose::read ? client_.tables_[table_].gaps.find(partition_) : 0;
   of_leader_ = of_quorum_ && needs_leader();
   // A first attempt at a known leader needs no ranking.
@@ -225,6 +232,8 @@ void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others)
           return self->attempt_failed(server, result.error(), others);
         }
         self->client_.health_.answered(server);
+        self->last_error_.reset();
+        self->begun_ = sent + took;
         if (self->of_leader_ && self->snapshot_server_.name.empty()) self->set_leader(server);
         if (const auto read = self->succeeded(*result); !read) self->give_up(read.error());
       });

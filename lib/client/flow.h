@@ -14,6 +14,7 @@
 
 #include "lib/client/cancellation.h"
 #include "lib/client/client.h"
+#include "lib/client/retry_scope.h"
 #include "lib/client/transport/logic/key_order.h"
 #include "lib/client/watch/start_gate.h"
 #include "lib/common/model/default_levels.h"
@@ -94,9 +95,11 @@ class Flow : public std::enable_shared_from_this<Flow> {
   const std::string table_;
   const Purpose purpose_;
   Attempts attempts_;
+  const RetryScope::Check retry_check_ = RetryScope::current();
 
  private:
   bool has_send_window() const;
+  bool may_retry() const;
   void map_failed(base::Error error);
   void wait_for_watches(const model::Partition& partition);
   void take_turn(const model::Partition& partition);
@@ -117,7 +120,8 @@ class Flow : public std::enable_shared_from_this<Flow> {
   unsigned timeouts_ = 0;
   uint64_t lane_ = 0;  // in the client's Throttle
   uint64_t last_watch_;  // the last one that was opened before this request
-  std::unique_ptr<base::Error> last_error_;
+  std::unique_ptr<base::Error> last_error_;  // null unless the next attempt is a retry
+  base::Instant begun_;                      // of the request, or of its current piece
   bool awaited_distances_ = false;
   model::ServerId snapshot_server_;
   model::TxnSeq at_least_, acted_on_;

@@ -185,7 +185,7 @@ bool awaits_tracking(const Caller& caller, const Command& command) {
 }
 
 Unit admit(Caller& caller, const Command* command, Args args, const base::Status& allowed) {
-  Unit unit{.client = caller.id, .subscriptions = &caller.gateway.broker.subscriptions};
+  Unit unit{.client = caller.id, .subscriptions = &caller.gateway.broker.subscriptions, .sender = &caller.sender};
   if (command != nullptr) caller.last_command = unit.name = command->name;
   unit.tracked = caller.tracking && caller.tracking->tracks_reads();
   // In Redis Cluster, counts and scans are per node.

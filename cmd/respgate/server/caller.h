@@ -53,6 +53,7 @@ struct Caller {
   bool cluster_replica = false;               // likewise; `cluster` is then set too
   bool reads_replicas = false;                // by READONLY
   base::Instant redirected_at{};
+  io::Sender sender{};
 
   // Call it after a change of its name or subscriptions. Later replies wait until other gateways can see the change.
   void announce();

@@ -41,6 +41,7 @@ Connection::Connection(GatewayState& state, io::BufferBudget& budget, std::uniqu
 void Connection::on_bytes(io::Conn&, std::string_view bytes) {
   if (caller_.quit) return;
   caller_.active = gateway_.loop.now();
+  caller_.sender.sent(caller_.active);
   gateway_.statistics.bytes_in += bytes.size();
   refused_ ? pipeline_->end_with("ERR max number of clients reached") : pipeline_->feed(bytes);
   process();
@@ -72,6 +73,7 @@ void Connection::process() {
   // its disconnection must be noticed.
   const bool waiting = !pipeline_->blocked() && (pipeline_->busy() || batches == kBatchesPerTurn);
   const bool full = waiting && input_bytes() > (conn_->unsent() < io::kOutputHigh ? kBatchBytes : kRequestBytesMax);
+  if (!full && conn_->paused()) caller_.sender.sent(gateway_.loop.now());
   if (full != conn_->paused()) full ? conn_->pause() : conn_->resume();
   check_budget();
 }

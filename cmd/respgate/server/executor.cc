@@ -116,7 +116,12 @@ void Executor::send_plain(UnitJob job, PlainRequest request) {
   const auto sent = std::make_shared<UnitJob>(std::move(job));
   const auto& table = sent->table;
   if (request.value != nullptr) {
-    auto written = [this, sent, key = request.key](const base::Result<model::WriteReply>& reply) {
+    const auto check =
+        std::make_shared<const client::RetryCheck>([&units = sent->units](const client::PendingRetry& retry) {
+          return refuse_retries(units, retry.elapsed) == 0;
+        });
+    const client::RetryScope scope(check);
+    auto written = [this, sent, check, key = request.key](const base::Result<model::WriteReply>& reply) {
       auto& unit = *sent->units[0];
       reply ? finish_plain_set(unit) : abort_unit(unit, resp_error(reply.error(), true));
       if (reply && on_written) on_written(key);

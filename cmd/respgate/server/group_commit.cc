@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cmd/respgate/server/transaction.h"
+#include "lib/client/retry_scope.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/model/key_mapping.h"
 
@@ -47,9 +48,18 @@ struct GroupCommit::Group {
   std::vector<Member> members{};
   std::vector<size_t> op_of{};                 // for each request of each member
   std::vector<const PlainRequest*> last_of{};  // for each operation, the last request with its key
+  base::Instant sent_at{};
+  client::RetryCheck retry_check{};
 
   bool writes() const { return std::get<bool>(queue); }
   const Table& table() const { return members[0].job.table; }
+
+  size_t refuse_retries() const {
+    const auto elapsed = table().client().loop().now() - sent_at;
+    size_t refused = 0;
+    for (const auto& member : members) refused += respgate::refuse_retries(member.job.units, elapsed);
+    return refused;
+  }
 
   // One operation per key.
   std::vector<model::TxnOp> build_ops() {
@@ -119,7 +129,7 @@ void GroupCommit::start_groups(client::Client& client, const QueueId& id) {
 
 void GroupCommit::send(const std::shared_ptr<Group>& group) {
   const auto& table = group->table();
-  const auto abandoned = [](const Member& each) { return each.job.units.back()->abandoned; };
+  const auto abandoned = [](const Member& each) { return is_cancelled(each.job.units.back()); };
   if (paused(table) || std::ranges::any_of(group->members, abandoned)) {
     end(*group);
     for (auto& member : group->members) run_separately(std::move(member.job), false);
@@ -128,6 +138,10 @@ void GroupCommit::send(const std::shared_ptr<Group>& group) {
   client::TxnOptions options{.timeout = table.timeout()};
   options.fail_fast = true;
   options.partial = !group->writes() && group->members.size() > 1;
+  group->sent_at = table.client().loop().now();
+  // Nothing orders these writes before later ones, so one closed connection ends the retries for all.
+  group->retry_check = [&sent = *group](const client::PendingRetry&) { return sent.refuse_retries() == 0; };
+  const client::RetryScope scope(std::shared_ptr<const client::RetryCheck>(group, &group->retry_check));
   table.transact(group->build_ops(), options, lifetime_.guard([this, group](base::Result<model::TxnReply> reply) {
     end(*group);
     if (!reply) return failed(*group, reply.error());
@@ -182,6 +196,7 @@ void GroupCommit::failed(Group& group, const base::Error& error) {
     }
     return;
   }
+  group.refuse_retries();  // running separately is a retry too
   for (auto& member : group.members) run_separately(std::move(member.job), is_try_again(error));
 }
 

@@ -215,6 +215,7 @@ void Pipeline::send_replies() {
   for (; next != batch_.end() && next->unit.finished && !next->unit.abandoned; ++next) {
     auto& unit = next->unit;
     if (unit.wait && block(unit)) break;
+    if (unit.wrote) caller_.sender.made_progress();
     conclude_select(caller_, unit);
     caller_.gateway.record(caller_, unit, caller_.active - batch_start_);
     if (!next->silent) caller_.link.send(unit.reply, unit.resp3);
@@ -222,6 +223,7 @@ void Pipeline::send_replies() {
     keys_read += unit.hits + unit.misses;
     if (unit.hits > 0) bytes_read += unit.reply.text.size();
   }
+  if (caller_.sender.cancelled()) caller_.quit = true;
   if (caller_.tracking) caller_.gateway.tracker.idle(caller_);
   if (keys_read > 0) large_replies_ = bytes_read > keys_read * kLargeReplyBytes;
   if (next == batch_.end()) {
@@ -324,6 +326,7 @@ void Pipeline::drain() {
 
 void Pipeline::end_input() {
   input_ended_ = true;
+  caller_.sender.closed(caller_.gateway.loop.now());
   for (auto next = std::ranges::find_if(batch_, may_block, &Request::unit); next != batch_.end(); ++next)
     next->unit.abandoned = true;
   if ((blocked() || closed_) && !busy_) discard_batch();

@@ -5,7 +5,7 @@
 //     ones start when it has finished.
 //   * Nothing after a blocked command takes effect until it has been answered.
 //   * A client that has stopped sending gets nothing from a blocking command. If the pop has already been committed,
-//     its elements are pushed back.
+//     its elements are pushed back. Its writes are retried only as long as io::Sender allows.
 //   * Work in progress keeps the object alive. The link must live until the pipeline is closed and not busy.
 #pragma once
 

@@ -28,7 +28,7 @@ bool parse_plain_set(std::string_view name, const Args& args, PlainRequest& requ
 }  // namespace
 
 std::optional<PlainRequest> plain_request(const Table& table, const Unit& unit) {
-  if (unit.exec || unit.abandoned || unit.steps[0].ready) return std::nullopt;
+  if (unit.exec || is_cancelled(&unit) || unit.steps[0].ready) return std::nullopt;
   const auto& step = unit.steps[0];
   PlainRequest request;
   if (unit.lists_keys && step.command->name == "get") return std::nullopt;  // tracking needs the version

@@ -59,6 +59,8 @@ class Transaction {
       : store_(store), traits_(traits), reads_(store), units_(std::move(units)) {
     reads_.allow_trials();
     if (std::ranges::none_of(units_, [](const Unit* unit) { return may_write(*unit); })) return;
+    store.retry_check = retry_check_ = std::make_shared<const client::RetryCheck>(
+        [this](const client::PendingRetry& retry) { return allow_retry(retry); });
     reads_.reserver.expect_writes(traits.contended);
     // WATCH compares versions.
     if (std::ranges::all_of(units_, [](const Unit* unit) { return unit->watched.empty(); }))
@@ -66,7 +68,7 @@ class Transaction {
   }
 
   std::vector<std::string> run() {
-    for (drop_abandoned(); !units_.empty(); drop_abandoned()) {
+    for (drop_cancelled(); !units_.empty(); drop_cancelled()) {
       attempt();
       // Only now, or a sweep could come before the commit.
       for (const auto& garbage : std::exchange(garbage_, {})) store_.note_garbage(garbage);
@@ -92,10 +94,20 @@ class Transaction {
     std::optional<std::string> stamp{};  // of a watched key that was absent
   };
 
-  void drop_abandoned() {
+  // The other units run again without the cancelled ones. If the commit may have been applied, they cannot, and only
+  // a retry tells them its outcome.
+  bool allow_retry(const client::PendingRetry& retry) const {
+    const size_t refused = refuse_retries(units_, retry.elapsed);
+    return refused == 0 || (retry.maybe_applied && refused < units_.size());
+  }
+
+  void drop_cancelled() {
     for (auto* unit : units_)
-      if (unit->abandoned) fail_unit(*unit, "ERR the command was cancelled");
-    std::erase_if(units_, [](const Unit* unit) { return unit->abandoned; });
+      if (is_cancelled(unit))
+        fail_unit(*unit,
+                  "TRYAGAIN the command was cancelled because the client closed its side of the connection; keep it "
+                  "open until the reply");
+    std::erase_if(units_, is_cancelled);
   }
 
   void attempt() {
@@ -104,7 +116,7 @@ class Transaction {
     if (reads_.used_prediction() && (result.stop ? !is_outage(result.stop->error) : waits_on_prediction()))
       return mispredicted();
     if (result.stop) return stopped(*result.stop);
-    if (std::ranges::any_of(units_, &Unit::abandoned)) return reads_.refresh();
+    if (std::ranges::any_of(units_, is_cancelled)) return reads_.refresh();
     if (!result.ops.empty() && !commit(std::move(result.ops), result.written.size())) return;
     written_ = std::move(result.written);
     for (const auto& ran : ran_) {
@@ -174,6 +186,7 @@ class Transaction {
     const bool writes = std::ranges::any_of(ops, model::is_write, &model::TxnOp::op);
     auto* predictor = store_.predictor();
     auto changes = ValuePredictor::changes_of(std::span(ops).first(predictor != nullptr ? redis_keys : 0));
+    const auto sent_at = store_.now();
     auto reply = reads_.commit(std::move(ops), first_producer() == ran_.end());
     if (reply && reply->committed) {
       if (predictor == nullptr) return true;
@@ -181,6 +194,7 @@ class Transaction {
       predictor->right_runs += reads_.used_prediction();
       return true;
     }
+    refuse_retries(units_, store_.now() - sent_at);  // the conflict may be with the client's own later write
     const auto failed = std::ranges::find_if(checks, [&](const Check& c) { return reply && reply->failed == c.index; });
     if (reads_.used_prediction() && (reply || !is_outage(reply.error())))
       mispredicted();
@@ -251,6 +265,7 @@ class Transaction {
 
   // After a timeout, halving the group would take another timeout per step, so it probes each unit's keys instead.
   void request_failed(const base::Error& error) {
+    if (std::ranges::any_of(units_, is_cancelled)) return reads_.refresh();
     if (model::is_table_full(error)) return table_full(error);
     if (!is_try_again(error)) return refused(error);
     const auto none_failed = [this] { return std::ranges::none_of(units_, &Unit::finished); };
@@ -319,6 +334,7 @@ class Transaction {
   std::optional<size_t> running_;  // the unit in which it stopped
   std::vector<std::string> written_;
   std::vector<Garbage> garbage_;  // of the last run
+  std::shared_ptr<const client::RetryCheck> retry_check_;
 };
 
 }  // namespace

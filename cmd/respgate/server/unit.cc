@@ -35,6 +35,16 @@ bool may_write(const Unit& unit) {
                              [](const Step& step) { return !step.ready && !step.command->has(Command::read); });
 }
 
+bool is_cancelled(const Unit* unit) {
+  return unit->abandoned || (unit->sender != nullptr && unit->sender->cancelled());
+}
+
+size_t refuse_retries(std::span<Unit* const> units, base::Duration elapsed) {
+  for (const auto* unit : units)
+    if (unit->sender != nullptr && !unit->abandoned && may_write(*unit)) unit->sender->allow_retry(elapsed);
+  return std::ranges::count_if(units, [](const Unit* unit) { return !unit->abandoned && is_cancelled(unit); });
+}
+
 bool runs_alone(const Unit& unit) {
   return !unit.exec && !unit.steps[0].ready && unit.steps[0].command->has(Command::keyspace);
 }

@@ -4,6 +4,7 @@
 #include <span>
 
 #include "cmd/respgate/commands/command.h"
+#include "lib/common/io/sender.h"
 
 namespace cantle::respgate {
 
@@ -26,7 +27,8 @@ struct Unit {
 
   uint64_t client = 0;  // once a unit has a `wait`, its client's later units are left unfinished
   const Subscriptions* subscriptions = nullptr;
-  bool abandoned = false;  // may be set at any time: the unit has no effect unless its commit was already sent
+  io::Sender* sender = nullptr;  // null for the gateway's own work
+  bool abandoned = false;        // may be set at any time: the unit has no effect unless its commit was already sent
   bool expects_large_reply = false;
 
   std::optional<Wait> wait{};  // only of a command outside MULTI and scripts
@@ -59,6 +61,12 @@ struct Unit {
 };
 
 bool may_write(const Unit& unit);
+// Whether it is abandoned, or its sender is cancelled. It must then send no further write.
+bool is_cancelled(const Unit* unit);
+// Call it before retrying a request for these units. It asks the senders of those that may write, and returns the
+// number of units whose senders are cancelled. Abandoned units are left out, because a pop must learn its outcome to be
+// undone.
+size_t refuse_retries(std::span<Unit* const> units, base::Duration elapsed);
 // Whether it is a command such as SCAN outside MULTI, which shares no transaction.
 bool runs_alone(const Unit& unit);
 // The stored keys that it declares or watches.

@@ -105,7 +105,10 @@ template <class T, class Start>
 base::Result<T> ClusterStore::await(const Start& start) {
   running_ += now() - resumed_;
   const size_t reply_bytes = Reply::built_bytes;
-  auto result = fiber_.await<T>(start);
+  auto result = fiber_.await<T>([&](auto done) {
+    const client::RetryScope scope(retry_check);
+    start(std::move(done));
+  });
   Reply::built_bytes = reply_bytes;
   resumed_ = loop_.refresh_now();
   if (!fiber_.cancelled())

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "cmd/respgate/sweep/logic/sweep_list.h"
+#include "lib/client/retry_scope.h"
 #include "lib/common/base/random.h"
 #include "lib/common/base/time.h"
 #include "lib/common/model/key_mapping.h"
@@ -75,6 +76,8 @@ class Store {
   // Reports the run's memory. False: the gateway has too little, so the run must end and free it.
   virtual bool use_memory(size_t bytes) = 0;
   virtual base::Status wait_for_memory() = 0;  // before each run; it waits only after such a refusal
+
+  client::RetryScope::Check retry_check;  // applies to its requests
 };
 
 }  // namespace cantle::respgate

@@ -42,6 +42,7 @@ struct DirectReads::Read {
   Cancellation cancellation = Cancellation::current();
   MapPtr map{};  // of the first round; stamps of absent keys from different partitions cannot be compared
   DirectRead machine{ops, options.partial};
+  RetryScope::Check retry_check = RetryScope::current();
 };
 
 struct DirectReads::Message {
@@ -324,6 +325,7 @@ void DirectReads::coordinate(Read& read) {
   ++client_.counts_.direct_read_fallbacks;
   read.options.timeout = std::max<base::Duration>(read.deadline - client_.loop().now(), std::chrono::milliseconds(1));
   const Cancellation::Scope scope(read.cancellation);
+  const RetryScope retries(read.retry_check);
   coordinate_txn(client_, std::move(read.ops), read.options, std::exchange(read.done, nullptr));
 }
 

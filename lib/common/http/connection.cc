@@ -50,12 +50,14 @@ Connection::~Connection() {
 
 void Connection::on_bytes(io::Conn&, std::string_view bytes) {
   if (cut_off_) return;
+  sender_->sent(context_.loop.now());
   input_ += bytes;
   process();
 }
 
 void Connection::on_eof(io::Conn&) {
   eof_ = true;
+  sender_->closed(context_.loop.now());
   if (exchange_ && (exchange_->streaming() || exchange_->closes_at_eof_)) return close();
   process();
 }
@@ -68,10 +70,11 @@ void Connection::on_drained(io::Conn&) {
 void Connection::process() {
   const auto ready = [this] { return !exchange_ && !cut_off_ && !conn_->finishing() && !congested(); };
   processing_ = true;
-  while (ready() && read_request()) start_request();
+  while (ready() && !sender_->cancelled() && read_request()) start_request();
   processing_ = false;
   if (eof_ && ready()) return conn_->finish();
   const bool full = input_.size() >= kHeaderBytesMax;
+  if (paused_ && !full) sender_->sent(context_.loop.now());
   if (std::exchange(paused_, full) != full) full ? conn_->pause() : conn_->resume();
 }
 
@@ -99,7 +102,7 @@ void Connection::start_request() {
   if (const auto bad = decompress_body(request, context_.options.body_bytes_max)) return reject(*bad);
   if (request.body.size() > received && !reserve(request.body.size())) return reject({503, kBusy});
   receiving_ = continued_ = false;
-  const auto exchange = std::make_shared<Exchange>(*this, std::move(request), std::move(reservation_));
+  const auto exchange = std::make_shared<Exchange>(*this, std::move(request), std::move(reservation_), sender_);
   exchange_ = exchange;
   context_.handler(exchange);
 }
@@ -208,6 +211,7 @@ void Connection::detach() {
 }
 
 void Connection::close() {
+  sender_->closed(context_.loop.now());
   detach();
   std::exchange(closed_, nullptr)();
 }

@@ -69,6 +69,7 @@ class Connection final : public io::ConnHandler, public std::enable_shared_from_
   Parser parser_;
   std::string input_;
   ExchangePtr exchange_;
+  const std::shared_ptr<io::Sender> sender_ = std::make_shared<io::Sender>();
   std::optional<Rejection> refusal_;
   std::unique_ptr<Reservation> reservation_;  // of the request being received
   int64_t delivered_ = 0;                     // bytes_delivered() at the last deadline check

@@ -8,6 +8,7 @@
 
 #include "lib/common/http/message.h"
 #include "lib/common/http/reservation.h"
+#include "lib/common/io/sender.h"
 
 namespace cantle::http {
 
@@ -15,10 +16,15 @@ class Connection;
 
 class Exchange {
  public:
-  Exchange(Connection& connection, Request request, std::unique_ptr<Reservation> reservation)
-      : connection_(&connection), request_(std::move(request)), reservation_(std::move(reservation)) {}
+  Exchange(Connection& connection, Request request, std::unique_ptr<Reservation> reservation,
+           std::shared_ptr<io::Sender> sender)
+      : connection_(&connection),
+        request_(std::move(request)),
+        reservation_(std::move(reservation)),
+        sender_(std::move(sender)) {}
 
   Request& request() { return request_; }
+  io::Sender& sender() { return *sender_; }
   // The response is complete, or the client has gone.
   bool closed() const { return connection_ == nullptr; }
 
@@ -45,6 +51,7 @@ class Exchange {
   Connection* connection_;
   Request request_;
   std::unique_ptr<Reservation> reservation_;
+  std::shared_ptr<io::Sender> sender_;
   bool streaming_ = false, closes_at_eof_ = false;
   std::string_view shutdown_notice_;
   std::function<void()> resume_, on_closed_;

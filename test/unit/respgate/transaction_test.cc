@@ -120,6 +120,40 @@ TEST_F(RespTransaction, AnAbandonedPopTakesNothing) {
   EXPECT_EQ(show({"llen", "q"}), "1");
 }
 
+TEST_F(RespTransaction, AConflictEndsOnlyTheCommandOfAClientThatGaveUp) {
+  io::Sender gave_up, finished;
+  gave_up.closed(base::Instant() + io::Sender::kSilence);
+  finished.closed(base::Instant());
+  auto stale = unit_of({"append", "a", "-stale"}), other = unit_of({"append", "b", "once"});
+  stale.sender = &gave_up;
+  other.sender = &finished;
+  before(model::TxnOpKind::put, "a", 1, [&] { run({"set", "a", "newer"}); });
+  run_transaction(store_, {&stale, &other});
+  EXPECT_TRUE(stale.reply.text.starts_with("TRYAGAIN ")) << stale.reply.text;
+  EXPECT_EQ(show({"mget", "a", "b"}), "[newer, once]");
+}
+
+TEST(Sender, RetriesEndWhenTheClientHasClosed) {
+  const auto closed_after = [](base::Duration silence) {
+    const auto start = base::Instant() + std::chrono::hours(1);
+    io::Sender sender;
+    sender.sent(start);
+    EXPECT_TRUE(sender.allow_retry(std::chrono::minutes(1)));
+    sender.closed(start + silence);
+    sender.closed(start + std::chrono::minutes(1));
+    return sender;
+  };
+  EXPECT_FALSE(closed_after(io::Sender::kSilence).allow_retry({}));
+  auto backlog = closed_after(io::Sender::kSilence);
+  backlog.made_progress();
+  for (auto sender : {closed_after({}), backlog}) {
+    EXPECT_TRUE(sender.allow_retry(io::Sender::kRetryTime / 2));
+    EXPECT_FALSE(sender.allow_retry(io::Sender::kRetryTime));
+    sender.made_progress();
+    EXPECT_FALSE(sender.allow_retry({}));
+  }
+}
+
 TEST_F(RespTransaction, AChangedPageMeansARerunAndAMissingOneMeansDamage) {
   run(push_kilobytes(100));
   store_.clear_cache();
