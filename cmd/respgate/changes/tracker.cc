@@ -194,7 +194,7 @@ void Tracker::send(uint64_t id, const Reply& keys, uint64_t current) {
   } else if (target->resp3) {
     push_to(*target, {Reply::bulk("invalidate"), keys});
   } else if (redirect != 0 && target->subscribed()) {
-    push_to(*target, {Reply::bulk("message"), Reply::bulk("__redis__:invalidate"), keys});
+    push_to(*target, {Reply::bulk("message"), Reply::bulk(kInvalidationChannel), keys});
   }
 }
 

@@ -16,6 +16,8 @@
 
 namespace cantle::respgate {
 
+constexpr const char* kInvalidationChannel = "__redis__:invalidate";
+
 // The options of CLIENT TRACKING ON.
 struct Tracking {
   bool optin = false, optout = false, broadcast = false, noloop = false;

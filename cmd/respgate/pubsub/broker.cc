@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <deque>
+#include <ranges>
 #include <utility>
 
+#include "cmd/respgate/commands/discovery.h"
+#include "cmd/respgate/server/access.h"
 #include "lib/client/watch/watch.h"
 #include "lib/common/base/log.h"
 #include "lib/common/io/loop.h"
@@ -15,6 +18,14 @@ namespace {
 
 constexpr size_t kDeliveredPerTurn = size_t{1} << 20;
 constexpr size_t kEarlyMessageBytesMax = size_t{32} << 20;
+constexpr std::chrono::seconds kSubscriberStandbyCheck{1};
+
+// Invalidations and Sentinel events come from the gateway itself.
+bool needs_published_messages(const Subscriptions::Subscriber& subscriber) {
+  return std::ranges::any_of(subscriber.names | std::views::join, [](const std::string& name) {
+    return name != kInvalidationChannel && !is_sentinel_event(name);
+  });
+}
 
 }  // namespace
 
@@ -34,6 +45,7 @@ struct Broker::Feed {
   const Table table;
   std::unique_ptr<client::Watch> watch;
   std::unique_ptr<io::Timer> deadline;  // null once the watch has caught up
+  std::unique_ptr<io::Timer> standby_timer;
   std::map<uint64_t, ClientLink*> links;
   std::vector<client::Done<base::Nothing>> joining;
   std::deque<Message> messages;  // of one record, or all that arrive before the watch has caught up
@@ -88,6 +100,10 @@ Broker::FeedPtr Broker::open(const Table& table) {
       fail(alive, {base::Code::unavailable, "cannot subscribe while a partition of the table is unavailable"});
   });
   feed->deadline->start(table.timeout());
+  feed->standby_timer = std::make_unique<io::Timer>(table.client().loop(), [this, weak] {
+    if (const auto alive = weak.lock()) check_standby(alive);
+  });
+  feed->standby_timer->start(kSubscriberStandbyCheck);
   return feed;
 }
 
@@ -174,6 +190,30 @@ void Broker::deliver(const Feed& feed, const Message& message) {
   }
 }
 
+void Broker::check_standby(const FeedPtr& feed) {
+  read_access(feed->table, [this, weak = std::weak_ptr(feed)](const base::Result<model::TableAccess>& access) {
+    const auto alive = weak.lock();
+    if (!alive) return;
+    alive->standby_timer->start(kSubscriberStandbyCheck);
+    if (access && access->closed.value_or(false)) close_subscribers_of_standby(*alive);
+  });
+}
+
+void Broker::close_subscribers_of_standby(const Feed& feed) {
+  size_t dropped = 0;
+  for (const auto& [id, link] : std::map(feed.links)) {  // closing a link removes it
+    if (!needs_published_messages(subscriptions.of(id))) continue;
+    ++dropped;
+    link->close();
+  }
+  report_dropped(dropped, "the table is a standby or is being restored; subscribe at a gateway of the primary");
+}
+
+void Broker::report_dropped(size_t count, const std::string& reason) {
+  counts.dropped_subscribers += count;
+  if (count > 0) base::log(base::Level::warn, "subscribers_closed", {{"count", count}, {"error", reason}});
+}
+
 void Broker::fail(const FeedPtr& feed, const base::Error& error) {
   feeds_.erase(&feed->table.client());
   size_t dropped = 0;
@@ -183,8 +223,7 @@ void Broker::fail(const FeedPtr& feed, const base::Error& error) {
     ++dropped;
     link->close();
   }
-  counts.dropped_subscribers += dropped;
-  if (dropped > 0) base::log(base::Level::warn, "subscribers_closed", {{"count", dropped}, {"error", error.text}});
+  report_dropped(dropped, error.text);
   for (const auto& done : std::exchange(feed->joining, {})) done(base::fail(error));
 }
 

@@ -2,6 +2,7 @@
 //
 // Invariants
 //   * Once join() has succeeded, the client gets every later message that it subscribes to, or is disconnected.
+//   * A standby gets no messages, so its subscribers are disconnected until they find the primary.
 //   * A watch lasts until its last client leaves, even without subscriptions. A later SUBSCRIBE then takes effect at
 //     once, which matters to clients such as Celery that do not wait for the confirmation.
 #pragma once
@@ -47,6 +48,9 @@ class Broker {
   base::Result<bool> advance(const FeedPtr& owner);
   void read_part(const FeedPtr& feed);
   void deliver(const Feed& feed, const Message& message);
+  void check_standby(const FeedPtr& feed);
+  void close_subscribers_of_standby(const Feed& feed);
+  void report_dropped(size_t count, const std::string& reason);
   void fail(const FeedPtr& feed, const base::Error& error);
 
   std::map<const client::Client*, FeedPtr> feeds_;

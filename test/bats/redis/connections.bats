@@ -91,8 +91,7 @@ start_listeners() {
   assert_output --partial $far
 }
 
-# bats test_tags=full
-@test "a standby's gateway is a read-only replica, and a switchover sends blocked workers away" {
+@test "a standby's gateway is a read-only replica, and a switchover sends workers and subscribers away" {
   local east=$CANTLE_COORD east_url west_url
   zkctl table create jobs --replication quorum --replicas 1 --keyspace hash --buckets 2 --option redis_format=4
   resp_up --table jobs --timeout 120s
@@ -108,9 +107,14 @@ start_listeners() {
   assert_output --regexp 'replica.*slave.*v.READONLY.*READONLY.*READONLY'
 
   start_listeners
+  background cache.log redis-cli -u "$URL" subscribe __redis__:invalidate
+  wait_for 60 reports pubsub_clients:2
   reports role:master
   partc mirror switchover dir
   wait_for 60 grep ^READONLY waiter.log
+  wait_for 60 reports pubsub_clients:1
+  run -0 cli pubsub channels
+  assert_output __redis__:invalidate
   URL=$east_url reports role:slave
   URL=$west_url reports role:master
   URL=$west_url cli -e set k w
