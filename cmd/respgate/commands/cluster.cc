@@ -19,6 +19,7 @@ base::Result<const SlotMap*> slots_for(Caller& caller) {
   if (caller.gateway.membership.cut_off() || caller.slots()->empty())
     return base::fail(base::Code::unavailable, "CLUSTERDOWN the gateway cannot reach the cluster or is shutting down");
   caller.knew_slots_at = caller.gateway.loop.now();
+  caller.known_returns = caller.slots()->returns();
   return caller.slots().get();
 }
 
@@ -163,7 +164,17 @@ Prerequisite before_cluster(const Caller& caller, const Args&) { return caller.c
 
 }  // namespace
 
+bool scans_node(const Caller& caller, const Command& command) {
+  return caller.cluster && !caller.multi && command.has(Command::keyspace) && command.has(Command::read);
+}
+
 base::Status check_slot(const Caller& caller, const Command& command, const Args& args) {
+  // Debian 12's redis-py keeps scanning a former primary after it has reloaded the slots.
+  const bool chose_replica = caller.reads_replicas || caller.knew_slots_at > caller.connected;
+  if (scans_node(caller, command) && caller.slots()->may_have_partial_map(caller.known_returns, chose_replica))
+    return base::fail(base::Code::invalid,
+                      "CLUSTERDOWN a shard has returned, so this scan could miss keys; reload the slots and scan all "
+                      "primaries again");
   const auto& membership = caller.gateway.membership;
   // A block may use several slots.
   const bool strict = membership.addresses().cluster_replica_port != 0 && !caller.multi;

@@ -20,7 +20,10 @@ base::Status edit_roster(Caller& caller, std::function<void(Roster&, const Gatew
 
 // Whether a channel or pattern names the events of Redis Sentinel.
 bool is_sentinel_event(std::string_view name);
+// Whether the command reads all keys of the caller's Cluster node, and no others.
+bool scans_node(const Caller& caller, const Command& command);
 // Fails with MOVED if the client of a cluster port should send the command to another node; see SlotMap::redirect().
+// A scan fails with CLUSTERDOWN if the client may not know all shards.
 base::Status check_slot(const Caller& caller, const Command& command, const Args& args);
 // Unsubscribes Cluster clients from the shard channels whose slots have left their node since `previous_slots`.
 void end_moved_subscriptions(GatewayState& gateway, const Membership::SlotMaps& previous_slots);

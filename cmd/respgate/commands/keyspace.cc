@@ -102,6 +102,7 @@ Outcome flush_keys(const Call& call) {
   if (!is_flush_mode(std::span(call.args).subspan(1))) return syntax_error();
   auto& workspace = call.view.workspace;
   auto scan = scan_of(call.view, call.view.db);
+  scan.slots = nullptr;    // a Cluster client may not know all nodes
   scan.with_ended = true;  // or they would still get expiry events
   if (call.command.name == "flushall") scan.db.reset();
   for (KeyScan keys(workspace, scan); !keys.at_end();) {

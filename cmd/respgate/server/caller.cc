@@ -132,6 +132,11 @@ void reject_request(Caller& caller, Step step, const base::Error& error, Unit& u
   unit.refused = error.code == base::Code::too_large && caller.multi && !caller.multi->failed;
   step.ready = unit.reply;
   if (error.text.starts_with("MOVED ")) caller.redirected_at = caller.gateway.loop.now();
+  // Many clients reload the slots through another connection.
+  if (error.text.starts_with("CLUSTERDOWN ")) {
+    caller.knew_slots_at = caller.gateway.loop.now();
+    caller.known_returns = caller.slots()->returns();
+  }
   track_select(caller.db, step);
   const bool temporary = is_try_again(error);
   if (auto& multi = caller.multi) {

@@ -45,6 +45,7 @@ struct Caller {
   std::optional<Tracking> tracking{};
   bool cluster = false;  // it uses the cluster port
   base::Instant knew_slots_at{};
+  uint64_t known_returns = 0;   // see SlotMap::may_have_partial_map()
   bool discovery_only = false;  // it has no token and needs one, but discovery is open
   base::WallMs connected_ms = 0;
   std::string announced{};                    // its entry in the census

@@ -36,6 +36,7 @@ Pipeline::Pipeline(GatewayState& gateway, ClientLink& link, std::string peer)
     : caller_{gateway, link, ++gateway.last_client_id, std::move(peer)} {
   caller_.connected = caller_.active = gateway.loop.now();
   caller_.knew_slots_at = caller_.connected;
+  caller_.known_returns = caller_.slots()->returns();
   caller_.connected_ms = gateway.loop.wall_ms();
   caller_.request = &request_;
 }

@@ -43,8 +43,7 @@ bool needs_settings(const Caller& caller, const Command* command) {
 }
 
 bool begins_node_scan(const Caller& caller, const Command& command, const Args& args) {
-  return caller.cluster && !caller.multi && command.has(Command::keyspace) &&
-         (command.name != "scan" || args[1] == "0");
+  return scans_node(caller, command) && (command.name != "scan" || args[1] == "0");
 }
 
 Prerequisite data_prerequisite(const Caller& caller, const Command& command, const Args& args) {

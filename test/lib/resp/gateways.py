@@ -196,9 +196,9 @@ class Discovery(ThreeGateways):
         self.assertEqual(sorted(sum((part.keys() for part in parts), [])), sorted(keys))
         for part, gateway in zip(parts, self.gateways):
             self.assertEqual({cluster.get_node_from_key(key).port for key in part.keys()}, {gateway.cluster_port})
-        own = parts[1].dbsize()
+        self.assertEqual(sum(part.dbsize() for part in parts), len(keys))
         parts[1].flushdb()
-        self.assertEqual(self.a.dbsize(), len(keys) - own)
+        self.assertEqual(self.a.dbsize(), 0)
 
     def test_only_connections_that_may_not_know_a_new_gateway_are_moved(self):
         old = self.gateways[0].client(cluster=True)
@@ -387,6 +387,30 @@ class Restarts:
         self.assertCountEqual(heard, [*keys, "", "", ""])
         self.assertCountEqual(old.scan_iter(), keys)
         old.flushall()
+        self.assertEqual(self.a.dbsize(), 0)
+
+    def test_a_client_that_started_while_two_gateways_were_down_misses_no_key(self):
+        first, others = self.gateways[0], self.gateways[1:]
+        for gateway in others:
+            gateway.stop()
+        until(lambda: first.ask("cluster", "nodes", cluster=True).count(",fail") == 4)
+        old_ports = first.nodes()
+        kept = Connection(f"redis://127.0.0.1:{first.cluster_port}")
+        kept.call("cluster", "slots")
+        old = RedisCluster("127.0.0.1", first.cluster_port, decode_responses=True)
+        for gateway in others:
+            gateway.start()
+        self.settle()
+        keys = {f"key{n}" for n in range(200)}
+        self.a.mset(dict.fromkeys(keys, 1))
+
+        self.assertRegex(repr(kept.call("scan", 0)), "CLUSTERDOWN")
+        self.assertEqual(kept.call("scan", 0)[0], "*")
+        opened_later = [Connection(f"redis://127.0.0.1:{port}") for port in old_ports]
+        self.assertRegex(repr([node.call("dbsize") for node in opened_later]), "CLUSTERDOWN")
+        self.assertEqual(set(old.scan_iter()), keys)  # it reloads the slots by itself
+        self.assertCountEqual(self.cluster_client().scan_iter(), keys)
+        self.assertEqual([node.call("flushall") for node in opened_later], [("+", b"OK")] * 2)
         self.assertEqual(self.a.dbsize(), 0)
 
 

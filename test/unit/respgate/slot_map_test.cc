@@ -120,6 +120,36 @@ TEST(RespSlotMap, the_primaries_of_an_old_map_cover_each_slot_once_while_any_hos
     }
 }
 
+TEST(RespSlotMap, a_scan_with_an_old_map_covers_every_slot_or_is_refused) {
+  const auto site = three_hosts(1);
+  const auto with_live = [&](unsigned hosts) {
+    auto part = site;
+    std::erase_if(part.live, [&](const Gateway& gateway) { return (hosts >> (gateway.id - 1) & 1U) == 0; });
+    return part;
+  };
+  constexpr unsigned kAllHosts = 7;
+  for (unsigned earlier = 1; earlier <= kAllHosts; ++earlier)
+    for (unsigned later = earlier; later <= kAllHosts; ++later) {
+      if ((later & earlier) != earlier) continue;
+      const auto known = with_live(earlier).map(), current = with_live(later).map(known);
+      const auto is_refused = [&](const SlotMap& map, uint64_t returns) {
+        std::set<std::string> primaries;
+        for (const auto& run : map.runs()) primaries.insert(run.node->name);
+        return std::ranges::any_of(primaries, [&](const std::string& name) {
+          return current.seen_from(name).may_have_partial_map(returns, false);
+        });
+      };
+      std::set<uint16_t> missed;
+      for (const auto& run : current.runs()) missed.insert(run.node->shard);
+      for (const auto& run : known.runs()) missed.erase(run.node->shard);
+      EXPECT_EQ(is_refused(known, known.returns()), !missed.empty()) << earlier << ' ' << later;
+      if (later == kAllHosts) {  // also through new connections
+        EXPECT_EQ(is_refused(known, current.returns()), !missed.empty()) << earlier;
+      }
+      EXPECT_FALSE(is_refused(current, current.returns())) << earlier << ' ' << later;
+    }
+}
+
 TEST(RespSlotMap, only_the_former_owner_loses_a_slot_in_a_failover_or_a_return) {
   const auto site = three_hosts(1);
   const auto all = site.map(), without = site.without("c").map();

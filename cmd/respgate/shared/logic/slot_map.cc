@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <span>
 #include <tuple>
 
 #include "cmd/respgate/shared/logic/slot_owners.h"
@@ -62,6 +63,7 @@ SlotMap::SlotMap(const Gateways& live, const Roster& roster, const SlotMap& prev
   }
   if (!served.empty()) shards_ = slot_owners(served, roster.placement);
   for (auto& shard : shards_) shard = served_shards[shard];
+  note_returns(previous);
   note_changes(previous, now);
 }
 
@@ -79,6 +81,21 @@ void SlotMap::add_nodes(const Gateways& live, const std::vector<const Member*>& 
     const auto replica = add(member, member.cluster_replica_port, shard);
     if (nodes_[replica].live && !nodes_[shard].live) primaries_[shard] = replica;
   }
+}
+
+void SlotMap::note_returns(const SlotMap& previous) {
+  const auto known = [&](const Node& node) {
+    const auto found = std::ranges::find(previous.nodes_, node.name, &Node::name);
+    return found != previous.nodes_.end() ? &*found : nullptr;
+  };
+  const bool returned = std::ranges::any_of(nodes_, [&](const Node& node) {
+    const auto* before = known(node);
+    return node.live && before != nullptr && !previous.primary_of(*before).live;
+  });
+  returns_ = previous.returns_ + (returned ? 1 : 0);
+  for (auto& replica : std::span(nodes_).subspan(primaries_.size()))
+    if (const auto* before = known(replica))
+      replica.in_partial_map = before->in_partial_map || (returned && &previous.primary_of(*before) == before);
 }
 
 void SlotMap::note_changes(const SlotMap& previous, base::Instant now) {
@@ -120,6 +137,14 @@ bool SlotMap::owns_same_slots(const SlotMap& other) const {
 bool SlotMap::has_lost(uint16_t slot, const SlotMap& before) const {
   if (empty() || before.empty() || owner(slot).self) return false;
   return owns_slot(slot) ? before.owner(slot).self : before.owns_slot(slot);
+}
+
+// A client may connect long after it has read the slots. But in a partial map, some replica port is a primary, and a
+// client with the current map has no reason to scan that port.
+bool SlotMap::may_have_partial_map(uint64_t known_returns, bool chose_replica) const {
+  if (known_returns != returns_) return true;
+  const auto* node = self();
+  return node != nullptr && node->in_partial_map && !chose_replica && &primary_of(*node) != node;
 }
 
 const SlotMap::Node* SlotMap::redirect(uint16_t slot, const Client& client, base::Instant confirmed_at,

@@ -2,9 +2,10 @@
 //
 // Each gateway has a shard, whose primary is its cluster port. Its cluster replica port is a node of another gateway's
 // shard, and is that shard's primary while the other gateway is down. A restart therefore moves no slot between shards,
-// and an address keeps its shard. Clients rely on that when they send SCAN or FLUSHALL to the primaries of an old map.
+// and an address keeps its shard. Clients rely on that when they send SCAN to the primaries of an old map.
 //
-// A shard without a live node has no slots.
+// A shard without a live node has no slots, so a map from that time does not name it. Once the shard has returned, a
+// client with such a partial map would scan only the other shards. may_have_partial_map() recognizes these clients.
 #pragma once
 
 #include "cmd/respgate/shared/logic/roster.h"
@@ -19,7 +20,8 @@ class SlotMap {
     uint16_t port = 0;
     uint16_t shard = 0;  // the index of the gateway's cluster port in nodes()
     bool live = false, self = false;
-    base::Instant since{};  // when it became live, in the maps of this gateway
+    base::Instant since{};        // when it became live, in the maps of this gateway
+    bool in_partial_map = false;  // it is a replica port that was a primary when a shard returned
   };
   struct Run {
     uint16_t first = 0, last = 0;
@@ -55,6 +57,13 @@ class SlotMap {
   // slot's shard keeps them.
   bool has_lost(uint16_t slot, const SlotMap& before) const;
 
+  // The number of times that a shard has returned, in the maps of this gateway.
+  uint64_t returns() const { return returns_; }
+  // Whether a client that scans this node may not know all shards. `known_returns` is returns() as of the last time
+  // that its connection was opened or given the slots. `chose_replica`: the client knows that this node may be a
+  // replica.
+  bool may_have_partial_map(uint64_t known_returns, bool chose_replica) const;
+
   // The node that MOVED should name; null to serve the command. The map was last read at `confirmed_at`.
   // Gateways learn of a change at different times, so they redirect only when no other can have the older map. The
   // exception is a node that has just arrived, which cannot send the client back.
@@ -62,6 +71,7 @@ class SlotMap {
 
  private:
   void add_nodes(const Gateways& live, const std::vector<const Member*>& members);
+  void note_returns(const SlotMap& previous);
   void note_changes(const SlotMap& previous, base::Instant now);
 
   std::vector<Node> nodes_;
@@ -69,6 +79,7 @@ class SlotMap {
   std::vector<uint16_t> shards_;      // by slot
   std::vector<base::Instant> since_;  // by slot: when it got its owner
   size_t self_ = SIZE_MAX;
+  uint64_t returns_ = 0;
 };
 
 }  // namespace cantle::respgate
