@@ -144,7 +144,7 @@ client::Done<Snapshot> EventStream::begin_read(OnRead on_read) {
 
 void EventStream::await_changes() {
   auto round = std::exchange(round_, {});
-  const bool awaits_records = round.has_expiries && classes_.find_first_not_of("xKE") != std::string::npos;
+  const bool awaits_records = round.has_expiries && orders_expiry(classes_);
   if (awaits_records) round.keys.insert(message_key(0));
   if (round.keys.empty()) return end_round();
   phase_ = Phase::awaiting_changes;

@@ -1,6 +1,7 @@
 #include "cmd/respgate/changes/keyspace_events.h"
 
 #include <algorithm>
+#include <set>
 
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/txn/workspace.h"
@@ -11,6 +12,10 @@ namespace {
 
 constexpr std::string_view kEventClasses = "g$lshzxetd";
 constexpr std::string_view kKeyspacePrefix = "__keyspace@", kKeyeventPrefix = "__keyevent@";
+
+std::string event_channel(std::string_view prefix, uint8_t db, std::string_view name) {
+  return std::string(prefix).append(std::to_string(db)).append("__:").append(name);
+}
 
 std::vector<KeyEvent> declared_events(const Call& call, std::span<const WrittenKey> written) {
   const auto& [form, kind, name, derive] = call.command.events;
@@ -50,12 +55,11 @@ std::string enabled_event_classes(std::string_view setting) {
 
 std::vector<Message> event_messages(std::string_view enabled, const KeyEvent& event) {
   const auto has = [&](char letter) { return enabled.contains(letter); };
-  const auto channel = [&](std::string_view prefix, const std::string& name) {
-    return std::string(prefix).append(std::to_string(event.db)).append("__:").append(name);
-  };
   std::vector<Message> messages;
-  if (has(event.kind) && has('K')) messages.push_back({channel(kKeyspacePrefix, event.key), event.name});
-  if (has(event.kind) && has('E')) messages.push_back({channel(kKeyeventPrefix, event.name), event.key});
+  if (has(event.kind) && has('K'))
+    messages.push_back({event_channel(kKeyspacePrefix, event.db, event.key), event.name});
+  if (has(event.kind) && has('E'))
+    messages.push_back({event_channel(kKeyeventPrefix, event.db, event.name), event.key});
   return messages;
 }
 
@@ -83,12 +87,27 @@ bool may_receive_events(std::string_view name, bool is_pattern) {
   });
 }
 
+bool orders_expiry(std::string_view enabled) {
+  return enabled.contains('x') && enabled.find_first_not_of("xKE") != std::string_view::npos;
+}
+
+// The marker is an event without a name. It is a shard message, so that no pattern matches it.
+void mark_write(View& view, uint8_t db, const std::string& key) {
+  if (orders_expiry(view.event_classes)) view.publish_event({event_channel(kKeyeventPrefix, db, ""), key, true});
+}
+
 void publish_events(const Call& call, std::span<const WrittenKey> written) {
   auto& view = call.view;
   auto events = declared_events(call, written);
   std::ranges::move(std::exchange(view.further_events, {}), std::back_inserter(events));
+  std::set<std::pair<uint8_t, std::string_view>> announced;
   for (const auto& event : events)
-    for (const auto& message : event_messages(view.event_classes, event)) view.publish_event(message);
+    for (const auto& message : event_messages(view.event_classes, event)) {
+      view.publish_event(message);
+      announced.emplace(event.db, event.key);
+    }
+  for (const auto& key : written)
+    if (announced.emplace(key.db, key.name).second) mark_write(view, key.db, key.name);
 }
 
 }  // namespace cantle::respgate

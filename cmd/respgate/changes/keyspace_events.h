@@ -20,6 +20,10 @@ std::optional<std::string> stored_key_of_event(const Message& message);
 // Whether a subscription to this channel or pattern could get one.
 bool may_receive_events(std::string_view name, bool is_pattern);
 
+// Whether `expired` must be placed among other events.
+bool orders_expiry(std::string_view enabled);
+// Publishes a marker for a write that has no event, if EventOrder needs one.
+void mark_write(View& view, uint8_t db, const std::string& key);
 // Publishes the events of a command that has written these keys.
 void publish_events(const Call& call, std::span<const WrittenKey> written);
 

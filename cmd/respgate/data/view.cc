@@ -71,6 +71,7 @@ uint64_t View::expire_fields(const std::string& key, uint64_t limit) {
     for (const auto& message : event_messages(event_classes, {kind, name, db, key})) publish_event(message);
   };
   announce('h', "hexpired");
+  if (!event_classes.contains('h')) mark_write(*this, db, key);
   if (auto* hash = std::get_if<Hash>(&found.value); hash != nullptr && !hash->empty())
     return hash->erase_expired(limit);
   // The commit of a predicted value may keep the key's TTL, which a new key must not get.

@@ -604,6 +604,21 @@ class Changes(ThreeGateways):
             for key in keys:
                 self.assertEqual([channel[15:] for channel, name in heard if name == key], ["expired", "set"])
 
+    def test_a_write_without_an_event_does_not_move_an_expiry_at_a_paused_gateway(self):
+        self.enable_events("E$x")
+        take = self.listen(self.c, "__keyevent@0__:*")
+        keys = [f"key{n}" for n in range(10)]
+        self.gateways[2].process.send_signal(signal.SIGSTOP)
+        for key in keys:
+            self.b.set(key, 1, px=1)
+            until(lambda: not self.b.exists(key))
+            self.b.rpush(key, "the class l is off")
+            self.b.set(key, 2)
+        self.gateways[2].process.send_signal(signal.SIGCONT)
+        heard = take(3 * len(keys))
+        for key in keys:
+            self.assertEqual([channel[15:] for channel, name in heard if name == key], ["set", "expired", "set"])
+
     def test_config_set_accepts_a_value_that_is_in_effect(self):
         self.assertTrue(self.a.config_set("maxmemory-policy", "NoEviction"))
         self.assertRaisesRegex(redis.ResponseError, "cannot be changed from 'noeviction'",

@@ -173,7 +173,7 @@ class RespCommandTable : public RespHarness {
     });
     EXPECT_EQ(stopped, "");
     for (const auto& message : decode_messages(record).value_or(std::vector<Message>()))
-      if (key_of_event(message))
+      if (key_of_event(message) && !message.shard)
         events += (events.empty() ? "" : ", ") + message.channel.substr(message.channel.find(':') + 1) + ' ' +
                   message.payload;
     return events;

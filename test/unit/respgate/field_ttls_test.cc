@@ -30,7 +30,7 @@ class FieldTtls : public RespHarness {
     const auto record = store_.records.extract(message_key(0));
     std::string events;
     for (const auto& each : decode_messages(record ? record.mapped().value : "").value_or(std::vector<Message>()))
-      events += each.channel.substr(each.channel.find(':') + 1) + ' ' + each.payload + ';';
+      if (!each.shard) events += each.channel.substr(each.channel.find(':') + 1) + ' ' + each.payload + ';';
     return events;
   }
   std::string events_of(const std::string& request) { return events_of(unit_of(absl::StrSplit(request, ' '))); }

@@ -5,7 +5,8 @@
 // earlier change of `keys` has been added, and with `has_expiries` every earlier record. Then call end_round().
 //
 // Each record stands for one write of each of its keys. So if n writes have followed an expiry at the instant of a Cut,
-// the key's last n records at that instant follow it too. Writes without events can only make an expiry come earlier.
+// the key's last n records at that instant follow it too. A command without events adds a marker to keep
+// this count right; see mark_write(). Other writes without a record can only make an expiry come earlier.
 #pragma once
 
 #include <algorithm>
