@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "lib/client/cancellation.h"
-#include "lib/client/retry_scope.h"
 #include "lib/client/scan/instant_scan.h"
 #include "lib/client/scan/table_snapshot.h"
 #include "lib/client/transport/connections.h"
@@ -209,7 +208,6 @@ class RangeWalk : public std::enable_shared_from_this<RangeWalk> {
 
   void read_page() {
     const auto done = std::bind_front(&RangeWalk::take_page, shared_from_this());
-    const RetryScope scope(retry_check_);
     deletes_ ? pages_.scan(range_, options_.timeout, done) : instant_.scan(range_, options_.timeout, done);
   }
 
@@ -222,7 +220,6 @@ class RangeWalk : public std::enable_shared_from_this<RangeWalk> {
     std::vector<model::BatchOp> ops;
     ops.reserve(count);
     for (auto& record : page->records) ops.push_back({.op = model::Op::del, .key = std::move(record.key), .value = {}});
-    const RetryScope scope(retry_check_);
     client_.batch(range_.table, std::move(ops),
                   {.level = options_.write_level, .timeout = options_.timeout, .may_divide = true},
                   [self = shared_from_this(), count](base::Result<model::WriteReply> reply) {
@@ -249,7 +246,6 @@ class RangeWalk : public std::enable_shared_from_this<RangeWalk> {
   model::ScanRequest range_;
   const RangeOptions options_;
   const bool deletes_;
-  const RetryScope::Check retry_check_ = RetryScope::current();
   Done<uint64_t> done_;
   uint64_t total_ = 0;
 };
