@@ -36,17 +36,24 @@ base::Status for_each_listed_key(const KeyListFlags& flags, const std::function<
   return base::ok();
 }
 
+// A failed command in a pipe usually prints nothing, and storing that would erase the record.
+base::Result<std::string> read_nonempty_value(int fd, const std::string& name) {
+  TRY_ASSIGN(auto value, daemon::read_fully(fd, name, model::kValueMax));
+  if (!value.empty()) return value;
+  return base::fail(base::Code::invalid,
+                    name + " is empty, so nothing was written; to write an empty value, pass '' as the argument");
+}
+
 }  // namespace
 
 base::Result<std::string> read_value(const ValueFlags& flags) {
-  if (flags.value == cli::kStdinArgument || flags.value_file == "-")
-    return daemon::read_fully(STDIN_FILENO, "stdin", model::kValueMax);
+  if (flags.value == cli::kStdinArgument || flags.value_file == "-") return read_nonempty_value(STDIN_FILENO, "stdin");
   if (flags.value) return *flags.value;
   if (!flags.value_file) return base::fail(base::Code::usage, "a value is required; give it, or use --value-file");
   const int file = ::open(flags.value_file->c_str(), O_RDONLY | O_CLOEXEC);
   // Not not_found: exit status 3 means that the table or key is missing.
   if (file < 0) return base::fail(base::Code::io_error, base::errno_error(*flags.value_file, errno).text);
-  auto value = daemon::read_fully(file, *flags.value_file, model::kValueMax);
+  auto value = read_nonempty_value(file, *flags.value_file);
   ::close(file);
   return value;
 }

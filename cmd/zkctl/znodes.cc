@@ -114,6 +114,8 @@ base::Result<int> set(Tool& tool, const SetFlags& flags) {
   TRY_ASSIGN(const auto path, path_of(tool, flags.path));
   TRY_ASSIGN(const auto value,
              flags.value == "-" ? daemon::read_fully(STDIN_FILENO, "stdin", coord::kValueMax) : flags.value);
+  if (flags.value == "-" && value.empty())
+    return fail(Code::invalid, "stdin is empty, so nothing was written; to write an empty value, pass '' as the argument");
   if (is_owned(tool.at(), path) && !flags.force)
     return fail(
         daemon::unsafe(path + " is managed by the servers; a manual change may conflict with their state", "--force"));

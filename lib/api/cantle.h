@@ -451,7 +451,7 @@ cantle_future* cantle_execute(cantle_client* client, const cantle_request* reque
 
 typedef struct cantle_watch_options {
   cantle_bytes prefix;
-  cantle_bytes cursor; /* resume here; default: start now */
+  cantle_bytes cursor; /* resume here; NULL data: start now; any other empty cursor is invalid */
   bool initial;        /* without a cursor: start with the current contents */
   int64_t timeout_ms;  /* fail when a partition has been unreachable for this long; default: 30 seconds */
   bool tuple_prefix;   /* as in cantle_range */

@@ -26,6 +26,8 @@ WatchReader::WatchReader(client::Client& client, std::string table, const WatchO
              [this] { deliver(false); }),
       timer_(client.loop(), [this] { deliver(true); }),
       starts_now_(options.from.empty() && !options.initial) {
+  if (options.from == WatchCursor::kGivenEmpty)
+    error_ = Error{ErrorCode::invalid, "the watch's cursor is empty; to start a new watch, leave the option unset"};
   watch_.start_before_writes();
 }
 

@@ -532,6 +532,13 @@ TEST_F(Api, watches_resume_and_show_expiry) {
   EXPECT_EQ(events.at(2).type, Event::Type::expire);
 }
 
+TEST_F(Api, a_watch_refuses_an_empty_cursor) {
+  const std::string truncated;
+  EXPECT_EQ(code(client.watch("orders", {.from = truncated}).next(1min)), ErrorCode::invalid);
+  EXPECT_EQ(code(client.watch("orders", {.from = "", .initial = true}).next(1min)), ErrorCode::invalid);
+  EXPECT_TRUE(client.watch("orders", {.from = {}}).next(1min).value().synced);
+}
+
 TEST_F(Api, encoded_redis_strings_are_refused) {
   shell(
       "zkctl table create redis --replication quorum --keyspace hash --buckets 1 --replicas 1 --option redis_format=4");

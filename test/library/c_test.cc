@@ -77,6 +77,14 @@ TEST_F(CInterface, a_watch_reports_the_write_that_follows_its_opening) {
   cantle_watch_free(watch);
 }
 
+TEST_F(CInterface, a_watch_refuses_an_empty_cursor) {
+  cantle_watch_options options{};
+  options.cursor = cantle_text("");
+  auto* watch = cantle_watch_open(client, "orders", &options);
+  EXPECT_EQ(code_of(cantle_watch_next(watch, 60000)), CANTLE_INVALID);
+  cantle_watch_free(watch);
+}
+
 TEST_F(CInterface, only_one_claim_of_a_batch_commits_even_if_nobody_waits_for_it) {
   ASSERT_EQ(code_of(cantle_put(client, "orders", cantle_text_key("c/fed"), value, nullptr)), CANTLE_OK);
   cantle_consumer_options options{};

@@ -13,9 +13,8 @@ extern "C" {
 cantle_watch* cantle_watch_open(cantle_client* client, const char* table, const cantle_watch_options* options) {
   return new_handle<cantle_watch>([&](cantle_watch& watch) {
     const auto given = or_defaults(options);
-    WatchOptions settings{.prefix = prefix_of(given.prefix, given.tuple_prefix),
-                          .from = bytes_of(given.cursor, "the cursor"),
-                          .initial = given.initial};
+    WatchOptions settings{.prefix = prefix_of(given.prefix, given.tuple_prefix), .initial = given.initial};
+    if (given.cursor.data != nullptr || given.cursor.size != 0) settings.from = bytes_of(given.cursor, "the cursor");
     settings.timeout = duration_of(given.timeout_ms, "the timeout").value_or(settings.timeout);
     watch.thread = usable(client).thread;
     watch.id = ++client->last_id;

@@ -6,6 +6,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -250,9 +251,21 @@ struct LockOptions {
   std::optional<Duration> timeout{};  // for acquiring and releasing while the cluster does not answer
 };
 
+// The cursor from which a watch resumes. An empty string, such as the contents of a truncated file, makes the watch
+// fail with ErrorCode::invalid, because starting now instead would skip changes.
+struct WatchCursor : std::string {
+  static constexpr std::string_view kGivenEmpty = "(empty)";  // stored in place of an empty string
+
+  WatchCursor() = default;
+  WatchCursor(std::string_view cursor) : std::string(cursor.empty() ? kGivenEmpty : cursor) {}
+  WatchCursor(const std::string& cursor) : WatchCursor(std::string_view(cursor)) {}
+  WatchCursor(const char* cursor) : WatchCursor(std::string_view(cursor)) {}
+  WatchCursor(const char* cursor, size_t length) : WatchCursor(std::string_view(cursor, length)) {}
+};
+
 struct WatchOptions {
   Prefix prefix{};
-  std::string from{};                           // Changes::cursor of an earlier watch; empty: start now
+  WatchCursor from{};                           // Changes::cursor of an earlier watch; unset: start now
   bool initial = false;                         // without `from`: start with the current contents
   Duration timeout = std::chrono::seconds(30);  // fail when a partition has been unreachable for this long
 };

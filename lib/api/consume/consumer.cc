@@ -74,7 +74,7 @@ void Consumer::read_value(const Key& key, std::function<void(const std::optional
 void Consumer::perform(const ConsumePlan::Poll& poll) {
   if (poll.restart) {
     auto settings = settings_;
-    settings.watch.from = *poll.restart;
+    if (!poll.restart->empty()) settings.watch.from = *poll.restart;
     thread_->post([id = watch_id_, settings = std::move(settings)](Session& session) {
       session.close_watch(id);
       session.open_watch(id, settings.table, settings.watch);

@@ -49,6 +49,26 @@ keys() { partc scan "$T" "$@" --json | jq -r .key | paste -sd '|'; }
   assert_equal "$(keys)" -k
 }
 
+@test "empty input is not a value, but an empty argument is" {
+  local command
+  partc put "$T" k old
+  : >empty
+  for command in "put $T k" "put $T k --must-exist" "cas $T k --expect-value old" "append $T k"; do
+    # shellcheck disable=SC2086
+    run -1 partc $command - <empty
+    assert_output --partial 'stdin is empty'
+    # shellcheck disable=SC2086
+    run -1 partc $command --value-file empty
+  done
+  assert_equal "$(partc get "$T" k)" old
+  partc put "$T" k ''
+  assert_equal "$(partc get "$T" k && echo .)" .
+  zkctl set note old --create
+  run -1 zkctl set note - <empty
+  assert_equal "$(zkctl cat note)" old
+  zkctl set note ''
+}
+
 @test "every key, prefix and bound is literal, and --escaped decodes each" {
   partc put "$T" 'a b' 1
   partc put "$T" a%20b 2

@@ -53,7 +53,7 @@ def main(table: str, seed: int, count: int) -> None:
     rng.shuffle(values)
     records = dict(zip(keys, values))
     for key, value in records.items():
-        if b"\0" in value or rng.random() < 0.2:
+        if b"\0" in value or (value and rng.random() < 0.2):
             partc("put", table, "--value-file", "-", *key_arguments(rng, key), stdin=value)
         else:
             partc("put", table, *key_arguments(rng, key), value)

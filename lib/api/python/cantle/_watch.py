@@ -30,9 +30,11 @@ class _Reader:
     def __init__(self, connection: Connection, table: str, prefix: KeyData, cursor: Data | None, initial: bool,
                  timeout: Seconds | None) -> None:
         self.cursor, self.synced = c.to_bytes(cursor, "cursor"), False
-        self._starts_now = not self.cursor and not initial
+        if cursor is not None and not self.cursor:
+            raise InvalidArgument("the watch's cursor is empty; to start a new watch, pass cursor=None")
+        self._starts_now = cursor is None and not initial
         self._connection = connection
-        self._handle: c.Watch | None = c.watch_open(connection._handle(), table, prefix, self.cursor, initial, timeout)
+        self._handle: c.Watch | None = c.watch_open(connection._handle(), table, prefix, cursor, initial, timeout)
         self._pending: Call[Changes] | None = None  # kept after an interrupted wait, so that no event is lost
         self._events: deque[Event] = deque()
         self._after_events = self.cursor, False

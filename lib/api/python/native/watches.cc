@@ -11,7 +11,7 @@ Ref watch_open(Arguments& in) {
   options.size = sizeof options;
   options.prefix = in.key_bytes(prefix, KeyUse::prefix);
   options.tuple_prefix = PyTuple_Check(prefix);
-  options.cursor = in.data(cursor, "cursor");
+  options.cursor = in.optional_data(cursor, "cursor");
   options.initial = flag(initial);
   options.timeout_ms = positive_ms(timeout, "timeout");
   return own<cantle_watch_free>(cantle_watch_open(handle<cantle_client>(client), in.text(table), &options));
