@@ -183,7 +183,8 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "ttl": {"type": "string", "example": "1h30m", "description": "put, incr, append: the lifetime, or never."},
     "expires_ms": {"type": "integer", "format": "int64", "description": "Instead of ttl: Unix time, or 0 for never."},
     "keep_ttl": {"type": "boolean", "description": "put: an existing record keeps its expiry time."}}},
-  "TxnRecord": {"type": "object", "required": ["table", "key", "found"], "properties": {
+  "TxnRecord": {"type": "object", "required": ["table", "found"],
+    "description": "Key and value are as in Record.", "properties": {
     "table": {"type": "string"}, "key": {"type": "string"}, "key_b64": {"type": "string", "format": "byte"},
     "point": {"$ref": "#/components/schemas/Point"}, "found": {"type": "boolean"},
     "length": {"type": "integer", "format": "int64", "description": "With head: of the whole value."},
@@ -198,7 +199,9 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "existed": {"type": "boolean", "description": "delete with report_existed."},
     "expires_ms": {"type": "integer", "format": "int64", "description": "Unix time, or 0 for never."},
     "repeat": {"type": "boolean", "description": "An earlier request with this Cantle-Series was applied."}}},
-  "Record": {"type": "object", "required": ["key"], "properties": {
+  "Record": {"type": "object",
+    "description": "Bytes that are not UTF-8 are in key_b64 or value_b64, and key or value is then absent.",
+    "properties": {
     "key": {"type": "string"}, "key_b64": {"type": "string", "format": "byte"},
     "value": {"type": "string"}, "value_b64": {"type": "string", "format": "byte"},
     "point": {"$ref": "#/components/schemas/Point"}, "version": {"type": "string"},

@@ -269,16 +269,9 @@ namespace {
 void write_json(std::string_view key, const model::Point& point, std::string_view value,
                 std::optional<uint64_t> expires_ms, bool null_expiry, std::string* out) {
   daemon::Json j;
-  j.object();
-  const auto member = [&](const std::string& name, std::string_view bytes) {
-    if (base::is_utf8(bytes))
-      j.member(name, bytes);
-    else
-      j.member(name + "_b64", daemon::to_base64(bytes));
-  };
-  member("key", key);
+  j.object().bytes("key", key);
   if (!point.empty()) j.key("point").array().raw(model::format_point(point)).end();
-  member("value", value);
+  j.bytes("value", value);
   if (expires_ms || null_expiry) j.key("expires_ms").raw(expires_ms ? std::to_string(*expires_ms) : "null");
   j.end();
   *out += j.str();

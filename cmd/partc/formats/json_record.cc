@@ -53,10 +53,17 @@ JsonMember without_type_wrapper(JsonMember member) {
   return member;
 }
 
-// Reads NAME or NAME_b64. --json prints both, with NAME in %XX form.
+// Reads NAME or NAME_b64. The unused one may be null, which is what jq makes of a missing field. Output saved from
+// release 1.0 has both, with NAME in %XX form.
 base::Result<std::optional<std::string>> bytes_of(JsonMembers& members, const std::string& name) {
   TRY_ASSIGN(auto* plain, find_field(members, name));
   TRY_ASSIGN(const auto* encoded, find_field(members, name + "_b64"));
+  if (plain && encoded && encoded->kind == Kind::null) encoded = nullptr;
+  if (plain && plain->kind == Kind::null) {
+    if (!encoded)
+      return bad_field(name, "is null; give a string, or pass on '" + name + "_b64', which holds bytes that are not UTF-8");
+    plain = nullptr;
+  }
   std::optional<std::string> text;
   if (plain) {
     TRY_ASSIGN(text, take_field(*plain, name == "key"));

@@ -90,14 +90,20 @@ std::unexpected<base::Error> bad_json_field(const std::string& name, const std::
 
 base::Result<std::optional<std::string>> take_json_bytes(JsonFields& fields, const std::string& name) {
   std::optional<std::string> text;
-  if (const auto plain = fields.extract(name)) {
+  auto plain = fields.extract(name), encoded = fields.extract(name + "_b64");
+  // The unused field may be null, which is what jq makes of a missing one.
+  if (plain && encoded && encoded.mapped().kind == JsonMember::Kind::null) encoded = {};
+  if (plain && plain.mapped().kind == JsonMember::Kind::null) {
+    if (!encoded)
+      return bad_json_field(name, "is null; give a string, or pass on " + name + "_b64, which holds bytes that are not UTF-8");
+    plain = {};
+  }
+  if (plain) {
     auto& field = plain.mapped();
-    if (field.kind == JsonMember::Kind::null ||
-        (name != "value" && field.kind != JsonMember::Kind::string && field.kind != JsonMember::Kind::number))
+    if (name != "value" && field.kind != JsonMember::Kind::string && field.kind != JsonMember::Kind::number)
       return bad_json_field(name, "must be a string");
     text = std::move(field.kind == JsonMember::Kind::nested ? field.json : field.text);
   }
-  const auto encoded = fields.extract(name + "_b64");
   if (!encoded) return text;
   auto bytes = from_base64(encoded.mapped().text);
   if (!bytes || encoded.mapped().kind != JsonMember::Kind::string)

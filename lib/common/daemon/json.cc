@@ -8,7 +8,6 @@
 #include <cmath>
 #include <cstdio>
 
-#include "lib/common/base/bytes.h"
 #include "lib/common/base/check.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/base/utf8.h"
@@ -73,9 +72,7 @@ Json& Json::raw(std::string_view json) {
 }
 
 Json& Json::bytes(std::string_view name, std::string_view v) {
-  if (base::is_utf8(v)) return member(name, v);
-  member(name, base::escape(v));
-  return member(std::string(name) + "_b64", to_base64(v));
+  return base::is_utf8(v) ? member(name, v) : member(std::string(name) + "_b64", to_base64(v));
 }
 
 void Json::quote(std::string_view v) {

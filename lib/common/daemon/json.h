@@ -7,8 +7,7 @@
 //   puts(j.str().c_str());
 //
 // Keys and values of records may be any bytes, and JSON is text. bytes(name, v) writes the member `name` as
-// text. Where v is not UTF-8, that text is the %XX form (base::escape) and a second member `name_b64`
-// has the bytes in base64: it is there if and only if `name` is escaped.
+// text if v is UTF-8. Otherwise it writes only the member `name_b64`, which has the bytes in base64.
 // text() and member() are for what is text by nature; stray bytes in it become U+FFFD.
 //
 // Numbers above 2^53 are written exactly, as JSON allows; use jq 1.7 or a language with big integers for those.

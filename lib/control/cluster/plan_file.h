@@ -12,6 +12,7 @@
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/result.h"
 #include "lib/common/base/utf8.h"
+#include "lib/common/daemon/json.h"
 #include "lib/common/daemon/output.h"
 
 namespace cantle::client {
@@ -39,11 +40,15 @@ inline base::Result<PlanFile> PlanFile::parse(const std::string& content) {
 
 inline base::Status PlanFile::check_summary(const std::vector<std::pair<std::string, daemon::Cell>>& planned) const {
   for (const auto& [name, cell] : planned) {
+    const auto differs = [this](const std::string& field, const std::string& printed) {
+      const auto member = std::ranges::find(summary, field, &JsonMember::name);
+      return member != summary.end() && member->text != printed;
+    };
     auto printed = cell.plain();
-    if (const auto* bytes = std::get_if<daemon::Bytes>(&cell.value()))
-      printed = base::is_utf8(bytes->value) ? bytes->value : base::escape(bytes->value);
-    const auto member = std::ranges::find(summary, name, &JsonMember::name);
-    if (member != summary.end() && member->text != printed)
+    const auto* bytes = std::get_if<daemon::Bytes>(&cell.value());
+    // A plan of release 1.0 has binary keys in %XX form too.
+    if (bytes != nullptr) printed = base::is_utf8(bytes->value) ? bytes->value : base::escape(bytes->value);
+    if (differs(name, printed) || (bytes != nullptr && differs(name + "_b64", daemon::to_base64(bytes->value))))
       return base::fail(base::Code::invalid,
                         "'" + name + "' differs from the plan in 'text'; make a new plan instead of editing it");
   }

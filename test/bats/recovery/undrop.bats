@@ -19,7 +19,7 @@ teardown() {
 }
 
 drop() { zkctl table drop "$1" --accept-loss; }
-definition() { zkctl table show "$1" --json | jq -c '[.keyspace, .replication, .replicas, .options, [.partitions[].begin]]'; }
+definition() { zkctl table show "$1" --json | jq -c '[.keyspace, .replication, .replicas, .options, [.partitions[] | [.begin, .begin_b64]]]'; }
 index_has_less_free_than() {
   "$BATS_TEST_DIRNAME/../../lib/rpc.py" "$CLUSTER_DIR/run/p1.sock" status |
     jq -e --argjson bytes "$1" '.counts[] | select(.name == "index_disk_free_bytes") | .value < $bytes'

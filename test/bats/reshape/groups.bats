@@ -24,7 +24,7 @@ teardown() {
   done
 }
 
-layout() { zkctl table show "$1" --json | jq -c '.partitions[] | [.begin, .state, ([.assignments[].server] | sort)]'; }
+layout() { zkctl table show "$1" --json | jq -c '.partitions[] | [.begin, .begin_b64, .state, ([.assignments[].server] | sort)]'; }
 # aligned COUNT TABLE...: the tables have the same COUNT partitions on the same servers.
 aligned() {
   local first other

@@ -48,6 +48,8 @@ offline_id() { partd hash --data-dir "$CLUSTER_DIR/p1" --partition "$1" -o name;
   jq . <<<"$output" >plan.json
   run -1 splitter apply <(jq '.point = "n"' plan.json)
   assert_output --partial "'point' differs"
+  run -1 splitter apply <(jq '.point_b64 = "bg=="' plan.json)
+  assert_output --partial "'point' differs"
   splitter apply plan.json
   assert_equal "$(partc route planned z --json | jq -r .begin_b64)" "$(jq -r .point_b64 plan.json)"
 }

@@ -5,6 +5,7 @@ Progress goes to stderr and results to stdout. The exit status is 1 if a limit i
 CANTLE_BIN selects the programs.
 """
 import argparse
+import base64
 import contextlib
 import hashlib
 import os
@@ -13,6 +14,7 @@ import signal
 import sys
 import tempfile
 from pathlib import Path
+from urllib.parse import unquote_to_bytes
 
 import costs
 import expiry
@@ -48,9 +50,15 @@ def parse_args():
     return args
 
 
+def field_bytes(record, name):
+    return record[name].encode() if name in record else base64.b64decode(record[name + "_b64"])
+
+
 def digest(cluster, table):
-    records = [r for r in cluster.rows("partc", "scan", table, *PATIENT) if not r["key"].startswith(GATEWAY_PREFIX)]
-    return hashlib.sha256(repr([(record["key"], record["value"]) for record in records]).encode()).digest()
+    rows = cluster.rows("partc", "scan", table, *PATIENT)
+    records = [(field_bytes(row, "key"), field_bytes(row, "value")) for row in rows]
+    gateway_prefix = unquote_to_bytes(GATEWAY_PREFIX)
+    return hashlib.sha256(repr([r for r in records if not r[0].startswith(gateway_prefix)]).encode()).digest()
 
 
 def run_aged(work, args, report):

@@ -41,10 +41,10 @@ TEST(Json, escapes_what_must_be) {
   EXPECT_EQ(j.str(), "{\"q\\\"\\\\\":\"\\n\\t\\u0001\\u007f/ü€😀\"}");
 }
 
-TEST(Json, bytes_that_are_no_text_are_escaped_and_given_in_base64) {
+TEST(Json, bytes_that_are_no_text_are_given_only_in_base64) {
   Json j;
   j.object().bytes("key", "plain ü").bytes("value", std::string("a\xff\x00z", 4)).end();
-  EXPECT_EQ(j.str(), R"({"key":"plain ü","value":"a%ff%00z","value_b64":"Yf8Aeg=="})");
+  EXPECT_EQ(j.str(), R"({"key":"plain ü","value_b64":"Yf8Aeg=="})");
   Json text;
   text.object().member("t", "a\xffz").end();
   EXPECT_EQ(text.str(), R"({"t":"a\ufffdz"})");
@@ -96,7 +96,7 @@ TEST_F(Output, a_table_is_aligned) {
 TEST_F(Output, json_is_one_object_a_line) {
   rows(Format::json);
   EXPECT_EQ(out,
-            "{\"id\":\"p1\",\"lag\":5,\"up\":true,\"key\":\"a%ff\",\"key_b64\":\"Yf8=\",\"note\":null}\n"
+            "{\"id\":\"p1\",\"lag\":5,\"up\":true,\"key_b64\":\"Yf8=\",\"note\":null}\n"
             "{\"id\":\"ü22\",\"lag\":12345,\"up\":false,\"key\":\"k\",\"note\":\"two\\twords\"}\n");
 }
 

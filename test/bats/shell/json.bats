@@ -1,0 +1,37 @@
+#!/usr/bin/env bats
+# Records keep their keys, values and expiry times on the way through JSON output, a filter and a load.
+load ../../lib/cluster
+
+setup_file() { cluster_up --servers 1 --mdservers 1 --http; }
+teardown_file() { cluster_down; }
+setup() {
+  cd "$BATS_TEST_TMPDIR" || return
+  export PYTHONDONTWRITEBYTECODE=1
+  T=t$BATS_TEST_NUMBER
+  zkctl table create "$T" --keyspace range --replicas 1 >/dev/null
+}
+teardown() { cluster_diagnose; }
+
+@test "a filter that picks fields changes every random record, or the load fails" {
+  "$BATS_TEST_DIRNAME/json_filters.py" "$T" "${SEED:-1}" 4
+}
+
+# bats test_tags=full
+@test "a filter that picks fields changes many random records, or the load fails" {
+  "$BATS_TEST_DIRNAME/json_filters.py" "$T" "${SEED:-2}" 40
+}
+
+@test "every JSON output has binary keys and values only in base64, and the output of 1.0 still loads" {
+  local get="{\"get\": {\"table\": \"$T\", \"key_b64\": \"/w==\"}}" url=$CANTLE_HTTP/v1/tables/$T
+  partc load "$T" <<<'{"key":"%ff","key_b64":"/w==","value":"%80","value_b64":"gA==","version":"0"}'
+  {
+    partc get "$T" --escaped %ff --json
+    partc watch "$T" --initial --until-synced --json | jq 'select(.type == "put")'
+    partc txn --json <<<"$get" | jq '.records[]'
+    curl -fsS "$url/get" -d '[{"key_b64": "/w=="}]'
+    curl -fsS "$CANTLE_HTTP/v1/txn" -d "$get" | jq '.records[]'
+  } >records
+  jq -es 'length == 5 and all([.key, .key_b64, .value, .value_b64] == [null, "/w==", null, "gA=="])' records
+  run -1 partc load "$T" < <(jq -c '{key, value: "new"}' records)
+  assert_output --partial key_b64
+}
