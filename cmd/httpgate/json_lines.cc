@@ -113,7 +113,8 @@ std::string change_line(const model::WatchEvent& event, bool omit_value) {
   else if (event.type == model::WatchEvent::Type::put)
     json.bytes("value", event.value);
   json.member("version", to_string(event.version));
-  if (event.expires_ms != 0) json.member("expires_ms", event.expires_ms);
+  if (event.expires_ms != 0 || event.type == model::WatchEvent::Type::put)
+    client::add_json_expiry(json, event.expires_ms);
   if (event.expired) json.member("expired", true);
   return json.end().str() + "\n";
 }

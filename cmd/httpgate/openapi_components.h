@@ -143,6 +143,8 @@ constexpr std::string_view kOpenApiComponents = R"json({
   "Error": {"type": "object", "required": ["code", "error"], "properties": {
     "type": {"type": "string", "enum": ["error"], "description": "Present in the last line of a stream."},
     "code": {"type": "string", "description": "See share/doc/cantle/interface.md."}, "error": {"type": "string"}}},
+  "Expiry": {"type": "integer", "format": "int64", "nullable": true,
+    "description": "Unix time in milliseconds, or null for a permanent record."},
   "Point": {"type": "array", "items": {"type": "number"}},
   "Key": {"oneOf": [{"type": "string"}, {"type": "object", "properties": {"key": {"type": "string"},
     "key_b64": {"type": "string", "format": "byte"}, "point": {"$ref": "#/components/schemas/Point"}}}]},
@@ -181,7 +183,8 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "head": {"type": "integer", "format": "int64", "description": "get: return the length and this many bytes."},
     "by": {"type": "integer", "format": "int64", "description": "incr: the amount; 1 if absent."},
     "ttl": {"type": "string", "example": "1h30m", "description": "put, incr, append: the lifetime, or never."},
-    "expires_ms": {"type": "integer", "format": "int64", "description": "Instead of ttl: Unix time, or 0 for never."},
+    "expires_ms": {"type": "integer", "format": "int64", "nullable": true,
+      "description": "Instead of ttl: Unix time, or 0 for never. Null: never, unless ttl is given."},
     "keep_ttl": {"type": "boolean", "description": "put: an existing record keeps its expiry time."}}},
   "TxnRecord": {"type": "object", "required": ["table", "found"],
     "description": "Key and value are as in Record.", "properties": {
@@ -189,7 +192,7 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "point": {"$ref": "#/components/schemas/Point"}, "found": {"type": "boolean"},
     "length": {"type": "integer", "format": "int64", "description": "With head: of the whole value."},
     "value": {"type": "string"}, "value_b64": {"type": "string", "format": "byte"},
-    "version": {"type": "string"}, "expires_ms": {"type": "integer", "format": "int64"}}},
+    "version": {"type": "string"}, "expires_ms": {"$ref": "#/components/schemas/Expiry"}}},
   "WriteResult": {"type": "object", "properties": {
     "version": {"type": "string"},
     "versions": {"type": "array", "items": {"type": "string"}, "description": "batch: of each record, in order."},
@@ -205,7 +208,7 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "key": {"type": "string"}, "key_b64": {"type": "string", "format": "byte"},
     "value": {"type": "string"}, "value_b64": {"type": "string", "format": "byte"},
     "point": {"$ref": "#/components/schemas/Point"}, "version": {"type": "string"},
-    "expires_ms": {"type": "integer", "format": "int64"},
+    "expires_ms": {"$ref": "#/components/schemas/Expiry"},
     "found": {"type": "boolean", "description": "multi-get: false for a missing key, otherwise absent."}}},
   "Page": {"type": "object", "required": ["records"], "properties": {
     "records": {"type": "array", "items": {"$ref": "#/components/schemas/Record"}},
@@ -215,7 +218,7 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "key": {"type": "string"}, "key_b64": {"type": "string", "format": "byte"},
     "value": {"type": "string"}, "value_b64": {"type": "string", "format": "byte"},
     "point": {"$ref": "#/components/schemas/Point"}, "version": {"type": "string"},
-    "expires_ms": {"type": "integer", "format": "int64"}, "expired": {"type": "boolean"},
+    "expires_ms": {"$ref": "#/components/schemas/Expiry"}, "expired": {"type": "boolean"},
     "value_omitted": {"type": "boolean"}}},
   "Table": {"type": "object", "properties": {
     "name": {"type": "string"}, "replication": {"type": "string", "enum": ["push", "quorum"]},

@@ -28,12 +28,12 @@ RecordPrinter::RecordPrinter(Tool& tool, std::vector<std::string> columns, bool 
       with_expiry_(tool.flags().format, with_expiry_columns(std::move(columns), show_ttl), /*in_blocks=*/true) {}
 
 void RecordPrinter::row(std::vector<daemon::Cell> cells, std::optional<uint64_t> expires_ms) {
-  if (!show_ttl_ && (!expires_ms || tool_.flags().format != daemon::Format::json)) return plain_.row(std::move(cells));
+  if (!show_ttl_ && tool_.flags().format != daemon::Format::json) return plain_.row(std::move(cells));
   if (expires_ms) {
     cells.emplace_back(*expires_ms);
     if (show_ttl_) cells.emplace_back(*expires_ms - std::min(*expires_ms, tool_.loop().wall_ms()));
   } else {
-    cells.insert(cells.end(), 2, daemon::Missing{});
+    cells.insert(cells.end(), show_ttl_ ? 2 : 1, daemon::Missing{});
   }
   with_expiry_.row(std::move(cells));
 }

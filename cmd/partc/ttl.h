@@ -11,8 +11,8 @@ namespace cantle::partc {
 // The value of --ttl in milliseconds, if it was given.
 base::Result<std::optional<uint64_t>> parse_ttl_flag(const CommonFlags& flags);
 
-// Prints records. JSON always has the expiry time of a record that has one. The other formats have fixed columns, so
-// they show it only with --show-ttl.
+// Prints records. JSON always has the expiry time, which is null for a permanent record. The other formats show it only
+// with --show-ttl.
 class RecordPrinter {
  public:
   RecordPrinter(Tool& tool, std::vector<std::string> columns, bool show_ttl);

@@ -66,7 +66,10 @@ void print_change(daemon::Format format, WatchEvent event, const std::string& cu
   else if (!json || event.type == WatchEvent::Type::put)
     add("value", daemon::Bytes{std::move(event.value)});
   add("version", to_string(event.version));
-  if (json && event.expires_ms != 0) add("expires_ms", event.expires_ms);
+  if (json && event.expires_ms != 0)
+    add("expires_ms", event.expires_ms);
+  else if (json && event.type == WatchEvent::Type::put)
+    add("expires_ms", daemon::Missing{});
   if (json && event.expired) add("expired", true);
   if (!cursor.empty()) add("cursor", cursor);
   // A stream cannot be aligned.

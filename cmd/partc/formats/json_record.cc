@@ -61,7 +61,8 @@ base::Result<std::optional<std::string>> bytes_of(JsonMembers& members, const st
   if (plain && encoded && encoded->kind == Kind::null) encoded = nullptr;
   if (plain && plain->kind == Kind::null) {
     if (!encoded)
-      return bad_field(name, "is null; give a string, or pass on '" + name + "_b64', which holds bytes that are not UTF-8");
+      return bad_field(name,
+                       "is null; give a string, or pass on '" + name + "_b64', which holds bytes that are not UTF-8");
     plain = nullptr;
   }
   std::optional<std::string> text;
@@ -147,13 +148,13 @@ class ObjectReader {
     auto& entry = record_.entry;
     TRY_ASSIGN(const auto* version, find_field(members_, "version"));
     if (version) entry.version = version->text;
+    TRY_ASSIGN(const auto* expiry, find_field(members_, "expires_ms"));
     for (const auto& m : members_) {
       const std::string_view name = m.name;
       if (name == "key" || name == "value" || name == "key_b64" || name == "value_b64" || name == "version") continue;
       if ((name == "point" && options_.dimensions != 0) || (!name.empty() && name == options_.ttl_field)) continue;
-      if (entry.version && (name == "ttl_ms" || name == "lsn" || name == "lag_ms")) continue;
+      if ((version || expiry) && (name == "ttl_ms" || name == "lsn" || name == "lag_ms")) continue;
       if (name == "expires_ms") {
-        TRY(find_field(members_, name));
         entry.exported_without_expiry = m.kind == Kind::null;
         if (m.kind == Kind::null) continue;
         TRY_ASSIGN(entry.expires_ms, parse_expiry(m.text));

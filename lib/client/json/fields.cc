@@ -95,7 +95,8 @@ base::Result<std::optional<std::string>> take_json_bytes(JsonFields& fields, con
   if (plain && encoded && encoded.mapped().kind == JsonMember::Kind::null) encoded = {};
   if (plain && plain.mapped().kind == JsonMember::Kind::null) {
     if (!encoded)
-      return bad_json_field(name, "is null; give a string, or pass on " + name + "_b64, which holds bytes that are not UTF-8");
+      return bad_json_field(
+          name, "is null; give a string, or pass on " + name + "_b64, which holds bytes that are not UTF-8");
     plain = {};
   }
   if (plain) {
@@ -159,12 +160,16 @@ void add_json_key(daemon::Json& json, std::string_view name, const model::Point&
   if (!point.empty()) json.key("point").raw("[" + model::format_point(point) + "]");
 }
 
+void add_json_expiry(daemon::Json& json, uint64_t expires_ms) {
+  json.key("expires_ms").raw(expires_ms != 0 ? std::to_string(expires_ms) : "null");
+}
+
 void add_json_record(daemon::Json& json, const model::ScanRecord& record, size_t dimensions, bool keys_only) {
   const auto key = model::split_point_key(dimensions, record.key);
   add_json_key(json.object(), key.name, key.point);
   if (!keys_only) json.bytes("value", record.value);
   json.member("version", to_string(record.version));
-  if (record.expires_ms) json.member("expires_ms", *record.expires_ms);
+  add_json_expiry(json, record.expires_ms.value_or(0));
   json.end();
 }
 

@@ -52,6 +52,8 @@ base::Result<std::string> from_token_text(std::string_view text);
 
 // Writes `key` and, unless it is empty, `point`.
 void add_json_key(daemon::Json& json, std::string_view name, const model::Point& point);
+// Writes `expires_ms`, which is null for the time 0, so that a copy of a permanent record gets no default TTL.
+void add_json_expiry(daemon::Json& json, uint64_t expires_ms);
 // These write one object. A page has `records` and, unless it is the last, its cursor as `next`.
 void add_json_record(daemon::Json& json, const model::ScanRecord& record, size_t dimensions, bool keys_only);
 void add_json_page(daemon::Json& json, const model::ScanReply& page, size_t dimensions, bool keys_only);

@@ -60,8 +60,10 @@ base::Result<model::Expect> take_txn_condition(JsonFields& fields) {
 }
 
 base::Status take_txn_lifetime(JsonFields& fields, model::TxnOp& op) {
+  const bool states_expiry = fields.contains("expires_ms");
   TRY_ASSIGN(op.expires_ms, take_json_expiry(fields));
   const auto field = fields.extract("ttl");
+  if (!field && states_expiry) op.expires_ms = op.expires_ms.value_or(0);  // reads return null for a permanent record
   if (!field) return base::ok();
   if (op.expires_ms) return bad_json_field("ttl", "cannot be combined with expires_ms");
   const auto ttl_ms = model::parse_ttl(field.mapped().text);
@@ -216,7 +218,7 @@ void add_txn_record(daemon::Json& json, const TxnInput& input, const model::TxnO
   add_json_key(json.object().member("table", op.table), key.name, key.point);
   json.member("found", state.found);
   if (state.found) json.bytes("value", state.value).member("version", to_string(state.version));
-  if (state.found && state.expires_ms) json.member("expires_ms", *state.expires_ms);
+  if (state.found) add_json_expiry(json, state.expires_ms.value_or(0));
   if (state.length) json.member("length", *state.length);
   json.end();
 }

@@ -35,3 +35,35 @@ teardown() { cluster_diagnose; }
   run -1 partc load "$T" < <(jq -c '{key, value: "new"}' records)
   assert_output --partial key_b64
 }
+
+@test "a copy of any JSON output keeps its expiry times without the version" {
+  local url=$CANTLE_HTTP/v1/tables source
+  local scan="{\"scan\": {\"table\": \"$T\"}}" get="{\"get\": {\"table\": \"$T\", \"key\": \"%s\"}}\n"
+  zkctl table create copy --replicas 1 --option ttl=12h
+  partc put "$T" brief v --ttl 1h
+  partc put "$T" lasting v
+  expiries() { partc scan "$1" --json | jq -c '[.key, .expires_ms]'; }
+  partc scan "$T" --json >from_scan
+  partc get "$T" brief lasting --json >from_get
+  partc watch "$T" --initial --until-synced --json | jq 'select(.key) | del(.type)' >from_watch
+  curl -fsS "$url/$T/scan" >from_http_scan
+  curl -fsS "$url/$T/get" -d '["brief", "lasting"]' >from_http_get
+  partc txn --json <<<"$scan" | jq '.scans[].records[]' >from_txn_scan
+  # shellcheck disable=SC2059
+  printf "$get" brief lasting | partc txn --json | jq '.records[] | del(.table, .found)' >from_txn_get
+  spawn events curl -sN "$url/$T/watch?initial"
+  wait_for 30 grep -q synced events
+  kill "$SPAWN_PID"
+  jq 'select(.key) | del(.type)' events >from_http_watch
+  for source in from_*; do
+    jq -c 'del(.version)' "$source" >records
+    partc load copy records
+    assert_equal "$source: $(expiries copy)" "$source: $(expiries "$T")"
+  done
+  curl -fsS "$url/copy/batch" --data-binary @records
+  assert_equal "$(expiries copy)" "$(expiries "$T")"
+  jq -c '{put: (.table = "copy")}' records | partc txn
+  assert_equal "$(expiries copy)" "$(expiries "$T")"
+  partc scan "$T" --json --show-ttl | jq -c 'del(.version)' | partc load copy
+  assert_equal "$(expiries copy)" "$(expiries "$T")"
+}
