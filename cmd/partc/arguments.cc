@@ -10,6 +10,7 @@
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/daemon/cli/app.h"
+#include "lib/common/daemon/cli/escaped_keys.h"
 #include "lib/common/daemon/descriptor.h"
 #include "lib/common/daemon/output_stream.h"
 #include "lib/common/daemon/text_input.h"
@@ -24,6 +25,7 @@ constexpr size_t kKeyListBytesMax = size_t{256} << 20;
 
 base::Status for_each_listed_key(const KeyListFlags& flags, const std::function<base::Status(std::string)>& each) {
   const auto take = [&](std::string_view text) -> base::Status {
+    if (!flags.escaped) cli::note_literal_key(text);
     auto key = flags.escaped ? base::unescape(text) : std::string(text);
     if (!key)
       return base::fail(base::Code::usage,

@@ -1,6 +1,7 @@
 // route, tables, status: what there is, and who serves it.
 #include <cstdio>
 
+#include "cmd/partc/key_hint.h"
 #include "cmd/partc/msgpack_json.h"
 #include "cmd/partc/points.h"
 #include "cmd/partc/verbs.h"
@@ -75,6 +76,7 @@ base::Result<int> route(Tool& tool, const RouteFlags& flags) {
     auto key = flags.key;
     TRY(add_point(tool, flags, {&key, 1}));
     TRY(model::check_point_key(model::dimensions(map->keyspace), key));
+    suggest_escaped(tool, cli::KeyLook::escaped_binary);
     const auto* partition = model::find_by_key(*map, key);
     if (!partition) return base::fail(Code::corrupt, "the map has no partition for the key");
     print_partition(out, tool.flags().format, *map, *partition, c->servers());

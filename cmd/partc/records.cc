@@ -4,6 +4,7 @@
 #include "cmd/partc/direct.h"
 #include "cmd/partc/incomplete_output.h"
 #include "cmd/partc/instant_scan.h"
+#include "cmd/partc/key_hint.h"
 #include "cmd/partc/pipeline.h"
 #include "cmd/partc/points.h"
 #include "cmd/partc/record_counter.h"
@@ -149,6 +150,7 @@ base::Result<int> remove_existing(Tool& tool, const DeleteFlags& flags, const Co
     } else {
       counter.hide();
       tool.report(Code::not_found, columns.describe(keys[i]) + ": the key does not exist");
+      if (keys[i].contains('%')) suggest_escaped(tool);
       status = daemon::kExitNotThere;
     }
     return base::ok();
@@ -201,6 +203,7 @@ base::Status get_value(Tool& tool, const GetFlags& flags, const Common& common, 
   return get_each(tool, flags, common, {key}, [&](size_t, const base::Result<model::GetReply>& reply) -> base::Status {
     if (reply) return print_value(*reply, flags.raw);
     const auto& error = reply.error();
+    if (error.code == Code::not_found) suggest_escaped(tool);
     return base::fail(error.code == Code::not_found ? key_not_found(error, flags, key) : error);
   });
 }
@@ -234,6 +237,7 @@ base::Result<int> get(Tool& tool, const GetFlags& flags) {
       if (!reply && reply.error().code != Code::not_found) return base::fail(reply.error());
       if (!reply) {
         tool.report(Code::not_found, key_columns.describe(keys[i]) + ": " + to_string(reply.error()));
+        if (keys[i].contains('%')) suggest_escaped(tool);
         if (status == daemon::kExitDone) status = daemon::kExitNotThere;
         return base::ok();
       }
@@ -262,6 +266,7 @@ base::Result<int> put(Tool& tool, const PutFlags& flags) {
   TRY_ASSIGN(auto value, read_value(flags));
   TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, {&key, 1}));
   TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
+  suggest_escaped_if_absent(tool, *c, flags);
   TRY(refuse_tree_record({*c, flags.table, common.timeout}, key, value));
   TRY_ASSIGN(
       const auto reply,
@@ -286,6 +291,7 @@ base::Result<int> remove(Tool& tool, const DeleteFlags& flags) {
   TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, keys));
   if (flags.must_exist) return remove_existing(tool, flags, common, keys, dimensions);
   TRY_ASSIGN(auto* c, tool.client({.deadline = common.timeout}));
+  suggest_escaped_if_absent(tool, *c, flags, cli::KeyLook::escaped_text);
   const auto send = [&](size_t i, client::Done<model::WriteReply> done) {
     c->remove(flags.table, keys[i], {.level = common.level, .timeout = common.timeout}, std::move(done));
   };

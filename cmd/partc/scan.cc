@@ -10,6 +10,7 @@
 #include "cmd/partc/formats/format.h"
 #include "cmd/partc/incomplete_output.h"
 #include "cmd/partc/instant_scan.h"
+#include "cmd/partc/key_hint.h"
 #include "cmd/partc/points.h"
 #include "cmd/partc/record_counter.h"
 #include "cmd/partc/redis/tree_walk.h"
@@ -65,6 +66,8 @@ base::Result<KeyColumns> key_columns(Tool& tool, const ScanFlags& flags) {
   if (flags.box)
     if (const auto box = model::Box::parse(dimensions, *flags.box); !box)
       return base::fail(base::Code::usage, "--box: " + box.error().text);
+  // A mistaken bound can still select records, so an empty result would not reveal it.
+  if (cli::suspect_key().text != flags.prefix) suggest_escaped(tool, cli::KeyLook::escaped_binary);
   return KeyColumns{dimensions, tool.flags().format};
 }
 
@@ -236,6 +239,7 @@ base::Status read_dump(Tool& tool, const ScanFlags& flags, const client::MapPtr&
 }
 
 void print_count(Tool& tool, const char* name, uint64_t count) {
+  if (count == 0) suggest_escaped(tool);
   if (tool.flags().format == daemon::Format::table) return daemon::print_line(std::to_string(count));
   daemon::print_object(tool.flags().format, {{name, count}});
 }
@@ -247,13 +251,16 @@ base::Result<int> scan(Tool& tool, const ScanFlags& flags) {
   TRY_ASSIGN(const auto columns, key_columns(tool, flags));
   const auto header = flags.keys_only ? columns.header({"version"}) : columns.header({"value", "version"});
   RecordPrinter out(tool, header, flags.show_ttl);
+  bool found = false;
   TRY(walk(tool, flags, [&](const model::ScanRecord& r) {
+    found = true;
     out.row(flags.keys_only ? columns.row(r.key, {to_string(r.version)})
                             : columns.row(r.key, {daemon::Bytes{r.value}, to_string(r.version)}),
             r.expires_ms);
     return base::Result<bool>(!daemon::output_closed());
   }));
   output.complete();
+  if (!found) suggest_escaped(tool);
   return daemon::kExitDone;
 }
 
@@ -281,6 +288,8 @@ base::Result<int> remove_range(Tool& tool, const DeleteFlags& flags) {
   keys.begin = flags.begin.value_or("");
   keys.end = flags.end.value_or("");
   keys.box = flags.box;
+  if (!flags.escaped)
+    for (const auto& bound : {keys.begin, keys.end}) TRY(cli::refuse_escaped_binary(bound));
   TRY_ASSIGN(const auto range, request_of(keys));
   client::RangeOptions options{.dry_run = flags.dry_run, .write_level = range.level};
   TRY_ASSIGN(options.timeout, daemon::parse_duration(flags.timeout));
@@ -346,6 +355,7 @@ base::Result<int> dump(Tool& tool, const DumpFlags& flags) {
   TRY(read_dump(tool, flags, map, timeout, still_wanted, each));
   TRY(out.flush());
   progress.end();
+  if (records == 0) suggest_escaped(tool);
   const bool keeps_expiry = format == client::Format::jsonl || format == client::Format::csv;
   if (never && records > expiring && !keeps_expiry)
     warn("warning: " + flags.format +

@@ -1,4 +1,5 @@
 // cas, touch, append, incr: writes that depend on what is there, once each.
+#include "cmd/partc/key_hint.h"
 #include "cmd/partc/points.h"
 #include "cmd/partc/redis/load_guard.h"
 #include "cmd/partc/ttl.h"
@@ -29,6 +30,7 @@ struct Update {
     TRY_ASSIGN(const auto ttl_ms, parse_ttl_flag(flags));
     TRY_ASSIGN(const size_t coordinates, add_point(tool, flags, {&key, 1}));
     TRY_ASSIGN(auto* client, tool.client({.deadline = timeout}));
+    suggest_escaped_if_absent(tool, *client, flags);
     return Update{
         tool, *client, std::move(key), {.timeout = timeout, .ttl_ms = ttl_ms, .keep_ttl = keep_ttl}, coordinates};
   }
@@ -73,7 +75,10 @@ std::string what_is_there(const Update& u, const std::string& table) {
         u.client.get(table, u.key, {.level = model::Level::linearizable, .timeout = u.options.timeout},
                      std::move(done));
       });
-  if (!now && now.error().code == Code::not_found) return "the key does not exist now";
+  if (!now && now.error().code == Code::not_found) {
+    suggest_escaped(u.tool);
+    return "the key does not exist now";
+  }
   if (!now) return "cannot read the current value: " + to_string(now.error());
   const auto shown = base::escape(std::string_view(now->value).substr(0, kShownMax));
   return "the current version is " + to_string(now->version) + " and the value is " + shown +
@@ -84,9 +89,11 @@ std::string what_is_there(const Update& u, const std::string& table) {
 base::Result<int> report(const Update& u, const std::string& table, bool has_condition,
                          base::Result<model::WriteReply> reply) {
   if (!reply && reply.error().code == Code::condition_failed) {
-    if (!has_condition)
+    if (!has_condition) {
+      suggest_escaped(u.tool);
       return base::fail(Code::not_found, "table " + table + ", key " + KeyColumns{u.dimensions}.describe(u.key) +
                                              ": the key does not exist");
+    }
     reply.error().text += "; " + what_is_there(u, table);
   }
   TRY(reply);

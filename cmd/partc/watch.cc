@@ -4,6 +4,7 @@
 
 #include <csignal>
 
+#include "cmd/partc/key_hint.h"
 #include "lib/client/watch/logic/cursor.h"
 #include "lib/client/watch/watch.h"
 #include "lib/common/base/bytes.h"
@@ -88,6 +89,7 @@ base::Result<int> watch(Tool& tool, const WatchFlags& flags) {
   TRY_ASSIGN(auto* cluster, tool.client());
   const auto format = tool.flags().format;
   const bool json = format == daemon::Format::json;
+  suggest_escaped(tool, cli::KeyLook::escaped_binary);  // otherwise the watch would just stay silent
   std::signal(SIGINT, stop_watching);
   std::signal(SIGTERM, stop_watching);
 
@@ -108,6 +110,7 @@ base::Result<int> watch(Tool& tool, const WatchFlags& flags) {
       cursor_printed = false;
       changes++;
     } else {
+      if (flags.initial && changes == 0 && event->type == WatchEvent::Type::synced) suggest_escaped(tool);
       if (json) print_cursor(event->type, stream.cursor());
       cursor_printed = json;
       if (flags.until_synced && event->type == WatchEvent::Type::synced) break;

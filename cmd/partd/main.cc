@@ -19,6 +19,7 @@
 #include "lib/common/daemon/access/token_reload.h"
 #include "lib/common/daemon/await_addresses.h"
 #include "lib/common/daemon/cli/app.h"
+#include "lib/common/daemon/cli/escaped_keys.h"
 #include "lib/common/daemon/help.h"
 #include "lib/common/daemon/output_stream.h"
 #include "lib/common/daemon/supervisor.h"
@@ -214,6 +215,7 @@ int main(int argc, char** argv) {
   snapshot->add_escaped_flag({"--after"});
   describe(app);
   return daemon::run(app, argc, argv, flags, [&]() -> base::Result<int> {
+    TRY(cli::refuse_escaped_binary(cli::suspect_key().text));
     const base::OwnershipScope data_files(config.own.data_dir), index_files(config.index_dir);
     if (run->parsed()) {
       set_memory_budget(config, memory_mib, app.count("--overlay-mib") != 0);

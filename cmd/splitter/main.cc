@@ -4,6 +4,7 @@
 #include "cmd/splitter/verbs.h"
 #include "lib/common/daemon/access/access_control.h"
 #include "lib/common/daemon/cli/app.h"
+#include "lib/common/daemon/cli/escaped_keys.h"
 #include "lib/common/daemon/help.h"
 #include "lib/common/daemon/output_stream.h"
 
@@ -120,6 +121,7 @@ int main(int argc, char** argv) {
 
   describe(app);
   return daemon::run(app, argc, argv, global, [&]() -> base::Result<int> {
+    TRY(cli::refuse_escaped_binary(cli::suspect_key().text));
     if (split->parsed()) return splitter::split(global, f);
     if (plan->parsed()) return splitter::plan(global, f);
     if (apply->parsed()) return splitter::apply(global, f);

@@ -19,6 +19,7 @@
 #include "lib/common/daemon/access/access_control.h"
 #include "lib/common/daemon/cli/app.h"
 #include "lib/common/daemon/cli/deferred.h"
+#include "lib/common/daemon/cli/escaped_keys.h"
 #include "lib/common/daemon/cli/option_source.h"
 #include "lib/common/daemon/help.h"
 #include "lib/common/daemon/interrupt.h"
@@ -122,6 +123,8 @@ void add_table_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
                      "Partition servers, such as p1,p2,p3; default: unused servers first, in distinct racks");
   create->add_option("--points", f.create.points,
                      "File of initial split keys in ascending order, or of points, one per line");
+  create->add_flag("--escaped", f.create.escaped, "The keys in --points are percent-encoded: %XX is a byte")
+      ->needs("--points");
   create->add_option("--metadata-servers", f.create.metadata_servers,
                      "Servers for the partition map, such as m1,m2,m3; default: all live metadata servers");
   create->add_option("--group", f.create.group,
@@ -135,7 +138,7 @@ void add_table_verbs(cli::App& app, Verbs& verbs, AllFlags& f) {
   create->add_flag("--no-wait,--detach", f.create.no_wait, "Do not wait until the table is available");
   add_timeout(create, f.create.timeout);
   daemon::group_options(*create, "Partitioning and placement options",
-                        "--buckets --hash --points --servers --metadata-servers --group");
+                        "--buckets --hash --points --escaped --servers --metadata-servers --group");
   create->footer(
       "example: zkctl table create orders\n"
       "example: zkctl table create sessions --keyspace hash --option ttl=30m\n"
@@ -549,6 +552,7 @@ int main(int argc, char** argv) {
   cli::defer(app, "init tree ls cat set", [&] { add_znode_verbs(app, verbs, flags); });
   cli::defer(app, "", [&] { describe(app); });
   return daemon::run(app, argc, argv, global, [&]() -> base::Result<int> {
+    TRY(cli::refuse_escaped_binary(cli::suspect_key().text));
     if (flags.setup.undo && app.get_subcommand("setup")->parse_order().size() > 2)
       return base::fail(base::Code::usage, "--undo takes no hosts or other changes");
     if (app.got_subcommand("setup")) ignore_other_cluster(app, arguments, flags.setup, global);

@@ -12,8 +12,10 @@
 #include "cmd/zkctl/txn_drain.h"
 #include "cmd/zkctl/undrop/command.h"
 #include "cmd/zkctl/verbs.h"
+#include "lib/common/base/bytes.h"
 #include "lib/common/base/log.h"
 #include "lib/common/base/printable.h"
+#include "lib/common/daemon/cli/escaped_keys.h"
 #include "lib/common/daemon/duration.h"
 #include "lib/control/cluster/rebalancer.h"
 #include "lib/control/cluster/timelines.h"
@@ -153,16 +155,21 @@ base::Result<std::vector<ServerId>> choose_servers(Tool& tool, const TableCreate
 }
 
 // The keys between the partitions, in order.
-base::Result<std::vector<std::string>> read_points(const std::string& path, size_t dimensions) {
+base::Result<std::vector<std::string>> read_points(const std::string& path, bool escaped, size_t dimensions) {
   std::vector<std::string> points;
   if (path.empty()) return points;
-  const auto status = daemon::read_lines(path, model::kKeyMax, [&](std::string_view key) -> base::Status {
+  const auto status = daemon::read_lines(path, 3 * model::kKeyMax, [&](std::string_view line) -> base::Status {
+    if (!escaped) TRY(cli::refuse_escaped_binary(line));
+    TRY_ASSIGN(const auto key, escaped ? base::unescape(line) : std::string(line));
+    if (key.size() > model::kKeyMax)
+      return fail(Code::usage, "the key exceeds the limit of " + std::to_string(model::kKeyMax) + " bytes");
     if (dimensions == 0 && !points.empty() && key <= points.back())
-      return fail(Code::usage, "the key must sort after the previous one; use LC_ALL=C sort -u");
+      return fail(Code::usage, std::string("the key must sort after the previous one; ") +
+                                   (escaped ? "order the keys by their decoded bytes" : "use LC_ALL=C sort -u"));
     if (points.size() + 1 == model::kPartitionsAtCreation)
       return fail(Code::usage,
                   "too many partitions for a new table (limit " + std::to_string(model::kPartitionsAtCreation) + ")");
-    TRY_ASSIGN(points.emplace_back(), dimensions != 0 ? model::parse_point_code(dimensions, key) : std::string(key));
+    TRY_ASSIGN(points.emplace_back(), dimensions != 0 ? model::parse_point_code(dimensions, key) : key);
     return base::ok();
   });
   if (!status) return fail(Code::usage, "--points: " + status.error().text);
@@ -190,7 +197,7 @@ base::Result<std::vector<std::string>> lay_out_keyspace(Tool& tool, const TableC
   if (op.keyspace != model::Keyspace::hash) {
     if (flags.buckets != 0 || !flags.hash.empty())
       return fail(Code::usage, "--buckets and --hash need --keyspace hash");
-    return read_points(flags.points, model::dimensions(op.keyspace));
+    return read_points(flags.points, flags.escaped, model::dimensions(op.keyspace));
   }
   if (!flags.points.empty()) return fail(Code::usage, "--points is for range tables; use --buckets for a hash table");
   TRY_ASSIGN(const uint32_t buckets, initial_buckets(tool, flags, op));

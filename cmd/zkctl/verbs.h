@@ -75,6 +75,7 @@ struct TableCreateFlags {
   bool grows = false;  // it gets add_growth_options(); a table that is undropped keeps its own
   bool redis = false;
   std::map<std::string, std::string> stored_options{};  // of another table, so not in the syntax of --option
+  bool escaped = false;  // the keys in `points` are percent-encoded
 };
 struct TableFlags {
   std::string name, timeout = "15s";

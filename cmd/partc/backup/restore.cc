@@ -11,6 +11,7 @@
 #include "cmd/partc/backup/time_text.h"
 #include "cmd/partc/bulk/pages.h"
 #include "cmd/partc/catalog.h"
+#include "cmd/partc/key_hint.h"
 #include "cmd/partc/redis/key_audit.h"
 #include "lib/common/daemon/duration.h"
 #include "lib/common/io/loop.h"
@@ -286,6 +287,8 @@ base::Result<int> run_restore(partc::Tool& tool, const RestoreFlags& flags) {
     tool.report(base::Code::diverged, counts.error().text);
     return daemon::kExitFindings;
   }
+  if (std::ranges::all_of(*counts, [](const auto& table) { return table.records + table.expired == 0; }))
+    partc::suggest_escaped(tool);
   auto count = counts->begin();
   for (const auto& table : tables) table.print(*count++);
   return std::ranges::any_of(tables, &TableRestore::has_damaged_keys) ? daemon::kExitFindings : daemon::kExitDone;

@@ -8,6 +8,7 @@
 #include <map>
 #include <utility>
 
+#include "cmd/partc/key_hint.h"
 #include "cmd/partc/lock/command_tree.h"
 #include "cmd/partc/points.h"
 #include "lib/client/await.h"
@@ -191,6 +192,7 @@ base::Result<int> run_locked(Tool& tool, const LockFlags& flags) {
   auto key = flags.key;
   TRY_ASSIGN(const size_t dimensions, add_point(tool, flags, {&key, 1}));
   TRY_ASSIGN(auto* client, tool.client({.deadline = options.timeout}));
+  suggest_escaped_if_absent(tool, *client, flags);
   auto& loop = tool.loop();
   const auto lock = std::make_shared<client::Lock>(*client, flags.table, key, options);
   std::optional<base::Result<model::Version>> token;

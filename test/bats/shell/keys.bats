@@ -101,6 +101,45 @@ keys() { partc scan "$T" "$@" --json | jq -r .key | paste -sd '|'; }
   assert_equal "$(partc route "$T" --json | jq -r .begin | xargs)" a%41
 }
 
+@test "a key that looks escaped and matches nothing gets a hint" {
+  local key=%02acme%00%15%09 command
+  partc put "$T" --escaped $key 1
+  partc put "$T" 'a b' 1
+  partc backup "$T" backup
+  for command in "get $T $key" "get $T a%20b other" "delete $T $key" "delete $T a%20b" "delete $T a%20b --must-exist" \
+    "touch $T a%20b --ttl 1h" "cas $T a%20b 2 --expect-value 1" "delete $T --prefix %02acme" "scan $T --prefix a%20" \
+    "scan $T --after $key" "count $T --prefix %02acme" "dump $T --prefix %02acme" "route $T $key" \
+    "watch $T --prefix %02acme --until-synced" "watch $T --prefix a%20 --initial --until-synced" \
+    "restore backup --as $T-copy --prefix %02acme" "lock $T $key -- true" "incr $T %02n" "put $T $key 2"; do
+    # shellcheck disable=SC2086
+    run partc $command
+    assert_regex "$command: $output" 'add --escaped'
+  done
+  run -0 partc delete "$T" - <<<%02other
+  assert_output --partial 'add --escaped'
+  for command in "get $T $key" "scan $T --prefix %02acme" "put $T $key 3" "delete $T $key" "put $T c%20d 1" \
+    "delete $T 100%" "delete $T %2502 --escaped"; do
+    # shellcheck disable=SC2086
+    run -0 partc $command
+    refute_output --partial --escaped
+  done
+}
+
+@test "split keys and the bounds of a delete take escaped keys, and refuse them without --escaped" {
+  local command
+  printf '%%02%s%%00\n' beta delta >points
+  while read -r key; do partc put "$T" --escaped "$key" v; done <points
+  partc put "$T" text v
+  for command in "zkctl table create $T-split --points points" "splitter split $T --at %02beta%00" \
+    "zkctl explain $T %02beta%00" "partc delete $T --begin %02delta%00"; do
+    # shellcheck disable=SC2086
+    run -64 $command
+    assert_output --partial 'add --escaped'
+  done
+  partc scan "$T" -o name --escaped | zkctl table create "$T-split" --replicas 1 --points - --escaped
+  assert_equal "$(partc route "$T-split" --json | jq -sc 'map(.begin)')" '["","\u0002beta\u0000","\u0002delta\u0000","text"]'
+}
+
 @test "a bad escape and the removed flags say what to write" {
   run -64 partc put "$T" 100% v --escaped
   assert_output --partial 'write % as %25'

@@ -6,6 +6,7 @@
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/daemon/cli/deferred.h"
+#include "lib/common/daemon/cli/escaped_keys.h"
 
 namespace cantle::cli {
 namespace {
@@ -146,7 +147,10 @@ Option* App::add_flag(std::string_view name, bool& variable, std::string_view he
 Option* App::add_escaped_flag(std::initializer_list<const char*> keys) {
   auto* flag = app_.add_flag("--escaped")->description("Keys are percent-encoded: %XX is a byte, and %25 is %");
   const auto decode = [this](std::string& key) -> std::string {
-    if (!has_escaped_keys()) return "";
+    if (!has_escaped_keys()) {
+      note_literal_key(key);
+      return "";
+    }
     const auto bytes = base::unescape(key);
     if (!bytes) return base::excerpt(key) + ": " + bytes.error().text + "; write % as %25, or omit --escaped";
     key = *bytes;
