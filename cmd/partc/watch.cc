@@ -1,7 +1,14 @@
 #include "cmd/partc/watch.h"
 
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <cerrno>
+#include <climits>
 #include <csignal>
 
 #include "cmd/partc/key_hint.h"
@@ -21,14 +28,57 @@ namespace {
 using model::WatchEvent;
 
 constexpr base::Duration kSignalCheck = std::chrono::milliseconds(200);
-constexpr unsigned kSignalGraceSeconds = 2;
+constexpr unsigned kSignalGraceSeconds = 3;
 
-volatile std::sig_atomic_t g_stop_watching = 0;
+volatile std::sig_atomic_t g_stop_watching = 0, g_output_abandoned = 0;
 
-// The alarm ends a process that is blocked on a full pipe.
 void stop_watching(int) {
+  if (g_stop_watching == 0) ::alarm(kSignalGraceSeconds);
   g_stop_watching = 1;
+}
+
+// Runs if the watch has not ended in time after a signal. A write that is blocked on a full pipe restarts on /dev/null,
+// so the watch can report the failure. The second alarm is for a stderr that blocks too.
+void abandon_output(int) {
+  if (g_output_abandoned != 0) ::_exit(daemon::kExitTemporary);
+  const int error = errno;
+  g_stop_watching = 1;
+  g_output_abandoned = 1;
+  ::dup2(::open("/dev/null", O_WRONLY | O_CLOEXEC), STDOUT_FILENO);
   ::alarm(kSignalGraceSeconds);
+  errno = error;
+}
+
+base::Error stalled_reader_error() {
+  return {base::Code::cancelled,
+          "the watch has stopped, but its reader has not read all changes, so there is no new cursor; resume from the "
+          "last cursor that the reader handled, and use --json or --cursors to give it more of them"};
+}
+
+bool reader_is_gone(int wait_ms = 0) {
+  pollfd out{STDOUT_FILENO, 0, 0};
+  return ::poll(&out, 1, wait_ms) == 1 && (out.revents & (POLLERR | POLLHUP)) != 0;
+}
+
+// Waits until stdout, if it is a pipe or socket, holds no unread bytes. Returns false if the reader ends first, and
+// fails if it reads nothing for `timeout`.
+base::Result<bool> await_reader(io::Loop& loop, base::Duration timeout) {
+  constexpr int kPollMs = 2;
+  struct stat out {};
+  if (::fstat(STDOUT_FILENO, &out) != 0 || (!S_ISFIFO(out.st_mode) && !S_ISSOCK(out.st_mode))) return true;
+  const bool is_pipe = S_ISFIFO(out.st_mode);
+  base::Instant deadline;
+  for (int least = INT_MAX, wait_ms = 0;; wait_ms = kPollMs) {
+    const bool gone = reader_is_gone(wait_ms);
+    int unread = 0;
+    ::ioctl(STDOUT_FILENO, is_pipe ? FIONREAD : TIOCOUTQ, &unread);
+    if (g_output_abandoned != 0) break;
+    if (gone || unread == 0) return unread == 0 && (is_pipe || !gone);  // a closed socket discards its unread bytes
+    if (unread < least) deadline = loop.refresh_now() + timeout;
+    least = std::min(least, unread);
+    if (loop.refresh_now() >= deadline) break;
+  }
+  return base::fail(stalled_reader_error());
 }
 
 base::Result<model::WatchOptions> watch_options(const WatchFlags& flags) {
@@ -82,6 +132,17 @@ void print_cursor(WatchEvent::Type type, const std::string& cursor) {
   daemon::print_object(daemon::Format::json, {{"type", to_string(type)}, {"cursor", cursor}});
 }
 
+// In JSON, the cursor follows the changes in the output. On stderr it would overtake those that are still in the pipe.
+base::Status print_last_cursor(Tool& tool, const std::string& cursor, base::Duration timeout) {
+  if (tool.flags().format == daemon::Format::json) {
+    print_cursor(WatchEvent::Type::progress, cursor);
+    return base::ok();
+  }
+  TRY_ASSIGN(const bool all_read, await_reader(tool.loop(), timeout));
+  if (all_read && g_output_abandoned == 0) warn("to resume, use --from " + cursor);
+  return base::ok();
+}
+
 }  // namespace
 
 base::Result<int> watch(Tool& tool, const WatchFlags& flags) {
@@ -90,6 +151,7 @@ base::Result<int> watch(Tool& tool, const WatchFlags& flags) {
   const auto format = tool.flags().format;
   const bool json = format == daemon::Format::json;
   suggest_escaped(tool, cli::KeyLook::escaped_binary);  // otherwise the watch would just stay silent
+  std::signal(SIGALRM, abandon_output);
   std::signal(SIGINT, stop_watching);
   std::signal(SIGTERM, stop_watching);
 
@@ -102,6 +164,7 @@ base::Result<int> watch(Tool& tool, const WatchFlags& flags) {
     if (!next) {
       status = base::fail(next.error());
     } else if (auto& event = *next; !event) {
+      if (reader_is_gone()) break;
       ready = false;
       tool.loop().run_for(kSignalCheck, [&ready] { return ready; });
     } else if (event->is_change()) {
@@ -116,10 +179,14 @@ base::Result<int> watch(Tool& tool, const WatchFlags& flags) {
       if (flags.until_synced && event->type == WatchEvent::Type::synced) break;
     }
   }
-  if (daemon::output_closed()) return daemon::kExitDone;  // a cursor would skip the changes that were not delivered
-  if (const auto cursor = stream.cursor(); !cursor_printed && !cursor.empty() && (status || cursor != options.from))
-    json ? print_cursor(WatchEvent::Type::progress, cursor) : warn("to resume, use --from " + cursor);
+  // A reader that ends by itself may have dropped changes that it had read. Ctrl-C, however, ends both sides.
+  if (daemon::output_closed() || (reader_is_gone() && g_stop_watching == 0)) return daemon::kExitDone;
+  const auto cursor = stream.cursor();
+  const bool is_new = !cursor_printed && !cursor.empty() && (status || cursor != options.from);
+  const auto printed = is_new ? print_last_cursor(tool, cursor, options.timeout) : base::ok();
   TRY(status);
+  TRY(printed);
+  if (g_output_abandoned != 0) return base::fail(stalled_reader_error());
   return daemon::kExitDone;
 }
 
