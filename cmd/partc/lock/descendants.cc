@@ -25,7 +25,7 @@ pid_t parent_process(const std::filesystem::path& directory) {
 
 }  // namespace
 
-std::set<pid_t> descendants_of(pid_t root) {
+std::set<pid_t> descendants_of(pid_t root, const std::set<pid_t>& except) {
   std::multimap<pid_t, pid_t> children;
   std::error_code error;
   for (std::filesystem::directory_iterator entry("/proc", error), end; !error && entry != end; entry.increment(error))
@@ -36,7 +36,8 @@ std::set<pid_t> descendants_of(pid_t root) {
     const auto [first, last] = children.equal_range(parents.back());
     parents.pop_back();
     for (auto it = first; it != last; ++it)
-      if (it->second != root && found.insert(it->second).second) parents.push_back(it->second);
+      if (it->second != root && !except.contains(it->second) && found.insert(it->second).second)
+        parents.push_back(it->second);
   }
   return found;
 }

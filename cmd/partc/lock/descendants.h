@@ -7,7 +7,8 @@
 
 namespace cantle::partc {
 
-// Excludes `root`. Empty if /proc is not mounted. A process that starts during the call may be missing.
-std::set<pid_t> descendants_of(pid_t root);
+// Excludes `root`, and the processes in `except` with their descendants. Empty if /proc is not mounted. A process that
+// starts during the call may be missing.
+std::set<pid_t> descendants_of(pid_t root, const std::set<pid_t>& except = {});
 
 }  // namespace cantle::partc

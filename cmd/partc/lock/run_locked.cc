@@ -1,6 +1,6 @@
 #include "cmd/partc/lock/run_locked.h"
 
-#include <array>
+#include <algorithm>
 #include <atomic>
 #include <csignal>
 #include <cstdlib>
@@ -10,6 +10,7 @@
 
 #include "cmd/partc/key_hint.h"
 #include "cmd/partc/lock/command_tree.h"
+#include "cmd/partc/lock/signal_forwarder.h"
 #include "cmd/partc/points.h"
 #include "lib/client/await.h"
 #include "lib/client/json/txn_json.h"
@@ -71,37 +72,12 @@ class DeferredInterrupt {
   std::map<int, struct sigaction> before_;
 };
 
-// libuv does not report who sent a signal, so its handler is wrapped. Indexed by signal number.
-struct SignalOrigin {
-  void (*loop_handler)(int) = nullptr;
-  std::atomic<bool> from_process = false;
-};
-std::array<SignalOrigin, NSIG> signal_origins;
-
-void record_origin_of(int number) {
-  struct sigaction action {};
-  if (::sigaction(number, nullptr, &action) != 0 || action.sa_handler == SIG_IGN) return;
-  signal_origins[number].loop_handler = action.sa_handler;
-  action.sa_flags |= SA_SIGINFO;
-  action.sa_sigaction = [](int received, siginfo_t* info, void*) {
-    if (info->si_code != SI_KERNEL) signal_origins[received].from_process = true;
-    signal_origins[received].loop_handler(received);
-  };
-  ::sigaction(number, &action, nullptr);
-}
-
-// The terminal sends these signals to the whole foreground process group, which includes the command.
-bool came_from_terminal(int number) {
-  return (number == SIGINT || number == SIGQUIT) && !signal_origins[number].from_process.exchange(false);
-}
-
-// Returns false if a process survives, for example because it belongs to another user.
+// Waits for the processes, and kills them after `grace`. Returns false if one survives, such as another user's.
 bool stop_tree(io::Loop& loop, CommandTree& tree, base::Duration grace, const std::function<void()>& each_turn) {
   const auto ended = [&] {
     each_turn();
     return !tree.reap();
   };
-  tree.signal_all(SIGTERM);
   if (loop.run_for(grace, ended)) return true;
   for (const auto deadline = loop.now() + kKillWait; loop.now() < deadline;) {
     tree.signal_all(SIGKILL);
@@ -144,22 +120,13 @@ std::string describe_holder(const base::Result<model::GetReply>& record) {
 base::Result<int> supervise(io::Loop& loop, const LockFlags& flags, const client::Lock& lock, base::Duration grace,
                             const std::optional<base::Error>& lost) {
   CommandTree tree;
-  bool interrupted = false;
   std::list<io::Signal> handlers;
   handlers.emplace_back(loop, SIGCHLD, [&] { tree.reap(); });
+  std::list<SignalForwarder> forwarders;
   for (const int number : {SIGHUP, SIGINT, SIGQUIT, SIGTERM})
-    if (!is_ignored(number))
-      handlers.emplace_back(loop, number, [&, number] {
-        interrupted = true;
-        if (!came_from_terminal(number)) tree.signal_all(number);
-      });
-  for (const int number : {SIGINT, SIGQUIT}) record_origin_of(number);
+    if (!is_ignored(number)) forwarders.emplace_back(loop, tree, number, /*to_descendants=*/true);
   for (const int number : application_signals())
-    if (!is_ignored(number))
-      handlers.emplace_back(loop, number, [&, number] {
-        interrupted = true;
-        tree.signal_command(number);
-      });
+    if (!is_ignored(number)) forwarders.emplace_back(loop, tree, number, /*to_descendants=*/false);
   int suspend_by = 0;
   io::Timer suspend(loop, [&] { suspend_with_tree(loop, tree, lock, std::exchange(suspend_by, 0)); });
   for (const int number : {SIGTSTP, SIGTTIN, SIGTTOU})
@@ -177,11 +144,13 @@ base::Result<int> supervise(io::Loop& loop, const LockFlags& flags, const client
   TRY(tree.start(flags.command));
   run_until(loop, [&] {
     follow_renewals();
-    return lost || tree.exit_status();
+    return lost || (tree.exit_status() && std::ranges::none_of(forwarders, &SignalForwarder::pending));
   });
   // A command that ends normally may leave background processes on purpose.
-  if ((lost || interrupted || tree.killed()) && !stop_tree(loop, tree, grace, follow_renewals))
-    return base::fail(base::Code::io_error, kSurvivorsText);
+  if (lost || tree.killed() || std::ranges::any_of(forwarders, &SignalForwarder::received)) {
+    lost ? tree.signal_all(SIGTERM) : tree.terminate_rest();
+    if (!stop_tree(loop, tree, grace, follow_renewals)) return base::fail(base::Code::io_error, kSurvivorsText);
+  }
   return tree.exit_status().value_or(daemon::kExitFailed);
 }
 

@@ -61,12 +61,17 @@ holder_exits() {
 }
 
 # bats test_tags=full
-@test "SIGKILL to the guard makes partc end them" {
-  hold
-  refute grep -q partc "/proc/$(<parent)/comm" "/proc/$(<parent)/cmdline"
-  kill -KILL "$(<parent)"
-  next_holder_is_alone
-  holder_exits 137
+@test "SIGKILL to the guard or to the command's parent makes partc end them" {
+  local victim
+  for victim in guard parent; do
+    : >pids
+    hold
+    awk '/^PPid:/ { print $2 }' "/proc/$(<parent)/status" >guard
+    refute grep -qE 'partc|locks' "/proc/$(<$victim)/comm" "/proc/$(<$victim)/cmdline"
+    kill -KILL "$(<$victim)"
+    next_holder_is_alone
+    holder_exits 137
+  done
 }
 
 # bats test_tags=full
