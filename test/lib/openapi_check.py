@@ -56,7 +56,8 @@ def resolve(node):
         return resolve(DOCUMENT['components'][section][name])
     assert node.get('type') != 'integer' or node.get('format') == 'int64', node
     closed = {'additionalProperties': False} if 'properties' in node else {}
-    return {**{key: resolve(value) for key, value in node.items()}, **closed}
+    nullable = {'type': [node['type'], 'null']} if node.get('nullable') else {}  # JSON Schema lacks this keyword
+    return {**{key: resolve(value) for key, value in node.items()}, **closed, **nullable}
 
 
 class Operation:

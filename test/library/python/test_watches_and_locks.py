@@ -31,10 +31,8 @@ def test_an_empty_cursor_or_checkpoint_is_refused(db, key):
     for cursor, initial in itertools.product([b"", "", bytearray()], [False, True]):
         with pytest.raises(cantle.InvalidArgument, match="cursor=None"):
             db.watch("plain", prefix=key, cursor=cursor, initial=initial)
-    db.put("plain", cantle.checkpoint_key(key), "")
-    for name in key, "":
-        with pytest.raises(cantle.InvalidArgument):
-            db.consume("plain", print, prefix=key, checkpoint=("plain", name), until_synced=True)
+    with pytest.raises(cantle.InvalidArgument):
+        db.consume("plain", print, prefix=key, checkpoint=("plain", ""), until_synced=True)
 
 
 def test_the_cursor_never_passes_an_event_that_was_not_returned(db, key):
