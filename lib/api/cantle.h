@@ -185,9 +185,9 @@ void cantle_tuple_free(cantle_tuple* tuple);
 
 /* Returns NULL if the result is not ready after `wait_ms`, which may be 0. Signals do not end the wait. */
 const cantle_result* cantle_future_wait(cantle_future* future, int64_t wait_ms);
-/* Stops a call on a cantle_client, or a commit: it sends and retries nothing more, but what it has sent may still be
- * applied. The result is then CANTLE_CANCELLED, CANTLE_OUTCOME_UNKNOWN, or that of the last request. Connecting,
- * closing and cantle_end_scan() cannot be cancelled. To stop the other calls, free their handle. */
+/* Stops a call on a cantle_client, a commit or cantle_consumer_next(): it sends and retries nothing more, but what it
+ * has sent may still be applied. The result is then CANTLE_CANCELLED, CANTLE_OUTCOME_UNKNOWN, or that of the last
+ * request. Connecting, closing and cantle_end_scan() cannot be cancelled. To stop other calls, free their handle. */
 void cantle_future_cancel(cantle_future* future);
 void cantle_future_free(cantle_future* future);
 

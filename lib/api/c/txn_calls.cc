@@ -158,7 +158,7 @@ cantle_consumer* cantle_consumer_open(cantle_client* client, const char* table, 
 }
 
 cantle_future* cantle_consumer_next(cantle_consumer* consumer, int64_t wait_ms) {
-  return new_future([&](const Complete& done) {
+  return new_cancellable_future([&](const Complete& done) {
     usable(consumer).consumer->next(duration_of(wait_ms, "the wait").value_or(Duration::zero()), done);
   });
 }

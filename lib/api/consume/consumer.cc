@@ -34,7 +34,9 @@ void Consumer::next(Duration wait, Callback<Batch> done) {
   }
   done_ = std::move(done);
   wait_ = std::min(wait, kConsumerWaitMax);
+  cancellation_ = client::Cancellation::current();
   lock.unlock();
+  const client::Cancellation::Scope none({});  // the watch outlives this call
   advance([this] { return plan_.on_next(); });
 }
 
@@ -67,6 +69,7 @@ void Consumer::read_value(const Key& key, std::function<void(const std::optional
       return self->plan_.on_read_error({record.error().code, "cannot read the checkpoint: " + record.error().message});
     });
   };
+  const client::Cancellation::Scope scope(cancellation_);
   thread_->request<Record>(was_read, &Session::get, settings_.checkpoint.table, key,
                            ReadOptions{.level = Level::linearizable});
 }

@@ -11,6 +11,7 @@
 
 #include "lib/api/consume/consume_plan.h"
 #include "lib/api/txn_runner.h"
+#include "lib/client/cancellation.h"
 
 namespace cantle::api {
 
@@ -46,7 +47,9 @@ class Consumer : public std::enable_shared_from_this<Consumer> {
   std::mutex mutex_;  // guards the members below
   ConsumePlan plan_;
   Callback<Batch> done_;  // of the pending next()
-  Duration wait_{0};      // constant while next() is pending
+  // These two are constant while next() is pending.
+  Duration wait_{0};
+  client::Cancellation cancellation_;
 };
 
 }  // namespace cantle::api
