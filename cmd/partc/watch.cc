@@ -44,7 +44,7 @@ void abandon_output(int) {
   const int error = errno;
   g_stop_watching = 1;
   g_output_abandoned = 1;
-  ::dup2(::open("/dev/null", O_WRONLY | O_CLOEXEC), STDOUT_FILENO);
+  if (const int null = ::open("/dev/null", O_WRONLY | O_CLOEXEC); null >= 0) ::dup2(null, STDOUT_FILENO);
   ::alarm(kSignalGraceSeconds);
   errno = error;
 }

@@ -18,7 +18,9 @@ stop_background() {
   [ "${BATS_TEST_COMPLETED:-}" = 1 ] || tail -n 15 ./*.log || true
 }
 
-contents() { partc scan "$@" --json --show-ttl | jq -c '[.key, .key_b64, .point, .value, .value_b64, .expires_ms]'; }
+contents() {
+  partc scan "$@" --json --show-ttl | jq -c '[.key // {key_b64}, .point, .value // {value_b64}, .expires_ms]'
+}
 has_finding() { zkctl status --json | jq -e --arg kind "$1" 'any(.findings[]; .kind == $kind)'; }
 no_tables() { [ -z "$(zkctl ls distribution)" ]; }
 drop_tables() {
