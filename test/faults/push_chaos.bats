@@ -79,7 +79,7 @@ chaos() {
 
 @test "a merged replica that moves away and back still replicates its writes" {
   splitter split t 1 --at m
-  seq 200 | sed 's/^/a\t/' | partc load t - --format tsv --duplicates last --batch 1
+  for n in {1..200}; do partc put t a "$n"; done
   splitter merge t key:a key:z
   # After a second merge the log no longer reaches back to LSN 1, so a new replica's log stays short.
   wait_for 60 at_rest

@@ -156,8 +156,11 @@ own_cluster_down() {
 # load_big TABLE: 48 MiB of log in eight records, z0 to z7: the journals soon do not reach back to what came before.
 load_big() {
   head -c 500000 /dev/zero | tr '\0' x |
-    awk '{ for (n = 0; n < 96; n++) print "z" n % 8 "\t" $0 }' >"$BATS_TEST_TMPDIR/big"
-  partc load "$1" "$BATS_TEST_TMPDIR/big" --format tsv --duplicates last --batch 1 --timeout 120s >/dev/null
+    awk '{ for (n = 0; n < 8; n++) print "z" n "\t" $0 }' >"$BATS_TEST_TMPDIR/big"
+  # One load would send only the last of a key's waiting values.
+  for _ in {1..12}; do
+    partc load "$1" "$BATS_TEST_TMPDIR/big" --format tsv --batch 1 --timeout 120s >/dev/null || return
+  done
 }
 
 # quorum_up: three servers with the quorum table q, which somebody leads.

@@ -12,7 +12,7 @@ opens_without_a_host() {
   server start m1 m2 p1 p2 r1 r2
   cluster_env
   check_format {m,p}{1,2}
-  check_tables
+  LOST_SERVER=p3 check_tables
   check_writes
 }
 
