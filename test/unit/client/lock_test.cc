@@ -348,7 +348,7 @@ TEST(Locker, a_handover_costs_about_the_same_if_ten_times_as_many_waiters_arrive
     }
     world.run(20s);
     EXPECT_EQ(world.holders.size(), waiters);
-    return world.messages / waiters;
+    return static_cast<double>(world.messages) / static_cast<double>(waiters);
   };
   EXPECT_LT(messages_per_handover(2000), 2 * messages_per_handover(200));
 }
