@@ -26,11 +26,10 @@ class RespWorld {
   // `by_slot`: with pipelines ordered by slot and a paced search for garbage, mostly on a table with hash slots.
   explicit RespWorld(uint64_t seed, bool large = false, bool by_slot = false)
       : random_((seed * 71) + 5),
-        upgrades_(random_.chance(0.2)),
         large_(large),
         by_slot_(by_slot),
         world_(seed, draw_chaos()),
-        workload_(world_, random_, !upgrades_, large) {
+        workload_(world_, random_, large) {
     options_.table = QuorumWorld::table_name(0);
     options_.timeout = 1s;
     options_.sweep_interval = random_.chance(0.5) ? 30ms : 300ms;
@@ -51,16 +50,15 @@ class RespWorld {
   Verdict run() {
     // Gateways also serve a table that mdserver has not converted yet.
     const char* paged = random_.chance(0.5) ? model::kRedisPagedValue : "3";
-    if (!upgrades_ && random_.chance(0.3)) {
+    if (random_.chance(0.3)) {
       paged = model::kRedisPagedValue;
       workload_.use_field_ttls();
     }
-    set_format(upgrades_ ? model::kRedisUpgradingValue : paged);
+    set_format(paged);
     world_.set_up();
     start_gateways();
     for (size_t log = 0; log < workload_.logs(); ++log) complete([&] { return workload_.fill(log); });
     complete(RespWorkload::fill_queue);
-    if (upgrades_) world_.scheduler.after(up_to(world_.chaos().lasts), [this, paged] { set_format(paged); });
     for (size_t i = 0; i < kClients; ++i) plan_request();
     plan_strike();
     world_.run_faults();
@@ -74,7 +72,7 @@ class RespWorld {
   }
 
   Verdict run_pipelines() {
-    if (!upgrades_) set_format(model::kRedisPagedValue);
+    set_format(model::kRedisPagedValue);
     options_.sweep_interval = {};
     world_.set_up();
     start_gateways();
@@ -293,8 +291,7 @@ class RespWorld {
   }
 
   base::SeededRandom random_;
-  const bool upgrades_;  // the table gets a paged format only during the faults
-  const bool large_;     // with trial runs and commits in pieces, which leave time for fewer commands
+  const bool large_;  // with trial runs and commits in pieces, which leave time for fewer commands
   const bool by_slot_;
   QuorumWorld world_;
   RespWorkload workload_;
@@ -393,6 +390,7 @@ TEST(SimResp, reads_of_several_keys_take_one_request_per_server_and_round) {
   QuorumWorld world(1, calm);
   world.ledger.accept_any_records();
   RespGateway gateway(world, "g1");
+  CHECK(world.commit(0, model::ops::SetOption{model::kRedisFormatOption, model::kRedisPagedValue}));
   world.set_up();
   for (size_t next = 0; const auto& partition : world.map(0)->partitions) {
     const auto& host = *world.hosts[next++ % world.hosts.size()];
@@ -446,18 +444,25 @@ TEST(SimResp, concurrent_pipelines_share_transactions) {
   QuorumWorld world(1, calm);
   world.ledger.accept_any_records();
   RespGateway gateway(world, "g1");
+  CHECK(world.commit(0, model::ops::SetOption{model::kRedisFormatOption, model::kRedisPagedValue}));
   world.set_up();
   gateway.start({.table = QuorumWorld::table_name(0)});
   world.network.hold([&](const std::any& request, bool is_answer) {
     const auto* call = std::any_cast<Rpc>(&request);
-    transactions += call != nullptr && !is_answer && (call->method == "txn" || call->method == "txn.get");
+    // The gateway also has background transactions.
+    transactions += call != nullptr && !is_answer && (call->method == "txn" || call->method == "txn.get") &&
+                    call->params.contains("key:");
     return false;
   });
   constexpr size_t kConnections = 32;
   const auto count_transactions = [&](bool writes) {
+    // After a pause, the gateway reads the table's settings before it writes.
+    bool warm = false;
+    gateway.send({{"SET", "warm", "1"}}, 20s, [&warm](const RedisReplies&) { warm = true; });
+    EXPECT_TRUE(world.wait([&] { return warm; }, 20s));
     transactions = answered = 0;
     for (size_t i = 0; i < kConnections; ++i) {
-      const auto a = "a" + std::to_string(i), b = "b" + std::to_string(i);
+      const auto a = "key:a" + std::to_string(i), b = "key:b" + std::to_string(i);
       const RedisPipeline sets{{"SET", a, "1"}, {"SET", b, "2"}}, gets{{"GET", a}, {"GET", b}};
       gateway.send(writes ? sets : gets, 20s, [&answered, writes](const RedisReplies& replies) {
         answered += replies && replies->starts_with(writes ? "+OK\r\n+OK\r\n" : "$1\r\n1\r\n$1\r\n2\r\n");

@@ -31,8 +31,8 @@ class RespWorkload {
     size_t appends = 0, reads = 0, moves = 0, unknown = 0;
   };
 
-  RespWorkload(QuorumWorld& world, base::Random& random, bool with_stream, bool with_keys)
-      : world_(world), random_(random), logs_(kLogs.begin(), kLogs.end() - (with_stream ? 0 : 1)) {
+  RespWorkload(QuorumWorld& world, base::Random& random, bool with_keys)
+      : world_(world), random_(random), logs_(kLogs.begin(), kLogs.end()) {
     if (!with_keys) std::erase(logs_, "keys");
   }
 
@@ -206,8 +206,7 @@ class RespWorkload {
     if (has("-TRYAGAIN") || (world_.chaos().refuse_block && has("commit LSN is past the end of the log"))) return true;
     if (has("does not fit in a journal segment")) return true;  // simulated segments are small
     if (has("-EXECABORT")) return request.commands.front().front() == "WATCH";
-    const bool before_upgrade = logs_.back() != "stream" && (has("redis_format") || has("SELECT"));
-    return request.scratch && (has("-WRONGTYPE") || has("no such key") || before_upgrade);
+    return request.scratch && (has("-WRONGTYPE") || has("no such key"));
   }
 
   void end_transaction(serializable::Transaction& entry, linear::Outcome outcome, const std::string& replies) {
