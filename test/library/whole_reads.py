@@ -83,6 +83,9 @@ class Table:
     def shows_a_state(self, expectation, result, first):
         return any(map(expectation(self, result), self.states[first:]))
 
+    def other_writes(self, rng):
+        return []
+
     def write(self):
         """Each transaction moves an amount between two accounts, and renames the first to the other side."""
         rng, writer = random.Random(self.name), cantle.Client(write_endpoints, timeout=240)
@@ -94,7 +97,7 @@ class Table:
             state[target] = str(int(state[target]) + amount)
             self.states.append(state)
             writer.execute([Op.delete(self.name, source), Op.put(self.name, renamed, state[renamed]),
-                            Op.put(self.name, target, state[target])])
+                            Op.put(self.name, target, state[target]), *self.other_writes(rng)])
             self.committed += 1
 
 
@@ -130,6 +133,10 @@ class StandbyTable(Table):
         while sum(db.count(self.name, prefix=side) for side in SIDES + "m") != len(self.states[0]) + len(self.filler):
             assert time.monotonic() < deadline, "the mirror has not copied the records"
             time.sleep(0.1)
+
+    def other_writes(self, rng):
+        """The filler sorts between the two sides, so the mirror needs several batches for one transfer."""
+        return [Op.put(self.name, key, FILLER_VALUE) for key in rng.sample(self.filler, min(len(self.filler), 500))]
 
     def shows_a_state(self, expectation, result, first):
         matches = expectation(self, result)
