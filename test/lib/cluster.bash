@@ -94,14 +94,18 @@ spawn() {
 # catches_interrupt PROGRAM PID: true once PROGRAM handles SIGINT. Until it starts, the process has the shell's handler.
 catches_interrupt() { grep -Pzq "(?s)^Name:\t$1\n.*SigCgt:\t\w+[2367abef]\n" "/proc/$2/status"; }
 
-# kill_jobs [SIGNAL]: signals the test's background jobs. It spares the watchdog of BATS_TEST_TIMEOUT, whose orphaned
-# sleep would keep Bats' output open until the timeout. After a failure, Bats has its ID only in killer_pid.
+# kill_jobs [SIGNAL]: signals the test's background jobs, and waits up to 10 s for them to exit, so that their files can
+# be removed. It spares the watchdog of BATS_TEST_TIMEOUT, whose orphaned sleep would keep Bats' output open until the
+# timeout. After a failure, Bats has its ID only in killer_pid.
 kill_jobs() {
-  local pid
+  local pid signalled=()
   for pid in $(jobs -pr); do
-    [ "$pid" = "${BATS_killer_pid:-${killer_pid:-}}" ] || kill -s "${1:-TERM}" "$pid" 2>/dev/null || true
+    [ "$pid" != "${BATS_killer_pid:-${killer_pid:-}}" ] || continue
+    if kill -s "${1:-TERM}" "$pid" 2>/dev/null; then signalled+=("$pid"); fi
   done
+  wait_for 10 none_exists "${signalled[@]}" || true
 }
+none_exists() { ! kill -0 "$@" 2>/dev/null; }
 
 # Keep the library's versions as library_cluster_up and library_cluster_down.
 eval "library_$(declare -f cluster_up)"

@@ -120,7 +120,8 @@ rewrite() { old bgrewriteaof && wait_for 60 rewritten; }
 }
 
 @test "a stale snapshot or append-only file is not taken for the current data" {
-  redis_up old --appendonly yes --dbfilename dump.rdb
+  # With the default, Redis may reply before it has written a command to the file.
+  redis_up old --appendonly yes --appendfsync always --dbfilename dump.rdb
   old mset balance 100 revoked 1
   old save
   touch -d '1 minute ago' dump.rdb

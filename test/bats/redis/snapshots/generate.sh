@@ -20,7 +20,7 @@ start() {
 
 # aof NAME SERVER: writes an append-only file, and a snapshot of what the server loads from it.
 aof() {
-  start "$2" --enable-debug-command yes --appendonly yes
+  start "$2" --enable-debug-command yes --appendonly yes --appendfsync always
   dataset newer 12 1
   send hsetex session pxat 4102444800000 fields 1 token abc
   if [ "$1" = redis8 ]; then
