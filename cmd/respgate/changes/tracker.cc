@@ -50,7 +50,7 @@ void Tracker::starting(Caller& caller, Unit& unit) {
   if (!tracking || !(tracking->broadcast || tracking->noloop) || !may_write(unit) || !covers(caller.id)) return;
   auto& held = writers_[caller.id].held;
   unit.unshared = tracking->noloop && tracking->broadcast;
-  for (const auto& key : declared_keys(unit, true)) {
+  for (const auto& key : declared_keys(unit)) {
     held.try_emplace(key);
     unit.unshared = unit.unshared || (tracking->noloop && keys_.has(caller.id, key));
   }

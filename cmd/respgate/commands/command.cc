@@ -22,7 +22,7 @@ Outcome run_observed(const Call& call, const Command::Positions& positions) {
   if (view.accesses == nullptr) return outcome;
   const auto note = [&](uint8_t db, const std::string& name, bool wrote) {
     view.charge(sizeof(KeyAccess) + 2 * name.size());
-    auto& access = view.accesses->emplace_back(KeyAccess{locate_key(view.workspace.format, db, name), name, wrote});
+    auto& access = view.accesses->emplace_back(KeyAccess{locate_key(db, name), name, wrote});
     const auto slot = view.workspace.slots.find(access.stored);
     if (slot != view.workspace.slots.end() && slot->second.written) return;
     if (const auto* state = view.workspace.reads.use(access.stored, false)) {

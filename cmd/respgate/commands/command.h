@@ -54,7 +54,7 @@ struct Command {
     stores = 128,      // likewise, but only its first key
     metadata = 256,    // needs only the type and expiry time of its keys
     keyspace = 512,    // scans the table
-    no_script = 1024,  // not allowed in scripts, unless it is `blocking` and the table has redis_format 4
+    no_script = 1024,  // COMMAND reports it as noscript, as Redis 7.0 does, although scripts may call it
     pubsub = 2048,
     internal = 4096,             // the gateway's own work on shared records
     keeps_ttl = 1U << 13,        // neither reads nor sets its key's TTL, so its commit need not check it

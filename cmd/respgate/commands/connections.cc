@@ -1,7 +1,7 @@
 // Handshakes and the state of a connection.
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/commands/clients.h"
-#include "cmd/respgate/commands/info.h"
+#include "cmd/respgate/protocol/version.h"
 #include "cmd/respgate/server/prerequisites.h"
 #include "lib/common/io/loop.h"
 
@@ -17,9 +17,8 @@ Outcome ping(const Call& call) {
 }
 
 // admit() changes the database according to the reply.
-Outcome select_db(Caller& caller, const Args& args) {
-  TRY_ASSIGN(const auto db, database_arg(args[1]));
-  if (db != 0) TRY(caller.table->require_upgrade("a database other than 0"));
+Outcome select_db(Caller&, const Args& args) {
+  TRY(database_arg(args[1]));
   return Reply::ok();
 }
 
@@ -87,9 +86,9 @@ base::Result<Greeting> hello_options(const Args& args) {
 
 Reply hello_reply(const Caller& caller) {
   const auto text = Reply::bulk;
-  auto reply = Reply::map({text("server"), text("redis"), text("version"), text(reported_version(caller)),
-                           text("proto"), Reply::integer(caller.resp3 ? 3 : 2), text("id"), Reply::integer(caller.id),
-                           text("mode"), text(caller.mode())});
+  auto reply = Reply::map({text("server"), text("redis"), text("version"), text(kRedisVersion), text("proto"),
+                           Reply::integer(caller.resp3 ? 3 : 2), text("id"), Reply::integer(caller.id), text("mode"),
+                           text(caller.mode())});
   if (!caller.sentinel) reply.add_pair(text("role"), text(caller.reports_replica() ? "replica" : "master"), false);
   reply.add_pair(text("modules"), Reply::array(), false);
   return reply;
@@ -117,10 +116,6 @@ void hello(const std::shared_ptr<Caller>& caller, const Args& args, const Respon
 // Earlier requests still need the token.
 Prerequisite before_reset(const Caller&, const Args&) { return await_earlier_requests; }
 
-Prerequisite before_select(const Caller& caller, const Args& args) {
-  return args[1] == "0" || (caller.table && caller.table->upgraded()) ? nullptr : refresh_format;
-}
-
 }  // namespace
 
 Commands connection_commands() {
@@ -136,7 +131,7 @@ Commands connection_commands() {
        .flags = Command::no_auth | Command::unqueued | Command::when_subscribed,
        .handler = reset,
        .prerequisite = before_reset},
-      {.name = "select", .arity = 2, .handler = select_db, .prerequisite = before_select},
+      {.name = "select", .arity = 2, .handler = select_db},
   };
 }
 

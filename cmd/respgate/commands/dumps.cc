@@ -83,7 +83,6 @@ Outcome restore_key(const Call& call) {
   });
   call.view.release(charged);  // put() charges the finished value
   TRY(status);
-  if (std::holds_alternative<Stream>(value)) TRY(call.view.require_upgrade("a stream"));
   TRY(start_field_ttls(call.view, call.key(), value));
   call.view.put(call.key(), std::move(value), expiry);
   return Reply::ok();
@@ -143,7 +142,7 @@ base::Status append_part(View& view, const std::string& key, Value& value, std::
   }));
   const auto expires = [](const rdb::Item& item) { return std::holds_alternative<rdb::ExpiringField>(item); };
   if (std::ranges::any_of(items, expires) && !view.require_field_ttls(key))
-    return base::fail(base::Code::invalid, upgrade_advice("a field TTL", view.workspace.store.table()));
+    return base::fail(base::Code::invalid, field_ttl_advice(view.workspace.store.table()));
   for (size_t i = 0; i < items.size(); ++i) {
     prefetch_items(value, batch_at(items, i));
     TRY(append_item(view, value, items[i]));
@@ -157,7 +156,6 @@ Outcome restore_part(const Call& call) {
   auto& view = call.view;
   const auto& args = call.args;
   if (args.size() == 5) return syntax_error();
-  TRY(view.require_upgrade("a large value"));
   TRY_ASSIGN(const auto size, count_arg(args[2]));
   const bool last = args.size() > 4;
   Expiry expiry{view.now_ms + kStagingKeyTtlMs, true};
@@ -184,7 +182,7 @@ Outcome restore_part(const Call& call) {
   if (last) {
     TRY(start_field_ttls(view, key, entry.value));
   } else if (std::holds_alternative<Hash>(entry.value)) {
-    auto& state = view.workspace.ttl_hashes[view.workspace.locate(view.db, key)];
+    auto& state = view.workspace.ttl_hashes[locate_key(view.db, key)];
     state.edited = state.staged = true;
   }
   if (view.workspace.has_passed(key, expiry)) view.erase(key);

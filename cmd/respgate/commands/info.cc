@@ -55,7 +55,7 @@ base::WallMs to_server_time(const GatewayState& state, base::WallMs local_ms) {
 }
 
 void server_section(const GatewayState& state, InfoText& info) {
-  info.text("redis_version", reported_version(info.caller));
+  info.text("redis_version", kRedisVersion);
   info.text("redis_mode", info.caller.mode());
   info.text("server_name", "respgate");
   info.text("cantle_version", CANTLE_VERSION);
@@ -294,14 +294,6 @@ Prerequisite before_latency(const Caller&, const Args& args) {
 Prerequisite before_slowlog(const Caller&, const Args&) { return in_parallel<refresh_access, refresh_clock>; }
 
 }  // namespace
-
-// An idle session would otherwise never learn of an upgrade.
-const char* reported_version(const Caller& caller) {
-  const auto map = caller.table ? caller.table->client().map_in_hand(caller.table->name()) : nullptr;
-  const bool is_paged = map && caller.table->upgraded();
-  if (map && !is_paged) caller.table->client().refresh_in_background(map->name);
-  return redis_version(is_paged).text;
-}
 
 bool wants_info_section(const Args& args, std::string_view lower_case_name) {
   const auto asked = [&](std::string_view word) {

@@ -1,4 +1,4 @@
-// The arguments of INFO, and the version that it reports.
+// The arguments of INFO.
 #pragma once
 
 #include <string_view>
@@ -7,9 +7,6 @@
 
 namespace cantle::respgate {
 
-struct Caller;
-
-const char* reported_version(const Caller& caller);
 bool wants_info_section(const Args& args, std::string_view lower_case_name);
 
 }  // namespace cantle::respgate

@@ -46,8 +46,8 @@ bool transfer_key(const Call& call, const KeyTarget& target, bool keep_source) {
 }
 
 base::Status check_key_target(const Call& call, const KeyTarget& target) {
-  if (target.db != call.view.db) return call.view.require_upgrade("a database other than 0");
-  if (target.name == call.key()) return refuse("source and destination objects are the same");
+  if (target.db == call.view.db && target.name == call.key())
+    return refuse("source and destination objects are the same");
   return base::ok();
 }
 

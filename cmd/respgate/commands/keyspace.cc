@@ -112,8 +112,7 @@ Outcome flush_keys(const Call& call) {
         workspace.modify(key.db, key.name).entry = {};
         continue;
       }
-      if (workspace.store.is_paged() && is_digest_key(key.stored))
-        deletes.push_back({model::Op::del, name_record_key(key.stored), ""});
+      if (is_digest_key(key.stored)) deletes.push_back({model::Op::del, name_record_key(key.stored), ""});
       deletes.push_back({model::Op::del, std::move(key.stored), ""});
     }
     if (deletes.empty()) continue;
@@ -132,7 +131,6 @@ Outcome swapdb(const Call& call) {
   TRY_ASSIGN(const auto first, database_arg(call.args[1]));
   TRY_ASSIGN(const auto second, database_arg(call.args[2]));
   if (first == second) return Reply::ok();
-  TRY(call.view.require_upgrade("SWAPDB"));
   auto& workspace = call.view.workspace;
   std::set<std::string> names;
   std::vector<KeyRead> present;

@@ -93,16 +93,12 @@ template <ChannelKind kKind>
 void subscribe(const CallerPtr& caller, const Args& args, const Respond& done) {
   // Sentinel events come from the gateway.
   if (!caller->table || caller->sentinel) return done(add_subscriptions(*caller, kKind, args));
-  refresh_format(caller, [=] {
-    if (const auto upgraded = caller->table->require_upgrade("publish/subscribe"); !upgraded)
-      return done(base::fail(upgraded.error()));
-    caller->gateway.broker.join(caller->id, caller->link, *caller->table, [=](const base::Status& joined) {
-      if (!joined) return done(base::fail(resp_error(joined.error(), false)));
-      expect_events(caller, kKind, args, [=](const base::Status& ready) {
-        // The watch of the messages may have failed meanwhile.
-        if (ready && !caller->gateway.broker.has_joined(caller->id)) return subscribe<kKind>(caller, args, done);
-        done(ready ? add_subscriptions(*caller, kKind, args) : base::fail(ready.error()));
-      });
+  caller->gateway.broker.join(caller->id, caller->link, *caller->table, [=](const base::Status& joined) {
+    if (!joined) return done(base::fail(resp_error(joined.error(), false)));
+    expect_events(caller, kKind, args, [=](const base::Status& ready) {
+      // The watch of the messages may have failed meanwhile.
+      if (ready && !caller->gateway.broker.has_joined(caller->id)) return subscribe<kKind>(caller, args, done);
+      done(ready ? add_subscriptions(*caller, kKind, args) : base::fail(ready.error()));
     });
   });
 }

@@ -106,14 +106,12 @@ Outcome scan_members(const Call& call) {
   const bool with_details = !std::is_same_v<T, Set> && !options.names_only;
   Budget budget(call.view);
   auto found = Reply::array();
-  // Without pages, every call reads the whole value, so it also returns all of it.
-  const bool paged = call.view.workspace.format == model::RedisFormat::paged;
-  const uint64_t count = paged ? static_cast<uint64_t>(options.count) : collection->size();
-  const uint64_t next = collection->scan(paged ? cursor : 0, count, [&](std::string_view name, auto... detail) {
-    budget.step(name.size() * options.pattern.size());
-    if (!glob_matches(options.pattern, name)) return true;
-    return found.add(bulk_of(name)) && (!with_details || found.add(Reply::bulk(detail_of(detail...).text)));
-  });
+  const uint64_t next =
+      collection->scan(cursor, static_cast<uint64_t>(options.count), [&](std::string_view name, auto... detail) {
+        budget.step(name.size() * options.pattern.size());
+        if (!glob_matches(options.pattern, name)) return true;
+        return found.add(bulk_of(name)) && (!with_details || found.add(Reply::bulk(detail_of(detail...).text)));
+      });
   sort_items(call.view, found, with_details ? 2 : 1);
   return array_of_two(Reply::bulk(std::to_string(next)), std::move(found));
 }

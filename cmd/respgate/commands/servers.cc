@@ -20,7 +20,7 @@ std::map<std::string, std::string> config_of(const Caller& caller) {
   return {{"appendfsync", "always"},
           {"appendonly", "yes"},
           {"cluster-enabled", caller.cluster ? "yes" : "no"},
-          {"databases", std::to_string(caller.table->upgraded() ? kDatabases : 1)},
+          {"databases", std::to_string(kDatabases)},
           {"maxclients", std::to_string(state.options.connections_max)},
           {"maxmemory", "0"},
           {"maxmemory-clients", std::to_string(state.options.buffered_bytes_max)},

@@ -41,14 +41,12 @@ base::Status StringValue::write(uint64_t offset, std::string_view bytes) {
   constexpr uint64_t kRedisStringMax = uint64_t{512} << 20;
   const uint64_t end = offset + bytes.size();
   if (end > kRedisStringMax) return refuse("string exceeds maximum allowed size (proto-max-bulk-len)");
-  if (end > model::kValueMax) TRY(view_->require_upgrade("a string above 1 MiB"));
   if (!present()) {
     view_->put(*key_, std::string());
     entry_ = view_->entry(*key_);
   }
   auto* flat = std::get_if<std::string>(&entry_->value);
-  const size_t flat_max = view_->workspace.store.is_paged() ? kSmallStringMax : model::kValueMax;
-  if (flat != nullptr && std::max<uint64_t>(end, flat->size()) <= flat_max) {
+  if (flat != nullptr && std::max<uint64_t>(end, flat->size()) <= kSmallStringMax) {
     if (end > flat->size()) {
       view_->charge(end - flat->size());
       flat->resize(end);

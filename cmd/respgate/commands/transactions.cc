@@ -27,9 +27,7 @@ Outcome discard(Caller& caller, const Args& args) {
 }
 
 void watch(const std::shared_ptr<Caller>& caller, const Args& args, const Respond& done) {
-  const bool upgraded = caller->table->upgraded();
-  const auto record = [caller, args, upgraded, done](base::Result<Snapshot> snapshot) {
-    if (caller->table->upgraded() != upgraded) return watch(caller, args, done);
+  const auto record = [caller, done](base::Result<Snapshot> snapshot) {
     if (!snapshot) {
       caller->watch_failed = true;
       return done(base::fail(resp_error(snapshot.error(), false)));
@@ -39,12 +37,9 @@ void watch(const std::shared_ptr<Caller>& caller, const Args& args, const Respon
           .found = state.found, .version = state.version, .stamp = state.found ? std::nullopt : state.stamp};
     done(Reply::ok());
   };
-  const auto format = upgraded ? model::RedisFormat::paged : model::RedisFormat::plain;
   std::set<std::string> keys;
   for (const auto& name : std::span(args).subspan(1)) {
-    // A key that the table cannot store yet can still be created after an upgrade.
-    auto key = locate_key(format, caller->db.value_or(0), name);
-    if (key.empty()) key = stored_key(caller->db.value_or(0), name);
+    auto key = stored_key(caller->db.value_or(0), name);
     if (!caller->watched.contains(key)) keys.insert(std::move(key));
   }
   if (keys.size() + caller->watched.size() > kWatchedKeysMax)

@@ -16,7 +16,7 @@ constexpr size_t kFieldsExpiredByCommandMin = 32, kFieldsExpiredByCommandMax = 2
 View::View(Workspace& keys) : workspace(keys), now_ms(keys.now_ms), random(keys.store.random()) {}
 
 Entry& View::load(const std::string& key) {
-  auto& found = workspace.load(workspace.locate(db, key)).entry;
+  auto& found = workspace.load(locate_key(db, key)).entry;
   if (write_arguments > 0 && !workspace.ttl_hashes.empty())
     expire_fields(key, std::clamp(write_arguments, kFieldsExpiredByCommandMin, kFieldsExpiredByCommandMax));
   return found;
@@ -44,7 +44,7 @@ void View::put(const std::string& key, Value value, Expiry expiry) {
 }
 
 std::optional<Expiry> View::expiry_of(const std::string& key) {
-  const auto stored = workspace.locate(db, key);
+  const auto stored = locate_key(db, key);
   const auto* slot = workspace.loaded(stored);
   if (slot == nullptr) {
     const auto& state = workspace.read(stored, false);
@@ -59,7 +59,7 @@ std::optional<Expiry> View::expiry_of(const std::string& key) {
 }
 
 uint64_t View::expire_fields(const std::string& key, uint64_t limit) {
-  const auto stored = workspace.locate(db, key);
+  const auto stored = locate_key(db, key);
   const auto known = workspace.ttl_hashes.find(stored);
   if (known == workspace.ttl_hashes.end() || !known->second.due) return 0;
   // This is not one of the command's writes, from which its own events follow.
@@ -86,14 +86,13 @@ base::Result<int64_t> View::require_field_ttls(const std::string& key) {
   // After an upgrade, any request makes the client fetch the new map.
   if (!store.may_store_field_ttls())
     workspace.require(store.transact({get_op(store.table(), {internal_key(""), false})}, {}));
-  workspace.check_format();
-  if (store.may_store_field_ttls()) return workspace.field_time(workspace.locate(db, key));
-  return base::fail(base::Code::invalid, "ERR " + upgrade_advice("a field TTL", store.table()));
+  if (store.may_store_field_ttls()) return workspace.field_time(locate_key(db, key));
+  return base::fail(base::Code::invalid, "ERR " + field_ttl_advice(store.table()));
 }
 
 std::string_view View::type_of(const std::string& key) {
   if (!exists(key)) return "none";
-  const auto stored = workspace.locate(db, key);
+  const auto stored = locate_key(db, key);
   if (workspace.loaded(stored) == nullptr &&
       !is_tagged(workspace.split(stored, workspace.read(stored, false).value).value))
     return "string";
@@ -102,17 +101,12 @@ std::string_view View::type_of(const std::string& key) {
 
 void View::prefetch(std::span<const std::string> keys) {
   std::vector<KeyRead> wanted;
-  for (const auto& key : keys) wanted.push_back({workspace.locate(db, key)});
+  for (const auto& key : keys) wanted.push_back({locate_key(db, key)});
   workspace.prefetch(std::move(wanted));
 }
 
-base::Status View::require_upgrade(std::string_view feature) {
-  if (workspace.is_upgraded()) return base::ok();
-  return base::fail(base::Code::invalid, "ERR " + upgrade_advice(feature, workspace.store.table()));
-}
-
 const std::string& View::internal(std::string_view name) {
-  const auto key = workspace.is_upgraded() ? internal_key(name) : std::string();
+  const auto key = internal_key(name);
   const auto written = workspace.records.find(key);
   if (written == workspace.records.end()) return workspace.read(key, true).value;
   ++workspace.write_uses;
@@ -120,14 +114,12 @@ const std::string& View::internal(std::string_view name) {
 }
 
 void View::put_internal(std::string_view name, std::string value) {
-  if (!workspace.is_upgraded()) workspace.refuse(upgrade_advice("this command", workspace.store.table()));
   charge(value.size());
   workspace.records[internal_key(name)] = std::move(value);
   ++workspace.write_uses;
 }
 
 base::Status View::publish(const Message& message) {
-  TRY(require_upgrade("publish/subscribe"));
   if (message.payload.size() > kRequestBytesMax) workspace.refuse("a published message may have at most 16 MiB");
   auto encoded = encode_message(message);
   const auto slot = message_slot(message.channel);
@@ -166,7 +158,7 @@ void View::block(Wait awaited) {
   if (!standalone) return;
   if (wait) awaited.yielded = wait->yielded;
   for (const auto& key : awaited.keys) {
-    const auto stored = workspace.locate(db, key);
+    const auto stored = locate_key(db, key);
     const auto* state = workspace.reads.use(stored, false);
     if (!stored.empty())
       awaited.seen[stored] = state != nullptr && state->found ? std::optional(state->version) : std::nullopt;
@@ -178,7 +170,7 @@ void View::block(Wait awaited) {
 bool View::yield_to_waiters(const std::string& key, const std::string& group) {
   constexpr int64_t kTurnWaitMaxMs = 1000;
   if (!standalone || turn.queue == nullptr) return false;
-  const auto stored = workspace.locate(db, key);
+  const auto stored = locate_key(db, key);
   const bool blocked_in_run = turn.ticket == 0 && workspace.awaited.contains({stored, group});
   if (!blocked_in_run && !turn.queue->must_yield(turn, stored, group)) return false;
   block({.keys = {key}, .timeout_ms = kTurnWaitMaxMs, .group = group, .yielded = stored, .once = true});

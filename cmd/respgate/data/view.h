@@ -96,10 +96,7 @@ class View {
   // Reads keys in one request. The keys that a command declares have been read already.
   void prefetch(std::span<const std::string> keys);
 
-  // Fails with the upgrade command unless the table is upgraded. `feature` is the subject of the error's sentence.
-  base::Status require_upgrade(std::string_view feature);
-  // A record outside the databases, of up to 1 MiB. An empty value is the same as none. Writing needs an upgraded
-  // table.
+  // A record outside the databases, of up to 1 MiB. An empty value is the same as none.
   const std::string& internal(std::string_view name);
   void put_internal(std::string_view name, std::string value);
   base::Status publish(const Message& message);

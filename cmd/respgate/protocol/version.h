@@ -1,15 +1,9 @@
-// The version of Redis that the gateway reports. Clients choose their commands by it, so it follows the table's format.
+// The version of Redis that the gateway reports. Clients choose their commands by it.
 #pragma once
 
 namespace cantle::respgate {
 
-struct RedisVersion {
-  const char* text;
-  int number;
-};
-
-constexpr RedisVersion redis_version(bool is_paged) {
-  return is_paged ? RedisVersion{"7.4.0", 0x070400} : RedisVersion{"7.0.15", 0x07000f};
-}
+constexpr const char* kRedisVersion = "7.4.0";
+constexpr int kRedisVersionNumber = 0x070400;
 
 }  // namespace cantle::respgate

@@ -28,7 +28,6 @@ class EmptyStore final : public Store {
   base::Status write(std::vector<model::BatchOp>) override { return out_of_scope(); }
 
   const std::string& table() const override { return table_; }
-  model::RedisFormat format() const override { return model::RedisFormat::paged; }
   const model::KeyMapping& mapping() const override {
     model::Metadata map;
     map.keyspace = model::Keyspace::hash;
@@ -51,7 +50,7 @@ class EmptyStore final : public Store {
   bool use_memory(size_t bytes) override {
     return memory.add(bytes - std::min(bytes, std::exchange(run_bytes_, bytes)));
   }
-  base::Status wait_for_memory() override {
+  base::Status begin_run() override {
     run_bytes_ = 0;
     return base::ok();
   }

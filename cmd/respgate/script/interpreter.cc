@@ -47,8 +47,7 @@ class Interpreter {
         state_(
             view.script.cache != nullptr ? view.script.cache->memory_in_use : own_memory_, view.script_instructions,
             [this] { return may_continue(); },
-            view.script.cache != nullptr ? view.script.cache->images.acquire(script, use != RedisApi::Use::script,
-                                                                             view.workspace.store.is_paged())
+            view.script.cache != nullptr ? view.script.cache->images.acquire(script, use != RedisApi::Use::script)
                                          : nullptr),
         api_(state_.get(), view) {
     loaded_ = state_.prepare([&](lua_State* lua) { load(lua, script, use); });

@@ -58,7 +58,6 @@ base::Status Libraries::add(std::span<const std::string> codes, bool replace) {
 }
 
 base::Status Libraries::add_new(const std::string& source) {
-  TRY(view_.require_upgrade("A function library"));
   TRY_ASSIGN(const auto name, library_name(source));
   if (index_.contains(name)) return refuse("Library '" + name + "' already exists");
   size_t bytes = source.size();

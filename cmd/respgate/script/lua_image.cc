@@ -33,7 +33,7 @@ void LuaImage::save(lua_State* lua, size_t memory) {
   memory_ = memory;
 }
 
-std::shared_ptr<LuaImage> LuaImages::acquire(const Script& script, bool is_library, bool is_paged) {
+std::shared_ptr<LuaImage> LuaImages::acquire(const Script& script, bool is_library) {
   constexpr size_t kImagesMax = 32, kBytecodeMax = size_t{128} << 10;
   constexpr size_t kSandboxBytes = size_t{64} << 10, kLoadedBytesPerByte = 4;
   if (script.bytecode.size() > kBytecodeMax) return nullptr;
@@ -41,7 +41,7 @@ std::shared_ptr<LuaImage> LuaImages::acquire(const Script& script, bool is_libra
   for (auto it = images_.begin(); it != images_.end(); ++it) {
     if (it->image.use_count() > 1) continue;
     oldest_idle = it;
-    if (it->digest != script.digest || it->is_library != is_library || it->is_paged != is_paged) continue;
+    if (it->digest != script.digest || it->is_library != is_library) continue;
     images_.splice(images_.begin(), images_, it);
     return it->image;
   }
@@ -50,7 +50,7 @@ std::shared_ptr<LuaImage> LuaImages::acquire(const Script& script, bool is_libra
     images_.erase(oldest_idle);
   }
   const size_t capacity = kSandboxBytes + (kLoadedBytesPerByte * script.bytecode.size());
-  images_.push_front({script.digest, is_library, is_paged, std::make_shared<LuaImage>(capacity)});
+  images_.push_front({script.digest, is_library, std::make_shared<LuaImage>(capacity)});
   return images_.front().image;
 }
 

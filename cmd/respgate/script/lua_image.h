@@ -37,13 +37,12 @@ class LuaImage {
 class LuaImages {
  public:
   // Null if the script is too large or all images are in use. The image is in use while the pointer exists.
-  // An image holds the Redis version, which depends on `is_paged`.
-  std::shared_ptr<LuaImage> acquire(const Script& script, bool is_library, bool is_paged);
+  std::shared_ptr<LuaImage> acquire(const Script& script, bool is_library);
 
  private:
   struct Cached {
     std::string digest;
-    bool is_library, is_paged;
+    bool is_library;
     std::shared_ptr<LuaImage> image;
   };
   std::list<Cached> images_;  // most recently used first

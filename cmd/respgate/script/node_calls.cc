@@ -37,7 +37,7 @@ std::string request_digest(const Args& args) {
 Outcome run_once_per_cluster(const Call& call, DataHandler change, bool (*in_effect)(const Call&)) {
   auto outcome = change(call);
   const auto* slots = call.view.slots;
-  if (slots == nullptr || call.view.workspace.format != model::RedisFormat::paged) return outcome;
+  if (slots == nullptr) return outcome;
   const auto* self = slots->self();
   if (self == nullptr) return outcome;
 

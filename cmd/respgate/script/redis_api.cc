@@ -112,10 +112,9 @@ void RedisApi::define(const char* name) {
 
 void RedisApi::push_table(Use use) {
   lua_createtable(lua_, 0, 32);
-  const auto version = redis_version(view_.workspace.store.is_paged());
-  push_text(lua_, version.text);
+  push_text(lua_, kRedisVersion);
   lua_setfield(lua_, -2, "REDIS_VERSION");
-  set_constants(lua_, {{"REDIS_VERSION_NUM", version.number}});
+  set_constants(lua_, {{"REDIS_VERSION_NUM", kRedisVersionNumber}});
   set_constants(lua_, {{"LOG_DEBUG", 0}, {"LOG_VERBOSE", 1}, {"LOG_NOTICE", 2}, {"LOG_WARNING", 3}});
   define<&RedisApi::log, Returns::nothing>("log");
   if (use == Use::library) return define<&RedisApi::register_function, Returns::nothing>("register_function");
@@ -168,10 +167,8 @@ Outcome RedisApi::command() {
   if (!found->accepts(args.size())) return refuse("Wrong number of args calling Redis command from script");
   if (is_select) return select(args);
   if (select_refused_ && found->uses_data()) return no_database_error();
-  // As in Redis 7.2, a blocking command then acts as if it had timed out.
-  const bool may_block = found->has(Command::blocking) && view_.workspace.store.is_paged();
-  if (!std::holds_alternative<DataHandler>(found->handler) || found->has(Command::script) ||
-      (found->has(Command::no_script) && !may_block))
+  // As in Redis 7.2, a blocking command is allowed, and acts as if it had timed out.
+  if (!std::holds_alternative<DataHandler>(found->handler) || found->has(Command::script))
     return refuse("This Redis command is not allowed from script");
   if (found->has(Command::write)) {
     if (read_only) return refuse("Write commands are not allowed from read-only scripts.");
@@ -183,7 +180,6 @@ Outcome RedisApi::command() {
 
 Outcome RedisApi::select(const Args& args) {
   TRY_ASSIGN(const auto db, database_arg(args[1]));
-  if (db != 0) TRY(view_.require_upgrade("A database other than 0"));
   view_.db = db;
   select_refused_ = false;
   return Reply::ok();

@@ -92,7 +92,7 @@ Executor::Key Executor::key_of(const Table& table, std::string_view key) {
 
 // A plain request that would not abort a transaction in progress.
 std::optional<PlainRequest> Executor::unqueued_request(const Table& table, const Unit& unit) const {
-  auto request = plain_request(table, unit);
+  auto request = plain_request(unit);
   if (request && request->value != nullptr && !holders_.empty() && holders_.contains(key_of(table, request->key)))
     request.reset();
   return request;
@@ -169,7 +169,7 @@ void Executor::queue_or_start(UnitJob job) {
   decltype(Writer::keys) keys;
   for (const auto* unit : job.units)
     if (may_write(*unit))
-      for (const auto& key : declared_keys(*unit, true)) keys.push_back(key_of(job.table, key));
+      for (const auto& key : declared_keys(*unit)) keys.push_back(key_of(job.table, key));
   if (!keys.empty() && std::ranges::any_of(job.units, publishes))
     keys.insert(keys.begin(), key_of(job.table, message_key(0)));
   const auto* const held = std::ranges::find_if(keys, [this](const Key& key) { return holders_.contains(key); });

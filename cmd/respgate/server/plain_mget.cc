@@ -33,7 +33,7 @@ bool send_plain_mget(UnitJob& job, GroupCommit::RunSeparately run) {
   for (size_t i = 0; i < gets.size(); ++i) {
     gets[i].table = job.table.name();
     gets[i].key = stored_key(step.db, step.args[i + 1]);
-    if (gets[i].key.starts_with(kReservedPrefix) && (is_digest_key(gets[i].key) || !job.table.upgraded())) return false;
+    if (is_digest_key(gets[i].key)) return false;
   }
   const auto sent = std::make_shared<UnitJob>(std::move(job));
   sent->table.transact(std::move(gets), {.timeout = sent->table.timeout()},

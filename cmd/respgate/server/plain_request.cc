@@ -27,7 +27,7 @@ bool parse_plain_set(std::string_view name, const Args& args, PlainRequest& requ
 
 }  // namespace
 
-std::optional<PlainRequest> plain_request(const Table& table, const Unit& unit) {
+std::optional<PlainRequest> plain_request(const Unit& unit) {
   if (unit.exec || is_cancelled(&unit) || unit.steps[0].ready) return std::nullopt;
   const auto& step = unit.steps[0];
   PlainRequest request;
@@ -37,8 +37,7 @@ std::optional<PlainRequest> plain_request(const Table& table, const Unit& unit) 
        request.value->size() > model::kValueMax || is_tagged(*request.value)))
     return std::nullopt;
   request.key = stored_key(step.db, step.args[1]);
-  if (request.key.starts_with(kReservedPrefix) && (is_digest_key(request.key) || !table.upgraded()))
-    return std::nullopt;
+  if (is_digest_key(request.key)) return std::nullopt;
   return request;
 }
 

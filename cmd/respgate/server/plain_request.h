@@ -14,7 +14,7 @@ struct PlainRequest {
 };
 
 // Nothing for any other unit, and for one with invalid arguments.
-std::optional<PlainRequest> plain_request(const Table& table, const Unit& unit);
+std::optional<PlainRequest> plain_request(const Unit& unit);
 
 void finish_plain_set(Unit& unit);
 // False: the record must be decoded, which takes a transaction.

@@ -72,7 +72,7 @@ base::Status check_rights(const Caller& caller, const Command* command, const Ar
   if (need && allowed) allowed = caller.table->check_cached_map();
   if (!allowed) return base::fail(resp_error(allowed.error(), false));
   const auto& known = caller.gateway.settings.known();
-  return known || !needs_settings(caller, command) || !caller.table->upgraded() ? base::ok() : known;
+  return known || !needs_settings(caller, command) ? base::ok() : known;
 }
 
 bool rights_known(const Caller& caller, const Command* command, const Args& args) {
@@ -130,10 +130,6 @@ void refresh_access(const CallerPtr& caller, const std::function<void()>& done) 
     caller->is_operator = access && access->is_operator;
     done();
   });
-}
-
-void refresh_format(const CallerPtr& caller, const std::function<void()>& done) {
-  caller->table->upgraded() ? done() : caller->table->refresh_map(done);
 }
 
 }  // namespace cantle::respgate

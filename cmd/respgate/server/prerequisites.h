@@ -33,7 +33,5 @@ void refresh_rights(const CallerPtr& caller, const std::function<void()>& done);
 void authenticate(const CallerPtr& caller, const std::string& token, const Respond& done);
 // Updates GatewayState::standby and Caller::is_operator.
 void refresh_access(const CallerPtr& caller, const std::function<void()>& done);
-// Fetches the map again, unless it already shows an upgraded table.
-void refresh_format(const CallerPtr& caller, const std::function<void()>& done);
 
 }  // namespace cantle::respgate

@@ -19,6 +19,8 @@ std::unexpected<base::Error> needs_new_table(const std::string& name, const char
                     "table " + name + " " + problem + "; create it with zkctl table create " + name + " --redis");
 }
 
+}  // namespace
+
 base::Status check_redis_table(const model::Metadata& map) {
   if (model::redis_format(map.options) == model::RedisFormat::paged) return base::ok();
   if (map.replication != model::Replication::quorum || map.keyspace != model::Keyspace::hash)
@@ -29,17 +31,18 @@ base::Status check_redis_table(const model::Metadata& map) {
                                        model::redis_upgrade_command(map.name));
 }
 
-}  // namespace
-
 void Table::verify(client::Done<base::Nothing> done) const {
   const auto deadline = client().loop().now() + timeout_;
-  if (check_cached_map()) return verify_until(deadline, std::move(done));
+  if (const auto map = client().map_in_hand(name_); !map || check_redis_table(*map))
+    return verify_until(deadline, std::move(done));
   refresh_map([self = *this, deadline, done = std::move(done)] { self.verify_until(deadline, done); });
 }
 
 base::Status Table::check_cached_map() const {
   const auto map = client().map_in_hand(name_);
-  return map ? check_redis_table(*map) : base::ok();
+  auto suitable = map ? check_redis_table(*map) : base::ok();
+  if (!suitable) client().refresh_in_background(name_);  // it may have been converted since
+  return suitable;
 }
 
 void Table::refresh_map(const std::function<void()>& done) const {
@@ -121,17 +124,6 @@ void Table::transact(std::vector<model::TxnOp> ops, const client::TxnOptions& op
 const std::string& Table::principal() const {
   static const std::string unknown;
   return rights() != nullptr ? rights()->principal() : unknown;
-}
-
-bool Table::upgraded() const {
-  const auto map = client().map_in_hand(name_);
-  return map && model::redis_format(map->options) == model::RedisFormat::paged;
-}
-
-base::Status Table::require_upgrade(std::string_view feature) const {
-  if (upgraded()) return base::ok();
-  client().refresh_in_background(name_);
-  return base::fail(Code::invalid, "ERR " + upgrade_advice(feature, name_));
 }
 
 }  // namespace cantle::respgate

@@ -15,6 +15,8 @@ class TableSnapshot;
 
 namespace cantle::respgate {
 
+base::Status check_redis_table(const model::Metadata& map);
+
 class Table {
  public:
   Table(gateway::Session& session, std::string name, base::Duration timeout)
@@ -25,8 +27,6 @@ class Table {
   void verify(client::Done<base::Nothing> done) const;
   // The second check alone, by the cached map if there is one. The table may have been replaced since verify().
   base::Status check_cached_map() const;
-  // Fetches the map again. If that fails, the cached map stays.
-  void refresh_map(const std::function<void()>& done) const;
   // Reads the keys at one instant, linearizably.
   void read(std::vector<std::string> keys, const client::TxnOptions& options, client::Done<Snapshot> done) const;
   // The same without values.
@@ -37,10 +37,6 @@ class Table {
   // As Client::txn(), but a single get or put takes the faster plain request.
   void transact(std::vector<model::TxnOp> ops, const client::TxnOptions& options,
                 client::Done<model::TxnReply> done) const;
-
-  // By the cached map. The error is a reply that gives the upgrade command; `feature` is the subject of its sentence.
-  bool upgraded() const;
-  base::Status require_upgrade(std::string_view feature) const;
 
   client::Client& client() const { return session_.client(); }
   // Null outside a gateway, where a process has only one token.
@@ -58,6 +54,8 @@ class Table {
   }
 
  private:
+  // Fetches the map again. If that fails, the cached map stays.
+  void refresh_map(const std::function<void()>& done) const;
   void read_each(model::TxnOp get, std::vector<std::string> keys, const client::TxnOptions& options,
                  client::Done<Snapshot> done) const;
   void verify_until(base::Instant deadline, client::Done<base::Nothing> done) const;

@@ -30,7 +30,7 @@ bool exceeds_one_request(const std::vector<model::TxnOp>& ops) {
 bool names_many_keys(const Unit* unit) {
   size_t arguments = 0;
   for (const auto& step : unit->steps) arguments += step.args.size();
-  return arguments > model::kTxnKeysMax && declared_keys(*unit, true).size() > model::kTxnKeysMax;
+  return arguments > model::kTxnKeysMax && declared_keys(*unit).size() > model::kTxnKeysMax;
 }
 
 bool only_deletes_keys(const Unit& unit) {
@@ -299,7 +299,7 @@ class Transaction {
   void fail_unreachable() {
     std::vector<std::vector<std::string>> keys;
     keys.reserve(units_.size());
-    for (const auto* unit : units_) keys.push_back(declared_keys(*unit, store_.format() != model::RedisFormat::plain));
+    for (const auto* unit : units_) keys.push_back(declared_keys(*unit));
     const auto results = store_.probe(keys);
     for (size_t i = 0; i < results.size(); ++i)
       if (!results[i] && is_try_again(results[i].error())) fail(*units_[i], results[i].error());

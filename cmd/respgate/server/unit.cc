@@ -49,14 +49,13 @@ bool runs_alone(const Unit& unit) {
   return !unit.exec && !unit.steps[0].ready && unit.steps[0].command->has(Command::keyspace);
 }
 
-std::vector<std::string> declared_keys(const Unit& unit, bool upgraded) {
-  const auto format = upgraded ? model::RedisFormat::paged : model::RedisFormat::plain;
+std::vector<std::string> declared_keys(const Unit& unit) {
   std::vector<std::string> keys;
   for (const auto& step : unit.steps)
     if (!step.ready)
       for (const auto at : step.command->key_positions(step.args))
         if (!step.args[at].empty())  // some scripts pass it as a placeholder
-          keys.push_back(locate_key(format, step.db, step.args[at]));
+          keys.push_back(locate_key(step.db, step.args[at]));
   for (const auto& watch : unit.watched) keys.push_back(watch.first);
   std::erase(keys, "");
   return keys;
@@ -80,7 +79,7 @@ void run_unit(Unit& unit, Workspace& workspace) {
   view.subscriptions = unit.subscriptions;
   view.gateway = unit.gateway;
   view.slots = unit.slots.get();
-  if (workspace.format == model::RedisFormat::paged) view.event_classes = unit.event_classes;
+  view.event_classes = unit.event_classes;
   if (view.event_classes.contains('x')) workspace.reports_expiry = true;
   unit.accesses.clear();
   if (unit.lists_keys) view.accesses = &unit.accesses;

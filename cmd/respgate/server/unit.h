@@ -70,7 +70,7 @@ size_t refuse_retries(std::span<Unit* const> units, base::Duration elapsed);
 // Whether it is a command such as SCAN outside MULTI, which shares no transaction.
 bool runs_alone(const Unit& unit);
 // The stored keys that it declares or watches.
-std::vector<std::string> declared_keys(const Unit& unit, bool upgraded);
+std::vector<std::string> declared_keys(const Unit& unit);
 
 // These throw RunStopped.
 void prefetch_units(std::span<Unit* const> units, Workspace& workspace);

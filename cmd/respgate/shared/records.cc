@@ -32,7 +32,7 @@ void transact_shared(Executor& executor, const Table& table, std::function<Outco
 
 std::vector<std::string> peek_shared(Workspace& workspace, const std::vector<std::string>& names) {
   std::vector<std::string> values(names.size());
-  if (names.empty() || workspace.format != model::RedisFormat::paged) return values;
+  if (names.empty()) return values;
   std::vector<model::TxnOp> gets;
   gets.reserve(names.size());
   for (const auto& name : names) gets.push_back(get_op(workspace.store.table(), {internal_key(name)}));

@@ -38,7 +38,7 @@ bool may_store_eval(GatewayState& gateway) {
 
 void share_script(Caller& caller, const std::string& source, bool loaded) {
   const auto& table = *caller.table;
-  if (source.empty() || source.size() > model::kValueMax || !table.upgraded() || !table.rights()->may_write()) return;
+  if (source.empty() || source.size() > model::kValueMax || !table.rights()->may_write()) return;
   if (!loaded && !may_store_eval(caller.gateway)) return;
   const ScriptIndex::Entry entry{script_digest(source), table.principal(), static_cast<uint32_t>(source.size()),
                                  loaded};
@@ -61,7 +61,6 @@ void share_script(Caller& caller, const std::string& source, bool loaded) {
 }
 
 void flush_shared_scripts(Caller& caller) {
-  if (!caller.table->upgraded()) return;
   const auto principal = caller.is_operator ? std::nullopt : std::optional(caller.table->principal());
   const auto flush = [principal, self = caller.gateway.membership.self().id](View& view) {
     auto index = decode_shared<ScriptIndex>(view.internal(kScriptIndexRecord));

@@ -14,7 +14,6 @@ constexpr std::chrono::milliseconds kSettingsTimeout{700}, kDegradedTime{2000};
 bool SharedSettings::ready(const Table& table) {
   const auto now = table.client().loop().now();
   if (version_ && now - read_at_ < kSettingsRefresh) return true;
-  if (!table.upgraded()) return true;
   if (!version_ || (now - read_at_ >= kSettingsLease && now >= degraded_until_)) return false;
   read(table);
   return true;
@@ -27,7 +26,6 @@ void SharedSettings::refresh(const Table& table, const Done& done) {
 }
 
 void SharedSettings::reload(const Table& table, const Done& done) {
-  if (!table.upgraded()) return done();
   if (reading_) return waiting_.push_back([this, table, done] { next_read(table, done); });
   next_read(table, done);
 }

@@ -59,10 +59,9 @@ base::Status KeyCounter::add_page(const Table& table, const model::ScanReply& pa
     next = std::max<uint64_t>(leading_hash(cursor.bound), sample_.position() % KeySample::kLap + 1);
   }
   const auto& mapping = model::key_mapping(*table.client().map_in_hand(table.name()));
-  const bool upgraded = table.upgraded();
   for (const auto& record : page.records) {
     const auto hash = leading_hash(mapping.boundary(record.key));
-    const auto db = upgraded ? database_of(record.key) : std::optional<uint8_t>(0);
+    const auto db = database_of(record.key);
     if (db && hash < next) sample_.add(hash, *db, record.expires_ms.value_or(0), model::has_slots(mapping));
   }
   sample_.advance(next);

@@ -11,7 +11,6 @@
 #include "lib/common/base/printable.h"
 #include "lib/common/daemon/descriptor.h"
 #include "lib/common/daemon/output_file.h"
-#include "lib/common/model/messages/error_phrases.h"
 #include "lib/redis/keys.h"
 
 namespace cantle::respgate::transfer {
@@ -28,8 +27,7 @@ class Exporter {
 
   base::Status run() {
     // Any other file keeps the version that all servers read.
-    TRY_ASSIGN(field_ttls_,
-               target_.empty() || target_ == "redis-7" ? base::Result<bool>(false) : stores_field_ttls(gateway_));
+    field_ttls_ = !target_.empty() && target_ != "redis-7";
     out_ = field_ttls_ && is_valkey()
                ? "VALKEY0" + std::to_string(rdb::kValkeyVersion)
                : "REDIS00" + std::to_string(field_ttls_ ? rdb::kFieldTtlVersion : rdb::kWrittenVersion);
@@ -42,8 +40,6 @@ class Exporter {
     TRY(take_snapshot(gateway_, reporter_));
     for (unsigned db = 0; db < kDatabases; ++db) {
       auto status = gateway_.select(db);
-      // A table that needs the upgrade has only database 0.
-      if (!status && model::phrase::has(status.error().text, model::phrase::kNeedsRedisFormat)) break;
       if (status) status = write_database(db);
       if (!status) return base::fail(std::move(status).error().wrap("database " + std::to_string(db)));
     }

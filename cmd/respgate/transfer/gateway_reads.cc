@@ -84,12 +84,6 @@ base::Result<std::vector<std::string>> read_libraries(RedisClient& gateway) {
   return codes;
 }
 
-base::Result<bool> stores_field_ttls(RedisClient& gateway) {
-  TRY(gateway.call({"dumppart", "respgate-import:format"}));  // makes the gateway notice a recent upgrade
-  TRY_ASSIGN(const auto info, gateway.call({"info", "server"}));
-  return !info.text.contains("redis_version:7.0.");
-}
-
 base::Status take_snapshot(RedisClient& gateway, Reporter& reporter) {
   const Args command{"dumpsnapshot"};
   TRY_ASSIGN(const auto replies, gateway.pipeline({&command, 1}));

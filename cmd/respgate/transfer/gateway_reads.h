@@ -19,7 +19,6 @@ constexpr size_t kBatchKeys = 256;
 
 base::Result<std::unique_ptr<RedisClient>> connect_gateway(const daemon::GlobalFlags& global, const Flags& flags);
 base::Result<std::vector<std::string>> read_libraries(RedisClient& gateway);  // the code of each
-base::Result<bool> stores_field_ttls(RedisClient& gateway);
 // Makes SCAN and read_values() show the current instant from now on. The connection then takes no other commands.
 // Warns if the gateway is too old for that.
 base::Status take_snapshot(RedisClient& gateway, Reporter& reporter);

@@ -21,13 +21,11 @@ constexpr uint64_t kRecordsPerProgress = 1024;
 constexpr int64_t kClockMarginMs = 1000;  // between the gateway and the servers, which expire the keys
 
 // Reads the current value, and returns why it cannot be stored, or "".
-base::Result<std::string> find_obstacle(rdb::RecordReader& file, bool may_expire_fields) {
+base::Result<std::string> find_obstacle(rdb::RecordReader& file) {
   uint64_t largest = 0, string_bytes = 0;
-  bool field_ttls = false;
   TRY(file.read_value([&](const rdb::Item& item) {
     largest = std::max<uint64_t>(largest, rdb::bytes_of(item));
     if (const auto* chunk = std::get_if<rdb::Chunk>(&item)) string_bytes += chunk->bytes.size();
-    field_ttls = field_ttls || std::holds_alternative<rdb::ExpiringField>(item);
     return base::ok();
   }));
   const auto& record = file.record();
@@ -36,10 +34,6 @@ base::Result<std::string> find_obstacle(rdb::RecordReader& file, bool may_expire
   if (record.db >= kDatabases) return "only databases 0 to 15 exist; MOVE the key on the source";
   if (record.text.size() > kKeyNameMax) return "its name exceeds 64 KiB";
   if (string_bytes > rdb::kStringBytesMax) return "the string exceeds 512 MiB";
-  if (field_ttls && !may_expire_fields)
-    return "hash fields with TTLs need a table with redis_format 4; set it with zkctl table set, or remove the TTLs "
-           "with "
-           "HPERSIST";
   return largest > kItemBytesMax ? "an element exceeds 15 MiB" : "";
 }
 
@@ -68,10 +62,7 @@ class Importer {
 
  private:
   base::Status run_steps() {
-    if (!flags_.dry_run) {
-      TRY_ASSIGN(const auto gateway, connect_gateway(global_, flags_));  // fails before the slow steps
-      TRY_ASSIGN(may_expire_fields_, stores_field_ttls(*gateway));
-    }
+    if (!flags_.dry_run) TRY(connect_gateway(global_, flags_));  // fails before the slow steps
     TRY_ASSIGN(snapshot_, open_source(flags_, reporter_));
     TRY(check_snapshot());
     if (flags_.dry_run) return base::ok();
@@ -120,7 +111,7 @@ class Importer {
 
   base::Status check_snapshot() {
     const auto check = [&](rdb::RecordReader& file) -> base::Status {
-      TRY_ASSIGN(const auto obstacle, find_obstacle(file, may_expire_fields_));
+      TRY_ASSIGN(const auto obstacle, find_obstacle(file));
       if (!obstacle.empty()) skip(file.record(), obstacle);
       if (file.record().kind == RecordKind::key) ++keys_;
       if (file.record().kind == RecordKind::library) ++libraries_;
@@ -167,23 +158,12 @@ class Importer {
     TRY(pass("writing", [&](rdb::RecordReader& file) {
       const auto& record = file.record();
       if (record.kind == RecordKind::library) return write_library(record, loaded);
-      if (std::cmp_greater(record.expiry_ms.value_or(0), model::kExpiresMaxMs)) return write_far_expiry(writer, file);
       if (!has_expired(record)) return writer.write(file);
       excluded_[record.index] = true;
       ++expired_;
       return base::ok();
     }));
     return writer.flush();
-  }
-
-  // Only the reply shows whether the cluster can store such an expiry time.
-  base::Status write_far_expiry(KeyWriter& writer, rdb::RecordReader& file) {
-    TRY(writer.flush());
-    auto status = writer.write(file);
-    if (status) status = writer.flush();
-    if (status || !model::phrase::has(status.error().text, model::phrase::kFarExpiry)) return status;
-    skip(file.record(), "it expires after the year 9999; upgrade the cluster and the table, or PERSIST the key");
-    return check_skipped();
   }
 
   base::Status write_library(const rdb::Record& library, const std::vector<std::string>& loaded) {
@@ -260,7 +240,7 @@ class Importer {
   int64_t server_ms_ = 0;       // the servers' time at connected_at_; this host's clock does not decide what expires
   std::vector<bool> excluded_;  // by record index
   std::string step_;
-  bool writing_ = false, may_expire_fields_ = true;
+  bool writing_ = false;
   uint64_t keys_ = 0, libraries_ = 0, imported_ = 0, existing_ = 0, expired_ = 0, skipped_ = 0, verified_ = 0,
            different_ = 0;
 };

@@ -4,17 +4,20 @@
 
 #include "cmd/respgate/protocol/reply.h"
 #include "cmd/respgate/server/access.h"
+#include "cmd/respgate/txn/read_set.h"
 #include "lib/client/marker.h"
 #include "lib/client/scan/instant_scan.h"
 #include "lib/client/scan/read_ahead.h"
 #include "lib/client/scan/table_snapshot.h"
 #include "lib/common/base/log.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/model/map/redis_format.h"
 #include "lib/common/model/messages/methods.h"
 #include "lib/common/model/read_stamp.h"
 #include "lib/common/model/timeline.h"
 #include "lib/common/wire/codec.h"
 #include "lib/gateway/table_rights.h"
+#include "lib/redis/keys.h"
 
 namespace cantle::respgate {
 
@@ -71,9 +74,6 @@ ClusterStore::~ClusterStore() {
   if (heavy_) resources_.heavy.remove(this);
 }
 
-model::RedisFormat ClusterStore::format() const {
-  return map_ ? model::redis_format(map_->options) : model::RedisFormat::plain;
-}
 bool ClusterStore::may_store_field_ttls() const { return map_ && model::has_redis_field_ttls(map_->options); }
 const model::KeyMapping& ClusterStore::mapping() const {
   return map_ ? model::key_mapping(*map_) : model::identity_mapping();
@@ -86,7 +86,7 @@ model::PartitionId ClusterStore::partition_of(const std::string& key) const {
 // a caller without the reader role, but the running time of its script would already have revealed the values.
 ValuePredictor* ClusterStore::predictor() {
   if (fiber_.cancelled() || (table_.rights() != nullptr && !table_.rights()->confirmed())) return nullptr;
-  return is_paged() && resources_.damage.is_current(now()) ? &resources_.predictor : nullptr;
+  return resources_.damage.is_current(now()) ? &resources_.predictor : nullptr;
 }
 void ClusterStore::note_garbage(const Garbage& garbage) {
   if (!fiber_.cancelled() && resources_.on_garbage) resources_.on_garbage(garbage);
@@ -119,6 +119,7 @@ base::Result<T> ClusterStore::await(const Start& start) {
 }
 
 base::Result<base::Duration> ClusterStore::time_left() {
+  if (map_) TRY(check_redis_table(*map_));  // the table may have been replaced
   const auto left = deadline_ - now();
   if (left.count() <= 0)
     return base::fail(Code::conflict, "the keys were busy or unavailable until the timeout; nothing was applied");
@@ -361,7 +362,9 @@ bool ClusterStore::use_memory(size_t bytes) {
   return false;
 }
 
-base::Status ClusterStore::wait_for_memory() {
+base::Status ClusterStore::begin_run() {
+  // The keys of new pages depend on the map, and any request fetches it.
+  if (!map_) TRY(transact({get_op(table(), {internal_key(""), false})}, {}));
   while (!memory_.resize(reserved_bytes_)) {
     if (now() >= deadline_)
       return base::fail(Code::overloaded,

@@ -48,7 +48,6 @@ class ClusterStore final : public Store {
   ~ClusterStore() override;
 
   const std::string& table() const override { return table_.name(); }
-  model::RedisFormat format() const override;
   bool may_store_field_ttls() const override;
   const model::KeyMapping& mapping() const override;
   model::PartitionId partition_of(const std::string& key) const override;
@@ -78,7 +77,7 @@ class ClusterStore final : public Store {
   base::Result<base::Duration> pause() override;
   base::Status sleep_for(base::Duration time) override;
   bool use_memory(size_t bytes) override;
-  base::Status wait_for_memory() override;
+  base::Status begin_run() override;
 
  private:
   template <class T, class Start>

@@ -4,12 +4,10 @@
 
 #include "cmd/respgate/tree/page_cache.h"
 #include "cmd/respgate/txn/displaced_trees.h"
-#include "cmd/respgate/txn/errors.h"
 #include "cmd/respgate/txn/field_schedule.h"
 #include "cmd/respgate/txn/name_records.h"
 #include "lib/client/txn/logic/read_stamp.h"
 #include "lib/common/model/expiry.h"
-#include "lib/common/model/far_expiry.h"
 #include "lib/common/model/map/hash_slots.h"
 #include "lib/common/model/messages/large_txn.h"
 
@@ -62,7 +60,7 @@ class CommitBuilder {
     ops_.insert(ops_.end(), run_.watch_checks.begin(), run_.watch_checks.end());
     if (run_.reports_expiry) write_name_records(run_, ops_);
     std::vector<DisplacedTree> displaced;
-    if (run_.format == model::RedisFormat::paged && written > 0) {
+    if (written > 0) {
       staging_ = choose_staging(written);
       displaced = displaced_trees(run_);
     }
@@ -148,12 +146,10 @@ class CommitBuilder {
   }
 
   model::TxnOp write_of(const std::string& key, Workspace::Slot& slot) {
-    auto record = run_.format == model::RedisFormat::paged ? save_paged(key, slot) : save_flat(slot.entry.value);
+    auto record = save(key, slot);
     if (!record) return del(key);
     auto op = put(key, std::move(*record));
     const auto at = static_cast<uint64_t>(slot.entry.expiry.at_ms);
-    if (model::is_far_expiry(at) && !run_.is_upgraded())
-      run_.refuse("invalid expire time: " + upgrade_advice(model::kFarExpiryFeature, store_.table()));
     if (const auto tree = tree_of(slot.entry.value); tree != 0 && at != 0)
       suspect(tree, at - static_cast<uint64_t>(std::min(run_.now_ms, slot.entry.expiry.at_ms - 1)));
     op.ttl_ms = at == 0 ? 0 : at - static_cast<uint64_t>(run_.now_ms);
@@ -165,21 +161,7 @@ class CommitBuilder {
     return op;
   }
 
-  std::optional<std::string> save_flat(const Value& value) {
-    if (!is_present(value)) return std::nullopt;
-    if (std::holds_alternative<Stream>(value) && !run_.is_upgraded())
-      run_.refuse(upgrade_advice("a stream", store_.table()));
-    const auto* text = std::get_if<LongString>(&value);
-    const uint64_t least = text != nullptr ? text->size() : 0;
-    auto record = least > model::kValueMax ? std::string() : encode_value(value);
-    if (const auto bytes = std::max<uint64_t>(least, record.size()); bytes > model::kValueMax && !run_.is_upgraded())
-      run_.refuse("the " + std::string(type_name(value)) + " would have " + std::to_string(bytes) +
-                  " bytes; the limit is " + std::to_string(model::kValueMax) + ", and " +
-                  upgrade_advice("a larger value", store_.table()));
-    return record;
-  }
-
-  std::optional<std::string> save_paged(const std::string& key, Workspace::Slot& slot) {
+  std::optional<std::string> save(const std::string& key, Workspace::Slot& slot) {
     refuse_damaged(slot.entry.value);
     const auto header = header_of(key, slot);
     const auto record_max = record_max_after(header);

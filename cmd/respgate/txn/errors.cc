@@ -36,9 +36,8 @@ base::Error resp_error(const base::Error& error, bool wrote) {
   return reply;
 }
 
-std::string upgrade_advice(std::string_view feature, std::string_view table) {
-  return std::string(feature) +
-         " cannot be used until the table is upgraded; run: " + model::redis_upgrade_command(table);
+std::string field_ttl_advice(std::string_view table) {
+  return "a field TTL cannot be used until the table is upgraded; run: " + model::redis_upgrade_command(table);
 }
 
 }  // namespace cantle::respgate

@@ -16,6 +16,7 @@ base::Error resp_error(const base::Error& error, bool wrote);
 // Whether the request was retried until its deadline, rather than refused at once.
 bool is_try_again(const base::Error& error);
 bool is_standby(const base::Error& error);
-std::string upgrade_advice(std::string_view feature, std::string_view table);
+// For a table whose stored redis_format is still 2 or 3.
+std::string field_ttl_advice(std::string_view table);
 
 }  // namespace cantle::respgate

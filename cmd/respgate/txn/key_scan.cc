@@ -39,7 +39,6 @@ model::ScanReply scan_store(Workspace& run, const model::ScanRequest& request, b
 
 KeyScan::KeyScan(Workspace& workspace, const Options& options) : run_(workspace), options_(options) {
   if (const auto db = options.db.value_or(0); db != 0) {
-    run_.locate(db, {});  // refuses it on a table without databases
     request_.begin = database_prefix(db);
     request_.end = database_prefix(static_cast<uint8_t>(db + 1));
   }
@@ -49,8 +48,7 @@ KeyScan::KeyScan(Workspace& workspace, const Options& options) : run_(workspace)
   request_.cursor = model::encode_cursor(cursor);
   request_.limit = options.page_records;
   request_.keys_only = !options.with_types && !options.with_values;
-  if (request_.keys_only && !options.with_ended && run_.format == model::RedisFormat::paged)
-    checks_ended_ = may_have_ended_hashes(run_, options.page_records);
+  if (request_.keys_only && !options.with_ended) checks_ended_ = may_have_ended_hashes(run_, options.page_records);
   if (options.instant) run_.store.begin_instant_scan();
 }
 
@@ -61,8 +59,7 @@ uint64_t KeyScan::count() {
   if (options_.instant && request_.keys_only && !checks_ended_ && options_.slots == nullptr && db) {
     auto& except = request_.count_except.emplace();
     const auto reserved = model::prefix_keys(std::string(kReservedPrefix));
-    if (run_.format != model::RedisFormat::plain && db == 0)
-      except = {{reserved.begin, database_prefix(0)}, {database_prefix(1), reserved.end}};
+    if (db == 0) except = {{reserved.begin, database_prefix(0)}, {database_prefix(1), reserved.end}};
   }
   uint64_t listed = 0;
   while (!at_end()) listed += next_page().size();
@@ -73,7 +70,6 @@ std::vector<ScannedKey> KeyScan::next_page() {
   if (!options_.atomic) run_.store.renew_deadline();
   run_.check_time();
   auto page = options_.atomic ? run_.scans().read(run_, request_) : scan_store(run_, request_, options_.instant);
-  run_.check_format();
   run_.scanned += page.records.size();
   counted_ += page.counted.value_or(0);
   request_.cursor = options_.instant ? page.cursor : skip_pages(run_.store.mapping(), page.cursor);
@@ -94,7 +90,7 @@ std::vector<ScannedKey> KeyScan::next_page() {
 }
 
 std::optional<ScannedKey> KeyScan::select(const std::string& stored) const {
-  const auto db = run_.format == model::RedisFormat::plain ? std::optional<uint8_t>(0) : database_of(stored);
+  const auto db = database_of(stored);
   if (!db || *db != options_.db.value_or(*db)) return std::nullopt;
   return ScannedKey{leading_hash(run_.store.mapping().boundary(stored)), stored, *db};
 }

@@ -17,7 +17,7 @@ void Prefetch::add(const Command& command, const Args& args, uint8_t db) {
   const bool blind = is_blind_write(command, args);
   bool is_destination = command.has(Command::stores);
   for (const auto at : command.key_positions(args)) {
-    auto key = locate_key(workspace_.format, db, args[at]);
+    auto key = locate_key(db, args[at]);
     const bool whole = !std::exchange(is_destination, false) && !command.has(Command::metadata);
     if (blind) overwritten_.insert(key);
     if (overwritten_.contains(key)) continue;

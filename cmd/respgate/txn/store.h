@@ -10,7 +10,6 @@
 #include "lib/common/base/random.h"
 #include "lib/common/base/time.h"
 #include "lib/common/model/key_mapping.h"
-#include "lib/common/model/map/redis_format.h"
 #include "lib/common/model/messages/txn_messages.h"
 
 namespace cantle::respgate {
@@ -31,9 +30,7 @@ class Store {
   virtual ~Store() = default;
 
   virtual const std::string& table() const = 0;
-  virtual model::RedisFormat format() const = 0;  // as of the last reply
-  bool is_paged() const { return format() == model::RedisFormat::paged; }
-  virtual bool may_store_field_ttls() const { return is_paged(); }  // see model::has_redis_field_ttls()
+  virtual bool may_store_field_ttls() const { return true; }  // see model::has_redis_field_ttls()
   virtual const model::KeyMapping& mapping() const = 0;
   virtual model::PartitionId partition_of(const std::string& /*key*/) const { return {}; }
   virtual PageCache& page_cache() = 0;
@@ -75,7 +72,8 @@ class Store {
   virtual base::Status sleep_for(base::Duration) { return base::ok(); }
   // Reports the run's memory. False: the gateway has too little, so the run must end and free it.
   virtual bool use_memory(size_t bytes) = 0;
-  virtual base::Status wait_for_memory() = 0;  // before each run; it waits only after such a refusal
+  virtual base::Status
+  begin_run() = 0;  // waits for the table's map if it is unknown, and for memory after such a refusal
 
   client::RetryScope::Check retry_check;  // applies to its requests
 };

@@ -7,12 +7,10 @@
 #include "lib/client/txn/logic/read_stamp.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/model/messages/large_txn.h"
-#include "lib/common/model/reserved_keys.h"
 
 namespace cantle::respgate {
 
 using base::Code;
-using model::RedisFormat;
 
 namespace {
 
@@ -22,29 +20,15 @@ constexpr std::chrono::seconds kRunTimeMax{10}, kLargeRunTimeMax{30};
 
 }  // namespace
 
-std::string locate_key(RedisFormat format, uint8_t db, const std::string& name) {
-  if (format == RedisFormat::plain)
-    return db == 0 && name.size() <= model::kKeyMax && !model::is_reserved_key(name) ? name : std::string();
+std::string locate_key(uint8_t db, const std::string& name) {
   return name.size() <= kKeyNameMax ? stored_key(db, name) : std::string();
 }
 
 Workspace::Workspace(Store& table, ReadSet& read_set, bool may_divide_reads)
-    : PageSource(table.page_cache()),
-      store(table),
-      reads(read_set),
-      format(table.format()),
-      may_divide_reads_(may_divide_reads) {
-  if (const auto ready = store.wait_for_memory(); !ready) set_stop({Stop::Cause::request, ready.error()});
+    : PageSource(table.page_cache()), store(table), reads(read_set), may_divide_reads_(may_divide_reads) {
+  if (const auto ready = store.begin_run(); !ready) set_stop({Stop::Cause::request, ready.error()});
   now_ms = static_cast<int64_t>(store.wall_ms());
   Reply::built_bytes = 0;
-}
-
-std::string Workspace::locate(uint8_t db, const std::string& name) {
-  auto key = locate_key(format, db, name);
-  // Another gateway may have upgraded the table and stored this key elsewhere.
-  if ((key.empty() || key.starts_with(kReservedPrefix)) && !is_upgraded() && db != 0)
-    refuse(upgrade_advice("a database other than 0", store.table()));
-  return key;
 }
 
 void Workspace::prefetch(std::vector<KeyRead> keys) {
@@ -55,7 +39,6 @@ void Workspace::prefetch(std::vector<KeyRead> keys) {
 void Workspace::fetch(std::span<const KeyRead> keys) {
   throw_if_stopped();
   if (!require(reads.fetch(keys, may_divide_reads_))) stop({});
-  check_format();
   check_time();
 }
 
@@ -69,7 +52,6 @@ const model::TxnValue& Workspace::read(const std::string& key, bool whole) {
 }
 
 NamedRecord Workspace::split(const std::string& key, std::string_view record) {
-  if (format == RedisFormat::plain) return {key, record};
   const auto parts = split_record(key, record);
   if (!parts && is_schedule_key(key)) return {key, record};
   if (!parts) refuse("record " + base::escape(key) + " is damaged; restore it, or delete it with partc");
@@ -108,11 +90,9 @@ void Workspace::hide_expired_fields(const std::string& key, Hash& hash) {
 
 Workspace::Slot& Workspace::modify(uint8_t db, const std::string& name) {
   throw_if_stopped();
-  auto key = locate(db, name);
-  if (key.empty() || (format != RedisFormat::paged && key != name))
-    refuse("the key has " + std::to_string(name.size()) + " bytes; " +
-           (name.size() > kKeyNameMax ? "the limit is " + std::to_string(kKeyNameMax)
-                                      : upgrade_advice("an empty, long or reserved key", store.table())));
+  auto key = locate_key(db, name);
+  if (key.empty())
+    refuse("the key has " + std::to_string(name.size()) + " bytes; the limit is " + std::to_string(kKeyNameMax));
   auto& [stored, slot] = *slots.try_emplace(std::move(key)).first;
   if (const auto known = ttl_hashes.find(stored); known != ttl_hashes.end())
     known->second = {.stored = known->second.stored, .edited = true};
@@ -161,18 +141,8 @@ int64_t Workspace::field_time(const std::string& key) {
 }
 
 bool Workspace::has_ended(const std::string& key, std::string_view record) {
-  const auto header = format == RedisFormat::paged ? field_ttls_of(key, record) : std::nullopt;
+  const auto header = field_ttls_of(key, record);
   return header && header->end_ms != 0 && header->has_ended(field_time(key));
-}
-
-// After an upgrade, any request makes the client fetch the new map.
-bool Workspace::is_upgraded() {
-  if (format != RedisFormat::paged && reads.empty()) fetch(std::array{KeyRead{internal_key(""), false}});
-  return format == RedisFormat::paged;
-}
-
-void Workspace::check_format() {
-  if (store.format() != format) stop({});
 }
 
 void Workspace::check_time() {

@@ -16,7 +16,7 @@
 namespace cantle::respgate {
 
 // The stored key of a name, or "" if it has none.
-std::string locate_key(model::RedisFormat format, uint8_t db, const std::string& name);
+std::string locate_key(uint8_t db, const std::string& name);
 
 class RemoteCensus;  // cmd/respgate/shared/census.h
 
@@ -50,7 +50,6 @@ class Workspace final : public PageSource {
   // `may_divide_reads`: read in several requests if one would be too large. May suspend.
   Workspace(Store& table, ReadSet& read_set, bool may_divide_reads);
 
-  std::string locate(uint8_t db, const std::string& name);
   void prefetch(std::vector<KeyRead> keys);
   const model::TxnValue& read(const std::string& key, bool whole);  // ignores this run's writes
   // Splits a record into its key's name and its value.
@@ -71,8 +70,6 @@ class Workspace final : public PageSource {
   // Whether the record, of which the first bytes suffice, is a hash whose fields have all expired.
   bool has_ended(const std::string& key, std::string_view record);
 
-  bool is_upgraded();  // asks a server before it answers false
-  void check_format();
   void check_time();
   void charge(size_t bytes);
   void release(size_t bytes) { charged_ -= std::min(charged_, bytes); }
@@ -98,7 +95,6 @@ class Workspace final : public PageSource {
 
   Store& store;
   ReadSet& reads;
-  const model::RedisFormat format;
   int64_t now_ms = 0;
   std::map<std::string, Slot> slots;
   std::map<std::string, std::string> records;  // writes of internal records; an empty value deletes

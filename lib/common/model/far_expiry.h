@@ -10,7 +10,6 @@
 namespace cantle::model {
 
 constexpr uint64_t kFarExpiresMaxMs = INT64_MAX;
-constexpr const char* kFarExpiryFeature = "an expiry time after the year 9999";
 
 constexpr bool is_far_expiry(uint64_t expires_ms) { return expires_ms > kExpiresMaxMs; }
 

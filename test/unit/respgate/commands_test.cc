@@ -126,21 +126,6 @@ TEST_F(RespCommands, AnyNameWorksInAnyDatabase) {
   EXPECT_EQ(show({"set", std::string(65537, 'n'), "v"}), "ERR the key has 65537 bytes; the limit is 65536");
 }
 
-TEST_F(RespCommands, APlainTableKeepsItsKeysAndNamesTheUpgrade) {
-  store_.is_upgraded = false;
-  run({"set", message_key(1), "v"});
-  EXPECT_EQ(show({"randomkey"}), message_key(1));
-  EXPECT_EQ(show({"get", ""}), "nil");
-  for (const auto& args :
-       {Args{"set", "", "v"}, {"rpush", "l", std::string(1 << 20, 'x')}, {"move", "a", "1"}, {"swapdb", "0", "1"}})
-    EXPECT_TRUE(show(args).ends_with("zkctl table set t redis_format 4")) << args[0];
-  store_.before_request = [&](const auto&) {
-    store_.is_upgraded = true;
-    return base::ok();
-  };
-  EXPECT_EQ(show({"set", "", "v"}), "OK");
-}
-
 TEST_F(RespCommands, TheOwnerRecordFollowsItsHead) {
   const auto owner = make_paged("a");
   run({"rename", "a", "b"});

@@ -94,15 +94,11 @@ TEST_F(RespData, AScriptCanMoveASetInScanPages) {
   const std::string script =
       "local page = redis.call('sscan', 'e', ARGV[1], 'count', 100) "
       "redis.call('srem', 'e', unpack(page[2])) return {page[1], redis.call('sadd', 'moved', unpack(page[2]))}";
-  for (const bool upgraded : {false, true}) {
-    store_.records.clear();
-    store_.is_upgraded = upgraded;
-    fill(1500);
-    auto page = run({"eval", script, "0", "0"});
-    EXPECT_EQ(page.items.at(1).number, upgraded ? 100 : 1500);
-    while (page.items.at(0).text != "0") page = run({"eval", script, "0", page.items[0].text});
-    EXPECT_EQ(show({"scard", "moved"}), "1500");
-  }
+  fill(1500);
+  auto page = run({"eval", script, "0", "0"});
+  EXPECT_EQ(page.items.at(1).number, 100);
+  while (page.items.at(0).text != "0") page = run({"eval", script, "0", page.items[0].text});
+  EXPECT_EQ(show({"scard", "moved"}), "1500");
 }
 
 TEST_F(RespData, FullRepliesAreInByteOrder) {
@@ -174,22 +170,6 @@ TEST_F(RespData, ASparseBitmapStaysSmallAndRespectsTheLimits) {
   EXPECT_TRUE(fails_with({"lcs", "s", "s"}, "too long"));
   EXPECT_TRUE(fails_with({"bitop", "not", "s", "s"}, "memory"));
   EXPECT_EQ(show({"strlen", "s"}), "536870912");
-}
-
-TEST_F(RespData, ALongStringNeedsAnUpgradedTable) {
-  store_.is_upgraded = false;
-  EXPECT_TRUE(fails_with({"bitfield", "s", "set", "u8", "0", "1", "set", "u8", "#1048576", "1"}, "zkctl table set"));
-  EXPECT_TRUE(store_.records.empty());
-}
-
-TEST_F(RespData, APlainTableScansACollectionInOneCall) {
-  store_.is_upgraded = false;
-  fill(600);
-  for (const auto& args : {Args{"hscan", "h", "0", "novalues"}, {"sscan", "e", "0"}, {"zscan", "z", "0", "noscores"}}) {
-    const auto page = run(args).items;
-    EXPECT_EQ(page.at(0).text, "0") << args[0];
-    EXPECT_EQ(page.at(1).items.size(), 600U) << args[0];
-  }
 }
 
 }  // namespace

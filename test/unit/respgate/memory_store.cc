@@ -13,10 +13,6 @@ void MemoryStore::put(const std::string& key, std::string record, std::optional<
   records[key] = {true, std::move(record), model::quorum_version({1}, {++lsn_}), expires_ms};
 }
 
-model::RedisFormat MemoryStore::format() const {
-  return is_upgraded ? model::RedisFormat::paged : model::RedisFormat::plain;
-}
-
 const model::KeyMapping& MemoryStore::mapping() const {
   model::Metadata map;
   map.keyspace = model::Keyspace::hash;

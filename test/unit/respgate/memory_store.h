@@ -18,8 +18,7 @@ class MemoryStore final : public Store {
   void clear_cache() { cache_.emplace(); }
 
   const std::string& table() const override { return table_; }
-  model::RedisFormat format() const override;
-  bool may_store_field_ttls() const override { return is_upgraded && has_format_4; }
+  bool may_store_field_ttls() const override { return has_format_4; }
   bool may_be_standby() override { return standby; }
   const model::KeyMapping& mapping() const override;
   PageCache& page_cache() override { return cache_ ? *cache_ : cache_.emplace(); }
@@ -42,11 +41,11 @@ class MemoryStore final : public Store {
   std::vector<base::Status> probe(const std::vector<std::vector<std::string>>& key_sets) override;
   base::Result<base::Duration> pause() override { return base::Duration(0); }
   bool use_memory(size_t bytes) override { return !on_memory || on_memory(bytes); }
-  base::Status wait_for_memory() override { return base::ok(); }
+  base::Status begin_run() override { return base::ok(); }
 
   Snapshot records;
   ValuePredictor* values = nullptr;
-  bool is_upgraded = true, standby = false;
+  bool standby = false;
   bool has_format_4 = true;  // false: the stored option is still 2 or 3
   int64_t time_ms = 1'700'000'000'000;
   int64_t clock_error_ms = 0;                                       // of the gateway

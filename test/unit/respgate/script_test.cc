@@ -75,7 +75,7 @@ TEST_F(RespScripts, ARunSeesNothingOfEarlierRunsOfItsScript) {
       "string.x, string.upper, g.math = 1, nil, nil rawset(_G, 'x', 1) cjson.encode_number_precision(1) "
       "collectgarbage() collectgarbage('stop') return seen";
   for (int i = 0; i < 3; ++i) EXPECT_EQ(eval(source), "[nil, nil, nil, A, 1.25]");
-  EXPECT_NE(cache_.images.acquire(*cache_.find(script_digest(source)), false, true)->restore(), nullptr);
+  EXPECT_NE(cache_.images.acquire(*cache_.find(script_digest(source)), false)->restore(), nullptr);
   const auto first = eval("return math.random(1e9)");
   EXPECT_NE(eval("return math.random(1e9)"), first);
   EXPECT_EQ(cache_.memory_in_use, 0U);
@@ -290,13 +290,8 @@ TEST_F(RespScripts, DamagedLibrariesAreReportedAndCanBeFlushed) {
   }
 }
 
-TEST_F(RespScripts, LibrariesAndDatabasesNeedAnUpgradedTable) {
-  store_.is_upgraded = false;
-  EXPECT_PRED_FORMAT2(IsSubstring, "zkctl", show({"function", "load", library("a", "f", "1")}));
-  EXPECT_PRED_FORMAT2(IsSubstring, "zkctl", eval("redis.call('select', 1)"));
-  EXPECT_PRED_FORMAT2(IsSubstring, "SELECT", eval("redis.pcall('select', 1) redis.call('set', 'k', 1)"));
-  EXPECT_EQ(show({"function", "list"}), "[]");
-  EXPECT_EQ(show({"function", "flush"}), "OK");
+TEST_F(RespScripts, NothingIsWrittenAfterARefusedSelect) {
+  EXPECT_PRED_FORMAT2(IsSubstring, "SELECT", eval("redis.pcall('select', 16) redis.call('set', 'k', 1)"));
   EXPECT_TRUE(store_.records.empty());
 }
 

@@ -157,12 +157,5 @@ TEST_F(RespStream, approximate_trimming_makes_progress_under_a_small_limit) {
   EXPECT_EQ(show({"xtrim", "s", "maxlen", "~", "5", "limit", "10"}), "10");
 }
 
-TEST_F(RespStream, needs_an_upgraded_table) {
-  store_.is_upgraded = false;
-  EXPECT_NE(run({"xadd", "s", "*", "a", "b"}).text.find("redis_format"), std::string::npos);
-  EXPECT_NE(run({"xgroup", "create", "s", "g", "$", "mkstream"}).text.find("redis_format"), std::string::npos);
-  EXPECT_TRUE(store_.records.empty());
-}
-
 }  // namespace
 }  // namespace cantle::respgate

@@ -187,7 +187,7 @@ base::Result<StreamId> stream_bound_arg(std::string_view arg, bool is_start) {
 }  // namespace
 
 int64_t stream_now_ms(View& view, const std::string& key) {
-  return view.now_ms + view.workspace.clock_offset_ms(view.workspace.locate(view.db, key));
+  return view.now_ms + view.workspace.clock_offset_ms(locate_key(view.db, key));
 }
 
 base::Result<StreamId> stream_id_arg(std::string_view arg, uint64_t default_seq) {
@@ -213,7 +213,6 @@ base::Result<Stream::Range> stream_range_args(std::string_view start, std::strin
 }
 
 base::Result<Stream*> create_stream(View& view, const std::string& key) {
-  TRY(view.require_upgrade("a stream"));
   view.put(key, Stream());
   return view.open<Stream>(key);
 }

@@ -14,8 +14,6 @@ constexpr std::string_view kIndexPrefix = "index: ";
 // From gateways. A Redis error has no detail, and clients rely on its released first word.
 constexpr std::string_view kDamagedValue = " damaged; restore ";
 constexpr std::string_view kSharedPages = " shares its pages ";
-constexpr std::string_view kNeedsRedisFormat = " redis_format ";
-constexpr std::string_view kFarExpiry = "year 9999";
 constexpr std::string_view kLibraryExists = "already exists";
 constexpr std::string_view kNoSuchKey = "ERR no such key";
 
