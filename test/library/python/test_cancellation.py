@@ -30,7 +30,12 @@ CALLS = [
     'await db.increment("t", "counter")',
     'await db.election("t", "leader").leader()',
     'await db.consume("t", tally, prefix="kept/", initial=True, checkpoint=("t", os.urandom(8)), until_synced=True)',
+    'await follow()',
+    '[leader async for leader in db.election("t", "leader").observe()]',
 ]
+# These wait for another client, which holds the locks.
+WAITS = ['await db.lock("t", "a").acquire()', 'await db.election("t", "b").run(print)']
+TABLE_CHANGES = ['await db.create_table("new")', 'await db.drop_table("t")']
 # The same through the C interface.
 C_CALLS = [
     'c.cantle_delete_prefix(client, b"t", text(b"doomed/"), None)',
@@ -38,6 +43,7 @@ C_CALLS = [
     'c.cantle_scan(client, byref(Range(b"t", text(b"kept/"))), None)',
     'c.cantle_get_many(client, b"t", keys, c_size_t(len(keys)), None)',
 ]
+C_TABLE_CHANGES = ['c.cantle_create_table(client, b"new", None)', 'c.cantle_drop_table(client, b"t", c_int64(0))']
 PROGRAM = """
 import signal
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -48,6 +54,9 @@ async def rewrite(txn):
         txn.put("t", b"copy/" + record.key, "v")
 async def tally(txn, events):
     txn.increment("t", "tally", len(events))
+async def follow():
+    async with db.watch("t", prefix="kept/", initial=True) as watch:
+        [event async for event in watch]
 async def repeat():
     print("running")
     while True:
@@ -75,7 +84,7 @@ Options = structure(c_char_p, c_char_p * 4, c_int64, Rest)
 def text(data):
     return Bytes(data, len(data))
 c = CDLL("libcantle.so.1")  # the package has loaded it
-for name in "open", "delete_prefix", "count", "scan", "get_many", "close", "future_wait":
+for name in "open", "delete_prefix", "count", "scan", "get_many", "create_table", "drop_table", "close", "future_wait":
     getattr(c, "cantle_" + name).restype = Handle
 client = c.cantle_open(byref(Options(os.environ["CANTLE_LOCAL_ENDPOINTS"].encode(), field2=120_000)))
 keys = (Key * 5000)(*(Key(text(b"kept/%05d" % n)) for n in range(5000)))
@@ -159,6 +168,34 @@ def test_ctrl_c_or_a_cancelled_task(cluster, spawn, form):
         expect(children, "cancelled\n")
     resume(children, "closed\n")  # closing a client waits for its pending calls
     assert_no_requests(cluster)
+
+
+@pytest.mark.parametrize("form", ["blocking", "asyncio", "C"])
+def test_a_lock_or_a_table_change_does_not_happen_later(cluster, spawn, form):
+    def start(calls):
+        return [spawn(program(call, form), cluster.environment) for call in calls]
+
+    # In C, freeing its handle ends the wait for a lock, which is what Python does.
+    waiters, changers = start([] if form == "C" else WAITS), start(C_TABLE_CHANGES if form == "C" else TABLE_CHANGES)
+    children = waiters + changers
+    expect(children, "ready\n")
+    with cluster.client(timeout=60) as db:
+        with db.lock("t", "a", ttl=600), db.lock("t", "b", ttl=600):
+            resume(waiters, "running\n")
+            with server_stopped_at_a_random_moment(cluster):
+                resume(changers, "running\n")
+                time.sleep(random.Random(SEED).uniform(0, 0.5))
+                for child in children:
+                    child.send_signal(signal.SIGINT)
+                expect(children, "cancelled\n")
+            watch = db.watch("t")
+        time.sleep(1)  # lets a waiter take its lock
+        resume(children, "closed\n")
+        assert [table.name for table in db.tables()] == ["t"], f"SEED={SEED}"
+        db.put("t", "a", "end")
+        db.put("t", "b", "end")
+        written = (event.value for event in watch if event.type == "put")
+        assert [next(written), next(written)] == [b"end"] * 2, f"SEED={SEED}"
 
 
 def test_an_http_client_that_disconnects(cluster):
