@@ -69,6 +69,7 @@ base::Result<client::ParserOptions> parser_options(const InputFlags& flags) {
     return base::fail(base::Code::usage, "--last-row must be skip or keep, not " + base::excerpt(flags.last_row));
   options.decimal_comma = flags.decimal_comma;
   options.short_rows = flags.short_rows;
+  options.crlf = flags.crlf;
   options.far_expiry = flags.far_expiry;
   options.exports_are_permanent = flags.exports_are_permanent;
   if (!flags.check_only) options.warn = flags.warn;

@@ -19,7 +19,7 @@ struct InputFlags {
   std::vector<std::string> point_fields{};
   std::string records{}, ttl_field{};
   std::vector<std::string> base64{};
-  bool decimal_comma = false;
+  bool decimal_comma = false, crlf = false;
   // Not flags; see prepare_input().
   size_t dimensions = 0;
   bool exports_are_permanent = false;

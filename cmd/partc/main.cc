@@ -109,6 +109,7 @@ void add_input(cli::App* sub, InputFlags& f) {
   sub->add_flag("--no-header", f.no_header, "Treat the first row as data; columns are named 1, 2, ...")
       ->excludes(header);
   sub->add_option("--escapes", f.escapes, "Escaping in CSV and TSV fields")->type_name("TEXT:{backslash,quotes,both,none}");
+  sub->add_flag("--crlf", f.crlf, "End rows only at CRLF, and read a lone LF as data, as MySQL exports it");
   sub->add_flag("--short-rows", f.short_rows, "Accept CSV and TSV rows that omit trailing columns");
   sub->add_option("--last-row", f.last_row, "Skip or keep a last row that looks like a row of totals")
       ->type_name("TEXT:{skip,keep}");
@@ -118,7 +119,7 @@ void add_input(cli::App* sub, InputFlags& f) {
   daemon::group_options(*sub, "Input options",
                         "--key-separator --point-fields --decimal-comma --ttl-field --expires-field --time-zone "
                         "--empty-values --records --base64 --skip-lines --encoding");
-  daemon::group_options(*sub, "CSV and TSV options", "--delimiter --header --no-header --escapes --short-rows --last-row");
+  daemon::group_options(*sub, "CSV and TSV options", "--delimiter --header --no-header --escapes --crlf --short-rows --last-row");
 }
 
 struct AllFlags {

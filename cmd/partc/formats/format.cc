@@ -4,6 +4,7 @@
 
 #include "cmd/partc/formats/csv_dump.h"
 #include "cmd/partc/formats/duplicates.h"
+#include "cmd/partc/formats/format_row.h"
 #include "cmd/partc/formats/input_expiry.h"
 #include "cmd/partc/incomplete_output.h"
 #include "lib/client/json/json.h"
@@ -220,6 +221,8 @@ static base::Status check_parser_options(Format format, const ParserOptions& opt
     return usage("--delimiter, --header, --no-header and --escapes apply only to csv and tsv");
   if (known && !rows && (options.short_rows || options.last_row))
     return usage("--short-rows and --last-row apply only to csv and tsv");
+  if (options.crlf && (!has_backslashes(options.escapes) || options.encoding == "binary"))
+    return usage("--crlf needs --escapes backslash or both, and an encoding other than binary");
   if (known && format != Format::etcd && options.empty_values) return usage("--empty-values applies only to etcd");
   if (known && !options.value_field.empty() && format != Format::map &&
       (options.key_field.empty() || format == Format::deb822))

@@ -102,6 +102,7 @@ struct ParserOptions {
   std::optional<LastRow> last_row{};         // default: stop if it may be a row of totals
   bool empty_values = false;                 // accept an etcd export in which no key has a value
   std::shared_ptr<Duplicates> duplicates{};  // null: keys may repeat
+  bool crlf = false;                         // only CRLF ends a row, and a lone LF is data
   bool cr_ends_lines = false;                // see Parser::allow_cr_line_endings
 
   const char* ttl_flag() const { return expiry_times ? "--expires-field" : "--ttl-field"; }

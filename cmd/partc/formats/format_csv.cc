@@ -36,6 +36,8 @@ class DelimitedParser final : public Parser {
   };
 
   void line(std::string_view text, std::string_view ending) override {
+    // With CRLF rows, MySQL escapes a CR in a value, but not an LF.
+    if (options().crlf && ending == "\n") return take_text(std::string(text) + '\\', ending);
     for (size_t cr = 0; (cr = text.find('\r')) != std::string_view::npos && cr_ends_rows();) {
       take_text(text.substr(0, cr), "\r");
       if (error()) return;
@@ -191,13 +193,16 @@ class DelimitedParser final : public Parser {
     quotes_known_ = options().escapes || row.delimiter() != '\t' || columns_->is_dump();
     for (size_t i = 0; has_header_ && i < row.size(); ++i) quotes_known_ = quotes_known_ || row.quoted(i);
     backslashes_known_ = backslashes_known_ || columns_->is_dump();
-    // MySQL does not escape a CR in a value. It writes a header only with tabs and LF, unless the query adds one.
+    // MySQL leaves either CR or LF in a value unescaped. It writes a header only with tabs and LF, unless the query
+    // adds one.
     const bool escaped = has_backslashes(options().escapes);
-    cr_may_be_data_ = (escaped || !options().escapes) && format_ != Format::tsv_dump && !columns_->is_dump() &&
-                      (!has_header_ || (first_ending_ == "\n" && (escaped || row.delimiter() == '\t')));
+    ending_may_be_data_ = (escaped || !options().escapes) && format_ != Format::tsv_dump && !columns_->is_dump() &&
+                          (!has_header_ || escaped || (first_ending_ == "\n" && row.delimiter() == '\t'));
   }
 
   void take_row(const RowSplitter& row, std::string_view ending) {
+    if (row.blank() && has_backslashes(options().escapes) && has_other_ending(ending))
+      return stop(begins_, ending_doubt());
     if (row.blank()) return;
     release(row[columns_->key()], row[columns_->value()]);
     if (error()) return;
@@ -249,14 +254,22 @@ class DelimitedParser final : public Parser {
            dump_advice() + "; if it is data, use --escapes quotes for CSV, or --escapes none";
   }
 
+  bool has_other_ending(std::string_view ending) const {
+    return ending_may_be_data_ && !ending.empty() && ending != first_ending_;
+  }
+  std::string ending_doubt() const {
+    return std::string(
+               "the line endings differ, so one kind may be data, as in MySQL exports: use --encoding binary if "
+               "rows end in LF, or --crlf if they end in CRLF; ") +
+           (options().escapes ? "otherwise convert the line endings"
+                              : "otherwise use --escapes quotes for CSV, or --escapes none");
+  }
+
   // Empty if the row has one reading.
   std::string doubt_about(const RowSplitter& row, std::string_view ending) const {
     if (row.unspaced())
       return "the header has a space after each delimiter, but this row does not; use --delimiter to keep all spaces";
-    if (cr_may_be_data_ && !ending.empty() && ending != first_ending_ && !row.quoted(row.size() - 1))
-      return std::string("the line endings differ, so a CR may be data, as in MySQL exports: use --encoding binary; ") +
-             (options().escapes ? "otherwise convert the line endings"
-                                : "otherwise use --escapes quotes for CSV, or --escapes none");
+    if (has_other_ending(ending) && !row.quoted(row.size() - 1)) return ending_doubt();
     if (quotes_known_) return "";
     // A spreadsheet quotes only the fields that need it, and Excel those with a comma too.
     const char* special = first_ending_ == "\r\n" ? "\t\r\n\"," : "\t\r\n\"";
@@ -297,7 +310,7 @@ class DelimitedParser final : public Parser {
   std::vector<std::unique_ptr<RowSplitter>> candidates_;  // while the first row is incomplete
   std::string first_line_;                                // quoted, for messages
   std::string first_ending_;                              // of the first row
-  bool has_header_ = false, quotes_known_ = false, cr_may_be_data_ = false, first_record_ = true;
+  bool has_header_ = false, quotes_known_ = false, ending_may_be_data_ = false, first_record_ = true;
   bool backslashes_known_;         // from a flag, or from a backslash that cannot be an escape
   bool may_have_escapes_ = false;  // in the current row
   bool scanned_ = false;           // the input is the output of scan or get

@@ -25,6 +25,7 @@ from load_properties import partc, take
 Row = tuple[str, str | None, str | None]
 
 NAMES = ["id", "a", "b"]
+PLAIN_CRLF = "LINES TERMINATED BY '\\r\\n'"
 DELIMITERS = "\t,;|"
 PIECES = [*"abN0 ,;|\t\n\r\"'\\=.ü\b\f\v\x1a", "\r\n", "\\N", "\\.", "\\n", '""', "NULL", "\n\\.\n"]
 
@@ -90,10 +91,10 @@ class MariaDB(Server):
     def exports(self, rows: list[Row]) -> Iterator[Export]:
         self.fill(rows, "x'{}'")
         forms = [("", "backslash"), ("ENCLOSED BY '\"'", "both"), ("OPTIONALLY ENCLOSED BY '\"'", "both"),
-                 ("ENCLOSED BY '\"' LINES TERMINATED BY '\\r\\n'", "both")]
+                 ("ENCLOSED BY '\"' LINES TERMINATED BY '\\r\\n'", "both"), (PLAIN_CRLF, "backslash")]
         path = self.directory / "export"
         for delimiter, (form, escapes), header in itertools.product(DELIMITERS, forms, (False, True)):
-            if header and not form:
+            if header and escapes == "backslash":
                 continue  # the server writes no header; users add one to a quoted export, to make it look like CSV
             query = "SELECT 'id', 'a', 'b' UNION ALL " * header + "SELECT * FROM t"
             self.sql(f"{query} INTO OUTFILE '{path}' FIELDS TERMINATED BY '{delimiter}' {form};")
@@ -152,7 +153,7 @@ def check(table: str, path: Path, export: Export, rows: list[Row]) -> None:
 
     refusal = load()
     assert refusal is None or b"--" in refusal, (export, refusal)
-    flags = ["--delimiter", export.delimiter, "--escapes", export.escapes]
+    flags = ["--delimiter", export.delimiter, "--escapes", export.escapes, *["--crlf"] * (export.form == PLAIN_CRLF)]
     refusal = load(*flags)
     if refusal is not None:  # a value ends in a CR, which MariaDB does not escape
         assert b"--encoding binary" in refusal, (export, refusal)

@@ -256,6 +256,17 @@ TEST(Input, a_cr_at_the_end_of_a_mysql_value_is_not_dropped) {
   EXPECT_EQ(load(text, options), (Lines{"1=a", "2=b\r"}));
 }
 
+TEST(Input, an_lf_in_a_mysql_value_with_crlf_rows_needs_a_flag) {
+  const auto* text = "1\ta\n\r\n2\tb\\\\\nc\\\r\nd\\\r\r\n";
+  ParserOptions options{.key_field = "", .escapes = Escapes::backslash};
+  EXPECT_TRUE(ends_in(load("1\ta\n\r\n", options), "error: line 2", "--crlf"));
+  options.crlf = true;
+  EXPECT_EQ(load(text, options), (Lines{"1=a\n", "2=b\\\nc\r\nd\r"}));
+
+  options = {.key_field = "id", .value_field = "n", .escapes = Escapes::backslash};
+  EXPECT_TRUE(ends_in(load("id,n\r\n1,a\n\r\n", options), "error: line 2", "--crlf"));
+}
+
 TEST(Input, cells_keep_their_text) {
   const ParserOptions note{.key_field = "id", .value_field = "n"};
   const std::pair<const char*, const char*> files[] = {{"id,n\nk,\"a\r\nb\"\n", "a\r\nb"},
