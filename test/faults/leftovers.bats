@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# What a split that failed leaves behind (faults.md R38; scenarios.md S40): nothing, and the next try is not blocked.
+# What a split that failed leaves behind (test/SCENARIOS.md R38, S40): nothing, and the next try is not blocked.
 # bats file_tags=full
 load ../lib/cluster
 

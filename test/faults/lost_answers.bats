@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# A metadata server whose own change is reported lost (faults.md R24; scenarios.md S31): the coordination service did
+# A metadata server whose own change is reported lost (test/SCENARIOS.md R24, S31): the coordination service did
 # it, the answer did not come back, and the client library asks again or says "connection lost".
 # bats file_tags=full
 load ../lib/cluster

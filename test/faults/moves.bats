@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Replicas that are moved one after the other, until none of those is left that saw the writes (scenarios.md S22, S54).
+# Replicas that are moved one after the other, until none of those is left that saw the writes (test/SCENARIOS.md S22, S54).
 # bats file_tags=full
 load ../lib/cluster
 

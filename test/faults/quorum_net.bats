@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # Quorum tables on real processes, each machine in a network namespace of its own, with a real three-server ZooKeeper
-# (faults.md R12, R14, R19, R21, R31, R32; scenarios.md S6, S8, S18, S21, S26, S35). 16 clients read and write 1,000 keys and
+# (test/SCENARIOS.md R12, R14, R19, R21, R31, R32, S6, S8, S18, S21, S26, S35). 16 clients read and write 1,000 keys and
 # others count while it happens: the recorded history is linearizable, the counters are exact, the replicas equal.
 #
 # Skipped where namespaces cannot be made. The long forms are tagged slow: R21_ROUNDS=50, R32_SECONDS=30, CHAOS_SECONDS=300.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# Quorum tables on real processes with a proxy between (faults.md R18, R34; scenarios.md S22, S23): answers are lost after
+# Quorum tables on real processes with a proxy between (test/SCENARIOS.md R18, R34, S22, S23): answers are lost after
 # the server has acted, and a replica or its source dies at a given point of a snapshot. Each machine has a network
 # namespace of its own, with a real three-server ZooKeeper.
 #

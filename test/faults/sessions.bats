@@ -1,6 +1,6 @@
 #!/usr/bin/env bats
 # Sessions that end under a living server, ephemerals of the life before, lost watches, the coordination service
-# away, and clocks that jump (faults.md R26, R27, R29, R33; scenarios.md S34, S35).
+# away, and clocks that jump (test/SCENARIOS.md R26, R27, R29, R33, S34, S35).
 # bats file_tags=full
 load ../lib/cluster
 
