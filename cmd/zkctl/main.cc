@@ -419,7 +419,7 @@ cli::App* add_deploy_verb(cli::App& app, Verbs& verbs, deploy::DeployFlags& f) {
   sub->add_flag("--dry-run", f.dry_run, "Check the hosts and print the steps; exit with status 2 if there are any");
   sub->add_flag("--allow-downtime", f.allow_downtime, "Restart a host even if tables are unavailable without it");
   sub->add_flag("--plaintext-zookeeper", f.plaintext_zookeeper,
-                "Use ZooKeeper without TLS, as release 0.9.0 needs; exposes its password");
+                "Allow a ZooKeeper that does not use TLS; exposes its password");
   sub->add_option("--skip", f.skip, "Leave out these unreachable hosts, comma-separated")->join(',');
   sub->add_flag("--force", f.force, "Overwrite changes from another copy of the directory, and stop its deploy");
   sub->add_option("--reset-zookeeper", f.reset_zookeeper, "Replace this host's damaged ZooKeeper data from the others");

@@ -3,9 +3,12 @@
 # network for each test: guest (one host), and the others in the last lines (several). Needs root.
 # DEB_ROOT names the cached clean root, and DEB_CODENAME its release. DEB_TRIXIE_ROOT is that of the Debian 13 host.
 # Run one at a time: without systemd on this machine, the containers of two runs would share their cgroups.
-# DEB_LINT=0 skips lintian. DEB_090 names the cantle package of release 0.9.0, which is otherwise built from git.
+# DEB_LINT=0 skips lintian. DEB_LAST and DEB_090 name the cantle packages of the last release and of 0.9.0, which are
+# otherwise built from git.
 set -euo pipefail
 here=$(realpath "$(dirname "$0")")
+# shellcheck source=test/compat/releases.bash
+source "$here/../compat/releases.bash"
 packages=$(realpath "$1")
 clean=$(realpath -m "${DEB_ROOT:-build/deb-root}")
 trixie=$(realpath -m "${DEB_TRIXIE_ROOT:-build/roots/trixie-systemd}")
@@ -38,17 +41,20 @@ prepare_image() {
   echo "$needs" >"$image/needs"
 }
 
-package_090() {
-  local commit=f05d089f
-  local tree=build/compat/$commit-deb
+# package_of COMMIT [VARIABLE=VALUE...]: builds that commit's package in this environment, and prints its path.
+package_of() {
+  local tree=build/compat/$1-deb
   if ! compgen -G "$tree/build/release/deb/cantle_*.deb" >/dev/null; then
     mkdir -p "$tree"
-    git archive "$commit" | tar -x -C "$tree"
-    # That release was written for Debian's compiler and runtime, and installs its own dependencies.
-    env -u MAKEFLAGS PATH="/usr/bin:$PATH" LD_LIBRARY_PATH="/lib/$(dpkg-architecture -qDEB_HOST_MULTIARCH)" \
-      make -C "$tree" deb DEB_COMPRESS='-Zgzip -z1' >&2
+    git archive "$1" | tar -x -C "$tree"
+    env -u MAKEFLAGS "${@:2}" make -C "$tree" deb DEB_COMPRESS='-Zgzip -z1' >&2
   fi
   echo "$tree"/build/release/deb/cantle_*.deb
+}
+
+# That release was written for Debian's compiler and runtime, and installs its own dependencies.
+package_090() {
+  package_of f05d089f PATH="/usr/bin:$PATH" LD_LIBRARY_PATH="/lib/$(dpkg-architecture -qDEB_HOST_MULTIARCH)"
 }
 
 run_test() {
@@ -70,7 +76,8 @@ run_test() {
   mkdir "$root/test"
   cp "$packages"/{cantle,libcantle1,libcantle-dev,python3-cantle}_*.deb "$here"/*.{sh,py,service} "$here/../lib/example_config.sh" "$root/test"
   cp -r "$here/../lib/man/examples.bash" "$here/../../man" "$root/test"
-  [[ ! $1 =~ ^upgrade(_by_hand)?$ ]] || cp "${DEB_090:-$(package_090)}" "$root/test/old.deb"
+  [[ ! $1 =~ ^upgrade(_by_hand)?$ ]] || cp "${DEB_LAST:-$(package_of "$LAST_RELEASE")}" "$root/test/last.deb"
+  [ "$1" != upgrade ] || cp "${DEB_090:-$(package_090)}" "$root/test/old.deb"
   [ "$1" != guest ] ||
     in_root "$root" sh -c 'apt-get -qq update &&
       apt-get -qq install --download-only --no-install-recommends /test/*.deb openssl rclone gcc libc6-dev pkgconf python3-pytest'

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Runs inside the container that run.sh boots: upgrades a site that release 0.9.0 has deployed, and rolls it back, while
-# a client writes. Then upgrades it from an older cluster format. db3 has Debian 13.
+# Runs inside the container that run.sh boots: upgrades a stopped site of release 0.9.0 with an older cluster format.
+# Then rolls it back to the last release and upgrades it again, while a client writes. db3 has Debian 13.
 set -euxo pipefail
 cd /test
 # shellcheck source=test/deb/hosts.sh
@@ -33,28 +33,29 @@ writes_work
 cp site/zk.auth exposed.auth
 cp site/admin.conf old.conf
 
+# As if zkctl upgrade had not been run since 0.8.0.
+zkctl set format "$(zkctl cat format | sed 's/^format: 9/format: 8/')" --force
 dpkg -i cantle_*.deb
-follow cantle-upgrade.7 'A site of 0.9.0'
+zkctl setup site
+exits 4 zkctl deploy site --package cantle_*.deb
+grep 'run systemctl stop cantle.target on every host' out
+for host in db1 db2 db3; do on $host systemctl stop cantle.target; done
+follow cantle-upgrade.7 'Older releases'
+zkctl cat format | grep -x 'format: 9'
 zkctl deploy site --package cantle_*.deb --dry-run
 requires_tls db1 db2 db3
 exits 77 zkctl set tasks '' --coord-auth-file exposed.auth
 zkctl --config old.conf cat format
-loses_no_write "one deploy upgrades the site and moves ZooKeeper to TLS"
+loses_no_write "one deploy upgrades the stopped site and moves ZooKeeper to TLS"
 
 exits 4 zkctl deploy site --package old.deb
-grep -e --plaintext-zookeeper out
-zkctl deploy site --plaintext-zookeeper
-dpkg -i old.deb
-zkctl deploy site --package old.deb
-loses_no_write "the site returns to release 0.9.0"
+grep 'cannot reach ZooKeeper with TLS' out
+dpkg -i last.deb
+zkctl deploy site --package last.deb
+loses_no_write "the site rolls back to the last release"
 
-# As if zkctl upgrade had not been run since 0.8.0.
-zkctl set format "$(zkctl cat format | sed 's/^format: 9/format: 8/')" --force
 dpkg -i cantle_*.deb
-exits 4 zkctl deploy site --package cantle_*.deb
-grep 'run systemctl stop cantle.target on every host' out
-for host in db1 db2 db3; do on $host systemctl stop cantle.target; done
-zkctl deploy site --package cantle_*.deb
-zkctl cat format | grep -x 'format: 9'
-loses_no_write "a site with an older format upgrades once its servers are stopped"
+follow cantle-upgrade.7 'From 1.0'
+requires_tls db1 db2 db3
+loses_no_write "the site upgrades from the last release one host at a time"
 touch passed

@@ -156,7 +156,8 @@ bool Plan::has_plaintext_foreign_ensemble() const {
   });
 }
 
-// A stage counts as a whole rotation, so that permanent_changes() grows in both directions, also for release 0.9.0.
+// A stage cannot be undone, so it must raise permanent_changes(). It counts as a whole rotation, so that it does not
+// look like a rotation in progress.
 void Plan::set_tls_stage(size_t stage) {
   tls_stage = stage;
   rotation_stages += kRotationStages;
@@ -352,7 +353,7 @@ std::string Plan::mirror_role(const std::string& token_hash) {
          setting("token-sha256", token_hash) + "operator = true\n" + setting("writer", "*");
 }
 
-// Defaults are left out. Release 0.5.0 can then read a plan that uses no newer feature, and refuses any other.
+// Defaults are left out, so that the previous release can read a plan that uses no newer feature.
 std::string Plan::text() const {
   cantle::coord::Lines lines;
   lines.add("coord", coord).add("cluster", cluster).add("config-dir", config_dir).add("user", user);

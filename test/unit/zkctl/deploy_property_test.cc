@@ -57,7 +57,7 @@ class ModelOperator {
     const auto address = any_host().address;
     const char* file = random_.chance(0.5) ? "cantle.conf" : "zoo.cfg";
     const auto kind = random_.below(7);
-    if (random_.chance(0.3)) plaintext_ = !plaintext_;
+    if (random_.chance(0.3)) plaintext_ = false;
     if (kind == 0) edit(random_.chance(0.5) ? "roles.conf" : "host.pem", "good");
     if (kind == 1) edit(file, "good");
     if (kind == 2) edit(file, "bad");

@@ -68,6 +68,15 @@ TEST(Deploy, zookeeper_moves_to_tls_only_while_every_host_can_follow) {
   expect_one_problem(state, "db2: releases before 1.0.0 cannot reach ZooKeeper with TLS");
 }
 
+TEST(Deploy, the_plaintext_flag_postpones_tls_but_never_turns_it_off) {
+  auto state = running_site();
+  state.plaintext_zookeeper = true;
+  for (const size_t stage : {kTlsOff, kTlsAccepted, kTlsUsed, kTlsRequired}) {
+    state.tls_stage = stage;
+    EXPECT_EQ(steps_of(state), Words{}) << stage;
+  }
+}
+
 TEST(Deploy, an_old_format_needs_all_servers_stopped_unless_the_package_is_old_too) {
   auto state = running_site();
   state.tls_stage = 0;
@@ -81,7 +90,7 @@ TEST(Deploy, an_old_format_needs_all_servers_stopped_unless_the_package_is_old_t
   state.package_lacks_tls = true;
   EXPECT_EQ(find_problems(state), Words{});
   state.package_lacks_tls = false;
-  expect_one_problem(state, "the cluster has format 8, but a rolling upgrade needs release 0.9.0");
+  expect_one_problem(state, "the cluster has format 8, but a rolling upgrade needs release 1.0.0");
   state.cluster.live.clear();
   expect_one_problem(state, "the cluster has format 8");
 

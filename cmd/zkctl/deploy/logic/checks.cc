@@ -20,9 +20,7 @@ void check_software(const State& state, const HostState& host, Words& problems) 
   if (state.package_hash.empty() && !facts.has("installed", "cantle"))
     problems.emplace_back("cantle is not installed; pass --package");
   if (state.tls_stage >= kTlsUsed && state.lacks_tls(host))
-    problems.emplace_back(
-        "releases before 1.0.0 cannot reach ZooKeeper with TLS; pass a newer --package or, to roll back, first deploy "
-        "with --plaintext-zookeeper and without --package");
+    problems.emplace_back("releases before 1.0.0 cannot reach ZooKeeper with TLS; pass a newer --package");
   if (!state.package_hash.empty() && !facts.has("architecture", state.package_architecture))
     problems.push_back("its architecture is " + facts.one("architecture") + ", but the package is for " +
                        state.package_architecture + "; build one for this host");
@@ -186,9 +184,9 @@ void check_format(const State& state, Words& problems) {
   if (state.cluster.format >= model::kFormatServed || std::ranges::all_of(state.hosts, is_old)) return;
   if (state.cluster.live.empty() && std::ranges::none_of(state.hosts, runs_old_server)) return;
   problems.push_back("the cluster has format " + std::to_string(state.cluster.format) +
-                     ", but a rolling upgrade needs release 0.9.0 and format " + std::to_string(model::kFormatServed) +
+                     ", but a rolling upgrade needs release 1.0.0 and format " + std::to_string(model::kFormatServed) +
                      "; run systemctl stop cantle.target on every host and deploy again or, to stay online, first "
-                     "deploy the package of 0.9.0 and run zkctl upgrade");
+                     "upgrade to 1.0.0 as its cantle-upgrade(7) describes");
 }
 
 std::string revision_problem(const State& state) {

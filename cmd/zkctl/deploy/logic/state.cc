@@ -76,8 +76,7 @@ bool HostState::has_old_certificates() const {
 }
 
 size_t State::tls_goal() const {
-  if (!own_ensemble || keeps_tls_stage) return tls_stage;
-  if (plaintext_zookeeper) return kTlsOff;
+  if (!own_ensemble || keeps_tls_stage || plaintext_zookeeper) return tls_stage;
   return std::ranges::any_of(hosts, [this](const HostState& host) { return lacks_tls(host); }) ? tls_stage
                                                                                                : kTlsRequired;
 }

@@ -184,8 +184,8 @@ class Planner {
       list_.on(host, "bind-zookeeper");
     }
     if (state_.old_passwords || state_.old_ca) return list_.local("rotate-secrets");
-    if (const size_t stage = state_.tls_stage, goal = state_.tls_goal(); stage != goal)
-      list_.local("zookeeper-tls-stage", {std::to_string(stage < goal ? stage + 1 : stage - 1)});
+    if (state_.tls_stage < state_.tls_goal())
+      list_.local("zookeeper-tls-stage", {std::to_string(state_.tls_stage + 1)});
   }
 
   const State& state_;
