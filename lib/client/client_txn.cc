@@ -1,8 +1,8 @@
 // Client::txn: sends a transaction to the leader of its first key, which coordinates it.
 //
-// After a client's first transaction, reads go through DirectReads, and plain writes to one partition are sent as a
-// batch. If the batch is refused or its outcome is unknown, the next attempt is a transaction with the same sequence
-// number, which the partition or its successors recognize.
+// Where possible, reads go through DirectReads instead, and plain writes to one partition are sent as a batch. If the
+// batch is refused or its outcome is unknown, the next attempt is a transaction with the same sequence number, which
+// the partition or its successors recognize.
 
 #include <algorithm>
 #include <chrono>
@@ -114,8 +114,7 @@ class TxnFlow : public NumberedFlow {
     const auto* partition = map.find(model::txn_routing_key(map, model::txn_home(request_.ops)));
     if (!partition) give_up({base::Code::corrupt, "the map has no partition for the key"});
     batch_.reset();
-    if (partition && may_batch_ && client_.direct_reads_ && !attempts_.maybe_happened())
-      batch_ = as_batch(request_.ops, map, *partition);
+    if (partition && may_batch_ && !attempts_.maybe_happened()) batch_ = as_batch(request_.ops, map, *partition);
     return partition;
   }
 
@@ -195,7 +194,6 @@ class TxnFlow : public NumberedFlow {
   base::Status succeeded(std::string_view result) override {
     auto reply = batch_ ? decode_batch_reply(result) : wire::decode<model::TxnReply>(result);
     if (!reply) return base::fail(base::Code::outcome_unknown, "unreadable reply: " + reply.error().text);
-    if (!client_.direct_reads_) client_.direct_reads_ = std::make_shared<DirectReads>(client_);
     return replied(std::move(*reply));
   }
 
@@ -350,8 +348,8 @@ void Client::txn(std::vector<model::TxnOp> ops, const TxnOptions& options, Done<
   if (!valid) return loop_.defer([done = std::move(done), error = valid.error()] { done(base::fail(error)); });
   for (const auto& op : ops)
     if (model::is_write(op.op) && op.op != model::TxnOpKind::del && refuse_reserved(*this, op.key, done)) return;
-  if (direct_reads_ && direct_reads_->accepts(ops, options))
-    return direct_reads_->read(std::move(ops), options, std::move(done));
+  if (!direct_reads_) direct_reads_ = std::make_shared<DirectReads>(*this);
+  if (direct_reads_->accepts(ops, options)) return direct_reads_->read(std::move(ops), options, std::move(done));
   if (!large) return coordinate_txn(*this, std::move(ops), options, std::move(done));
   auto longer = options;
   if (options.timeout.count() == 0 || options.timeout_is_default)

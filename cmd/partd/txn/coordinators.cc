@@ -11,7 +11,6 @@
 #include "lib/common/base/backoff.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/messages/methods.h"
-#include "lib/common/model/messages/txn_get.h"
 #include "lib/common/model/reserved_keys.h"
 #include "lib/common/model/space/point.h"
 #include "lib/common/model/txn_failure.h"
@@ -111,17 +110,6 @@ bool may_last_long(const base::Error& error) {
   return (error.code == Code::unavailable && error.detail != kPausedForMark) || error.code == Code::no_quorum ||
          (error.code == Code::not_leader && error.detail.empty());
 }
-
-// Clients of 0.9.0 use txn.get and batches only once they have seen the format.
-struct ReplyWithFormat {
-  const model::TxnReply& reply;
-  std::optional<uint32_t> format;
-  template <class Visitor>
-  void each_field(Visitor&& visitor) const {
-    reply.each_field(visitor);
-    visitor(model::kTxnFormatField, format);
-  }
-};
 
 }  // namespace
 
@@ -609,7 +597,7 @@ void Coordinators::retry(const RequestPtr& request, const base::Error& reason) {
 void Coordinators::answer(const Request& request, const base::Result<model::TxnReply>& reply) {
   if (!reply) return request.responder.fail(reply.error());
   if (!reply->repeat) (reply->committed ? committed_ : failed_checks_)++;
-  request.responder.ok(wire::encode(ReplyWithFormat{*reply, parts_.identity.format}));
+  request.responder.ok(wire::encode(*reply));
 }
 
 }  // namespace cantle::partd::txn

@@ -27,7 +27,6 @@ using GrowthCheck = std::function<base::Status(const std::string& table, bool dr
 
 struct CoordinatorParts {
   io::Loop& loop;
-  const store::Identity& identity;
   const Tables& tables;
   ParkedRequests& parked;
   QuorumRequests quorum;

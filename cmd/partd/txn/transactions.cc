@@ -40,8 +40,8 @@ Transactions::Transactions(io::Loop& loop, Storage& storage, MapTracker& maps, c
                    storage.config().memory.large_locks),
       server_(loop, engine_, quorum_, parked, participant_, attempts_),
       calls_(loop, quorum_, maps, server_),
-      coordinators_({loop, storage.identity(), tables, parked, quorum_, participant_, calls_, resolver_, attempts_,
-                     check_growth, std::min(txn::kUploadsBytesMax, storage.config().memory.uploads),
+      coordinators_({loop, tables, parked, quorum_, participant_, calls_, resolver_, attempts_, check_growth,
+                     std::min(txn::kUploadsBytesMax, storage.config().memory.uploads),
                      storage.config().memory.large_locks}) {
   participant_.limit_locks(storage.config().memory.locks);
 }

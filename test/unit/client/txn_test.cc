@@ -91,6 +91,18 @@ TEST_F(ClientTxnTest, every_piece_fits_in_a_request) {
   EXPECT_EQ(sent, ops.size());
 }
 
+TEST_F(ClientTxnTest, the_first_transaction_is_a_batch_if_it_only_writes_to_one_partition) {
+  EXPECT_TRUE(txn({{Kind::put, "t", "a", "1"}, {Kind::put, "t", "b", "2"}}).value().committed);
+  EXPECT_TRUE(requests.empty());
+  EXPECT_EQ(cluster.records["b"], "2");
+}
+
+TEST_F(ClientTxnTest, the_first_read_goes_to_a_coordinator_if_the_client_has_no_map) {
+  EXPECT_EQ(txn({{Kind::get, "t", "a"}, {Kind::get, "t", "z"}}).value().values.size(), 2U);
+  EXPECT_EQ(client.counts().direct_read_fallbacks, 1U);
+  EXPECT_EQ(requests.size(), 1U);
+}
+
 TEST_F(ClientTxnTest, a_lost_reply_is_retried_with_the_same_sequence_number) {
   cluster.lost = [&](const std::string&) -> std::optional<base::Error> {
     if (requests.size() > 1) return std::nullopt;

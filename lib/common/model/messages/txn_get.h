@@ -14,7 +14,6 @@
 
 namespace cantle::model {
 
-constexpr const char* kTxnFormatField = "format";  // in the reply to `txn`: the cluster format
 // In `batch`, 1: it stands for a transaction. It is not paced as a bulk load, and gets CONFLICT instead of waiting for
 // a lock or a reservation, because only a coordinator can keep a write of several keys from starving.
 constexpr const char* kTxnBatchField = "transaction";
