@@ -64,7 +64,7 @@ void Pipes::open_pipes(const model::ServerId& server) {
     if (r == nullptr || r->machine->election().leads() != e.epoch) continue;
     ++opening.out;
     call_pipe(*r, kRpc.pipe_open, e.to, e.epoch, e.generation,
-              model::PipeOpen{transport_.envelope(*r, e.to.assignment), e.epoch, e.generation, e.commit, true},
+              model::PipeOpen{transport_.envelope(*r, e.to.assignment), e.epoch, e.generation, e.commit},
               [this, server] {
                 --opening_[server].out;
                 open_pipes(server);
@@ -204,7 +204,6 @@ void Pipes::deliver(Replica& r, Block&& block) {
 void Pipes::perform(Replica&, proto::quorum::AnswerOpen& e) {
   auto node = opens_.extract(e.call);
   if (node.empty()) return;
-  if (e.reply) e.reply->parts = e.reply->batches = true;  // a 0.9.0 leader sends neither unless told
   if (e.reply)
     node.mapped().ok(wire::encode(*e.reply));
   else
