@@ -238,11 +238,6 @@ class ScanFlow final : public Flow {
     if (hides_reserved_ && request_.count_except)
       request_.count_except->back() = model::reserved_keys(model::dimensions(map.keyspace));
     auto start = model::scan_start(model::key_mapping(map), request_);
-    // A 0.9.0 server does not keep a cursor inside the range by itself.
-    if (auto cursor = model::decode_cursor(request_.cursor); start && cursor && cursor->bound != start->bound) {
-      cursor->bound = start->bound;
-      request_.cursor = model::encode_cursor(*cursor);
-    }
     if (start)
       if (const auto box = model::enter_box(map, request_, *start); !box) start = base::fail(box.error());
     if (!start) {

@@ -69,11 +69,10 @@ class BatchFlow final : public PushFlow {
     std::vector<size_t> positions;
   };
 
-  // Push tables and older servers do not list the versions.
+  // Only the reply to a batch on a quorum table lists the versions. In other writes, all records have the same one.
   void finish(model::WriteReply& reply) const override {
     if (reply.versions && reply.versions->size() == ops_.size()) return;
-    reply.versions =
-        of_quorum() ? model::batch_versions(reply.version, ops_.size()) : std::vector(ops_.size(), reply.version);
+    reply.versions = std::vector(ops_.size(), reply.version);
   }
 
   const model::Partition* locate(const model::Metadata& map) override {

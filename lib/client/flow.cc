@@ -221,9 +221,6 @@ void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others)
         const auto took = self->client_.loop_.now() - sent;
         if (took >= kSlowReply) self->client_.connections().review_servers();
         if (!result) {
-          // The snapshot is busy with another page, on an older server perhaps of another partition.
-          if (!self->snapshot_server_.name.empty() && result.error().code == Code::conflict)
-            result.error().code = Code::overloaded;
           if (result.error().code == Code::outcome_unknown && !self->has_effect()) result.error().code = Code::unavailable;
           if (took >= limit)
             self->attempt_timed_out(bytes);

@@ -105,7 +105,7 @@ base::Status check_scan(const model::ScanRequest& r) {
   return r.reservation ? proto::quorum::check_reservation(*r.reservation) : base::ok();
 }
 
-// Clients repeat a snapshot's page after CONFLICT, so that one needs another code.
+// Clients of 1.0.0 repeat a snapshot's page after CONFLICT, so that one needs another code.
 base::Error table_was_replaced(const std::string& table, const model::ScanCursor& cursor) {
   return {cursor.kept != 0 ? Code::snapshot_too_old : Code::conflict,
           "table " + table + " was dropped and created again after the scan began; start the scan again"};

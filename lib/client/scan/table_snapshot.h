@@ -1,8 +1,7 @@
 // TableSnapshot: one instant of a quorum table, for a reader whose next read depends on the previous one. For example,
 // an export reads the head of a Redis list and then the pages that it names.
 //
-// It is kept while this object exists and the client's loop runs. A server of release 0.9.0 cannot serve such reads: it
-// drops a snapshot at the end of its range, so later reads fail.
+// It is kept while this object exists and the client's loop runs.
 #pragma once
 
 #include <cstddef>

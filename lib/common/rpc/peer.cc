@@ -111,7 +111,6 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
   io::Loop& loop;
   io::Address address;
   bool probing = false;      // the hello in progress has no token
-  bool skip_probe = false;   // the next connection sends its token at once
   // These four are for an advertised socket.
   bool over_tcp = false;     // the latest connection went to its TCP address
   bool skip_socket = false;  // so will the next
@@ -332,10 +331,9 @@ void Peer::Core::on_connected(io::Conn&) {
   if (!must_greet && !conn->credentials().tls && !is_advertised_socket(address)) return set_ready();
   state = State::greeting;
   const bool guards_token = is_advertised_socket(address) && !over_tcp && !options.identity.token.empty();
-  const bool probed = std::exchange(skip_probe, false);
   if (guards_token && !may_receive_token(address.path, conn->credentials().uid))
     return reject_socket("belongs to another user, in a directory that others can write to");
-  say_hello((guards_token || exposes_token()) && !probed);
+  say_hello(guards_token || exposes_token());
   send_queue();
 }
 
@@ -363,11 +361,6 @@ void Peer::Core::reject_socket(const std::string& why) {
 void Peer::Core::greeted(base::Result<std::string_view> reply) {
   if (!reply) {
     if (reply.error().code == base::Code::unavailable) return fail_and_skip_socket(reply.error());
-    // Release 0.9.0 with a shared secret refuses a probe over TCP. It has answered in plaintext.
-    if (probing && reply.error().detail == kUnauthenticated && target().kind == io::Address::Kind::tcp) {
-      skip_probe = true;
-      return begin(over_tcp);
-    }
     // Every server of the cluster would refuse this token.
     if (!over_tcp && reply.error().detail == kUnauthenticated) return lost(reply.error());
     return failed(reply.error());

@@ -227,6 +227,8 @@ class FakeCluster : public Servers, public MapSource {
       const auto r = wire::decode<model::BatchRequest>(call.params);
       versions.push_back(r->version);
       afters.push_back(r->after);
+      if (maps.front()->replication == model::Replication::quorum)
+        reply.versions = model::batch_versions(stamp, r->ops.size());
       for (const auto& op : r->ops) {
         if (op.op == model::Op::put)
           records[op.key] = op.value;
