@@ -4,7 +4,6 @@
 #include "lib/client/refusals.h"
 #include "lib/client/reserved_access.h"
 #include "lib/client/write_flow.h"
-#include "lib/common/model/expiry.h"
 #include "lib/common/model/key_mapping.h"
 #include "lib/common/model/messages/methods.h"
 
@@ -23,7 +22,6 @@ class UpdateFlow final : public WriteFlow {
         method_(method),
         request_(std::move(request)) {
     request_.ttl_ms = options.ttl_ms;
-    if (!kIsUpdate && options.ttl_ms.value_or(0) != 0) method_ += model::kTtlMethodSuffix;
   }
 
  private:

@@ -179,16 +179,11 @@ class BatchFlow final : public PushFlow {
     return hashes;
   }
   bool needs_batch() const { return ops_.size() > 1 || ops_.front().expires_ms || writer != 0; }
-  // See model::kTtlMethodSuffix.
-  bool sets_expiry() const {
-    return options_.ttl_ms.value_or(0) != 0 ||
-           std::any_of(ops_.begin(), ops_.end(), [](const auto& op) { return op.expires_ms.value_or(0) != 0; });
-  }
   std::string_view method() const override {
     if (writer != 0) return kRpc.batch_fenced;
-    if (needs_batch()) return sets_expiry() ? kRpc.batch_ttl.name() : kRpc.batch.name();
+    if (needs_batch()) return kRpc.batch;
     if (ops_.front().op != model::Op::put) return kRpc.del;
-    return sets_expiry() ? kRpc.put_ttl.name() : kRpc.put.name();
+    return kRpc.put;
   }
 
   template <class Request>

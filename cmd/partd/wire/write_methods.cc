@@ -20,6 +20,7 @@ constexpr auto kWriteMethods = std::to_array<WriteMethod>({
     {"expire", decode_expire},
 });
 
+// An alias such as put.ttl has the row of its plain method. Clients of 1.0.0 send these for writes that set an expiry.
 // With -fsanitize=undefined, string_view::find() is not a constant expression.
 constexpr auto write_method_of(std::string_view method) {
   const std::string_view name(method.begin(), std::ranges::find(method, '.'));

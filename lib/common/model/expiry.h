@@ -19,10 +19,6 @@ constexpr uint64_t kExpiresMaxMs = 253402300799999;  // the end of the year 9999
 // For JSON input. Seconds or a duration would be a time in 1970, and the put would act as a delete.
 constexpr int64_t kExpiresInputMinMs = 100'000'000'000;
 
-// Each write method except delete has an alias with this suffix. Clients use it for writes that set an expiry, because
-// an older server refuses an unknown method but ignores an unknown field.
-constexpr std::string_view kTtlMethodSuffix = ".ttl";
-
 constexpr bool has_expired(base::WallMs expires_ms, base::WallMs now) { return expires_ms != 0 && expires_ms <= now; }
 constexpr base::WallMs expiry_after(uint64_t ttl_ms, base::WallMs now) { return ttl_ms == 0 ? 0 : now + ttl_ms; }
 // Messages omit the field for a record that never expires.
