@@ -71,7 +71,7 @@ close_directory() {
   chmod go= -- "${own[@]}" || die 77 "cannot keep other users out of $DIR; change its owner, or add --all-users"
 }
 
-# Processes of release 0.9.0, or of an earlier --all-users, may still be running.
+# Processes that were started with --all-users may still be running.
 warn_of_open_processes() {
   ! $ALL_USERS || return 0
   local name pid open=''

@@ -20,8 +20,7 @@ constexpr base::Duration kCutWait = std::chrono::seconds(2);
 constexpr base::Duration kTurnEvery = std::chrono::milliseconds(10);
 constexpr base::Duration kMirrorWait = std::chrono::seconds(5);
 constexpr int kMarksPerCut = 3;
-// With more tables, the feeds poll. A 0.9.0 server refuses more than 768 waiting watches on one connection, and each
-// costs a server some time at every tick.
+// With more tables, the feeds poll, because each waiting watch costs a server some time at every tick.
 constexpr size_t kWaitingFeedsMax = 256;
 
 static bool ends_feed(const base::Error& error) {

@@ -40,7 +40,7 @@ base::Status check_request(const model::WatchRequest& request, const model::Meta
   return base::ok();
 }
 
-// An older client sends no timeline, but the epoch of a quorum position shows if it is from an earlier one.
+// An RPC client may omit the timeline, but the epoch of a quorum position shows if it is from an earlier one.
 model::Timeline requested_timeline(const model::WatchRequest& request, model::Timeline current) {
   const auto earlier = [&](const auto& p) { return !p.source && p.epoch.value != 0 && is_before(p.epoch, current); };
   return request.timeline.value_or(std::ranges::any_of(request.positions, earlier) ? model::Timeline{} : current);

@@ -15,7 +15,7 @@ namespace cantle::respgate {
 
 namespace {
 
-constexpr size_t kKeyWatchesMax = 512;  // a 0.9.0 server allows 768 on a connection
+constexpr size_t kKeyWatchesMax = 512;  // each waiting watch costs a server some time at every tick
 constexpr std::chrono::milliseconds kKeyWatchWait{15'000}, kKeyWatchTimeout{20'000};
 constexpr base::Duration kKeyReviewInterval = std::chrono::seconds(1);
 // Polling slows down to stay within 2,000 requests and 20,000 keys a second.

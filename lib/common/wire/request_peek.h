@@ -28,8 +28,8 @@ struct PeekedList {
   Reader items;
 };
 PeekedList peek_list(std::string_view params, std::string_view field);
-// The field `stored`. It defaults to true in a request that names a table's UUID, because gateways and tools since
-// release 0.6.0 do that and need the stored records.
+// The field `stored`. It defaults to true in a request that names a table's UUID, because gateways and tools do that
+// and need the stored records.
 bool wants_stored(std::string_view params, bool has_table_uuid);
 bool wants_stored(std::string_view params);  // of a get, scan or write
 // Sets `stored` to false in a request that lacks the field.

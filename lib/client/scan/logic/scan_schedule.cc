@@ -7,7 +7,7 @@ namespace cantle::client {
 namespace {
 
 constexpr size_t kScanSegmentsMax = 32;
-constexpr size_t kScanSnapshotsMax = 4;  // half of what a 0.9.0 server allows
+constexpr size_t kScanSnapshotsMax = 4;  // each takes one of a server's limited snapshot slots
 constexpr base::Duration kScanSnapshotIdleMax = model::kScanKeptIdle / 5;
 // A partition's size is unknown before its first page, and many full pages at once would flood a narrow link.
 constexpr uint32_t kScanFirstPageBytes = uint32_t{32} << 10;
