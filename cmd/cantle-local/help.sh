@@ -79,7 +79,6 @@ Cluster options:
   --coord file|zk             Use embedded coordination or ZooKeeper [default: file]
   --zookeepers 1|3            Number of ZooKeeper servers [default: 3]
   --cluster NAME              Name of the cluster [default: cantle]
-  --profile 1                 Set of defaults; there is only one [$CANTLE_LOCAL_PROFILE]
 
 Daemon options:
   --config FILE               Configuration file for the programs; the host's is never read

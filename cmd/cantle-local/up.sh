@@ -5,7 +5,7 @@
 # Its local variables hold the flags, and are shared with the functions that it calls.
 configure() {
   local verb=$1 servers=3 mdservers=3 given_servers='' given_mdservers='' zookeepers='' base=0 new_coord='' new_cluster=''
-  local auto=false http=false resp=false tcp_only=false profile=${CANTLE_LOCAL_PROFILE:-1}
+  local auto=false http=false resp=false tcp_only=false
   local new_tls='' roles=false listen='' no_auth=false token=${CANTLE_LOCAL_TOKEN:-} token_file='' config=''
   local all_users=${CANTLE_LOCAL_ALL_USERS:-} trusted=${CANTLE_TRUSTED_NETWORK:-}
   local -a new_mdserver=() new_partd=() new_replpush=() new_routegen=() new_splitter=() new_httpgate=() new_respgate=()
@@ -48,7 +48,6 @@ parse_flags() {
       --zookeepers) zookeepers=$(value "$@"); shift 2 ;;
       --coord) new_coord=$(value "$@"); shift 2 ;;
       --cluster) new_cluster=$(value "$@"); shift 2 ;;
-      --profile) profile=$(value "$@"); shift 2 ;;
       --base-port) base=$(value "$@"); shift 2 ;;
       --mdserver-arg) new_mdserver+=("$(value "$@")"); shift 2 ;;
       --partd-arg) new_partd+=("$(value "$@")"); shift 2 ;;
@@ -60,7 +59,6 @@ parse_flags() {
       --respgate-arg) new_respgate+=("$(value "$@")"); resp=true; shift 2 ;;
       --resp | --resp-cluster) resp=true && shift ;;
       --auto) auto=true && shift ;;
-      --scale-out) die 64 "--scale-out was removed: new tables always grow with the cluster, so delete it" ;;
       --tls) new_tls=${new_tls:-require} && shift ;;
       --tls-mode) new_tls=$(value "$@"); shift 2 ;;
       --tcp-only) tcp_only=true && shift ;;
@@ -94,8 +92,6 @@ check_flags() {
   [[ $base =~ ^[0-9]+$ && $base -le 65000 ]] || die 64 "--base-port must be 1 to 65000, or 0 to choose automatically"
   [[ ${new_coord:-file} =~ ^(file|zk)$ ]] || die 64 "--coord must be file or zk"
   [[ -z $zookeepers || $new_coord/$zookeepers == zk/[13] ]] || die 64 "--zookeepers must be 1 or 3, and needs --coord zk"
-  [ "$profile" = 1 ] ||
-    die 64 "only profile 1 exists; remove --profile and CANTLE_LOCAL_PROFILE, and use --replication push for a push table"
   [[ ${new_tls:-off} =~ ^(off|allow|prefer|require)$ ]] || die 64 "--tls-mode must be off, allow, prefer or require"
   [ "$verb/$KEEP" != run/true ] || die 64 "run always stops its daemons; omit --keep, or use up"
   if [[ $listen == \[*\] ]]; then listen=${listen:1:-1}; fi

@@ -52,7 +52,7 @@ wait "$etcd_pid" || true
 etcd_pid=
 measure 'etcd restore' etcd.db etcdctl snapshot restore etcd.db "${member[@]}" --data-dir restored
 
-cantle-local --dir cluster up --profile 1 --servers 3 --mdservers 1 >cluster.log 2>&1
+cantle-local --dir cluster up --servers 3 --mdservers 1 >cluster.log 2>&1
 eval "$(cantle-local --dir cluster env)"
 for table in quorum-1 quorum-3 push-3; do
   zkctl table create "$table" --replication "${table%-*}" --replicas "${table#*-}" >/dev/null

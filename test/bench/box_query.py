@@ -51,7 +51,7 @@ class Cantle:
             return subprocess.check_output(["bash", "-c", script, directory], input=text, text=True)
 
         stack.callback(subprocess.run, ["cantle-local", "down", "--dir", directory], capture_output=True)
-        subprocess.run(["cantle-local", "up", "--dir", directory, "--profile", "1", "--servers", "3"], check=True)
+        subprocess.run(["cantle-local", "up", "--dir", directory, "--servers", "3"], check=True)
         run("zkctl table create places --keyspace space:2 --replication quorum")
         run("partc load places --format tsv", "".join(f"p{i}\t{x},{y}\t\n" for i, (x, y) in enumerate(points)))
         run("partc verify places --quick")

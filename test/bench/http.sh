@@ -55,7 +55,7 @@ leader=$(etcd_leader)
 measure etcd "${urls[leader]}" "${etcd_pids[leader]}"
 etcd_down
 
-cantle-local --dir cluster up --profile 1 --mdservers 1 --http --tcp-only >up.log 2>&1
+cantle-local --dir cluster up --mdservers 1 --http --tcp-only >up.log 2>&1
 eval "$(cantle-local --dir cluster env)"
 zkctl table create bench --keyspace range --replication quorum --replicas 3 >>up.log 2>&1
 cut -f 1,2 records.tsv | partc load bench - --format tsv >>up.log 2>&1

@@ -14,9 +14,8 @@ clean_up() {
 trap clean_up EXIT
 missed=0
 
-# Benchmarks also run the last release, which needs the profile for the same defaults.
 up() {
-  cluster up --mdservers 1 --profile 1 "$@" >"$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
+  cluster up --mdservers 1 "$@" >"$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
   eval "$(cluster env)"
 }
 down() { cluster down --purge >/dev/null 2>&1; }

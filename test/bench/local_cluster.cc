@@ -78,7 +78,7 @@ double json_number(const std::string& json, const std::string& name) {
 
 LocalCluster::LocalCluster(const std::string& dir, const std::string& up_flags) : dir_(dir) {
   up().push_back(dir_);
-  must(bin() + "/cantle-local --dir " + dir_ + " up --profile 1 " + up_flags);
+  must(bin() + "/cantle-local --dir " + dir_ + " up " + up_flags);
 }
 LocalCluster::~LocalCluster() {
   std::erase(up(), dir_);

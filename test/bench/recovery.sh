@@ -54,7 +54,7 @@ report_memory archive "$(sort -n "$work/peak" | tail -n 1)"
 /usr/bin/time -f %M -o "$work/peak" partc restore "$work/archive" --as restored >/dev/null
 report_memory restore "$(<"$work/peak")"
 
-cantle-local --dir "$work/other" up --profile 1 --servers 3 --mdservers 1 >/dev/null 2>&1
+cantle-local --dir "$work/other" up --servers 3 --mdservers 1 >/dev/null 2>&1
 standby=$(eval "$(cantle-local --dir "$work/other" env)" && echo "$CANTLE_COORD")
 partc mirror run "$work/mirror" t --from "$CANTLE_COORD" --coord "$standby" &
 mirror=$!

@@ -14,7 +14,7 @@ cluster() { cantle-local --dir "$work/cluster" "$@"; }
 trap 'cluster down --purge >/dev/null 2>&1 || true; rm -rf "$work"' EXIT
 
 up() {
-  cluster up --profile 1 --servers 3 --mdservers 1 "$@" >"$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
+  cluster up --servers 3 --mdservers 1 "$@" >"$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
   eval "$(cluster env)"
   fill small 100000
 }

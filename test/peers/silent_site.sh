@@ -22,7 +22,7 @@ mode_of() { printf srvr | nc -w 5 "127.0.0.$1" "$(grep -oPm 1 '\d+$' site/hosts/
 
 start_site() {
   local n program
-  zkctl setup site 127.0.0.{1,2,3} --profile 1 --resp --user 0 --config-dir /HOST >/dev/null
+  zkctl setup site 127.0.0.{1,2,3} --resp --user 0 --config-dir /HOST >/dev/null
   export CANTLE_CONFIG=$PWD/site/admin.conf
   for n in 1 2 3; do
     host=$PWD/site/hosts/127.0.0.$n

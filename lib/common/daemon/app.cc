@@ -17,7 +17,6 @@
 #include "lib/common/daemon/arguments.h"
 #include "lib/common/daemon/cli/deferred.h"
 #include "lib/common/daemon/cli/misspelt_variables.h"
-#include "lib/common/daemon/cli/removed.h"
 #include "lib/common/daemon/config.h"
 #include "lib/common/daemon/help.h"
 #include "lib/common/daemon/interrupt.h"
@@ -157,9 +156,6 @@ base::Error parse_failure(const CLI::ParseError& error, const CLI::App& app, con
   std::string text = error.what();
   if (error.get_exit_code() == static_cast<int>(CLI::ExitCodes::FileError))
     return {base::Code::identity, "configuration " + text};  // which names the file
-  auto unknown = app.remaining(true);
-  std::ranges::copy_if(arguments, std::back_inserter(unknown), [](const auto& word) { return word.starts_with("--"); });
-  if (auto step = upgrade_step(app.get_name(), unknown); !step.empty()) return {base::Code::usage, step};
   if (error.get_exit_code() == static_cast<int>(CLI::ExitCodes::RequiredError))
     if (const auto verb = wrong_verb(app, arguments); !verb.empty()) return {base::Code::usage, verb + "; try --help"};
   bool in_file = error.get_exit_code() == static_cast<int>(CLI::ExitCodes::ConfigError);

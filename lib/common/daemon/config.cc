@@ -7,7 +7,6 @@
 #include "lib/common/base/printable.h"
 #include "lib/common/daemon/arguments.h"
 #include "lib/common/daemon/cli/deferred.h"
-#include "lib/common/daemon/cli/removed.h"
 #include "lib/common/daemon/text_input.h"
 
 namespace cantle::daemon {
@@ -125,9 +124,9 @@ const CLI::Option* ConfigFile::option_of(const ConfigLine& setting) const {
   const auto* option = app->get_option_no_throw("--" + setting.name);
   if (option != nullptr && option->get_configurable()) return option;
   if (setting.sections.empty() && std::ranges::count(kSharedKeys, setting.name) != 0) return nullptr;
-  // zkctl setup of 0.8.0 and 0.9.0 stored this in sites.
+  // zkctl setup of 0.8.0 and 0.9.0 stored these in sites.
   if (setting.name == "scale-out" && setting.values == std::vector<std::string>{"true"}) return nullptr;
-  if (const auto step = upgrade_step(program_, {"--" + setting.name}); !step.empty()) refuse_setting(setting, step);
+  if (setting.name == "profile" && setting.values == std::vector<std::string>{"1"}) return nullptr;
   refuse_setting(setting, "unknown setting " + base::printable(setting.name) + "; see cantle.conf(5)");
 }
 

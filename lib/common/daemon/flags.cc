@@ -48,12 +48,7 @@ void add_global_flags(CLI::App& app, GlobalFlags& flags) {
       ->check(CLI::IsMember({"table", "json", "tsv", "name"}))
       ->capture_default_str();
   app.add_flag("--json", flags.json, "Same as -o json; errors on stderr are JSON too");
-  app.add_option("--profile", "Set of defaults; there is only one, named 1")
-      ->type_name("TEXT")
-      ->check([](const std::string& name) {
-        return name == "1" ? "" : "only profile 1 exists; remove it, and pass --replication push for a push table";
-      });
-  group_options(app, "Connection options", "--cluster --profile");
+  group_options(app, "Connection options", "--cluster");
   group_options(app, "Security options", "--token-file --trusted-network --owner-only --all-users");
   group_options(app, "TLS options", "--tls-ca --tls-cert --tls-key --tls-mode --tls-client-auth");
   group_options(app, "Output options", "--log-level --output --json");

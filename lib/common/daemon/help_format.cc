@@ -37,38 +37,18 @@ std::string value_placeholder(const CLI::Option& option) {
   type = type.substr(0, type.find(':'));
   if (type == "UINT" || type == "INT" || type == "FLOAT") return "N";
   if (!type.empty() && type != "TEXT" && type != "ENUM") return type;
-  static constexpr std::pair<const char*, const char*> kByLastWords[] = {{"file", "FILE"},
-                                                                         {"config", "FILE"},
-                                                                         {"ca", "FILE"},
-                                                                         {"cert", "FILE"},
-                                                                         {"key", "FILE"},
-                                                                         {"log", "FILE"},
-                                                                         {"dir", "DIR"},
-                                                                         {"socket", "PATH"},
-                                                                         {"partd", "PATH"},
-                                                                         {"pusher", "PATH"},
-                                                                         {"coord", "URL"},
-                                                                         {"gateway", "URL"},
-                                                                         {"listen", "ADDRESS"},
-                                                                         {"advertise", "ADDRESS"},
-                                                                         {"endpoints", "ADDRESS"},
-                                                                         {"delay", "DURATION"},
-                                                                         {"timeout", "DURATION"},
-                                                                         {"duration", "DURATION"},
-                                                                         {"ttl", "DURATION"},
-                                                                         {"interval", "DURATION"},
-                                                                         {"level", "LEVEL"},
-                                                                         {"format", "FORMAT"},
-                                                                         {"output", "FORMAT"},
-                                                                         {"field", "FIELD"},
-                                                                         {"fields", "FIELD"},
-                                                                         {"cluster", "NAME"},
-                                                                         {"table", "NAME"},
-                                                                         {"profile", "NAME"},
-                                                                         {"id", "ID"},
-                                                                         {"server", "ID"},
-                                                                         {"servers", "ID"},
-                                                                         {"mib", "N"}};
+  static constexpr std::pair<const char*, const char*> kByLastWords[] = {
+      {"file", "FILE"},      {"config", "FILE"},       {"ca", "FILE"},
+      {"cert", "FILE"},      {"key", "FILE"},          {"log", "FILE"},
+      {"dir", "DIR"},        {"socket", "PATH"},       {"partd", "PATH"},
+      {"pusher", "PATH"},    {"coord", "URL"},         {"gateway", "URL"},
+      {"listen", "ADDRESS"}, {"advertise", "ADDRESS"}, {"endpoints", "ADDRESS"},
+      {"delay", "DURATION"}, {"timeout", "DURATION"},  {"duration", "DURATION"},
+      {"ttl", "DURATION"},   {"interval", "DURATION"}, {"level", "LEVEL"},
+      {"format", "FORMAT"},  {"output", "FORMAT"},     {"field", "FIELD"},
+      {"fields", "FIELD"},   {"cluster", "NAME"},      {"table", "NAME"},
+      {"id", "ID"},          {"server", "ID"},         {"servers", "ID"},
+      {"mib", "N"}};
   for (const auto& [words, placeholder] : kByLastWords)
     if (option.get_name().ends_with(std::string("-") + words)) return placeholder;
   return "VALUE";

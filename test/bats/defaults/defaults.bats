@@ -47,23 +47,6 @@ range_mib() { sed -n 's/^range_mib: //p' "$1"/*.manifest; }
   assert_equal "$(setting respgate full-sweep-interval)" '7d default'
 }
 
-@test "--profile 1 is accepted, and what was removed names its upgrade step" {
-  CANTLE_LOCAL_PROFILE=1 cluster_up --profile 1 --servers 1 --mdservers 1
-  zkctl table create t --profile 1
-  run -64 zkctl table create u --profile none
-  assert_output --partial 'pass --replication push'
-  CANTLE_LOCAL_PROFILE=none run -64 server up
-  assert_output --partial 'use --replication push'
-  for words in 'profile show' 'table create u --scale-out=false' 'config --from-cluster'; do
-    # shellcheck disable=SC2086  # several words
-    run -64 zkctl $words
-    assert_output --regexp 'was removed: .*; see cantle-upgrade\(7\)'
-  done
-  echo 'zkctl.scale-out = false' >old.conf
-  run -78 zkctl -c old.conf table list
-  assert_output --partial 'line 1: --scale-out was removed'
-}
-
 @test "creating a table fails if it exists with other settings" {
   cluster_up --servers 1 --mdservers 1
   zkctl table create t --keyspace hash --option ttl=2s
@@ -243,7 +226,7 @@ site_settings() {
   cp -a site before
   printf '%s\n' scale-out 'profile: 1' >>site/plan
   sed -i '/^cluster = /a profile = 1\nzkctl.scale-out = true' site/admin.conf site/hosts/*/cantle.conf
-  assert_equal "$(setting zkctl profile -c site/admin.conf)" '1 file site/admin.conf'
+  assert_equal "$(setting zkctl cluster -c site/admin.conf)" 'cantle file site/admin.conf'
   zkctl setup site
   diff -r -x undo -x revisions before site
 }

@@ -140,15 +140,11 @@ keys() { partc scan "$T" "$@" --json | jq -r .key | paste -sd '|'; }
   assert_equal "$(partc route "$T-split" --json | jq -sc 'map(.begin)')" '["","\u0002beta\u0000","\u0002delta\u0000","text"]'
 }
 
-@test "a bad escape and the removed flags say what to write" {
+@test "a bad escape says what to write" {
   run -64 partc put "$T" 100% v --escaped
   assert_output --partial 'write % as %25'
   run -64 partc get "$T" 100% --escaped
   assert_output --partial 'write % as %25'
-  run -64 partc get "$T" 61 --hex
-  assert_output --partial 'use --escaped'
-  run -64 partc get "$T" a --literal
-  assert_output --partial 'always literal'
 }
 
 @test "-o name reports a key that a list cannot hold, and lists the others" {

@@ -54,7 +54,6 @@ class Cluster:
 
     def up(self, *flags):
         """Creates the cluster with these flags, or starts the stopped daemons of an existing one."""
-        flags = ("--profile", "1", *flags)
         self.run("cantle-local", "up", "--keep", *(() if (self.dir / "run/conf").exists() else flags))
         exports = self.run("cantle-local", "env").stdout.decode().replace("\\", "")
         self.env.update(re.findall(r"^export (CANTLE_(?:COORD|HTTP|RESP))=(.*)", exports, re.M))

@@ -57,7 +57,7 @@ puts_beside_scans() {
 
 measure_build() {
   local PATH=$1:$PATH n step=$((records / 4000))
-  up --servers 3 --http
+  CANTLE_LOCAL_PROFILE=1 up --servers 3 --http # gives 0.9.0 the defaults of later releases
   zkctl table create t >/dev/null
   for n in 1 2 3; do splitter split t "key:$(key $((records * n / 4)))" --at "$(key $((records * n / 4)))" >/dev/null; done
   seq -f "k%015.0f"$'\t'"$(printf %0100d 0)" 0 $((records - 1)) | partc load t - --format tsv --timeout 60s >/dev/null

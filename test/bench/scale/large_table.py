@@ -93,7 +93,7 @@ class Cluster:
         self.groups = {name: stack.enter_context(memory_cgroup(name, memory_mib)) for name in ("p1", "p2")}
         self.pids, self.peak_mib = {}, 0
         stack.callback(self.local, "down", "--purge")
-        self.local("up", "--servers", "1", "--mdservers", "1", "--profile", "1")
+        self.local("up", "--servers", "1", "--mdservers", "1")
         exports = self.run("bash", "-c", 'eval "$(cantle-local --dir "$1" env)" && env -0', "-", directory)
         self.env = dict(pair.split("=", 1) for pair in exports.split("\0") if pair)
         self.restart("p1")

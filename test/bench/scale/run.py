@@ -140,7 +140,7 @@ class Cluster:
         self.dir, self.size = directory, size
         local = ["cantle-local", "--dir", str(directory)]
         stack.callback(subprocess.run, [*local, "down", "--purge"], capture_output=True)
-        output(*local, "up", "--servers", str(size), "--mdservers", "1", "--tcp-only", "--profile", "1")
+        output(*local, "up", "--servers", str(size), "--mdservers", "1", "--tcp-only")
         exports = output("bash", "-c", 'eval "$("$@" env)" && env -0', "-", *local)
         self.env = dict(pair.split("=", 1) for pair in exports.split("\0") if pair)
         options = ["--redis"]

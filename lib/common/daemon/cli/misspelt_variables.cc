@@ -53,7 +53,7 @@ std::string closest_variable(std::string_view variable, const std::set<std::stri
 
 void warn_of_misspelt_variables(std::set<std::string> known) {
   // These belong to no option.
-  known.insert({"CANTLE_CONFIG", "CANTLE_LOCK_TOKEN", "CANTLE_LOCAL_DIR", "CANTLE_LOCAL_PROFILE", "CANTLE_LOCAL_TOKEN",
+  known.insert({"CANTLE_CONFIG", "CANTLE_LOCK_TOKEN", "CANTLE_LOCAL_DIR", "CANTLE_LOCAL_TOKEN",
                 "CANTLE_LOCAL_READY_SECONDS", "CANTLE_LOCAL_STOP_SECONDS"});
   for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
     const std::string_view setting = *entry;
