@@ -90,6 +90,9 @@ TEST(Deploy, an_old_format_needs_all_servers_stopped_unless_the_package_is_old_t
   state.package_lacks_tls = true;
   EXPECT_EQ(find_problems(state), Words{});
   state.package_lacks_tls = false;
+  state.cluster.format = model::kFormatServed;
+  expect_one_problem(state, "servers of an older release are running");
+  state.cluster.format = model::kFormatServed - 1;
   expect_one_problem(state, "the cluster has format 8, but a rolling upgrade needs release 1.0.0");
   state.cluster.live.clear();
   expect_one_problem(state, "the cluster has format 8");

@@ -181,9 +181,13 @@ void check_format(const State& state, Words& problems) {
   const auto runs_old_server = [](const HostState& host) {
     return host.facts.has("lacks", "zookeeper-tls") && std::ranges::any_of(host.facts.all("running"), is_server);
   };
-  if (state.cluster.format >= model::kFormatServed || std::ranges::all_of(state.hosts, is_old)) return;
+  const auto skips_release = [&](const HostState& host) { return runs_old_server(host) && !is_old(host); };
+  const bool has_old_format = state.cluster.format < model::kFormatServed;
+  if (!has_old_format && std::ranges::none_of(state.hosts, skips_release)) return;
+  if (std::ranges::all_of(state.hosts, is_old)) return;
   if (state.cluster.live.empty() && std::ranges::none_of(state.hosts, runs_old_server)) return;
-  problems.push_back("the cluster has format " + std::to_string(state.cluster.format) +
+  problems.push_back((has_old_format ? "the cluster has format " + std::to_string(state.cluster.format)
+                                     : "servers of an older release are running") +
                      ", but a rolling upgrade needs release 1.0.0 and format " + std::to_string(model::kFormatServed) +
                      "; run systemctl stop cantle.target on every host and deploy again or, to stay online, first "
                      "upgrade to 1.0.0 as its cantle-upgrade(7) describes");
