@@ -86,7 +86,7 @@ MAINS := $(BINARIES:%=$(B)/obj/cmd/%/main.o)
 # links or replaces them, or they would make partc load libsystemd, or a private name collides with a name in a header,
 # or they include liburing, whose macros have common names.
 UNITY ?= 32
-ALONE := lib/common/coord/open.cc lib/common/daemon/supervisor.cc lib/common/daemon/sockets.cc lib/common/daemon/await_addresses.cc lib/common/io/address.cc lib/common/io/certificate.cc lib/common/io/fiber.cc lib/common/io/resolver.cc lib/common/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/store/index/lmdb/read_ring.cc lib/common/wire/block.cc test/sim/metadata/metadata_aging_test.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/partc/write_queue_test.cc
+ALONE := lib/common/coord/open.cc lib/common/daemon/supervisor.cc lib/common/daemon/sockets.cc lib/common/daemon/await_addresses.cc lib/common/io/address.cc lib/common/io/certificate.cc lib/common/io/fiber.cc lib/common/io/resolver.cc lib/common/io/task.cc lib/common/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/store/index/lmdb/read_ring.cc lib/common/wire/block.cc test/sim/metadata/metadata_aging_test.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/partc/write_queue_test.cc
 # The drill changes with every new operator action, and is quicker to rebuild alone.
 ALONE += $(wildcard test/sim/drill/*.cc)
 # So is the simulation of respgate, which depends on most of its headers.
@@ -231,7 +231,7 @@ UNIT_TESTS := $(addprefix $(B)/test/unit_,$(notdir $(UNIT_DIRS)))
 $(B)/test/unit_base: private LDLIBS += $(ALLOCATOR)
 
 # The simulator runs the real daemons, with test/sim/io in place of lib/common/io and lib/common/coord/open.cc.
-$(B)/test/sim: $(call objects,test/sim) $(call obj,$(patsubst %,lib/common/io/%.cc,address certificate fiber resolver tls tls_stream)) \
+$(B)/test/sim: $(call objects,test/sim) $(call obj,$(patsubst %,lib/common/io/%.cc,address certificate fiber resolver task tls tls_stream)) \
   $(filter-out %/open.o,$(call objects,lib/common/coord)) $(filter-out $(call archive,lib/common/io lib/common/coord),$(ALL_ARCHIVES)) \
   $(patsubst %,$(B)/obj/test/sim/%_main.o,partc zkctl splitter) \
   $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate respgate partc routegen splitter zkctl) test/support test/drill)

@@ -122,24 +122,23 @@ base::Status Daemon::run(std::function<base::Status()> reload) {
   } else if (!known && known.error().code != Code::not_found) {
     return base::fail(known.error());
   }
-  tasks_.run<coord::Format>(std::bind_front(&Daemon::read_format, this),
-                            [this](const auto& format) { format ? format_read(*format) : fail(format.error()); });
+  tasks_.run(read_format(), [this](const auto& format) { format ? format_read(*format) : fail(format.error()); });
   timer_.start(kChoresEvery, kChoresEvery);
   return life_->run();
 }
 
 // Retries until the cluster has a format that this build serves, and the store may be opened.
-base::Result<coord::Format> Daemon::read_format(io::Task& task) {
+io::Task<coord::Format> Daemon::read_format() {
   const coord::ClusterToJoin cluster{config_.cluster, config_.coord, config_.own.data_dir,
                                      cluster_.none() ? std::nullopt : std::optional(cluster_)};
   for (;;) {
-    TRY_ASSIGN(auto format, coord::await_served_format(task, *session_, timers_, cluster, waiting_));
-    if (may_open_store_) return format;
-    const auto allowed = task.await<base::Status>(
-        [&](auto done) { check_new_store(*session_, layout_, {config_.own.id}, config_.own.data_dir, done); });
-    if (!allowed && allowed.error().code == Code::identity) return base::fail(allowed.error());
+    CO_TRY_ASSIGN(auto format, co_await coord::await_served_format(*session_, timers_, cluster, waiting_));
+    if (may_open_store_) co_return format;
+    const model::ServerId self{config_.own.id};
+    const auto allowed = co_await check_new_store(*session_, layout_, self, config_.own.data_dir);
+    if (!allowed && allowed.error().code == Code::identity) co_return base::fail(allowed.error());
     may_open_store_ = allowed.has_value();
-    task.sleep(timers_, allowed ? base::Duration() : kFormatRetry);
+    co_await io::sleep(timers_, allowed ? base::Duration() : kFormatRetry);
   }
 }
 
@@ -153,7 +152,7 @@ void Daemon::format_read(const coord::Format& format) {
     if (auto raised = dir_->raise_format(current.format); !raised)
       base::log(Level::warn, "format-not-recorded", {{"error", to_string(raised.error())}});
   });
-  tasks_.run([this](io::Task& task) { return clone_check_->run(task, active()); },
+  tasks_.run(clone_check_->run(active()),
              [this](const base::Status& alone) { alone ? register_self() : fail(alone.error()); });
 }
 

@@ -20,7 +20,7 @@
 #include "lib/control/coord/registration.h"
 #include "lib/common/daemon/sockets.h"
 #include "lib/common/daemon/supervisor.h"
-#include "lib/control/task/task.h"
+#include "lib/common/io/task.h"
 #include "lib/common/io/timer.h"
 #include "lib/common/metrics/endpoint.h"
 #include "lib/common/metrics/rpc_monitor.h"
@@ -42,7 +42,7 @@ class Daemon {
   base::Status open_disk();
   base::Status open_identity(const model::ClusterUuid& cluster);
   base::Status begin(const model::ClusterUuid& cluster);
-  base::Result<coord::Format> read_format(io::Task& task);
+  io::Task<coord::Format> read_format();
   void format_read(const coord::Format& format);
   coord::Active active() const;
   void register_self();

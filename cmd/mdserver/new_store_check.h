@@ -4,15 +4,16 @@
 // usually because its disk is not mounted. A new store would count towards that table's majority without its files.
 #pragma once
 
-#include <functional>
+#include <string>
 
 #include "lib/common/coord/coord.h"
 #include "lib/common/coord/layout.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::mdserver {
 
 // identity: a table lists `self`. Any other error is from the coordination service, and worth a retry.
-void check_new_store(coord::Session& session, const coord::Layout& layout, const model::ServerId& self,
-                     const std::string& data_dir, std::function<void(base::Status)> done);
+io::Task<> check_new_store(coord::Session& session, const coord::Layout& layout, const model::ServerId& self,
+                           const std::string& data_dir);
 
 }  // namespace cantle::mdserver

@@ -17,7 +17,7 @@
 #include "lib/common/base/result.h"
 #include "lib/common/coord/coord.h"
 #include "lib/common/coord/layout.h"
-#include "lib/control/task/task.h"
+#include "lib/common/io/task.h"
 #include "lib/common/io/timer.h"
 
 namespace cantle::partd {
@@ -45,10 +45,10 @@ class Enrollment {
   void begin();
 
  private:
-  base::Result<Answer> attempt(io::Task& task);
-  base::Result<Answer> find_event(io::Task& task);
-  base::Status ask_for_name(io::Task& task);
-  base::Result<model::ServerNumber> arrive(io::Task& task);
+  io::Task<Answer> attempt();
+  io::Task<Answer> find_event();
+  io::Task<> ask_for_name();
+  io::Task<model::ServerNumber> arrive();
   std::unexpected<base::Error> give_up(base::Error error);
 
   io::Loop& loop_;

@@ -95,8 +95,8 @@ void Service::check_cluster() {
   if (std::exchange(checking_cluster_, true)) return;
   const coord::ClusterToJoin cluster{config_.cluster, config_.coord, config_.own.data_dir,
                                      storage_.has_dir() ? std::optional(storage_.identity().cluster) : std::nullopt};
-  tasks_.run<coord::Format>(
-      [this, cluster](io::Task& task) { return coord::await_served_format(task, *session_, timers_, cluster, waiting_); },
+  tasks_.run(
+      coord::await_served_format(*session_, timers_, cluster, waiting_),
       [this](const base::Result<coord::Format>& format) {
         const auto opened = format ? storage_.open_in(format->cluster, format->format) : base::fail(format.error());
         opened ? cluster_known(format->cluster) : run_.fail(opened.error());

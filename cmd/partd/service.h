@@ -28,7 +28,7 @@
 #include "cmd/partd/push/feed.h"
 #include "cmd/partd/quorum.h"
 #include "cmd/partd/storage.h"
-#include "lib/control/task/task.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::partd {
 

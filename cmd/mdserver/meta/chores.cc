@@ -63,29 +63,27 @@ void Chores::tick(TableAgent& agent, TableAgent* group_primary) {
   if (now() >= table.next_sweep) {
     table.next_sweep = now() + kSweepEndedEvery;
     if (!map->ended.empty())
-      run_alone(table, table.sweeping, [this, &agent](io::Task& task) { return sweep_ended(task, agent); });
+      run_alone(table, table.sweeping, sweep_ended(agent));
     if (model::redis_format(map->options) == model::RedisFormat::paged && !model::has_redis_field_ttls(map->options))
-      run_alone(table, table.converting, [this, &agent, map](io::Task& task) {
-        return commit(task, agent, {model::ops::SetOption{model::kRedisFormatOption, model::kRedisPagedValue}},
-                      map->txnid);
-      });
+      run_alone(table, table.converting,
+                commit(agent, {model::ops::SetOption{model::kRedisFormatOption, model::kRedisPagedValue}}, map->txnid));
   }
   if (agent.config() != nullptr && agent.config()->regions_behind)
-    run_alone(table, table.reconciling, [this, &agent, map](io::Task& task) { return reconcile(task, agent, *map); });
+    run_alone(table, table.reconciling, reconcile(agent, map));
   if (map->next_region.value > map->partitions.size() + kEndedRegionsMax &&
       std::exchange(table.regions_checked, map->txnid) != map->txnid)
     table.next_regions = std::min(table.next_regions, now() + kRegionsKeptMin);
   if (now() >= table.next_regions) {
     table.next_regions = now() + kRegionsEvery;
-    run_alone(table, table.listing, [this, &table, map](io::Task& task) { return sweep_regions(task, table, *map); });
+    run_alone(table, table.listing, sweep_regions(table, map));
   }
   if (now() >= table.next_rings) {
     table.next_rings = now() + kRingsKept;
-    run_alone(table, table.hearing, [this, &table](io::Task& task) { return sweep_rings(task, table); });
+    run_alone(table, table.hearing, sweep_rings(table));
   }
 }
 
-void Chores::run_alone(Table& table, bool& busy, io::Tasks::Body<base::Nothing> chore) {
+void Chores::run_alone(Table& table, bool& busy, io::Task<> chore) {
   if (!std::exchange(busy, true)) table.tasks.run(std::move(chore), [&busy](const base::Status&) { busy = false; });
 }
 
@@ -152,10 +150,10 @@ void Chores::look_for_task(TableAgent& agent, Table& table, const model::Attempt
 
 // --- ended partitions ---------------------------------------------------------------------------------------
 
-base::Status Chores::sweep_ended(io::Task& task, TableAgent& agent) {
-  TRY_ASSIGN(const auto observed, await_observed(task, host_, agent.distribution()));
+io::Task<> Chores::sweep_ended(TableAgent& agent) {
+  CO_TRY_ASSIGN(const auto observed, co_await await_observed(host_, agent.distribution()));
   const auto* file = agent.current();
-  if (file == nullptr) return base::ok();
+  if (file == nullptr) co_return base::ok();
   std::vector<model::Operation> ops;
   for (const auto& e : file->map->ended) {
     const bool all = std::ranges::all_of(e.parent_assignments, [&](const model::Assignment& a) {
@@ -165,25 +163,26 @@ base::Status Chores::sweep_ended(io::Task& task, TableAgent& agent) {
     if (all && !model::being_filled(*file->map, e.interval) && ops.size() < model::kOperationsMax)
       ops.push_back(model::ops::SweepEnded{e.id, e.attempt});
   }
-  return ops.empty() ? base::ok() : commit(task, agent, ops, {});
+  if (ops.empty()) co_return base::ok();
+  co_return co_await commit(agent, std::move(ops), model::TxnId());
 }
 
-base::Status Chores::commit(io::Task& task, TableAgent& agent, const std::vector<model::Operation>& ops,
-                            const model::TxnId& only_on) {
+io::Task<> Chores::commit(TableAgent& agent, std::vector<model::Operation> ops, model::TxnId only_on) {
   auto request = agent.own_change(ops);
   request.base = only_on;
-  TRY(task.await<base::Result<model::MdChangeReply>>([&](auto done) { agent.change(request, done); }));
-  return base::ok();
+  CO_TRY(co_await io::await_result<model::MdChangeReply>([&](auto done) { agent.change(request, done); }));
+  co_return base::ok();
 }
 
 // --- region nodes -------------------------------------------------------------------------------------------
 
-base::Status Chores::reconcile(io::Task& task, TableAgent& agent, const model::Metadata& map) {
-  coord::TaskSession session(task, host_.session());
+io::Task<> Chores::reconcile(TableAgent& agent, MapPtr current) {
+  const auto& map = *current;
+  coord::TaskSession session(host_.session());
   const auto& layout = host_.layout();
   const auto& d = agent.distribution();
   const int32_t config_version = agent.config_version();  // of the TableConfig that names `map`
-  TRY_ASSIGN(const auto listed, session.children(layout.regions(d)));
+  CO_TRY_ASSIGN(const auto listed, co_await session.children(layout.regions(d)));
   std::set<std::string> there(listed.names.begin(), listed.names.end());
   std::vector<std::pair<model::Region, coord::RegionNode>> nodes;
   for (auto& [region, node] : region_nodes(map)) nodes.emplace_back(region, node);
@@ -204,11 +203,11 @@ base::Status Chores::reconcile(io::Task& task, TableAgent& agent, const model::M
         ops.emplace_back(coord::OpCheck{layout.config(d), config_version});
       append_region(ops, layout, d, map, region, node, exists, writer);
     }
-    const auto written = session.multi(std::move(ops));
+    const auto written = co_await session.multi(std::move(ops));
     if (written)
       at = end;
     else if (written.error().code != base::Code::exists && written.error().code != base::Code::not_found)
-      return base::fail(written.error());
+      co_return base::fail(written.error());
     else if (batch > 1)
       batch /= 2;
     else if (const auto region = to_string(nodes[at].first); !there.erase(region))
@@ -217,14 +216,15 @@ base::Status Chores::reconcile(io::Task& task, TableAgent& agent, const model::M
 
   // Only if it is still this map that they follow.
   const auto* file = agent.current();
-  if (file == nullptr || file->map->txnid != map.txnid) return base::ok();
-  return task.await<base::Status>(
+  if (file == nullptr || file->map->txnid != map.txnid) co_return base::ok();
+  co_return co_await io::await_result(
       [&](auto done) { agent.edit_config([](model::TableConfig& c) { c.regions_behind = false; }, done); });
 }
 
-base::Status Chores::sweep_regions(io::Task& task, Table& table, const model::Metadata& map) {
+io::Task<> Chores::sweep_regions(Table& table, MapPtr current) {
+  const auto& map = *current;
   const auto& d = table.agent->distribution();
-  TRY_ASSIGN(const auto listed, coord::TaskSession(task, host_.session()).children(host_.layout().regions(d)));
+  CO_TRY_ASSIGN(const auto listed, co_await coord::TaskSession(host_.session()).children(host_.layout().regions(d)));
   const auto used = region_nodes(map);
   std::map<model::Region, base::Instant> unused;
   std::vector<std::pair<base::Instant, model::Region>> by_age;
@@ -242,43 +242,35 @@ base::Status Chores::sweep_regions(io::Task& task, Table& table, const model::Me
   if (excess != 0) table.next_regions = std::max(now() + kDriveEvery, by_age.front().first + kRegionsKeptMin);
   for (size_t i = 0; i < std::min(by_age.size(), kRegionsRemovedAtOnce); i++)
     if (now() - by_age[i].first >= (i < excess ? kRegionsKeptMin : kRegionsKept))
-      remove_tree(host_.layout().region(d, by_age[i].second), [](const base::Status&) {});
-  return base::ok();
+      table.tasks.run(remove_tree(host_.layout().region(d, by_age[i].second)), [](const base::Status&) {});
+  co_return base::ok();
 }
 
-void Chores::remove_tree(const std::string& path, std::function<void(base::Status)> done) {
-  host_.session().children(
-      path, nullptr, lifetime_.guard([this, path, done = std::move(done)](base::Result<coord::Children> names) {
-        if (!names && names.error().code == base::Code::not_found) return done(base::ok());
-        if (!names) return done(base::fail(std::move(names).error()));
-        for (auto& name : names->names) name.insert(0, path + "/");
-        remove_trees(names->names, [this, path, done](const base::Status& emptied) {
-          if (!emptied) return done(emptied);
-          host_.session().remove(path, coord::kAnyVersion, lifetime_.guard([done](const base::Status& removed) {
-            done(!removed && removed.error().code == base::Code::not_found ? base::ok() : removed);
-          }));
-        });
-      }));
+io::Task<> Chores::remove_tree(std::string path) {
+  auto listed = co_await coord::TaskSession(host_.session()).children(path);
+  if (!listed && listed.error().code == base::Code::not_found) co_return base::ok();
+  if (!listed) co_return base::fail(listed.error());
+  for (auto& name : listed->names) name.insert(0, path + "/");
+  CO_TRY(co_await remove_trees(std::move(listed->names)));
+  auto removed = co_await io::await_result([&](auto done) { host_.session().remove(path, coord::kAnyVersion, done); });
+  co_return !removed && removed.error().code == base::Code::not_found ? base::ok() : removed;
 }
 
-void Chores::remove_trees(const std::vector<std::string>& paths, const std::function<void(base::Status)>& done) {
-  if (paths.empty()) return done(base::ok());
-  const auto left = std::make_shared<size_t>(paths.size());
-  const auto status = std::make_shared<base::Status>(base::ok());
-  for (const auto& path : paths)
-    remove_tree(path, [left, status, done](base::Status one) {
-      if (!one) *status = std::move(one);
-      if (--*left == 0) done(*status);
-    });
+io::Task<> Chores::remove_trees(std::vector<std::string> paths) {
+  std::vector<io::Task<>> removals;
+  for (auto& path : paths) removals.push_back(remove_tree(std::move(path)));
+  CO_TRY_ASSIGN(const auto results, co_await io::when_all(std::move(removals)));
+  for (const auto& result : results) CO_TRY(result);
+  co_return base::ok();
 }
 
 // --- the bell -------------------------------------------------------------------------------------
 
 // Rings are in order: what was there a look ago is old. All of them in one multi, as each one that goes wakes whoever
 // watches the bell.
-base::Status Chores::sweep_rings(io::Task& task, Table& table) {
+io::Task<> Chores::sweep_rings(Table& table) {
   const auto bell = host_.layout().bell(table.agent->distribution());
-  TRY_ASSIGN(const auto rings, coord::TaskSession(task, host_.session()).children(bell));
+  CO_TRY_ASSIGN(const auto rings, co_await coord::TaskSession(host_.session()).children(bell));
   auto ops = coord::queue_reset(bell, rings.names);
   if (!ops.empty()) {
     table.heard.clear();
@@ -293,7 +285,7 @@ base::Status Chores::sweep_rings(io::Task& task, Table& table) {
   }
   // Another one that sweeps, too: the next look finds what is left.
   if (!ops.empty()) host_.session().multi(std::move(ops), [](const auto&) {});
-  return base::ok();
+  co_return base::ok();
 }
 
 // --- dropped tables -----------------------------------------------------------------------------------------
@@ -301,56 +293,59 @@ base::Status Chores::sweep_rings(io::Task& task, Table& table) {
 void Chores::remove_dropped(TableAgent& agent, Table& table, std::shared_ptr<const model::Metadata> map) {
   if (table.removing || now() < table.next_removal) return;
   table.next_removal = now() + kRemoveDroppedEvery;
-  run_alone(table, table.removing, [this, &agent, map](io::Task& task) -> base::Status {
-    if (!released(task, agent, *map)) return base::ok();
-    base::log(base::Level::notice, "table-removed", {{"table", agent.name()}, {"uuid", to_string(map->table)}});
-    return remove_table(task, agent.distribution());
-  });
+  run_alone(table, table.removing, remove_if_released(agent, std::move(map)));
+}
+
+io::Task<> Chores::remove_if_released(TableAgent& agent, MapPtr map) {
+  CO_TRY_ASSIGN(const bool unused, co_await released(agent, *map));
+  if (!unused) co_return base::ok();
+  base::log(base::Level::notice, "table-removed", {{"table", agent.name()}, {"uuid", to_string(map->table)}});
+  co_return co_await remove_table(agent.distribution());
 }
 
 // Whether every assigned server has observed the drop, or is down or dead. False if a read fails.
-bool Chores::released(io::Task& task, TableAgent& agent, const model::Metadata& map) {
+io::Task<bool> Chores::released(TableAgent& agent, const model::Metadata& map) {
   // Both reads must be fresh: a server counts as down only if it had no session after the drop, and another metadata
   // server may already have released the name for a new table.
-  const bool nodes_read = task.await<bool>([&](auto done) { host_.refresh_nodes(done); });
-  const auto answer = task.await<proto::ConfigAnswer>([&](auto done) { agent.read_config(done); });
-  if (!nodes_read || !answer || !*answer || (*answer)->config.table_uuid != map.table) return false;
-  const auto observed = await_observed(task, host_, agent.distribution());
-  if (!observed) return false;
+  const bool nodes_read = co_await io::await_value<bool>([&](auto done) { host_.refresh_nodes(done); });
+  const auto answer = co_await io::await_value<proto::ConfigAnswer>([&](auto done) { agent.read_config(done); });
+  if (!nodes_read || !answer || !*answer || (*answer)->config.table_uuid != map.table) co_return false;
+  const auto observed = co_await await_observed(host_, agent.distribution());
+  if (!observed) co_return false;
   const auto& nodes = host_.nodes();
   for (const auto& p : map.partitions)
     for (const auto& a : p.assignments) {
       const auto info = nodes.infos.find(a.server);
       if ((info != nodes.infos.end() && info->second.dead) || !nodes.partds.contains(a.server)) continue;
       const auto it = observed->find(a.server);
-      if (it == observed->end() || it->second < map.txnseq) return false;  // it has not put its copies aside yet
+      if (it == observed->end() || it->second < map.txnseq) co_return false;  // it has not put its copies aside yet
     }
-  return true;
+  co_return true;
 }
 
 // TableConfig goes when all else is gone: as long as it stands nobody makes a table of this name, so that nothing of
 // the next one is removed for this one's, and nothing of this one, an old government say, is taken for the next one's.
 // Until then `observed` stays, too: whoever goes on with a removal that was cut short asks it again.
-base::Status Chores::remove_table(io::Task& task, const std::string& d) {
-  coord::TaskSession session(task, host_.session());
+io::Task<> Chores::remove_table(const std::string& d) {
+  coord::TaskSession session(host_.session());
   const auto& layout = host_.layout();
-  TRY_ASSIGN(const auto listed, session.children(layout.table(d)));
+  CO_TRY_ASSIGN(const auto listed, co_await session.children(layout.table(d)));
   std::vector<std::string> first;
   for (const auto& name : listed.names)
     if (auto path = layout.table(d) + "/" + name; path != layout.config(d) && path != layout.observed(d))
       first.push_back(std::move(path));
   // What is still there, another vote say, goes in the next round.
-  TRY(task.await<base::Status>([&](auto done) { remove_trees(first, done); }));
+  CO_TRY(co_await remove_trees(std::move(first)));
 
   // All at once. /dropped/<uuid> came with the transaction, and stays.
-  TRY_ASSIGN(const auto servers, session.children(layout.observed(d)));
+  CO_TRY_ASSIGN(const auto servers, co_await session.children(layout.observed(d)));
   std::vector<coord::Op> ops;
   for (const auto& server : servers.names)
     ops.emplace_back(coord::OpRemove{layout.observed(d, model::ServerId{server})});
   for (const auto& last : {layout.observed(d), layout.config(d), layout.table(d)})
     ops.emplace_back(coord::OpRemove{last});
-  TRY(session.multi(std::move(ops)));
-  return base::ok();
+  CO_TRY(co_await session.multi(std::move(ops)));
+  co_return base::ok();
 }
 
 }  // namespace cantle::meta

@@ -24,7 +24,7 @@
 #include "cmd/mdserver/meta/op_runner.h"
 #include "cmd/mdserver/meta/table_agent.h"
 #include "lib/common/base/lifetime.h"
-#include "lib/control/task/task.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::meta {
 
@@ -52,6 +52,7 @@ class Chores {
   std::map<std::string, std::string> driving(const std::string& table) const;
 
  private:
+  using MapPtr = std::shared_ptr<const model::Metadata>;
   struct Watched {  // an operation that is in METADATA
     proto::OpKind kind = proto::OpKind::split;
     base::Instant alone_since;  // since when no task was seen
@@ -83,20 +84,20 @@ class Chores {
   void give_back(TableAgent& agent, Table& table);
   void look_for_task(TableAgent& agent, Table& table, const model::AttemptId& attempt);
   // Runs `chore` unless `busy`, which is set until the chore ends. A later tick repeats one that fails.
-  static void run_alone(Table& table, bool& busy, io::Tasks::Body<base::Nothing> chore);
-  base::Status sweep_ended(io::Task& task, TableAgent& agent);
+  static void run_alone(Table& table, bool& busy, io::Task<> chore);
+  io::Task<> sweep_ended(TableAgent& agent);
   // Unless `only_on` is none, the change fails if that map is no longer current.
-  base::Status commit(io::Task& task, TableAgent& agent, const std::vector<model::Operation>& ops,
-                      const model::TxnId& only_on);
-  base::Status reconcile(io::Task& task, TableAgent& agent, const model::Metadata& map);
-  base::Status sweep_regions(io::Task& task, Table& table, const model::Metadata& map);
-  base::Status sweep_rings(io::Task& task, Table& table);
+  io::Task<> commit(TableAgent& agent, std::vector<model::Operation> ops, model::TxnId only_on);
+  io::Task<> reconcile(TableAgent& agent, MapPtr current);
+  io::Task<> sweep_regions(Table& table, MapPtr current);
+  io::Task<> sweep_rings(Table& table);
   void remove_dropped(TableAgent& agent, Table& table, std::shared_ptr<const model::Metadata> map);
-  bool released(io::Task& task, TableAgent& agent, const model::Metadata& map);
-  base::Status remove_table(io::Task& task, const std::string& distribution);
+  io::Task<> remove_if_released(TableAgent& agent, MapPtr map);
+  io::Task<bool> released(TableAgent& agent, const model::Metadata& map);
+  io::Task<> remove_table(const std::string& distribution);
   // Removes what is under `path`, then `path`; children first.
-  void remove_tree(const std::string& path, std::function<void(base::Status)> done);
-  void remove_trees(const std::vector<std::string>& paths, const std::function<void(base::Status)>& done);
+  io::Task<> remove_tree(std::string path);
+  io::Task<> remove_trees(std::vector<std::string> paths);
   Table* find(const std::string& name);
   base::Instant now() { return host_.timers().now(); }
 

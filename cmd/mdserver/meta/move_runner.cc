@@ -96,11 +96,10 @@ void MoveRunner::read_progress() {
   const auto& table = agent_.distribution();
   if (round_->world.map->replication == model::Replication::push) {
     for (const auto& server : round_->world.live) watches_.get(session, layout.observed(table, server), [](auto&&) {});
-    const auto read = [this](io::Task& task) { return await_observed(task, host_, agent_.distribution()); };
-    return tasks_.run<ObservedBy>(read, in_round([this](ObservedBy observed) {
-                                    round_->world.observed = std::move(observed);
-                                    commit();
-                                  }));
+    return tasks_.run(await_observed(host_, table), in_round([this](ObservedBy observed) {
+                        round_->world.observed = std::move(observed);
+                        commit();
+                      }));
   }
   watches_.children(session, layout.bell(table), [](auto&&) {});
   coord::read_governments(session, layout, table, proto::moves_awaiting_leader(*round_->world.map),

@@ -15,7 +15,7 @@
 #include "cmd/mdserver/meta/logic/move_batch.h"
 #include "cmd/mdserver/meta/table_agent.h"
 #include "lib/common/coord/watch_set.h"
-#include "lib/control/task/task.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::meta {
 

@@ -12,15 +12,15 @@ namespace {
 constexpr uint32_t kSubmitMs = 10000;
 }
 
-base::Result<ObservedBy> await_observed(io::Task& task, Host& host, const std::string& distribution) {
-  coord::TaskSession session(task, host.session());
+io::Task<ObservedBy> await_observed(Host& host, std::string distribution) {
+  coord::TaskSession session(host.session());
   const auto directory = host.layout().observed(distribution);
-  TRY_ASSIGN(const auto servers, session.children(directory));
-  TRY_ASSIGN(const auto reports, session.child_values(directory, servers));
+  CO_TRY_ASSIGN(const auto servers, co_await session.children(directory));
+  CO_TRY_ASSIGN(const auto reports, co_await session.child_values(directory, servers));
   ObservedBy observed;
   for (const auto& [name, text] : reports)
     if (const auto report = coord::parse_observed(text)) observed[model::ServerId{name}] = report->txnseq;
-  return observed;
+  co_return observed;
 }
 
 OpRunner::OpRunner(Host& host, TableAgent& agent, model::AttemptId attempt, proto::OpKind kind)
@@ -74,29 +74,31 @@ void OpRunner::feed(Input input) {
 }
 
 void OpRunner::perform(const Look& e) {
-  tasks_.run<proto::World>(std::bind_front(&OpRunner::look, this), [this, number = e.number](auto world) {
+  tasks_.run(look(), [this, number = e.number](auto world) {
     feed(Looked{now(), number, std::move(world)});
   });
 }
 
 // Everything after a sync: who lives, TableConfig, what the servers observed.
-base::Result<proto::World> OpRunner::look(io::Task& task) {
-  if (!task.await<bool>([&](auto done) { host_.refresh_nodes(done); }))
-    return base::fail(base::Code::unavailable, "nodes/active could not be read");
-  TRY_ASSIGN(const auto config, task.await<proto::ConfigAnswer>([&](auto done) { agent_.read_config(done); }));
-  if (!config) return base::fail(base::Code::no_such_table, "the table no longer exists");
-  TRY_ASSIGN(auto observed, await_observed(task, host_, agent_.distribution()));
+io::Task<proto::World> OpRunner::look() {
+  if (!co_await io::await_value<bool>([&](auto done) { host_.refresh_nodes(done); }))
+    co_return base::fail(base::Code::unavailable, "nodes/active could not be read");
+  CO_TRY_ASSIGN(const auto config,
+                co_await io::await_value<proto::ConfigAnswer>([&](auto done) { agent_.read_config(done); }));
+  if (!config) co_return base::fail(base::Code::no_such_table, "the table no longer exists");
+  CO_TRY_ASSIGN(auto observed, co_await await_observed(host_, agent_.distribution()));
   const auto* file = agent_.current();
-  if (file == nullptr) return base::fail(base::Code::unavailable, "the current METADATA file has not been fetched yet");
+  if (file == nullptr)
+    co_return base::fail(base::Code::unavailable, "the current METADATA file has not been fetched yet");
   proto::World world{file->map, std::move(observed), host_.nodes().partds};
 
   const auto wanted = proto::governed_by(*world.map, attempt_);  // empty for a push table
   const auto read = [&](auto done) {
     coord::read_governments(host_.session(), host_.layout(), agent_.distribution(), wanted, done);
   };
-  TRY_ASSIGN(auto governments, task.await<base::Result<coord::GovernmentsRead>>(read));
+  CO_TRY_ASSIGN(auto governments, co_await io::await_result<coord::GovernmentsRead>(read));
   for (auto& [id, r] : governments) world.governments[id] = {std::move(r.government), r.version};
-  return world;
+  co_return world;
 }
 
 void OpRunner::perform(const Submit& e) {

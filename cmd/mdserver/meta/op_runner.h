@@ -17,14 +17,14 @@
 
 #include "cmd/mdserver/meta/table_agent.h"
 #include "lib/common/base/lifetime.h"
-#include "lib/control/task/task.h"
+#include "lib/common/io/task.h"
 #include "lib/control/proto/reshape/drivers.h"
 
 namespace cantle::meta {
 
 // Reads observed/* of a table.
 using ObservedBy = std::map<model::ServerId, model::TxnSeq>;
-base::Result<ObservedBy> await_observed(io::Task& task, Host& host, const std::string& distribution);
+io::Task<ObservedBy> await_observed(Host& host, std::string distribution);
 
 class OpRunner {
  public:
@@ -45,7 +45,7 @@ class OpRunner {
   void perform(const proto::driver::Submit& e);
   void perform(const proto::driver::Waiting& e);
   void perform(const proto::driver::Ended& e);
-  base::Result<proto::World> look(io::Task& task);
+  io::Task<proto::World> look();
   void let_go();
   base::Instant now() { return host_.timers().now(); }
 

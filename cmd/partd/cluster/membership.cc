@@ -37,7 +37,7 @@ void Membership::enroll(std::function<void(const Enrollment::Answer&)> done,
   spec.first_start = storage_.identity().number.value == 0;
   spec.before_write = std::move(before_write);
   spec.may_take_name = [this](std::function<void(base::Status)> answer) {
-    tasks_.run(std::bind_front(&Membership::check_name, this), std::move(answer));
+    tasks_.run(check_name(), std::move(answer));
   };
   enrollment_ = std::make_unique<Enrollment>(host_.loop(), session_, layout_, spec,
                                              [this, done = std::move(done)](base::Result<Enrollment::Answer> answer) {
@@ -49,25 +49,26 @@ void Membership::enroll(std::function<void(const Enrollment::Answer&)> done,
 
 // A new data directory under a known name: if METADATA gives that name anything to hold, it is lost here, and this
 // server must not even register (S6).
-base::Status Membership::check_name(io::Task& task) {
-  TRY_ASSIGN(auto tables, coord::TaskSession(task, session_).children(layout_.distributions()));
+io::Task<> Membership::check_name() {
+  CO_TRY_ASSIGN(auto tables, co_await coord::TaskSession(session_).children(layout_.distributions()));
   std::ranges::reverse(tables.names);
   for (const auto& name : tables.names) {
     const auto d = coord::parse_distribution(name);
     if (!d) continue;
-    const auto map = task.await<base::Result<client::MdClient::MapPtr>>(
+    const auto map = co_await io::await_result<client::MdClient::MapPtr>(
         [&](auto done) { md_.get(d->table, {}, kMapTimeout, done); });
-    if (!map && map.error().code != Code::no_such_table) return base::fail(map.error());
+    if (!map && map.error().code != Code::no_such_table) co_return base::fail(map.error());
     if (!map || (*map)->dropped) continue;
     for (const auto& p : (*map)->partitions)
       if (holds(p, self_))
-        return base::fail(Code::identity, "the partition map of table " + d->table + " says that server " + self_.name +
-                                              " holds partition " + to_string(p.id) +
-                                              ", but this data directory is new. Restore the old directory or, if it "
-                                              "is lost, run zkctl node replace " +
-                                              self_.name + " NEW");
+        co_return base::fail(Code::identity,
+                             "the partition map of table " + d->table + " says that server " + self_.name +
+                                 " holds partition " + to_string(p.id) +
+                                 ", but this data directory is new. Restore the old directory or, if it "
+                                 "is lost, run zkctl node replace " +
+                                 self_.name + " NEW");
   }
-  return base::ok();
+  co_return base::ok();
 }
 
 void Membership::register_active() {

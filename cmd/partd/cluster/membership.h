@@ -9,8 +9,8 @@
 #include "lib/client/metadata/md_client.h"
 #include "lib/common/base/lifetime.h"
 #include "lib/common/daemon/sockets.h"
+#include "lib/common/io/task.h"
 #include "lib/control/coord/registration.h"
-#include "lib/control/task/task.h"
 
 namespace cantle::partd {
 
@@ -40,7 +40,7 @@ class Membership {
   std::optional<uint32_t> replpush_format() const { return replpush_format_; }
 
  private:
-  base::Status check_name(io::Task& task);
+  io::Task<> check_name();
 
   host::Host& host_;
   const Config& config_;

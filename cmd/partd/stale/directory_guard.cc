@@ -68,48 +68,47 @@ void DirectoryGuard::check() {
   if (busy_ || run_.failed() || !session_.connected() || (!claimed_ && !on_claimed_) || (closing_ && !on_closed_))
     return;
   busy_ = true;
-  tasks_.run<Round>(std::bind_front(&DirectoryGuard::compare, this), [this](const base::Result<Round>& round) {
+  tasks_.run(compare(), [this](const base::Result<Round>& round) {
+    if (!round) return run_.fail(round.error());
     if (round != Round::stopped) end_round(round == Round::current);
   });
 }
 
-DirectoryGuard::Round DirectoryGuard::compare(io::Task& task) {
-  if (!claimed_) {
-    const auto alone = clones_.run(task, own_);
-    if (!alone) return stop(task, alone.error());
-  }
+io::Task<DirectoryGuard::Round> DirectoryGuard::compare() {
+  if (!claimed_) CO_TRY(co_await clones_.run(own_));
   // An outdated read is harmless: the write that follows is conditional on the version.
   session_.sync(layout_.arrivals(), [](const auto&) {});
-  const auto node = coord::TaskSession(task, session_).get(path());
-  if (run_.failed()) return Round::stopped;
-  if (!node && node.error().code != Code::not_found) return Round::retry;
+  const auto node = co_await coord::TaskSession(session_).get(path());
+  if (run_.failed()) co_return Round::stopped;
+  if (!node && node.error().code != Code::not_found) co_return Round::retry;
   const auto marker = node ? coord::parse_marker(node->value) : coord::DirMarker{};
-  if (!marker) return stop(task, {Code::identity, path() + ": " + marker.error().text + "; correct it with zkctl set"});
+  if (!marker)
+    co_return base::fail(Code::identity, path() + ": " + marker.error().text + "; correct it with zkctl set");
   marker_ = *marker;
   version_ = node ? std::optional(node->stat.version) : std::nullopt;
 
   if (local_.behind(marker_.generation)) {
-    if (!claimed_) return rebuild(task);
-    return stop(task,
-                {Code::conflict,
-                 "the data directory is stale: this machine was rolled back, or a copy of the directory has taken "
-                 "over; restart the server to rebuild it"});
+    if (!claimed_) co_return co_await rebuild();
+    co_return base::fail(
+        Code::conflict,
+        "the data directory is stale: this machine was rolled back, or a copy of the directory has taken "
+        "over; restart the server to rebuild it");
   }
-  if (local_ != marker_.generation) return advance(task, local_);  // not published yet, or the marker was lost
-  if (!claimed_ || covered_ != journal_end()) return advance(task, successor());
-  return Round::current;
+  if (local_ != marker_.generation) co_return co_await advance(local_);  // not published yet, or the marker was lost
+  if (!claimed_ || covered_ != journal_end()) co_return co_await advance(successor());
+  co_return Round::current;
 }
 
-DirectoryGuard::Round DirectoryGuard::rebuild(io::Task& task) {
+io::Task<DirectoryGuard::Round> DirectoryGuard::rebuild() {
   if (!rebuilder_)
     base::log(Level::error, "stale-directory", {{"generation", local_.count}, {"expected", marker_.generation.count}});
   // Other servers ignore an incarnation that they have seen superseded.
-  task.wait([&](const auto& done) { storage_.raise_incarnation(marker_.incarnation, done); });
-  const auto outcome = task.await<Rebuilder::Outcome>([&](auto done) {
+  co_await io::wait([&](const auto& done) { storage_.raise_incarnation(marker_.incarnation, done); });
+  const auto outcome = co_await io::await_value<Rebuilder::Outcome>([&](auto done) {
     rebuilder_ = std::make_unique<Rebuilder>(host_.loop(), storage_, session_, layout_, peers_);
     rebuilder_->run(marker_.stale == local_ ? marker_.accepted : std::set<model::ServerId>{}, done);
   });
-  if (outcome.waiting.empty()) return advance(task, successor());
+  if (outcome.waiting.empty()) co_return co_await advance(successor());
 
   if (std::exchange(waiting_, outcome.waiting) != outcome.waiting)
     base::log(Level::error, "rebuild-waiting", {{"reason", waiting_}, {"see", "zkctl status"}});
@@ -117,27 +116,27 @@ DirectoryGuard::Round DirectoryGuard::rebuild(io::Task& task) {
   if (std::exchange(next.stale, local_) != local_) next.accepted.clear();  // the operator accepted another copy
   next.waiting = outcome.waiting;
   next.missing = outcome.missing;
-  if (next != marker_) publish(task, next);
-  return Round::retry;
+  if (next != marker_) CO_TRY(co_await publish(next));
+  co_return Round::retry;
 }
 
-DirectoryGuard::Round DirectoryGuard::advance(io::Task& task, coord::Generation next) {
+io::Task<DirectoryGuard::Round> DirectoryGuard::advance(coord::Generation next) {
   const auto covers = next == local_ ? std::nullopt : std::optional(journal_end());
   const auto saved = std::make_shared<base::Status>();  // the write may outlive the task
   const auto save = [disk = &host_.disk(), next, saved] {
     *saved = disk->write_whole(kGenerationPath, generation_text(next) + generation_text(next));
   };
-  task.wait([&](const auto& done) { storage_.executor().run(store::Lane::background, save, done); });
+  co_await io::wait([&](const auto& done) { storage_.executor().run(store::Lane::background, save, done); });
   if (!std::exchange(save_failed_, !*saved) && !*saved)
     base::log(Level::warn, "generation-not-saved", {{"error", to_string(saved->error())}});
   if (!*saved) {
-    if (claimed_ || local_.behind(marker_.generation)) return Round::retry;
-    return publish(task, marker_for(marker_.generation));  // a full disk must not prevent a start
+    if (claimed_ || local_.behind(marker_.generation)) co_return Round::retry;
+    co_return co_await publish(marker_for(marker_.generation));  // a full disk must not prevent a start
   }
   local_ = next;
-  const auto round = publish(task, marker_for(next));
+  const auto round = co_await publish(marker_for(next));
   if (round == Round::current) covered_ = covers;
-  return round;
+  co_return round;
 }
 
 coord::DirMarker DirectoryGuard::marker_for(coord::Generation generation) const {
@@ -151,23 +150,14 @@ coord::DirMarker DirectoryGuard::marker_for(coord::Generation generation) const 
   return next;
 }
 
-DirectoryGuard::Round DirectoryGuard::publish(io::Task& task, const coord::DirMarker& marker) {
+io::Task<DirectoryGuard::Round> DirectoryGuard::publish(const coord::DirMarker& marker) {
   // not_found: the arrival event is gone, so there is nothing to compare with. zkctl fsck reports that.
   const auto outcome = [](const auto& written) {
     return written || written.error().code == Code::not_found ? Round::current : Round::retry;
   };
-  coord::TaskSession session(task, session_);
-  if (version_) return outcome(session.set(path(), coord::marker_text(marker), *version_));
-  return outcome(session.create(path(), coord::marker_text(marker)));
-}
-
-// The failure handler may shut the server down, so it runs on the loop's stack.
-DirectoryGuard::Round DirectoryGuard::stop(io::Task& task, const base::Error& error) {
-  task.wait([&](const auto& done) {
-    run_.fail(error);
-    done();
-  });
-  return Round::stopped;
+  coord::TaskSession session(session_);
+  if (version_) co_return outcome(co_await session.set(path(), coord::marker_text(marker), *version_));
+  co_return outcome(co_await session.create(path(), coord::marker_text(marker)));
 }
 
 void DirectoryGuard::end_round(bool current) {

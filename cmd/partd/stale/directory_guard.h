@@ -15,9 +15,9 @@
 #include <optional>
 
 #include "cmd/partd/stale/rebuilder.h"
+#include "lib/common/io/task.h"
 #include "lib/control/cluster/clone_check.h"
 #include "lib/control/coord/dir_marker.h"
-#include "lib/control/task/task.h"
 
 namespace cantle::partd {
 
@@ -47,11 +47,11 @@ class DirectoryGuard {
   enum class Round : uint8_t { current, retry, stopped };  // stopped: the server has failed
 
   void tick();
-  Round compare(io::Task& task);
-  Round rebuild(io::Task& task);
-  Round advance(io::Task& task, coord::Generation next);
-  Round publish(io::Task& task, const coord::DirMarker& marker);
-  Round stop(io::Task& task, const base::Error& error);
+  // An error ends the server.
+  io::Task<Round> compare();
+  io::Task<Round> rebuild();
+  io::Task<Round> advance(coord::Generation next);
+  io::Task<Round> publish(const coord::DirMarker& marker);
   coord::DirMarker marker_for(coord::Generation generation) const;
   void end_round(bool current);
   coord::Generation successor() { return {marker_.generation.count + 1, host_.random().u64()}; }

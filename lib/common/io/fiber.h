@@ -1,5 +1,5 @@
 // FiberPool: runs functions on their own stacks, so that they can wait for the event loop in the middle of a call.
-// Outside the data path, use io::Tasks (task.h), which has simpler rules for cancellation.
+// Use io::Task (task.h) instead, unless the wait is below a frame that cannot be a coroutine, such as a Lua call.
 //
 // Never wait inside a catch block or during stack unwinding: all fibers share the thread's exception state.
 //

@@ -10,8 +10,8 @@
 
 #include "lib/common/coord/coord.h"
 #include "lib/common/coord/layout.h"
+#include "lib/common/io/task.h"
 #include "lib/common/rpc/peer.h"
-#include "lib/control/task/task.h"
 
 namespace cantle::client {
 
@@ -19,7 +19,7 @@ class CloneCheck {
  public:
   CloneCheck(io::Loop& loop, coord::Session& session, const coord::Layout& layout, rpc::Identity identity);
   // `own` is the registration that this server would make. identity: a copy is running.
-  base::Status run(io::Task& task, const coord::Active& own);
+  io::Task<> run(coord::Active own);
 
  private:
   io::Loop& loop_;

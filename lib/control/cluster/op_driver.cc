@@ -36,7 +36,7 @@ OpDriver::~OpDriver() { let_go(); }
 void OpDriver::start() {
   timer_.start(kTick, kTick);
   if (!options_.drive || options_.without_task) return feed_later(driver::Begin{loop_.now()});
-  tasks_.run(std::bind_front(&OpDriver::take, this), [this](const base::Status&) { feed(driver::Begin{loop_.now()}); });
+  tasks_.run(take(), [this](const base::Status&) { feed(driver::Begin{loop_.now()}); });
 }
 
 void OpDriver::abort(const std::string& reason) { feed(driver::AbortAsked{loop_.now(), reason}); }
@@ -57,7 +57,7 @@ void OpDriver::feed_later(driver::Input input) {
 }
 
 void OpDriver::perform(const driver::Look& e) {
-  tasks_.run<proto::World>(std::bind_front(&OpDriver::look, this), [this, number = e.number](auto world) {
+  tasks_.run(look(), [this, number = e.number](auto world) {
     if (world && events_.on_world) events_.on_world(*world);
     feed(driver::Looked{loop_.now(), number, std::move(world)});
   });
@@ -65,36 +65,36 @@ void OpDriver::perform(const driver::Look& e) {
 
 // A sync; then who lives, what was observed, and last the map, so that it is the newest of the three; and behind it the
 // governments that the attempt waits for.
-base::Result<proto::World> OpDriver::look(io::Task& fiber) {
-  coord::TaskSession reader(fiber, session());
+io::Task<proto::World> OpDriver::look() {
+  coord::TaskSession reader(session());
   const auto& layout = md_.layout();
   proto::World world;
-  TRY(reader.sync(layout.distributions()));
-  TRY_ASSIGN(const auto actives, reader.child_values(layout.active()));
+  CO_TRY(co_await reader.sync(layout.distributions()));
+  CO_TRY_ASSIGN(const auto actives, co_await reader.child_values(layout.active()));
   for (const auto& [name, text] : actives)
     if (const auto active = coord::parse_active(text); active && active->role == coord::Role::partd)
       world.live.insert(model::ServerId{name});
 
-  TRY_ASSIGN(const auto tables, reader.children(layout.distributions()));
-  TRY_ASSIGN(const auto distribution, coord::find_distribution(tables.names, table_));
+  CO_TRY_ASSIGN(const auto tables, co_await reader.children(layout.distributions()));
+  CO_TRY_ASSIGN(const auto distribution, coord::find_distribution(tables.names, table_));
   // Hints only (S33): the slow timer looks again anyway.
   watches_.get(session(), layout.config(distribution), [](auto&&) {});
   watches_.children(session(), layout.observed(distribution), [](auto&&) {});
   for (const auto& server : world.live) watches_.get(session(), layout.observed(distribution, server), [](auto&&) {});
-  TRY_ASSIGN(const auto reports, reader.child_values(layout.observed(distribution)));
+  CO_TRY_ASSIGN(const auto reports, co_await reader.child_values(layout.observed(distribution)));
   for (const auto& [name, text] : reports)
     if (const auto observed = coord::parse_observed(text)) world.observed[model::ServerId{name}] = observed->txnseq;
 
-  TRY_ASSIGN(world.map,
-             fiber.await<base::Result<MdClient::MapPtr>>([&](auto done) { md_.get(table_, {}, kMapTimeout, done); }));
+  CO_TRY_ASSIGN(world.map,
+                co_await io::await_result<MdClient::MapPtr>([&](auto done) { md_.get(table_, {}, kMapTimeout, done); }));
 
   const auto wanted = proto::governed_by(*world.map, attempt_);  // empty for a push table
   const auto read = [&](auto done) {
     coord::read_governments(session(), layout, coord::table_directory(table_), wanted, done);
   };
-  TRY_ASSIGN(auto governments, fiber.await<base::Result<coord::GovernmentsRead>>(read));
+  CO_TRY_ASSIGN(auto governments, co_await io::await_result<coord::GovernmentsRead>(read));
   for (auto& [id, r] : governments) world.governments[id] = {std::move(r.government), r.version};
-  return world;
+  co_return world;
 }
 
 void OpDriver::perform(const driver::Submit& e) {
@@ -103,30 +103,30 @@ void OpDriver::perform(const driver::Submit& e) {
                                       base::fail(Code::unavailable, "left to the process running the operation")});
   if (options_.without_task) return send(e);
   if (task_session_ != 0 && task_session_ == session().session_id()) return send(e);
-  tasks_.run(std::bind_front(&OpDriver::take, this), [this, e](const base::Status& taken) {
+  tasks_.run(take(), [this, e](const base::Status& taken) {
     taken ? send(e) : feed(driver::Changed{loop_.now(), e.number, taken});
   });
 }
 
-base::Status OpDriver::take(io::Task& fiber) {
-  coord::TaskSession writer(fiber, session());
+io::Task<> OpDriver::take() {
+  coord::TaskSession writer(session());
   const uint64_t under = session().session_id();
   const auto text = coord::task_text({this_process(), table_, std::string(proto::op_name(kind_))});
-  const auto made = writer.create(task(), text, coord::CreateMode::ephemeral);
+  const auto made = co_await writer.create(task(), text, coord::CreateMode::ephemeral);
   if (made) {
     task_session_ = under;
-    return base::ok();
+    co_return base::ok();
   }
-  if (made.error().code != Code::exists) return base::fail(made.error());
+  if (made.error().code != Code::exists) co_return base::fail(made.error());
   // Somebody drives it; or this is ours, and the answer to an earlier try was lost.
-  const auto node = writer.get(task());
-  if (!node) return base::fail(Code::unavailable, node.error().text);
+  const auto node = co_await writer.get(task());
+  if (!node) co_return base::fail(Code::unavailable, node.error().text);
   if (node->stat.ephemeral_owner == session().session_id()) {
     task_session_ = session().session_id();
-    return base::ok();
+    co_return base::ok();
   }
   const auto other = coord::parse_task(node->value);
-  return base::fail(Code::unavailable, (other ? other->driver : "another process") + " is running the operation");
+  co_return base::fail(Code::unavailable, (other ? other->driver : "another process") + " is running the operation");
 }
 
 void OpDriver::send(const driver::Submit& e) {

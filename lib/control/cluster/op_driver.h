@@ -27,7 +27,7 @@
 #include "lib/common/io/loop.h"
 #include "lib/common/io/timer.h"
 #include "lib/control/proto/reshape/drivers.h"
-#include "lib/control/task/task.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::client {
 
@@ -61,8 +61,8 @@ class OpDriver {
   void perform(const proto::driver::Submit& e);
   void perform(const proto::driver::Waiting& e);
   void perform(const proto::driver::Ended& e);
-  base::Result<proto::World> look(io::Task& fiber);
-  base::Status take(io::Task& fiber);
+  io::Task<proto::World> look();
+  io::Task<> take();
   void send(const proto::driver::Submit& e);
   void let_go();
 

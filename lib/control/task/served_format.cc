@@ -28,18 +28,17 @@ base::Result<Format> check_cluster(const base::Result<Node>& node, const Cluster
 
 }  // namespace
 
-base::Result<Format> await_served_format(io::Task& task, Session& session, Timers& timers, const ClusterToJoin& cluster,
-                                         std::string& waiting) {
+io::Task<Format> await_served_format(Session& session, Timers& timers, ClusterToJoin cluster, std::string& waiting) {
   const Layout layout(cluster.name);
   for (;;) {
-    if (const auto node = TaskSession(task, session).get(layout.format());
+    if (const auto node = co_await TaskSession(session).get(layout.format());
         node || node.error().code == base::Code::not_found) {
       auto format = check_cluster(node, cluster);
       if (!format || format->format >= model::kFormatServed) {
         waiting.clear();
-        return format;
+        co_return format;
       }
-      const auto raised = task.await<base::Status>(
+      const auto raised = co_await io::await_result(
           [&](auto done) { raise_format(session, layout, model::kFormatServed, check_running_servers, done); });
       if (raised) continue;
       // Other errors are usually a race with another starting server.
@@ -47,7 +46,7 @@ base::Result<Format> await_served_format(io::Task& task, Session& session, Timer
       if (waiting != raised.error().text) base::log(level, "format-too-old", {{"waits", raised.error().text}});
       waiting = raised.error().text;
     }
-    task.sleep(timers, kServedFormatRetry);
+    co_await io::sleep(timers, kServedFormatRetry);
   }
 }
 

@@ -13,7 +13,7 @@
 #include "lib/common/coord/coord.h"
 #include "lib/common/coord/layout.h"
 #include "lib/common/coord/timers.h"
-#include "lib/control/task/task.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::coord {
 
@@ -26,7 +26,6 @@ struct ClusterToJoin {
 // Retries until the cluster has a format that this build serves. Meanwhile, it logs why the format cannot be raised and
 // keeps that reason in `waiting`.
 //   identity   there is no such cluster, the data directory belongs to another one, or its format is too new
-base::Result<Format> await_served_format(io::Task& task, Session& session, Timers& timers, const ClusterToJoin& cluster,
-                                         std::string& waiting);
+io::Task<Format> await_served_format(Session& session, Timers& timers, ClusterToJoin cluster, std::string& waiting);
 
 }  // namespace cantle::coord

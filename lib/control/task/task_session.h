@@ -1,7 +1,8 @@
-// TaskSession: a Session for an io::Task. Each call suspends the task until it is answered, and sets no watch.
+// TaskSession: a Session for an io::Task. No call sets a watch. Await each one at once, because it refers to
+// its arguments and to this object.
 //
-//   coord::TaskSession coord(task, session);
-//   TRY_ASSIGN(const auto node, coord.get(path));
+//   coord::TaskSession coord(session);
+//   CO_TRY_ASSIGN(const auto node, co_await coord.get(path));
 #pragma once
 
 #include <map>
@@ -9,28 +10,27 @@
 #include <vector>
 
 #include "lib/common/coord/coord.h"
-#include "lib/control/task/task.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::coord {
 
 class TaskSession {
  public:
-  TaskSession(io::Task& task, Session& session) : task_(task), session_(session) {}
+  explicit TaskSession(Session& session) : session_(session) {}
 
-  base::Result<Node> get(const std::string& path);
-  base::Result<Children> children(const std::string& path);
-  base::Result<std::string> create(const std::string& path, const std::string& value,
-                                   CreateMode mode = CreateMode::persistent);
-  base::Result<Stat> set(const std::string& path, const std::string& value, int32_t version);
-  base::Result<std::vector<OpResult>> multi(std::vector<Op> ops);
-  base::Status sync(const std::string& path);
+  io::Task<Node> get(const std::string& path);
+  io::Task<Children> children(const std::string& path);
+  io::Task<std::string> create(const std::string& path, const std::string& value,
+                               CreateMode mode = CreateMode::persistent);
+  io::Task<Stat> set(const std::string& path, const std::string& value, int32_t version);
+  io::Task<std::vector<OpResult>> multi(std::vector<Op> ops);
+  io::Task<> sync(const std::string& path);
 
   // The values of a directory's children by name, read in parallel. A missing directory or child is not an error.
-  base::Result<std::map<std::string, std::string>> child_values(const std::string& directory);
-  base::Result<std::map<std::string, std::string>> child_values(const std::string& directory, const Children& listed);
+  io::Task<std::map<std::string, std::string>> child_values(const std::string& directory);
+  io::Task<std::map<std::string, std::string>> child_values(const std::string& directory, const Children& listed);
 
  private:
-  io::Task& task_;
   Session& session_;
 };
 

@@ -14,13 +14,15 @@ class CoordTaskSession : public testing::Test {
 
   void read(const std::string& directory) {
     for (const auto* path : {"/d", "/d/a", "/d/b"}) session_.put(path, path);
-    tasks_.run<Values>(
-        [this, directory](io::Task& task) { return TaskSession(task, session_).child_values(directory); },
-        [this](const base::Result<Values>& values) { results_.push_back(values.value()); });
+    directory_ = directory;
+    tasks_.run(reader_.child_values(directory_),
+               [this](const base::Result<Values>& values) { results_.push_back(values.value()); });
     session_.step();
   }
 
   FakeSession session_;
+  TaskSession reader_{session_};
+  std::string directory_;
   std::vector<Values> results_;
   io::Tasks tasks_;
 };

@@ -1,9 +1,8 @@
 // The rules by which a task waits, continues and is cancelled.
-#include "lib/control/task/task.h"
+#include "lib/common/io/task.h"
 
 #include <gtest/gtest.h>
 
-#include <cstdlib>
 #include <string>
 
 namespace cantle::io {
@@ -11,20 +10,36 @@ namespace {
 
 class IoTask : public testing::Test {
  protected:
-  int next_number(Task& task) {
-    return task.await<int>([this](auto done) { callbacks_.emplace_back(done); });
+  Task<int> next_number() {
+    co_return co_await await_value<int>([this](auto done) { callbacks_.emplace_back(done); });
   }
   // Adds two numbers. `local_` expires when the task's variables are destroyed.
-  Tasks::Body<int> sum() {
-    return [this](Task& task) {
-      const auto first = std::make_shared<int>(0);
-      local_ = first;
-      *first = next_number(task);
-      steps_ += "first ";
-      return *first + next_number(task);
-    };
+  Task<int> sum() {
+    const auto first = std::make_shared<int>(0);
+    local_ = first;
+    CO_TRY_ASSIGN(*first, co_await next_number());
+    steps_ += "first ";
+    CO_TRY_ASSIGN(const int second, co_await next_number());
+    co_return *first + second;
   }
-  Tasks::Done<int> record() {
+  // Returns the results of sum() and next_number() as the digits of one number.
+  Task<int> both() {
+    std::vector<Task<int>> tasks;
+    tasks.push_back(sum());
+    tasks.push_back(next_number());
+    CO_TRY_ASSIGN(const auto results, co_await when_all(std::move(tasks)));
+    co_return (10 * results.at(0).value()) + results.at(1).value();
+  }
+  // Calls `before`, and then waits for the Wake that it gives to `start`.
+  Task<int> wait_for(std::function<void()> before, std::function<void(const Wake&)> start) {
+    const auto local = std::make_shared<int>(0);
+    local_ = local;
+    before();
+    co_await io::wait(start);
+    steps_ += "continued";
+    co_return 0;
+  }
+  TaskDone<int> record() {
     return [this](const base::Result<int>& result) { steps_ += "done " + std::to_string(result.value_or(-1)); };
   }
   void answer(size_t wait, int number) { std::function(callbacks_.at(wait))(number); }
@@ -36,7 +51,7 @@ class IoTask : public testing::Test {
 };
 
 TEST_F(IoTask, ContinuesInsideTheCallbackAndIgnoresASecondCall) {
-  tasks_->run<int>(sum(), record());
+  tasks_->run(sum(), record());
   answer(0, 1);
   EXPECT_EQ(steps_, "first ");
   answer(0, 100);
@@ -45,22 +60,43 @@ TEST_F(IoTask, ContinuesInsideTheCallbackAndIgnoresASecondCall) {
   EXPECT_EQ(steps_, "first done 3");
 }
 
+Task<int> one_at_once() {
+  co_return co_await await_value<int>([](auto done) {
+    done(1);
+    done(2);
+  });
+}
+
+Task<int> count_to(int limit) {
+  int total = 0;
+  while (total < limit) total += (co_await one_at_once()).value();
+  co_return total;
+}
+
 TEST_F(IoTask, SynchronousCallbacksDoNotGrowTheStack) {
-  const auto count = [](Task& task) {
-    int total = 0;
-    for (int i = 0; i < 100000; i++)
-      total += task.await<int>([](auto done) {
-        done(1);
-        done(2);
-      });
-    return total;
-  };
-  tasks_->run<int>(count, record());
-  EXPECT_EQ(steps_, "done 100000");
+  tasks_->run(count_to(1000001), record());
+  EXPECT_EQ(steps_, "done 1000001");
+}
+
+Task<int> add_one(Task<int> task) {
+  CO_TRY_ASSIGN(const int number, co_await task);
+  co_return number + 1;
+}
+
+Task<int> refuse() { co_return base::fail(base::Code::denied, "no"); }
+
+TEST_F(IoTask, AnErrorEndsTheTasksThatAwaitIt) {
+  tasks_->run(add_one(add_one(refuse())), record());
+  EXPECT_EQ(steps_, "done -1");
+}
+
+TEST_F(IoTask, ATaskThatIsNotRunDoesNothing) {
+  const auto task = sum();
+  EXPECT_TRUE(callbacks_.empty());
 }
 
 TEST_F(IoTask, CancellingDestroysTheVariablesAndRunsNothingElse) {
-  tasks_->run<int>(sum(), record());
+  tasks_->run(sum(), record());
   EXPECT_FALSE(local_.expired());
   tasks_.reset();
   EXPECT_TRUE(local_.expired());
@@ -69,62 +105,62 @@ TEST_F(IoTask, CancellingDestroysTheVariablesAndRunsNothingElse) {
 }
 
 TEST_F(IoTask, TheOwnerMayBeDestroyedWhileACallStarts) {
-  const auto body = [this](Task& task) {
-    const auto local = std::make_shared<int>(0);
-    local_ = local;
-    task.wait([this](const Task::Wake& wake) {
-      wake();
-      tasks_.reset();
-      EXPECT_FALSE(local_.expired());
-    });
-    steps_ += "continued";
-    return 0;
+  const auto start = [this](const Wake& wake) {
+    wake();
+    tasks_.reset();
+    EXPECT_FALSE(local_.expired());
   };
-  tasks_->run<int>(body, record());
+  tasks_->run(wait_for([] {}, start), record());
   EXPECT_TRUE(local_.expired());
   EXPECT_EQ(steps_, "");
 }
 
 TEST_F(IoTask, TheOwnerMayBeDestroyedByTheTask) {
-  const auto body = [this](Task& task) {
-    tasks_.reset();
-    return next_number(task);
-  };
-  tasks_->run<int>(body, record());
-  EXPECT_TRUE(callbacks_.empty());
+  tasks_->run(wait_for([this] { tasks_.reset(); }, [this](const Wake&) { steps_ += "started"; }), record());
+  EXPECT_TRUE(local_.expired());
   EXPECT_EQ(steps_, "");
 }
 
 TEST_F(IoTask, DoneMayDestroyTheOwnerAndItsOtherTasks) {
-  tasks_->run<int>(sum(), record());
-  tasks_->run<int>([this](Task& task) { return next_number(task); }, [this](const auto&) { tasks_.reset(); });
+  tasks_->run(sum(), record());
+  tasks_->run(next_number(), [this](const auto&) { tasks_.reset(); });
   answer(1, 1);
   EXPECT_TRUE(local_.expired());
   answer(0, 1);
   EXPECT_EQ(steps_, "");
 }
 
-TEST_F(IoTask, CallsAndDoneRunOnTheCallersStack) {
-  const auto near = [here = reinterpret_cast<intptr_t>(__builtin_frame_address(0))] {
-    return std::abs(reinterpret_cast<intptr_t>(__builtin_frame_address(0)) - here) < 32768 ? "caller " : "fiber ";
-  };
-  const auto body = [&](Task& task) {
-    steps_ += near();
-    task.wait([&](const Task::Wake& wake) {
-      steps_ += near();
-      wake();
-    });
-    return base::ok();
-  };
-  tasks_->run(body, [&](const base::Status&) { steps_ += near(); });
-  EXPECT_EQ(steps_, "fiber caller caller ");
+TEST_F(IoTask, ConcurrentTasksKeepTheirOrderInTheResults) {
+  tasks_->run(both(), record());
+  answer(1, 7);
+  answer(0, 1);
+  EXPECT_EQ(steps_, "first ");
+  answer(2, 2);
+  EXPECT_EQ(steps_, "first done 37");
+}
+
+TEST_F(IoTask, CancellingATaskCancelsThoseThatItAwaitsTogether) {
+  tasks_->run(both(), record());
+  tasks_.reset();
+  EXPECT_TRUE(local_.expired());
+  answer(0, 1);
+  EXPECT_EQ(steps_, "");
+}
+
+TEST_F(IoTask, ConcurrentTasksWithoutAnOwnerEndWithTheirCallbacks) {
+  auto kept = std::make_shared<int>(0);
+  const std::weak_ptr<int> done_exists = kept;
+  spawn(both(), [kept = std::move(kept)](const auto&) {});
+  EXPECT_FALSE(done_exists.expired());
+  callbacks_.clear();
+  EXPECT_TRUE(local_.expired() && done_exists.expired());
 }
 
 TEST_F(IoTask, ADetachedTaskLivesAsLongAsItsCallback) {
-  Tasks::run_detached<int>(sum(), record());
+  spawn(sum(), record());
   answer(0, 1);
   answer(1, 2);
-  Tasks::run_detached<int>(sum(), record());
+  spawn(sum(), record());
   EXPECT_FALSE(local_.expired());
   callbacks_.clear();
   EXPECT_TRUE(local_.expired());
