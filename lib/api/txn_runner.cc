@@ -91,15 +91,16 @@ void TxnRunner::step(Callback<T> done, std::function<void(const Callback<T>&)> b
   });
 }
 
-// Runs `begin` on the client's thread. `done` must keep this object alive.
+// Runs the task of `begin` on the client's thread. `done` must keep this object alive.
 template <class T>
-void TxnRunner::call(std::function<void(const client::Done<T>&)> begin, Callback<T> done) {
+void TxnRunner::call(std::function<io::Task<T>()> begin, Callback<T> done) {
   auto run = [this, begin = std::move(begin)](Session& session, const Callback<T>& reply) {
     if (!reads_) reads_ = std::make_shared<client::TxnReads>(session.internal(), timeout_);
     reads_->set_timeout_is_default(timeout_is_default_);
-    reads_->allow_reserved();               // for claim(); add() refuses such keys
-    const auto alive = shared_from_this();  // the reply may come from inside begin()
-    begin([reply](base::Result<T> result) { result ? reply(std::move(*result)) : reply(to_public(result.error())); });
+    reads_->allow_reserved();  // for claim(); add() refuses such keys
+    io::spawn(begin(), [reads = reads_, reply](base::Result<T> result) {
+      result ? reply(std::move(*result)) : reply(to_public(result.error()));
+    });
   };
   const client::Cancellation::Scope scope(cancellation_);
   // The pending requests may all be waiting for this run's reservations.
@@ -228,8 +229,8 @@ void TxnRunner::start_read(const std::shared_ptr<const Read>& wanted, const Call
     if (own) needed.ops.back().head.reset();
   }
   call<std::vector<model::TxnValue>>(
-      [this, snapshot = wanted->isolation == Isolation::snapshot, needed = std::move(needed)](const auto& then) {
-        snapshot ? reads_->snapshot_get(needed, then) : reads_->get(needed, then);
+      [this, snapshot = wanted->isolation == Isolation::snapshot, needed = std::move(needed)] {
+        return snapshot ? reads_->snapshot_get(needed) : reads_->get(needed);
       },
       [this, wanted, done](auto values) {
         done(values ? with_own_writes(*wanted, std::move(values).value()) : fail(read_error(values.error())));
@@ -283,8 +284,8 @@ void TxnRunner::start_scan(const model::ScanRequest& request, Isolation isolatio
                       ? progress.cursor
                       : model::cursor_after(model::key_mapping(*progress.map), request, *(live - 1));
   }
-  const auto begin = [this, rest, isolation, deleted](const auto& then) {
-    isolation == Isolation::snapshot ? reads_->snapshot_scan(rest, then, deleted) : reads_->scan(rest, then, deleted);
+  const auto begin = [this, rest, isolation, deleted] {
+    return isolation == Isolation::snapshot ? reads_->snapshot_scan(rest, deleted) : reads_->scan(rest, deleted);
   };
   call<client::TxnScanResult>(begin, [this, request, own, name, cursor = rest.cursor, done](auto stored) {
     if (!stored) return done(fail(stored.error()));
@@ -327,7 +328,7 @@ void TxnRunner::delete_ranges_and_commit(const std::shared_ptr<WriteBuffer>& buf
                                          const std::shared_ptr<std::vector<model::ScanRequest>>& scans,
                                          const Callback<bool>& done) {
   if (scans->empty()) return check_and_commit(buffer, done);
-  call<client::TxnScanResult>([this, scans](const auto& then) { reads_->scan(scans->back(), then); },
+  call<client::TxnScanResult>([this, scans] { return reads_->scan(scans->back()); },
                               [this, buffer, scans, done](Result<client::TxnScanResult> scanned) {
                                 const auto table = std::move(scans->back().table);
                                 scans->pop_back();
@@ -342,20 +343,20 @@ void TxnRunner::delete_ranges_and_commit(const std::shared_ptr<WriteBuffer>& buf
 void TxnRunner::check_and_commit(const std::shared_ptr<WriteBuffer>& buffer, const Callback<bool>& done) {
   auto gets = buffer->reads_for_checks();
   if (gets.ops.empty()) return send_commit(buffer->take_commit({}), done);
-  call<std::vector<model::TxnValue>>(
-      [this, gets = std::move(gets)](const auto& then) { reads_->get_in_pieces(gets, then); },
-      [this, buffer, done](auto values) {
-        if (values) return send_commit(buffer->take_commit(std::move(values).value()), done);
-        fail(values.error());
-        send_commit(client::TxnBuilder{}, done);
-      });
+  call<std::vector<model::TxnValue>>([this, gets = std::move(gets)] { return reads_->get_in_pieces(gets); },
+                                     [this, buffer, done](auto values) {
+                                       if (values)
+                                         return send_commit(buffer->take_commit(std::move(values).value()), done);
+                                       fail(values.error());
+                                       send_commit(client::TxnBuilder{}, done);
+                                     });
 }
 
 void TxnRunner::send_commit(Result<client::TxnBuilder> built, const Callback<bool>& done) {
   if (!built) fail(built.error());
   const auto txn = std::make_shared<const client::TxnBuilder>(built ? std::move(built).value() : client::TxnBuilder{});
   call<client::TxnReads::Verdict>(
-      [this, txn](const auto& then) { reads_->commit(*txn, then); },
+      [this, txn] { return reads_->commit(*txn); },
       [this, txn, done](const auto& verdict) {
         if (!verdict) return done(end(fail(verdict.error())));
         const auto& reply = verdict.value();

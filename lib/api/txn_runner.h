@@ -80,7 +80,7 @@ class TxnRunner : public std::enable_shared_from_this<TxnRunner> {
   template <class T>
   void step(Callback<T> done, std::function<void(const Callback<T>&)> body);
   template <class T>
-  void call(std::function<void(const client::Done<T>&)> begin, Callback<T> done);
+  void call(std::function<io::Task<T>()> begin, Callback<T> done);
   Error fail(const Error& error);
   Error fail(const base::Error& error);
 

@@ -82,115 +82,78 @@ class MultiGet : public std::enable_shared_from_this<MultiGet> {
   size_t sent_ = 0, received_ = 0, bytes_ = 0;
 };
 
+base::Result<Values> within_limit(Values values, size_t bytes_max) {
+  size_t bytes = 0;
+  for (const auto& value : values) bytes += value ? value->value.size() : 0;
+  TRY(check_get_many_bytes(bytes, bytes_max));
+  return values;
+}
+
+io::Task<Values> get_from_snapshots(Client& client, MapPtr map, const std::vector<std::string>& keys,
+                                    const ReadDeadline& deadline, size_t bytes_max) {
+  const model::Interval range{*std::ranges::min_element(keys), *std::ranges::max_element(keys) + '\0'};
+  const auto take = [&](const auto& done) { HeldSnapshots::take(client, map, range, deadline, done); };
+  for (;;) {
+    CO_TRY_ASSIGN(const auto held, co_await io::await_result<HeldSnapshots::Ptr>(take));
+    // A snapshot returns fewer values than keys only if they exceed the limit.
+    auto values = co_await io::await_result<Values>([&](const auto& done) {
+      std::make_shared<TableSnapshot>(client, held)->get(keys, bytes_max + 1, deadline.timeout(), done);
+    });
+    co_await io::wait([&](const io::Wake& released) { held->release(released); });
+    if (values) co_return within_limit(std::move(*values), bytes_max);
+    if (!deadline.allows_restart(values.error())) co_return values;
+  }
+}
+
+io::Task<model::TxnReply> validate_gets(Client& client, const std::string& table, const std::vector<std::string>& keys,
+                                        const Values& values, const ReadDeadline& deadline) {
+  std::vector<model::TxnOp> checks;
+  checks.reserve(keys.size());
+  for (size_t i = 0; i < keys.size(); i++) {
+    const auto& value = values[i];
+    checks.push_back(check_of_read(table, keys[i],
+                                   {.found = value.has_value(), .version = value ? value->version : model::Version{}}));
+  }
+  return check_in_pieces(std::move(checks), [&client, deadline](std::vector<model::TxnOp> piece) {
+    return send_txn(client, std::move(piece), {.timeout = deadline.left() / 2, .fail_fast = true});
+  });
+}
+
 // Gets keys from one instant. One read-only transaction does that for most reads. If it fails, usually because of its
 // size, the keys are read one by one, which also reports errors as a get does, and validated as InstantPlan decides.
-class InstantGet : public std::enable_shared_from_this<InstantGet> {
- public:
-  InstantGet(Client& client, std::string table, std::vector<std::string> keys, const ReadOptions& options,
-             size_t bytes_max, Done<Values> done)
-      : client_(client),
-        table_(std::move(table)),
-        keys_(std::move(keys)),
-        options_(options),
-        bytes_max_(bytes_max),
-        deadline_(client, options.timeout),
-        done_(std::move(done)) {}
-
-  void find_map() {
-    with_table_map(client_, table_, deadline_, std::bind_front(&InstantGet::begin, shared_from_this()));
-  }
-
- private:
-  void begin(base::Result<MapPtr> map) {
-    if (!map) return done_(base::fail(std::move(map).error()));
-    map_ = std::move(*map);
-    if (!reads_one_instant(*map_, options_.level)) return read_each();
+io::Task<Values> get_at_one_instant(Client& client, std::string table, std::vector<std::string> keys,
+                                    ReadOptions options, size_t bytes_max) {
+  const ReadDeadline deadline(client, options.timeout);
+  const auto find_map = [&](const auto& done) { with_table_map(client, table, deadline, done); };
+  CO_TRY_ASSIGN(auto map, co_await io::await_result<MapPtr>(find_map));
+  if (reads_one_instant(*map, options.level)) {
     std::vector<model::TxnOp> gets;
-    gets.reserve(keys_.size());
-    for (const auto& key : keys_) gets.push_back({.table = table_, .key = key});
-    client_.txn(std::move(gets), {.timeout = deadline_.left(), .fail_fast = true},
-                std::bind_front(&InstantGet::take_txn, shared_from_this()));
-  }
-
-  void take_txn(base::Result<model::TxnReply> reply) {
-    if (!reply && deadline_.passed() && base::is_retryable(reply.error().code))
-      return done_(base::fail(std::move(reply).error()));
-    if (!reply || reply->values.size() != keys_.size()) return read_each();
-    Values values(keys_.size());
-    for (size_t i = 0; i < values.size(); i++)
-      if (auto& got = reply->values[i]; got.found)
-        values[i] = model::GetReply{std::move(got.value), got.version, {}, {}, got.expires_ms};
-    finish(std::move(values));
-  }
-
-  void read_each() {
-    auto options = options_;
-    options.timeout = deadline_.left();
-    std::make_shared<MultiGet>(client_, table_, keys_, options, bytes_max_,
-                               std::bind_front(&InstantGet::validate, shared_from_this()))
-        ->send_more();
-  }
-
-  void validate(base::Result<Values> values) {
-    if (auto other = map_with_other_replication(client_, *map_)) map_ = std::move(other);
-    if (!values || !reads_one_instant(*map_, options_.level)) return done_(std::move(values));
-    values_ = std::move(*values);
-    std::vector<model::TxnOp> checks;
-    checks.reserve(keys_.size());
-    for (size_t i = 0; i < keys_.size(); i++) {
-      const auto& value = values_[i];
-      checks.push_back(check_of_read(
-          table_, keys_[i], {.found = value.has_value(), .version = value ? value->version : model::Version{}}));
+    gets.reserve(keys.size());
+    for (const auto& key : keys) gets.push_back({.table = table, .key = key});
+    const TxnOptions at_once{.timeout = deadline.left(), .fail_fast = true};
+    auto reply = co_await send_txn(client, std::move(gets), at_once);
+    if (!reply && deadline.passed() && base::is_retryable(reply.error().code)) co_return base::fail(reply.error());
+    if (reply && reply->values.size() == keys.size()) {
+      Values values(keys.size());
+      for (size_t i = 0; i < values.size(); i++)
+        if (auto& got = reply->values[i]; got.found)
+          values[i] = model::GetReply{std::move(got.value), got.version, {}, {}, got.expires_ms};
+      co_return within_limit(std::move(values), bytes_max);
     }
-    const auto self = shared_from_this();
-    const auto send = [self](std::vector<model::TxnOp> piece, const Done<model::TxnReply>& then) {
-      self->client_.txn(std::move(piece), {.timeout = self->deadline_.left() / 2, .fail_fast = true}, then);
-    };
-    check_in_pieces(std::move(checks), send, std::bind_front(&InstantGet::validated, self));
   }
-
-  void validated(const base::Result<model::TxnReply>& reply) {
-    const auto step = plan_.validated(validation_verdict(reply));
-    if (step == InstantPlan::Step::deliver) return done_(std::move(values_));
-    values_.clear();
-    if (step == InstantPlan::Step::read) return read_each();
-    take_snapshots();
+  InstantPlan plan;
+  for (auto step = InstantPlan::Step::read; step == InstantPlan::Step::read;) {
+    options.timeout = deadline.left();
+    auto values = co_await io::await_result<Values>([&](const auto& done) {
+      std::make_shared<MultiGet>(client, table, keys, options, bytes_max, done)->send_more();
+    });
+    if (auto other = map_with_other_replication(client, *map)) map = std::move(other);
+    if (!values || !reads_one_instant(*map, options.level)) co_return values;
+    step = plan.validated(validation_verdict(co_await validate_gets(client, table, keys, *values, deadline)));
+    if (step == InstantPlan::Step::deliver) co_return values;
   }
-
-  void take_snapshots() {
-    const model::Interval range{*std::ranges::min_element(keys_), *std::ranges::max_element(keys_) + '\0'};
-    HeldSnapshots::take(client_, map_, range, deadline_,
-                        std::bind_front(&InstantGet::read_snapshot, shared_from_this()));
-  }
-
-  void read_snapshot(const base::Result<HeldSnapshots::Ptr>& held) {
-    if (!held) return done_(base::fail(held.error()));
-    const auto was_read = [self = shared_from_this(), snapshots = *held](base::Result<Values> values) {
-      snapshots->release([self, values = std::move(values)]() mutable { self->finish(std::move(values)); });
-    };
-    std::make_shared<TableSnapshot>(client_, *held)->get(keys_, bytes_max_ + 1, deadline_.timeout(), was_read);
-  }
-
-  // A snapshot returns fewer values than keys only if they exceed the limit.
-  void finish(base::Result<Values> values) {
-    if (!values) return deadline_.allows_restart(values.error()) ? take_snapshots() : done_(std::move(values));
-    size_t bytes = 0;
-    for (const auto& value : *values) bytes += value ? value->value.size() : 0;
-    if (const auto fits = check_get_many_bytes(bytes, bytes_max_); !fits) return done_(base::fail(fits.error()));
-    done_(std::move(values));
-  }
-
-  Client& client_;
-  const std::string table_;
-  const std::vector<std::string> keys_;
-  const ReadOptions options_;
-  const size_t bytes_max_;
-  const ReadDeadline deadline_;
-  const Done<Values> done_;
-  MapPtr map_;
-  InstantPlan plan_;
-  Values values_;  // until they are validated
-};
+  co_return co_await get_from_snapshots(client, map, keys, deadline, bytes_max);
+}
 
 // Reads the keys of a range page by page, and counts or deletes them.
 class RangeWalk : public std::enable_shared_from_this<RangeWalk> {
@@ -314,7 +277,7 @@ void get_many(Client& client, const std::string& table, std::vector<std::string>
   if (keys.empty()) return client.loop().defer([done = std::move(done)] { done(Values{}); });
   if (keys.size() == 1)
     return std::make_shared<MultiGet>(client, table, std::move(keys), options, bytes_max, std::move(done))->send_more();
-  std::make_shared<InstantGet>(client, table, std::move(keys), options, bytes_max, std::move(done))->find_map();
+  io::spawn(get_at_one_instant(client, table, std::move(keys), options, bytes_max), std::move(done));
 }
 
 model::ScanRequest prefix_range(const std::string& table, const std::string& prefix) {

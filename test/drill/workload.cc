@@ -108,26 +108,28 @@ void Workload::scan_and_send(const std::array<std::string, 2>& tables, const std
   for (auto n = random_.below(3); n > 0; --n) contention.conflict(tool_.loop().wall_ms(), random_);
   const auto reads = std::make_shared<client::TxnReads>(client_, kWriteTimeout + extra_time_, contention);
   const auto prefix = draw_key(random_).substr(0, 3);
-  reads->scan(client::prefix_range(tables[0], prefix), [=, this](const base::Result<client::TxnScanResult>& scanned) {
-    if (!scanned) return done(false);
-    uint64_t before = 0;
-    for (const auto& record : scanned->page.records) before += record.value.size();
-    client::TxnBuilder txn;
-    const auto last = begin_writes(tables, txn.ops);
-    txn.ops.push_back({.op = model::TxnOpKind::compare, .table = tables[0], .key = prefix, .min = 0, .max = 0});
-    for (char digit = '0'; digit <= '9'; ++digit)
-      txn.ops.push_back({.table = tables[0], .key = prefix + digit, .head = 0});
-    reads->commit(txn, [=, this](const base::Result<client::TxnReads::Verdict>& verdict) {
-      const auto reply = verdict.value_or(std::nullopt).value_or(model::TxnReply{});
-      uint64_t after = 0;
-      for (const auto& state : reply.values) after += state.length.value_or(0);
-      if (reply.failed || (!reply.values.empty() && after != before))
-        violation_ = "a transaction's checks of " + prefix + " in " + tables[0] + " disagree with its scan";
-      count("scanning transactions acknowledged", reply.committed ? 1 : 0);
-      end_writes(last, verdict.transform([&](const auto&) { return reply.committed; }));
-      done(reply.committed);
-    });
-  });
+  io::spawn(
+      reads->scan(client::prefix_range(tables[0], prefix)),
+      [=, this](const base::Result<client::TxnScanResult>& scanned) {
+        if (!scanned) return done(false);
+        uint64_t before = 0;
+        for (const auto& record : scanned->page.records) before += record.value.size();
+        client::TxnBuilder txn;
+        const auto last = begin_writes(tables, txn.ops);
+        txn.ops.push_back({.op = model::TxnOpKind::compare, .table = tables[0], .key = prefix, .min = 0, .max = 0});
+        for (char digit = '0'; digit <= '9'; ++digit)
+          txn.ops.push_back({.table = tables[0], .key = prefix + digit, .head = 0});
+        io::spawn(reads->commit(txn), [=, this, reads = reads](const base::Result<client::TxnReads::Verdict>& verdict) {
+          const auto reply = verdict.value_or(std::nullopt).value_or(model::TxnReply{});
+          uint64_t after = 0;
+          for (const auto& state : reply.values) after += state.length.value_or(0);
+          if (reply.failed || (!reply.values.empty() && after != before))
+            violation_ = "a transaction's checks of " + prefix + " in " + tables[0] + " disagree with its scan";
+          count("scanning transactions acknowledged", reply.committed ? 1 : 0);
+          end_writes(last, verdict.transform([&](const auto&) { return reply.committed; }));
+          done(reply.committed);
+        });
+      });
 }
 
 void Workload::settle() {

@@ -104,8 +104,9 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
     if (!result) return deliver(done, base::fail(std::move(result).error()));
     auto& head = *result;
     if (!head)
-      return scan_small(client_, *map_, request_, options_.limit, {.bytes = SIZE_MAX, .exact = true}, *deadline_,
-                        then(&Stream::take_small, done));
+      return io::spawn(scan_small(client_, map_->partitions.size(), request_, options_.limit,
+                                  {.bytes = SIZE_MAX, .exact = true}, *deadline_),
+                       then(&Stream::take_small, done));
     held_ = std::move(head->rest);
     is_at_head_ = is_unmarked_ = held_ != nullptr;
     if (held_) {
@@ -328,8 +329,8 @@ class InstantPage : public std::enable_shared_from_this<InstantPage> {
       return scan_full_page(client_, {.memory = kGatewayReadAhead}, request_, deadline_.timeout(), finisher(), size_);
     auto size = size_;
     size.exact = size.exact || continues_;
-    scan_small(client_, *map_, request_, request_.limit, size, deadline_,
-               std::bind_front(&InstantPage::take_small, shared_from_this()));
+    io::spawn(scan_small(client_, map_->partitions.size(), request_, request_.limit, size, deadline_),
+              std::bind_front(&InstantPage::take_small, shared_from_this()));
   }
 
  private:

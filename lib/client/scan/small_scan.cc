@@ -1,95 +1,44 @@
 #include "lib/client/scan/small_scan.h"
 
-#include <functional>
-#include <memory>
-#include <string>
 #include <utility>
-#include <vector>
 
 namespace cantle::client {
 
-namespace {
-
-class SmallScan : public std::enable_shared_from_this<SmallScan> {
- public:
-  SmallScan(Client& client, const InstantPlan& plan, model::ScanRequest request, PageSize size,
-            const ReadDeadline& deadline, Done<SmallPage> done)
-      : client_(client),
-        plan_(plan),
-        request_(std::move(request)),
-        size_(size),
-        deadline_(deadline),
-        done_(std::move(done)) {
-    request_.limit = plan_.records();
-    request_.level = model::Level::linearizable;
-    request_.with_stamp = request_.brief = true;
-  }
-
-  void read() {
-    stamps_.clear();
-    result_ = {};
-    // The second callback keeps this object alive for the first.
-    scan_full_page(client_, {.memory = kGatewayReadAhead}, request_, deadline_.left(),
-                   std::bind_front(&SmallScan::was_read, shared_from_this()), size_,
-                   std::bind_front(&SmallScan::replied, this));
-  }
-
- private:
+io::Task<SmallPage> scan_small(Client& client, size_t partitions, model::ScanRequest request, uint64_t limit,
+                               PageSize size, ReadDeadline deadline) {
   using Step = InstantPlan::Step;
-
-  bool replied(const model::ScanReply& reply, size_t bytes, bool fills_page) {
-    stamps_.push_back(reply.stamp.value_or(""));
-    const size_t earlier = result_.replies.empty() ? 0 : result_.replies.back().end;
-    result_.replies.push_back({earlier + reply.records.size(), reply.cursor, reply.lsn});
-    step_ = plan_.replied({bytes, reply.whole == true, reply.cursor.empty(), fills_page});
-    return step_ == Step::read;
-  }
-
-  void was_read(base::Result<model::ScanReply> page) {
-    if (!page) return done_(base::fail(std::move(page).error()));
-    result_.page = std::move(*page);
-    advance(step_ == Step::read ? Step::validate : step_);  // an error can end a page early
-  }
-
-  // Snapshots need no validation, so a check that is slow or fails leaves them half of the time.
-  void validate() {
+  InstantPlan plan(limit, partitions);
+  request.limit = plan.records();
+  request.level = model::Level::linearizable;
+  request.with_stamp = request.brief = true;
+  for (auto step = Step::read; step == Step::read;) {
+    SmallRead read;
     std::vector<model::TxnOp> checks;
-    checks.reserve(stamps_.size());
-    for (auto& stamp : stamps_)
-      checks.push_back({.op = model::TxnOpKind::unchanged, .table = request_.table, .stamp = std::move(stamp)});
-    client_.txn(std::move(checks), {.timeout = deadline_.left() / 2},
-                [self = shared_from_this()](const base::Result<model::TxnReply>& reply) {
-                  self->advance(self->plan_.validated(validation_verdict(reply)));
-                });
-  }
-
-  void advance(Step step) {
-    switch (step) {
-      case Step::read: return read();
-      case Step::validate: return validate();
-      case Step::deliver: return done_(SmallPage(std::move(result_)));
-      case Step::take_snapshots: return done_(SmallPage());
+    const auto replied = [&](const model::ScanReply& reply, size_t bytes, bool fills_page) {
+      checks.push_back({.op = model::TxnOpKind::unchanged, .table = request.table, .stamp = reply.stamp.value_or("")});
+      const size_t earlier = read.replies.empty() ? 0 : read.replies.back().end;
+      read.replies.push_back({earlier + reply.records.size(), reply.cursor, reply.lsn});
+      step = plan.replied({bytes, reply.whole == true, reply.cursor.empty(), fills_page});
+      return step == Step::read;
+    };
+    const auto scan = [&](const auto& done) {
+      // The observer uses this task's variables, which are gone if it is cancelled.
+      scan_full_page(
+          client, {.memory = kGatewayReadAhead}, request, deadline.left(), done, size,
+          [&replied, wake = done.wake](const auto&... reply) { return wake.pending() && replied(reply...); });
+    };
+    CO_TRY_ASSIGN(read.page, co_await io::await_result<model::ScanReply>(scan));
+    // An error can end a page early, while the plan still wants to read.
+    if (step == Step::read || step == Step::validate) {
+      // Snapshots need no validation, so a check that is slow or fails leaves them half of the time.
+      const auto validate = [&](const auto& done) {
+        client.txn(std::move(checks), {.timeout = deadline.left() / 2}, done);
+      };
+      step = plan.validated(validation_verdict(co_await io::await_result<model::TxnReply>(validate)));
     }
+    if (step == Step::deliver) co_return SmallPage(std::move(read));
   }
-
-  Client& client_;
-  InstantPlan plan_;
-  model::ScanRequest request_;
-  const PageSize size_;
-  const ReadDeadline deadline_;
-  const Done<SmallPage> done_;
-  Step step_ = Step::read;  // after the last reply
-  std::vector<std::string> stamps_;
-  SmallRead result_;
-};
-
-}  // namespace
-
-void scan_small(Client& client, const model::Metadata& map, model::ScanRequest request, uint64_t limit, PageSize size,
-                const ReadDeadline& deadline, Done<SmallPage> done) {
-  std::make_shared<SmallScan>(client, InstantPlan(limit, map.partitions.size()), std::move(request), size, deadline,
-                              std::move(done))
-      ->read();
+  co_return SmallPage();
 }
 
 }  // namespace cantle::client

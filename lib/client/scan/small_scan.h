@@ -8,6 +8,7 @@
 
 #include "lib/client/scan/instant_read.h"
 #include "lib/client/scan/read_ahead.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::client {
 
@@ -25,7 +26,7 @@ using SmallPage = std::optional<SmallRead>;
 
 // Reads up to `limit` records as one page of `size`. With a limit of 0, the page is the whole range, and `size` must be
 // exact. `request.limit` is ignored.
-void scan_small(Client& client, const model::Metadata& map, model::ScanRequest request, uint64_t limit, PageSize size,
-                const ReadDeadline& deadline, Done<SmallPage> done);
+io::Task<SmallPage> scan_small(Client& client, size_t partitions, model::ScanRequest request, uint64_t limit,
+                               PageSize size, ReadDeadline deadline);
 
 }  // namespace cantle::client

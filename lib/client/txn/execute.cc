@@ -59,83 +59,64 @@ base::Status import_scan_cursors(TxnBuilder& txn) {
   return base::ok();
 }
 
-class ReadOnlyTxn : public std::enable_shared_from_this<ReadOnlyTxn> {
- public:
-  ReadOnlyTxn(Client& client, TxnBuilder txn, base::Duration timeout, Done<TxnOutcome> done)
-      : client_(client),
-        txn_(std::move(txn)),
-        deadline_(client.loop().now() + timeout),
-        reads_(std::make_shared<TxnReads>(client, timeout, txn_.contention.value_or(Contention{}),
-                                          model::kTxnReadBytesMax)),
-        done_(std::move(done)) {
-    for (auto& op : txn_.ops)
-      if (op.op == model::TxnOpKind::get && txn_.wants_stamp) op.with_stamp = true;
+base::Result<std::string> stamp_of(const TxnBuilder& txn, const TxnReads& reads, const TxnOutcome& outcome) {
+  ReadStamp stamp{reads.contention(), reads.checks(), txn.dimensions};
+  for (size_t i = 0; i < txn.scans.size(); ++i) stamp.dimensions[txn.scans[i].table] = outcome.scans[i].dimensions;
+  for (auto& check : stamp.checks) {
+    if (!model::is_range_check(check)) continue;
+    TRY_ASSIGN(check.stamp, export_range_stamp(stamp.dimensions[check.table], check.stamp.value_or("")));
   }
-
-  void advance() {
-    if (scans_.size() < txn_.scans.size())
-      return reads_->scan(txn_.scans[scans_.size()], std::bind_front(&ReadOnlyTxn::scanned, shared_from_this()));
-    const auto then = std::bind_front(&ReadOnlyTxn::confirmed, shared_from_this());
-    txn_.wants_stamp ? reads_->confirm(txn_, then) : reads_->commit(txn_, then);
+  auto value = outcome.reply.values.begin();
+  for (const auto& op : txn.ops) {
+    if (op.op != model::TxnOpKind::get) continue;
+    stamp.checks.push_back(check_of_read(op.table, op.key, *value++));
   }
+  if (stamp.checks.empty()) return base::fail(base::Code::invalid, "a stamp needs at least one get or scan");
+  return encode_read_stamp(stamp);
+}
 
- private:
-  void scanned(base::Result<TxnScanResult> result) {
-    if (!result) {
-      reads_->abandon();
-      return done_(base::fail(result.error()));
+// Empty after a conflict.
+io::Task<std::optional<TxnOutcome>> read_once(Client& client, const TxnBuilder& txn, TxnReads& reads) {
+  std::vector<TxnScanResult> scans;
+  for (const auto& request : txn.scans) {
+    auto scanned = co_await reads.scan(request);
+    if (!scanned) {
+      reads.abandon();
+      co_return base::fail(scanned.error());
     }
-    result->page.cursor = export_cursor(*result->map, txn_.scans[scans_.size()], result->page.cursor);
-    scans_.push_back(std::move(*result));
-    advance();
+    scanned->page.cursor = export_cursor(*scanned->map, request, scanned->page.cursor);
+    scans.push_back(std::move(*scanned));
   }
-
-  void confirmed(base::Result<TxnReads::Verdict> verdict) {
-    if (!verdict) return done_(base::fail(renumbered(verdict.error(), txn_.origins)));
-    if (auto& reply = *verdict) return done_(outcome_of(std::move(*reply)));
-    if (client_.loop().now() >= deadline_)
-      return done_(base::fail(base::Code::unavailable,
-                              "the scanned ranges kept changing until the timeout; use a consistent scan"));
-    scans_.clear();
-    client_.after(backoff_.next(), std::bind_front(&ReadOnlyTxn::advance, shared_from_this()));
+  auto ending = txn.wants_stamp ? reads.confirm(txn) : reads.commit(txn);
+  auto verdict = co_await ending;
+  if (!verdict) co_return base::fail(renumbered(verdict.error(), txn.origins));
+  if (!*verdict) co_return std::nullopt;
+  TxnOutcome outcome{std::move(**verdict)};
+  if (!outcome.reply.committed) {
+    if (txn.contention) outcome.retry = retry_token_after(reads.contention(), client.loop());
+    co_return outcome;
   }
-
-  base::Result<TxnOutcome> outcome_of(model::TxnReply reply) {
-    TxnOutcome outcome{std::move(reply)};
-    if (!outcome.reply.committed && txn_.contention)
-      outcome.retry = retry_token_after(reads_->contention(), client_.loop());
-    if (!outcome.reply.committed) return outcome;
-    if (txn_.wants_stamp) {
-      TRY_ASSIGN(outcome.stamp, stamp_of(outcome.reply.values));
-    }
-    outcome.scans = std::move(scans_);
-    return outcome;
+  outcome.scans = std::move(scans);
+  if (txn.wants_stamp) {
+    CO_TRY_ASSIGN(outcome.stamp, stamp_of(txn, reads, outcome));
   }
+  co_return outcome;
+}
 
-  base::Result<std::string> stamp_of(const std::vector<model::TxnValue>& values) const {
-    ReadStamp stamp{reads_->contention(), reads_->checks(), txn_.dimensions};
-    for (size_t i = 0; i < scans_.size(); ++i) stamp.dimensions[txn_.scans[i].table] = scans_[i].dimensions;
-    for (auto& check : stamp.checks) {
-      if (!model::is_range_check(check)) continue;
-      TRY_ASSIGN(check.stamp, export_range_stamp(stamp.dimensions[check.table], check.stamp.value_or("")));
-    }
-    auto value = values.begin();
-    for (const auto& op : txn_.ops) {
-      if (op.op != model::TxnOpKind::get) continue;
-      stamp.checks.push_back(check_of_read(op.table, op.key, *value++));
-    }
-    if (stamp.checks.empty()) return base::fail(base::Code::invalid, "a stamp needs at least one get or scan");
-    return encode_read_stamp(stamp);
+io::Task<TxnOutcome> execute_reads(Client& client, TxnBuilder txn, base::Duration timeout) {
+  const auto deadline = client.loop().now() + timeout;
+  TxnReads reads(client, timeout, txn.contention.value_or(Contention{}), model::kTxnReadBytesMax);
+  for (auto& op : txn.ops)
+    if (op.op == model::TxnOpKind::get && txn.wants_stamp) op.with_stamp = true;
+  for (base::Backoff backoff(std::chrono::milliseconds(1), std::chrono::milliseconds(200));;) {
+    CO_TRY_ASSIGN(auto outcome, co_await read_once(client, txn, reads));
+    if (outcome) co_return std::move(*outcome);
+    if (client.loop().now() >= deadline)
+      co_return base::fail(base::Code::unavailable,
+                           "the scanned ranges kept changing until the timeout; use a consistent scan");
+    co_await io::sleep(client, backoff.next());
   }
-
-  Client& client_;
-  TxnBuilder txn_;
-  const base::Instant deadline_;
-  const std::shared_ptr<TxnReads> reads_;
-  const Done<TxnOutcome> done_;
-  std::vector<TxnScanResult> scans_;
-  base::Backoff backoff_{std::chrono::milliseconds(1), std::chrono::milliseconds(200)};
-};
+}
 
 }  // namespace
 
@@ -146,7 +127,7 @@ void execute_txn(Client& client, TxnBuilder txn, TxnOptions options, const Done<
                              "a transaction that writes cannot scan or return a stamp; read with a stamp first, then "
                              "write with the check unchanged"));
     if (const auto imported = import_scan_cursors(txn); !imported) return done(base::fail(imported.error()));
-    return std::make_shared<ReadOnlyTxn>(client, std::move(txn), options.timeout, done)->advance();
+    return io::spawn(execute_reads(client, std::move(txn), options.timeout), done);
   }
   if (const auto ordered = check_reads_precede_writes(txn); !ordered) return done(base::fail(ordered.error()));
   options.dimensions = std::move(txn.dimensions);

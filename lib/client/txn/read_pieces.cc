@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <iterator>
-#include <memory>
 #include <span>
 #include <utility>
 
@@ -10,56 +9,42 @@
 
 namespace cantle::client {
 
-namespace {
+io::Task<model::TxnReply> send_txn(Client& client, std::vector<model::TxnOp> ops, TxnOptions options) {
+  co_return co_await io::await_result<model::TxnReply>(
+      [&](const auto& done) { client.txn(std::move(ops), options, done); });
+}
 
-struct PieceRead {
-  std::vector<model::TxnOp> ops{};
-  SendPiece send{};
-  Done<model::TxnReply> done{};
-  size_t next = 0, piece_ops = model::kTxnKeysMax;
+io::Task<model::TxnReply> read_in_pieces(std::vector<model::TxnOp> ops, SendPiece send) {
   model::TxnReply total{.committed = true};
-};
-
-void send_next_piece(const std::shared_ptr<PieceRead>& read) {
-  const size_t count = std::min(read->piece_ops, read->ops.size() - read->next);
-  if (count == 0) return read->done(std::move(read->total));
-  const auto piece = std::span(read->ops).subspan(read->next, count);
-  read->send({piece.begin(), piece.end()}, [read, count](base::Result<model::TxnReply> reply) {
-    if (!reply && reply.error().code == base::Code::too_large && count > 1) {
-      read->piece_ops = count / 2;
-      return send_next_piece(read);
+  size_t piece_ops = model::kTxnKeysMax;
+  for (std::span rest(ops); !rest.empty();) {
+    const auto piece = rest.first(std::min(piece_ops, rest.size()));
+    auto reply = co_await send(std::vector(piece.begin(), piece.end()));
+    if (!reply && reply.error().code == base::Code::too_large && piece.size() > 1) {
+      piece_ops = piece.size() / 2;
+      continue;
     }
-    if (!reply) return read->done(std::move(reply));
-    if (!reply->committed) return read->done(model::TxnReply{});
-    std::ranges::move(reply->values, std::back_inserter(read->total.values));
-    read->next += count;
-    send_next_piece(read);
-  });
+    if (!reply) co_return reply;
+    if (!reply->committed) co_return model::TxnReply{};
+    std::ranges::move(reply->values, std::back_inserter(total.values));
+    rest = rest.subspan(piece.size());
+  }
+  co_return total;
 }
 
-bool checks_absence(const model::TxnOp& check) { return check.expect && check.expect->absent; }
-
-}  // namespace
-
-void read_in_pieces(std::vector<model::TxnOp> ops, SendPiece send, Done<model::TxnReply> done) {
-  send_next_piece(std::make_shared<PieceRead>(PieceRead{std::move(ops), std::move(send), std::move(done)}));
-}
-
-void check_in_pieces(std::vector<model::TxnOp> checks, const SendPiece& send, const Done<model::TxnReply>& done) {
+io::Task<model::TxnReply> check_in_pieces(std::vector<model::TxnOp> checks, SendPiece send) {
+  const auto checks_absence = [](const model::TxnOp& check) { return check.expect && check.expect->absent; };
   std::vector<model::TxnOp> gets;
   for (const auto& check : checks)
     if (checks_absence(check)) gets.push_back({.table = check.table, .key = check.key, .head = 0, .with_stamp = true});
-  auto stamped = [checks = std::move(checks), send, done](base::Result<model::TxnReply> reply) mutable {
-    if (!reply) return done(std::move(reply));
-    auto state = reply->values.begin();
-    for (auto& check : checks) {
-      if (!checks_absence(check)) continue;
-      if (state->found) return done(model::TxnReply{});
-      check = check_of_read(check.table, check.key, *state++);
-    }
-    read_in_pieces(std::move(checks), send, done);
-  };
-  read_in_pieces(std::move(gets), send, std::move(stamped));
+  CO_TRY_ASSIGN(const auto stamped, co_await read_in_pieces(std::move(gets), send));
+  auto state = stamped.values.begin();
+  for (auto& check : checks) {
+    if (!checks_absence(check)) continue;
+    if (state->found) co_return model::TxnReply{};
+    check = check_of_read(check.table, check.key, *state++);
+  }
+  co_return co_await read_in_pieces(std::move(checks), std::move(send));
 }
 
 }  // namespace cantle::client

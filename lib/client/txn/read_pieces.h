@@ -5,17 +5,20 @@
 #include <vector>
 
 #include "lib/client/client.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::client {
 
-// Must not call back at once.
-using SendPiece = std::function<void(std::vector<model::TxnOp>, const Done<model::TxnReply>&)>;
+using SendPiece = std::function<io::Task<model::TxnReply>(std::vector<model::TxnOp>)>;
+
+// Client::txn() as a task.
+io::Task<model::TxnReply> send_txn(Client& client, std::vector<model::TxnOp> ops, TxnOptions options);
 
 // The reply has the values of all gets, which can be from different instants. It does not say which check failed.
-void read_in_pieces(std::vector<model::TxnOp> ops, SendPiece send, Done<model::TxnReply> done);
+io::Task<model::TxnReply> read_in_pieces(std::vector<model::TxnOp> ops, SendPiece send);
 
 // Commits only if all the checks of earlier reads held at one instant. A version or stamp that is still current has
 // been current since it was read. Absence proves no such thing, so absent keys are first read again with stamps.
-void check_in_pieces(std::vector<model::TxnOp> checks, const SendPiece& send, const Done<model::TxnReply>& done);
+io::Task<model::TxnReply> check_in_pieces(std::vector<model::TxnOp> checks, SendPiece send);
 
 }  // namespace cantle::client

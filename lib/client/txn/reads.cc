@@ -16,136 +16,123 @@ namespace cantle::client {
 
 constexpr size_t kScannedRecordOverhead = 32;
 
-void TxnReads::get(const TxnBuilder& gets, const Done<std::vector<model::TxnValue>>& done) {
-  const auto self = shared_from_this();
+io::Task<TxnReads::States> TxnReads::get(TxnBuilder gets) {
   // Reserving keys one by one could outlast the first reservation. If this is refused, they are read as usual.
-  if (!expected_.empty())
-    return fetch({std::exchange(expected_, {})}, true, [self, gets, done](const base::Status& status) {
-      status || !base::is_retryable(status.error().code) ? self->get(gets, done) : done(base::fail(status.error()));
-    });
+  if (!expected_.empty()) {
+    const auto reserved = co_await fetch(TxnBuilder{std::exchange(expected_, {})}, true);
+    if (!reserved && base::is_retryable(reserved.error().code)) co_return base::fail(reserved.error());
+  }
   TxnBuilder unread{.dimensions = gets.dimensions};
   for (const auto& op : gets.ops)
     if (!keys_.contains({op.table, op.key, op.head})) unread.ops.push_back(op);
-  fetch(unread, false, [self, gets, done](const base::Status& fetched) {
-    if (!fetched) return done(base::fail(fetched.error()));
-    std::vector<model::TxnValue> values;
-    for (const auto& op : gets.ops) {
-      auto& read = self->keys_.at({op.table, op.key, op.head});
-      if (!std::exchange(read.used, true)) self->get_bytes_ += read.state.value.size();
-      values.push_back(read.state);
-    }
-    if (self->get_bytes_ > model::kLargeTxnBytesMax)
-      return done(base::fail(base::Code::too_large, "the transaction's gets exceed " +
-                                                        std::to_string(model::kLargeTxnBytesMax) +
-                                                        " bytes of values; read fewer keys, or use head"));
-    done(std::move(values));
-  });
+  if (!unread.ops.empty()) CO_TRY(co_await fetch(std::move(unread), false));
+  States values;
+  for (const auto& op : gets.ops) {
+    auto& read = keys_.at({op.table, op.key, op.head});
+    if (!std::exchange(read.used, true)) get_bytes_ += read.state.value.size();
+    values.push_back(read.state);
+  }
+  if (get_bytes_ <= model::kLargeTxnBytesMax) co_return values;
+  co_return base::fail(base::Code::too_large, "the transaction's gets exceed " +
+                                                  std::to_string(model::kLargeTxnBytesMax) +
+                                                  " bytes of values; read fewer keys, or use head");
 }
 
-void TxnReads::get_in_pieces(const TxnBuilder& gets, const Done<std::vector<model::TxnValue>>& done) {
-  const auto send_piece = [self = shared_from_this(), dimensions = gets.dimensions](std::vector<model::TxnOp> piece,
-                                                                                    const Done<model::TxnReply>& then) {
-    self->client_.defer([self, part = TxnBuilder{std::move(piece), dimensions}, then] {
-      self->get(part, [then](base::Result<std::vector<model::TxnValue>> values) {
-        if (!values) return then(base::fail(values.error()));
-        then(model::TxnReply{.committed = true, .values = std::move(*values)});
-      });
-    });
-  };
-  read_in_pieces(gets.ops, send_piece, [done](base::Result<model::TxnReply> reply) {
-    reply ? done(std::move(reply->values)) : done(base::fail(reply.error()));
-  });
+io::Task<TxnReads::States> TxnReads::get_in_pieces(TxnBuilder gets) {
+  const auto send_piece = [&](std::vector<model::TxnOp> ops) { return get_piece({std::move(ops), gets.dimensions}); };
+  CO_TRY_ASSIGN(auto reply, co_await read_in_pieces(std::move(gets.ops), send_piece));
+  co_return std::move(reply.values);
 }
 
-void TxnReads::fetch(const TxnBuilder& gets, bool must_reserve, const Done<base::Nothing>& done) {
-  if (gets.ops.empty()) return done(base::ok());
-  const auto keep = [self = shared_from_this(), ops = gets.ops, must_reserve,
-                     done](base::Result<model::TxnReply> reply) {
-    if (!reply) return done(base::fail(reply.error()));
-    if (reply->values.size() != ops.size()) return done(base::fail(base::Code::malformed, "incomplete read"));
-    if (!must_reserve) ++self->requests_;  // otherwise each piece counts
-    for (size_t i = 0; i < ops.size(); ++i)
-      self->keys_[{ops[i].table, ops[i].key, ops[i].head}].state = std::move(reply->values[i]);
-    done(base::ok());
-  };
-  if (!must_reserve) return send(gets, true, keep);
-  const auto send_piece = [self = shared_from_this()](std::vector<model::TxnOp> piece,
-                                                      const Done<model::TxnReply>& then) {
-    self->reserve({std::move(piece)}, [self, then](base::Result<model::TxnReply> reply) {
-      if (reply) ++self->requests_;
-      then(std::move(reply));
-    });
-  };
-  read_in_pieces(gets.ops, send_piece, keep);
+io::Task<model::TxnReply> TxnReads::get_piece(TxnBuilder gets) {
+  CO_TRY_ASSIGN(auto values, co_await get(std::move(gets)));
+  co_return model::TxnReply{.committed = true, .values = std::move(values)};
 }
 
-void TxnReads::reserve(const TxnBuilder& reads, const Done<model::TxnReply>& done) {
+io::Task<> TxnReads::fetch(TxnBuilder gets, bool must_reserve) {
+  const auto& ops = gets.ops;
+  auto read = must_reserve ? read_in_pieces(ops, std::bind_front(&TxnReads::reserve_piece, this)) : send(gets, true);
+  CO_TRY_ASSIGN(auto reply, co_await read);
+  if (reply.values.size() != ops.size()) co_return base::fail(base::Code::malformed, "incomplete read");
+  if (!must_reserve) ++requests_;  // otherwise each piece counts
+  for (size_t i = 0; i < ops.size(); ++i)
+    keys_[{ops[i].table, ops[i].key, ops[i].head}].state = std::move(reply.values[i]);
+  co_return base::ok();
+}
+
+io::Task<model::TxnReply> TxnReads::reserve_piece(std::vector<model::TxnOp> gets) {
+  auto reply = co_await reserve(TxnBuilder{std::move(gets)});
+  if (reply) ++requests_;
+  co_return reply;
+}
+
+io::Task<model::TxnReply> TxnReads::reserve(TxnBuilder reads) {
   const TxnOptions options{.timeout = timeout_,
                            .dimensions = reads.dimensions,
                            .reservation = contention_.for_read(client_.loop().wall_ms())};
-  if (!renewer_) return client_.txn(reads.ops, options, done);
-  client_.txn(reads.ops, options, [renewer = renewer_, ops = reads.ops, done](base::Result<model::TxnReply> reply) {
-    if (reply) renewer->add(ops);
-    done(std::move(reply));
+  const auto renewer = renewer_;
+  auto reply = co_await send_txn(client_, reads.ops, options);
+  if (reply && renewer) renewer->add(reads.ops);
+  co_return reply;
+}
+
+TxnOptions TxnReads::commit_options(const TxnBuilder& txn) {
+  return {.timeout = timeout_,
+          .dimensions = txn.dimensions,
+          .reservation = contention_.for_commit(client_.loop().wall_ms()),
+          .timeout_is_default = timeout_is_default_};
+}
+
+io::Task<model::TxnReply> TxnReads::send(TxnBuilder txn, bool hold) {
+  auto options = commit_options(txn);
+  if (hold && options.reservation) {
+    auto reply = co_await reserve(txn);
+    if (reply || reply.error().code != base::Code::denied) co_return reply;
+    options = {.timeout = timeout_, .dimensions = txn.dimensions};  // reserving needs the writer role
+  }
+  co_return co_await io::await_result<model::TxnReply>([&](const auto& done) {
+    std::optional<ReservedAccess> access;
+    if (allows_reserved_) access.emplace(client_);
+    client_.txn(std::move(txn.ops), options, done);
   });
 }
 
-// Reserving needs the writer role; a reader goes on without.
-void TxnReads::send(TxnBuilder txn, bool hold, const Done<model::TxnReply>& done) {
-  const TxnOptions options{.timeout = timeout_,
-                           .dimensions = txn.dimensions,
-                           .reservation = contention_.for_commit(client_.loop().wall_ms()),
-                           .timeout_is_default = timeout_is_default_};
-  std::optional<ReservedAccess> access;
-  if (allows_reserved_) access.emplace(client_);
-  if (!hold || !options.reservation) return client_.txn(std::move(txn.ops), options, done);
-  reserve(txn, [self = shared_from_this(), txn, done](base::Result<model::TxnReply> reply) {
-    if (reply || reply.error().code != base::Code::denied) return done(std::move(reply));
-    self->client_.txn(txn.ops, {.timeout = self->timeout_, .dimensions = txn.dimensions}, done);
-  });
-}
-
-void TxnReads::scan(model::ScanRequest request, const Done<TxnScanResult>& done, KeyTest omit) {
-  request.level = model::Level::linearizable;
+io::Task<TxnScanResult> TxnReads::scan(model::ScanRequest request, KeyTest omit) {
   request.consistent = false;
   request.with_stamp = true;
   request.reservation = contention_.for_read(client_.loop().wall_ms());
-  scan_pages(request, std::make_shared<Scan>(Scan{request.limit, std::move(omit)}), done);
+  return scan_pages(std::move(request), std::move(omit));
 }
 
-void TxnReads::snapshot_get(const TxnBuilder& gets, const Done<std::vector<model::TxnValue>>& done) {
-  if (gets.ops.empty()) return done(std::vector<model::TxnValue>());
-  client_.txn(gets.ops, {.timeout = timeout_, .dimensions = gets.dimensions},
-              [count = gets.ops.size(), done](base::Result<model::TxnReply> reply) {
-                if (!reply) return done(base::fail(reply.error()));
-                if (reply->values.size() != count) return done(base::fail(base::Code::malformed, "incomplete read"));
-                done(std::move(reply->values));
-              });
+io::Task<TxnReads::States> TxnReads::snapshot_get(TxnBuilder gets) {
+  const size_t count = gets.ops.size();
+  if (count == 0) co_return States();
+  const TxnOptions options{.timeout = timeout_, .dimensions = gets.dimensions};
+  CO_TRY_ASSIGN(auto reply, co_await send_txn(client_, std::move(gets.ops), options));
+  if (reply.values.size() != count) co_return base::fail(base::Code::malformed, "incomplete read");
+  co_return std::move(reply.values);
 }
 
-void TxnReads::snapshot_scan(model::ScanRequest request, const Done<TxnScanResult>& done, KeyTest omit) {
+io::Task<TxnScanResult> TxnReads::snapshot_scan(model::ScanRequest request, KeyTest omit) {
+  return scan_pages(std::move(request), std::move(omit));
+}
+
+io::Task<TxnScanResult> TxnReads::scan_pages(model::ScanRequest request, KeyTest omit) {
   request.level = model::Level::linearizable;
-  scan_pages(request, std::make_shared<Scan>(Scan{request.limit, std::move(omit)}), done);
-}
-
-void TxnReads::scan_pages(const model::ScanRequest& request, const std::shared_ptr<Scan>& progress,
-                          const Done<TxnScanResult>& done) {
-  client_.scan(request, timeout_,
-               [self = shared_from_this(), request, progress, done](base::Result<model::ScanReply> page) {
-                 auto next = request;
-                 if (!page && page.error().code == base::Code::denied && std::exchange(next.reservation, std::nullopt))
-                   return self->scan_pages(next, progress, done);
-                 if (!page) return done(base::fail(page.error()));
-                 next.cursor = progress->result.page.cursor = page->cursor;
-                 if (const auto added = self->add_page(request, std::move(*page), *progress); !added)
-                   return done(base::fail(added.error()));
-                 const size_t limit = progress->limit, found = progress->result.page.records.size();
-                 if (next.cursor.empty() || (limit != 0 && found >= limit)) return done(std::move(progress->result));
-                 // Pages grow with the omitted records, so that a long run of them takes few requests.
-                 if (limit != 0)
-                   next.limit = static_cast<uint32_t>(std::min<size_t>(limit - found + progress->omitted, UINT32_MAX));
-                 self->scan_pages(next, progress, done);
-               });
+  Scan progress{request.limit, std::move(omit)};
+  for (;;) {
+    auto page =
+        co_await io::await_result<model::ScanReply>([&](const auto& done) { client_.scan(request, timeout_, done); });
+    if (!page && page.error().code == base::Code::denied && std::exchange(request.reservation, std::nullopt)) continue;
+    if (!page) co_return base::fail(page.error());
+    request.cursor = progress.result.page.cursor = page->cursor;
+    CO_TRY(add_page(request, std::move(*page), progress));
+    const size_t limit = progress.limit, found = progress.result.page.records.size();
+    if (request.cursor.empty() || (limit != 0 && found >= limit)) co_return std::move(progress.result);
+    // Pages grow with the omitted records, so that a long run of them takes few requests.
+    if (limit != 0)
+      request.limit = static_cast<uint32_t>(std::min<size_t>(limit - found + progress.omitted, UINT32_MAX));
+  }
 }
 
 base::Status TxnReads::add_page(const model::ScanRequest& request, model::ScanReply page, Scan& progress) {
@@ -183,54 +170,45 @@ std::vector<model::TxnOp> TxnReads::checks() const {
   return ops;
 }
 
-void TxnReads::commit(const TxnBuilder& txn, const Done<Verdict>& done) {
-  if (!contention_.reserves() || std::ranges::none_of(txn.ops, model::is_check, &model::TxnOp::op))
-    return finish(txn, false, done);
+io::Task<TxnReads::Verdict> TxnReads::commit(TxnBuilder txn) {
   // A failed check ends the reservations, after which busy keys could never be confirmed.
-  confirm({}, [self = shared_from_this(), txn, done](const base::Result<Verdict>& verdict) {
-    verdict&&* verdict ? self->finish(txn, false, done) : done(verdict);
-  });
+  if (contention_.reserves() && std::ranges::any_of(txn.ops, model::is_check, &model::TxnOp::op)) {
+    auto verdict = co_await confirm(TxnBuilder());
+    if (!verdict || !*verdict) co_return verdict;
+  }
+  co_return co_await finish(std::move(txn), false);
 }
 
-void TxnReads::finish(const TxnBuilder& txn, bool hold, const Done<Verdict>& done) {
-  TxnBuilder all{txn.ops, txn.dimensions};
+io::Task<TxnReads::Verdict> TxnReads::finish(TxnBuilder txn, bool hold) {
+  const size_t own_ops = txn.ops.size();
+  TxnBuilder all{std::move(txn.ops), std::move(txn.dimensions)};
   std::ranges::move(checks(), std::back_inserter(all.ops));
   // One request of gets is consistent by itself, but a scan page is not.
-  if (all.ops.empty() || (txn.ops.empty() && requests_ <= 1 && ranges_.empty() && (hold || !contention_.reserves())))
-    return done(Verdict(model::TxnReply{.committed = true}));
+  if (all.ops.empty() || (own_ops == 0 && requests_ <= 1 && ranges_.empty() && (hold || !contention_.reserves())))
+    co_return Verdict(model::TxnReply{.committed = true});
   const auto fits = model::check_txn(all.ops);
-  const bool large = !fits && fits.error().code == base::Code::too_large;
+  const bool large = !fits && fits.error().code == base::Code::too_large, in_pieces = large && own_ops == 0;
   large_ = large_ || large;
   auto held = hold && contention_.reserves() && !large ? all.ops : std::vector<model::TxnOp>();
-  const auto answered = [self = shared_from_this(), own = txn.ops.size(), hold, held,
-                         done](base::Result<model::TxnReply> reply) {
-    if (!hold || !reply || !reply->committed) self->release(held);
-    reply ? self->conclude(std::move(*reply), own, done) : done(base::fail(reply.error()));
+  if (renewer_ && !hold && !in_pieces) renewer_->stop();
+  const auto check_piece = [this](std::vector<model::TxnOp> ops) {
+    return send_txn(client_, std::move(ops), {.timeout = timeout_});
   };
-  if (large && txn.ops.empty()) return check_large(std::move(all.ops), answered);
-  if (renewer_ && !hold) renewer_->stop();
-  send(std::move(all), hold, answered);
-}
+  auto request = in_pieces ? check_in_pieces(std::move(all.ops), check_piece) : send(std::move(all), hold);
+  auto reply = co_await request;
+  if (!hold || !reply || !reply->committed) release(std::move(held));
+  if (!reply) co_return base::fail(reply.error());
 
-void TxnReads::check_large(std::vector<model::TxnOp> ops, const Done<model::TxnReply>& done) {
-  const auto send_piece = [self = shared_from_this()](std::vector<model::TxnOp> piece,
-                                                      const Done<model::TxnReply>& then) {
-    self->client_.txn(std::move(piece), {.timeout = self->timeout_}, then);
-  };
-  check_in_pieces(std::move(ops), send_piece, done);
-}
-
-void TxnReads::conclude(model::TxnReply reply, size_t own_ops, const Done<Verdict>& done) {
-  if (!reply.committed && (!reply.failed || *reply.failed >= own_ops)) {
+  if (!reply->committed && (!reply->failed || *reply->failed >= own_ops)) {
     next_run();
-    return done(Verdict());
+    co_return Verdict();
   }
-  if (reply.committed || contention_.reserves()) return done(Verdict(std::move(reply)));
   // The caller's check may have failed only because it was computed from inconsistent reads.
-  commit({}, [reply, done](base::Result<Verdict> confirmed) {
-    if (confirmed && *confirmed) *confirmed = reply;
-    done(std::move(confirmed));
-  });
+  if (!reply->committed && !contention_.reserves()) {
+    auto confirmed = co_await commit(TxnBuilder());
+    if (!confirmed || !*confirmed) co_return confirmed;
+  }
+  co_return Verdict(std::move(*reply));
 }
 
 // A request ends the reservations only on the partitions that it names.
@@ -240,7 +218,7 @@ void TxnReads::release(std::vector<model::TxnOp> reads) {
   for (const auto& [name, read] : keys_)
     if (!read.used) reads.push_back({.table = std::get<0>(name), .key = std::get<1>(name), .head = 0});
   if (contention_.reserves() && !reads.empty())
-    send({std::move(reads)}, false, [](const base::Result<model::TxnReply>&) {});
+    client_.txn(std::move(reads), commit_options({}), [](const base::Result<model::TxnReply>&) {});
 }
 
 void TxnReads::next_run() {

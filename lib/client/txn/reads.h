@@ -1,10 +1,11 @@
 // TxnReads: the reads of a read-then-write transaction, and a commit that depends on them. After repeated conflicts it
 // reserves what it reads. A large one, whose commit exceeds one request, does so after its first conflict.
 //
-//   auto txn = std::make_shared<TxnReads>(client, timeout);
-//   txn->get({gets}, ...);  txn->scan(range, ...);  txn->commit({writes}, ...);   // after a conflict, read again
+//   TxnReads txn(client, timeout);
+//   co_await txn.get({gets});  co_await txn.scan(range);  co_await txn.commit({writes});  // after a conflict, read
+//   again
 //
-// Make one call at a time; `done` may be called from inside it. The timeout applies to each request. Reads can come
+// Run one task at a time, and keep this object until it has ended. The timeout applies to each request. Reads can come
 // from different instants until commit() has confirmed them.
 #pragma once
 
@@ -19,6 +20,7 @@
 
 #include "lib/client/client.h"
 #include "lib/client/txn_builder.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::client {
 
@@ -26,10 +28,11 @@ constexpr size_t kTxnScanBytesMax = size_t{64} << 20;
 
 class Renewer;
 
-class TxnReads : public std::enable_shared_from_this<TxnReads> {
+class TxnReads {
  public:
   // Unset: a conflict, and the next run has begun. Otherwise `failed` is an index into the caller's operations.
   using Verdict = std::optional<model::TxnReply>;
+  using States = std::vector<model::TxnValue>;
 
   // `scan_bytes_max` limits the records that one run scans.
   TxnReads(Client& client, base::Duration timeout, const Contention& earlier = {},
@@ -41,20 +44,20 @@ class TxnReads : public std::enable_shared_from_this<TxnReads> {
   void allow_reserved() { allows_reserved_ = true; }
 
   // Repeatable within a run, which therefore keeps the values, up to model::kLargeTxnBytesMax.
-  void get(const TxnBuilder& gets, const Done<std::vector<model::TxnValue>>& done);
+  io::Task<States> get(TxnBuilder gets);
   // The same for gets that may exceed the limits of one request.
-  void get_in_pieces(const TxnBuilder& gets, const Done<std::vector<model::TxnValue>>& done);
+  io::Task<States> get_in_pieces(TxnBuilder gets);
   // Reads all pages, up to `limit` records if that is not 0. Keys for which `omit` is true are left out and count
   // towards no limit; if there are any, the result can have more than `limit` records.
   using KeyTest = std::function<bool(std::string_view)>;
-  void scan(model::ScanRequest request, const Done<TxnScanResult>& done, KeyTest omit = {});
+  io::Task<TxnScanResult> scan(model::ScanRequest request, KeyTest omit = {});
   // Snapshot reads: the commit does not depend on them, they reserve nothing, and they are not repeatable.
-  void snapshot_get(const TxnBuilder& gets, const Done<std::vector<model::TxnValue>>& done);
-  void snapshot_scan(model::ScanRequest request, const Done<TxnScanResult>& done, KeyTest omit);
+  io::Task<States> snapshot_get(TxnBuilder gets);
+  io::Task<TxnScanResult> snapshot_scan(model::ScanRequest request, KeyTest omit);
   // Applies `txn`, which may be empty, if the reads are unchanged.
-  void commit(const TxnBuilder& txn, const Done<Verdict>& done);
+  io::Task<Verdict> commit(TxnBuilder txn);
   // The same without writes. If it succeeds, the run and its reservations continue.
-  void confirm(const TxnBuilder& txn, const Done<Verdict>& done) { finish(txn, true, done); }
+  io::Task<Verdict> confirm(TxnBuilder txn) { return finish(std::move(txn), true); }
   // Ends the run's reservations in the background.
   void abandon() { release(checks()); }
 
@@ -75,15 +78,15 @@ class TxnReads : public std::enable_shared_from_this<TxnReads> {
     TxnScanResult result{};
   };
 
-  void fetch(const TxnBuilder& gets, bool must_reserve, const Done<base::Nothing>& done);
-  void reserve(const TxnBuilder& reads, const Done<model::TxnReply>& done);
-  void send(TxnBuilder txn, bool hold, const Done<model::TxnReply>& done);
-  void scan_pages(const model::ScanRequest& request, const std::shared_ptr<Scan>& progress,
-                  const Done<TxnScanResult>& done);
+  io::Task<model::TxnReply> get_piece(TxnBuilder gets);
+  io::Task<> fetch(TxnBuilder gets, bool must_reserve);
+  io::Task<model::TxnReply> reserve_piece(std::vector<model::TxnOp> gets);
+  io::Task<model::TxnReply> reserve(TxnBuilder reads);
+  io::Task<model::TxnReply> send(TxnBuilder txn, bool hold);
+  TxnOptions commit_options(const TxnBuilder& txn);
+  io::Task<TxnScanResult> scan_pages(model::ScanRequest request, KeyTest omit);
   base::Status add_page(const model::ScanRequest& request, model::ScanReply page, Scan& progress);
-  void finish(const TxnBuilder& txn, bool hold, const Done<Verdict>& done);
-  void check_large(std::vector<model::TxnOp> ops, const Done<model::TxnReply>& done);
-  void conclude(model::TxnReply reply, size_t own_ops, const Done<Verdict>& done);
+  io::Task<Verdict> finish(TxnBuilder txn, bool hold);
   void release(std::vector<model::TxnOp> reads);
   void next_run();
 
