@@ -196,8 +196,9 @@ class DelimitedParser final : public Parser {
     // MySQL leaves either CR or LF in a value unescaped. It writes a header only with tabs and LF, unless the query
     // adds one.
     const bool escaped = has_backslashes(options().escapes);
-    ending_may_be_data_ = (escaped || !options().escapes) && format_ != Format::tsv_dump && !columns_->is_dump() &&
-                          (!has_header_ || escaped || (first_ending_ == "\n" && row.delimiter() == '\t'));
+    ending_may_be_data_ =
+        (escaped || !options().escapes) && format_ != Format::tsv_dump && !columns_->is_dump() &&
+        (!has_header_ || (escaped ? first_ending_ != "\r" : first_ending_ == "\n" && row.delimiter() == '\t'));
   }
 
   void take_row(const RowSplitter& row, std::string_view ending) {
