@@ -42,7 +42,7 @@ std::optional<uint64_t> Entry::expiry(uint64_t now_ms) const {
 
 void Parser::feed(std::string_view bytes) {
   while (!bytes.empty() && !error_) {
-    const size_t newline = options_.cr_ends_lines ? bytes.find_first_of("\r\n") : bytes.find('\n');
+    const size_t newline = options_.cr_ends_lines && !options_.crlf ? bytes.find_first_of("\r\n") : bytes.find('\n');
     const auto head = bytes.substr(0, newline);
     if (!too_long_ && part_.size() + head.size() > kLineMax) {
       too_long_ = true;

@@ -37,7 +37,8 @@ class DelimitedParser final : public Parser {
 
   void line(std::string_view text, std::string_view ending) override {
     // With CRLF rows, MySQL escapes a CR in a value, but not an LF.
-    if (options().crlf && ending == "\n") return take_text(std::string(text) + '\\', ending);
+    const auto backslashes = [&] { return text.size() - (text.find_last_not_of('\\') + 1); };
+    if (options().crlf && ending == "\n" && backslashes() % 2 == 0) return take_text(std::string(text) + '\\', ending);
     for (size_t cr = 0; (cr = text.find('\r')) != std::string_view::npos && cr_ends_rows();) {
       take_text(text.substr(0, cr), "\r");
       if (error()) return;
@@ -48,6 +49,7 @@ class DelimitedParser final : public Parser {
   }
   // MySQL does not escape a CR in a value. No header has one, though.
   bool cr_ends_rows() const {
+    if (options().crlf) return false;
     if (options().cr_ends_lines || (!columns_ && options().header.value_or(!pairs_ || format_ == Format::csv)))
       return true;
     return !scanned_ && options().encoding != "binary" && !has_backslashes(options().escapes);
