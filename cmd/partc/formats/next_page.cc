@@ -38,7 +38,8 @@ bool is_paging_name(std::string name) {
 
 struct PagingFields {
   std::string set;
-  bool last_page = false;  // a field such as has_more is false; some services still send a cursor then
+  std::string set_to_true;  // the reply may have several lists, of which only some are complete
+  bool last_page = false;   // a field such as has_more is false; some services still send a cursor then
 };
 
 // Also searches nested objects, for fields such as links.next and data.users.pageInfo.hasNextPage.
@@ -48,6 +49,7 @@ void find_paging_fields(const std::vector<JsonMember>& members, int levels, Pagi
       const bool is_false = m.kind == JsonMember::Kind::boolean && m.text == "false";
       const auto& text = m.kind == JsonMember::Kind::nested ? m.json : m.text;
       found->last_page = found->last_page || is_false;
+      if (m.kind == JsonMember::Kind::boolean && !is_false) found->set_to_true = m.name;
       if (m.kind != JsonMember::Kind::null && !text.empty() && text != "0" && text != "{}" && text != "[]")
         found->set = m.name;
     } else if (levels > 0 && m.json.starts_with('{')) {
@@ -59,10 +61,10 @@ void find_paging_fields(const std::vector<JsonMember>& members, int levels, Pagi
 }  // namespace
 
 std::string next_page_field(const std::vector<JsonMember>& members) {
-  constexpr int kLevelsMax = 4;
+  constexpr int kLevelsMax = 16;
   PagingFields found;
   find_paging_fields(members, kLevelsMax, &found);
-  return found.last_page ? "" : found.set;
+  return found.last_page ? found.set_to_true : found.set;
 }
 
 }  // namespace cantle::client

@@ -262,6 +262,10 @@ TEST(Input, an_lf_in_a_mysql_value_with_crlf_rows_needs_a_flag) {
   EXPECT_TRUE(ends_in(load("1\ta\n\r\n", options), "error: line 2", "--crlf"));
   options.crlf = true;
   EXPECT_EQ(load(text, options), (Lines{"1=a\n", "2=b\\\nc\r\nd\r"}));
+  EXPECT_EQ(load("1\ta\\\nb\r\n", options), Lines{"1=a\nb"});
+  // The first 64 KiB have a CR but no LF, like a file whose lines end in CR.
+  const std::string filler(70000, 'x');
+  EXPECT_TRUE(load("1\t\\\r" + filler + "\r\n2\tb\r\n", options) == (Lines{"1=\r" + filler, "2=b"}));
 
   options = {.key_field = "id", .value_field = "n", .escapes = Escapes::backslash};
   EXPECT_TRUE(ends_in(load("id,n\r\n1,a\n\r\n", options), "error: line 2", "--crlf"));
@@ -463,7 +467,9 @@ TEST(Input, the_last_page_of_an_export_must_not_announce_another) {
   const ParserOptions options{.key_field = "id", .value_field = "id", .records = "rows"};
   const auto page = [](const std::string& rest) { return R"({"rows":[{"id":1,"next":2}],)" + rest + "}\n"; };
   for (const char* more : {R"("LastEvaluatedKey":{"id":{"S":"b"}})", R"("nextPageToken":"x")", R"("has_more":true)",
-                           R"("@odata.nextLink":"x")", R"("metadata":{"continue":"x"})"}) {
+                           R"("@odata.nextLink":"x")", R"("metadata":{"continue":"x"})",
+                           R"("a":{"hasNextPage":true},"b":{"hasNextPage":false})",
+                           R"("a":{"b":{"c":{"d":{"pageInfo":{"hasNextPage":true}}}}})"}) {
     EXPECT_TRUE(ends_in(load(page(more), options), "rejected 1", "more pages")) << more;
     EXPECT_EQ(load(page(more) + page(R"("n":1)"), options), Lines(2, "1=1")) << more;
   }
