@@ -1,6 +1,7 @@
 """put_many, delete_many and delete_range. BULK_RECORDS sets the size of the memory test."""
 import asyncio
 import os
+import signal
 import time
 
 import pytest
@@ -133,3 +134,25 @@ def test_memory_is_constant(spawn):
         print(f"{RECORDS} records: {early:.1f} MiB after 30,000, {peak:.1f} MiB at the end")
         assert written == cluster.client(timeout=120).count("big") == RECORDS
         assert peak - early < 8
+
+
+@pytest.mark.parametrize("form", ["blocking", "asyncio"])
+def test_an_exception_from_a_signal_handler_sends_no_waiting_items(cantle_cluster, db, key, form):
+    def handler(*_):
+        raise TimeoutError
+
+    def records():
+        yield (key, 1), "unsent"
+        signal.raise_signal(signal.SIGUSR1)
+
+    async def put_async():
+        async with cantle_cluster.async_client() as client:
+            await client.put_many("plain", records())
+
+    before = signal.signal(signal.SIGUSR1, handler)
+    try:
+        with pytest.raises(TimeoutError):
+            db.put_many("plain", records()) if form == "blocking" else asyncio.run(put_async())
+    finally:
+        signal.signal(signal.SIGUSR1, before)
+    assert contents(db, "plain", key) == {}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import sys
 from collections.abc import AsyncIterable, Callable, Coroutine, Iterable, Iterator, Mapping, Sized
 from types import EllipsisType
 from typing import Any, Concatenate, ParamSpec, TypeAlias
@@ -13,6 +14,7 @@ from ._call import Call
 from ._connection import Connection
 from ._errors import Error, InvalidArgument, wrong_type
 from ._methods import documented_as
+from ._signals import raised_by_signal_handler
 from ._types import AnyKey, Box, Data, KeyData, Level, Range, Seconds
 
 P = ParamSpec("P")
@@ -30,13 +32,15 @@ class BulkWrite:
         self._writer: c.Writer | None = c.writer_open(connection._handle(), table, ttl, level, timeout)
 
     def run(self) -> int:
-        add, chunk = self._add, self._chunk
+        add, chunk, handling = self._add, self._chunk, sys.exc_info()[1]
         with self._reporting_written():
             try:
                 for item in self._items:
                     if add(chunk, item):
                         self._send().wait()
-            except Exception:
+            except Exception as raised:
+                if raised_by_signal_handler(raised, handling):
+                    raise
                 # The earlier items are stored first, so that none of them can overtake the caller's next write.
                 with contextlib.suppress(Error):
                     self._finish()
@@ -44,7 +48,7 @@ class BulkWrite:
             return self._finish()
 
     async def run_async(self) -> int:
-        add, chunk = self._add, self._chunk
+        add, chunk, handling = self._add, self._chunk, sys.exc_info()[1]
         with self._reporting_written():
             try:
                 if isinstance(self._items, AsyncIterable):
@@ -55,7 +59,9 @@ class BulkWrite:
                     for item in self._items:
                         if add(chunk, item):
                             await self._wait_async(self._send)
-            except Exception:
+            except Exception as raised:
+                if raised_by_signal_handler(raised, handling):
+                    raise
                 with contextlib.suppress(Error):
                     await self._finish_async()
                 raise
