@@ -87,6 +87,7 @@ base::Status set_parameter(Command& c, std::string_view name, const std::string&
   if (name == "per_partition") return assign(c.per_partition, parse_boolean(value));
   if (name == "keep_ttl") return assign(c.keep_ttl, parse_boolean(value));
   if (name == "report_existed") return assign(c.report_existed, parse_boolean(value));
+  if (name == "allow_empty") return assign(c.allow_empty, parse_boolean(value));
   if (name == "dry_run") return assign(c.dry_run, parse_boolean(value));
   // An empty cursor is usually an unset variable, and would silently skip changes.
   if (value.empty() && (name == "from" || name == "box")) return base::fail(Code::invalid, "it is empty");
@@ -228,6 +229,10 @@ base::Status read_body(const http::Request& request, Command& command) {
     command.from = request.body.substr(0, request.body.find_last_not_of(" \r\n") + 1);
     if (command.from.empty()) return base::fail(Code::invalid, "the body must be the cursor to resume from");
   } else if (operation == Operation::put || operation == Operation::append) {
+    if (request.body.empty() && !command.allow_empty)
+      return base::fail(Code::invalid,
+                        "the body is empty, so the program that produced it may have failed; to store an empty value, "
+                        "add the parameter allow_empty=true");
     if (request.body.size() > model::kValueMax)
       return base::fail(Code::too_large,
                         "the value exceeds the limit of " + std::to_string(model::kValueMax) + " bytes");

@@ -24,7 +24,7 @@ struct Command {
   std::optional<client::Sequence> sequence;
   std::optional<uint64_t> ttl_ms;
   int64_t by = 1;
-  bool per_partition = false, keep_ttl = false, report_existed = false, dry_run = false;
+  bool per_partition = false, keep_ttl = false, report_existed = false, dry_run = false, allow_empty = false;
 
   // Scans and watches.
   std::string prefix, begin, end, after, box, from, cursor, token;

@@ -25,6 +25,8 @@ constexpr std::string_view kOpenApiComponents = R"json({
     "description": "Lifetime of the records written, or never. Required for touch."},
   "keep_ttl": {"name": "keep_ttl", "in": "query", "schema": {"type": "boolean"},
     "description": "An existing record keeps its expiry time. Quorum tables only."},
+  "allow_empty": {"name": "allow_empty", "in": "query", "schema": {"type": "boolean"},
+    "description": "Accept an empty body, which is otherwise refused as the output of a failed program."},
   "report_existed": {"name": "report_existed", "in": "query", "schema": {"type": "boolean"},
     "description": "Report whether the key existed. Quorum tables only."},
   "by": {"name": "by", "in": "query", "schema": {"type": "integer", "format": "int64", "default": 1}},

@@ -56,12 +56,13 @@ constexpr std::string_view kScanParameters =
     "prefix tuple_prefix begin end after cursor point box limit reverse keys_only consistent stored level timeout";
 inline constexpr std::array<Route, 21> kRoutes{{
     {"GET", "records/", Operation::get, "get", "key point stored level timeout", "", "Value", "Read a record"},
-    {"PUT", "records/", Operation::put, "put", "key point ttl keep_ttl level timeout", "Value", "Written",
+    {"PUT", "records/", Operation::put, "put", "key point ttl keep_ttl allow_empty level timeout", "Value", "Written",
      "Write a record"},
     {"DELETE", "records/", Operation::del, "delete", "key point report_existed level timeout", "", "Written",
      "Delete a record"},
     {"POST", "incr/", Operation::incr, "incr", "key by point ttl timeout", "", "Written", "Add to a counter"},
-    {"POST", "append/", Operation::append, "append", "key point ttl timeout", "Value", "Written", "Append to a value"},
+    {"POST", "append/", Operation::append, "append", "key point ttl allow_empty timeout", "Value", "Written",
+     "Append to a value"},
     {"POST", "touch/", Operation::touch, "touch", "key point ttl timeout", "", "Written", "Give a record a new TTL"},
     {"POST", "batch", Operation::batch, "batch", "per_partition ttl level timeout", "Batch", "Written",
      "Write several records atomically"},

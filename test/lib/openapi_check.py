@@ -42,7 +42,7 @@ def receive(connection, method, endless=False):
 
 
 def send(method, target):
-    return receive(start(method, target), method)
+    return receive(start(method, target, body='1' if method == 'PUT' else ''), method)
 
 
 def resolve(node):
@@ -129,7 +129,7 @@ def provoke_statuses(op):
     if 'Cantle-Series' in op.headers:
         headers = {'Cantle-Client': op.id, 'Cantle-Series': 1, 'Cantle-Age-Ms': 1900000}
         assert op.call(headers=headers)[0] == 409, op.id
-    assert receive(start('PUT', '/v1/tables/t/records/k', body='1'), 'PUT')[0].status == 200
+    assert send('PUT', '/v1/tables/t/records/k')[0].status == 200
     assert op.call()[0] == 200, op.id
     op.call(table='missing')
     for headers in [{'Host': None}, {'Authorization': 'Basic x'}, {'Origin': 'null'}, {'Content-Length': 1 << 30},

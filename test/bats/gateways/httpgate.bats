@@ -47,15 +47,20 @@ raw() { socat -t 30 - "TCP:${1#http://}" | tr -d '\r'; }
     request 200 PUT "$T/records/k" -T - <<<chunked
     run -0 curl -sI "$T/records/k" "$T/scan" "$T/records/k"
     assert_output --regexp 'Content-Length: 8.*x-ndjson.*Content-Length: 8'
-    request 200 PUT "$T/records/k"
+    request 400 PUT "$T/records/k" --data-binary @/dev/null
+    assert_output --partial allow_empty=true
+    request 400 POST "$T/append/k"
+    assert_output --partial allow_empty=true
+    assert_equal "$(partc get "$NAME" k)" chunked
+    request 200 PUT "$T/records/k?allow_empty=true"
     request 200 GET "$T/records/k"
     assert_output ''
     request 200 DELETE "$T/records/k"
     request 404 GET "$T/records/k"
     assert_json .code NOT_FOUND
   done
-  request 400 PUT "$T/records/k" -H 'If-None-Match: *'
-  request 400 PUT "$T/records/k" -H 'Cantle-Client: c' -H 'Cantle-Series: 1'
+  request 400 PUT "$T/records/k" -d v -H 'If-None-Match: *'
+  request 400 PUT "$T/records/k" -d v -H 'Cantle-Client: c' -H 'Cantle-Series: 1'
   assert_output --partial 'require a quorum table'
   request 400 POST "$T/incr/k"
   assert_output --partial 'zkctl table create --replication quorum'
@@ -70,8 +75,9 @@ raw() { socat -t 30 - "TCP:${1#http://}" | tr -d '\r'; }
   request 304 GET "$T/records/k" -H "If-None-Match: \"x\", $first"
   request 200 PUT "$T/records/k" -d two -H "If-Match: $first"
   second=$(header ETag)
-  for method in GET PUT DELETE; do request 412 "$method" "$T/records/k" -H "If-Match: $first"; done
-  request 412 PUT "$T/records/k" -H 'If-Match: "other"'
+  for method in GET DELETE; do request 412 "$method" "$T/records/k" -H "If-Match: $first"; done
+  request 412 PUT "$T/records/k" -d v -H "If-Match: $first"
+  request 412 PUT "$T/records/k" -d v -H 'If-Match: "other"'
   request 400 POST "$T/append/k" -d x -H "If-Match: $second"
   request 400 GET "$T/scan" -H "If-Match: $second"
   request 400 GET "$T/count" -H 'If-None-Match: *'
@@ -100,9 +106,9 @@ raw() { socat -t 30 - "TCP:${1#http://}" | tr -d '\r'; }
   assert_json .value 'new 6'
 
   # A late copy of a refused write stays refused, even if its condition holds by then.
-  request 412 PUT "$T/records/k" -H 'If-None-Match: *' -H 'Cantle-Client: device' -H 'Cantle-Series: 102'
+  request 412 PUT "$T/records/k" -d v -H 'If-None-Match: *' -H 'Cantle-Client: device' -H 'Cantle-Series: 102'
   request 200 DELETE "$T/records/k"
-  request 412 PUT "$other/records/k" -H 'If-None-Match: *' -H 'Cantle-Client: device' -H 'Cantle-Series: 102'
+  request 412 PUT "$other/records/k" -d v -H 'If-None-Match: *' -H 'Cantle-Client: device' -H 'Cantle-Series: 102'
 }
 
 @test "batches are atomic, and scans cross pages and partitions" {
@@ -418,7 +424,7 @@ takes_default_ttl() {
   for batch in '' '[]' '{"key":"k","value":null}' '{"key":"k","value":"","ttl":1}' '{"key":"k","key":"l","value":""}'; do
     request 400 POST "$T/batch" -d "$batch"
   done
-  request 413 PUT "$T/records/$(printf '%0481d' 0)"
+  request 413 PUT "$T/records/$(printf '%0481d' 0)" -d v
   request 413 PUT "$T/records/k" --data-binary @<(head -c 1048577 /dev/zero)
   request 431 PUT "$T/records/k" -H "Padding: $(printf '%033000d' 0)"
   run raw "$CANTLE_HTTP" < <(printf 'PUT /v1/tables/%s/records/k HTTP/1.0\r\nContent-Length: 9\r\n\r\nhalf' "$NAME")
