@@ -74,7 +74,10 @@ base::Status count_records(const CallPtr& call) {
 
 base::Status delete_prefix(const CallPtr& call) {
   TRY_ASSIGN(auto range, selected_range(*call));
-  if (!call->command.dry_run) call->exchange().close_at_eof();  // even the first page must not be deleted later
+  // Even the first page must not be deleted after the client has gone.
+  if (!call->command.dry_run && !call->exchange().close_at_eof())
+    return base::fail(base::Code::unavailable,
+                      "nothing was deleted, because the client closed its side of the connection; keep it open");
   client::remove_range(call->client(), std::move(range), range_options(call), [call](base::Result<uint64_t> count) {
     const bool dry_run = call->command.dry_run;
     if (count) {

@@ -64,7 +64,7 @@ base::Result<std::string> Call::stored_key(std::string_view name) const {
 
 client::RetryScope Call::limit_retries() {
   retry_check_ = std::make_shared<const client::RetryCheck>(
-      [this](const client::PendingRetry& retry) { return exchange_->sender().allow_retry(retry.elapsed); });
+      [this](base::Duration elapsed) { return exchange_->sender().allow_retry(elapsed); });
   return client::RetryScope(retry_check_);
 }
 

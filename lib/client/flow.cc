@@ -126,7 +126,7 @@ void Flow::wait_for_turn(const model::Partition& partition) {
 
 bool Flow::may_retry() const {
   const auto check = retry_check_.lock();
-  return !check || (*check)({client_.loop_.now() - begun_, attempts_.maybe_happened()});
+  return !check || (*check)(client_.loop_.now() - begun_);
 }
 
 void Flow::route(const model::Partition& partition) {

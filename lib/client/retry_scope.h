@@ -17,11 +17,7 @@
 
 namespace cantle::client {
 
-struct PendingRetry {
-  base::Duration elapsed{0};   // since the request began
-  bool maybe_applied = false;  // an earlier attempt has an unknown outcome
-};
-using RetryCheck = std::function<bool(const PendingRetry&)>;
+using RetryCheck = std::function<bool(base::Duration elapsed)>;  // since the request began
 
 class RetryScope {
  public:

@@ -11,6 +11,7 @@ constexpr size_t kSubscriberBacklogMax = size_t{32} << 20;
 constexpr int kBatchesPerTurn = 8;
 // For a client that is refused but sends nothing, or does not read its last replies.
 constexpr base::Duration kUnwelcomeTimeout = std::chrono::seconds(60);
+constexpr base::Duration kStallTime = 2 * io::Sender::kSilence;
 constexpr size_t kReplyPieceBytes = size_t{256} << 10;
 
 // The budget counts only unsent bytes. One large buffer would also hold its spare capacity and the bytes already sent.
@@ -72,10 +73,26 @@ void Connection::process() {
   // While it is not congested, a client gains nothing by sending far ahead. A blocked client is always read, because
   // its disconnection must be noticed.
   const bool waiting = !pipeline_->blocked() && (pipeline_->busy() || batches == kBatchesPerTurn);
-  const bool full = waiting && input_bytes() > (conn_->unsent() < io::kOutputHigh ? kBatchBytes : kRequestBytesMax);
+  batches_ += batches;
+  const bool reads_far =
+      conn_->unsent() >= io::kOutputHigh || (stalled_batch_ == batches_ && budget_.used <= budget_.limit / 4);
+  const bool full = waiting && input_bytes() > (reads_far ? kRequestBytesMax : kBatchBytes);
+  if (full && !reads_far && (batches > 0 || !conn_->paused())) watch_for_stall();
   if (!full && conn_->paused()) caller_.sender.sent(gateway_.loop.now());
   if (full != conn_->paused()) full ? conn_->pause() : conn_->resume();
   check_budget();
+}
+
+// A client that times out during a stall closes its connection, which shows only after all its input has been read.
+void Connection::watch_for_stall() {
+  if (!caller_.table) return;
+  caller_.table->client().after(kStallTime, [weak = weak_from_this(), batch = batches_] {
+    const auto connection = weak.lock();
+    if (!connection || !connection->conn_ || connection->batches_ != batch || connection->stalled_batch_ == batch)
+      return;
+    connection->stalled_batch_ = batch;
+    connection->process();
+  });
 }
 
 bool Connection::congested() {

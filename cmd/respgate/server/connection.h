@@ -45,6 +45,7 @@ class Connection final : public io::ConnHandler, public ClientLink, public std::
   void await_announcement() override;
 
   void release_output();
+  void watch_for_stall();
   bool congested();
   void release_when_done();
   void check_budget();
@@ -59,6 +60,7 @@ class Connection final : public io::ConnHandler, public ClientLink, public std::
   std::list<std::string> held_;  // output, in one part for each announcement that it waits for
   size_t held_bytes_ = 0;
   uint64_t awaited_round_ = 0;
+  uint64_t batches_ = 0, stalled_batch_ = UINT64_MAX;  // the latter: the value of batches_ at the last stall
   bool refused_ = false, processing_ = false, eof_ = false;
 };
 

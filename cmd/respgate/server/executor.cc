@@ -116,10 +116,8 @@ void Executor::send_plain(UnitJob job, PlainRequest request) {
   const auto sent = std::make_shared<UnitJob>(std::move(job));
   const auto& table = sent->table;
   if (request.value != nullptr) {
-    const auto check =
-        std::make_shared<const client::RetryCheck>([&units = sent->units](const client::PendingRetry& retry) {
-          return refuse_retries(units, retry.elapsed) == 0;
-        });
+    const auto check = std::make_shared<const client::RetryCheck>(
+        [&units = sent->units](base::Duration elapsed) { return refuse_retries(units, elapsed) == 0; });
     const client::RetryScope scope(check);
     auto written = [this, sent, check, key = request.key](const base::Result<model::WriteReply>& reply) {
       auto& unit = *sent->units[0];
@@ -201,6 +199,9 @@ void Executor::run_next(const std::shared_ptr<Queue>& queue) {
   do {
     queue->running.splice(queue->running.end(), waiting, waiting.begin());
     const auto& [job, keys, extended] = queue->running.back();
+    // A first attempt after a long wait can undo a later write, as a retry can.
+    if (const auto waited = loop.now() - (job.deadline - table.timeout()); waited >= io::Sender::kSilence)
+      refuse_retries(job.units, waited);
     units.insert(units.end(), job.units.begin(), job.units.end());
     for (const auto& key : keys) holders_.try_emplace(key, queue);
   } while (!waiting.empty() && units.size() + waiting.front().job.units.size() <= kUnitsPerTransaction &&

@@ -140,7 +140,7 @@ void GroupCommit::send(const std::shared_ptr<Group>& group) {
   options.partial = !group->writes() && group->members.size() > 1;
   group->sent_at = table.client().loop().now();
   // Nothing orders these writes before later ones, so one closed connection ends the retries for all.
-  group->retry_check = [&sent = *group](const client::PendingRetry&) { return sent.refuse_retries() == 0; };
+  group->retry_check = [&sent = *group](base::Duration) { return sent.refuse_retries() == 0; };
   const client::RetryScope scope(std::shared_ptr<const client::RetryCheck>(group, &group->retry_check));
   table.transact(group->build_ops(), options, lifetime_.guard([this, group](base::Result<model::TxnReply> reply) {
     end(*group);

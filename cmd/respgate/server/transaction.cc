@@ -59,8 +59,9 @@ class Transaction {
       : store_(store), traits_(traits), reads_(store), units_(std::move(units)) {
     reads_.allow_trials();
     if (std::ranges::none_of(units_, [](const Unit* unit) { return may_write(*unit); })) return;
+    // The other units then run again without the cancelled ones, unless the commit may have been applied.
     store.retry_check = retry_check_ = std::make_shared<const client::RetryCheck>(
-        [this](const client::PendingRetry& retry) { return allow_retry(retry); });
+        [this](base::Duration elapsed) { return refuse_retries(units_, elapsed) == 0; });
     reads_.reserver.expect_writes(traits.contended);
     // WATCH compares versions.
     if (std::ranges::all_of(units_, [](const Unit* unit) { return unit->watched.empty(); }))
@@ -93,13 +94,6 @@ class Transaction {
     std::string key{};                   // empty if unknown
     std::optional<std::string> stamp{};  // of a watched key that was absent
   };
-
-  // The other units run again without the cancelled ones. If the commit may have been applied, they cannot, and only
-  // a retry tells them its outcome.
-  bool allow_retry(const client::PendingRetry& retry) const {
-    const size_t refused = refuse_retries(units_, retry.elapsed);
-    return refused == 0 || (retry.maybe_applied && refused < units_.size());
-  }
 
   void drop_cancelled() {
     for (auto* unit : units_)

@@ -82,6 +82,51 @@ class ClosedConnections(unittest.TestCase):
         self.assertEqual(patient.call("keys", "stale:*"), ("*", []))
         self.assertNotIn(b"stale", subprocess.run(["partc", "scan", "web"], check=True, capture_output=True).stdout)
 
+    def test_a_write_that_waits_behind_another_is_not_started_late(self):
+        stale, patient = resp_client(), Connection(RESP)
+        patient.call("set", "warm", 1)
+        server("kill")
+        try:
+            patient.socket.sendall(encode(["incr", "busy"]))
+            time.sleep(0.2)
+            stale.sendall(encode(["mset", "busy", 5, "queued", "old"]))
+            time.sleep(0.5)
+            stale.shutdown(socket.SHUT_WR)
+        finally:
+            server("start")
+        self.assertEqual(patient.read(), (":", b"1"))
+        with stale, stale.makefile("rb") as replies:
+            self.assertRegex(replies.read(), rb"^-TRYAGAIN ")
+        self.assertEqual(patient.call("exists", "queued"), (":", b"0"))
+
+    def test_a_close_behind_a_long_pipeline_is_noticed(self):
+        client = resp_client()
+        server("kill")
+        try:
+            client.settimeout(30)
+            client.sendall(b"".join(encode(["set", f"long:{n}", "v" * 1000]) for n in range(3000)))
+            time.sleep(0.5)
+            replies = replies_after_close(client)
+        finally:
+            server("start")
+        self.assertRegex(replies, rb"^(-TRYAGAIN|-OUTCOMEUNKNOWN) ")
+        self.assertEqual(Connection(RESP).call("keys", "long:*"), ("*", []))
+
+    def test_a_range_delete_does_not_start_after_its_client_has_gone(self):
+        # The gateway has no map of this table yet.
+        subprocess.run("zkctl table create unseen && partc put unseen k v", shell=True, check=True)
+        client = http_client()
+        server("kill")
+        try:
+            client.sendall(http_request("DELETE", "tables/unseen/records?prefix=k"))
+            time.sleep(0.2)
+            client.shutdown(socket.SHUT_WR)
+        finally:
+            server("start")
+        with client, client.makefile("rb") as replies:
+            self.assertNotIn(b" 200 ", replies.read())
+        subprocess.run(["partc", "get", "unseen", "k", "--timeout", "60s"], check=True)
+
 
 if __name__ == "__main__":
     unittest.main()
