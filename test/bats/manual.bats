@@ -64,10 +64,10 @@ trap 'trap "" TERM INT; exit 1' TERM INT # timeout signals twice, which could in
 END
   tutorial_commands 'BY HAND' "$1" |
     sed -e 's/^wait .load$/SECONDS=0; &; ((SECONDS < 60))/' -e "s/^port=.*/port=$(free_port)/" >>tutorial.sh
-  TMPDIR=$BATS_TEST_TMPDIR run timeout -k 20 240 bash tutorial.sh 3>&-
-  assert_success
-  assert_line --regexp '^new\+' # the value, then the trace of the next command
-  assert_line 'visits: 2'
+  # The trace has 180,000 lines, which would take Bats' assertions minutes.
+  TMPDIR=$BATS_TEST_TMPDIR timeout -k 20 240 bash tutorial.sh >trace 2>&1 3>&- || { tail -n 300 trace && return 1; }
+  grep -q '^new+' trace # the value, then the trace of the next command
+  grep -qx 'visits: 2' trace
 }
 
 @test "every subcommand and flag in --help is in the program's manual page" {
