@@ -9,6 +9,9 @@
   # The examples use this release's Python package and library.
   rm -r lib/api/python/cantle
   ln -s "$(realpath "$CANTLE_BIN/../python/cantle")" lib/api/python
+  # A test of an example reads a checkpoint, which needs the step in cantle-upgrade(7). The example itself is unchanged.
+  sed -i -e '0,/^import /s//import cantle\n&/' -e 's/("checkpoint",)/cantle.checkpoint_key(&)/' \
+    test/library/python/test_example.py
   for file in manual manual/programs txn clients/python gateways/httpgate gateways/respgate portable/testing \
     recovery/procedures security/tls; do
     # The inner Bats must inherit nothing from this one.
