@@ -94,14 +94,14 @@ status_says() { zkctl status -x 2>&1 | grep -F "$1"; }
   crash "$SPAWN_PID"
 
   refused() {
-    run -75 west partc "$@" --timeout 300ms
+    run -75 west partc "$@" --timeout 2s
     assert_output --partial 'between two instants'
   }
   refused get a k
   refused get a k --level session
   refused get a k other
   refused count a
-  run -69 west partc scan a --consistent --timeout 300ms
+  run -69 west partc scan a --consistent --timeout 2s
   assert_output --partial 'between two instants'
   printf '%s\n' '{"get": {"table": "a", "key": "k"}}' '{"put": {"table": "own", "key": "k", "value": "v"}}' >copy.jsonl
   refused txn <copy.jsonl

@@ -71,7 +71,10 @@ advice() { zkctl status --json | jq -er ".advice[] | select(.table == \"$1\") | 
   zkctl table create quiet --replication quorum --keyspace hash --buckets 2 "${FIXED_LAYOUT[@]}"
   spawn bench.log partc bench put busy --rate 500 --duration 5m --keep-going
   wait_for 30 advice busy
-  run -0 zkctl status
+  # A pause of the writer can remove the advice for a moment.
+  status_has_advice() { zkctl status >status.txt && grep 'table busy takes' status.txt; }
+  wait_for 30 status_has_advice
+  run -0 cat status.txt
   assert_line --regexp '^  table busy takes [0-9]+ writes per second, but leaves 2 of 4 servers idle$'
   assert_line '    fix: run splitter double busy --buckets 16, then routegen apply --table busy'
   refute_line --partial 'table quiet takes'
