@@ -77,14 +77,15 @@ many_watchers() {
   (($(peak_mib p1) < 160))
 }
 
-# bats test_tags=full
+# Its load needs all cores: a starved server loses its registration, and then cannot be the target of the move.
+# bats test_tags=full,timed
 @test "in cgroups, servers survive watchers, slow readers, large values, large transactions and a move" {
   need_files
   cluster_up --servers 4 --mdservers 1
   for name in p1 p2 p3 p4; do confine $name 256; done
   zkctl node set p1 rack first
   for table in q bulk; do
-    zkctl table create $table --keyspace range --replicas 3 --servers p1,p2,p3 --option leader_racks=first
+    zkctl table create $table --keyspace range --replicas 3 --servers p1,p2,p3 --option leader_racks=first >/dev/null
     wait_for 60 leads_some $table p1
   done
   mapfile -t all < <(addresses)
@@ -114,6 +115,8 @@ large_reads() {
 # bats test_tags=full
 @test "so does every other request that reads large values" { large_reads .; }
 
+# p1 must stay the leader while it receives the transaction, which it does not if other tests starve it.
+# bats test_tags=timed
 @test "a transaction that a follower can never hold fails at once" {
   cluster_up --servers 3 --mdservers 1
   restart_with p3 -- --memory-mib=128

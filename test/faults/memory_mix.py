@@ -225,8 +225,11 @@ async def main(mode, *arguments):
             if scenario.done():
                 return scenario.result()
         sys.exit(f"not finished after {DEADLINE_S} s")
+    except Exception as error:
+        print(f"failed: {error!r}")  # before the long traceback, which a log may cut off
+        raise
     finally:
-        print(*(f"{count:7} {outcome}" for outcome, count in sorted(outcomes.items())), sep="\n")
+        print(*(f"{outcome}: {count}" for outcome, count in sorted(outcomes.items())), sep="; ")
 
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
