@@ -204,15 +204,17 @@ void Session::tables(std::optional<Duration> timeout, const Callback<std::vector
 }
 
 void Session::create_table(const std::string& name, const TableOptions& options, const Callback<std::monostate>& done) {
-  api::create_table(
+  const auto limit = to_internal(options.timeout.value_or(std::max(timeout_, kTableChangeTimeout)));
+  auto task = api::create_table(
       client_, {name, options.keyspace, options.replication, options.replicas, options.buckets, options.options},
-      to_internal(options.timeout.value_or(std::max(timeout_, kTableChangeTimeout))), converting(done, no_value));
+      limit);
+  io::spawn(std::move(task), converting(done, no_value));
 }
 
 void Session::drop_table(const std::string& name, std::optional<Duration> timeout,
                          const Callback<std::monostate>& done) {
-  api::drop_table(client_, name, to_internal(timeout.value_or(std::max(timeout_, kTableChangeTimeout))),
-                  converting(done, no_value));
+  const auto limit = to_internal(timeout.value_or(std::max(timeout_, kTableChangeTimeout)));
+  io::spawn(api::drop_table(client_, name, limit), converting(done, no_value));
 }
 
 void Session::write_batch(const std::string& table, std::vector<Write> writes, const WriteOptions& options,

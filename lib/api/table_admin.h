@@ -4,19 +4,20 @@
 // therefore needs no state on the servers: the next lookup shows whether the change happened. Before it succeeds, a
 // call waits for the reachable servers to learn of the result, and evicts an outdated map from the client.
 //
-// Threads: the loop's. `done` may run inside the call.
+// Threads: the loop's. A task belongs to the client::Cancellation scope in which it starts.
 #pragma once
 
+#include <string>
+
 #include "lib/client/client.h"
+#include "lib/common/io/task.h"
 #include "lib/common/model/messages/table_admin.h"
 
 namespace cantle::api {
 
 // condition_failed: the table exists with another keyspace or replication than `request` names. Without a
 // replication, a new table is a quorum table.
-void create_table(client::Client& client, model::TableCreateRequest request, base::Duration timeout,
-                  client::Done<base::Nothing> done);
-void drop_table(client::Client& client, const std::string& table, base::Duration timeout,
-                client::Done<base::Nothing> done);
+io::Task<> create_table(client::Client& client, model::TableCreateRequest request, base::Duration timeout);
+io::Task<> drop_table(client::Client& client, std::string table, base::Duration timeout);
 
 }  // namespace cantle::api
