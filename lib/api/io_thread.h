@@ -12,10 +12,13 @@
 #include <future>
 #include <mutex>
 #include <thread>
+#include <type_traits>
 
 #include "lib/api/fork_guard.h"
 #include "lib/api/origin.h"
 #include "lib/api/session.h"
+#include "lib/client/cancellation.h"
+#include "lib/common/io/task.h"
 #include "lib/common/io/tls.h"
 
 namespace cantle::api {
@@ -38,7 +41,8 @@ class IoThread {
   // Dropped after close().
   void post(Task task);
 
-  // Runs std::invoke(method, session, args..., done) on the thread.
+  // Runs std::invoke(method, session, args..., done) on the thread. Instead of taking `done`, the method may return an
+  // io::Task<Result<T>> that reports its errors in that Result.
   template <class T, class Method, class... Args>
   void request(Callback<T> done, Method method, Args... args) {
     submit<true>(std::move(done), std::move(method), std::move(args)...);
@@ -72,7 +76,10 @@ class IoThread {
       std::exchange(*shared, nullptr)(std::move(result));
     };
     auto refusal = admit(limited, [method, reply, ... args = std::move(args)](Session& session) mutable {
-      std::invoke(method, session, std::move(args)..., Callback<T>(reply));
+      if constexpr (std::is_invocable_v<Method, Session&, Args...>)
+        io::spawn(std::invoke(method, session, std::move(args)...), [reply](auto ended) { reply(std::move(*ended)); });
+      else
+        std::invoke(method, session, std::move(args)..., Callback<T>(reply));
     });
     if (refusal) (*shared)(std::move(*refusal));
   }

@@ -4,6 +4,7 @@
 
 #include "lib/api/cantle/election.h"
 #include "lib/api/session.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::api {
 
@@ -15,11 +16,12 @@ constexpr bool is_outage(ErrorCode code) {
 }
 
 // As Session::lock(), but observers can read the token, and an outage does not end the wait.
-void campaign(Session& session, const std::shared_ptr<const std::atomic<bool>>& cancelled, uint64_t id,
-              const std::string& table, const Key& key, const LockOptions& options, const Callback<Grant>& done);
+io::Task<Result<Grant>> campaign(Session& session, std::shared_ptr<const std::atomic<bool>> cancelled, uint64_t id,
+                                 std::string table, Key key, LockOptions options);
+
+using NextLeader = Result<std::optional<Leader>>;
 
 // Returns a leader whose token is not `known`, or nothing after `wait`. It reports an outage only if `wait` is 0.
-void next_leader(Session& session, std::string table, Key key, Version known, Duration wait,
-                 Callback<std::optional<Leader>> done);
+io::Task<NextLeader> next_leader(Session& session, std::string table, Key key, Version known, Duration wait);
 
 }  // namespace cantle::api
