@@ -145,7 +145,7 @@ Status Client::consume(std::string table, Checkpoint checkpoint,
                                                               {.prefix = options.prefix, .initial = options.initial},
                                                               options.batch_size});
   while (!options.stop || !options.stop()) {
-    const auto batch = thread.wait<api::Batch>([&](auto done) { consumer->next(kStopInterval, done); });
+    const auto batch = thread.wait<api::Batch>([&](auto done) { api::Consumer::next(consumer, kStopInterval, done); });
     if (batch && batch->synced && options.until_synced) break;
     if (batch && !batch->needs_commit) continue;
     const auto body = [&](Transaction& txn) -> Status {

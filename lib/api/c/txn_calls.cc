@@ -159,7 +159,8 @@ cantle_consumer* cantle_consumer_open(cantle_client* client, const char* table, 
 
 cantle_future* cantle_consumer_next(cantle_consumer* consumer, int64_t wait_ms) {
   return new_cancellable_future([&](const Complete& done) {
-    usable(consumer).consumer->next(duration_of(wait_ms, "the wait").value_or(Duration::zero()), done);
+    const auto& open = usable(consumer).consumer;
+    api::Consumer::next(open, duration_of(wait_ms, "the wait").value_or(Duration::zero()), done);
   });
 }
 

@@ -1,6 +1,7 @@
 #include "lib/api/consume/consumer.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 namespace cantle::api {
@@ -22,87 +23,79 @@ Consumer::~Consumer() {
   thread_->post([id = watch_id_](Session& session) { session.close_watch(id); });
 }
 
-void Consumer::next(Duration wait, Callback<Batch> done) {
-  if (thread_->inherited()) return done(forked_error());
-  if (settings_.batch_size > WatchReader::kBatchSizeMax)
-    return done(Error{ErrorCode::invalid, "the batch size is " + std::to_string(settings_.batch_size) +
-                                              ", but the limit is " + std::to_string(WatchReader::kBatchSizeMax)});
-  std::unique_lock lock(mutex_);
-  if (done_) {
-    lock.unlock();
-    return done(Error{ErrorCode::invalid, "another call is already waiting on this consumer"});
-  }
-  done_ = std::move(done);
-  wait_ = std::min(wait, kConsumerWaitMax);
-  cancellation_ = client::Cancellation::current();
-  lock.unlock();
-  const client::Cancellation::Scope none({});  // the watch outlives this call
-  advance([this] { return plan_.on_next(); });
-}
-
-// A request that is refused calls back at once, so no step may hold the mutex.
-void Consumer::advance(const std::function<ConsumePlan::Step()>& decide) {
-  std::unique_lock lock(mutex_);
-  auto step = decide();
-  lock.unlock();
-  std::visit([this](auto& chosen) { perform(std::move(chosen)); }, step);
-}
-
-void Consumer::perform(const ConsumePlan::ReadCheckpoint& read) {
-  const auto self = shared_from_this();
-  if (read.pause != base::Duration())
-    return thread_->request_unlimited<std::monostate>(
-        [self](const Status&) { self->perform(ConsumePlan::ReadCheckpoint{}); }, &Session::pause, read.pause);
-  read_value(checkpoint_key(settings_.checkpoint.key), [self](const std::optional<std::string>& stored) {
-    const auto decide = [self, stored](const std::optional<std::string>& old) {
-      self->advance([&] { return self->plan_.on_checkpoint(stored, old); });
-    };
-    stored ? decide(std::nullopt) : self->read_value(self->settings_.checkpoint.key, decide);
-  });
-}
-
-void Consumer::read_value(const Key& key, std::function<void(const std::optional<std::string>&)> then) {
-  const auto was_read = [self = shared_from_this(), then = std::move(then)](const Result<Record>& record) {
-    if (record) return then(record->value);
-    if (record.error().code == ErrorCode::not_found) return then(std::nullopt);
-    self->advance([&] {
-      return self->plan_.on_read_error({record.error().code, "cannot read the checkpoint: " + record.error().message});
+void Consumer::next(const std::shared_ptr<Consumer>& self, Duration wait, Callback<Batch> done) {
+  if (self->thread_->inherited()) return done(forked_error());
+  if (const size_t size = self->settings_.batch_size; size > WatchReader::kBatchSizeMax)
+    return done(Error{ErrorCode::invalid, "the batch size is " + std::to_string(size) + ", but the limit is " +
+                                              std::to_string(WatchReader::kBatchSizeMax)});
+  const auto set_waiting = [self](bool waiting) {
+    const std::lock_guard lock(self->mutex_);
+    return std::exchange(self->waiting_, waiting);
+  };
+  if (set_waiting(true)) return done(Error{ErrorCode::invalid, "another call is already waiting on this consumer"});
+  const auto start = [=, cancellation = client::Cancellation::current()](const Status&) {
+    io::spawn(self->next_batch(std::min(wait, kConsumerWaitMax), cancellation), [set_waiting, done](auto batch) {
+      set_waiting(false);
+      done(std::move(*batch));
     });
   };
-  const client::Cancellation::Scope scope(cancellation_);
-  thread_->request<Record>(was_read, &Session::get, settings_.checkpoint.table, key,
-                           ReadOptions{.level = Level::linearizable});
+  const client::Cancellation::Scope none({});  // the watch outlives this call
+  // A task must stay on one thread, so an empty request moves it to the client's. A closed client refuses that request
+  // and all of the task's at once, so the task then runs to its end on this thread.
+  self->thread_->request_unlimited<std::monostate>(start, [](Session&, const auto& reply) { reply(std::monostate()); });
 }
 
-void Consumer::perform(const ConsumePlan::Poll& poll) {
-  if (poll.restart) {
+io::Task<Result<Batch>> Consumer::next_batch(Duration wait, client::Cancellation cancellation) {
+  for (auto step = plan_.on_next();;) {
+    if (auto* batch = std::get_if<Result<Batch>>(&step)) co_return std::move(*batch);
+    if (const auto* read = std::get_if<ConsumePlan::ReadCheckpoint>(&step))
+      step = *co_await read_checkpoint(read->pause, cancellation);
+    else
+      step = *co_await poll(std::get<ConsumePlan::Poll>(step), wait);
+  }
+}
+
+io::Task<ConsumePlan::Step> Consumer::read_checkpoint(base::Duration pause, client::Cancellation cancellation) {
+  if (pause != base::Duration())
+    (void)co_await io::await_value<Status>(
+        [&](const auto& done) { thread_->request_unlimited<std::monostate>(done, &Session::pause, pause); });
+  // The application's key is read only if the reserved one does not exist.
+  const std::array keys{checkpoint_key(settings_.checkpoint.key), settings_.checkpoint.key};
+  std::array<std::optional<std::string>, 2> values;
+  for (size_t i = 0; i < keys.size() && !values[0]; ++i) {
+    const auto record = co_await io::await_value<Result<Record>>([&](const auto& done) {
+      const client::Cancellation::Scope scope(cancellation);
+      thread_->request<Record>(done, &Session::get, settings_.checkpoint.table, keys[i],
+                               ReadOptions{.level = Level::linearizable});
+    });
+    if (record)
+      values[i] = record->value;
+    else if (const auto& error = record.error(); error.code != ErrorCode::not_found)
+      co_return plan_.on_read_error({error.code, "cannot read the checkpoint: " + error.message});
+  }
+  co_return plan_.on_checkpoint(values[0], values[1]);
+}
+
+io::Task<ConsumePlan::Step> Consumer::poll(ConsumePlan::Poll step, Duration wait) {
+  if (step.restart) {
     auto settings = settings_;
-    if (!poll.restart->empty()) settings.watch.from = *poll.restart;
+    if (!step.restart->empty()) settings.watch.from = *step.restart;
     thread_->post([id = watch_id_, settings = std::move(settings)](Session& session) {
       session.close_watch(id);
       session.open_watch(id, settings.table, settings.watch);
     });
   }
-  thread_->post([id = watch_id_, size = poll.batch_size](Session& session) { session.watch(id).set_batch_size(size); });
-  thread_->next_changes(watch_id_, wait_, [self = shared_from_this()](Result<Changes> changes) {
-    self->advance([&] {
-      return changes ? self->plan_.on_changes(std::move(changes).value(), base::SystemClock().now())
-                     : self->plan_.on_watch_error(changes.error());
-    });
-  });
-}
-
-void Consumer::perform(Result<Batch> result) {
-  std::unique_lock lock(mutex_);
-  const auto done = std::exchange(done_, nullptr);
-  lock.unlock();
-  done(std::move(result));
+  thread_->post([id = watch_id_, size = step.batch_size](Session& session) { session.watch(id).set_batch_size(size); });
+  auto changes = co_await io::await_value<Result<Changes>>(
+      [&](const auto& done) { thread_->next_changes(watch_id_, wait, done); });
+  if (!changes) co_return plan_.on_watch_error(changes.error());
+  co_return plan_.on_changes(std::move(changes).value(), base::SystemClock().now());
 }
 
 void Consumer::claim(TxnRunner& txn, Callback<bool> done) {
   if (thread_->inherited()) return done(forked_error());
   std::unique_lock lock(mutex_);
-  auto offered = done_ ? std::nullopt : plan_.claim();
+  auto offered = waiting_ ? std::nullopt : plan_.claim();
   lock.unlock();
   if (!offered)
     return done(txn.reject({ErrorCode::invalid, "the consumer has no batch to claim; wait for one first"}).error());

@@ -1,7 +1,7 @@
 // Consumer: performs the steps of a ConsumePlan, for the C++ and C interfaces.
 //
-//   consumer->next(wait, ...);      // a batch; if it needs a commit, then in each run of a transaction:
-//   consumer->claim(txn, ...);      // true: apply the batch
+//   Consumer::next(consumer, wait, ...);  // a batch; if it needs a commit, then in each run of a transaction:
+//   consumer->claim(txn, ...);            // true: apply the batch
 //
 // Threads: any. Ownership: a pending next() keeps it alive. Destroying it closes its watch.
 #pragma once
@@ -12,10 +12,11 @@
 #include "lib/api/consume/consume_plan.h"
 #include "lib/api/txn_runner.h"
 #include "lib/client/cancellation.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::api {
 
-class Consumer : public std::enable_shared_from_this<Consumer> {
+class Consumer {
  public:
   struct Settings {
     std::string table;
@@ -29,27 +30,21 @@ class Consumer : public std::enable_shared_from_this<Consumer> {
   ~Consumer();
 
   // Waits for changes for `wait`, but at most 3 seconds. Call it again after any error; it pauses by itself.
-  void next(Duration wait, Callback<Batch> done);
+  static void next(const std::shared_ptr<Consumer>& self, Duration wait, Callback<Batch> done);
   // Binds the run of `txn` to the last result of next(). False: another instance was first, so the run writes nothing.
   void claim(TxnRunner& txn, Callback<bool> done);
 
  private:
-  void advance(const std::function<ConsumePlan::Step()>& decide);
-  void perform(const ConsumePlan::ReadCheckpoint& read);
-  void perform(const ConsumePlan::Poll& poll);
-  void perform(Result<Batch> result);
-  // Reads a key of the checkpoint's table. An error goes to the plan instead of `then`.
-  void read_value(const Key& key, std::function<void(const std::optional<std::string>&)> then);
+  io::Task<Result<Batch>> next_batch(Duration wait, client::Cancellation cancellation);
+  io::Task<ConsumePlan::Step> read_checkpoint(base::Duration pause, client::Cancellation cancellation);
+  io::Task<ConsumePlan::Step> poll(ConsumePlan::Poll step, Duration wait);
 
   const std::shared_ptr<IoThread> thread_;
   const uint64_t watch_id_;
   const Settings settings_;
-  std::mutex mutex_;  // guards the members below
+  std::mutex mutex_;      // guards the members below
+  bool waiting_ = false;  // a next() is pending, and only its task uses the plan, without the mutex
   ConsumePlan plan_;
-  Callback<Batch> done_;  // of the pending next()
-  // These two are constant while next() is pending.
-  Duration wait_{0};
-  client::Cancellation cancellation_;
 };
 
 }  // namespace cantle::api
