@@ -96,9 +96,7 @@ bool Lock::held() const {
 }
 
 void Lock::release_async(Callback<std::monostate> done) {
-  impl_->thread->request(std::move(done), [id = impl_->id](api::Session& session, Callback<std::monostate> reply) {
-    session.locks().release(id, std::move(reply));
-  });
+  impl_->thread->request(std::move(done), &api::Session::unlock, impl_->id);
 }
 
 Status Lock::release() {
@@ -132,38 +130,57 @@ Watch Client::watch(std::string table, const WatchOptions& options) {
   return Watch(std::move(impl));
 }
 
-void Client::get_async(std::string table, Key key, const ReadOptions& options, Callback<Record> done) {
-  impl_->thread->request(std::move(done), &api::Session::get, std::move(table), std::move(key), options);
-}
+// Defines both forms of a request. Client::NAME_async() runs api::Session::NAME() on the client's thread, and
+// Client::NAME() waits for it. The macro's last arguments pass the parameters on.
+#define CANTLE_REQUEST(Value, name, parameters, ...)                                        \
+  void Client::name##_async(CANTLE_WITHOUT_PARENTHESES parameters, Callback<Value> done) {  \
+    impl_->thread->request(std::move(done), &api::Session::name, __VA_ARGS__);              \
+  }                                                                                         \
+  Result<Value> Client::name parameters {                                                   \
+    return impl_->thread->wait<Value>([&](auto done) { name##_async(__VA_ARGS__, done); }); \
+  }
+#define CANTLE_WITHOUT_PARENTHESES(...) __VA_ARGS__
 
-Result<Record> Client::get(std::string table, Key key, const ReadOptions& options) {
-  return impl_->thread->wait<Record>([&](auto done) { get_async(std::move(table), std::move(key), options, done); });
-}
+CANTLE_REQUEST(Record, get, (std::string table, Key key, const ReadOptions& options), std::move(table), std::move(key),
+               options);
+CANTLE_REQUEST(Page, scan, (std::string table, const ScanOptions& options), std::move(table), options);
+CANTLE_REQUEST(Page, page, (std::string table, const ScanOptions& options), std::move(table), options);
+CANTLE_REQUEST(std::monostate, end_scan, (std::string table, std::string cursor), std::move(table), std::move(cursor));
+CANTLE_REQUEST(Version, batch, (std::string table, std::vector<Write> writes, const WriteOptions& options),
+               std::move(table), std::move(writes), options);
+CANTLE_REQUEST(Version, cas, (std::string table, Write write, Expect expect, const UpdateOptions& options),
+               std::move(table), std::move(write), std::move(expect), options);
+CANTLE_REQUEST(int64_t, append, (std::string table, Key key, std::string bytes, const UpdateOptions& options),
+               std::move(table), std::move(key), std::move(bytes), options);
+CANTLE_REQUEST(int64_t, increment, (std::string table, Key key, int64_t by, const UpdateOptions& options),
+               std::move(table), std::move(key), by, options);
+CANTLE_REQUEST(Records, get_many, (std::string table, std::vector<Key> keys, const ReadOptions& options),
+               std::move(table), std::move(keys), options);
+CANTLE_REQUEST(uint64_t, count, (std::string table, const ScanOptions& options), std::move(table), options);
+CANTLE_REQUEST(std::vector<Version>, batch_versions,
+               (std::string table, std::vector<Write> writes, const WriteOptions& options), std::move(table),
+               std::move(writes), options);
+CANTLE_REQUEST(std::vector<Table>, tables, (std::optional<Duration> timeout), timeout);
+CANTLE_REQUEST(std::monostate, create_table, (std::string name, const TableOptions& options), std::move(name), options);
+CANTLE_REQUEST(std::monostate, drop_table, (std::string name, std::optional<Duration> timeout), std::move(name),
+               timeout);
+CANTLE_REQUEST(Written, touch, (std::string table, Key key, const UpdateOptions& options), std::move(table),
+               std::move(key), options);
+CANTLE_REQUEST(Written, put_keep_ttl,
+               (std::string table, Key key, std::string value, std::optional<Expect> expect,
+                const UpdateOptions& options),
+               std::move(table), std::move(key), std::move(value), std::move(expect), options);
+CANTLE_REQUEST(bool, remove_existing, (std::string table, Key key, std::optional<Duration> timeout), std::move(table),
+               std::move(key), timeout);
+CANTLE_REQUEST(Counter, increment_counter, (std::string table, Key key, int64_t by, const UpdateOptions& options),
+               std::move(table), std::move(key), by, options);
+CANTLE_REQUEST(TxnResult, txn, (std::vector<TxnOp> ops, const TxnOptions& options), std::move(ops), options);
+CANTLE_REQUEST(TxnResponse, execute, (TxnRequest request, const TxnOptions& options), std::move(request), options);
+CANTLE_REQUEST(uint64_t, remove_range, (std::string table, const KeyRange& range, const RemovePrefixOptions& options),
+               std::move(table), range, options);
 
-void Client::scan_async(std::string table, const ScanOptions& options, Callback<Page> done) {
-  impl_->thread->request(std::move(done), &api::Session::scan, std::move(table), options);
-}
-
-Result<Page> Client::scan(std::string table, const ScanOptions& options) {
-  return impl_->thread->wait<Page>([&](auto done) { scan_async(std::move(table), options, done); });
-}
-
-void Client::page_async(std::string table, const ScanOptions& options, Callback<Page> done) {
-  impl_->thread->request(std::move(done), &api::Session::page, std::move(table), options);
-}
-
-Result<Page> Client::page(std::string table, const ScanOptions& options) {
-  return impl_->thread->wait<Page>([&](auto done) { page_async(std::move(table), options, done); });
-}
-
-void Client::end_scan_async(std::string table, std::string cursor, Callback<std::monostate> done) {
-  impl_->thread->request(std::move(done), &api::Session::end_scan, std::move(table), std::move(cursor));
-}
-
-Status Client::end_scan(std::string table, std::string cursor) {
-  return impl_->thread->wait<std::monostate>(
-      [&](auto done) { end_scan_async(std::move(table), std::move(cursor), done); });
-}
+#undef CANTLE_REQUEST
+#undef CANTLE_WITHOUT_PARENTHESES
 
 void Client::put_async(std::string table, Key key, std::string value, const WriteOptions& options,
                        Callback<Version> done) {
@@ -186,156 +203,13 @@ Result<Version> Client::remove(std::string table, Key key, const WriteOptions& o
       [&](auto done) { remove_async(std::move(table), std::move(key), options, done); });
 }
 
-void Client::batch_async(std::string table, std::vector<Write> writes, const WriteOptions& options,
-                         Callback<Version> done) {
-  impl_->thread->request(std::move(done), &api::Session::batch, std::move(table), std::move(writes), options);
+void Client::remove_prefix_async(std::string table, Prefix prefix, const RemovePrefixOptions& options,
+                                 Callback<uint64_t> done) {
+  remove_range_async(std::move(table), {.prefix = std::move(prefix)}, options, std::move(done));
 }
 
-Result<Version> Client::batch(std::string table, std::vector<Write> writes, const WriteOptions& options) {
-  return impl_->thread->wait<Version>(
-      [&](auto done) { batch_async(std::move(table), std::move(writes), options, done); });
-}
-
-void Client::cas_async(std::string table, Write write, Expect expect, const UpdateOptions& options,
-                       Callback<Version> done) {
-  impl_->thread->request(std::move(done), &api::Session::cas, std::move(table), std::move(write), std::move(expect),
-                         options);
-}
-
-Result<Version> Client::cas(std::string table, Write write, Expect expect, const UpdateOptions& options) {
-  return impl_->thread->wait<Version>(
-      [&](auto done) { cas_async(std::move(table), std::move(write), std::move(expect), options, done); });
-}
-
-void Client::append_async(std::string table, Key key, std::string bytes, const UpdateOptions& options,
-                          Callback<int64_t> done) {
-  impl_->thread->request(std::move(done), &api::Session::append, std::move(table), std::move(key), std::move(bytes),
-                         options);
-}
-
-Result<int64_t> Client::append(std::string table, Key key, std::string bytes, const UpdateOptions& options) {
-  return impl_->thread->wait<int64_t>(
-      [&](auto done) { append_async(std::move(table), std::move(key), std::move(bytes), options, done); });
-}
-
-void Client::increment_async(std::string table, Key key, int64_t by, const UpdateOptions& options,
-                             Callback<int64_t> done) {
-  impl_->thread->request(std::move(done), &api::Session::increment, std::move(table), std::move(key), by, options);
-}
-
-Result<int64_t> Client::increment(std::string table, Key key, int64_t by, const UpdateOptions& options) {
-  return impl_->thread->wait<int64_t>(
-      [&](auto done) { increment_async(std::move(table), std::move(key), by, options, done); });
-}
-
-void Client::get_many_async(std::string table, std::vector<Key> keys, const ReadOptions& options,
-                            Callback<Records> done) {
-  impl_->thread->request(std::move(done), &api::Session::get_many, std::move(table), std::move(keys), options);
-}
-
-Result<Records> Client::get_many(std::string table, std::vector<Key> keys, const ReadOptions& options) {
-  return impl_->thread->wait<Records>(
-      [&](auto done) { get_many_async(std::move(table), std::move(keys), options, done); });
-}
-
-void Client::count_async(std::string table, const ScanOptions& options, Callback<uint64_t> done) {
-  impl_->thread->request(std::move(done), &api::Session::count, std::move(table), options);
-}
-
-Result<uint64_t> Client::count(std::string table, const ScanOptions& options) {
-  return impl_->thread->wait<uint64_t>([&](auto done) { count_async(std::move(table), options, done); });
-}
-
-void Client::batch_versions_async(std::string table, std::vector<Write> writes, const WriteOptions& options,
-                                  Callback<std::vector<Version>> done) {
-  impl_->thread->request(std::move(done), &api::Session::batch_versions, std::move(table), std::move(writes), options);
-}
-
-Result<std::vector<Version>> Client::batch_versions(std::string table, std::vector<Write> writes,
-                                                    const WriteOptions& options) {
-  return impl_->thread->wait<std::vector<Version>>(
-      [&](auto done) { batch_versions_async(std::move(table), std::move(writes), options, done); });
-}
-
-void Client::tables_async(std::optional<Duration> timeout, Callback<std::vector<Table>> done) {
-  impl_->thread->request(std::move(done), &api::Session::tables, timeout);
-}
-
-Result<std::vector<Table>> Client::tables(std::optional<Duration> timeout) {
-  return impl_->thread->wait<std::vector<Table>>([&](auto done) { tables_async(timeout, done); });
-}
-
-void Client::create_table_async(std::string name, const TableOptions& options, Callback<std::monostate> done) {
-  impl_->thread->request(std::move(done), &api::Session::create_table, std::move(name), options);
-}
-
-Status Client::create_table(std::string name, const TableOptions& options) {
-  return impl_->thread->wait<std::monostate>([&](auto done) { create_table_async(std::move(name), options, done); });
-}
-
-void Client::drop_table_async(std::string name, std::optional<Duration> timeout, Callback<std::monostate> done) {
-  impl_->thread->request(std::move(done), &api::Session::drop_table, std::move(name), timeout);
-}
-
-Status Client::drop_table(std::string name, std::optional<Duration> timeout) {
-  return impl_->thread->wait<std::monostate>([&](auto done) { drop_table_async(std::move(name), timeout, done); });
-}
-
-void Client::touch_async(std::string table, Key key, const UpdateOptions& options, Callback<Written> done) {
-  impl_->thread->request(std::move(done), &api::Session::touch, std::move(table), std::move(key), options);
-}
-
-Result<Written> Client::touch(std::string table, Key key, const UpdateOptions& options) {
-  return impl_->thread->wait<Written>([&](auto done) { touch_async(std::move(table), std::move(key), options, done); });
-}
-
-void Client::put_keep_ttl_async(std::string table, Key key, std::string value, std::optional<Expect> expect,
-                                const UpdateOptions& options, Callback<Written> done) {
-  impl_->thread->request(std::move(done), &api::Session::put_keep_ttl, std::move(table), std::move(key),
-                         std::move(value), std::move(expect), options);
-}
-
-Result<Written> Client::put_keep_ttl(std::string table, Key key, std::string value, std::optional<Expect> expect,
-                                     const UpdateOptions& options) {
-  return impl_->thread->wait<Written>([&](auto done) {
-    put_keep_ttl_async(std::move(table), std::move(key), std::move(value), std::move(expect), options, done);
-  });
-}
-
-void Client::remove_existing_async(std::string table, Key key, std::optional<Duration> timeout, Callback<bool> done) {
-  impl_->thread->request(std::move(done), &api::Session::remove_existing, std::move(table), std::move(key), timeout);
-}
-
-Result<bool> Client::remove_existing(std::string table, Key key, std::optional<Duration> timeout) {
-  return impl_->thread->wait<bool>(
-      [&](auto done) { remove_existing_async(std::move(table), std::move(key), timeout, done); });
-}
-
-void Client::increment_counter_async(std::string table, Key key, int64_t by, const UpdateOptions& options,
-                                     Callback<Counter> done) {
-  impl_->thread->request(std::move(done), &api::Session::increment_counter, std::move(table), std::move(key), by,
-                         options);
-}
-
-Result<Counter> Client::increment_counter(std::string table, Key key, int64_t by, const UpdateOptions& options) {
-  return impl_->thread->wait<Counter>(
-      [&](auto done) { increment_counter_async(std::move(table), std::move(key), by, options, done); });
-}
-
-void Client::txn_async(std::vector<TxnOp> ops, const TxnOptions& options, Callback<TxnResult> done) {
-  impl_->thread->request(std::move(done), &api::Session::txn, std::move(ops), options);
-}
-
-Result<TxnResult> Client::txn(std::vector<TxnOp> ops, const TxnOptions& options) {
-  return impl_->thread->wait<TxnResult>([&](auto done) { txn_async(std::move(ops), options, done); });
-}
-
-void Client::execute_async(TxnRequest request, const TxnOptions& options, Callback<TxnResponse> done) {
-  impl_->thread->request(std::move(done), &api::Session::execute, std::move(request), options);
-}
-
-Result<TxnResponse> Client::execute(TxnRequest request, const TxnOptions& options) {
-  return impl_->thread->wait<TxnResponse>([&](auto done) { execute_async(std::move(request), options, done); });
+Result<uint64_t> Client::remove_prefix(std::string table, Prefix prefix, const RemovePrefixOptions& options) {
+  return remove_range(std::move(table), {.prefix = std::move(prefix)}, options);
 }
 
 }  // namespace v0

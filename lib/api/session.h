@@ -70,6 +70,7 @@ class Session {
   // `cancelled` may be null.
   void lock(const std::shared_ptr<const std::atomic<bool>>& cancelled, uint64_t id, const std::string& table, Key key,
             const LockOptions& options, LockKind kind, const Callback<Grant>& done);
+  void unlock(uint64_t id, Callback<std::monostate> done) { locks_.release(id, std::move(done)); }
   LockSet& locks() { return locks_; }
 
   // The first step of closing: ends the requests that could wait without limit.

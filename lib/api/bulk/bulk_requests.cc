@@ -1,4 +1,4 @@
-// The bulk writes and range deletes of the C++ interface.
+// The bulk writes of the C++ interface.
 
 #include "lib/api/bulk/writer_handle.h"
 #include "lib/api/client_impl.h"
@@ -49,24 +49,6 @@ void Client::write_many_async(const std::string& table, std::vector<Write> write
   writer->write(std::move(writes), true, [writer, done = std::move(done)](Status status) {
     if (done) done({std::move(status), writer->written()});
   });
-}
-
-void Client::remove_range_async(std::string table, const KeyRange& range, const RemovePrefixOptions& options,
-                                Callback<uint64_t> done) {
-  impl_->thread->request(std::move(done), &api::Session::remove_range, std::move(table), range, options);
-}
-
-Result<uint64_t> Client::remove_range(std::string table, const KeyRange& range, const RemovePrefixOptions& options) {
-  return impl_->thread->wait<uint64_t>([&](auto done) { remove_range_async(std::move(table), range, options, done); });
-}
-
-void Client::remove_prefix_async(std::string table, Prefix prefix, const RemovePrefixOptions& options,
-                                 Callback<uint64_t> done) {
-  remove_range_async(std::move(table), {.prefix = std::move(prefix)}, options, std::move(done));
-}
-
-Result<uint64_t> Client::remove_prefix(std::string table, Prefix prefix, const RemovePrefixOptions& options) {
-  return remove_range(std::move(table), {.prefix = std::move(prefix)}, options);
 }
 
 }  // namespace v0

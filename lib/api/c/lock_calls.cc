@@ -131,10 +131,7 @@ cantle_future* cantle_lock_release(cantle_lock* lock) {
       state->end.set(status);
       done(status);
     };
-    lock->thread->request<std::monostate>(answered,
-                                          [id = lock->id](api::Session& session, Callback<std::monostate> reply) {
-                                            session.locks().release(id, std::move(reply));
-                                          });
+    lock->thread->request<std::monostate>(answered, &api::Session::unlock, lock->id);
   });
 }
 

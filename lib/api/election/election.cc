@@ -48,10 +48,8 @@ class Candidacy {
   }
 
   Status resign() {
-    return thread_.wait<std::monostate>([this](const auto& done) {
-      thread_.request_unlimited<std::monostate>(
-          done, [id = id_](api::Session& session, const auto& reply) { session.locks().release(id, reply); });
-    });
+    return thread_.wait<std::monostate>(
+        [this](const auto& done) { thread_.request_unlimited<std::monostate>(done, &api::Session::unlock, id_); });
   }
 
  private:
