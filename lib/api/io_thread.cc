@@ -1,6 +1,8 @@
 #include "lib/api/io_thread.h"
 
 #include <openssl/crypto.h>
+#include <openssl/ssl.h>
+#include <pthread.h>
 #include <strings.h>
 
 #include <algorithm>
@@ -8,9 +10,10 @@
 #include <csignal>
 #include <cstdlib>
 #include <system_error>
+#include <utility>
+#include <vector>
 
 #include "lib/api/convert.h"
-#include "lib/api/exit_hook.h"
 #include "lib/api/libuv_pipe.h"
 #include "lib/client/transport/connections.h"
 #include "lib/common/base/log.h"
@@ -44,6 +47,51 @@ bool owner_only_in_environment() {
 Error out_of_resources(const std::system_error& error) {
   return {ErrorCode::overloaded,
           std::string(error.what()) + "; check the process's limits on open files, threads and memory"};
+}
+
+// The clients that use TLS. They are closed at exit, before OpenSSL's own exit handler frees the state that their
+// threads use. Exit handlers run in reverse order of registration, so a global client would otherwise be closed too
+// late.
+struct ExitList {
+  std::mutex mutex;
+  std::vector<std::weak_ptr<IoThread>> threads;
+  bool installed = false, exiting = false;
+};
+
+// Never destroyed: the application's destructors may use it.
+ExitList& exit_list() {
+  static auto* const list = [] {
+    auto* created = new ExitList;
+    const auto unlock = [] { exit_list().mutex.unlock(); };
+    pthread_atfork([] { exit_list().mutex.lock(); }, unlock, unlock);
+    return created;
+  }();
+  return *list;
+}
+
+void close_listed_threads() {
+  auto& list = exit_list();
+  std::unique_lock lock(list.mutex);
+  list.exiting = true;
+  const auto threads = std::exchange(list.threads, {});
+  lock.unlock();
+  for (const auto& weak : threads)
+    if (const auto thread = weak.lock()) thread->close();
+}
+
+// Initializes OpenSSL and registers the handler. False if that fails or the handler has already run.
+bool install_exit_hook() {
+  auto& list = exit_list();
+  const std::lock_guard lock(list.mutex);
+  if (!list.installed) list.installed = OPENSSL_init_ssl(0, nullptr) == 1 && std::atexit(close_listed_threads) == 0;
+  return list.installed && !list.exiting;
+}
+
+void close_at_exit(const std::shared_ptr<IoThread>& thread) {
+  auto& list = exit_list();
+  const std::lock_guard lock(list.mutex);
+  std::erase_if(list.threads, [](const auto& weak) { return weak.expired(); });
+  list.threads.push_back(thread);
 }
 
 }  // namespace

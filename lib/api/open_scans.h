@@ -13,11 +13,14 @@
 #include <memory>
 #include <string>
 
-#include "lib/api/scanner.h"
+#include "lib/api/cantle/result.h"
+#include "lib/api/cantle/types.h"
 #include "lib/client/client.h"
 #include "lib/common/io/timer.h"
 
 namespace cantle::api {
+
+class Session;
 
 class OpenScans {
  public:
@@ -27,8 +30,10 @@ class OpenScans {
   void advance(const std::string& table, const std::string& from, const std::string& next);
   void release(const std::string& table, const std::string& cursor, const std::function<void()>& done);
 
+  // `options.limit` counts the records of the whole scan.
   void open_scanner(uint64_t id, std::string table, ScanOptions options);
-  std::shared_ptr<Scanner> scanner(uint64_t id) const { return scanners_.at(id); }
+  // Reads a page, which may be empty. Its cursor is internal, and empty at the end. A failed scan repeats its error.
+  void read_scanner(Session& session, uint64_t id, const Callback<Page>& done);
   void close_scanner(uint64_t id);
 
   // Also waits for the releases that close_scanner() has started.
@@ -38,6 +43,7 @@ class OpenScans {
   static constexpr base::Duration kRenewCursorFor = std::chrono::minutes(10);
   static constexpr size_t kRenewedCursorsMax = 64;
 
+  class Scanner;
   struct Cursor {
     std::string table, bytes;
     base::Instant returned;

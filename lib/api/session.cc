@@ -5,6 +5,7 @@
 #include "lib/api/convert.h"
 #include "lib/api/table_admin.h"
 #include "lib/client/bulk.h"
+#include "lib/client/cancellation.h"
 #include "lib/client/scan/logic/bound_cursor.h"
 #include "lib/client/scan/pages.h"
 #include "lib/client/scanned_table.h"
@@ -132,12 +133,6 @@ void Session::page(const std::string& table, const ScanOptions& options, const C
               request.limit = size;  // make_scan() would shorten a page that is too large, instead of refusing it
               client::read_token_page(client_, map, std::move(request), left, read);
             });
-}
-
-void Session::read_scanner(uint64_t id, const Callback<Page>& done) {
-  const auto scanner = scans_.scanner(id);
-  with_map(scanner->table(), scanner->timeout(), done,
-           [scanner, done](const model::Metadata& map, base::Duration left) { return scanner->next(map, left, done); });
 }
 
 void Session::end_scan(const std::string& table, const std::string& cursor, const Callback<std::monostate>& done) {

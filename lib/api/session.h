@@ -59,7 +59,7 @@ class Session {
   std::map<uint64_t, OpenWriter>& writers() { return writers_; }
 
   OpenScans& scans() { return scans_; }
-  void read_scanner(uint64_t id, const Callback<Page>& done);
+  void read_scanner(uint64_t id, const Callback<Page>& done) { scans_.read_scanner(*this, id, done); }
 
   void open_watch(uint64_t id, std::string table, const WatchOptions& options);
   WatchReader& watch(uint64_t id) { return watches_.at(id); }
