@@ -1,13 +1,11 @@
-#include "cmd/httpgate/bulk.h"
-
 #include <memory>
 #include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "cmd/httpgate/handlers.h"
 #include "cmd/httpgate/json_lines.h"
-#include "cmd/httpgate/scans.h"
 #include "lib/client/bulk.h"
 #include "lib/client/cancellation.h"
 #include "lib/client/scan/instant_gets.h"

@@ -46,7 +46,7 @@ int status_of(const base::Error& error) {
 Call::Call(io::Loop& loop, http::ExchangePtr exchange, const Observer& observer)
     : loop_(loop), exchange_(std::move(exchange)), observer_(observer), start_(loop.now()) {}
 
-void Call::attach(Session& session) {
+void Call::attach(gateway::Session& session) {
   session_ = &session;
   lease_ = session.lease();
   client().connections().guard_redis_values();

@@ -2,11 +2,13 @@
 #pragma once
 
 #include "cmd/httpgate/command.h"
-#include "cmd/httpgate/sessions.h"
 #include "lib/client/retry_scope.h"
 #include "lib/common/http/exchange.h"
+#include "lib/gateway/sessions.h"
 
 namespace cantle::httpgate {
+
+using Discovery = gateway::Discovery;
 
 // Called once for each response, when its head is sent. `operation` is a literal.
 using Observer =
@@ -18,7 +20,7 @@ class Call {
  public:
   Call(io::Loop& loop, http::ExchangePtr exchange, const Observer& observer);
 
-  void attach(Session& session);
+  void attach(gateway::Session& session);
   client::Client& client() { return session_->client(); }
   http::Exchange& exchange() { return *exchange_; }
   size_t dimensions() const;
@@ -44,8 +46,8 @@ class Call {
   http::ExchangePtr exchange_;
   const Observer& observer_;
   base::Instant start_;
-  Session* session_ = nullptr;
-  Session::Lease lease_;
+  gateway::Session* session_ = nullptr;
+  gateway::Session::Lease lease_;
   std::shared_ptr<const client::RetryCheck> retry_check_;
 };
 

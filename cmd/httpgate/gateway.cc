@@ -1,11 +1,8 @@
 #include "cmd/httpgate/gateway.h"
 
 #include "cmd/httpgate/admission.h"
-#include "cmd/httpgate/bulk.h"
+#include "cmd/httpgate/handlers.h"
 #include "cmd/httpgate/openapi.h"
-#include "cmd/httpgate/records.h"
-#include "cmd/httpgate/scans.h"
-#include "cmd/httpgate/txn.h"
 #include "lib/client/cancellation.h"
 #include "lib/common/daemon/json.h"
 #include "lib/common/io/loop.h"

@@ -5,7 +5,6 @@
 #pragma once
 
 #include "cmd/httpgate/call.h"
-#include "cmd/httpgate/sessions.h"
 #include "cmd/httpgate/token_check.h"
 #include "cmd/httpgate/watches.h"
 #include "lib/common/coord/timers.h"
@@ -45,9 +44,9 @@ class Gateway {
 
   io::Loop& loop_;
   const GatewayOptions options_;
-  Sessions sessions_;
+  gateway::Sessions sessions_;
   TokenCheck token_check_;
-  Sessions stored_sessions_;  // for requests with stored=true, which is a setting of the whole client
+  gateway::Sessions stored_sessions_;  // for requests with stored=true, which is a setting of the whole client
   gateway::Readiness readiness_;
   Watches watches_;
   coord::LoopTimers timers_{loop_};

@@ -1,9 +1,8 @@
-#include "cmd/httpgate/scans.h"
-
 #include <algorithm>
 #include <memory>
 #include <utility>
 
+#include "cmd/httpgate/handlers.h"
 #include "cmd/httpgate/json_lines.h"
 #include "lib/client/cancellation.h"
 #include "lib/client/json/fields.h"

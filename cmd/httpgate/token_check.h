@@ -10,9 +10,9 @@
 #include <list>
 #include <set>
 
-#include "cmd/httpgate/sessions.h"
 #include "lib/common/coord/timers.h"
 #include "lib/common/rpc/peer.h"
+#include "lib/gateway/sessions.h"
 
 namespace cantle::httpgate {
 
@@ -20,7 +20,7 @@ class TokenCheck {
  public:
   using Done = std::function<void(const base::Result<bool>&)>;
 
-  TokenCheck(io::Loop& loop, Discovery discovery) : loop_(loop), discovery_(std::move(discovery)) {}
+  TokenCheck(io::Loop& loop, gateway::Discovery discovery) : loop_(loop), discovery_(std::move(discovery)) {}
 
   // May call `done` at once. unavailable: no server answered in time.
   void is_secret(const std::string& token, base::Duration timeout, const Done& done);
@@ -29,7 +29,7 @@ class TokenCheck {
   void knows_caller(const io::Address& server, const std::string& token, base::Duration timeout, const Done& done);
 
   io::Loop& loop_;
-  const Discovery discovery_;
+  const gateway::Discovery discovery_;
   std::set<base::Sha256> secrets_;  // a revoked token may stay, because the servers check it with every request
   std::list<rpc::Peer> peers_;
   coord::LoopTimers timers_{loop_};
