@@ -1,4 +1,3 @@
-#include <memory>
 #include <span>
 #include <string>
 #include <utility>
@@ -7,7 +6,6 @@
 #include "cmd/httpgate/handlers.h"
 #include "cmd/httpgate/json_lines.h"
 #include "lib/client/bulk.h"
-#include "lib/client/cancellation.h"
 #include "lib/client/scan/instant_gets.h"
 #include "lib/common/daemon/json.h"
 
@@ -15,32 +13,24 @@ namespace cantle::httpgate {
 
 namespace {
 
-struct KeyList {
-  KeyList(Call& call, std::vector<std::string> list)
-      : keys(std::move(list)),
-        gets(call.client(), call.command.table, {.level = call.command.level, .timeout = call.command.timeout}) {}
-
-  const std::vector<std::string> keys;
-  client::InstantGets gets;
-};
-
-void get_group(const CallPtr& call, const std::shared_ptr<KeyList>& list, size_t first) {
-  list->gets.get(std::span(list->keys).subspan(first), false, [call, list, first](base::Result<client::Values> values) {
-    if (!values) return call->fail(values.error());
-    const bool object = call->command.one_object;
-    std::string lines = object && first == 0 ? "{\"records\":[" : "";
-    size_t next = first;
-    for (auto& value : *values) {
-      if (object && next != 0) lines += ',';
-      lines += lookup_line(list->keys[next++], std::move(value), call->dimensions());
-      if (object) lines.pop_back();
+io::Task<> stream_records(Call& call, std::vector<std::string> keys) {
+  const auto& c = call.command;
+  client::InstantGets gets(call.client(), c.table, {.level = c.level, .timeout = c.timeout});
+  size_t next = 0;
+  do {
+    if (next != 0) co_await call.writable();
+    const auto get = [&](const auto& done) { gets.get(std::span(keys).subspan(next), false, done); };
+    CO_TRY_ASSIGN(auto values, co_await io::await_result<client::Values>(get));
+    std::string lines = c.one_object && next == 0 ? "{\"records\":[" : "";
+    for (auto& value : values) {
+      if (c.one_object && next != 0) lines += ',';
+      lines += lookup_line(keys[next++], std::move(value), call.dimensions());
+      if (c.one_object) lines.pop_back();
     }
-    const bool ended = next == list->keys.size();
-    if (object && ended) lines += "]}\n";
-    call->stream(lines);
-    if (ended) return call->exchange().end_stream();
-    call->exchange().when_writable(client::Cancellation::carry([call, list, next] { get_group(call, list, next); }));
-  });
+    if (c.one_object && next == keys.size()) lines += "]}\n";
+    call.stream(lines);
+  } while (next < keys.size());
+  co_return base::ok();
 }
 
 client::RangeOptions range_options(const CallPtr& call) {
@@ -55,7 +45,7 @@ client::RangeOptions range_options(const CallPtr& call) {
 base::Status get_records(const CallPtr& call) {
   const auto body = std::exchange(call->exchange().request().body, {});
   TRY_ASSIGN(auto parsed, parse_keys(body, call->dimensions(), client::kGetManyKeysMax));
-  get_group(call, std::make_shared<KeyList>(*call, std::move(parsed)), 0);
+  run_stream(call, stream_records(*call, std::move(parsed)));
   return base::ok();
 }
 

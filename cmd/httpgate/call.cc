@@ -124,4 +124,9 @@ void Call::observe(int status) {
   if (observer_) observer_(command.name, status, loop_.now() - start_, command.table);
 }
 
+void run_stream(const CallPtr& call, io::Task<> task) {
+  io::spawn(std::move(task),
+            [call](const base::Status& sent) { sent ? call->exchange().end_stream() : call->fail(sent.error()); });
+}
+
 }  // namespace cantle::httpgate

@@ -2,8 +2,10 @@
 #pragma once
 
 #include "cmd/httpgate/command.h"
+#include "lib/client/cancellation.h"
 #include "lib/client/retry_scope.h"
 #include "lib/common/http/exchange.h"
+#include "lib/common/io/task.h"
 #include "lib/gateway/sessions.h"
 
 namespace cantle::httpgate {
@@ -33,6 +35,10 @@ class Call {
   void respond(const http::Response& response);
   // Sends JSON lines, or part of one object. The first call starts a response with status 200.
   void stream(std::string_view lines);
+  // Await it until the connection has room for more output. If the client has gone, the task is cancelled.
+  auto writable() {
+    return io::wait([this](const io::Wake& wake) { exchange_->when_writable(client::Cancellation::carry(wake)); });
+  }
   // Responds with the error, or ends a stream with an error line.
   void fail(base::Error error);
 
@@ -52,5 +58,8 @@ class Call {
 };
 
 using CallPtr = std::shared_ptr<Call>;
+
+// Runs a task that streams the response, and keeps the call alive for it. Its result ends the stream or fails the call.
+void run_stream(const CallPtr& call, io::Task<> task);
 
 }  // namespace cantle::httpgate

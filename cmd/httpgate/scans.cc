@@ -31,43 +31,32 @@ base::Status check_page(Call& call, const base::Result<model::ScanReply>& page, 
   return base::ok();
 }
 
-class ScanStream : public std::enable_shared_from_this<ScanStream> {
- public:
-  ScanStream(CallPtr call, model::ScanRequest request) : call_(std::move(call)), request_(std::move(request)) {}
-
-  void start() {
-    // Without a pending page, closing destroys this object, which releases the snapshots too.
-    call_->exchange().on_closed([weak = weak_from_this(), cancellation = client::Cancellation::current()] {
-      cancellation.cancel();
-      if (const auto self = weak.lock()) self->scan_.release();
-    });
-    fetch();
+io::Task<> stream_scan(Call& call, model::ScanRequest request) {
+  const auto& c = call.command;
+  const auto scan = std::make_shared<client::InstantScan>(
+      call.client(), client::InstantScanOptions{.limit = c.limit, .memory = client::kGatewayReadAhead});
+  // Without a pending page, closing cancels this task, which releases the snapshots too.
+  call.exchange().on_closed([weak = std::weak_ptr(scan), cancellation = client::Cancellation::current()] {
+    cancellation.cancel();
+    if (const auto open = weak.lock()) open->release();
+  });
+  request.bytes = kPageBytes;
+  for (uint64_t left = c.limit == 0 ? UINT64_MAX : c.limit;;) {
+    request.limit = static_cast<uint32_t>(std::min(left, kPageRecords));
+    {  // frees the page before the wait for a slow client
+      const auto page =
+          co_await io::await_result<model::ScanReply>([&](const auto& done) { scan->scan(request, c.timeout, done); });
+      CO_TRY(check_page(call, page, request.cursor.empty()));
+      std::string lines;
+      for (const auto& record : page->records) lines += record_line(record, call.dimensions(), request.keys_only);
+      left -= std::min<uint64_t>(left, page->records.size());
+      request.cursor = page->cursor;
+      call.stream(lines);
+    }
+    if (left == 0 || request.cursor.empty()) co_return base::ok();
+    co_await call.writable();
   }
-
- private:
-  void fetch() {
-    request_.bytes = kPageBytes;
-    request_.limit = static_cast<uint32_t>(std::min(left_, kPageRecords));
-    scan_.scan(request_, call_->command.timeout, std::bind_front(&ScanStream::send, shared_from_this()));
-  }
-
-  void send(const base::Result<model::ScanReply>& page) {
-    if (const auto valid = check_page(*call_, page, request_.cursor.empty()); !valid) return call_->fail(valid.error());
-    std::string lines;
-    for (const auto& record : page->records) lines += record_line(record, call_->dimensions(), request_.keys_only);
-    left_ -= std::min<uint64_t>(left_, page->records.size());
-    request_.cursor = page->cursor;
-    call_->stream(lines);
-    if (left_ == 0 || page->cursor.empty()) return call_->exchange().end_stream();
-    call_->exchange().when_writable(
-        client::Cancellation::carry(std::bind_front(&ScanStream::fetch, shared_from_this())));
-  }
-
-  const CallPtr call_;
-  model::ScanRequest request_;
-  uint64_t left_ = call_->command.limit == 0 ? UINT64_MAX : call_->command.limit;
-  client::InstantScan scan_{call_->client(), {.limit = call_->command.limit, .memory = client::kGatewayReadAhead}};
-};
+}
 
 void respond_with_page(Call& call, const model::ScanReply& page) {
   daemon::Json json;
@@ -139,7 +128,7 @@ base::Status start_scan(const CallPtr& call) {
     request.cursor = model::cursor_after(model::key_mapping(*call->map), request, key);
   }
   if (!c.one_object) {
-    std::make_shared<ScanStream>(call, std::move(request))->start();
+    run_stream(call, stream_scan(*call, std::move(request)));
     return base::ok();
   }
   request.cursor = c.cursor.empty() ? client::export_cursor(*call->map, request, request.cursor) : c.cursor;

@@ -3,6 +3,7 @@
 #include "lib/client/transport/hedge.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/rpc/hello.h"
+#include "lib/common/rpc/peer.h"
 #include "lib/common/wire/codec.h"
 #include "lib/gateway/setup.h"
 
@@ -13,16 +14,8 @@ void TokenCheck::is_secret(const std::string& token, base::Duration timeout, con
   if (secrets_.contains(hash)) return done(true);
   const auto servers = gateway::partition_servers(discovery_);
   client::Hedge hedge{.servers = servers.size(), .deadline = loop_.now() + timeout};
-  // A server's reply is DENIED unless the token is a secret.
   hedge.ask = [this, servers, token](size_t i, base::Duration time_left, const client::Hedge::Done& reply) {
-    const auto no_secret = base::Error(base::Code::denied, "");
-    knows_caller(servers[i], token, time_left, [=, this](const base::Result<bool>& with) {
-      if (!with.value_or(false)) return reply(base::fail(with ? no_secret : with.error()));
-      knows_caller(servers[i], "", time_left, [=](const base::Result<bool>& without) {
-        if (without.value_or(true)) return reply(base::fail(without ? no_secret : without.error()));
-        reply(std::string_view());
-      });
-    });
+    tasks_.run(test_token(servers[i], token, time_left), reply);
   };
   hedge.settles = [this, hash, done](size_t, const client::Hedge::Reply& reply) {
     if (!reply && reply.error().code != base::Code::denied) return false;
@@ -38,20 +31,25 @@ void TokenCheck::is_secret(const std::string& token, base::Duration timeout, con
   client::run_hedged(timers_, std::move(hedge));
 }
 
+// One server's reply for the hedge: empty if the token is a secret, and DENIED if it is not.
+io::Task<std::string_view> TokenCheck::test_token(io::Address server, std::string token, base::Duration timeout) {
+  CO_TRY_ASSIGN(const bool with_token, co_await knows_caller(server, token, timeout));
+  if (!with_token) co_return base::fail(base::Code::denied, "");
+  CO_TRY_ASSIGN(const bool without_token, co_await knows_caller(server, "", timeout));
+  if (without_token) co_return base::fail(base::Code::denied, "");
+  co_return std::string_view();
+}
+
 // False if the server refuses the token, or treats its caller as anonymous.
-void TokenCheck::knows_caller(const io::Address& server, const std::string& token, base::Duration timeout,
-                              const Done& done) {
+io::Task<bool> TokenCheck::knows_caller(io::Address server, std::string token, base::Duration timeout) {
   const rpc::Identity identity{.cluster = discovery_.cluster, .token = token, .role = "client", .token_only = true};
-  const auto peer = peers_.emplace(peers_.end(), loop_, server, rpc::PeerOptions{.identity = identity});
-  const auto answered = [this, peer, done](const base::Result<std::string_view>& reply) {
-    const auto hello = reply.and_then(wire::decode<rpc::HelloReply>);
-    if (!hello && hello.error().detail != rpc::kUnauthenticated)
-      done(base::fail(hello.error()));
-    else
-      done(hello && !hello->anonymous.value_or(false));
-    peers_.erase(peer);
-  };
-  peer->call("hello", wire::encode(rpc::hello_of(identity)), timeout, answered);
+  rpc::Peer peer(loop_, server, {.identity = identity});
+  // The view is valid, because a peer never answers inside call(), so the task continues inside the callback.
+  const auto reply = co_await io::await_result<std::string_view>(
+      [&](const auto& done) { peer.call("hello", wire::encode(rpc::hello_of(identity)), timeout, done); });
+  const auto hello = reply.and_then(wire::decode<rpc::HelloReply>);
+  if (!hello && hello.error().detail != rpc::kUnauthenticated) co_return base::fail(hello.error());
+  co_return hello && !hello->anonymous.value_or(false);
 }
 
 }  // namespace cantle::httpgate

@@ -7,11 +7,10 @@
 #pragma once
 
 #include <functional>
-#include <list>
 #include <set>
 
 #include "lib/common/coord/timers.h"
-#include "lib/common/rpc/peer.h"
+#include "lib/common/io/task.h"
 #include "lib/gateway/sessions.h"
 
 namespace cantle::httpgate {
@@ -26,13 +25,14 @@ class TokenCheck {
   void is_secret(const std::string& token, base::Duration timeout, const Done& done);
 
  private:
-  void knows_caller(const io::Address& server, const std::string& token, base::Duration timeout, const Done& done);
+  io::Task<std::string_view> test_token(io::Address server, std::string token, base::Duration timeout);
+  io::Task<bool> knows_caller(io::Address server, std::string token, base::Duration timeout);
 
   io::Loop& loop_;
   const gateway::Discovery discovery_;
   std::set<base::Sha256> secrets_;  // a revoked token may stay, because the servers check it with every request
-  std::list<rpc::Peer> peers_;
   coord::LoopTimers timers_{loop_};
+  io::Tasks tasks_;
 };
 
 }  // namespace cantle::httpgate
