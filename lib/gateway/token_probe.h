@@ -7,12 +7,10 @@
 // Threads: the loop's. Ownership: at most one per process; no callback runs after destruction.
 #pragma once
 
-#include <list>
 #include <optional>
 
-#include "lib/common/base/lifetime.h"
+#include "lib/common/io/task.h"
 #include "lib/common/io/timer.h"
-#include "lib/common/rpc/peer.h"
 #include "lib/gateway/sessions.h"
 
 namespace cantle::gateway {
@@ -29,17 +27,15 @@ class TokenProbe {
 
  private:
   void start();
-  void greet_servers();
-  void finish();
+  io::Task<bool> greet_servers();
+  void finish(const base::Result<bool>& requires_token);
 
   io::Loop& loop_;
   const Discovery discovery_;
   bool running_ = false;
-  size_t answers_ = 0;
-  std::optional<bool> requires_token_;
-  std::list<rpc::Peer> peers_;
-  io::Timer finish_timer_{loop_, [this] { finish(); }}, retry_timer_{loop_, [this] { start(); }};
-  base::Lifetime attempt_;
+  std::optional<bool> requires_token_;  // by the last attempt
+  io::Timer retry_timer_{loop_, [this] { start(); }};
+  io::Tasks attempt_;
 };
 
 }  // namespace cantle::gateway
