@@ -47,7 +47,8 @@ class TableChange {
         found = co_await ask_servers(/*cached=*/true);
       if (!found) co_return fail(found.error());
       if (*found) co_return std::move(**found);
-      CO_TRY(co_await back_off(Code::unavailable, "cannot look up table " + table_ + ": " + lookup_error_));
+      const base::Error error(Code::unavailable, "cannot look up table " + table_ + ": " + lookup_error_);
+      CO_TRY(co_await back_off(error));
     }
   }
 
@@ -87,7 +88,6 @@ class TableChange {
     ++first_server_;
     co_return base::ok();
   }
-  io::Task<> back_off(Code code, std::string text) { return back_off({code, std::move(text)}); }
 
   std::unexpected<base::Error> fail(base::Error error) const {
     if (may_have_changed_ && error.code != Code::outcome_unknown)
@@ -140,7 +140,7 @@ class TableChange {
       co_return fail({Code::denied, "table " + table_ + " " + denied_action + ": " + error.text});
     // Another client was first, so the next lookup decides.
     if (error.code == Code::conflict || error.code == Code::no_such_table)
-      co_return co_await back_off(Code::unavailable, error.text);
+      co_return co_await back_off(base::Error(Code::unavailable, error.text));
     // The fault may be that server's own, such as a damaged credential file.
     if (error.code == Code::faulted && ++faults_ < live_servers().size()) co_return co_await back_off(error);
     // An attempt that runs out of time would replace a clear error with outcome_unknown.
@@ -211,7 +211,7 @@ io::Task<> create_table(client::Client& client, model::TableCreateRequest reques
     }
     if (!map && map.error().code == Code::denied) co_return change.fail(map.error());
     const auto reason = map ? "table " + (*map)->name + " was dropped and created again" : map.error().text;
-    CO_TRY(co_await change.back_off(Code::unavailable, reason));
+    CO_TRY(co_await change.back_off(base::Error(Code::unavailable, reason)));
   }
 }
 
