@@ -46,7 +46,7 @@ int status_of(const base::Error& error) {
 Call::Call(io::Loop& loop, http::ExchangePtr exchange, const Observer& observer)
     : loop_(loop), exchange_(std::move(exchange)), observer_(observer), start_(loop.now()) {}
 
-void Call::attach(Session& session) {
+void Call::attach(gateway::Session& session) {
   session_ = &session;
   lease_ = session.lease();
   client().connections().guard_redis_values();
@@ -122,6 +122,11 @@ void Call::fail(base::Error error) {
 
 void Call::observe(int status) {
   if (observer_) observer_(command.name, status, loop_.now() - start_, command.table);
+}
+
+void run_stream(const CallPtr& call, io::Task<> task) {
+  io::spawn(std::move(task),
+            [call](const base::Status& sent) { sent ? call->exchange().end_stream() : call->fail(sent.error()); });
 }
 
 }  // namespace cantle::httpgate

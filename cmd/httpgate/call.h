@@ -2,11 +2,15 @@
 #pragma once
 
 #include "cmd/httpgate/command.h"
-#include "cmd/httpgate/sessions.h"
+#include "lib/client/cancellation.h"
 #include "lib/client/retry_scope.h"
 #include "lib/common/http/exchange.h"
+#include "lib/common/io/task.h"
+#include "lib/gateway/sessions.h"
 
 namespace cantle::httpgate {
+
+using Discovery = gateway::Discovery;
 
 // Called once for each response, when its head is sent. `operation` is a literal.
 using Observer =
@@ -18,7 +22,7 @@ class Call {
  public:
   Call(io::Loop& loop, http::ExchangePtr exchange, const Observer& observer);
 
-  void attach(Session& session);
+  void attach(gateway::Session& session);
   client::Client& client() { return session_->client(); }
   http::Exchange& exchange() { return *exchange_; }
   size_t dimensions() const;
@@ -31,6 +35,10 @@ class Call {
   void respond(const http::Response& response);
   // Sends JSON lines, or part of one object. The first call starts a response with status 200.
   void stream(std::string_view lines);
+  // Await it until the connection has room for more output. If the client has gone, the task is cancelled.
+  auto writable() {
+    return io::wait([this](const io::Wake& wake) { exchange_->when_writable(client::Cancellation::carry(wake)); });
+  }
   // Responds with the error, or ends a stream with an error line.
   void fail(base::Error error);
 
@@ -44,11 +52,14 @@ class Call {
   http::ExchangePtr exchange_;
   const Observer& observer_;
   base::Instant start_;
-  Session* session_ = nullptr;
-  Session::Lease lease_;
+  gateway::Session* session_ = nullptr;
+  gateway::Session::Lease lease_;
   std::shared_ptr<const client::RetryCheck> retry_check_;
 };
 
 using CallPtr = std::shared_ptr<Call>;
+
+// Runs a task that streams the response, and keeps the call alive for it. Its result ends the stream or fails the call.
+void run_stream(const CallPtr& call, io::Task<> task);
 
 }  // namespace cantle::httpgate

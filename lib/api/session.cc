@@ -5,6 +5,7 @@
 #include "lib/api/convert.h"
 #include "lib/api/table_admin.h"
 #include "lib/client/bulk.h"
+#include "lib/client/cancellation.h"
 #include "lib/client/scan/logic/bound_cursor.h"
 #include "lib/client/scan/pages.h"
 #include "lib/client/scanned_table.h"
@@ -134,12 +135,6 @@ void Session::page(const std::string& table, const ScanOptions& options, const C
             });
 }
 
-void Session::read_scanner(uint64_t id, const Callback<Page>& done) {
-  const auto scanner = scans_.scanner(id);
-  with_map(scanner->table(), scanner->timeout(), done,
-           [scanner, done](const model::Metadata& map, base::Duration left) { return scanner->next(map, left, done); });
-}
-
 void Session::end_scan(const std::string& table, const std::string& cursor, const Callback<std::monostate>& done) {
   scans_.release(table, cursor, [done] { done(std::monostate()); });
 }
@@ -204,15 +199,17 @@ void Session::tables(std::optional<Duration> timeout, const Callback<std::vector
 }
 
 void Session::create_table(const std::string& name, const TableOptions& options, const Callback<std::monostate>& done) {
-  api::create_table(
+  const auto limit = to_internal(options.timeout.value_or(std::max(timeout_, kTableChangeTimeout)));
+  auto task = api::create_table(
       client_, {name, options.keyspace, options.replication, options.replicas, options.buckets, options.options},
-      to_internal(options.timeout.value_or(std::max(timeout_, kTableChangeTimeout))), converting(done, no_value));
+      limit);
+  io::spawn(std::move(task), converting(done, no_value));
 }
 
 void Session::drop_table(const std::string& name, std::optional<Duration> timeout,
                          const Callback<std::monostate>& done) {
-  api::drop_table(client_, name, to_internal(timeout.value_or(std::max(timeout_, kTableChangeTimeout))),
-                  converting(done, no_value));
+  const auto limit = to_internal(timeout.value_or(std::max(timeout_, kTableChangeTimeout)));
+  io::spawn(api::drop_table(client_, name, limit), converting(done, no_value));
 }
 
 void Session::write_batch(const std::string& table, std::vector<Write> writes, const WriteOptions& options,

@@ -59,7 +59,7 @@ class Session {
   std::map<uint64_t, OpenWriter>& writers() { return writers_; }
 
   OpenScans& scans() { return scans_; }
-  void read_scanner(uint64_t id, const Callback<Page>& done);
+  void read_scanner(uint64_t id, const Callback<Page>& done) { scans_.read_scanner(*this, id, done); }
 
   void open_watch(uint64_t id, std::string table, const WatchOptions& options);
   WatchReader& watch(uint64_t id) { return watches_.at(id); }
@@ -70,6 +70,7 @@ class Session {
   // `cancelled` may be null.
   void lock(const std::shared_ptr<const std::atomic<bool>>& cancelled, uint64_t id, const std::string& table, Key key,
             const LockOptions& options, LockKind kind, const Callback<Grant>& done);
+  void unlock(uint64_t id, Callback<std::monostate> done) { locks_.release(id, std::move(done)); }
   LockSet& locks() { return locks_; }
 
   // The first step of closing: ends the requests that could wait without limit.
