@@ -21,7 +21,7 @@
 #include "lib/common/daemon/help.h"
 #include "lib/common/daemon/interrupt.h"
 #include "lib/common/daemon/json.h"
-#include "lib/common/daemon/reload.h"
+#include "lib/common/daemon/cli/reload.h"
 #include "lib/common/io/held_signal.h"
 #include "lib/common/io/init_process.h"
 #include "lib/common/io/standard_descriptors.h"

@@ -1,4 +1,4 @@
-#include "lib/common/daemon/reload.h"
+#include "lib/common/daemon/cli/reload.h"
 
 #include <unistd.h>
 
