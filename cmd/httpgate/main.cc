@@ -2,10 +2,7 @@
 #include "cmd/httpgate/config.h"
 #include "cmd/httpgate/monitor.h"
 #include "lib/common/daemon/await_addresses.h"
-#include "lib/common/daemon/cli/app.h"
-#include "lib/common/daemon/cli/option_source.h"
-#include "lib/common/daemon/help.h"
-#include "lib/common/daemon/output_stream.h"
+#include "lib/common/daemon/program.h"
 #include "lib/common/daemon/supervisor.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/io/tls.h"
@@ -35,7 +32,11 @@ base::Status reload(const Flags& flags, io::Tls* https) {
   return https->reload(settings);
 }
 
-base::Result<int> serve(const Flags& flags) {
+base::Result<int> serve(const daemon::Program& app, Flags& flags) {
+  if (app.source("--token-file") == daemon::Source::command_line)
+    return base::fail(base::Code::usage,
+                      "httpgate has no token of its own; remove --token-file and send Authorization: Bearer TOKEN");
+  if (app.source("--endpoints") < app.source("--coord")) flags.endpoints.clear();
   TRY_ASSIGN(auto options, gateway_options(flags));
   TRY_ASSIGN(const auto settings, https_settings(flags));
   TRY_ASSIGN(const auto https, io::Tls::load(settings));
@@ -113,26 +114,15 @@ void describe(cli::App& app) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  daemon::continue_after_closed_output();
-  cli::App app("Serve the tables of a cantle cluster over HTTP.");
   Flags flags;
-  daemon::add_global_flags(app, flags.global);
+  daemon::Program app("Serve the tables of a cantle cluster over HTTP.", flags.global);
   app.get_option("--token-file")->group("");  // tolerated in the configuration and environment that programs share
   add_gateway_flags(app, flags);
   metrics::add_flags(app, flags.monitoring, "httpgate");
   metrics::add_slow_request_flag(app, flags.monitoring);
-  app.require_subcommand(1);
-  app.add_subcommand("run", "Run the daemon")
-      ->footer("example: httpgate run --listen 127.0.0.1:7480 --endpoints db1:7410,db2:7410");
+  app.add_command("run", "Run the daemon",
+                  "example: httpgate run --listen 127.0.0.1:7480 --endpoints db1:7410,db2:7410",
+                  [&] { return serve(app, flags); });
   describe(app);
-  return daemon::run(app, argc, argv, flags.global, [&]() -> base::Result<int> {
-    const auto source = [&](const char* name) {
-      return daemon::source_of(*app.get_option(name), {argv + 1, argv + argc});
-    };
-    if (source("--token-file") == daemon::Source::command_line)
-      return base::fail(base::Code::usage,
-                        "httpgate has no token of its own; remove --token-file and send Authorization: Bearer TOKEN");
-    if (source("--endpoints") < source("--coord")) flags.endpoints.clear();
-    return serve(flags);
-  });
+  return app.run(argc, argv);
 }

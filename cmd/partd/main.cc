@@ -14,14 +14,10 @@
 #include "cmd/partd/service.h"
 #include "lib/common/base/log.h"
 #include "lib/common/base/ownership.h"
-#include "lib/common/coord/layout.h"
 #include "lib/common/daemon/access/access_control.h"
-#include "lib/common/daemon/access/token_reload.h"
 #include "lib/common/daemon/await_addresses.h"
-#include "lib/common/daemon/cli/app.h"
 #include "lib/common/daemon/cli/escaped_keys.h"
-#include "lib/common/daemon/help.h"
-#include "lib/common/daemon/output_stream.h"
+#include "lib/common/daemon/program.h"
 #include "lib/common/daemon/supervisor.h"
 #include "lib/store/disk/lane_monitor.h"
 #include "lib/store/index/lmdb/prefetcher.h"
@@ -55,15 +51,9 @@ void set_memory_budget(partd::Config& config, const std::string& flag, bool has_
 }
 
 base::Status check(partd::Config& config, const daemon::GlobalFlags& flags) {
-  TRY_ASSIGN(config.coord, daemon::need_coord(flags));
-  TRY_ASSIGN(config.token, daemon::adopt_token(flags));
-  TRY_ASSIGN(config.own.coord_auth, daemon::read_coord_auth(flags));
+  TRY_ASSIGN(config.token, daemon::prepare_server(flags, config.own));
+  config.coord = flags.coord;
   config.cluster = flags.cluster;
-  if (auto valid = coord::validate_cluster_name(config.cluster); !valid)
-    return base::fail(base::Code::usage, valid.error().text);
-  if (auto valid = model::validate_server_id(config.own.id); !valid)
-    return base::fail(base::Code::usage, "--id: " + valid.error().text);
-  if (config.own.data_dir.empty()) return base::fail(base::Code::usage, "--data-dir is required");
   if (!config.pusher.empty() && !io::parse_address(config.pusher)) {
     config.pusher = "unix:" + config.pusher;  // a relative path, as with --socket
     if (const auto address = io::parse_address(config.pusher); !address)
@@ -86,12 +76,11 @@ base::Result<int> serve(const daemon::GlobalFlags& flags, partd::Config& config,
   partd::Monitor monitor(loop, service);
   TRY(monitor.start(monitoring));
   const auto apply = [&]() -> base::Status {
-    TRY(daemon::load_access(flags, config.own));
     monitor.set_slow_ms(monitoring.slow_request_ms);
     return service.set_placement(config.rack, config.weight);
   };
   const auto reload = [&] {
-    return daemon::reload_with_token(flags, {"rack", "weight", "slow-request-ms", "roles-file", "audit-log"}, apply);
+    return daemon::reload_server(flags, config.own, {"rack", "weight", "slow-request-ms"}, apply);
   };
   store::LaneMonitor threads{{store::Lane::journal, "journal"}, {store::Lane::apply, "index"}};
   daemon::Supervisor life(loop, {.name = "partd " + config.own.id,
@@ -103,6 +92,19 @@ base::Result<int> serve(const daemon::GlobalFlags& flags, partd::Config& config,
   service.start([&] { life.ready(); }, [&](base::Error error) { life.fail(std::move(error)); });
   TRY(life.run());
   return daemon::kExitDone;
+}
+
+using OfflineCommand = base::Result<int> (*)(const partd::Offline&);
+
+base::Result<int> run_offline(OfflineCommand command, const daemon::GlobalFlags& flags, const partd::Config& config,
+                              partd::Offline offline) {
+  if (config.own.data_dir.empty()) return base::fail(base::Code::usage, "--data-dir is required");
+  offline.data_dir = config.own.data_dir;
+  offline.index_dir = config.index_dir;
+  offline.index_map_bytes = uint64_t{config.index_map_mib} << 20;
+  offline.format = flags.format;
+  TRY(partd::resolve_partition(offline));
+  return command(offline);
 }
 
 void add_run_flags(cli::App& app, partd::Config& config) {
@@ -143,9 +145,7 @@ void add_run_flags(cli::App& app, partd::Config& config) {
   app.add_option("--scrub-interval-seconds", config.scrub.interval_s, "Pause between passes of the scrubber")
       ->check(cli::Range(1, 31536000))
       ->capture_default_str();
-  app.add_option("--session-ms", config.session_ms, "Coordination session timeout to request")
-      ->check(cli::Range(500, 60000))
-      ->capture_default_str();
+  daemon::add_session_flag(app, config.session_ms);
 }
 
 void describe(cli::App& app) {
@@ -159,18 +159,16 @@ void describe(cli::App& app) {
   daemon::group_options(app, "Tuning options",
                         "--overlay-mib --cache-mib --runs-from-mib --read-threads --scrub-rate-kib "
                         "--scrub-interval-seconds");
-  daemon::group_options(app, "Connection options", "--pusher --session-ms");
+  daemon::group_options(app, "Connection options", "--pusher");
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  daemon::continue_after_closed_output();
-  cli::App app("Store partition replicas and serve client requests.");
   daemon::GlobalFlags flags;
+  daemon::Program app("Store partition replicas and serve client requests.", flags);
   partd::Config config;
   partd::Offline offline;
-  daemon::add_global_flags(app, flags);
   daemon::add_daemon_flags(app, config.own);
   daemon::add_roles_flag(app, config.own.roles_file);
   daemon::add_admin_flags(app, flags);
@@ -182,25 +180,27 @@ int main(int argc, char** argv) {
   metrics::Flags monitoring;
   metrics::add_flags(app, monitoring, "partd");
   metrics::add_slow_request_flag(app, monitoring);
-  app.require_subcommand(1);
-  auto* run = app.add_subcommand("run", "Run the daemon");
-  run->footer("example: partd run --id p1 --data-dir /var/lib/cantle/p1 --coord file:///var/lib/cantle/coord");
-  const auto verb = [&](const char* name, const char* says, const char* example) {
-    auto* sub = app.add_subcommand(name, says);
-    sub->footer(std::string("example: ") + example);
-    return sub;
+  const auto run = [&] {
+    set_memory_budget(config, memory_mib, app.count("--overlay-mib") != 0);
+    return serve(flags, config, monitoring);
   };
-  auto* hash = verb("hash", "Count and hash the records of each replica in the index",
+  app.add_command("run", "Run the daemon",
+                  "example: partd run --id p1 --data-dir /var/lib/cantle/p1 --coord file:///var/lib/cantle/coord", run);
+  const auto verb = [&](const char* name, OfflineCommand command, const char* says, const char* example) {
+    return app.add_command(name, says, std::string("example: ") + example,
+                           [&, command] { return run_offline(command, flags, config, offline); });
+  };
+  auto* hash = verb("hash", partd::hash, "Count and hash the records of each replica in the index",
                     "partd hash --data-dir /var/lib/cantle/p1");
-  auto* verify = verb("verify", "Check the journal, superblocks and index of a data directory",
-                      "partd verify --data-dir /var/lib/cantle/p1");
-  auto* dump = verb("dump-journal", "List the blocks of the journal",
+  verb("verify", partd::verify, "Check the journal, superblocks and index of a data directory",
+       "partd verify --data-dir /var/lib/cantle/p1");
+  auto* dump = verb("dump-journal", partd::dump_journal, "List the blocks of the journal",
                     "partd dump-journal --data-dir /var/lib/cantle/p1 --records");
-  auto* snapshot = verb("snapshot", "Write a snapshot of one partition to stdout",
+  auto* snapshot = verb("snapshot", partd::snapshot, "Write a snapshot of one partition to stdout",
                         "partd snapshot --data-dir /var/lib/cantle/p1 --partition 3f2a >FILE");
-  auto* report = verb("report", "Print the quorum log positions of a stopped server, for zkctl quorum",
+  auto* report = verb("report", partd::report, "Print the quorum log positions of a stopped server, for zkctl quorum",
                       "partd report --data-dir /var/lib/cantle/p1 --partition 3f2a >FILE");
-  auto* restore = verb("restore", "Restore a snapshot from stdin into a partition of a stopped server",
+  auto* restore = verb("restore", partd::restore, "Restore a snapshot from stdin into a partition of a stopped server",
                        "partd restore --data-dir /var/lib/cantle/p1 --partition 3f2a <FILE");
   for (auto* sub : {hash, dump, report, snapshot, restore})
     sub->add_option("--partition", offline.partition, "Partition: ID (at least four digits) or '#REGION'");
@@ -214,25 +214,9 @@ int main(int argc, char** argv) {
   snapshot->add_option("--after", offline.after, "Resume after this key");
   snapshot->add_escaped_flag({"--after"});
   describe(app);
-  return daemon::run(app, argc, argv, flags, [&]() -> base::Result<int> {
+  return app.run(argc, argv, [&]() -> base::Result<int> {
     TRY(cli::refuse_escaped_binary(cli::suspect_key().text));
     const base::OwnershipScope data_files(config.own.data_dir), index_files(config.index_dir);
-    if (run->parsed()) {
-      set_memory_budget(config, memory_mib, app.count("--overlay-mib") != 0);
-      return serve(flags, config, monitoring);
-    }
-    if (config.own.data_dir.empty()) return base::fail(base::Code::usage, "--data-dir is required");
-    offline.data_dir = config.own.data_dir;
-    offline.index_dir = config.index_dir;
-    offline.index_map_bytes = uint64_t{config.index_map_mib} << 20;
-    offline.format = flags.format;
-    TRY(partd::resolve_partition(offline));
-    if (hash->parsed()) return partd::hash(offline);
-    if (verify->parsed()) return partd::verify(offline);
-    if (dump->parsed()) return partd::dump_journal(offline);
-    if (report->parsed()) return partd::report(offline);
-    if (snapshot->parsed()) return partd::snapshot(offline);
-    if (restore->parsed()) return partd::restore(offline);
-    return base::fail(base::Code::usage, "a subcommand is required; see partd --help");
+    return app.run_command();
   });
 }

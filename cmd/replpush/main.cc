@@ -5,9 +5,7 @@
 #include "lib/common/daemon/access/access_control.h"
 #include "lib/common/daemon/access/token_reload.h"
 #include "lib/common/daemon/await_addresses.h"
-#include "lib/common/daemon/cli/app.h"
-#include "lib/common/daemon/help.h"
-#include "lib/common/daemon/output_stream.h"
+#include "lib/common/daemon/program.h"
 #include "lib/common/daemon/sockets.h"
 #include "lib/common/daemon/supervisor.h"
 #include "lib/store/host/system_host.h"
@@ -87,10 +85,7 @@ base::Result<int> serve(Flags& flags) {
     server.stop_accepting();
     service.stop(std::move(done));
   };
-  about.reload = [&] {
-    return daemon::reload_with_token(flags.global, {"roles-file", "audit-log"},
-                                     [&] { return daemon::load_access(flags.global, flags.own); });
-  };
+  about.reload = [&] { return daemon::reload_server(flags.global, flags.own); };
   about.status = [&] { return service.status_line(); };
   about.healthy = [&] { return service.check_threads(); };
   about.drain_limit = std::chrono::seconds(flags.own.drain_seconds);
@@ -105,10 +100,17 @@ std::string socket_of(const Flags& flags) {
   return "/run/cantle/replpush-" + flags.own.id + ".sock";
 }
 
-cli::App* add_verb(cli::App& app, Flags& f, const char* name, const char* says, const char* example) {
-  auto* sub = app.add_subcommand(name, says);
+base::Result<int> run_once(const Flags& f) {
+  TRY_ASSIGN(const auto config, config_of(f));
+  return once(f.global, config, f.tool);
+}
+
+// Adds a subcommand that is sent to the running replpush.
+cli::App* add_verb(daemon::Program& app, Flags& f, const std::string& name, const char* says, const char* example) {
+  auto* sub = app.add_command(name, says, std::string("example: ") + example, [&f, name] {
+    return name == "list" ? list(f.global, f.tool) : ask(f.global, f.tool, name);
+  });
   sub->add_option("which", f.tool.which, "Table, server, partition or assignment ID (at least four digits), or all");
-  sub->footer(std::string("example: ") + example);
   return sub;
 }
 
@@ -124,10 +126,9 @@ void describe(cli::App& app) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  daemon::continue_after_closed_output();
-  cli::App app("Replicate this server's push partitions, and verify old replicas before dropping them.");
   Flags f;
-  daemon::add_global_flags(app, f.global);
+  daemon::Program app("Replicate this server's push partitions, and verify old replicas before dropping them.",
+                      f.global);
   daemon::add_daemon_flags(app, f.own);
   daemon::add_roles_flag(app, f.own.roles_file);
   daemon::add_audit_flag(app, f.global);
@@ -138,40 +139,34 @@ int main(int argc, char** argv) {
   app.add_option("--index-dir", f.config.index_dir,
                  "The partition server's index directory, if not in the data directory");
   metrics::add_flags(app, f.monitoring, "replpush");
-  app.require_subcommand(1);
-  auto* run = app.add_subcommand("run", "Run the daemon");
-  run->footer("example: replpush run --id p1 --data-dir /var/lib/cantle/p1 --coord zk://z1:2181,z2:2181,z3:2181");
-  auto* once = app.add_subcommand("once", "Push until every target has caught up, then exit");
-  once->add_option("--timeout", f.tool.timeout, "Time limit (250ms, 5s, 2m)")->capture_default_str();
-  once->footer(
-      "If replpush is already running, waits for that process. Exits with status 75 if work is still "
-      "pending.\nexample: replpush once --id p1 --data-dir /var/lib/cantle/p1 --timeout 5m");
+  const auto* run = app.add_command(
+      "run", "Run the daemon",
+      "example: replpush run --id p1 --data-dir /var/lib/cantle/p1 --coord zk://z1:2181,z2:2181,z3:2181",
+      [&] { return serve(f); });
+  app.add_command("once", "Push until every target has caught up, then exit",
+                  "If replpush is already running, waits for that process. Exits with status 75 if work is still "
+                  "pending.\nexample: replpush once --id p1 --data-dir /var/lib/cantle/p1 --timeout 5m",
+                  [&] { return run_once(f); })
+      ->add_option("--timeout", f.tool.timeout, "Time limit (250ms, 5s, 2m)")
+      ->capture_default_str();
   auto* list = add_verb(app, f, "list", "List replication streams and replicas waiting to be dropped",
                         "replpush list --id p1 --waiting");
   list->add_flag("--waiting", f.tool.waiting, "Show only pending work");
-  auto* hold =
-      add_verb(app, f, "hold", "Pause replication until released, even across restarts", "replpush hold p3 --id p1");
-  auto* release = add_verb(app, f, "release", "Release a hold; default: all holds", "replpush release p3 --id p1");
+  add_verb(app, f, "hold", "Pause replication until released, even across restarts", "replpush hold p3 --id p1");
+  add_verb(app, f, "release", "Release a hold; default: all holds", "replpush release p3 --id p1");
   auto* requeue = add_verb(app, f, "requeue", "Reset replication positions and push again from the start",
                            "replpush requeue 3f2a --id p1");
-  auto* wake = add_verb(app, f, "wake", "Retry waiting streams now", "replpush wake --id p1");
+  add_verb(app, f, "wake", "Retry waiting streams now", "replpush wake --id p1");
   requeue->get_option("which")->required();
   describe(app);
-  return daemon::run(app, argc, argv, f.global, [&]() -> base::Result<int> {
+  return app.run(argc, argv, [&]() -> base::Result<int> {
     f.tool.socket = socket_of(f);
     if (f.tool.which == "all") f.tool.which.clear();
     const base::OwnershipScope data_files(f.own.data_dir);
-    if (run->parsed()) return serve(f);
+    if (run->parsed()) return app.run_command();
     if (f.own.socket.empty() && f.own.id.empty())
       return base::fail(base::Code::usage, "--socket or --id is required to find the running replpush");
     TRY_ASSIGN(f.tool.token, daemon::read_token(f.global));
-    if (list->parsed()) return replpush::list(f.global, f.tool);
-    if (once->parsed()) {
-      TRY_ASSIGN(const auto config, config_of(f));
-      return replpush::once(f.global, config, f.tool);
-    }
-    for (auto* sub : {hold, release, requeue, wake})
-      if (sub->parsed()) return ask(f.global, f.tool, sub->get_name());
-    return base::fail(base::Code::usage, "a subcommand is required; see replpush --help");
+    return app.run_command();
   });
 }

@@ -1,10 +1,8 @@
 // routegen: plans replica placement and rebalances tables.
 #include "cmd/routegen/commands.h"
 #include "lib/common/daemon/access/access_control.h"
-#include "lib/common/daemon/help.h"
-#include "lib/common/daemon/output_stream.h"
+#include "lib/common/daemon/program.h"
 #include "lib/common/model/map/operation.h"
-#include "lib/control/cluster/verbs.h"
 #include "lib/control/route/topology.h"
 
 namespace {
@@ -15,12 +13,11 @@ using routegen::Flags;
 constexpr uint32_t kSimulatedBucketsMax = 1U << 24, kSimulatedEventsMax = 1000000;
 constexpr const char* kTableOrPlan = "Table name, or path of a plan file (- for standard input)";
 
-using Verbs = cli::Verbs<const daemon::GlobalFlags>;
-
 template <class F>
-cli::App* add_command(Verbs& verbs, F& f, Verbs::Verb<F> verb, const std::string& name, const char* summary,
-                      const char* example) {
-  return verbs.add(name, summary, f, verb)->footer("example: routegen " + name + " " + example);
+cli::App* add_command(daemon::Program& app, const F& f, base::Result<int> (*run)(const daemon::GlobalFlags&, const F&),
+                      const std::string& name, const char* summary, const char* example) {
+  return app.add_command(name, summary, "example: routegen " + name + " " + example,
+                         [&app, &f, run] { return run(app.flags(), f); });
 }
 
 void add_planning(cli::App* sub, Flags& f) {
@@ -35,19 +32,19 @@ void add_waiting(cli::App* sub, Flags& f) {
   sub->add_flag("--progress", f.progress, "Show progress even if standard error is not a terminal");
 }
 
-void add_table_commands(Verbs& verbs, Flags& f) {
-  auto* sub = add_command(verbs, f, routegen::plan, "plan",
+void add_table_commands(daemon::Program& app, Flags& f) {
+  auto* sub = add_command(app, f, routegen::plan, "plan",
                           "Print a plan that balances a table; exit 2 if it has changes", "pkgs >plan.json");
   sub->add_option("table", f.table, "Table name")->required();
   add_planning(sub, f);
 
-  sub = add_command(verbs, f, routegen::diff, "diff", "Show what a plan changes; exit 2 if it has changes",
+  sub = add_command(app, f, routegen::diff, "diff", "Show what a plan changes; exit 2 if it has changes",
                     "plan.json --moves");
   sub->add_option("source", f.table, kTableOrPlan)->required();
   sub->add_flag("--moves", f.moves, "List partitions instead of servers");
   add_planning(sub, f);
 
-  sub = add_command(verbs, f, routegen::apply, "apply", "Commit a plan and wait for its moves; Ctrl-C detaches",
+  sub = add_command(app, f, routegen::apply, "apply", "Commit a plan and wait for its moves; Ctrl-C detaches",
                     "plan.json");
   sub->add_option("file", f.file, "Plan file (- for standard input)");
   sub->add_option("--table", f.table, "Plan and apply in one step, without a file");
@@ -58,31 +55,28 @@ void add_table_commands(Verbs& verbs, Flags& f) {
   sub->add_flag("--no-wait,--detach", f.no_wait, "Return once the plan is committed");
   add_waiting(sub, f);
 
-  sub =
-      add_command(verbs, f, routegen::status, "status", "Show each table's balance and remaining moves", "pkgs --wait");
+  sub = add_command(app, f, routegen::status, "status", "Show each table's balance and remaining moves", "pkgs --wait");
   sub->add_option("table", f.table, "Only this table");
   sub->add_flag("--wait", f.wait, "Wait until no moves remain");
   add_waiting(sub, f);
 
-  sub =
-      add_command(verbs, f, routegen::cancel, "cancel", "Stop a table's remaining moves; completed moves stay", "pkgs");
+  sub = add_command(app, f, routegen::cancel, "cancel", "Stop a table's remaining moves; completed moves stay", "pkgs");
   sub->add_option("table", f.table, "Table name")->required();
   sub->add_flag("--no-wait,--detach", f.no_wait, "Return once the cancellation is committed");
   add_waiting(sub, f);
 
-  add_command(verbs, f, routegen::table, "table", "Print the routing table: servers and leader of each partition",
-              "pkgs")
+  add_command(app, f, routegen::table, "table", "Print the routing table: servers and leader of each partition", "pkgs")
       ->add_option("table", f.table, "Table name")
       ->required();
   auto* draw =
-      add_command(verbs, f, routegen::draw, "draw", "Print an SVG picture of a table or a plan", "pkgs >pkgs.svg");
+      add_command(app, f, routegen::draw, "draw", "Print an SVG picture of a table or a plan", "pkgs >pkgs.svg");
   draw->add_option("--box", f.box, "Area of a two-dimensional table to show (default: around its split points)");
   draw->add_option("source", f.table, kTableOrPlan)->required();
 }
 
 // Like the settings of the other daemons, these belong to the program, so that the configuration file can set them.
-void add_watch(cli::App& app, Verbs& verbs, routegen::WatchFlags& f) {
-  add_command(verbs, f, routegen::watch, "watch", "Run as a daemon that repairs and balances all tables",
+void add_watch(daemon::Program& app, routegen::WatchFlags& f) {
+  add_command(app, f, routegen::watch, "watch", "Run as a daemon that repairs and balances all tables",
               "--level repair");
   const auto setting = [&](const char* name, std::string& value, const char* help) {
     return app.add_option(name, value, help)->capture_default_str()->group("Options of watch");
@@ -95,10 +89,9 @@ void add_watch(cli::App& app, Verbs& verbs, routegen::WatchFlags& f) {
   metrics::add_flags(app, f.monitoring, "routegen");
 }
 
-void add_simulate(Verbs& verbs, routegen::SimulateFlags& f) {
-  auto* sub =
-      add_command(verbs, f, routegen::simulate, "simulate", "Run the planner on random events, without a cluster",
-                  "--buckets 65536 --servers 1000 --kind arrival");
+void add_simulate(daemon::Program& app, routegen::SimulateFlags& f) {
+  auto* sub = add_command(app, f, routegen::simulate, "simulate", "Run the planner on random events, without a cluster",
+                          "--buckets 65536 --servers 1000 --kind arrival");
   sub->add_flag("--each", f.each, "Print one line per event instead of the summary");
   sub->always_capture_default();
   sub->add_option("--buckets", f.buckets, "Partitions")->check(cli::Range(1U, kSimulatedBucketsMax));
@@ -122,21 +115,16 @@ void describe(cli::App& app) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  daemon::continue_after_closed_output();
-  cli::App app("Plan replica placement and rebalance tables while they stay online.");
   daemon::GlobalFlags global;
-  global.log_level = "notice";
-  daemon::add_global_flags(app, global);
+  daemon::Program app("Plan replica placement and rebalance tables while they stay online.", global, "notice");
   daemon::add_admin_flags(app, global);
-  app.require_subcommand(1);
   Flags flags;
   routegen::WatchFlags watch;
   routegen::SimulateFlags simulate;
-  Verbs verbs(app, global);
-  add_table_commands(verbs, flags);
-  add_watch(app, verbs, watch);
-  add_simulate(verbs, simulate);
+  add_table_commands(app, flags);
+  add_watch(app, watch);
+  add_simulate(app, simulate);
 
   describe(app);
-  return daemon::run(app, argc, argv, global, [&] { return verbs.run(); });
+  return app.run(argc, argv);
 }

@@ -3,10 +3,8 @@
 #include "cmd/splitter/double_buckets.h"
 #include "cmd/splitter/verbs.h"
 #include "lib/common/daemon/access/access_control.h"
-#include "lib/common/daemon/cli/app.h"
 #include "lib/common/daemon/cli/escaped_keys.h"
-#include "lib/common/daemon/help.h"
-#include "lib/common/daemon/output_stream.h"
+#include "lib/common/daemon/program.h"
 
 namespace {
 
@@ -31,14 +29,13 @@ void add_following(cli::App* sub, FollowFlags& f) {
   sub->add_flag("--progress", f.progress, "Print progress even if stderr is not a terminal");
   sub->add_option("--timeout", f.timeout, "Time limit (5s, 2m); default: none");
 }
-cli::App* add_attempt(cli::App& app, AttemptFlags& f, const char* name, const char* says) {
-  auto* sub = app.add_subcommand(name, says);
+void add_attempt(daemon::Program& app, AttemptFlags& f, const std::string& name, const char* says) {
+  auto* sub = app.add_command(name, says, "example: splitter " + name + " 3f2a9c0e51d84b7799aa3c1f0e6d5b42",
+                              [&app, &f, name] { return follow(app.flags(), f, name != "wait", name == "abort"); });
   sub->add_option("attempt", f.attempt, "Operation ID (attempt), as printed by split, merge and status")->required();
   sub->add_option("--table", f.table, "Table to search; default: all tables");
   sub->add_option("--timeout", f.timeout, "Time limit (5s, 2m); default: none");
   sub->add_flag("--progress", f.progress, "Print progress even if stderr is not a terminal");
-  sub->footer(std::string("example: splitter ") + name + " 3f2a9c0e51d84b7799aa3c1f0e6d5b42");
-  return sub;
 }
 
 void describe(cli::App& app) {
@@ -54,13 +51,9 @@ void describe(cli::App& app) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  daemon::continue_after_closed_output();
-  cli::App app("Split or merge partitions while the table stays online.");
   daemon::GlobalFlags global;
-  global.log_level = "warn";  // what a person typed is answered, not logged
-  daemon::add_global_flags(app, global);
+  daemon::Program app("Split or merge partitions while the table stays online.", global, "warn");
   daemon::add_admin_flags(app, global);
-  app.require_subcommand(1);
   SplitFlags f;
   MergeFlags m;
   AttemptFlags a;
@@ -68,69 +61,62 @@ int main(int argc, char** argv) {
   AutoFlags automatic;
   std::string table;
 
-  auto* split = app.add_subcommand("split", "Split a partition, and wait until it is done");
+  auto* split = app.add_command("split", "Split a partition, and wait until it is done",
+                                "Ctrl-C detaches; the split continues.\n"
+                                "example: splitter split packages --at libm\n"
+                                "example: splitter split packages '#1' --high p4,p5,p6",
+                                [&] { return splitter::split(global, f); });
   add_choice(split, f);
   add_following(split, f);
-  split->footer(
-      "Ctrl-C detaches; the split continues.\n"
-      "example: splitter split packages --at libm\n"
-      "example: splitter split packages '#1' --high p4,p5,p6");
-  auto* plan = app.add_subcommand("plan", "Print a split plan for apply, and exit with status 2");
+  auto* plan = app.add_command("plan", "Print a split plan for apply, and exit with status 2",
+                               "example: splitter plan packages --at libm >FILE\nexample: splitter apply FILE",
+                               [&] { return splitter::plan(global, f); });
   add_choice(plan, f);
-  plan->footer("example: splitter plan packages --at libm >FILE\nexample: splitter apply FILE");
   auto* apply =
-      app.add_subcommand("apply", "Run a planned split if the partition map is unchanged, and wait until it is done");
+      app.add_command("apply", "Run a planned split if the partition map is unchanged, and wait until it is done",
+                      "example: splitter apply FILE", [&] { return splitter::apply(global, f); });
   apply->add_option("file", f.file, "Plan file, as text or JSON; - for stdin")->required();
   add_following(apply, f);
-  apply->footer("example: splitter apply FILE");
-  auto* merge = app.add_subcommand("merge", "Merge two adjacent partitions, and wait until it is done");
+  auto* merge =
+      app.add_command("merge", "Merge two adjacent partitions, and wait until it is done",
+                      "Ctrl-C detaches; the merge continues.\nexample: splitter merge packages key:libc6 key:libm",
+                      [&] { return splitter::merge(global, m); });
   merge->add_option("table", m.table, "Table")->required();
   merge->add_option("low", m.low, "First partition: ID, '#REGION', key:KEY or point:X,Y")
       ->required();
   merge->add_option("high", m.high, "Second partition; moved to the servers of the first if necessary")->required();
   merge->add_escaped_flag({"low", "high"});
   add_following(merge, m);
-  merge->footer("Ctrl-C detaches; the merge continues.\nexample: splitter merge packages key:libc6 key:libm");
-  auto* doubling = app.add_subcommand("double", "Double the number of buckets of a hash table");
+  auto* doubling = app.add_command("double", "Double the number of buckets of a hash table",
+                                   "example: splitter double packages", [&] { return double_buckets(global, d); });
   doubling->add_option("table", d.table, "Table")->required();
   doubling->add_option("--buckets", d.buckets, "Keep doubling up to this count, a power of two")
       ->check(cli::PositiveNumber);
   doubling->add_flag("--dry-run", d.dry_run, "Print the number of splits and change nothing");
   doubling->add_flag("--progress", d.progress, "Show progress even if stderr is not a terminal");
   doubling->add_option("--timeout", d.timeout, "Stop after this time")->capture_default_str();
-  doubling->footer("example: splitter double packages");
-  auto* watch = app.add_subcommand("auto", "Split and merge partitions by size and write rate until stopped");
+  auto* watch = app.add_command(
+      "auto", "Split and merge partitions by size and write rate until stopped",
+      "The table options split_bytes, split_bytes_max, split_writes, split_cooldown, buckets_per_server and\n"
+      "min_partitions set the thresholds.\nexample: "
+      "zkctl table set packages split_bytes 256MiB\nexample: splitter auto",
+      [&] { return run_auto(global, automatic); });
   watch->add_option("--interval", automatic.interval, "Time between measurements")->capture_default_str();
   metrics::add_flags(app, automatic.monitoring, "splitter");
   watch->preparse_callback([&](size_t) {
     global.log_level = "notice";                           // the default; flags are applied later
     app.get_option("--log-level")->capture_default_str();  // a reload falls back to this
   });
-  watch->footer(
-      "The table options split_bytes, split_bytes_max, split_writes, split_cooldown, buckets_per_server and\n"
-      "min_partitions set the thresholds.\nexample: "
-      "zkctl table set packages split_bytes 256MiB\nexample: splitter auto");
-  auto* status =
-      app.add_subcommand("status", "List splits and merges in progress and the servers they are waiting for");
+  auto* status = app.add_command("status", "List splits and merges in progress and the servers they are waiting for",
+                                 "example: splitter status --json", [&] { return splitter::status(global, table); });
   status->add_option("table", table, "Show only this table");
-  status->footer("example: splitter status --json");
-  auto* wait = add_attempt(app, a, "wait", "Wait until a split or merge ends");
-  auto* resume =
-      add_attempt(app, a, "resume", "Take over a split or merge that no process is running, and wait until it ends");
-  auto* abort = add_attempt(app, a, "abort", "Roll back an unfinished split or merge");
+  add_attempt(app, a, "wait", "Wait until a split or merge ends");
+  add_attempt(app, a, "resume", "Take over a split or merge that no process is running, and wait until it ends");
+  add_attempt(app, a, "abort", "Roll back an unfinished split or merge");
 
   describe(app);
-  return daemon::run(app, argc, argv, global, [&]() -> base::Result<int> {
+  return app.run(argc, argv, [&]() -> base::Result<int> {
     TRY(cli::refuse_escaped_binary(cli::suspect_key().text));
-    if (split->parsed()) return splitter::split(global, f);
-    if (plan->parsed()) return splitter::plan(global, f);
-    if (apply->parsed()) return splitter::apply(global, f);
-    if (merge->parsed()) return splitter::merge(global, m);
-    if (doubling->parsed()) return double_buckets(global, d);
-    if (watch->parsed()) return run_auto(global, automatic);
-    if (status->parsed()) return splitter::status(global, table);
-    if (wait->parsed() || resume->parsed() || abort->parsed())
-      return follow(global, a, !wait->parsed(), abort->parsed());
-    return base::fail(base::Code::usage, "a subcommand is required; see splitter --help");
+    return app.run_command();
   });
 }

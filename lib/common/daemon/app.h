@@ -1,15 +1,7 @@
 // App: what every program of this project does before and after its own work: flags that all share, the
 // configuration file, the log level, the exit status.
 //
-//   int main(int argc, char** argv) {
-//     cli::App app("Moves data between servers.");
-//     daemon::GlobalFlags flags;
-//     daemon::DaemonFlags own;
-//     daemon::add_global_flags(app, flags);
-//     daemon::add_daemon_flags(app, own);
-//     auto* run = app.add_subcommand("run", "Serve until told to stop");
-//     return daemon::run(app, argc, argv, flags, [&]() -> base::Result<int> { ... return 0; });
-//   }
+// A main() uses it through daemon::Program (program.h).
 //
 // run() adds --version, --list-crash-points and the verb `config`, parses, sets the log level, ignores
 // SIGPIPE, raises the descriptor limit, calls `body`, prints its error on stderr and returns the exit status.

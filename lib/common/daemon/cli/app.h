@@ -3,7 +3,7 @@
 //
 //   cli::App app("Move data between servers.");
 //   app.add_option("--threads", threads, "Number of threads")->check(cli::Range(1, 64))->capture_default_str();
-//   return daemon::run(app, argc, argv, flags, body);   // converts to CLI::App&
+//   daemon::add_daemon_flags(app, own);   // converts to CLI::App&
 //
 // Each method forwards to CLI11's method of the same name; add one when a program needs it. An App owns the
 // subcommands and options that it returns. Not thread-safe.
