@@ -10,11 +10,6 @@
 
 namespace cantle::meta {
 
-Chores::Table* Chores::find(const std::string& name) {
-  const auto it = tables_.find(name);
-  return it != tables_.end() ? &it->second : nullptr;
-}
-
 std::map<std::string, std::string> Chores::driving(const std::string& name) const {
   std::map<std::string, std::string> out;
   const auto it = tables_.find(name);
@@ -48,7 +43,7 @@ void Chores::tick(TableAgent& agent, TableAgent* group_primary) {
     table.next_drive = {};
   if (now() >= table.next_drive) {
     table.next_drive = now() + kDriveEvery;
-    give_back(agent, table);
+    give_back(table);
     if (map != nullptr) drive(agent, table, *map);
   }
   const bool first = agent.first_live_member();
@@ -92,9 +87,10 @@ void Chores::run_alone(Table& table, bool& busy, io::Task<> chore) {
 void Chores::maybe_ours(Watched& op) { op.maybe_ours_until = now() + kMaybeOurs + host_.session().timeout(); }
 
 // Whatever became of our place in the list, and of our map: the task is our session's.
-void Chores::give_back(TableAgent& agent, Table& table) {
+void Chores::give_back(Table& table) {
   for (auto& [attempt, op] : table.operations)
-    if (now() < op.maybe_ours_until && !op.runner && !op.asking) look_for_task(agent, table, attempt);
+    if (now() < op.maybe_ours_until && !op.runner && !op.asking)
+      table.tasks.run(look_for_task(table, attempt), [](const base::Status&) {});
 }
 
 void Chores::drive(TableAgent& agent, Table& table, const model::Metadata& map) {
@@ -111,41 +107,33 @@ void Chores::drive(TableAgent& agent, Table& table, const model::Metadata& map) 
     auto& op = table.operations[attempt];
     op.kind = kind;
     op.urgent = kind == proto::OpKind::merge && map.replication == model::Replication::quorum;
-    if (!op.runner && !op.asking) look_for_task(agent, table, attempt);
+    if (!op.runner && !op.asking) table.tasks.run(look_for_task(table, attempt), [](const base::Status&) {});
   }
 }
 
-void Chores::look_for_task(TableAgent& agent, Table& table, const model::AttemptId& attempt) {
+io::Task<> Chores::look_for_task(Table& table, model::AttemptId attempt) {
   table.operations[attempt].asking = true;
-  host_.session().exists(host_.layout().op_task(attempt), nullptr,
-                         lifetime_.guard([this, name = agent.name(), attempt](base::Result<coord::Stat> there) {
-                           auto* t = find(name);
-                           if (t == nullptr) return;
-                           const auto it = t->operations.find(attempt);
-                           if (it == t->operations.end()) return;
-                           auto& op = it->second;
-                           op.asking = false;
-                           // Our own, though nothing drives under it: an answer was lost. Give it back, and take it
-                           // properly.
-                           if (there && there->ephemeral_owner == host_.session().session_id() && !op.runner) {
-                             maybe_ours(op);
-                             host_.session().remove(host_.layout().op_task(attempt), coord::kAnyVersion,
-                                                    [](base::Result<base::Nothing>) {});
-                             return;
-                           }
-                           if (there || there.error().code != base::Code::not_found || !op.in_metadata ||
-                               t->agent->current() == nullptr || !t->agent->first_live_member()) {
-                             op.alone = false;
-                             return;
-                           }
-                           if (!op.alone) {
-                             op.alone = true;
-                             op.alone_since = now();
-                           }
-                           if (!t->group && !op.urgent && now() - op.alone_since < kUndrivenFor) return;
-                           op.runner = std::make_unique<OpRunner>(host_, *t->agent, attempt, op.kind);
-                           op.runner->start();
-                         }));
+  auto& session = host_.session();
+  const auto path = host_.layout().op_task(attempt);
+  const auto there = co_await io::await_result<coord::Stat>([&](auto done) { session.exists(path, nullptr, done); });
+  const auto it = table.operations.find(attempt);
+  if (it == table.operations.end()) co_return base::ok();
+  auto& op = it->second;
+  op.asking = false;
+  if (there && there->ephemeral_owner == session.session_id() && !op.runner) {
+    // Our own, though nothing drives under it: an answer was lost. Give it back, and take it properly.
+    maybe_ours(op);
+    session.remove(path, coord::kAnyVersion, [](base::Result<base::Nothing>) {});
+  } else if (there || there.error().code != base::Code::not_found || !op.in_metadata ||
+             table.agent->current() == nullptr || !table.agent->first_live_member()) {
+    op.alone = false;
+  } else {
+    if (!std::exchange(op.alone, true)) op.alone_since = now();
+    if (!table.group && !op.urgent && now() - op.alone_since < kUndrivenFor) co_return base::ok();
+    op.runner = std::make_unique<OpRunner>(host_, *table.agent, attempt, op.kind);
+    op.runner->start();
+  }
+  co_return base::ok();
 }
 
 // --- ended partitions ---------------------------------------------------------------------------------------

@@ -23,7 +23,6 @@
 #include "cmd/mdserver/meta/move_runner.h"
 #include "cmd/mdserver/meta/op_runner.h"
 #include "cmd/mdserver/meta/table_agent.h"
-#include "lib/common/base/lifetime.h"
 #include "lib/common/io/task.h"
 
 namespace cantle::meta {
@@ -81,8 +80,8 @@ class Chores {
 
   void drive(TableAgent& agent, Table& table, const model::Metadata& map);
   void maybe_ours(Watched& op);
-  void give_back(TableAgent& agent, Table& table);
-  void look_for_task(TableAgent& agent, Table& table, const model::AttemptId& attempt);
+  void give_back(Table& table);
+  io::Task<> look_for_task(Table& table, model::AttemptId attempt);
   // Runs `chore` unless `busy`, which is set until the chore ends. A later tick repeats one that fails.
   static void run_alone(Table& table, bool& busy, io::Task<> chore);
   io::Task<> sweep_ended(TableAgent& agent);
@@ -98,12 +97,10 @@ class Chores {
   // Removes what is under `path`, then `path`; children first.
   io::Task<> remove_tree(std::string path);
   io::Task<> remove_trees(std::vector<std::string> paths);
-  Table* find(const std::string& name);
   base::Instant now() { return host_.timers().now(); }
 
   Host& host_;
   std::map<std::string, Table> tables_;
-  base::Lifetime lifetime_;
 };
 
 }  // namespace cantle::meta

@@ -16,32 +16,25 @@ void ConfigReader::begin() {
   hinted_ = false;
   running_.swap(next_);
   asked_.reset();
-  if (running_.empty()) return get();
-  asked_ = host_.timers().now();
-  host_.session().sync(path_, lifetime_.guard([this](base::Result<base::Nothing> synced) {
-    if (!synced) return finish(base::fail(std::move(synced).error()));
-    get();
-  }));
+  if (!running_.empty()) asked_ = host_.timers().now();
+  tasks_.run(get(), [this](const proto::ConfigAnswer& answer) { finish(answer); });
 }
 
-void ConfigReader::get() {
-  auto watch = hint_watch(armed_, lifetime_, [this] {
+io::Task<std::optional<proto::VersionedConfig>> ConfigReader::get() {
+  if (asked_) CO_TRY(co_await io::await_result([&](auto done) { host_.session().sync(path_, done); }));
+  const auto watch = hint_watch(armed_, lifetime_, [this] {
     hinted_ = true;
     if (!busy_) begin();
   });
-  host_.session().get(path_, std::move(watch),
-                      lifetime_.guard([this](base::Result<coord::Node> node) { got(std::move(node)); }));
-}
-
-void ConfigReader::got(base::Result<coord::Node> node) {
+  const auto node = co_await io::await_result<coord::Node>([&](auto done) { host_.session().get(path_, watch, done); });
   if (!node) {
     armed_ = false;  // whether the watch is there is not known; one too many does no harm
-    if (node.error().code == base::Code::not_found) return finish(proto::ConfigAnswer(std::nullopt));
-    return finish(base::fail(std::move(node).error()));
+    if (node.error().code == base::Code::not_found) co_return std::nullopt;
+    co_return base::fail(node.error());
   }
   auto config = model::parse_table_config(node->value);
-  if (!config) return finish(base::fail(base::Code::faulted, path_ + ": " + config.error().text));
-  finish(proto::ConfigAnswer(proto::VersionedConfig{std::move(*config), node->stat.version}));
+  if (!config) co_return base::fail(base::Code::faulted, path_ + ": " + config.error().text);
+  co_return proto::VersionedConfig{std::move(*config), node->stat.version};
 }
 
 void ConfigReader::finish(const proto::ConfigAnswer& answer) {

@@ -17,6 +17,7 @@
 
 #include "cmd/mdserver/meta/host.h"
 #include "lib/common/base/lifetime.h"
+#include "lib/common/io/task.h"
 #include "lib/control/proto/metadata/metadata_types.h"
 
 namespace cantle::meta {
@@ -35,8 +36,7 @@ class ConfigReader {
 
  private:
   void begin();
-  void get();
-  void got(base::Result<coord::Node> node);
+  io::Task<std::optional<proto::VersionedConfig>> get();
   void finish(const proto::ConfigAnswer& answer);
 
   Host& host_;
@@ -45,6 +45,7 @@ class ConfigReader {
   Asked asked_;  // of the read that is under way
   std::vector<Done> running_, next_;
   bool busy_ = false, armed_ = false, hinted_ = false;
+  io::Tasks tasks_;
   base::Lifetime lifetime_;
 };
 

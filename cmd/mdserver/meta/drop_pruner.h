@@ -10,12 +10,12 @@
 #pragma once
 
 #include <cstddef>
-#include <memory>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "cmd/mdserver/meta/host.h"
-#include "lib/common/base/lifetime.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::meta {
 
@@ -28,17 +28,17 @@ class DropPruner {
   void tick();
 
  private:
-  struct Round;
-  using RoundPtr = std::shared_ptr<Round>;
-  void ask_servers(const RoundPtr& round);
-  void read_records(const RoundPtr& round);
-  void remove_oldest(Round& round, const coord::Node& directory);
+  using Names = std::set<std::string>;  // of records, which are table UUIDs
+  io::Task<> run_round();
+  // Removes the tables that a partd still holds from `unused`. False unless every server is up and has answered.
+  io::Task<bool> ask_servers(Names& unused);
+  io::Task<> remove_oldest(std::vector<std::string> paths);
 
   Host& host_;
   base::Instant next_round_;
-  std::weak_ptr<Round> running_;  // a round that fails ends with its last callback
-  std::set<std::string> unused_;  // as found by the previous round
-  base::Lifetime lifetime_;
+  bool running_ = false;
+  Names unused_;  // as found by the previous round
+  io::Tasks tasks_;
 };
 
 }  // namespace cantle::meta

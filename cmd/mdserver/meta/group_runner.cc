@@ -55,14 +55,14 @@ void GroupRunner::fetch(const TableAgent& primary) {
   auto sources = config.metadata_servers;
   std::erase(sources, host_.self());
   *round_ = Stage::waiting;
-  job_ = std::make_unique<FetchJob>(host_, primary.name(), config.table_uuid, root, std::move(sources), nullptr,
-                                    [this, round = std::weak_ptr(round_)](const base::Result<FetchedFile>& result) {
-                                      if (round.expired()) return;
-                                      if (!result) return round_.reset();
-                                      fetched_ = result->file.map;
-                                      *round_ = Stage::fetched;
-                                    });
-  job_->start();
+  fetching_.cancel();
+  fetching_.run(fetch_file(host_, primary.name(), config.table_uuid, root, std::move(sources), {}),
+                [this, round = std::weak_ptr(round_)](const base::Result<FetchedFile>& result) {
+                  if (round.expired()) return;
+                  if (!result) return round_.reset();
+                  fetched_ = result->file.map;
+                  *round_ = Stage::fetched;
+                });
 }
 
 void GroupRunner::commit(const model::Metadata& primary, const model::Metadata& secondary) {

@@ -37,7 +37,7 @@ class GroupRunner {
   std::pair<model::TxnId, model::TxnId> seen_;  // the two maps when the last round began
   bool aligned_ = false;
   base::Instant began_;
-  std::unique_ptr<FetchJob> job_;
+  io::Tasks fetching_;
   proto::MapPtr fetched_;  // the primary's map, if this server does not store it
 };
 

@@ -8,7 +8,6 @@
 #pragma once
 
 #include <map>
-#include <memory>
 #include <string>
 #include <vector>
 
@@ -32,26 +31,21 @@ class MoveRunner {
   std::map<std::string, std::string> waiting(size_t limit) const;
 
  private:
-  template <class Fn>
-  auto in_round(Fn fn);
-  void read_nodes();
-  void read_tasks();
-  void skip_driven(const std::vector<std::string>& tasks);
-  void read_progress();
-  void commit();
-  void retry(const base::Error& error);
+  io::Task<bool> run_round(proto::MapPtr map);  // true if it committed a change
+  void skip_driven(proto::MoveView& view, const std::vector<std::string>& tasks);
+  io::Task<> read_progress(proto::World& world);
   base::Instant now() { return host_.timers().now(); }
 
   Host& host_;
   TableAgent& agent_;
-  std::shared_ptr<proto::MoveView> round_;  // null between rounds; late answers to an earlier round are dropped
-  proto::MoveView last_;                    // of the last round that read everything
-  model::TxnId seen_;                       // the map of the last round
-  bool pending_ = false;                    // that map has moves or goals
-  base::Instant next_round_, round_deadline_, committed_at_;
+  proto::MoveView last_;          // of the last round that read everything
+  model::TxnId seen_;             // the map of the last round
+  bool pending_ = false;          // that map has moves or goals
+  base::Instant round_deadline_;  // of the round in progress, or else in the past
+  base::Instant next_round_, committed_at_;
   std::map<model::AttemptId, base::Instant> first_seen_;
   coord::WatchSet watches_{[this] { next_round_ = {}; }};
-  io::Tasks tasks_;
+  io::Tasks round_;
 };
 
 }  // namespace cantle::meta

@@ -1,7 +1,6 @@
 #include "cmd/mdserver/meta/op_runner.h"
 
 #include "lib/common/base/log.h"
-#include "lib/control/coord/governments.h"
 #include "lib/control/task/task_session.h"
 
 namespace cantle::meta {
@@ -21,6 +20,16 @@ io::Task<ObservedBy> await_observed(Host& host, std::string distribution) {
   for (const auto& [name, text] : reports)
     if (const auto report = coord::parse_observed(text)) observed[model::ServerId{name}] = report->txnseq;
   co_return observed;
+}
+
+io::Task<> read_leader_records(Host& host, std::string distribution, coord::PartitionRegions wanted,
+                               proto::World& world) {
+  const auto read = [&](auto done) {
+    coord::read_governments(host.session(), host.layout(), distribution, wanted, done);
+  };
+  CO_TRY_ASSIGN(auto governments, co_await io::await_result<coord::GovernmentsRead>(read));
+  for (auto& [id, r] : governments) world.governments[id] = {std::move(r.government), r.version};
+  co_return base::ok();
 }
 
 OpRunner::OpRunner(Host& host, TableAgent& agent, model::AttemptId attempt, proto::OpKind kind)
@@ -93,11 +102,7 @@ io::Task<proto::World> OpRunner::look() {
   proto::World world{file->map, std::move(observed), host_.nodes().partds};
 
   const auto wanted = proto::governed_by(*world.map, attempt_);  // empty for a push table
-  const auto read = [&](auto done) {
-    coord::read_governments(host_.session(), host_.layout(), agent_.distribution(), wanted, done);
-  };
-  CO_TRY_ASSIGN(auto governments, co_await io::await_result<coord::GovernmentsRead>(read));
-  for (auto& [id, r] : governments) world.governments[id] = {std::move(r.government), r.version};
+  CO_TRY(co_await read_leader_records(host_, agent_.distribution(), wanted, world));
   co_return world;
 }
 

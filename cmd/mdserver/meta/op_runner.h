@@ -18,6 +18,7 @@
 #include "cmd/mdserver/meta/table_agent.h"
 #include "lib/common/base/lifetime.h"
 #include "lib/common/io/task.h"
+#include "lib/control/coord/governments.h"
 #include "lib/control/proto/reshape/drivers.h"
 
 namespace cantle::meta {
@@ -25,6 +26,9 @@ namespace cantle::meta {
 // Reads observed/* of a table.
 using ObservedBy = std::map<model::ServerId, model::TxnSeq>;
 io::Task<ObservedBy> await_observed(Host& host, std::string distribution);
+// Adds the leader records of the `wanted` partitions to `world`.
+io::Task<> read_leader_records(Host& host, std::string distribution, coord::PartitionRegions wanted,
+                               proto::World& world);
 
 class OpRunner {
  public:

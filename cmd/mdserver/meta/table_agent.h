@@ -28,6 +28,7 @@
 #include "cmd/mdserver/meta/logic/metadata_member.h"
 #include "cmd/mdserver/meta/table_replica.h"
 #include "lib/common/base/lifetime.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::meta {
 
@@ -36,6 +37,7 @@ constexpr size_t kChangesWaiting = 256;
 constexpr size_t kGivenUpMax = 4096;                                   // change ids that will be refused, the newest
 constexpr size_t kGatherMax = 500;                                     // operations
 constexpr base::Duration kGatherFor = std::chrono::milliseconds(100);  // MARK_AVAILABLEs wait so long for company
+constexpr base::Duration kLoadWithin = std::chrono::seconds(3);
 constexpr base::Duration kCachedConfigFor = std::chrono::seconds(2);
 constexpr base::Duration kForgetUnborn = std::chrono::hours(1);  // files of a creation that never was committed
 // The files of a dropped table stay as long, unless the server has those of more than kDroppedMapsMax such tables.
@@ -137,11 +139,14 @@ class TableAgent {
   void perform(const ChangePtr& change, const proto::commit::Reply& e);
   base::Result<proto::commit::BuiltFile> build(const Change& change, const model::TxnId& txnid,
                                                const proto::MapPtr& base);
-  void finish_build(const ChangePtr& change, const proto::MapPtr& base, base::Result<proto::commit::BuiltFile> built);
+  io::Task<proto::commit::BuiltFile> build_and_check(ChangePtr change, proto::commit::Build e);
+  // Reads TableConfig. A replica that has regressed turns the answer into an error.
+  void read_checked_config(ConfigReader::Done done);
+  void load_map(const model::TxnId& txnid, Done<proto::MapPtr> done);
   void store_at(const model::ServerId& at, const model::MdStore& request, std::function<void(base::Status)> done);
-  void swap_multi(const ChangePtr& change, model::TableConfig to, int32_t version, int tries);
-  void make_skeleton(size_t next, std::function<void(base::Status)> done);
-  void regions_refused(const ChangePtr& change, model::TableConfig to, int32_t version, int tries);
+  // Fails, with no result to report, if the state machine has given up the file that it built.
+  io::Task<proto::SwapResult> swap_config(ChangePtr change, model::TableConfig to, int32_t version);
+  io::Task<> make_skeleton();
   void swapped(const model::TableConfig& to, int32_t version, base::Instant asked);
   void gather(const model::MdChange& request, const model::ops::MarkAvailable& op, Done<model::MdChangeReply> done);
   void flush_gathered();
@@ -184,6 +189,7 @@ class TableAgent {
 
   std::deque<std::function<void()>> todo_;
   bool acting_ = false;
+  io::Tasks tasks_;
   base::Lifetime lifetime_;
 };
 

@@ -7,6 +7,7 @@
 #include "cmd/mdserver/meta/table_agent.h"
 #include "lib/common/model/map/validate.h"
 #include "lib/common/model/timeline.h"
+#include "lib/control/task/task_session.h"
 
 namespace cantle::meta {
 
@@ -14,12 +15,16 @@ using namespace proto::commit;
 
 namespace {
 
-constexpr base::Duration kLoadWithin = std::chrono::seconds(3);
 constexpr int kSwapTries = 4;  // with what is known of the region nodes corrected in between
 
 base::Duration change_time(const model::MdChange& request) {
   if (request.deadline_ms == 0) return proto::kMdChangeDeadline;
   return std::min<base::Duration>(std::chrono::milliseconds(request.deadline_ms), proto::kMdChangeDeadlineMax);
+}
+
+auto too_many_changes() {
+  return base::fail(base::Code::overloaded, "too many pending changes for this table (limit " +
+                                                std::to_string(kChangesWaiting) + "); retry later");
 }
 
 // Whether the operation puts replicas somewhere, so that racks matter.
@@ -48,9 +53,7 @@ void TableAgent::change(const model::MdChange& request, Done<model::MdChangeRepl
     if (waiting->request.change == request.change) return waiting->done.push_back(std::move(done));
   if (given_up_.contains(request.change))
     return done(base::fail(base::Code::conflict, "this change was abandoned by its requester"));
-  if (changes_.size() >= kChangesWaiting)
-    return done(base::fail(base::Code::overloaded, "too many pending changes for this table (limit " +
-                                                       std::to_string(kChangesWaiting) + "); retry later"));
+  if (changes_.size() >= kChangesWaiting) return done(too_many_changes());
   if (request.gather && operations->size() == 1)
     if (const auto* op = std::get_if<model::ops::MarkAvailable>(&operations->front()))
       return gather(request, *op, std::move(done));
@@ -122,19 +125,25 @@ void TableAgent::perform(const ChangePtr& change, const Read& e) {
   if (!e.fresh && machine != nullptr && machine->config() && !machine->regressed() && machine->confirmed() &&
       now() - *machine->confirmed() < kCachedConfigFor && host_.session().connected())
     return feed(change, ConfigRead{now(), proto::ConfigAnswer(*machine->config())});
-  reader_.read([this, change](const proto::ConfigAnswer& answer) {
+  read_checked_config([this, change](const auto& answer) { feed(change, ConfigRead{now(), answer}); });
+}
+
+void TableAgent::read_checked_config(ConfigReader::Done done) {
+  reader_.read([this, done = std::move(done)](const proto::ConfigAnswer& answer) {
     if (answer && *answer && live_ != nullptr && live_->machine().regressed())
-      return feed(change, ConfigRead{now(), base::fail(base::Code::regressed, live_->machine().alarm())});
-    feed(change, ConfigRead{now(), answer});
+      return done(base::fail(base::Code::regressed, live_->machine().alarm()));
+    done(answer);
   });
 }
 
 void TableAgent::perform(const ChangePtr& change, const Load& e) {
-  if (live_ == nullptr)
-    return feed(change, Loaded{now(), base::fail(base::Code::unavailable, "TableConfig no longer exists")});
-  live_->load(e.txnid, kLoadWithin, lifetime_.guard([this, change](base::Result<wire::MetadataFile> file) {
-    if (!file) return feed(change, Loaded{now(), base::fail(std::move(file).error())});
-    feed(change, Loaded{now(), file->map});
+  load_map(e.txnid, [this, change](auto map) { feed(change, Loaded{now(), std::move(map)}); });
+}
+
+void TableAgent::load_map(const model::TxnId& txnid, Done<proto::MapPtr> done) {
+  if (live_ == nullptr) return done(base::fail(base::Code::unavailable, "TableConfig no longer exists"));
+  live_->load(txnid, kLoadWithin, lifetime_.guard([done = std::move(done)](base::Result<wire::MetadataFile> file) {
+    done(file.transform([](const wire::MetadataFile& loaded) { return loaded.map; }));
   }));
 }
 
@@ -164,22 +173,22 @@ base::Result<BuiltFile> TableAgent::build(const Change& change, const model::Txn
 }
 
 void TableAgent::perform(const ChangePtr& change, const Build& e) {
-  auto built = build(*change, e.txnid, e.base);
-  if (built || built.error().detail != model::kRacksRule) return finish_build(change, e.base, std::move(built));
-  // What is known of racks may be as old as kNodesPoll: nobody is refused by a rack that was changed since.
-  host_.refresh_nodes(
-      lifetime_.guard([this, change, e](bool) { finish_build(change, e.base, build(*change, e.txnid, e.base)); }));
+  tasks_.run(build_and_check(change, e), [this, change](auto built) { feed(change, Built{now(), std::move(built)}); });
 }
 
-// The format gate comes after validation, so that an invalid change never raises the cluster format.
-void TableAgent::finish_build(const ChangePtr& change, const proto::MapPtr& base, base::Result<BuiltFile> built) {
-  if (!built || model::server_format(*built->map) <= (base ? model::server_format(*base) : model::kFormatMin))
-    return feed(change, Built{now(), std::move(built)});
+io::Task<BuiltFile> TableAgent::build_and_check(ChangePtr change, Build e) {
+  auto built = build(*change, e.txnid, e.base);
+  if (!built && built.error().detail == model::kRacksRule) {
+    // What is known of racks may be as old as kNodesPoll: nobody is refused by a rack that was changed since.
+    co_await io::await_value<bool>([&](auto done) { host_.refresh_nodes(done); });
+    built = build(*change, e.txnid, e.base);
+  }
+  if (!built) co_return built;
+  // The format gate comes after validation, so that an invalid change never raises the cluster format.
   const auto format = model::server_format(*built->map);
-  host_.require_format(format, lifetime_.guard([this, change, built](base::Status allowed) {
-    if (!allowed) return feed(change, Built{now(), base::fail(std::move(allowed).error())});
-    feed(change, Built{now(), built});
-  }));
+  if (format > (e.base ? model::server_format(*e.base) : model::kFormatMin))
+    CO_TRY(co_await io::await_result([&](auto done) { host_.require_format(format, done); }));
+  co_return built;
 }
 
 void TableAgent::store_at(const model::ServerId& at, const model::MdStore& request,
@@ -217,71 +226,65 @@ std::string TableAgent::writer_token() {
 void TableAgent::perform(const ChangePtr& change, const Swap& e) {
   auto to = e.to;
   to.writer = writer_token();
-  if (e.version != proto::kCreateVersion) return swap_multi(change, std::move(to), e.version, kSwapTries);
-  make_skeleton(0, [this, change, to](base::Status status) {
-    if (!status) return feed(change, Swapped{now(), proto::SwapResult::unsent});
-    swap_multi(change, to, proto::kCreateVersion, kSwapTries);
+  tasks_.run(swap_config(change, std::move(to), e.version), [this, change](const auto& result) {
+    if (result) feed(change, Swapped{now(), *result});
   });
 }
 
 // The directories of a table, which may be there from an earlier try; TableConfig comes last.
-void TableAgent::make_skeleton(size_t next, std::function<void(base::Status)> done) {
-  const auto dirs = host_.layout().table_skeleton(distribution_);
-  const bool replication = next == dirs.size();
-  if (next > dirs.size()) return done(base::ok());
-  auto path = replication ? host_.layout().replication(distribution_) : dirs[next];
-  auto then = lifetime_.guard([this, next, done = std::move(done)](base::Result<std::string> made) {
-    if (!made && made.error().code != base::Code::exists) return done(base::fail(std::move(made).error()));
-    make_skeleton(next + 1, done);
-  });
-  std::string value;
-  if (replication && !changes_.empty())
-    if (const auto* op = std::get_if<model::ops::CreateTable>(&changes_.front()->operations.front()))
-      value = std::to_string(op->replicas) + "\n";
-  host_.session().create(std::move(path), std::move(value), coord::CreateMode::persistent, std::move(then));
+io::Task<> TableAgent::make_skeleton() {
+  coord::TaskSession session(host_.session());
+  auto paths = host_.layout().table_skeleton(distribution_);
+  paths.push_back(host_.layout().replication(distribution_));
+  for (const auto& path : paths) {
+    std::string value;
+    if (&path == &paths.back() && !changes_.empty())
+      if (const auto* op = std::get_if<model::ops::CreateTable>(&changes_.front()->operations.front()))
+        value = std::to_string(op->replicas) + "\n";
+    const auto made = co_await session.create(path, value);
+    if (!made && made.error().code != base::Code::exists) co_return base::fail(made.error());
+  }
+  co_return base::ok();
 }
 
-void TableAgent::swap_multi(const ChangePtr& change, model::TableConfig to, int32_t version, int tries) {
-  const auto* built = change->machine->built();
-  if (built == nullptr) return;
-  const auto& base = change->machine->base();
-  auto swap = swap_ops(host_.layout(), distribution_, to, version, base.get(), *built->map, change->regions_present);
-  to.regions_behind = swap.regions_behind;
-  const auto checks_from = swap.ops.size();
-  if (base != nullptr)
-    for (auto& check : government_checks(host_.layout(), distribution_, *base, change->operations))
-      swap.ops.push_back(std::move(check));
-  host_.session().multi(
-      std::move(swap.ops), lifetime_.guard([this, asked = now(), change, to, version, tries,
-                                            checks_from](base::Result<std::vector<coord::OpResult>> done) {
-        if (done) {
-          swapped(to, version == proto::kCreateVersion ? 0 : done->front().stat.version, asked);
-          return feed(change, Swapped{now(), proto::SwapResult::done});
-        }
-        const auto& error = done.error();
-        // Not TableConfig, but a region node that is there, or is not, against expectation: nothing happened.
-        const bool region = (error.code == base::Code::exists || error.code == base::Code::not_found) &&
-                            error.detail != "0" && !error.detail.empty();
-        const size_t failed = base::leading_integer<size_t>(error.detail).value_or(0);
-        if (failed >= checks_from && (error.code == base::Code::conflict || error.code == base::Code::not_found))
-          return feed(change, Swapped{now(), proto::SwapResult::refused});
-        if (region && tries > 0) return regions_refused(change, to, version, tries - 1);
-        feed(change, Swapped{now(), proto::swap_result(error)});
-      }));
-}
+io::Task<proto::SwapResult> TableAgent::swap_config(ChangePtr change, model::TableConfig to, int32_t version) {
+  if (version == proto::kCreateVersion) {
+    const auto made = co_await make_skeleton();
+    if (!made) co_return proto::SwapResult::unsent;
+  }
+  coord::TaskSession session(host_.session());
+  const auto& layout = host_.layout();
+  const auto& machine = change->machine;
+  for (int tries = kSwapTries; machine->built() != nullptr; --tries) {
+    auto swap = swap_ops(layout, distribution_, to, version, machine->base().get(), *machine->built()->map,
+                         change->regions_present);
+    to.regions_behind = swap.regions_behind;
+    const auto checks_from = swap.ops.size();
+    if (machine->base() != nullptr)
+      for (auto& check : government_checks(layout, distribution_, *machine->base(), change->operations))
+        swap.ops.push_back(std::move(check));
+    const auto asked = now();
+    const auto done = co_await session.multi(std::move(swap.ops));
+    if (done) {
+      swapped(to, version == proto::kCreateVersion ? 0 : done->front().stat.version, asked);
+      co_return proto::SwapResult::done;
+    }
+    const auto& error = done.error();
+    const size_t failed = base::leading_integer<size_t>(error.detail).value_or(0);
+    if (failed >= checks_from && (error.code == base::Code::conflict || error.code == base::Code::not_found))
+      co_return proto::SwapResult::refused;
+    // Not TableConfig, but a region node that is there, or is not, against expectation: nothing happened.
+    const bool regions_differ = (error.code == base::Code::exists || error.code == base::Code::not_found) &&
+                                error.detail != "0" && !error.detail.empty();
+    if (!regions_differ || tries == 0) co_return proto::swap_result(error);
 
-void TableAgent::regions_refused(const ChangePtr& change, model::TableConfig to, int32_t version, int tries) {
-  host_.session().children(
-      host_.layout().regions(distribution_), nullptr,
-      lifetime_.guard([this, change, to = std::move(to), version, tries](base::Result<coord::Children> there) {
-        if (!there) return feed(change, Swapped{now(), proto::SwapResult::unsent});
-        const auto* built = change->machine->built();
-        if (built == nullptr) return;
-        for (const auto& [region, node] : changed_region_nodes(change->machine->base().get(), *built->map))
-          change->regions_present[region] =
-              std::binary_search(there->names.begin(), there->names.end(), to_string(region));
-        swap_multi(change, to, version, tries);
-      }));
+    const auto there = co_await session.children(layout.regions(distribution_));
+    if (!there) co_return proto::SwapResult::unsent;
+    if (machine->built() == nullptr) break;
+    for (const auto& [region, node] : changed_region_nodes(machine->base().get(), *machine->built()->map))
+      change->regions_present[region] = std::ranges::binary_search(there->names, to_string(region));
+  }
+  co_return base::fail(base::Code::cancelled, "the change no longer has a METADATA file");
 }
 
 // An own write need not be read again.
@@ -396,9 +399,7 @@ void TableAgent::flush_gathered() {
   }
   if (change->operations.empty()) return;
   if (changes_.size() >= kChangesWaiting) {
-    for (const auto& fn : change->done)
-      fn(base::fail(base::Code::overloaded, "too many pending changes for this table (limit " +
-                                                std::to_string(kChangesWaiting) + "); retry later"));
+    for (const auto& fn : change->done) fn(too_many_changes());
     return;
   }
   change->encoded = wire::encode_operations(change->operations);

@@ -8,7 +8,6 @@ using namespace proto::member;
 
 namespace {
 constexpr base::Duration kMemberTime = std::chrono::seconds(10);
-constexpr base::Duration kLoadWithin = std::chrono::seconds(3);
 constexpr size_t kMembersAtOnce = 8;
 }  // namespace
 
@@ -51,20 +50,11 @@ void TableAgent::feed_member(const std::shared_ptr<Member>& member, Input input)
 }
 
 void TableAgent::perform(const std::shared_ptr<Member>& member, const Read&) {
-  reader_.read([this, member](const proto::ConfigAnswer& answer) {
-    if (answer && *answer && live_->machine().regressed())
-      return feed_member(member, ConfigRead{now(), base::fail(base::Code::regressed, live_->machine().alarm())});
-    feed_member(member, ConfigRead{now(), answer});
-  });
+  read_checked_config([this, member](const auto& answer) { feed_member(member, ConfigRead{now(), answer}); });
 }
 
 void TableAgent::perform(const std::shared_ptr<Member>& member, const Load& e) {
-  if (live_ == nullptr)
-    return feed_member(member, Loaded{now(), base::fail(base::Code::unavailable, "TableConfig no longer exists")});
-  live_->load(e.txnid, kLoadWithin, lifetime_.guard([this, member](base::Result<wire::MetadataFile> file) {
-    if (!file) return feed_member(member, Loaded{now(), base::fail(std::move(file).error())});
-    feed_member(member, Loaded{now(), file->map});
-  }));
+  load_map(e.txnid, [this, member](auto map) { feed_member(member, Loaded{now(), std::move(map)}); });
 }
 
 // The current file, to a server that shall have it: without operations it fetches what it lacks from here.

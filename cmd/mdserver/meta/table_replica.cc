@@ -138,16 +138,13 @@ void TableReplica::perform(const Fetch& e) {
   const auto* like = last_.map ? &last_ : nullptr;
   for (const auto& [txnid, pending] : pending_)
     if (like == nullptr || pending.file.map->txnseq > like->map->txnseq) like = &pending.file;
-  auto job = std::make_unique<FetchJob>(
-      host_, name_, uuid_, *root, e.from, like,
-      [this, txnid = e.txnid](base::Result<FetchedFile> result) { fetched(txnid, std::move(result)); });
-  auto* started = job.get();
-  jobs_[e.txnid] = std::move(job);
-  started->start();
+  jobs_.erase(e.txnid);  // cancels an earlier fetch of this file
+  jobs_[e.txnid].run(fetch_file(host_, name_, uuid_, *root, e.from, like != nullptr ? *like : wire::MetadataFile()),
+                     [this, txnid = e.txnid](auto result) { fetched(txnid, std::move(result)); });
 }
 
 void TableReplica::fetched(const model::TxnId& txnid, base::Result<FetchedFile> result) {
-  const auto job = jobs_.extract(txnid);  // lives until the end of this call
+  jobs_.erase(txnid);
   if (!result) return feed(Fetched{now(), txnid, base::fail(std::move(result).error())});
   const auto info = info_of(result->file);
   if (info.txnid != txnid || result->file.map->table != uuid_)

@@ -98,7 +98,7 @@ class TableReplica {
   std::deque<std::pair<model::TxnId, std::shared_ptr<const wire::MetadataTree>>> recent_;
   std::map<uint64_t, Ticket> tickets_;
   uint64_t next_ticket_ = 1;
-  std::map<model::TxnId, std::unique_ptr<FetchJob>> jobs_;
+  std::map<model::TxnId, io::Tasks> jobs_;
   std::vector<LoadWait> loads_;
   base::Instant last_used_;
   base::Lifetime lifetime_;
