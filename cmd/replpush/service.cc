@@ -198,27 +198,27 @@ Status Service::take_view(std::string_view bytes) {
   attached_ = false;
   attaching_ = true;
   feed(mv::ViewLost{loop_.now(), "the partition server restarted"});
-  auto shared = std::make_shared<mv::View>(std::move(view));
-  source_.attach(
-      shared->incarnation, [this] { moved(); },
-      [this, shared](Status status) {
-        attaching_ = false;
-        if (!status) {
-          auto why = "the partition server's journal: " + status.error().text;
-          if (why != waits_for_) base::log(Level::warn, "not-attached", {{"waits_for", why}});
-          waits_for_ = std::move(why);
-          view_timer_.start(kAttachEvery, kViewEvery);
-          return;
-        }
-        attached_ = true;
-        release_at_ = loop_.now() + kReleaseEvery;
-        attached_to_ = shared->incarnation;
-        base::log(Level::notice, "attached",
-                  {{"partd", shared->self.name}, {"incarnation", to_string(shared->incarnation)}});
-        show(std::move(*shared));
-        if (std::exchange(ask_view_again_, false)) refresh_view();
-      });
+  tasks_.run(attach_and_show(std::move(view)), [](const Status&) {});
   return base::ok();
+}
+
+io::Task<> Service::attach_and_show(mv::View view) {
+  const auto status = co_await source_.attach(view.incarnation, [this] { moved(); });
+  attaching_ = false;
+  if (!status) {
+    auto why = "the partition server's journal: " + status.error().text;
+    if (why != waits_for_) base::log(Level::warn, "not-attached", {{"waits_for", why}});
+    waits_for_ = std::move(why);
+    view_timer_.start(kAttachEvery, kViewEvery);
+    co_return status;
+  }
+  attached_ = true;
+  release_at_ = loop_.now() + kReleaseEvery;
+  attached_to_ = view.incarnation;
+  base::log(Level::notice, "attached", {{"partd", view.self.name}, {"incarnation", to_string(view.incarnation)}});
+  show(std::move(view));
+  if (std::exchange(ask_view_again_, false)) refresh_view();
+  co_return base::ok();
 }
 
 void Service::show(mv::View view) {

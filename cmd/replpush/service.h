@@ -17,6 +17,7 @@
 
 #include "cmd/replpush/links.h"
 #include "cmd/replpush/source.h"
+#include "lib/common/io/task.h"
 #include "lib/common/io/timer.h"
 #include "cmd/replpush/logic/mover.h"
 #include "lib/common/rpc/server.h"
@@ -56,6 +57,7 @@ class Service {
   void refresh_view();
   void view_answered(base::Result<std::string_view> answer);
   base::Status take_view(std::string_view bytes);
+  io::Task<> attach_and_show(mv::View view);
   void lost(const base::Error& error);
   void report_long_wait();
   void show(mv::View view);
@@ -83,9 +85,8 @@ class Service {
   void perform(mv::AskProof& e);
   void perform(mv::Drop& e);
   void perform(mv::Note& e);
-  using Digested = std::function<void(base::Result<model::DigestReply>)>;
   void request_repair(const model::PartitionId& partition, const std::string& from, int pages);
-  void digest(const model::ServerId& to, model::Digest message, bool consecutive, Digested done);
+  io::Task<model::DigestReply> digest(model::ServerId to, model::Digest message, bool consecutive);
 
   // service_rpc.cc
   std::string status() const;
@@ -126,6 +127,7 @@ class Service {
   base::Instant looked_at_, live_at_, all_live_at_, release_at_;
   std::deque<mv::Input> inputs_;
   bool stepping_ = false;
+  io::Tasks tasks_;
 };
 
 }  // namespace cantle::replpush

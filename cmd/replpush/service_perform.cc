@@ -139,30 +139,25 @@ void Service::perform(mv::SendBlock& e) {
 }
 
 // Consecutive entries go as range digests first; only those in ranges that differ are then sent one by one.
-void Service::digest(const model::ServerId& to, model::Digest message, bool consecutive, Digested done) {
+io::Task<model::DigestReply> Service::digest(model::ServerId to, model::Digest message, bool consecutive) {
   if (!consecutive || message.entries.size() < store::kRangeEntries)
-    return targets_.call(to, kRpc.digest, wire::encode(message), kLong,
-                         [done = std::move(done)](const auto& r) { done(rpc::decode_message<model::DigestReply>(r)); });
+    co_return co_await io::await_result<model::DigestReply>([&](auto done) {
+      targets_.call(to, kRpc.digest, wire::encode(std::exchange(message, {})), kLong,
+                    [done](const auto& r) { done(rpc::decode_message<model::DigestReply>(r)); });
+    });
   model::Digest summary{message.envelope, {}, message.delivered, store::summarize(message.entries)};
-  const auto all = std::make_shared<model::Digest>(std::move(message));
-  digest(to, std::move(summary), false,
-         [this, to, all, done = std::move(done)](base::Result<model::DigestReply> ranges) {
-           if (!ranges) return done(std::move(ranges));
-           auto indexes = store::unmatched(all->entries.size(), ranges->equal);
-           if (indexes.empty()) return done(std::move(ranges));
-           model::Digest rest{all->envelope, {}, {}};
-           for (const uint32_t i : indexes) rest.entries.push_back(std::move(all->entries[i]));
-           digest(to, std::move(rest), false,
-                  [indexes = std::move(indexes), done](base::Result<model::DigestReply> reply) {
-                    if (reply)
-                      for (uint32_t& i : reply->lacking) i = i < indexes.size() ? indexes[i] : UINT32_MAX;
-                    done(std::move(reply));
-                  });
-         });
+  CO_TRY_ASSIGN(auto ranges, co_await digest(to, std::move(summary), false));
+  const auto indexes = store::unmatched(message.entries.size(), ranges.equal);
+  if (indexes.empty()) co_return ranges;
+  model::Digest rest{message.envelope, {}, {}};
+  for (const uint32_t i : indexes) rest.entries.push_back(std::move(message.entries[i]));
+  CO_TRY_ASSIGN(auto reply, co_await digest(to, std::move(rest), false));
+  for (uint32_t& i : reply.lacking) i = i < indexes.size() ? indexes[i] : UINT32_MAX;
+  co_return reply;
 }
 
 void Service::perform(mv::SendDigest& e) {
-  digest(e.to, std::move(e.message), e.consecutive, [this, stream = e.stream, ticket = e.ticket](auto r) {
+  tasks_.run(digest(e.to, std::move(e.message), e.consecutive), [this, stream = e.stream, ticket = e.ticket](auto r) {
     feed(mv::Digested{loop_.now(), stream, ticket, std::move(r)});
   });
 }
@@ -175,7 +170,7 @@ void Service::perform(mv::SendEnd& e) {
                 });
 }
 void Service::perform(mv::AskProof& e) {
-  digest(e.to, std::move(e.message), true, [this, own = e.own, ticket = e.ticket](auto r) {
+  tasks_.run(digest(e.to, std::move(e.message), true), [this, own = e.own, ticket = e.ticket](auto r) {
     feed(mv::Proved{loop_.now(), own, ticket, std::move(r)});
   });
 }

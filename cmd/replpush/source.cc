@@ -4,18 +4,9 @@
 #include <cstdlib>
 #include <utility>
 
-#include "cmd/replpush/log_batch.h"
-#include "lib/common/base/lifetime.h"
 #include "lib/common/base/log.h"
 #include "lib/common/base/testing.h"
 #include "lib/common/io/loop.h"
-#include "lib/common/io/timer.h"
-#include "lib/store/disk/executor.h"
-#include "lib/store/disk/lane_monitor.h"
-#include "lib/store/disk/live_page.h"
-#include "lib/store/index/direct_reader.h"
-#include "lib/store/index/position_store.h"
-#include "cmd/replpush/journal_reader.h"
 
 namespace cantle::replpush {
 
@@ -25,7 +16,6 @@ using store::Lane;
 
 namespace {
 
-constexpr Lane kLog = Lane::journal, kIndex = Lane::background, kPositions = Lane::apply;
 constexpr base::Duration kPositionsPause = std::chrono::milliseconds(50);  // between syncs of the positions
 constexpr size_t kHoldsMax = size_t{1} << 20;
 constexpr std::string_view kPushLock = "push/replpush.lock", kHolds = "push/holds";
@@ -35,161 +25,114 @@ constexpr size_t kJournalStartMax = 32;
 
 store::PositionKey key_of(const mv::MarkKey& k) { return {k.own, k.target}; }
 
-// What one lane thread has open; touched on that thread only.
-struct Readers {
-  std::unique_ptr<store::JournalReader> journal;
-  std::unique_ptr<store::DirectReader> direct;
-};
-
 }  // namespace
 
-struct Source::Impl {
-  Impl(host::Host& h, std::string data, size_t batch_bytes)
-      : host(h), data_dir(std::move(data)), batch_bytes_max(batch_bytes), lanes(h.make_executor(0)) {}
-
-  // `task` on the lane, `done` with its result on the loop, unless this is gone by then.
-  template <class T>
-  void run(Lane lane, std::function<T()> task, std::function<void(T)> done) {
-    auto result = std::make_shared<std::optional<T>>();
-    lanes->run(
-        lane, [task = std::move(task), result] { result->emplace(task()); },
-        lifetime.guard([done = std::move(done), result] { done(std::move(**result)); }));
-  }
-
-  void open_readers(Done<Status> done);
-  void write_marks();
-
-  host::Host& host;
-  io::Loop& loop = host.loop();
-  store::Disk& disk = host.disk();
-  std::string data_dir;
-  size_t batch_bytes_max;
-  std::unique_ptr<store::FileLock> lock;
-  Readers log, index;                               // of their lanes
-  std::unique_ptr<store::PositionStore> positions;  // of its lane
-  std::shared_ptr<store::LivePage> page;
-  model::Incarnation incarnation;
-  std::function<void(base::Error)> fatal;
-
-  std::unique_ptr<host::Watch> page_watch;
-  std::map<mv::MarkKey, mv::RecordMark> unwritten;  // the newest of each
-  bool writing = false;
-  uint64_t saved_start = 1;
-  io::Timer pause{loop, [this] { write_marks(); }};
-  std::vector<store::PositionKey> forgotten;
-  store::LaneMonitor monitor{{kLog, "journal"}, {kIndex, "index"}, {kPositions, "positions"}};
-  base::Lifetime lifetime;
-  std::unique_ptr<store::Executor> lanes;  // last: its threads end first
-};
-
 Source::Source(host::Host& host, std::string data_dir, size_t batch_bytes_max)
-    : impl_(std::make_unique<Impl>(host, std::move(data_dir), batch_bytes_max)) {}
+    : host_(host), data_dir_(std::move(data_dir)), batch_bytes_max_(batch_bytes_max), lanes_(host.make_executor(0)) {}
 Source::~Source() {
-  impl_->page_watch.reset();
-  impl_->lifetime.end();
+  page_watch_.reset();
+  lifetime_.end();
 }
 
-base::Result<store::Identity> Source::identity() { return store::DataDir::read(impl_->disk); }
+template <class T>
+void Source::run(Lane lane, std::function<T()> task, Done<T> done) {
+  auto result = std::make_shared<std::optional<T>>();
+  lanes_->run(
+      lane, [task = std::move(task), result] { result->emplace(task()); },
+      lifetime_.guard([done = std::move(done), result] { done(std::move(**result)); }));
+}
+
+io::Task<> Source::run_step(Lane lane, std::function<Status()> task) {
+  co_return co_await io::await_result([&](auto done) { run<Status>(lane, std::move(task), done); });
+}
+
+base::Result<store::Identity> Source::identity() { return store::DataDir::read(disk_); }
 
 Status Source::open_positions() {
-  auto& im = *impl_;
-  TRY(im.disk.make_dir(store::kPositionsDir));
-  auto lock = im.disk.lock(kPushLock);
-  if (!lock) return base::fail(std::move(lock).error().wrap("another replpush is using " + im.data_dir));
-  im.lock = std::move(*lock);
-  TRY_ASSIGN(im.positions, im.host.open_positions(true));
+  TRY(disk_.make_dir(store::kPositionsDir));
+  auto lock = disk_.lock(kPushLock);
+  if (!lock) return base::fail(std::move(lock).error().wrap("another replpush is using " + data_dir_));
+  lock_ = std::move(*lock);
+  TRY_ASSIGN(positions_, host_.open_positions(true));
   return base::ok();
 }
 
 base::Result<std::string> Source::read_holds() {
-  auto text = impl_->disk.read_whole(kHolds, kHoldsMax);
+  auto text = disk_.read_whole(kHolds, kHoldsMax);
   if (!text && text.error().code == Code::not_found) return std::string();
   return text;
 }
-Status Source::write_holds(const std::string& text) { return impl_->disk.write_whole(kHolds, text); }
-bool Source::check_threads() { return impl_->monitor.check(*impl_->lanes); }
-void Source::on_fatal(std::function<void(base::Error)> fn) { impl_->fatal = std::move(fn); }
+Status Source::write_holds(const std::string& text) { return disk_.write_whole(kHolds, text); }
+bool Source::check_threads() { return monitor_.check(*lanes_); }
 
 // --- The partd's life --------------------------------------------------------------------------------
 
-void Source::attach(model::Incarnation incarnation, std::function<void()> moved, Done<Status> done) {
-  auto& im = *impl_;
-  im.page_watch.reset();
-  im.page.reset();
-  auto page = store::LivePage::attach(im.disk);
-  if (!page)
-    return im.loop.defer(im.lifetime.guard([done = std::move(done), e = page.error()] { done(base::fail(e)); }));
-  const auto state = (*page)->read();
-  if (!state.valid || state.incarnation != incarnation)
-    return im.loop.defer(im.lifetime.guard(
-        [done = std::move(done)] { done(base::fail(Code::unavailable, "the partition server is starting")); }));
-  im.page = std::move(*page);
-  im.incarnation = incarnation;
-  im.page_watch = im.host.watch(im.page, std::move(moved));
+io::Task<> Source::attach(model::Incarnation incarnation, std::function<void()> moved) {
+  detach();
+  if (const auto attached = attach_page(incarnation); !attached) {
+    co_await io::wait([&](const io::Wake& wake) { loop_.defer(wake); });  // never answer inside the call
+    co_return attached;
+  }
+  page_watch_ = host_.watch(page_, std::move(moved));
   // Another life may have cut its journal and rebuilt its index: both are opened anew.
   // Both lanes close the old index first, because a small address space cannot hold two.
-  im.run<Status>(
-      kIndex,
-      [&im] {
-        im.index = {};
-        return base::ok();
-      },
-      [&im, done = std::move(done)](const Status&) { im.open_readers(done); });
+  CO_TRY(co_await run_step(kIndex, [this] {
+    index_.reset();
+    return base::ok();
+  }));
+  const auto open_log = [this]() -> Status {
+    journal_.reset();
+    log_index_.reset();
+    TRY_ASSIGN(journal_, store::JournalReader::open(disk_));
+    if (const auto start = disk_.read_whole(kJournalStart, kJournalStartMax))
+      (void)journal_->release_below(std::strtoull(start->c_str(), nullptr, 10));  // else it reads more
+    return open_index_reader(log_index_);
+  };
+  CO_TRY(co_await run_step(kLog, open_log));
+  co_return co_await run_step(kIndex, [this] { return open_index_reader(index_); });
 }
 
-void Source::Impl::open_readers(Done<Status> done) {
-  auto& im = *this;
-  im.run<Status>(
-      kLog,
-      [&im]() -> Status {
-        im.log = {};
-        TRY_ASSIGN(im.log.journal, store::JournalReader::open(im.disk));
-        if (const auto start = im.disk.read_whole(kJournalStart, kJournalStartMax))
-          (void)im.log.journal->release_below(std::strtoull(start->c_str(), nullptr, 10));  // else it reads more
-        TRY_ASSIGN(im.log.direct, im.host.open_index_reader());
-        im.log.direct->release();  // opening took a snapshot; nobody keeps one between two turns (R11)
-        return base::ok();
-      },
-      [self = this, done = std::move(done)](Status opened) {
-        if (!opened) return done(opened);
-        self->run<Status>(
-            kIndex,
-            [self]() -> Status {
-              TRY_ASSIGN(self->index.direct, self->host.open_index_reader());
-              self->index.direct->release();
-              return base::ok();
-            },
-            done);
-      });
+Status Source::attach_page(model::Incarnation incarnation) {
+  TRY_ASSIGN(auto page, store::LivePage::attach(disk_));
+  const auto state = page->read();
+  if (!state.valid || state.incarnation != incarnation)
+    return base::fail(Code::unavailable, "the partition server is starting");
+  page_ = std::move(page);
+  incarnation_ = incarnation;
+  return base::ok();
+}
+
+Status Source::open_index_reader(std::unique_ptr<store::DirectReader>& reader) {
+  TRY_ASSIGN(reader, host_.open_index_reader());
+  reader->release();  // opening took a snapshot; nobody keeps one between two turns (R11)
+  return base::ok();
 }
 
 void Source::detach() {
-  impl_->page_watch.reset();
-  impl_->page.reset();
+  page_watch_.reset();
+  page_.reset();
 }
 
 // --- The log -----------------------------------------------------------------------------------------
 
 void Source::logs(std::shared_ptr<const HeldLogs> held, std::set<model::PartitionId> wanted, Done<Logs> done) {
-  auto self = impl_.get();
-  if (!self->page)
-    return self->loop.defer(self->lifetime.guard([done] {
+  if (!page_)
+    return loop_.defer(lifetime_.guard([done] {
       done({base::fail(Code::unavailable, "not attached to a partition server"), {}});
     }));
-  self->run<Logs>(
+  run<Logs>(
       kLog,
-      [self, page = self->page, incarnation = self->incarnation, held = std::move(held),
-       wanted = std::move(wanted)] {
+      [this, page = page_, incarnation = incarnation_, held = std::move(held), wanted = std::move(wanted)] {
         Logs out;
         const auto state = page->read();
-        if (!self->log.journal || !state.valid || state.incarnation != incarnation) {
+        if (!journal_ || !state.valid || state.incarnation != incarnation) {
           out.status = base::fail(Code::unavailable, "the partition server is starting");
           return out;
         }
         if (held->empty()) return out;  // of quorum tables alone it reads nothing here
-        out.status = self->log.journal->advance(state.durable);
+        out.status = journal_->advance(state.durable);
         if (!out.status) return out;
-        out.logs = changed_logs(*self->log.journal, *self->log.direct, *held, wanted);
+        out.logs = changed_logs(*journal_, *log_index_, *held, wanted);
         return out;
       },
       std::move(done));
@@ -197,37 +140,34 @@ void Source::logs(std::shared_ptr<const HeldLogs> held, std::set<model::Partitio
 
 std::vector<std::pair<mv::StreamId, model::LogPoint>> Source::live(bool all) {
   std::vector<std::pair<mv::StreamId, model::LogPoint>> out;
-  if (!impl_->page) return out;
-  for (const auto& [pair, point] : impl_->page->take_confirmed(all))
+  if (!page_) return out;
+  for (const auto& [pair, point] : page_->take_confirmed(all))
     out.emplace_back(mv::StreamId{pair.own, pair.target}, point);
   return out;
 }
 
 void Source::release_journal(std::map<model::PartitionId, model::Lsn> needed) {
-  auto self = impl_.get();
-  self->run<uint64_t>(
+  run<uint64_t>(
       kLog,
-      [self, needed = std::move(needed)]() -> uint64_t {
-        const auto& journal = self->log.journal;
-        return journal ? journal->release_below(journal->first_needed(needed)).value_or(0) : 0;
+      [this, needed = std::move(needed)]() -> uint64_t {
+        return journal_ ? journal_->release_below(journal_->first_needed(needed)).value_or(0) : 0;
       },
-      [self](uint64_t start) {
-        if (start == 0 || start == self->saved_start) return;
-        self->write_marks();  // the positions that allowed it go first
-        self->run<Status>(
-            kPositions, [self, start] { return self->disk.write_whole(kJournalStart, std::to_string(start) + "\n"); },
-            [self, start](const Status& saved) {
-              if (saved) self->saved_start = start;
+      [this](uint64_t start) {
+        if (start == 0 || start == saved_start_) return;
+        write_marks();  // the positions that allowed it go first
+        run<Status>(
+            kPositions, [this, start] { return disk_.write_whole(kJournalStart, std::to_string(start) + "\n"); },
+            [this, start](const Status& saved) {
+              if (saved) saved_start_ = start;
             });
       });
 }
 
 void Source::read_log(mv::ReadLog ask, model::ServerNumber number, Done<mv::LogRead> done) {
-  auto self = impl_.get();
-  self->run<mv::LogRead>(
+  run<mv::LogRead>(
       kLog,
-      [self, ask = std::move(ask), number] {
-        if (self->log.journal) return read_batch(*self->log.journal, ask, number, self->batch_bytes_max);
+      [this, ask = std::move(ask), number] {
+        if (journal_) return read_batch(*journal_, ask, number, batch_bytes_max_);
         mv::LogRead out;
         out.stream = ask.stream;
         out.ticket = ask.ticket;
@@ -261,12 +201,11 @@ base::Result<store::Tenure> need_tenure(store::DirectReader& direct, const store
 }  // namespace
 
 void Source::open_snapshot(mv::OpenSnapshot ask, Done<mv::SnapshotOpened> done) {
-  auto self = impl_.get();
-  self->run<mv::SnapshotOpened>(
+  run<mv::SnapshotOpened>(
       kIndex,
-      [self, ask] {
+      [this, ask] {
         auto from =
-            with_index<model::LogPoint>(self->index.direct.get(), [&](auto& direct) -> base::Result<model::LogPoint> {
+            with_index<model::LogPoint>(index_.get(), [&](auto& direct) -> base::Result<model::LogPoint> {
               TRY_ASSIGN(auto tenure, need_tenure(direct, {ask.partition, ask.stream.own}));
               return tenure.applied;
             });
@@ -276,25 +215,22 @@ void Source::open_snapshot(mv::OpenSnapshot ask, Done<mv::SnapshotOpened> done) 
 }
 
 void Source::read_snapshot(mv::ReadSnapshot ask, Done<mv::SnapshotRead> done) {
-  ask.bytes = std::min(ask.bytes, impl_->batch_bytes_max);
-  auto self = impl_.get();
-  self->run<mv::SnapshotRead>(
+  ask.bytes = std::min(ask.bytes, batch_bytes_max_);
+  run<mv::SnapshotRead>(
       kIndex,
-      [self, ask = std::move(ask)] {
-        auto chunk = with_index<mv::SnapshotChunk>(self->index.direct.get(),
-                                                   [&](auto& direct) { return read_chunk(direct, ask); });
+      [this, ask = std::move(ask)] {
+        auto chunk = with_index<mv::SnapshotChunk>(index_.get(), [&](auto& direct) { return read_chunk(direct, ask); });
         return mv::SnapshotRead{{}, ask.stream, ask.ticket, std::move(chunk)};
       },
       std::move(done));
 }
 
 void Source::read_proof(mv::ReadProof ask, Done<mv::ProofRead> done) {
-  auto self = impl_.get();
-  self->run<mv::ProofRead>(
+  run<mv::ProofRead>(
       kIndex,
-      [self, ask = std::move(ask)] {
+      [this, ask = std::move(ask)] {
         auto chunk =
-            with_index<mv::ProofChunk>(self->index.direct.get(), [&](auto& direct) -> base::Result<mv::ProofChunk> {
+            with_index<mv::ProofChunk>(index_.get(), [&](auto& direct) -> base::Result<mv::ProofChunk> {
               const store::TenureId id{ask.partition, ask.own};
               TRY_ASSIGN(auto tenure, need_tenure(direct, id));
               mv::ProofChunk out;
@@ -323,15 +259,14 @@ void Source::read_proof(mv::ReadProof ask, Done<mv::ProofRead> done) {
 // --- Positions ---------------------------------------------------------------------------------------
 
 void Source::load_mark(mv::LoadMark ask, Done<mv::MarkLoaded> done) {
-  if (std::ranges::any_of(ask.keys, [&](const auto& key) { return impl_->unwritten.contains(key); }))
-    impl_->write_marks();
-  auto self = impl_.get();
-  self->run<mv::MarkLoaded>(
+  if (std::ranges::any_of(ask.keys, [&](const auto& key) { return unwritten_.contains(key); }))
+    write_marks();
+  run<mv::MarkLoaded>(
       kPositions,
-      [self, ask = std::move(ask)] {
+      [this, ask = std::move(ask)] {
         mv::MarkLoaded out{{}, ask.stream, ask.ticket, {}};
         for (const auto& key : ask.keys) {
-          auto p = self->positions->get(key_of(key));
+          auto p = positions_->get(key_of(key));
           if (!p || !*p || (*p)->server != key.server) continue;  // unreadable: from zero, which costs digests only
           out.found.push_back({key, {(*p)->confirmed, (*p)->snapshot, (*p)->snapshot_from}});
         }
@@ -341,15 +276,15 @@ void Source::load_mark(mv::LoadMark ask, Done<mv::MarkLoaded> done) {
 }
 
 void Source::record_mark(mv::RecordMark mark) {
-  impl_->unwritten[mark.key] = std::move(mark);
-  if (!impl_->writing && !impl_->pause.active()) impl_->write_marks();
+  unwritten_[mark.key] = std::move(mark);
+  if (!writing_ && !pause_.active()) write_marks();
 }
 
 // All that gathered while the last transaction was written goes into the next one.
-void Source::Impl::write_marks() {
-  if (unwritten.empty()) return;
+void Source::write_marks() {
+  if (unwritten_.empty()) return;
   std::vector<std::pair<store::PositionKey, store::Position>> batch;
-  for (auto& [key, m] : unwritten) {
+  for (auto& [key, m] : unwritten_) {
     store::Position p;
     p.partition = m.partition;
     p.target_partition = m.target_partition;
@@ -359,44 +294,43 @@ void Source::Impl::write_marks() {
     p.snapshot_from = m.mark.snapshot_from;
     batch.emplace_back(key_of(key), std::move(p));
   }
-  unwritten.clear();
-  writing = true;
+  unwritten_.clear();
+  writing_ = true;
   run<Status>(
       kPositions,
       [this, batch = std::move(batch)] {
         CRASH_POINT("replpush.before_positions");
-        auto status = positions->put(batch);
+        auto status = positions_->put(batch);
         CRASH_POINT("replpush.after_positions");
         return status;
       },
       [this](Status status) {
-        writing = false;
+        writing_ = false;
         if (!status && status.error().code == Code::no_space)  // a position that is lost only costs sending again
           base::log(base::Level::warn, "positions", {{"error", base::to_string(status.error())}});
-        else if (!status && fatal)
-          return fatal(base::Error(status.error()).wrap("recording positions"));
-        pause.start(kPositionsPause);
+        else if (!status && fatal_)
+          return fatal_(base::Error(status.error()).wrap("recording positions"));
+        pause_.start(kPositionsPause);
       });
 }
 
 void Source::forget_mark(mv::MarkKey key) {
-  impl_->unwritten.erase(key);
-  impl_->forgotten.push_back(key_of(key));
-  if (impl_->forgotten.size() > 1) return;
-  impl_->loop.defer(impl_->lifetime.guard([self = impl_.get()] {
-    self->run<Status>(
-        kPositions, [self, keys = std::exchange(self->forgotten, {})] { return self->positions->remove_all(keys); },
+  unwritten_.erase(key);
+  forgotten_.push_back(key_of(key));
+  if (forgotten_.size() > 1) return;
+  loop_.defer(lifetime_.guard([this] {
+    run<Status>(
+        kPositions, [this, keys = std::exchange(forgotten_, {})] { return positions_->remove_all(keys); },
         [](const Status&) {});
   }));
 }
 
 void Source::list_marks(Done<std::vector<mv::MarkKey>> done) {
-  auto self = impl_.get();
-  self->run<std::vector<mv::MarkKey>>(
+  run<std::vector<mv::MarkKey>>(
       kPositions,
-      [self] {
+      [this] {
         std::vector<mv::MarkKey> keys;
-        if (auto all = self->positions->all())
+        if (auto all = positions_->all())
           for (const auto& [key, p] : *all) keys.push_back({key.own, p.server, key.target});
         return keys;
       },
@@ -404,8 +338,8 @@ void Source::list_marks(Done<std::vector<mv::MarkKey>> done) {
 }
 
 void Source::flush(std::function<void()> done) {
-  impl_->write_marks();
-  impl_->run<bool>(
+  write_marks();
+  run<bool>(
       kPositions, [] { return true; }, [done = std::move(done)](bool) { done(); });
 }
 

@@ -6,7 +6,7 @@
 //
 // Use
 //   Source source(host, "/var/lib/cantle/p1", model::kBlockMax);
-//   source.attach(incarnation, done);            // at each new life of the partd
+//   co_await source.attach(incarnation, moved);  // at each new life of the partd
 //   source.read_log(effect, self, done);         // done(LogRead) on the loop; so all others
 //
 // Invariants
@@ -25,10 +25,18 @@
 #include <vector>
 
 #include "cmd/replpush/log_batch.h"
+#include "lib/common/base/lifetime.h"
 #include "lib/common/base/result.h"
-#include "lib/store/host/host.h"
+#include "lib/common/io/task.h"
+#include "lib/common/io/timer.h"
 #include "lib/control/proto/push/mover_types.h"
 #include "lib/store/disk/data_dir.h"
+#include "lib/store/disk/executor.h"
+#include "lib/store/disk/lane_monitor.h"
+#include "lib/store/disk/live_page.h"
+#include "lib/store/host/host.h"
+#include "lib/store/index/direct_reader.h"
+#include "lib/store/index/position_store.h"
 
 namespace cantle::replpush {
 
@@ -53,7 +61,7 @@ class Source {
 
   // The journal, the index and the page of this life of the partd. `moved` is called when the page moved, soon and
   // not too often; nothing is called for an older attachment any more.
-  void attach(model::Incarnation incarnation, std::function<void()> moved, Done<base::Status> done);
+  io::Task<> attach(model::Incarnation incarnation, std::function<void()> moved);
   void detach();
 
   struct Logs {
@@ -77,12 +85,45 @@ class Source {
   void list_marks(Done<std::vector<mv::MarkKey>> done);
   void flush(std::function<void()> done);  // all positions recorded so far are durable
   // A write to the positions failed for good (S61): the caller ends the process.
-  void on_fatal(std::function<void(base::Error)> fn);
+  void on_fatal(std::function<void(base::Error)> fn) { fatal_ = std::move(fn); }
   bool check_threads();  // false: one has made no progress since the previous call
 
  private:
-  struct Impl;
-  std::unique_ptr<Impl> impl_;
+  static constexpr store::Lane kLog = store::Lane::journal, kIndex = store::Lane::background,
+                               kPositions = store::Lane::apply;
+
+  // `task` on the lane, `done` with its result on the loop, unless this is gone by then.
+  template <class T>
+  void run(store::Lane lane, std::function<T()> task, Done<T> done);
+  io::Task<> run_step(store::Lane lane, std::function<base::Status()> task);
+  base::Status attach_page(model::Incarnation incarnation);
+  base::Status open_index_reader(std::unique_ptr<store::DirectReader>& reader);
+  void write_marks();
+
+  host::Host& host_;
+  io::Loop& loop_ = host_.loop();
+  store::Disk& disk_ = host_.disk();
+  std::string data_dir_;
+  size_t batch_bytes_max_;
+  std::unique_ptr<store::FileLock> lock_;
+  // Each of these is used only on the thread of its lane.
+  std::unique_ptr<store::JournalReader> journal_;    // kLog
+  std::unique_ptr<store::DirectReader> log_index_;   // kLog
+  std::unique_ptr<store::DirectReader> index_;       // kIndex
+  std::unique_ptr<store::PositionStore> positions_;  // kPositions
+  std::shared_ptr<store::LivePage> page_;
+  model::Incarnation incarnation_;
+  std::function<void(base::Error)> fatal_;
+
+  std::unique_ptr<host::Watch> page_watch_;
+  std::map<mv::MarkKey, mv::RecordMark> unwritten_;  // the newest of each
+  bool writing_ = false;
+  uint64_t saved_start_ = 1;
+  io::Timer pause_{loop_, [this] { write_marks(); }};
+  std::vector<store::PositionKey> forgotten_;
+  store::LaneMonitor monitor_{{kLog, "journal"}, {kIndex, "index"}, {kPositions, "positions"}};
+  base::Lifetime lifetime_;
+  std::unique_ptr<store::Executor> lanes_;  // last: its threads end first
 };
 
 }  // namespace cantle::replpush
