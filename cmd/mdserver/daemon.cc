@@ -5,7 +5,6 @@
 
 #include "cmd/mdserver/methods.h"
 #include "cmd/mdserver/new_store_check.h"
-#include "cmd/mdserver/table_metrics.h"
 #include "lib/common/base/log.h"
 #include "lib/common/base/version.h"
 #include "lib/control/task/served_format.h"

@@ -9,11 +9,10 @@
 #include <memory>
 #include <string>
 
-#include "cmd/mdserver/config.h"
 #include "cmd/mdserver/map_joiner.h"
 #include "cmd/mdserver/meta/service.h"
 #include "cmd/mdserver/reserve.h"
-#include "cmd/mdserver/tolerance_metrics.h"
+#include "cmd/mdserver/table_metrics.h"
 #include "cmd/mdserver/world.h"
 #include "lib/common/base/lifetime.h"
 #include "lib/control/cluster/clone_check.h"
@@ -23,11 +22,24 @@
 #include "lib/common/io/task.h"
 #include "lib/common/io/timer.h"
 #include "lib/common/metrics/endpoint.h"
+#include "lib/common/metrics/flags.h"
 #include "lib/common/metrics/rpc_monitor.h"
 #include "lib/common/rpc/server.h"
 #include "lib/store/disk/data_dir.h"
 
 namespace cantle::mdserver {
+
+// What a mdserver is told on its command line or in its file (man page mdserver.8).
+struct Config {
+  daemon::DaemonFlags own;
+  std::string coord;    // URL
+  std::string cluster;  // name
+  std::string token;    // the cluster's shared secret; empty: none
+  std::string rack;
+  uint32_t session_ms = 4000;  // of the coordination service
+  metrics::Flags monitoring{};
+  uint32_t map_copies = 3;
+};
 
 class Daemon {
  public:
