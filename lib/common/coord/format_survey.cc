@@ -1,104 +1,89 @@
 #include "lib/common/coord/format_survey.h"
 
 #include <algorithm>
-#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
 
 #include "lib/common/base/log.h"
 #include "lib/common/base/newer_format.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::coord {
 namespace {
 
 constexpr size_t kServersNamedMax = 50;
 
-class SurveyReader : public std::enable_shared_from_this<SurveyReader> {
- public:
-  SurveyReader(Session& session, Layout layout, Done<FormatSurvey> done)
-      : session_(session), layout_(std::move(layout)), done_(std::move(done)) {}
+using TakeServerNode = void (*)(FormatSurvey::Server&, const Node&);
 
-  void start() {
-    session_.sync(layout_.root(), step<base::Nothing>([this](const base::Status& synced) -> base::Status {
-                    TRY(synced);
-                    read_cluster();
-                    read_servers(layout_.versions(), take_version);
-                    read_servers(layout_.infos(), take_info);
-                    return base::ok();
-                  }));
+// An unreadable znode counts as missing; zkctl fsck reports it.
+void take_version(FormatSurvey::Server& server, const Node& node) {
+  if (auto version = parse_version(node.value)) server.version = std::move(*version);
+}
+void take_info(FormatSurvey::Server& server, const Node& node) {
+  if (auto info = parse_info(node.value)) server.info = std::move(*info);
+  server.info_version = node.stat.version;
+}
+
+// Runs the reads in parallel, and fails with the first of them that failed.
+io::Task<> read_in_parallel(std::vector<io::Task<>> reads) {
+  CO_TRY_ASSIGN(const auto results, co_await io::when_all(std::move(reads)));
+  for (const auto& result : results) CO_TRY(result);
+  co_return base::ok();
+}
+
+// Each read fills in its part of the survey.
+struct SurveyReader {
+  io::Task<> sync() {
+    co_return co_await io::await_result([&](auto done) { session.sync(layout.root(), done); });
   }
 
-  // A session keeps its requests in order, so the reads need not wait for the sync.
-  void start(DirectoryCache& versions, DirectoryCache& infos) {
-    session_.sync(layout_.root(), step<base::Nothing>([](const base::Status& synced) { return synced; }));
-    read_cluster();
-    read_cached(versions, take_version);
-    read_cached(infos, take_info);
+  io::Task<> read_cluster() {
+    CO_TRY_ASSIGN(const auto node,
+                  co_await io::await_result<Node>([&](auto done) { session.get(layout.format(), nullptr, done); }));
+    CO_TRY_ASSIGN(survey.cluster, parse_format(node.value));
+    survey.cluster_version = node.stat.version;
+    co_return base::ok();
   }
 
- private:
-  using Take = void (*)(FormatSurvey::Server&, const Node&);
-
-  // An unreadable znode counts as missing; zkctl fsck reports it.
-  static void take_version(FormatSurvey::Server& server, const Node& node) {
-    if (auto version = parse_version(node.value)) server.version = std::move(*version);
-  }
-  static void take_info(FormatSurvey::Server& server, const Node& node) {
-    if (auto info = parse_info(node.value)) server.info = std::move(*info);
-    server.info_version = node.stat.version;
-  }
-
-  // Wraps the handler of one request. The last handler to finish reports the result.
-  template <class T>
-  Done<T> step(std::function<base::Status(const base::Result<T>&)> handle) {
-    pending_++;
-    return [this, self = shared_from_this(), handle = std::move(handle)](const base::Result<T>& result) {
-      if (status_) status_ = handle(result);
-      if (--pending_ > 0) return;
-      status_ ? done_(std::move(survey_)) : done_(base::fail(status_.error()));
-    };
+  io::Task<> read_servers(std::string directory, DirectoryCache* cache, TakeServerNode take) {
+    if (cache != nullptr) {
+      CO_TRY(co_await io::await_result([&](auto done) { cache->refresh(done); }));
+      for (const auto& [name, node] : cache->nodes()) take(survey.servers[model::ServerId{name}], node);
+      co_return base::ok();
+    }
+    CO_TRY_ASSIGN(const auto children,
+                  co_await io::await_result<Children>([&](auto done) { session.children(directory, nullptr, done); }));
+    std::vector<io::Task<>> reads;
+    for (const auto& name : children.names) reads.push_back(read_server(directory, name, take));
+    co_return co_await read_in_parallel(std::move(reads));
   }
 
-  void read_cluster() {
-    session_.get(layout_.format(), nullptr, step<Node>([this](const base::Result<Node>& node) -> base::Status {
-                   TRY(node);
-                   TRY_ASSIGN(survey_.cluster, parse_format(node->value));
-                   survey_.cluster_version = node->stat.version;
-                   return base::ok();
-                 }));
+  io::Task<> read_server(std::string directory, std::string name, TakeServerNode take) {
+    const auto path = directory + "/" + name;
+    const auto node = co_await io::await_result<Node>([&](auto done) { session.get(path, nullptr, done); });
+    if (!node && node.error().code != base::Code::not_found) co_return base::fail(node.error());
+    if (node) take(survey.servers[model::ServerId{name}], *node);
+    co_return base::ok();
   }
 
-  void read_cached(DirectoryCache& cache, Take take) {
-    cache.refresh(step<base::Nothing>([this, &cache, take](const base::Status& read) {
-      for (const auto& [name, node] : cache.nodes()) take(survey_.servers[model::ServerId{name}], node);
-      return read;
-    }));
-  }
-
-  void read_servers(const std::string& directory, Take take) {
-    const auto listed = [this, directory, take](const base::Result<Children>& children) -> base::Status {
-      TRY(children);
-      for (const auto& name : children->names) read_server(directory, name, take);
-      return base::ok();
-    };
-    session_.children(directory, nullptr, step<Children>(listed));
-  }
-
-  void read_server(const std::string& directory, const std::string& name, Take take) {
-    const auto got = [this, name, take](const base::Result<Node>& node) -> base::Status {
-      if (!node && node.error().code == base::Code::not_found) return base::ok();
-      TRY(node);
-      take(survey_.servers[model::ServerId{name}], *node);
-      return base::ok();
-    };
-    session_.get(directory + "/" + name, nullptr, step<Node>(got));
-  }
-
-  Session& session_;
-  Layout layout_;
-  Done<FormatSurvey> done_;
-  FormatSurvey survey_;
-  base::Status status_ = base::ok();
-  size_t pending_ = 0;
+  Session& session;
+  Layout layout;
+  FormatSurvey survey{};
 };
+
+// The caches are both set or both null.
+io::Task<FormatSurvey> read_survey(SurveyReader reader, DirectoryCache* versions, DirectoryCache* infos) {
+  std::vector<io::Task<>> reads;
+  if (versions == nullptr) CO_TRY(co_await reader.sync());
+  // A session keeps its requests in order, so a poll need not wait for the sync.
+  if (versions != nullptr) reads.push_back(reader.sync());
+  reads.push_back(reader.read_cluster());
+  reads.push_back(reader.read_servers(reader.layout.versions(), versions, take_version));
+  reads.push_back(reader.read_servers(reader.layout.infos(), infos, take_info));
+  CO_TRY(co_await read_in_parallel(std::move(reads)));
+  co_return std::move(reader.survey);
+}
 
 uint32_t supported_format(const Format& cluster, const model::ServerId& id, const FormatSurvey::Server& server) {
   if (server.version) {
@@ -137,12 +122,12 @@ base::Status refuse_format(std::string text) {
 }  // namespace
 
 void read_format_survey(Session& session, const Layout& layout, Done<FormatSurvey> done) {
-  std::make_shared<SurveyReader>(session, layout, std::move(done))->start();
+  io::spawn(read_survey({session, layout}, nullptr, nullptr), std::move(done));
 }
 
 void read_format_survey(Session& session, const Layout& layout, DirectoryCache& versions, DirectoryCache& infos,
                         Done<FormatSurvey> done) {
-  std::make_shared<SurveyReader>(session, layout, std::move(done))->start(versions, infos);
+  io::spawn(read_survey({session, layout}, &versions, &infos), std::move(done));
 }
 
 base::Status check_format(const FormatSurvey& survey, uint32_t format) {

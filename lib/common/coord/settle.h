@@ -15,12 +15,13 @@
 #pragma once
 
 #include <functional>
-#include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "lib/common/coord/coord.h"
 #include "lib/common/coord/timers.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::coord {
 
@@ -33,10 +34,8 @@ Recognise recognise_value(std::string value);
 
 class Settler {
  public:
-  Settler(Session& session, Timers& timers, base::Duration patience = std::chrono::seconds(30));
-  ~Settler();
-  Settler(const Settler&) = delete;
-  Settler& operator=(const Settler&) = delete;
+  Settler(Session& session, Timers& timers, base::Duration patience = std::chrono::seconds(30))
+      : session_(session), timers_(timers), patience_(patience) {}
 
   // `version` is a real one: kAnyVersion cannot be settled and is refused as invalid.
   void set(std::string path, std::string value, int32_t version, Recognise mine, Done<Stat> done);
@@ -49,12 +48,15 @@ class Settler {
   void multi(std::vector<Op> ops, size_t witness, Recognise mine, Done<std::vector<OpResult>> done);
 
  private:
-  struct Parts;
   template <class T>
-  struct Attempt;
-  template <class T>
-  void start(std::shared_ptr<Attempt<T>> attempt);
-  std::shared_ptr<Parts> parts_;
+  io::Task<T> settle(Op witness, Recognise mine, std::function<void(Done<T>)> send,
+                     std::function<base::Result<T>(base::Result<Stat>)> recovered);
+  io::Task<std::optional<Node>> read_back(const Op& witness);
+
+  Session& session_;
+  Timers& timers_;
+  base::Duration patience_;
+  io::Tasks tasks_;
 };
 
 }  // namespace cantle::coord

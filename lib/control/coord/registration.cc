@@ -2,8 +2,10 @@
 
 #include <utility>
 
+#include "lib/common/base/lifetime.h"
 #include "lib/common/base/log.h"
 #include "lib/common/coord/layout.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::coord {
 
@@ -17,7 +19,7 @@ namespace {
 constexpr Duration kRetry = 200ms;  // after an error; and half of it again at random
 }  // namespace
 
-struct Registration::Impl : std::enable_shared_from_this<Impl> {
+struct Registration::Impl {
   struct Entry {
     std::string value;
     bool ours = false;
@@ -38,17 +40,12 @@ struct Registration::Impl : std::enable_shared_from_this<Impl> {
   bool started = false, stopped = false;
   bool told = false;  // what `changed` heard last
   bool new_session = false;
+  io::Tasks tasks;
+  base::Lifetime lifetime;  // of timers and watches; withdraw() ends it
 
   Impl(Session& s, Timers& t, base::Random& r, model::Incarnation i, std::string name)
       : session(s), timers(t), random(r), incarnation(i), instance(std::move(name)) {}
 
-  // A function of ours for later: nothing happens once we are gone.
-  template <class Fn>
-  auto guarded(Fn fn) {
-    return [weak = this->weak_from_this(), fn = std::move(fn)](auto&&... args) {
-      if (auto self = weak.lock(); self && !self->stopped) fn(*self, std::forward<decltype(args)>(args)...);
-    };
-  }
   Duration jitter(Duration upto) {
     return Duration(static_cast<int64_t>(random.below(static_cast<uint64_t>(std::max<int64_t>(upto.count(), 1)))));
   }
@@ -71,32 +68,18 @@ struct Registration::Impl : std::enable_shared_from_this<Impl> {
 
   void patrol() {
     const auto round = session.timeout();
-    timers.after(round - round / 8 + jitter(round / 4), guarded([](Impl& self) {
-                   self.check_all();
-                   self.patrol();
-                 }));
+    timers.after(round - round / 8 + jitter(round / 4), lifetime.guard([this] {
+      check_all();
+      patrol();
+    }));
   }
 
   void retry(const std::string& path) {
     if (std::exchange(entries[path].retrying, true)) return;
-    timers.after(kRetry + jitter(kRetry / 2), guarded([path](Impl& self) {
-                   self.entries[path].retrying = false;
-                   self.check(path);
-                 }));
-  }
-
-  void ended(const std::string& path) {
-    auto& entry = entries[path];
-    entry.busy = false;
-    tell();
-    if (std::exchange(entry.again, false)) check(path);
-  }
-
-  void failed(const std::string& path, const base::Error& error) {
-    if (error.code != Code::unavailable && error.code != Code::outcome_unknown)
-      base::log(Level::warn, "coord.register", {{"path", path}, {"error", base::to_string(error)}});
-    ended(path);
-    retry(path);
+    timers.after(kRetry + jitter(kRetry / 2), lifetime.guard([this, path] {
+      entries[path].retrying = false;
+      check(path);
+    }));
   }
 
   void check(const std::string& path) {
@@ -106,48 +89,62 @@ struct Registration::Impl : std::enable_shared_from_this<Impl> {
       entry.again = true;
       return;
     }
+    tasks.run(repair(path, entry), [this, path, &entry](const Result<Found>& found) { ended(path, entry, found); });
+  }
+
+  struct Found {
+    bool check_again = false;  // only the znode says whose it is, so every change is followed by a read
+    std::string stranger{};    // who holds the znode, if we must not replace it
+  };
+
+  // Reads the znode, and creates, updates or replaces it if necessary.
+  io::Task<Found> repair(std::string path, Entry& entry) {
     Watch watch;
     if (!std::exchange(entry.watched, true))
-      watch = guarded([path](Impl& self) {
-        self.entries[path].watched = false;
-        self.check(path);
+      watch = lifetime.guard([this, path, &entry] {
+        entry.watched = false;
+        check(path);
       });
     const auto asked_for = session.session_id();
-    session.get(path, std::move(watch), guarded([path, asked_for](Impl& self, Result<Node> node) {
-                  self.looked(path, asked_for, std::move(node));
-                }));
-  }
-
-  void looked(const std::string& path, uint64_t asked_for, Result<Node> node) {
-    auto& entry = entries[path];
+    const auto node = co_await io::await_result<Node>([&](auto done) { session.get(path, watch, done); });
     if (!node) entry.watched = false;  // a read that fails sets none
-    if (!node && node.error().code != Code::not_found) return failed(path, node.error());
-    if (session.session_id() != asked_for) return ended(path), check(path);
+    if (!node && node.error().code != Code::not_found) co_return base::fail(node.error());
+    if (session.session_id() != asked_for) co_return Found{.check_again = true};
+
     entry.ours = node && node->stat.ephemeral_owner == asked_for;
-    if (!node) return create(path);
-    if (!entry.ours) return meet(path, *node);
-    entry.displaced = false;
-    if (node->value != entry.value) return update(path, node->stat.version);
-    ended(path);
+    if (entry.ours) {
+      entry.displaced = false;
+      if (node->value == entry.value) co_return Found{};
+      const auto set =
+          co_await io::await_result<Stat>([&](auto done) { session.set(path, entry.value, node->stat.version, done); });
+      if (!set && set.error().code == Code::unavailable) co_return base::fail(set.error());
+      co_return Found{.check_again = true};
+    }
+    if (node) {
+      if (const auto who = stranger(path, *node); !who.empty()) co_return Found{.stranger = who};
+      const auto removed =
+          co_await io::await_result([&](auto done) { session.remove(path, node->stat.version, done); });
+      if (!removed && removed.error().code == Code::unavailable) co_return base::fail(removed.error());
+    }
+    const auto made = co_await io::await_result<std::string>(
+        [&](auto done) { session.create(path, entry.value, CreateMode::ephemeral, done); });
+    if (!made && made.error().code != Code::exists && made.error().code != Code::outcome_unknown)
+      co_return base::fail(made.error());
+    co_return Found{.check_again = true};
   }
 
-  void create(const std::string& path) {
-    // What comes back is looked at again anyway: only the znode says whose it is.
-    session.create(path, entries[path].value, CreateMode::ephemeral,
-                   guarded([path](Impl& self, Result<std::string> made) {
-                     if (!made && made.error().code != Code::exists && made.error().code != Code::outcome_unknown)
-                       return self.failed(path, made.error());
-                     self.ended(path);
-                     self.check(path);
-                   }));
-  }
-
-  void update(const std::string& path, int32_t version) {
-    session.set(path, entries[path].value, version, guarded([path](Impl& self, Result<Stat> set) {
-                  if (!set && set.error().code == Code::unavailable) return self.failed(path, set.error());
-                  self.ended(path);
-                  self.check(path);
-                }));
+  void ended(const std::string& path, Entry& entry, const Result<Found>& found) {
+    if (!found && found.error().code != Code::unavailable && found.error().code != Code::outcome_unknown)
+      base::log(Level::warn, "coord.register", {{"path", path}, {"error", base::to_string(found.error())}});
+    const bool taken = found && !found->stranger.empty();
+    const bool newly_taken = taken && !std::exchange(entry.displaced, true);
+    if (newly_taken) base::log(Level::error, "coord.displaced", {{"by", found->stranger}});
+    entry.busy = false;
+    tell();
+    if (std::exchange(entry.again, false)) check(path);
+    if (found && found->check_again) check(path);
+    if (!found || taken) retry(path);
+    if (newly_taken && displaced) displaced(found->stranger);
   }
 
   // Another session's. Empty: of a life before, ours to replace (R26); otherwise who it is.
@@ -164,29 +161,10 @@ struct Registration::Impl : std::enable_shared_from_this<Impl> {
     return "";
   }
 
-  void meet(const std::string& path, const Node& node) {
-    auto& entry = entries[path];
-    const auto who = stranger(path, node);
-    if (who.empty()) return replace(path, node.stat.version);
-    const bool first = !std::exchange(entry.displaced, true);
-    if (first) base::log(Level::error, "coord.displaced", {{"by", who}});
-    ended(path);
-    retry(path);
-    if (first && displaced) displaced(who);
-  }
-
-  void replace(const std::string& path, int32_t version) {
-    session.remove(path, version, guarded([path](Impl& self, Result<base::Nothing> removed) {
-                     if (!removed && removed.error().code == Code::unavailable)
-                       return self.failed(path, removed.error());
-                     self.create(path);
-                   }));
-  }
-
   void session_began() {
     if (!std::exchange(new_session, false)) return check_all();
     // Everybody lost their session when the service was away: not all at once (S35).
-    timers.after(jitter(session.timeout() / 8), guarded([](Impl& self) { self.check_all(); }));
+    timers.after(jitter(session.timeout() / 8), lifetime.guard([this] { check_all(); }));
   }
 
   void session_ended() {
@@ -195,25 +173,19 @@ struct Registration::Impl : std::enable_shared_from_this<Impl> {
     tell();
   }
 
-  void withdraw_next(std::vector<std::string> paths, std::function<void()> done) {
-    if (paths.empty()) return done();
-    const auto path = std::move(paths.back());
-    paths.pop_back();
-    auto next = [weak = this->weak_from_this(), paths = std::move(paths), done = std::move(done)](auto&&) mutable {
-      if (auto self = weak.lock()) self->withdraw_next(std::move(paths), std::move(done));
-    };
-    session.get(path, nullptr, [weak = this->weak_from_this(), path, next](Result<Node> node) mutable {
-      auto self = weak.lock();
-      if (!self) return;
-      if (!node || node->stat.ephemeral_owner != self->session.session_id()) return next(0);
-      self->session.remove(path, node->stat.version, next);
-    });
+  io::Task<> remove_own(std::vector<std::string> paths) {
+    for (const auto& path : paths) {
+      const auto node = co_await io::await_result<Node>([&](auto done) { session.get(path, nullptr, done); });
+      if (!node || node->stat.ephemeral_owner != session.session_id()) continue;
+      (void)co_await io::await_result([&](auto done) { session.remove(path, node->stat.version, done); });
+    }
+    co_return base::ok();
   }
 };
 
 Registration::Registration(Session& session, Timers& timers, base::Random& random, model::Incarnation incarnation,
                            std::string instance)
-    : impl_(std::make_shared<Impl>(session, timers, random, incarnation, std::move(instance))) {}
+    : impl_(std::make_unique<Impl>(session, timers, random, incarnation, std::move(instance))) {}
 Registration::~Registration() = default;
 
 void Registration::keep(std::string path, std::string value) {
@@ -240,10 +212,11 @@ void Registration::on_change(std::function<void(bool)> fn) { impl_->changed = st
 void Registration::on_displaced(std::function<void(const std::string&)> fn) { impl_->displaced = std::move(fn); }
 
 void Registration::withdraw(std::function<void()> done) {
-  impl_->stopped = true;
+  if (!std::exchange(impl_->stopped, true)) impl_->tasks.cancel();
+  impl_->lifetime.end();
   std::vector<std::string> paths;
-  for (const auto& [path, entry] : impl_->entries) paths.push_back(path);
-  impl_->withdraw_next(std::move(paths), std::move(done));
+  for (const auto& [path, entry] : impl_->entries) paths.insert(paths.begin(), path);
+  impl_->tasks.run(impl_->remove_own(std::move(paths)), [done = std::move(done)](const base::Status&) { done(); });
 }
 
 }  // namespace cantle::coord

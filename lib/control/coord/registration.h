@@ -19,7 +19,7 @@
 // of the timeout, so that a whole cluster does not come back at once (S35, R27).
 //
 // Threads: the session's. Ownership: session, timers and random outlive it. It never removes at the end:
-// ending the session does that; withdraw() does it earlier.
+// ending the session does that; withdraw() does it earlier. Its callbacks must not destroy it.
 #pragma once
 
 #include <functional>
@@ -59,7 +59,7 @@ class Registration {
 
  private:
   struct Impl;
-  std::shared_ptr<Impl> impl_;
+  std::unique_ptr<Impl> impl_;
 };
 
 }  // namespace cantle::coord

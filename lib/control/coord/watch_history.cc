@@ -1,39 +1,31 @@
 #include "lib/control/coord/watch_history.h"
 
 #include <algorithm>
-#include <memory>
 #include <sstream>
 #include <utility>
+
+#include "lib/common/io/task.h"
 
 namespace cantle::coord {
 namespace {
 
-struct HistoryUpdate {
-  Session& session;
-  std::string path;
-  std::function<void(WatchHistory&)> edit;
-  Done<WatchHistory> done;
-  int tries_left = 16;
-};
+constexpr int kHistoryUpdateTries = 16;
 
-void try_history_update(const std::shared_ptr<HistoryUpdate>& update) {
-  const auto write = [update](const base::Result<Node>& node) {
-    if (!node) return update->done(base::fail(node.error()));
-    const auto stored = WatchHistory::parse(node->value);
-    if (!stored) return update->done(base::fail(base::Error(stored.error()).wrap(update->path)));
+io::Task<WatchHistory> edit_history(Session& session, std::string path, std::function<void(WatchHistory&)> edit) {
+  for (int tries = 1;; ++tries) {
+    CO_TRY(co_await io::await_result([&](auto done) { session.sync(path, done); }));
+    CO_TRY_ASSIGN(const auto node,
+                  co_await io::await_result<Node>([&](auto done) { session.get(path, nullptr, done); }));
+    const auto stored = WatchHistory::parse(node.value);
+    if (!stored) co_return base::fail(base::Error(stored.error()).wrap(path));
     auto next = *stored;
-    update->edit(next);
-    if (next == *stored) return update->done(next);
-    update->session.set(update->path, next.text(), node->stat.version, [update, next](const base::Result<Stat>& set) {
-      if (set) return update->done(next);
-      if (set.error().code == base::Code::conflict && --update->tries_left > 0) return try_history_update(update);
-      update->done(base::fail(set.error()));
-    });
-  };
-  update->session.sync(update->path, [update, write](const base::Result<base::Nothing>& synced) {
-    if (!synced) return update->done(base::fail(synced.error()));
-    update->session.get(update->path, nullptr, write);
-  });
+    edit(next);
+    if (next == *stored) co_return next;
+    const auto set =
+        co_await io::await_result<Stat>([&](auto done) { session.set(path, next.text(), node.stat.version, done); });
+    if (set) co_return next;
+    if (set.error().code != base::Code::conflict || tries == kHistoryUpdateTries) co_return base::fail(set.error());
+  }
 }
 
 }  // namespace
@@ -77,8 +69,7 @@ uint64_t WatchHistory::rolled_back_ms(const model::TableUuid& table) const {
 
 void update_watch_history(Session& session, const Layout& layout, std::function<void(WatchHistory&)> edit,
                           Done<WatchHistory> done) {
-  try_history_update(
-      std::make_shared<HistoryUpdate>(HistoryUpdate{session, layout.nodes(), std::move(edit), std::move(done)}));
+  io::spawn(edit_history(session, layout.nodes(), std::move(edit)), std::move(done));
 }
 
 }  // namespace cantle::coord
