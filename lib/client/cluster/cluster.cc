@@ -3,14 +3,12 @@
 #include "lib/common/daemon/access/access_control.h"
 #include "lib/common/daemon/app.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/io/sync_wait.h"
 
 namespace cantle::client {
 namespace {
 
-base::Status await_coordination(io::Loop& loop, const std::function<bool()>& answered) {
-  if (answered() || loop.run_for(kClusterConnectTimeout, answered)) return base::ok();
-  return base::fail(base::Code::unavailable, "the coordination service is not responding");
-}
+base::Error not_responding() { return {base::Code::unavailable, "the coordination service is not responding"}; }
 
 }  // namespace
 
@@ -75,13 +73,14 @@ base::Status Cluster::start() {
 
 base::Status Cluster::connect() {
   TRY(start());
-  return await_coordination(loop_, [this] { return listing_time_.has_value(); });
+  if (listing_time_ || loop_.run_for(kClusterConnectTimeout, [this] { return listing_time_.has_value(); }))
+    return base::ok();
+  return base::fail(not_responding());
 }
 
 base::Status await_servers(io::Loop& loop, Servers& servers) {
-  const auto known = std::make_shared<bool>(false);
-  servers.refresh([known] { *known = true; });
-  return await_coordination(loop, [&] { return *known; });
+  const auto refresh = [&](const auto& done) { servers.refresh([done] { done(base::ok()); }); };
+  return io::sync_wait<base::Nothing>(loop, kClusterConnectTimeout, refresh, not_responding());
 }
 
 }  // namespace cantle::client

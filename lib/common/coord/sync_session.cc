@@ -1,11 +1,9 @@
 #include "lib/common/coord/sync_session.h"
 
-#include <optional>
-
-#include "lib/common/base/check.h"
 #include "lib/common/coord/settle.h"
 #include "lib/common/coord/zookeeper/zk_link.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/io/sync_wait.h"
 
 namespace cantle::coord {
 
@@ -28,11 +26,8 @@ base::Result<std::unique_ptr<SyncSession>> SyncSession::open(io::Loop& loop, con
 
 template <class T, class Call>
 base::Result<T> SyncSession::call(Call begin) {
-  // Shared with the callback, which may come after an abandoned wait.
-  auto answer = std::make_shared<std::optional<base::Result<T>>>();
-  begin([answer](base::Result<T> result) { *answer = std::move(result); });
-  CHECK(loop_.run_for(kForever, [&] { return answer->has_value(); }));
-  return std::move(**answer);
+  const base::Error late(Code::outcome_unknown, "the coordination service did not answer in time");
+  return io::sync_wait<T>(loop_, kForever, begin, late);
 }
 
 base::Result<Node> SyncSession::get(const std::string& path) {

@@ -7,18 +7,14 @@
 #pragma once
 
 #include <optional>
-#include <string>
 #include <utility>
 
 #include "lib/common/io/loop.h"
+#include "lib/common/io/sync_wait.h"
 #include "lib/common/io/task.h"
 #include "lib/common/io/timer.h"
 
 namespace cantle::io {
-
-inline std::unexpected<base::Error> no_answer_within(base::Duration limit) {
-  return base::fail(base::Code::unavailable, "no answer within " + std::to_string(base::to_ms(limit)) + " ms");
-}
 
 // The result holds a timer. Run it below a Tasks that is destroyed before the loop, and not with spawn().
 template <class T>
@@ -34,11 +30,8 @@ Task<T> with_timeout(Loop& loop, base::Duration limit, Task<T> task) {
 // Runs the loop until the task has ended. Never call it from a callback or a task.
 template <class T>
 base::Result<T> sync_wait(Loop& loop, base::Duration limit, Task<T> task) {
-  std::optional<base::Result<T>> result;
   Tasks running;
-  running.run(std::move(task), [&result](base::Result<T> given) { result.emplace(std::move(given)); });
-  if (!loop.run_for(limit, [&result] { return result.has_value(); })) return no_answer_within(limit);
-  return std::move(*result);
+  return sync_wait<T>(loop, limit, [&](auto done) { running.run(std::move(task), std::move(done)); });
 }
 
 }  // namespace cantle::io

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "lib/common/base/backoff.h"
+#include "lib/common/base/lifetime.h"
 #include "lib/common/base/log.h"
 #include "lib/common/base/random.h"
 #include "lib/common/io/conn.h"
@@ -18,6 +19,7 @@
 #include "lib/common/io/network_policy.h"
 #include "lib/common/io/resolver.h"
 #include "lib/common/io/socket_owner.h"
+#include "lib/common/io/sync_wait.h"
 #include "lib/common/io/timer.h"
 #include "lib/common/io/tls.h"
 #include "lib/common/rpc/access/own_token.h"
@@ -147,7 +149,7 @@ struct Peer::Core final : io::ConnHandler, std::enable_shared_from_this<Core> {
   uint64_t bytes_trimmed = 0;  // in and out when the trimmer was started
   base::Instant expiry_at{};
   std::shared_ptr<void> token_watch;
-  bool closed = false;
+  base::Lifetime lifetime;  // ends with the Peer, which any callback may destroy
 };
 
 Peer::Core::Core(io::Loop& l, io::Address a, PeerOptions o)
@@ -165,9 +167,7 @@ Peer::Core::Core(io::Loop& l, io::Address a, PeerOptions o)
 
 void Peer::Core::call(std::string_view method, std::string_view params, Tail tail, const CallOptions& how, Done done) {
   const auto refuse = [&](base::Error error) {
-    loop.defer([weak = weak_from_this(), error = std::move(error), done = std::move(done)] {
-      if (const auto core = weak.lock(); core && !core->closed) done(base::fail(error));
-    });
+    loop.defer(lifetime.guard([error = std::move(error), done = std::move(done)] { done(base::fail(error)); }));
   };
   const auto backlog = (conn ? conn->unsent() : 0) + queue_bytes;
   const auto size = params.size() + (tail ? tail->size() : 0);
@@ -455,7 +455,7 @@ size_t Peer::Core::consume(std::string_view bytes) {
   size_t taken = 0;
   const auto ours = connection;
   wire::Frame frame;
-  while (taken < bytes.size() && !closed && conn && connection == ours) {
+  while (taken < bytes.size() && conn && connection == ours) {
     const auto outcome = scanner.scan(bytes.substr(taken), &frame);
     if (outcome == wire::Scan::incomplete) {
       partial_at = loop.now();
@@ -504,7 +504,7 @@ void Peer::Core::dispatch(const wire::Frame& frame) {
 }
 
 void Peer::Core::lost(const base::Error& why) {
-  const auto alive = shared_from_this();
+  const auto alive = lifetime.token();
   connect_timer.stop();
   const auto handed_over = conn && state == State::ready ? conn->bytes_out() : 0;
   conn.reset();
@@ -519,17 +519,18 @@ void Peer::Core::lost(const base::Error& why) {
   backoff_timer.start(half +
                       base::Duration(static_cast<int64_t>(random.below(static_cast<uint64_t>(half.count()) + 1))));
   set_connected(false);
-  fail_all(why, handed_over);
+  if (alive) fail_all(why, handed_over);
 }
 
 void Peer::Core::fail_all(const base::Error& why, uint64_t handed_over) {
+  const auto alive = lifetime.token();
   std::vector<std::pair<uint32_t, Waiting>> all;
   all.reserve(waiting.size());
   for (auto& [msgid, entry] : waiting) all.emplace_back(msgid, std::move(entry));
   waiting.clear();
   std::sort(all.begin(), all.end(), [](const auto& a, const auto& b) { return a.first < b.first; });
   for (auto& [msgid, entry] : all) {
-    if (closed) return;
+    if (!alive) return;
     const bool sent = entry.written && entry.begins < handed_over;
     if (sent)
       entry.done(
@@ -564,7 +565,7 @@ void Peer::Core::extend(uint32_t msgid, Waiting& entry, base::Instant now, uint6
 }
 
 void Peer::Core::expire() {
-  const auto alive = shared_from_this();
+  const auto alive = lifetime.token();
   const auto now = loop.refresh_now();
   std::vector<std::pair<uint32_t, Waiting>> late;
   std::optional<base::Instant> next;
@@ -583,7 +584,7 @@ void Peer::Core::expire() {
   const bool was_ready = can_send();  // or only early calls were written
   std::sort(late.begin(), late.end(), [](const auto& a, const auto& b) { return a.first < b.first; });
   for (auto& [msgid, entry] : late) {
-    if (closed) return;
+    if (!alive) return;
     // Once written it can no longer be called back.
     if (entry.written && was_ready)
       entry.done(base::fail(base::Code::outcome_unknown, "timed out waiting for a reply from " + to_string(target())));
@@ -595,11 +596,11 @@ void Peer::Core::expire() {
 void Peer::Core::set_connected(bool now_connected) {
   if (told_connected == now_connected) return;
   told_connected = now_connected;
-  if (on_state) on_state(now_connected);
+  if (const auto tell = on_state) tell(now_connected);  // a copy, in case it destroys the Peer
 }
 
 void Peer::Core::close() {
-  closed = true;
+  lifetime.end();
   token_watch.reset();
   waiting.clear();
   drop_queue();
@@ -657,7 +658,7 @@ void Peer::move_to(io::Address address) {
   core->address = std::move(address);
   core->over_tcp = core->skip_socket = core->socket_retried = false;
   core->backoff.reset();
-  if (core->closed || core->conn) return;
+  if (!core->lifetime.token() || core->conn) return;
   core->backoff_timer.stop();
   core->rested();
 }
@@ -691,18 +692,14 @@ size_t Peer::unsent() const { return core_->queue_bytes + (core_->conn ? core_->
 
 base::Result<std::string> call_sync(io::Loop& loop, Peer& peer, std::string_view method, std::string_view params,
                                     base::Duration timeout) {
-  // Shared with the callback, which may come after we gave up.
-  const auto answer = std::make_shared<std::optional<base::Result<std::string>>>();
-  peer.call(method, params, timeout, [answer](base::Result<std::string_view> result) {
-    if (result)
-      *answer = std::string(*result);
-    else
-      *answer = base::Result<std::string>(base::fail(std::move(result).error()));
-  });
+  const auto call = [&](const auto& done) {
+    peer.call(method, params, timeout, [done](const base::Result<std::string_view>& reply) {
+      done(reply ? base::Result<std::string>(*reply) : base::fail(reply.error()));
+    });
+  };
   constexpr base::Duration kSlack = std::chrono::seconds(1);  // the call itself ends at its deadline
-  if (!loop.run_for(timeout + kSlack, [&] { return answer->has_value(); }))
-    return base::fail(base::Code::outcome_unknown, "no answer from " + to_string(peer.address()));
-  return std::move(**answer);
+  const base::Error late(base::Code::outcome_unknown, "no answer from " + to_string(peer.address()));
+  return io::sync_wait<std::string>(loop, timeout + kSlack, call, late);
 }
 
 base::Result<std::string> call_sync(const io::Address& address, std::string_view method, std::string_view params,

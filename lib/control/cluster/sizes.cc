@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <list>
-#include <memory>
 
 #include "lib/common/io/loop.h"
+#include "lib/common/io/sync_wait.h"
 #include "lib/common/model/messages/methods.h"
 #include "lib/common/rpc/peer.h"
 #include "lib/common/wire/codec.h"
@@ -33,9 +33,8 @@ void add_sizes(route::Sizes& sizes, const model::StatusReply& status) {
 
 std::vector<model::StatusReply> read_statuses(io::Loop& loop, Servers& servers, const rpc::Identity& identity,
                                               base::Duration timeout) {
-  const auto refreshed = std::make_shared<bool>(false);
-  servers.refresh([refreshed] { *refreshed = true; });
-  loop.run_for(timeout, [&] { return *refreshed; });
+  // After a timeout, the servers that are already known are asked.
+  (void)io::sync_wait<base::Nothing>(loop, timeout, [&](auto done) { servers.refresh([done] { done(base::ok()); }); });
   std::vector<model::StatusReply> statuses;
   size_t finished = 0;
   std::list<rpc::Peer> peers;

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <optional>
 
-#include "lib/client/await.h"
 #include "lib/client/marker.h"
+#include "lib/common/io/sync_wait.h"
 #include "lib/common/model/messages/methods.h"
 #include "lib/common/wire/codec.h"
 
@@ -37,12 +37,13 @@ class RoleProber {
  private:
   base::Status probe(const std::string& method, const std::string& table) {
     if (!server_) {
-      TRY(await<base::Nothing>(client_.loop(), kMapTimeout,
-                               [&](const auto& done) { client_.servers().refresh([done] { done(base::ok()); }); }));
+      TRY(io::sync_wait<base::Nothing>(client_.loop(), kMapTimeout, [&](const auto& done) {
+        client_.servers().refresh([done] { done(base::ok()); });
+      }));
       TRY_ASSIGN(server_, any_server(client_));
     }
     const auto limit = std::min(timeout_, kRoleProbeTimeout);
-    auto status = await<base::Nothing>(client_.loop(), 2 * limit, [&](const auto& done) {
+    auto status = io::sync_wait<base::Nothing>(client_.loop(), 2 * limit, [&](const auto& done) {
       client_.call(*server_, method, wire::encode(RoleProbe{table}), limit,
                    [done](const base::Result<std::string_view>& reply) {
                      done(reply ? base::ok() : base::fail(reply.error()));

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/client/await.h"
 #include "lib/client/marker.h"
+#include "lib/common/io/sync_wait.h"
 #include "lib/common/model/fence.h"
 #include "lib/common/model/map/redis_format.h"
 #include "lib/control/cluster/rebalancer.h"
@@ -307,8 +307,8 @@ base::Status TableFill::each_key(const Table& table, const std::function<base::S
   request.keys_only = true;
   do {
     TRY_ASSIGN(const auto page,
-               await<model::ScanReply>(client_.loop(), timeout_ + kFillReplySlack,
-                                       [&](const auto& done) { client_.scan(request, timeout_, done); }));
+               io::sync_wait<model::ScanReply>(client_.loop(), timeout_ + kFillReplySlack,
+                                               [&](const auto& done) { client_.scan(request, timeout_, done); }));
     for (const auto& record : page.records) TRY(each(record.key));
     request.cursor = page.cursor;
   } while (!request.cursor.empty());

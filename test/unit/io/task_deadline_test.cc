@@ -45,5 +45,14 @@ TEST_F(TaskDeadline, sync_wait_cancels_a_late_task_and_its_timers) {
   expect_cancelled_after_1_ms(sync_wait(loop_, kShort, with_timeout(loop_, kLong, ask())));
 }
 
+TEST_F(TaskDeadline, sync_wait_for_a_callback_can_fail_with_the_error_of_its_caller) {
+  const base::Error late(base::Code::outcome_unknown, "no reply");
+  const auto result = sync_wait<int>(
+      loop_, kShort, [this](auto done) { answer_ = done; }, late);
+  ASSERT_FALSE(result);
+  EXPECT_EQ(result.error(), late);
+  answer_(1);  // A late answer is ignored.
+}
+
 }  // namespace
 }  // namespace cantle::io
