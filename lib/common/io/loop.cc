@@ -68,6 +68,7 @@ struct Loop::Impl {
   base::Instant now{};
   bool fresh = false;    // `now` was taken in this phase
   bool turning = false;  // inside uv_run
+  bool settling = false;  // inside the settle() that follows a turn
   bool stop = false;
   bool watched = false;  // run_until() looks at its condition after each turn
   uint64_t turns = 0;
@@ -89,6 +90,7 @@ struct Loop::Impl {
   void run_deferred();
   void flush_outputs();
   void settle();  // everything that callbacks left behind, before the loop waits
+  void settle_after_turn();
   void run_next();
   base::Instant refresh() {
     fresh = true;
@@ -135,12 +137,18 @@ void Loop::Impl::settle() {
     uv_idle_start(&idle, [](uv_idle_t*) {});  // an idle handle keeps the loop from waiting
 }
 
+void Loop::Impl::settle_after_turn() {
+  settling = true;
+  settle();
+  settling = false;
+}
+
 void Loop::Impl::run_next() {
   if (!next.empty()) run_batch(take(next));
 }
 
 void Loop::Impl::turn(uv_run_mode mode) {
-  CHECK(!turning);
+  CHECK(!turning && !settling);  // a callback or a task must not run the loop
   turning = true;
   fresh = false;
   uv_run(&loop, mode);
@@ -200,7 +208,7 @@ Loop::~Loop() {
 
 void Loop::run() {
   while (!impl_->stop) impl_->turn(UV_RUN_DEFAULT);
-  impl_->settle();  // from version 1.45, libuv returns right after a timer that stops the loop
+  impl_->settle_after_turn();  // from version 1.45, libuv returns right after a timer that stops the loop
   impl_->stop = false;
 }
 
@@ -218,7 +226,7 @@ bool Loop::run_until(const std::function<bool()>& done, base::Instant deadline) 
     if (left <= base::Duration::zero()) break;
     alarm.start(left);
     impl_->turn(UV_RUN_ONCE);
-    impl_->settle();  // UV_RUN_ONCE runs timers last
+    impl_->settle_after_turn();  // UV_RUN_ONCE runs timers last
     reached = done();
   }
   impl_->watched = false;

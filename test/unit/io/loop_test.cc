@@ -60,6 +60,18 @@ TEST(Loop, run_until_ends_with_the_condition_or_the_deadline) {
   EXPECT_GE(loop.refresh_now() - before, 20ms);
 }
 
+// A function that a timer defers runs after libuv has returned.
+TEST(Loop, aborts_if_a_deferred_function_runs_the_loop) {
+  const auto re_enter = [] {
+    Loop loop;
+    bool returned = false;
+    Timer timer(loop, [&] { loop.defer([&] { returned = !loop.run_for(100ms, [] { return false; }); }); });
+    timer.start(5ms);
+    loop.run_for(5s, [&] { return returned; });
+  };
+  EXPECT_DEATH(re_enter(), "settling");
+}
+
 TEST(Loop, run_until_does_not_wait_after_a_timer_that_was_already_due) {
   Loop loop;
   bool done = false;
