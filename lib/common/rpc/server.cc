@@ -98,7 +98,7 @@ void Server::Core::closed(Session& session) {
   // What it still waited for will be answered to nobody, and no longer holds up a drain.
   inflight -= session.inflight;
   const auto number = session.caller.connection;
-  sessions.erase(number);
+  const auto entry = sessions.extract(number);  // keeps the session until the callbacks have run
   for (const auto& fn : gone) fn(number);
   check_drained();
 }

@@ -171,12 +171,15 @@ base::Status Session::require_slot() {
   return base::ok();
 }
 
+// A handler can close the connection, which removes the session from the server. Whoever calls consume() therefore
+// holds a reference: on_bytes(), resume() and, for serve(), the server's list of ready sessions.
 void Session::on_bytes(io::Conn&, std::string_view bytes) {
+  auto alive = shared_from_this();
   core->counters.bytes_in += bytes.size();
   read_at_ = core->loop.now();
   if (ready_ || (pending_.empty() && bytes.size() <= kGatheredMax)) {
     keep(bytes);
-    if (core && !std::exchange(ready_, true)) core->serve_later(shared_from_this());
+    if (core && !std::exchange(ready_, true)) core->serve_later(std::move(alive));
     return;
   }
   if (pending_.empty()) {
@@ -226,7 +229,6 @@ void Session::consume_pending() {
 }
 
 size_t Session::consume(std::string_view bytes) {
-  const auto alive = shared_from_this();
   consuming_ = true;
   size_t taken = 0;
   wire::Frame frame;
@@ -608,7 +610,6 @@ void Session::finish() {
 
 void Session::drop() {
   if (!conn_) return;
-  const auto alive = shared_from_this();
   conn_.reset();
   stall_timer_.reset();
   if (core && slot_ == Slot::unidentified) core->count_refusal();
@@ -618,7 +619,7 @@ void Session::drop() {
   server->input_bytes -= accounted_;
   server->input_capacity -= accounted_capacity_;
   server->replies.recharge(charge_, {});
-  server->closed(*this);
+  server->closed(*this);  // may destroy this session
 }
 
 void Session::shut_if_idle() {
