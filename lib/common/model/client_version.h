@@ -1,4 +1,4 @@
-// Versions that a client chooses, so that it can retry a write to a push table (cantle-replication(7), "Retries").
+// Versions that a client chooses, so that it can retry a write to a push table (design/replication.md, "Retries").
 //
 // Server numbers are below 2^31. A client's version has the top bit of that field set and random bits after it, so no
 // replica takes it for one that some server will deliver.

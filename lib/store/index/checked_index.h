@@ -1,5 +1,5 @@
 // Row checksums on top of any Index. open_lmdb() and MemIndexFactory apply this wrapper, so no reader can bypass it.
-// cantle-index(5) describes the stored format.
+// design/store.md describes the stored format.
 //
 // Invariants, once WriteTxn::add_checksums() has finished
 //   * A row is returned only if its key and value match their checksums.

@@ -1,4 +1,4 @@
-// The expiry index: one entry for each record with a TTL, ordered by extent, time slot and key. See cantle-index(5).
+// The expiry index: one entry for each record with a TTL, ordered by extent, time slot and key. See design/store.md.
 //
 // A slot is about a second long. A flush and a search both go through a slot in key order, and the replicas that share
 // an extent after a split skip each other's keys with one seek per slot.

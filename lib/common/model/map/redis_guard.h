@@ -1,4 +1,4 @@
-// The rules that keep applications from damaging or misreading the records of respgate; see cantle-redis-format(5).
+// The rules that keep applications from damaging or misreading the records of respgate; see design/redis.md.
 //
 // partd applies them on tables with a paged redis_format. Gateways and programs that copy records are exempt, because
 // their requests ask for stored records (wire::wants_stored).

@@ -1,4 +1,4 @@
-// Large transactions: those with writes that exceed the limits of one `txn` request. See cantle-txn(7).
+// Large transactions: those with writes that exceed the limits of one `txn` request. See design/transactions.md.
 //
 // The client sends one in pieces, each a valid TxnRequest, with the method txn.add. The first piece has the operations
 // on txn_home()'s key. The other keys follow by table and routing key, each within one piece, and then the range

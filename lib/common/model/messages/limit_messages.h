@@ -1,4 +1,4 @@
-// Table limits and load shedding: their errors, and the messages that servers exchange. See cantle-protocol(7).
+// Table limits and load shedding: their errors, and the messages that servers exchange. See design/interface.md.
 #pragma once
 
 #include <cstdint>

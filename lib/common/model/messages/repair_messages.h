@@ -1,4 +1,4 @@
-// Messages for anti-entropy and repair (cantle-protocol(7)). All keys are routing keys.
+// Messages for anti-entropy and repair (design/interface.md). All keys are routing keys.
 #pragma once
 
 #include <cstdint>

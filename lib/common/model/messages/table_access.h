@@ -1,4 +1,4 @@
-// The `table.access` request and its reply. See cantle-protocol(7).
+// The `table.access` request and its reply. See design/interface.md.
 #pragma once
 
 #include <optional>

@@ -1,4 +1,4 @@
-// The requests and replies of `table.find`, `table.create` and `table.drop`. See cantle-protocol(7).
+// The requests and replies of `table.find`, `table.create` and `table.drop`. See design/interface.md.
 #pragma once
 
 #include <string>

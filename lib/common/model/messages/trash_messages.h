@@ -1,4 +1,4 @@
-// Messages of the trash.* methods of a partition server; see cantle-protocol(7).
+// Messages of the trash.* methods of a partition server; see design/interface.md.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// txn.get: reads many keys of one quorum table at their leader, at one instant. See cantle-protocol(7).
+// txn.get: reads many keys of one quorum table at their leader, at one instant. See design/interface.md.
 //
 // The server never waits for a lock, a leader or a map. It leaves such keys unanswered, and the client then sends
 // `txn`, which may wait and which reports the error. One read therefore never delays the others in its message. The

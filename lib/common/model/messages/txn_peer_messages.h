@@ -1,5 +1,5 @@
 // Requests between the coordinator of a transaction and its participants, and zkctl's txn.drain. See
-// cantle-protocol(7).
+// design/interface.md.
 #pragma once
 
 #include <cstdint>

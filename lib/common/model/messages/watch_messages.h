@@ -1,4 +1,4 @@
-// The `watch` RPC: a long poll for the changes after a set of positions (cantle-watch(7)).
+// The `watch` RPC: a long poll for the changes after a set of positions (design/watches.md).
 //
 // A position names a key range, not a partition. The LSNs of a key's changes keep growing through splits and merges,
 // so a position stays meaningful however the table is repartitioned.

@@ -1,4 +1,4 @@
-// The stored format of sorted runs: blocks of rows, and Bloom filters of their keys. See cantle-index(5).
+// The stored format of sorted runs: blocks of rows, and Bloom filters of their keys. See design/store.md.
 //
 // A run is two sequences of tiles, one of blocks and one of filters. A tile is a row of Db::pieces that covers the keys
 // in (low, high]. The tiles of a sequence leave no gaps, so one intact tile proves that a key is absent.

@@ -1,5 +1,5 @@
 // Sorted runs on top of a checksummed Index. open_lmdb() and MemIndexFactory apply this wrapper, so every reader of
-// Db::records sees the runs and the tree as one database. cantle-index(5) describes the stored format.
+// Db::records sees the runs and the tree as one database. design/store.md describes the stored format.
 //
 // A scattered put rewrites a whole page of the tree. After WriteTxn::write_run(), puts are packed into blocks instead.
 // The blocks are rows of the same LMDB environment, so transactions, snapshots and other processes need nothing new.

@@ -1,4 +1,4 @@
-// The list of an index's sorted runs, and the policy that decides which of them to merge. See cantle-index(5).
+// The list of an index's sorted runs, and the policy that decides which of them to merge. See design/store.md.
 //
 // Threads: any; no state.
 #pragma once
