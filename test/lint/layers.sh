@@ -103,11 +103,12 @@ done
 for path in "${logic[@]}"; do
   may_include "$path" '' lib/common/{base,model} lib/control/{model,proto,route} lib/redis '.*/logic'
 done
-# partd's logic folders, and the other one that each may include.
-declare -A uses=([quorum]=election [txn]=quorum [repair]=push [health]=push)
+# partd's logic folders, and the others that each may include.
+declare -A uses=([quorum]='election reconcile' [push]=reconcile [txn]=quorum [repair]=push [health]=push)
 for path in cmd/partd/*/logic; do
   part=$(cut -d/ -f3 <<<"$path")
-  may_include "$path" cmd/partd/ "$part" ${uses[$part]:+"${uses[$part]}"}
+  read -ra others <<<"${uses[$part]:-}"
+  may_include "$path" cmd/partd/ "$part" "${others[@]}"
 done
 
 # A module of lib serves at least two programs, directly or through another module.

@@ -14,7 +14,7 @@ bool ancestor_had_data(const model::Metadata& map, AssignmentId source, bool app
   while (!source.none()) {
     const auto* parent = find_ended(map, source).assignment;
     if (parent == nullptr) return applied;  // the map forgets it only after this server has observed its end
-    if (model::answers_reads(parent->state)) return applied || !came_with_the_table(*parent);
+    if (model::answers_reads(parent->state)) return applied || !reconcile::came_with_table(*parent);
     source = parent->source;
   }
   return false;
@@ -78,12 +78,11 @@ bool LocalHistory::descends_from_uncreated(const Table& t, const model::Assignme
 
 bool LocalHistory::never_created(const Table& t, const model::Assignment& a) const {
   return uncreated_.contains(a.id) || descends_from_uncreated(t, a) ||
-         (came_with_the_table(a) && !applied_.contains(t.uuid()) && !wiped_);
+         (reconcile::came_with_table(a) && !applied_.contains(t.uuid()) && !wiped_);
 }
 
 // A replica that awaits backfill has no data yet. Nor does an initial replica of a table that is new to this server.
-bool LocalHistory::lost(const Table& t, const model::Assignment& a, const model::Partition* p, bool first_map) const {
-  if (first_map && wiped_) return true;
+bool LocalHistory::lost(const Table& t, const model::Assignment& a, const model::Partition* p) const {
   if (uncreated_.contains(a.id)) return false;
   const bool known_table = applied_.contains(t.uuid());
   if (p != nullptr && continues_here(*p, a)) {
@@ -92,7 +91,7 @@ bool LocalHistory::lost(const Table& t, const model::Assignment& a, const model:
       if (ancestor_had_data(*t.map(), source, known_table)) return true;
     if (!known_table) return false;
   }
-  const bool initial = p != nullptr && p->parent.none() && came_with_the_table(a);
+  const bool initial = p != nullptr && p->parent.none() && reconcile::came_with_table(a);
   return model::answers_reads(a.state) && (!initial || known_table);
 }
 

@@ -9,13 +9,12 @@
 
 namespace cantle::proto::push {
 
-inline bool came_with_the_table(const model::Assignment& a) { return a.source.none() && a.since.value == 1; }
-
 class LocalHistory {
  public:
   LocalHistory(const Context& ctx, const Self& self)
       : ctx_(ctx), wiped_(self.fresh_under_known_name), applied_(self.seen), children_(self.children) {}
 
+  bool wiped() const { return wiped_; }
   TxnSeq applied(const TableUuid& table) const;  // 0 if none
   void record_settled(const Table& t);
   const std::map<TableUuid, TxnSeq>& all_applied() const { return applied_; }
@@ -37,7 +36,7 @@ class LocalHistory {
   // The disk was full, or this server has been down since the table was created.
   bool never_created(const Table& t, const model::Assignment& a) const;
   // It should have data (S6). `p` is null for a child of an unfinished split.
-  bool lost(const Table& t, const model::Assignment& a, const model::Partition* p, bool first_map) const;
+  bool lost(const Table& t, const model::Assignment& a, const model::Partition* p) const;
 
  private:
   void save() const { ctx_.emit(Remember{applied_, children_}); }

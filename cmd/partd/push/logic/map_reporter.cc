@@ -1,7 +1,5 @@
 #include "cmd/partd/push/logic/map_reporter.h"
 
-#include <algorithm>
-
 #include "lib/common/base/check.h"
 
 namespace cantle::proto::push {
@@ -31,7 +29,7 @@ void MapReporter::publish(const Table& t) {
   }
   withheld_.erase(t.uuid());
   auto& progress = progress_[t.uuid()];
-  const TxnSeq ended = last_local_end(*t.oldest_map());
+  const TxnSeq ended = reconcile::Lineage(*t.oldest_map(), ctx_.server()).last_end();
   if (ended <= progress.published && !awaited(*t.oldest_map(), progress.published)) return;
   if (ended <= progress.indexed) {
     CHECK(t.settled() >= progress.published);
@@ -67,14 +65,6 @@ bool MapReporter::awaited(const model::Metadata& map, TxnSeq published) const {
       if (move.since > published) return true;
   }
   return false;
-}
-
-// The last transaction that ended a partition of this server.
-TxnSeq MapReporter::last_local_end(const model::Metadata& map) const {
-  TxnSeq at;
-  for (const auto& e : map.ended)
-    if (assignment_in(e.parent_assignments, ctx_.server()) != nullptr) at = std::max(at, e.at);
-  return at;
 }
 
 }  // namespace cantle::proto::push

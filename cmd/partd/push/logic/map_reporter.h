@@ -36,7 +36,6 @@ class MapReporter {
   void publish(const Table& t);
   bool blocks_removal(const model::Metadata& map) const;
   bool awaited(const model::Metadata& map, TxnSeq published) const;
-  TxnSeq last_local_end(const model::Metadata& map) const;
 
   const Context& ctx_;
   const Reachability& reach_;

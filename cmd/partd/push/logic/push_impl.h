@@ -31,12 +31,24 @@ struct Parts {
   MapReporter reporter{ctx, reach, replicas, history};
   RecoveryMonitor monitor{ctx, reach, replicas, history};
   StoreOps ops{ctx, tables, replicas, history, reporter, monitor};
-  Reconciler reconciler{ctx, tables, peers, replicas, history, monitor, ops};
   SlotRemovals removals{ctx, tables};
   // Requests.
   RequestRouter router{ctx, reach, tables, replicas};
   WriteBatches writes{ctx, gate, stamper, peers, replicas, reporter};
   Receiver receiver{ctx, gate, peers, tables, history, stamper, replicas, reporter};
+
+  PushReconciler reconciler(Table& t, bool first_map = false) {
+    return {ctx, tables, peers, replicas, history, monitor, ops, t, first_map};
+  }
+  void created(const Created& in) {
+    const auto op = ops.created(in);
+    if (!op) return;
+    // A newer map may have ended the partition in the meantime.
+    Table& t = *op->table;
+    const Replica* r = replicas.live(in.partition);
+    if (r != nullptr && t.active() && t.map()->partitions.by_assignment(r->id()) == nullptr) reconciler(t).run();
+    ops.finish(*op);
+  }
 };
 
 }  // namespace push

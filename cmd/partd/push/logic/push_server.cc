@@ -18,21 +18,18 @@ struct PushServer::Impl : push::Parts {
   void on(const push::MapRead& in) {
     CHECK(in.map != nullptr);
     push::Table& t = tables.open(in.table, in.map->table);
-    // If the coordination service was rolled back, former owners must not serve again (S36).
-    if (const auto applied = history.applied(t.uuid()); in.map->txnseq < applied)
-      return ctx.log(base::Level::error, "map-regressed",
-                     "table " + t.name() + " went back to transaction " + to_string(in.map->txnseq) +
-                         "; this server has already applied " + to_string(applied));
+    if (auto error = reconcile::regression(t.name(), *in.map, history.applied(t.uuid())))
+      return ctx.emit(std::move(*error));
     if (t.map() && in.map->txnseq <= t.txnseq()) return;
     writes.flush(t);  // open batches belong to the previous map
     const auto before = t.install(in.map);
     if (!t.active()) {
       drop_table(t);
     } else if (before) {
-      reconciler.reconcile_since(t, *before);
+      reconciler(t).run_since(*before);
       writes.recount(t);
     } else {
-      if (!reconciler.reconcile(t, true)) return;
+      if (!reconciler(t, true).run()) return;
       monitor.begin_catch_up(t);
     }
     reporter.settle(t);
@@ -50,7 +47,6 @@ struct PushServer::Impl : push::Parts {
   void forget_table(const model::TableUuid& table) {
     for (const auto& [id, r] : replicas.all())
       if (r->held().table == table) return;
-    reconciler.forget(table);
     ops.forget(table);
     monitor.forget(table);
     reporter.forget(table);
@@ -59,13 +55,15 @@ struct PushServer::Impl : push::Parts {
   }
   void drop_table(push::Table& t) {
     writes.drop_table(t);
-    reconciler.drop_table(t);
+    t.set_served({});
+    ops.drop_table(t.uuid());
+    peers.set_partners(tables.servers());
   }
 
   void on(const push::Tick&) {
     for (const auto& [uuid, t] : tables.all()) {
       if (t->active()) {
-        if (ops.take_due_retry(*t)) reconciler.reconcile(*t);
+        if (ops.take_due_retry(*t)) reconciler(*t).run();
         monitor.poll(*t);
         reporter.tick(*t);
       } else if (t->map() && ops.take_due_retry(*t)) {
@@ -120,7 +118,7 @@ struct PushServer::Impl : push::Parts {
 
   // The store.
   void on(const push::ReceivedAppended& in) { receiver.on(in); }
-  void on(const push::Created& in) { reconciler.on(in); }
+  void on(const push::Created& in) { created(in); }
   void on(const push::Divided& in) { ops.on(in); }
   void on(const push::Merged& in) { ops.on(in); }
   void on(const push::SetAsideDone& in) { ops.on(in); }

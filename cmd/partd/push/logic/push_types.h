@@ -17,6 +17,7 @@
 #include <variant>
 #include <vector>
 
+#include "cmd/partd/reconcile/logic/effects.h"
 #include "lib/common/base/log.h"
 #include "lib/common/base/result.h"
 #include "lib/common/base/time.h"
@@ -279,12 +280,7 @@ struct Create {  // a new, empty copy in an extent of its own; answered with Cre
   std::string table;
   bool expects_snapshot = false;
 };
-struct Child {
-  model::PartitionId partition;
-  model::AssignmentId assignment;  // none: this server does not hold it; its half stays with the parent, aside
-  model::Region region;
-  bool operator==(const Child&) const = default;
-};
+using reconcile::Child;  // without an assignment, its half stays with the parent, which is set aside
 // The parent's log ends here and the children's begin (reshape.md, Split 3); answered with Divided.
 struct Divide {
   model::PartitionId parent;
@@ -304,12 +300,7 @@ struct SetAside {
   model::PartitionId partition;
   model::AssignmentId assignment;
 };
-// Into the trash; answered with Dropped. `why` for the log: "proved", "table dropped", "split aborted".
-struct Drop {
-  model::PartitionId partition;
-  model::AssignmentId assignment;
-  std::string why;
-};
+using reconcile::Drop;  // answered with Dropped
 struct MarkAvailable {  // md.change; asked again until the map shows it
   std::string table;
   model::PartitionId partition;
@@ -331,10 +322,7 @@ struct Index {
   model::TableUuid table;
   model::TxnSeq txnseq;
 };  // answered with Indexed, once the index has all that was called back before
-struct PublishObserved {
-  std::string table;
-  model::TxnSeq txnseq;
-};  // observed/<server>
+using reconcile::PublishObserved;
 struct MapShown {
   std::string table;
   model::TxnSeq txnseq;
@@ -358,13 +346,8 @@ struct SetLive {  // live sends have confirmed the log of `own` to here, without
 struct ForgetLive {
   model::AssignmentId own, target;
 };
-struct Say {
-  base::Level level = base::Level::warn;
-  std::string what, text;
-};  // a line in the log
-struct Exit {
-  std::string text;
-};  // status 78: wrong identity
+using reconcile::Exit;
+using reconcile::Say;
 
 using Effect = std::variant<Gather, Append, Send, Forget, Reply, Forward, FetchMap, AppendReceived, Answer, Create,
                             Divide, Merge, SetAside, Drop, MarkAvailable, MarkWhole, Index, PublishObserved, MapShown,

@@ -48,23 +48,9 @@ std::optional<StoreOps::Pending> StoreOps::created(const Created& in) {
   return op.mapped();
 }
 
-// The result has no assignment if `partition` does not continue from the predecessor on this server.
-Child StoreOps::successor(const Table& t, const PartitionId& partition, const Replica& predecessor) const {
-  const auto among = [&](const std::vector<model::Assignment>& assignments, model::Region region) {
-    for (const auto& a : assignments)
-      if (a.server == ctx_.server() && a.source == predecessor.id()) return Child{partition, a.id, region};
-    return Child{partition, {}, region};
-  };
-  if (const auto* p = t.map()->find(partition)) return among(p->assignments, p->region);
-  if (const auto* e = ended_partition(*t.map(), partition)) return among(e->parent_assignments, e->region);
-  return {partition, {}, {}};
-}
-
-void StoreOps::split(Table& t, Replica& parent, const model::EndedPartition& e) {
-  CHECK(!parent.creating());
-  const Child low = successor(t, e.low, parent), high = successor(t, e.high, parent);
+void StoreOps::split(Table& t, Replica& parent, const model::EndedPartition& e, const Child& low, const Child& high) {
   const bool low_here = !low.assignment.none(), high_here = !high.assignment.none();
-  if (!low_here && !high_here) return set_aside(t, parent);
+  CHECK(!parent.creating() && (low_here || high_here));
   ctx_.emit(Divide{e.id, e.attempt, e.point, low, high});
   const model::Interval low_keys{parent.held().interval.begin, e.point}, high_keys{e.point, parent.held().interval.end};
   if (low_here) replicas_.add_split_child(t, parent, low, Side::low, low_keys);
@@ -74,13 +60,8 @@ void StoreOps::split(Table& t, Replica& parent, const model::EndedPartition& e) 
   replicas_.set_aside(parent, low_here ? high_keys : low_keys);  // keeps the other half until it is verified
 }
 
-void StoreOps::merge(Table& t, Replica& low, Replica& high, const model::EndedPartition& e) {
+void StoreOps::merge(Table& t, Replica& low, Replica& high, const model::EndedPartition& e, const Child& target) {
   CHECK(!low.creating() && !high.creating());
-  const Child target = successor(t, e.into, low);
-  if (target.assignment.none()) {  // it has been replaced since
-    set_aside(t, high);
-    return set_aside(t, low);
-  }
   ctx_.emit(Merge{low.partition(), high.partition(), e.attempt, target});
   Replica& r = replicas_.add(t, target, {low.held().interval.begin, high.held().interval.end},
                              low.held().emptied || high.held().emptied);

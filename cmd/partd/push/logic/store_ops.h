@@ -1,7 +1,7 @@
 // StoreOps: asks the store to create, split, merge, set aside and drop replicas, and handles the results.
 //
 // An operation keeps the installed map from settling until it ends. A failed split or merge never ends. Any other
-// failure schedules a new pass of the Reconciler. A replica that is set aside is kept until replpush has delivered
+// failure schedules a new pass of the reconciler. A replica that is set aside is kept until replpush has delivered
 // and verified its records and asks to drop it.
 #pragma once
 
@@ -27,8 +27,8 @@ class StoreOps {
       : ctx_(ctx), tables_(tables), replicas_(replicas), history_(history), reporter_(reporter), monitor_(monitor) {}
 
   void create(Table& t, const Child& id, const model::Interval& interval, bool expects_snapshot);
-  void split(Table& t, Replica& parent, const model::EndedPartition& e);
-  void merge(Table& t, Replica& low, Replica& high, const model::EndedPartition& e);
+  void split(Table& t, Replica& parent, const model::EndedPartition& e, const Child& low, const Child& high);
+  void merge(Table& t, Replica& low, Replica& high, const model::EndedPartition& e, const Child& target);
   void set_aside(Table& t, Replica& r);
   void drop(Replica& r, std::string why);
   void drop_table(const TableUuid& table);
@@ -53,7 +53,6 @@ class StoreOps {
   void retry_later(const Table& t) { retry_at_[t.uuid()] = ctx_.now().at + kAskEvery; }
   void reshaped(std::map<PartitionId, Pending>& ops, const PartitionId& id, const base::Status& status,
                 const char* event);
-  Child successor(const Table& t, const PartitionId& partition, const Replica& predecessor) const;
 
   const Context& ctx_;
   const Tables& tables_;

@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "cmd/partd/push/logic/context.h"
+#include "cmd/partd/reconcile/logic/reconciler.h"
 
 namespace cantle::proto::push {
 
@@ -69,6 +70,8 @@ class Table {
   void stop_serving(const Replica* replica) {
     std::erase_if(served_, [&](const Served& s) { return s.replica == replica; });
   }
+  // The inputs and targets of merges that wait for an input to be created. The reconciler skips them.
+  std::set<PartitionId>& deferred() { return deferred_; }
 
  private:
   TxnSeq pin(TxnSeq at) {
@@ -85,6 +88,7 @@ class Table {
   TxnSeq settled_, fetching_;
   base::Instant next_fetch_;
   std::vector<Served> served_;
+  std::set<PartitionId> deferred_;
 };
 
 struct NameHash : std::hash<std::string_view> {
@@ -110,17 +114,6 @@ class Tables {
   std::unordered_map<std::string, Table*, NameHash, std::equal_to<>> by_name_;
 };
 
-inline const model::EndedPartition* ended_partition(const model::Metadata& map, const PartitionId& id) {
-  const auto it = std::ranges::find(map.ended, id, &model::EndedPartition::id);
-  return it == map.ended.end() ? nullptr : &*it;
-}
-inline const model::Assignment* assignment_in(const std::vector<model::Assignment>& all, const AssignmentId& id) {
-  const auto it = std::ranges::find(all, id, &model::Assignment::id);
-  return it == all.end() ? nullptr : &*it;
-}
-inline const model::Assignment* assignment_in(const std::vector<model::Assignment>& all, const ServerId& server) {
-  const auto it = std::ranges::find(all, server, &model::Assignment::server);
-  return it == all.end() ? nullptr : &*it;
-}
+using reconcile::assignment_in;
 
 }  // namespace cantle::proto::push

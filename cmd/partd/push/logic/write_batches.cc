@@ -331,7 +331,7 @@ bool WriteBatches::find_scopes(const Batch& b, const PartitionId& id, std::vecto
     scopes.push_back({p, !p->split ? Side::whole : p->split->attempt == b.split ? b.side : Side::both});
     return true;
   }
-  const auto* e = ended_partition(*b.table.map(), id);
+  const auto* e = model::find_ended(*b.table.map(), id);
   if (e == nullptr) return false;
   if (e->was_merged()) return find_scopes(b, e->into, scopes);
   const Side side = e->attempt == b.split ? b.side : Side::both;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cmd/partd/reconcile/logic/reconciler.h"
 #include "lib/common/base/check.h"
 #include "lib/common/model/map/table_config.h"
 
@@ -16,9 +17,8 @@ namespace {
 
 // With more partitions, each log consists of small blocks scattered over the journal, and a snapshot is much cheaper.
 constexpr size_t kDenseLogsMax = 16;
-constexpr std::string_view kReplaced = "the replica was replaced";
 
-std::string place(const Held& held) {
+std::string replica_name(const Held& held) {
   return "partition " + to_string(held.partition) + " assignment " + to_string(held.assignment);
 }
 
@@ -66,18 +66,107 @@ const QuorumTables::Table* QuorumTables::table(std::string_view name) const {
   return last_found_ = it == by_name_.end() ? nullptr : it->second;
 }
 
+// A replica leaves the map only after it has left the voters, so a retired replica is dropped at once.
+class QuorumTables::Policy final : public reconcile::Reconciler {
+ public:
+  Policy(QuorumTables& owner, Table& t, bool first, Out& out)
+      : Reconciler({owner.self_.server, t.name, *t.map, first, owner.self_.fresh_under_known_name}),
+        owner_(owner),
+        table_(t),
+        out_(out) {}
+
+ private:
+  Copy& replica(const Id& id) const { return owner_.copies_.at(id); }
+  std::optional<Live> live(const model::PartitionId& partition) const override {
+    const auto* c = owner_.live(partition);
+    return c == nullptr ? std::nullopt : std::optional(Live{c->held.assignment, c->creating});
+  }
+  bool stored(const Id& id) const override { return owner_.copies_.contains(id); }
+  void say(Say line) override { out_.emplace_back(std::move(line)); }
+  void exit(Exit reason) override { out_.emplace_back(std::move(reason)); }
+  void retire(const Id& id, std::string_view why) override { owner_.drop(replica(id), std::string(why), out_); }
+
+  // A retired replica stays live until the store has created it. An ancestor may be about to become this partition.
+  bool must_wait(const model::PartitionId& partition) const override {
+    return live(partition) || owner_.comes_of(in_.map, partition);
+  }
+
+  // A voter without its log could lose acknowledged writes (S6). It has no log to lose if an ancestor is set aside
+  // here, or if all its ancestors came with a table that this server has never applied.
+  bool lost(const Wanted& missing) override {
+    const auto& a = missing.assignment;
+    if (!model::answers_reads(a.state) || !owner_.aside_of(table_, missing.id.partition, a).empty()) return false;
+    return owner_.self_.seen.contains(in_.map.table) ||
+           !lineage_.visit_ancestors(missing.id.partition, a, [](const Id&) { return true; });
+  }
+
+  void create(const Wanted& wanted) override {
+    const auto& [partition, id, region] = wanted.id;
+    Copy& c = owner_.copies_[id];
+    c.held = {partition, id, region, in_.map.table, wanted.interval, false};
+    const auto aside = owner_.aside_of(table_, partition, wanted.assignment);
+    c.held.whole = std::ranges::all_of(aside, [](const Copy* ancestor) { return ancestor->held.whole; });
+    c.creating = true;
+    c.empty = !wanted.partition->parent.none() && !wanted.assignment.source.none();
+    ++table_.creating;
+    owner_.live_[partition] = &c;
+    out_.emplace_back(Create{c.held, table_.name});
+  }
+
+  bool stop(const Id& id, const Ended& e) override {
+    Copy& c = replica(id);
+    if (std::exchange(c.begun, false)) out_.emplace_back(End{e.id, e.at});
+    const bool was_ending = std::exchange(c.ending, true);
+    return e.was_merged() ? !c.merging : !was_ending;
+  }
+
+  void split(const Id& parent, const Ended& e, const Child& low, const Child& high) override {
+    replica(parent).asked = {low, high};
+    out_.emplace_back(Divide{e.id, e.attempt, e.point, e.cut->at, low, high});
+  }
+
+  void merge(const Id& id, const Id&, const Ended& low, const Ended& high, const Child& target) override {
+    replica(id).merging = true;
+    replica(id).asked = {target};
+    out_.emplace_back(Merge{low.id, high.id, low.attempt, low.cut->at, high.cut->at, target});
+  }
+
+  // An earlier split or merge may still produce the other input. Otherwise the target begins with an empty log.
+  void merge_alone(const Id& id, const Ended& present, const Ended& missing, const Child& target) override {
+    Copy& c = replica(id);
+    if (c.creating || c.merging || owner_.comes_of(in_.map, present.id) || owner_.comes_of(in_.map, missing.id)) return;
+    if (target.assignment.none()) return retire(id, kTargetMoved);
+    owner_.fall_behind(table_, {&c}, {Code::not_found, "the other partition of the merge is not on this server"}, out_);
+  }
+
+  void review_unlisted(const Id& id, const Ended* ended) override {
+    if (ended != nullptr && reconcile::assignment_in(ended->parent_assignments, id) == nullptr)
+      return retire(id, kReplaced);
+    Copy& c = replica(id);
+    c.orphan = ended == nullptr;
+    if (c.held.aside) return;
+    if (c.orphan && superseded(in_.map, c.held)) {
+      // drop_filled() decides whether it can go. Until then it must not serve direct reads.
+      if (!c.creating && owner_.awaits_successor(in_.map, c.held)) owner_.set_aside(c, true, out_);
+    } else if (!std::exchange(c.told, true)) {
+      report_unknown(base::Level::warn, c.held.partition, id);
+      if (std::exchange(c.begun, false)) out_.emplace_back(End{c.held.partition});
+    }
+  }
+
+  QuorumTables& owner_;
+  Table& table_;
+  Out& out_;
+};
+
 // --- maps ------------------------------------------------------------------------------------------
 
 QuorumTables::Out QuorumTables::map_read(Instant, const std::string& name, std::shared_ptr<const model::Metadata> map) {
   Out out;
   changed();
   CHECK(map != nullptr && map->replication == model::Replication::quorum);
-  if (const auto seen = self_.seen.find(map->table); seen != self_.seen.end() && map->txnseq < seen->second) {
-    out.emplace_back(Say{base::Level::error, "map-regressed",
-                         "table " + name + " went back to transaction " + to_string(map->txnseq) +
-                             "; this server has already applied " + to_string(seen->second)});
-    return out;
-  }
+  if (const auto seen = self_.seen.find(map->table); seen != self_.seen.end())
+    if (auto error = reconcile::regression(name, *map, seen->second)) return {std::move(*error)};
   auto& t = tables_[map->table];
   const bool first = t.map == nullptr;
   if (!first && map->txnseq <= t.map->txnseq) return out;
@@ -98,42 +187,14 @@ QuorumTables::Out QuorumTables::map_read(Instant, const std::string& name, std::
 
 // Brings the copies in line with the map; again and again without harm.
 void QuorumTables::arrange(Table& t, bool first, Out& out) {
-  follow_ended(t, out);
+  Policy pass(*this, t, first, out);
+  pass.replay();
   if (first) mark_empty(t);
   for (const auto& p : t.map->partitions) {
-    const auto* a = model::find_assignment(p, self_.server);
+    if (!pass.place(p)) return;
     auto* here = live(p.id);
-    if (here != nullptr && (a == nullptr || here->held.assignment != a->id)) {
-      drop(*here, std::string(kReplaced), out);
-      // That it is there is still to come, and its end: only then is there room for another of the partition.
-      if (here->creating) continue;
-      here = nullptr;
-    }
-    if (a == nullptr) continue;
-    if (here == nullptr) {
-      if (copies_.contains(a->id)) continue;  // aside, or on its way to the trash: nothing to do here
-      if (comes_of(*t.map, p.id)) continue;
-      if (lost(t, p, *a, first)) {
-        const std::string text = "METADATA of table " + t.name + " says that server " + self_.server.name +
-                                 " is a voter of partition " + to_string(p.id) + " (assignment " + to_string(a->id) +
-                                 "), but its log is not in this data directory. It cannot vote without the log";
-        if (first)
-          out.emplace_back(Exit{text});
-        else
-          out.emplace_back(Say{base::Level::error, "copy-lost", text});
-        if (first) return;
-        continue;
-      }
-      Copy copy;
-      copy.held = {p.id, a->id, p.region, t.map->table, p.interval, false};
-      const auto aside = aside_of(t, p.id, *a);
-      copy.held.whole = std::all_of(aside.begin(), aside.end(), [](const auto* c) { return c->held.whole; });
-      copy.creating = true;
-      ++t.creating;
-      copy.empty = !p.parent.none() && !a->source.none();
-      here = live_[p.id] = &copies_.emplace(a->id, std::move(copy)).first->second;
-      out.emplace_back(Create{here->held, t.name});
-    }
+    if (here == nullptr) continue;
+    pass.review(p.id, here->held.assignment);  // a replaced replica must not begin
     if (!here->creating) begin(*here, out);
     if (here->begun) tell(*here, *t.map, p, out);
     if (here->begun) show_reshape(*here, *t.map, out);
@@ -141,54 +202,21 @@ void QuorumTables::arrange(Table& t, bool first, Out& out) {
   observe(t, out);
   for (auto& [own, c] : copies_) {
     if (c.held.table != t.map->table || c.dropping || c.ending) continue;
-    const auto* p = t.map->find(c.held.partition);
-    const auto* ended = p == nullptr ? model::find_ended(*t.map, c.held.partition) : nullptr;
-    const auto is_own = [&own = own](const model::Assignment& a) { return a.id == own; };
-    const auto* those = p != nullptr ? &p->assignments : ended != nullptr ? &ended->parent_assignments : nullptr;
-    const bool replaced = those != nullptr && std::none_of(those->begin(), those->end(), is_own);
-    if (replaced) drop(c, std::string(kReplaced), out);
-    c.orphan = those == nullptr;
-    if (c.orphan && superseded(*t.map, c.held)) {
-      // drop_filled() decides below whether it can go. Until then it must not serve direct reads.
-      if (!c.held.aside && !c.creating && awaits_successor(*t.map, c.held)) set_aside(c, true, out);
-      continue;
-    }
-    if (p != nullptr || replaced || c.held.aside || std::exchange(c.told, true)) continue;
-    out.emplace_back(Say{base::Level::warn, "copy-unknown",
-                         place(c.held) + " of table " + t.name + " is not in METADATA; it is kept but not served"});
-    if (std::exchange(c.begun, false)) out.emplace_back(End{c.held.partition});
+    c.orphan = false;
+    pass.review(c.held.partition, own);
   }
   drop_filled(out);
 }
 
-// Should this copy have a log that is not here? One that came with the table has none yet, unless this server has
-// acted on that table before (S6).
-bool QuorumTables::lost(const Table& t, const model::Partition& p, const model::Assignment& a, bool first) const {
-  if (first && self_.fresh_under_known_name) return true;
-  if (!model::answers_reads(a.state)) return false;
-  if (was_parents(t, p.id, a)) return false;
-  // What it continues came with the table, perhaps, and this server was never there.
-  return !came_with_table(t, p.id, a) || self_.seen.contains(t.map->table);
+// Continues after a store operation, which others may have waited for.
+void QuorumTables::rearrange(Table& t, Out& out) {
+  if (!t.map->dropped) arrange(t, false, out);
+  remember(out);
 }
 
-bool QuorumTables::came_with_table(const Table& t, const model::PartitionId& partition,
-                                   const model::Assignment& a) const {
-  std::set<model::AssignmentId> seen{a.id};
-  for (std::vector<Tenure> todo{{partition, &a}}; !todo.empty();) {
-    const auto at = todo.back();
-    todo.pop_back();
-    if (at.own->source.none()) {
-      if (at.own->since.value != 1) return false;
-      continue;
-    }
-    const auto sources = sources_of(*t.map, at);
-    if (sources.empty()) return false;
-    for (const auto& source : sources) {
-      if (source.own == nullptr) return false;
-      if (seen.insert(source.own->id).second) todo.push_back(source);
-    }
-  }
-  return true;
+void QuorumTables::retry_at(Copy& c, Instant when) {
+  c.failed = any_failed_ = true;
+  c.again = when;
 }
 
 void QuorumTables::begin(Copy& c, Out& out) {
@@ -241,114 +269,7 @@ void QuorumTables::show_reshape(Copy& c, const model::Metadata& map, Out& out) {
 const model::EndedPartition* QuorumTables::ended_of(const Copy& parent) const {
   const auto t = tables_.find(parent.held.table);
   if (t == tables_.end() || !t->second.map) return nullptr;
-  const auto* e = model::find_ended(*t->second.map, parent.held.partition);
-  if (e == nullptr || !e->cut) return nullptr;
-  const bool ours = std::any_of(e->parent_assignments.begin(), e->parent_assignments.end(),
-                                [&](const auto& a) { return a.id == parent.held.assignment; });
-  return ours ? e : nullptr;
-}
-
-std::vector<const model::EndedPartition*> QuorumTables::parents_of(const model::Metadata& map,
-                                                                   const model::PartitionId& partition) {
-  if (const auto* e = model::find_parent(map, partition)) return {e};
-  auto both = model::find_merged(map, partition);
-  if (both.size() != 2) both.clear();
-  return both;
-}
-
-// A merge's target names the lower one's; the higher one's is this server's, too.
-std::vector<QuorumTables::Tenure> QuorumTables::sources_of(const model::Metadata& map, const Tenure& of) const {
-  std::vector<Tenure> sources;
-  const auto parents = parents_of(map, of.partition);
-  for (const auto* e : parents) {
-    const bool by_server = e != parents.front();
-    const auto own = std::find_if(e->parent_assignments.begin(), e->parent_assignments.end(), [&](const auto& p) {
-      return by_server ? p.server == self_.server : p.id == of.own->source;
-    });
-    const bool ours = own != e->parent_assignments.end() && own->server == self_.server;
-    sources.push_back({e->id, ours ? &*own : nullptr});
-  }
-  return sources;
-}
-
-// In order of the maps: what comes of one may have ended, too.
-void QuorumTables::follow_ended(Table& t, Out& out) {
-  for (const auto& e : t.map->ended) {
-    if (e.was_merged()) {
-      if (live(e.id) != nullptr) merge(t, e.into, out);
-      continue;
-    }
-    auto* parent = live(e.id);
-    if (parent == nullptr || parent->creating || parent->ending || ended_of(*parent) == nullptr) continue;
-    divide(t, *parent, e, out);
-  }
-}
-
-// It takes no part any more; what becomes of its copy is still to be seen.
-void QuorumTables::end(const model::EndedPartition& e, Copy& c, Out& out) {
-  if (std::exchange(c.begun, false)) out.emplace_back(End{e.id, e.at});
-  c.ending = true;
-}
-
-Child QuorumTables::child_here(const model::Metadata& map, const model::PartitionId& child,
-                               const model::AssignmentId& parent) const {
-  const auto mine = [&](const std::vector<model::Assignment>& assignments, model::Region region) {
-    for (const auto& a : assignments)
-      if (a.server == self_.server && a.source == parent) return Child{child, region, a.id};
-    return Child{child, region, {}};
-  };
-  if (const auto* p = map.find(child)) return mine(p->assignments, p->region);
-  if (const auto* e = model::find_ended(map, child)) return mine(e->parent_assignments, e->region);
-  return {child, {}, {}};
-}
-
-Child QuorumTables::target_here(const model::Metadata& map, const model::PartitionId& target) const {
-  const auto both = parents_of(map, target);
-  if (both.empty()) return {target, {}, {}};
-  for (const auto& a : both.front()->parent_assignments)
-    if (a.server == self_.server) return child_here(map, target, a.id);
-  return {target, {}, {}};
-}
-
-void QuorumTables::divide(Table& t, Copy& parent, const model::EndedPartition& e, Out& out) {
-  end(e, parent, out);
-  ask_divide(t, parent, e, out);
-}
-
-void QuorumTables::ask_divide(const Table& t, Copy& parent, const model::EndedPartition& e, Out& out) {
-  const auto own = parent.held.assignment;
-  const auto low = child_here(*t.map, e.low, own), high = child_here(*t.map, e.high, own);
-  if (low.assignment.none() && high.assignment.none())
-    return drop(parent, "neither child is on this server any more", out);
-  parent.asked = {low, high};
-  out.emplace_back(Divide{e.id, e.attempt, e.point, e.cut->at, low, high});
-}
-
-void QuorumTables::merge(Table& t, const model::PartitionId& target, Out& out) {
-  const auto both = parents_of(*t.map, target);
-  std::vector<Copy*> here;
-  bool waits = false;
-  for (const auto* e : both) {
-    auto* c = live(e->id);
-    if (c == nullptr || ended_of(*c) == nullptr) continue;
-    here.push_back(c);
-    waits = waits || c->creating;
-    end(*e, *c, out);
-  }
-  if (here.empty() || waits || here.front()->merging) return;
-  if (here.size() < both.size() &&
-      std::any_of(both.begin(), both.end(), [&](const auto* e) { return comes_of(*t.map, e->id); }))
-    return;
-  const auto child = target_here(*t.map, target);
-  if (child.assignment.none()) {
-    for (auto* c : here) drop(*c, "the merged partition is no longer on this server", out);
-    return;
-  }
-  if (here.size() < both.size())
-    return fall_behind(t, here, {Code::not_found, "the other partition of the merge is not on this server"}, out);
-  here.front()->merging = true;
-  here.front()->asked = {child};
-  out.emplace_back(Merge{both[0]->id, both[1]->id, both[0]->attempt, both[0]->cut->at, both[1]->cut->at, child});
+  return reconcile::Lineage(*t->second.map, self_.server).end_of(parent.held.partition, parent.held.assignment);
 }
 
 // What the store could not end: it is tried again, or it never can be, and all of the table's copies are looked at.
@@ -361,16 +282,14 @@ bool QuorumTables::failed_to_end(Instant now, Table& t, const std::vector<Copy*>
   const auto code = status.error().code;
   if (code == Code::not_found || code == Code::exists || code == Code::corrupt) {
     fall_behind(t, parents, status.error(), out);
-    arrange(t, false, out);
-    remember(out);
+    rearrange(t, out);
     return true;
   }
   const bool soon = code == Code::unavailable;
   if (!soon)
     out.emplace_back(Say{base::Level::error, first.merging ? "merge" : "divide",
-                         place(first.held) + ": " + to_string(status.error())});
-  first.failed = any_failed_ = true;
-  first.again = now + (soon ? kDivideAgain : kAgainEvery);
+                         replica_name(first.held) + ": " + to_string(status.error())});
+  retry_at(first, now + (soon ? kDivideAgain : kAgainEvery));
   return true;
 }
 
@@ -403,8 +322,7 @@ QuorumTables::Out QuorumTables::divided(Instant now, const model::PartitionId& p
   } else {
     copies_.erase(held.assignment);
   }
-  arrange(t, false, out);
-  remember(out);
+  rearrange(t, out);
   return out;
 }
 
@@ -415,7 +333,7 @@ QuorumTables::Out QuorumTables::merged(Instant now, const model::PartitionId& pa
   const auto* e = low == nullptr || !low->merging ? nullptr : ended_of(*low);
   if (e == nullptr) return out;
   auto& t = tables_.at(low->held.table);
-  const auto both = parents_of(*t.map, e->into);
+  const auto both = reconcile::Lineage(*t.map, self_.server).parents(e->into);
   auto* high = both.empty() ? nullptr : live(both.back()->id);
   if (high == nullptr || !high->ending) return out;
   if (failed_to_end(now, t, {low, high}, status, out)) return out;
@@ -427,8 +345,7 @@ QuorumTables::Out QuorumTables::merged(Instant now, const model::PartitionId& pa
   inherit(target, *low, {low->held.interval.begin, high->held.interval.end});
   copies_.erase(low_id);
   copies_.erase(high_id);
-  arrange(t, false, out);
-  remember(out);
+  rearrange(t, out);
   return out;
 }
 
@@ -437,7 +354,7 @@ QuorumTables::Out QuorumTables::merged(Instant now, const model::PartitionId& pa
 void QuorumTables::fall_behind(Table& t, const std::vector<Copy*>& parents, const base::Error& why, Out& out) {
   for (auto* parent : parents) {
     out.emplace_back(Say{base::Level::warn, "behind-a-reshape",
-                         place(parent->held) + ": " + why.text + "; its successors will be bootstrapped again"});
+                         replica_name(parent->held) + ": " + why.text + "; its successors will be bootstrapped again"});
     parent->ending = parent->merging = false;
     set_aside(*parent, why.code == Code::not_found, out);
   }
@@ -451,7 +368,7 @@ void QuorumTables::mark_empty(Table& t) {
     if (a == nullptr) continue;
     const auto it = copies_.find(a->id);
     if (it == copies_.end() || it->second.dropping) continue;
-    if (was_parents(t, p.id, *a) || (it->second.held.blank && !p.parent.none())) it->second.empty = true;
+    if (!aside_of(t, p.id, *a).empty() || (it->second.held.blank && !p.parent.none())) it->second.empty = true;
   }
 }
 
@@ -459,20 +376,12 @@ void QuorumTables::mark_empty(Table& t) {
 std::vector<const QuorumTables::Copy*> QuorumTables::aside_of(const Table& t, const model::PartitionId& partition,
                                                               const model::Assignment& a) const {
   std::vector<const Copy*> found;
-  std::set<model::AssignmentId> seen{a.id};
-  for (std::vector<Tenure> todo{{partition, &a}}; !todo.empty();) {
-    const auto at = todo.back();
-    todo.pop_back();
-    if (at.own->source.none()) continue;
-    for (const auto& source : sources_of(*t.map, at)) {
-      if (source.own == nullptr || !seen.insert(source.own->id).second) continue;
-      const auto it = copies_.find(source.own->id);
-      if (it == copies_.end() || it->second.held.table != t.map->table)
-        todo.push_back(source);
-      else if (it->second.held.aside && !it->second.dropping)
-        found.push_back(&it->second);
-    }
-  }
+  reconcile::Lineage(*t.map, self_.server).visit_ancestors(partition, a, [&](const model::AssignmentId& id) {
+    const auto it = copies_.find(id);
+    if (it == copies_.end() || it->second.held.table != t.map->table) return true;
+    if (it->second.held.aside && !it->second.dropping) found.push_back(&it->second);
+    return false;
+  });
   return found;
 }
 
@@ -480,7 +389,7 @@ std::vector<const QuorumTables::Copy*> QuorumTables::aside_of(const Table& t, co
 bool QuorumTables::comes_of(const model::Metadata& map, const model::PartitionId& partition) const {
   std::set<model::PartitionId> seen{partition};
   for (std::vector<model::PartitionId> todo{partition}; !todo.empty();) {
-    const auto parents = parents_of(map, todo.back());
+    const auto parents = reconcile::Lineage(map, self_.server).parents(todo.back());
     todo.pop_back();
     for (const auto* e : parents) {
       const auto* parent = live(e->id);
@@ -519,9 +428,7 @@ bool QuorumTables::has_children(const model::Metadata& map, const model::EndedPa
   for (std::vector<Ended> todo{{&ended, assignment}}; !todo.empty();) {
     const auto [e, own] = todo.back();
     todo.pop_back();
-    const auto became = e->was_merged() ? std::vector{target_here(map, e->into)}
-                                        : std::vector{child_here(map, e->low, own), child_here(map, e->high, own)};
-    for (const auto& child : became) {
+    for (const auto& child : reconcile::Lineage(map, self_.server).successors(*e, own)) {
       if (child.assignment.none() || !seen.insert(child.assignment).second) continue;
       const auto it = copies_.find(child.assignment);
       if (it != copies_.end() && it->second.begun) {
@@ -631,14 +538,10 @@ std::set<model::PartitionId> QuorumTables::known_partitions() const {
 void QuorumTables::observe(Table& t, Out& out) {
   if (!t.map) return;
   if (!t.map->dropped) {
-    model::TxnSeq at;
-    for (const auto& e : t.map->ended) {
-      for (const auto& a : e.parent_assignments) {
-        if (a.server != self_.server) continue;
-        if (copies_.contains(a.id)) return;
-        at = std::max(at, e.at);
-      }
-    }
+    const reconcile::Lineage lineage(*t.map, self_.server);
+    for (const auto& e : t.map->ended)
+      if (const auto* a = lineage.own(e); a != nullptr && copies_.contains(a->id)) return;
+    const auto at = lineage.last_end();
     if (at <= t.observed_at) return;
     if (at > t.settled) {
       if (at > std::exchange(t.settling, std::max(t.settling, at))) out.emplace_back(Settle{t.map->table, at});
@@ -696,9 +599,8 @@ QuorumTables::Out QuorumTables::created(Instant now, const model::AssignmentId& 
   auto* c = it == copies_.end() ? nullptr : &it->second;
   if (c == nullptr || !c->creating) return out;
   if (!status) {
-    out.emplace_back(Say{base::Level::error, "create", place(c->held) + ": " + to_string(status.error())});
-    c->failed = any_failed_ = true;
-    c->again = now + kAgainEvery;
+    out.emplace_back(Say{base::Level::error, "create", replica_name(c->held) + ": " + to_string(status.error())});
+    retry_at(*c, now + kAgainEvery);
     return out;
   }
   c->creating = false;
@@ -707,16 +609,14 @@ QuorumTables::Out QuorumTables::created(Instant now, const model::AssignmentId& 
   --t.creating;
   if (!c->why.empty()) {
     drop(*c, std::exchange(c->why, {}), out);
-    if (t.map && !t.map->dropped) arrange(t, false, out);  // another may have waited for that
-    remember(out);
+    rearrange(t, out);
     return out;
   }
   begin(*c, out);
   // It may have been split or merged meanwhile. With a table come thousands: what rests on all of them is seen to with
   // the last.
   if (c->begun && t.creating > 0) return out;
-  if (t.map && !t.map->dropped) arrange(t, false, out);
-  remember(out);
+  rearrange(t, out);
   return out;
 }
 
@@ -727,9 +627,8 @@ QuorumTables::Out QuorumTables::dropped(Instant now, const model::AssignmentId& 
   const auto it = copies_.find(assignment);
   if (it == copies_.end() || !it->second.dropping) return out;
   if (!status) {
-    out.emplace_back(Say{base::Level::error, "drop", place(it->second.held) + ": " + to_string(status.error())});
-    it->second.failed = any_failed_ = true;
-    it->second.again = now + kAgainEvery;
+    out.emplace_back(Say{base::Level::error, "drop", replica_name(it->second.held) + ": " + to_string(status.error())});
+    retry_at(it->second, now + kAgainEvery);
     return out;
   }
   const auto uuid = it->second.held.table;
@@ -738,14 +637,13 @@ QuorumTables::Out QuorumTables::dropped(Instant now, const model::AssignmentId& 
   for (const auto& [own, c] : copies_)
     if (c.held.table == uuid) return out;
   if (self_.seen.erase(uuid) != 0) out.emplace_back(Remember{self_.seen});
-  if (const auto t = tables_.find(uuid); t != tables_.end()) observe(t->second, out);
   return out;
 }
 
 QuorumTables::Out QuorumTables::tick(Instant now) {
   Out out;
   if (!std::exchange(any_failed_, false)) return out;
-  std::set<model::TableUuid> rearrange;
+  std::set<model::TableUuid> given_up;
   for (auto& [own, c] : copies_) {
     any_failed_ |= c.failed && now < c.again;
     if (!c.failed || now < c.again) continue;
@@ -758,24 +656,19 @@ QuorumTables::Out QuorumTables::tick(Instant now) {
       c.creating = false;
       --t->second.creating;
       drop(c, std::exchange(c.why, {}), out);
-      rearrange.insert(t->first);
+      given_up.insert(t->first);
     } else if (c.dropping) {
       out.emplace_back(Drop{c.held.partition, c.held.assignment, c.why});
     }
     if (!c.ending || t == tables_.end()) continue;
     const auto* e = ended_of(c);
-    if (e == nullptr) continue;
-    if (e->was_merged()) {
-      if (std::exchange(c.merging, false)) merge(t->second, e->into, out);
-      continue;
-    }
-    ask_divide(t->second, c, *e, out);
+    // Clearing the flag makes the reconciler ask the store again.
+    if (e != nullptr && std::exchange(e->was_merged() ? c.merging : c.ending, false))
+      Policy(*this, t->second, false, out).replay(*e);
   }
-  for (const auto& uuid : rearrange) {
+  for (const auto& uuid : given_up) {
     changed();
-    auto& t = tables_.at(uuid);
-    if (t.map && !t.map->dropped) arrange(t, false, out);
-    remember(out);
+    rearrange(tables_.at(uuid), out);
   }
   return out;
 }

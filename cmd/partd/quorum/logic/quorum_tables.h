@@ -5,7 +5,8 @@
 //   QuorumTables tables(self);
 //   for (auto& e : tables.map_read(now, "orders", map)) std::visit(perform, e);
 //   tables.where("orders", key, txnseq)     // the copy here, another server, or why not
-// Effects are performed in order.
+// Effects are performed in order. The shared reconciler (cmd/partd/reconcile/logic/reconciler.h) compares the replicas
+// with each map; QuorumTables::Policy is its policy for quorum tables.
 //
 // Invariants
 //   * A copy is made only for an assignment that the map names and that cannot have held data: one that came with the
@@ -57,6 +58,7 @@
 #include "lib/common/model/map/metadata.h"
 #include "cmd/partd/quorum/logic/quorum_cut.h"
 #include "cmd/partd/quorum/logic/quorum_types.h"
+#include "cmd/partd/reconcile/logic/effects.h"
 
 namespace cantle::proto {
 
@@ -110,11 +112,7 @@ struct ShowReshape {
   model::PartitionId partition;
   quorum::ReshapeSeen seen;
 };  // to a replica that was begun: what the map says of its split or merge
-struct Child {
-  model::PartitionId partition;
-  model::Region region;
-  model::AssignmentId assignment;  // none: it is not here any more
-};
+using reconcile::Child;
 struct Divide {
   model::PartitionId parent;
   model::AttemptId attempt;
@@ -133,29 +131,17 @@ struct SetAside {
   model::AssignmentId assignment;
   bool whole = true;  // of Held: it is durable with the rest
 };
-struct Drop {
-  model::PartitionId partition;
-  model::AssignmentId assignment;
-  std::string why;
-};  // to the trash; answered with dropped()
+using reconcile::Drop;  // answered with dropped()
 struct Settle {
   model::TableUuid table;
   model::TxnSeq txnseq;
 };  // answered with settled(), once the index has all that was called back before
-struct PublishObserved {
-  std::string table;
-  model::TxnSeq txnseq;
-};  // observed/<server>: what this map asked of this server is done and durable
+using reconcile::PublishObserved;
 struct Remember {
   std::map<model::TableUuid, model::TxnSeq> seen;
 };
-struct Say {
-  base::Level level = base::Level::warn;
-  std::string what, text;
-};
-struct Exit {
-  std::string text;
-};  // wrong identity: exit status 78
+using reconcile::Exit;
+using reconcile::Say;
 using Effect = std::variant<Create, Begin, Tell, ShowReshape, End, Divide, Merge, SetAside, Drop, Settle,
                             PublishObserved, Remember, Say, Exit>;
 using Effects = std::vector<Effect>;
@@ -222,6 +208,7 @@ class QuorumTables {
   const std::set<model::ServerId>& partners() const;  // servers that share a partition with this one
 
  private:
+  class Policy;
   struct Table {
     std::string name;
     std::shared_ptr<const model::Metadata> map;
@@ -249,46 +236,25 @@ class QuorumTables {
   const Copy* live(const model::PartitionId& partition) const;
   const Table* table(std::string_view name) const;
   void arrange(Table& table, bool first, Out& out);
-  bool lost(const Table& table, const model::Partition& partition, const model::Assignment& a, bool first) const;
+  void rearrange(Table& table, Out& out);
+  void retry_at(Copy& copy, base::Instant when);
   void set_aside(Copy& copy, bool whole, Out& out);
   void drop(Copy& copy, std::string why, Out& out);
   void drop_table(const model::TableUuid& table, Out& out);
   void begin(Copy& copy, Out& out);
   void tell(Copy& copy, const model::Metadata& map, const model::Partition& partition, Out& out);
   void show_reshape(Copy& copy, const model::Metadata& map, Out& out);
-  void follow_ended(Table& table, Out& out);
-  void divide(Table& table, Copy& parent, const model::EndedPartition& ended, Out& out);
-  void ask_divide(const Table& table, Copy& parent, const model::EndedPartition& ended, Out& out);
-  void merge(Table& table, const model::PartitionId& target, Out& out);
   bool failed_to_end(base::Instant now, Table& table, const std::vector<Copy*>& parents, const base::Status& status,
                      Out& out);
   void inherit(const quorum_tables::Child& child, const Copy& parent, model::Interval interval);
-  void end(const model::EndedPartition& ended, Copy& copy, Out& out);
-  quorum_tables::Child child_here(const model::Metadata& map, const model::PartitionId& child,
-                                  const model::AssignmentId& parent) const;
   bool has_children(const model::Metadata& map, const model::EndedPartition& ended,
                     const model::AssignmentId& own) const;
   const model::EndedPartition* ended_of(const Copy& parent) const;
-  quorum_tables::Child target_here(const model::Metadata& map, const model::PartitionId& target) const;
-  // What a partition was made of: the one that was split, or the two that were merged, as far as that is remembered.
-  static std::vector<const model::EndedPartition*> parents_of(const model::Metadata& map,
-                                                              const model::PartitionId& partition);
-  // A partition, and its assignment to this server.
-  struct Tenure {
-    model::PartitionId partition;
-    const model::Assignment* own = nullptr;
-  };
-  // What it goes on from, one for each of parents_of(); no assignment: that was not here.
-  std::vector<Tenure> sources_of(const model::Metadata& map, const Tenure& of) const;
   void fall_behind(Table& table, const std::vector<Copy*>& parents, const base::Error& why, Out& out);
   void mark_empty(Table& table);
   bool comes_of(const model::Metadata& map, const model::PartitionId& partition) const;
   std::vector<const Copy*> aside_of(const Table& table, const model::PartitionId& partition,
                                     const model::Assignment& a) const;
-  bool was_parents(const Table& table, const model::PartitionId& partition, const model::Assignment& a) const {
-    return !aside_of(table, partition, a).empty();
-  }
-  bool came_with_table(const Table& table, const model::PartitionId& partition, const model::Assignment& a) const;
   bool awaits_successor(const model::Metadata& map, const quorum_tables::Held& old) const;
   void drop_filled(Out& out);
   void remember(Out& out);

@@ -35,8 +35,8 @@ class PushParts : public testing::Test, protected Parts {
   Child own() const { return {partition.id, id_of(p1), partition.region}; }
   Recovery::Sources sources() const { return {*first_map, partition, p1, reach}; }
   Replica& serve() {
-    reconciler.reconcile(table, true);
-    reconciler.on(Created{partition.id, base::ok()});
+    reconciler(table, true).run();
+    created(Created{partition.id, base::ok()});
     effects.clear();
     return *replicas.live(partition.id);
   }
@@ -177,9 +177,9 @@ TEST_F(PushParts, history_reports_a_replica_as_lost_only_after_it_was_created) {
   history.add_uncreated(table.uuid(), a.id);
   history.record_settled(table);
   EXPECT_EQ(history.applied(table.uuid()), TxnSeq{});
-  EXPECT_FALSE(history.lost(table, a, &partition, false));
+  EXPECT_FALSE(history.lost(table, a, &partition));
   history.created(table, a.id);
-  EXPECT_TRUE(history.lost(table, a, &partition, false));
+  EXPECT_TRUE(history.lost(table, a, &partition));
 }
 
 TEST_F(PushParts, reporter_publishes_a_split_after_older_appends_end) {
@@ -219,11 +219,11 @@ TEST_F(PushParts, store_ops_retry_a_failed_set_aside_before_the_map_settles) {
 }
 
 TEST_F(PushParts, reconciler_repeats_a_creation_only_after_it_failed) {
-  EXPECT_TRUE(reconciler.reconcile(table, true));
-  reconciler.reconcile(table);
+  EXPECT_TRUE(reconciler(table, true).run());
+  reconciler(table).run();
   EXPECT_EQ(take<Create>(), 1u);
-  reconciler.on(Created{partition.id, base::fail(disk_full)});
-  reconciler.reconcile(table);
+  created(Created{partition.id, base::fail(disk_full)});
+  reconciler(table).run();
   EXPECT_EQ(take<Create>(), 1u);
 }
 

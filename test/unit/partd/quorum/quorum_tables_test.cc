@@ -214,7 +214,9 @@ TEST(QuorumTables, s06_a_copy_that_was_there_and_is_not_any_more_is_not_made_ane
   self.seen[rig.map.table] = {1};
   rig.restart(self);
   rig.install();
-  EXPECT_EQ(rig.of<Exit>().size(), 1u);
+  const auto exits = rig.of<Exit>();
+  ASSERT_EQ(exits.size(), 1u);
+  EXPECT_TRUE(exits[0].text.ends_with("zkctl node replace p1 NEW"));
   EXPECT_TRUE(rig.of<Create>().empty());
 }
 
