@@ -83,9 +83,7 @@ uint64_t View::expire_fields(const std::string& key, uint64_t limit) {
 
 base::Result<int64_t> View::require_field_ttls(const std::string& key) {
   auto& store = workspace.store;
-  // After an upgrade, any request makes the client fetch the new map.
-  if (!store.may_store_field_ttls())
-    workspace.require(store.transact({get_op(store.table(), {internal_key(""), false})}, {}));
+  if (!store.may_store_field_ttls()) workspace.require(fetch_map(store));  // the table may have been upgraded
   if (store.may_store_field_ttls()) return workspace.field_time(locate_key(db, key));
   return base::fail(base::Code::invalid, "ERR " + field_ttl_advice(store.table()));
 }

@@ -62,7 +62,7 @@ class Transaction {
     // The other units then run again without the cancelled ones, unless the commit may have been applied.
     store.retry_check = retry_check_ = std::make_shared<const client::RetryCheck>(
         [this](base::Duration elapsed) { return refuse_retries(units_, elapsed) == 0; });
-    reads_.reserver.expect_writes(traits.contended);
+    reads_.expect_writes(traits.contended);
     // WATCH compares versions.
     if (std::ranges::all_of(units_, [](const Unit* unit) { return unit->watched.empty(); }))
       reads_.use_predictor(store.predictor());
@@ -220,7 +220,7 @@ class Transaction {
     traits_.conflicted = true;
     reads_.allow_trials();
     // A smaller group helps only if this one took too long for its reservation.
-    const auto tolerated = reads_.reserver.covers_run() ? kReservedConflictsMax : client::kConflictsBeforeReserving;
+    const auto tolerated = reads_.reservation_covers_run() ? kReservedConflictsMax : client::kConflictsBeforeReserving;
     current ? reads_.conflict(check.key, std::move(*current)) : reads_.conflict();
     // Reads and writes share a commit only until that causes a conflict.
     const auto other_kind = std::ranges::find_if(

@@ -363,8 +363,7 @@ bool ClusterStore::use_memory(size_t bytes) {
 }
 
 base::Status ClusterStore::begin_run() {
-  // The keys of new pages depend on the map, and any request fetches it.
-  if (!map_) TRY(transact({get_op(table(), {internal_key(""), false})}, {}));
+  if (!map_) TRY(fetch_map(*this));  // the keys of new pages depend on it
   while (!memory_.resize(reserved_bytes_)) {
     if (now() >= deadline_)
       return base::fail(Code::overloaded,

@@ -33,27 +33,29 @@ model::TxnOp get_op(const std::string& table, const KeyRead& read) {
   return op;
 }
 
-const model::TxnValue& ReadSet::Read::state() const {
-  static const model::TxnValue absent;
-  return found ? *found : absent;
+base::Status fetch_map(Store& store) {
+  TRY(store.transact({get_op(store.table(), {internal_key(""), false})}, {}));
+  return base::ok();
 }
 
 bool ReadSet::lacks(const KeyRead& read) const {
-  const auto known = keys_.find(read.key);
-  return known == keys_.end() || (read.whole && !known->second.whole);
+  const auto known = reads_.keys.find(read.key);
+  return known == reads_.keys.end() || (read.whole && !known->second.whole);
 }
 
 // A contended run must read its first keys, because that reserves them.
 void ReadSet::predict(std::span<const KeyRead> keys) {
-  if (predictor_ == nullptr || !first_run_ || (reserver.active() && keys_.empty())) return;
+  if (predictor_ == nullptr || !first_run_ || (reservations_.active() && reads_.keys.empty())) return;
   if (store_.predictor() == nullptr) return;  // the caller may have lost its role during the run
   const auto now = store_.wall_ms();
   for (const auto& wanted : keys) {
     if (bytes_ > kPredictedBytesMax) return;
-    auto state = keys_.contains(wanted.key) ? std::nullopt : predictor_->predict(wanted.key, now);
+    auto state = reads_.keys.contains(wanted.key) ? std::nullopt : predictor_->predict(wanted.key, now);
     if (!state) continue;
     bytes_ += kReadEntryBytes + wanted.key.size();
-    set_state(keys_[wanted.key] = {.whole = true, .predicted = true}, std::move(*state));
+    auto& read = reads_.keys[wanted.key];
+    read.whole = read.predicted = true;
+    set_state(read, std::move(*state));
   }
 }
 
@@ -103,13 +105,13 @@ std::vector<KeyRead> ReadSet::take_expected(size_t count) {
 }
 
 base::Result<bool> ReadSet::fetch_distinct(std::span<const KeyRead> wanted) {
-  TRY_ASSIGN(auto reply, reserver.read(wanted));
-  ++instants_;
+  TRY_ASSIGN(auto reply, send_reads(wanted));
+  ++reads_.instants;
   run_.small_requests += wanted.size() < std::min(kSmallRequestKeys, request_keys_);
   bool repeatable = true;
   auto value = reply.values.begin();
   for (const auto& [key, whole] : wanted) {
-    const auto [entry, is_new] = keys_.try_emplace(key);
+    const auto [entry, is_new] = reads_.keys.try_emplace(key);
     auto& read = entry->second;
     if (is_new) bytes_ += kReadEntryBytes + key.size();
     if (read.used != 0) {
@@ -119,7 +121,7 @@ base::Result<bool> ReadSet::fetch_distinct(std::span<const KeyRead> wanted) {
     }
     read.whole = whole || value->length.value_or(0) <= value->value.size();
     // The bulk of a large run would only evict other keys.
-    if (predictor_ != nullptr && keys_.size() <= model::kTxnKeysMax)
+    if (predictor_ != nullptr && reads_.keys.size() <= model::kTxnKeysMax)
       predictor_->note_read(key, *value, store_.wall_ms());
     set_state(read, std::move(*value++));
   }
@@ -127,20 +129,20 @@ base::Result<bool> ReadSet::fetch_distinct(std::span<const KeyRead> wanted) {
 }
 
 void ReadSet::set_state(Read& read, model::TxnValue state) {
-  if (!read.found && !state.found) return;
-  if (!read.found) read.found = std::make_unique<model::TxnValue>();
+  if (!read.value && !state.found) return;
+  if (!read.value) read.value = std::make_unique<model::TxnValue>();
   bytes_ += sizeof(state) + state.value.size();
-  *read.found = std::move(state);
+  *read.value = std::move(state);
 }
 
 bool ReadSet::starts_trial() {
   if (trials_left_ == 0 || run_.small_requests < reads_before_trial_) return false;
-  run_.guesses_left = kGuessesPerKey * keys_.size();
+  run_.guesses_left = kGuessesPerKey * reads_.keys.size();
   return run_.trial = true;
 }
 
 void ReadSet::guess(const KeyRead& read) {
-  const auto [entry, is_new] = keys_.try_emplace(read.key);
+  const auto [entry, is_new] = reads_.keys.try_emplace(read.key);
   auto& known = entry->second;
   if (is_new) {
     known.guessed = true;
@@ -159,16 +161,15 @@ bool ReadSet::trial_is_over() {
 }
 
 void ReadSet::note_large_run() {
-  if (run_.trial || !reserver.expect_long_run() || keys_.empty()) return;
+  if (run_.trial || !expect_long_run() || reads_.keys.empty()) return;
   run_.trial = run_.unreserved = true;
 }
 
 const model::TxnValue* ReadSet::use(const std::string& key, bool whole) {
-  const auto known = keys_.find(key);
-  if (known == keys_.end() || (whole && !known->second.whole)) return nullptr;
+  const auto known = reads_.keys.find(key);
+  if (known == reads_.keys.end() || (whole && !known->second.whole)) return nullptr;
   auto& read = known->second;
-  if (read.used == 0) {
-    read.used = static_cast<uint32_t>(++run_.used_keys);
+  if (reads_.use(read)) {
     run_.used_bytes += key.size() + read.state().value.size();
     run_.used_prediction |= read.predicted;
   }
@@ -176,43 +177,47 @@ const model::TxnValue* ReadSet::use(const std::string& key, bool whole) {
 }
 
 const model::TxnValue* ReadSet::peek(const std::string& key) const {
-  const auto known = keys_.find(key);
-  return known == keys_.end() ? nullptr : &known->second.state();
+  const auto known = reads_.keys.find(key);
+  return known == reads_.keys.end() ? nullptr : &known->second.state();
 }
 
 base::Result<model::ScanReply> ReadSet::scan(model::ScanRequest request) {
   request.with_stamp = true;
-  TRY_ASSIGN(auto page, reserver.scan(std::move(request)));
-  ranges_.push_back({.op = model::TxnOpKind::unchanged, .table = store_.table(), .stamp = page.stamp});
+  // A reserved range stops the writers of unrelated keys, so it is a last resort.
+  const bool reserves = conflicts() >= (reservations_.long_run() ? 1 : client::kConflictsBeforeReserving);
+  request.reservation = reserves ? read_reservation() : std::nullopt;
+  auto page = store_.scan(request);
+  if (!page) return page.error().code == base::Code::denied && reservations_.deny() ? scan(std::move(request)) : page;
+  const auto& check = reads_.add_range(store_.table(), page->stamp);
+  if (request.reservation && page->stamp) reservations_.hold_range(std::nullopt, check);
   return page;
 }
 
 void ReadSet::add_checks(std::vector<model::TxnOp>& ops) const {
-  ops.reserve(ops.size() + run_.used_keys + ranges_.size());
-  for (const auto& [key, read] : keys_) {
-    if (read.used == 0) continue;
+  ops.reserve(ops.size() + reads_.used_keys + reads_.ranges.size());
+  reads_.for_each_used([&](const std::string& key, const Read& read) {
     auto& check = ops.emplace_back(client::check_of_read(store_.table(), key, read.state()));
-    if (!read.predicted || !read.found) continue;
-    check.expect.emplace().value = read.found->value;
-    check.expires_ms = read.found->expires_ms.value_or(0);
-  }
-  ops.insert(ops.end(), ranges_.begin(), ranges_.end());
+    if (!read.predicted || !read.value) return;
+    check.expect.emplace().value = read.value->value;
+    check.expires_ms = read.value->expires_ms.value_or(0);
+  });
+  ops.insert(ops.end(), reads_.ranges.begin(), reads_.ranges.end());
 }
 
 base::Result<model::TxnReply> ReadSet::commit(std::vector<model::TxnOp> ops, bool drains) {
   if (std::ranges::none_of(ops, model::is_write, &model::TxnOp::op)) {
     const bool fits = ops.size() <= model::kTxnBasicKeysMax || model::check_txn(ops);
     if (!fits && run_.used_prediction) return model::TxnReply{};  // a value can change and change back between pieces
-    if (fits) return reserver.commit(std::move(ops), false);
+    if (fits) return send_commit(std::move(ops), false);
     run_.validated_in_pieces = true;
-    return validate_in_pieces(store_, std::move(ops), [this] { reserver.renew_if_due(); });
+    return validate_in_pieces(store_, std::move(ops), [this] { renew_if_due(); });
   }
   // A write of one key normally goes in a cheaper request, which has no such flag.
   const bool drain = drains && (table_full_ || ops.size() > 2);
-  if (!table_full_) return reserver.commit(std::move(ops), drain);
+  if (!table_full_) return send_commit(std::move(ops), drain);
   const size_t given = ops.size();
   const auto added = checks_values_ ? add_value_checks(ops) : base::ok();
-  auto reply = added ? reserver.commit(std::move(ops), drain) : base::fail(added.error());
+  auto reply = added ? send_commit(std::move(ops), drain) : base::fail(added.error());
   if (!reply && reply.error().code == base::Code::too_large) return base::fail(*table_full_);
   if (reply && reply->failed >= given) return model::TxnReply{};
   return reply;
@@ -221,7 +226,7 @@ base::Result<model::TxnReply> ReadSet::commit(std::vector<model::TxnOp> ops, boo
 // Beyond the margin for draining, a table still accepts a transaction whose checks prove that it frees space.
 bool ReadSet::retry_when_full(const base::Error& error, bool drains) {
   if (!std::exchange(table_full_, error) && drains) return true;
-  return !keys_.empty() && !std::exchange(checks_values_, true);
+  return !reads_.keys.empty() && !std::exchange(checks_values_, true);
 }
 
 // It checks only as many of the old values as the proof needs, because those of a large delete fit in no request.
@@ -252,25 +257,25 @@ base::Status ReadSet::add_value_checks(std::vector<model::TxnOp>& ops) {
 }
 
 void ReadSet::clear() {
-  reserver.end_run();
-  keys_.clear();
-  ranges_.clear();
+  if (reservations_.contention().reserves()) {
+    auto release = reservations_.end_run(store_.wall_ms(), store_.random());
+    if (!release.reads.empty()) store_.release(std::move(release.reads), *release.reservation);
+  }
+  reads_.clear();
   expected_.clear();
-  instants_ = bytes_ = 0;
+  bytes_ = 0;
   first_run_ = false;
   run_ = {};
 }
 
 std::list<KeyRead> ReadSet::used_in_order() const {
-  std::vector<KeyRead> used(run_.used_keys);
-  for (const auto& [key, read] : keys_)
-    if (read.used != 0) used[read.used - 1] = {key, read.whole};
+  std::vector<KeyRead> used(reads_.used_keys);
+  reads_.for_each_used([&](const std::string& key, const Read& read) { used[read.used - 1] = {key, read.whole}; });
   return {std::move_iterator(used.begin()), std::move_iterator(used.end())};
 }
 
 void ReadSet::keep_for_next_run() {
-  for (auto& entry : keys_) entry.second.used = 0;
-  ranges_.clear();
+  reads_.keep_values();
   first_run_ = false;
   run_ = {};
 }
@@ -281,16 +286,16 @@ void ReadSet::end_trial() {
   // A script that tests for each key before it reads it has shown only the tests.
   if (run_.completions >= kUsefulTrialKeys) {
     for (auto& read : needed) read.whole = true;
-    for (const auto& [key, read] : keys_)
+    for (const auto& [key, read] : reads_.keys)
       if (read.used == 0 && !read.whole) needed.push_back({key});
   }
-  const size_t guessed = std::erase_if(keys_, [this](const auto& entry) {
+  const size_t guessed = std::erase_if(reads_.keys, [this](const auto& entry) {
     if (entry.second.guessed) bytes_ -= kReadEntryBytes + entry.first.size();
     return entry.second.guessed;
   });
   if (guessed < kUsefulTrialKeys) reads_before_trial_ *= kUselessTrialBackoff;
   --trials_left_;
-  reserver.expect_long_run() ? clear() : keep_for_next_run();
+  expect_long_run() ? clear() : keep_for_next_run();
   expected_ = std::move(needed);
   request_keys_ = std::min(request_keys_, kReadAheadRequestKeys / 4);  // the sizes of the values are unknown
 }
@@ -306,12 +311,12 @@ void ReadSet::refresh() {
 base::Result<bool> ReadSet::update_to_snapshot() {
   constexpr int kRoundsMax = 8;
   std::vector<model::TxnOp> checks;
-  checks.reserve(keys_.size());
-  for (const auto& [key, read] : keys_) checks.push_back(client::check_of_read(store_.table(), key, read.state()));
+  checks.reserve(reads_.keys.size());
+  for (const auto& [key, read] : reads_.keys) checks.push_back(client::check_of_read(store_.table(), key, read.state()));
   std::vector<KeyRead> busy;
   for (int round = 0; round < kRoundsMax; ++round) {
     TRY_ASSIGN(const auto changed, take_changed_keys(store_, checks));
-    for (const auto& key : changed) busy.push_back({key, keys_.at(key).whole});
+    for (const auto& key : changed) busy.push_back({key, reads_.keys.at(key).whole});
     if (!busy.empty()) TRY(fetch_distinct(busy));
     TRY_ASSIGN(const auto reply, validate_in_pieces(store_, checks));
     if (reply.committed) return true;
@@ -321,24 +326,73 @@ base::Result<bool> ReadSet::update_to_snapshot() {
 
 void ReadSet::conflict() {
   // After an error, the next run reads everything again and reports the error if it persists.
-  if (!reserver.permitted() && run_.validated_in_pieces && !first_run_ && !has_ranges() &&
+  if (!reservations_.permitted() && run_.validated_in_pieces && !first_run_ && !has_ranges() &&
       update_to_snapshot().value_or(false)) {
     keep_for_next_run();
-    instants_ = 1;
+    reads_.instants = 1;
   } else {
     refresh();
   }
-  reserver.conflict();
+  reservations_.conflict(store_.wall_ms(), store_.random());
 }
 
 void ReadSet::conflict(const std::string& key, model::TxnValue current) {
-  if (conflicts() > 0 || reserver.active() || has_ranges() || !keys_.contains(key)) return conflict();
-  reserver.conflict();
-  auto& read = keys_[key];
+  if (conflicts() > 0 || reservations_.active() || has_ranges() || !reads_.keys.contains(key)) return conflict();
+  reservations_.conflict(store_.wall_ms(), store_.random());
+  auto& read = reads_.keys[key];
   read.whole = true;
   set_state(read, std::move(current));
   keep_for_next_run();
-  instants_ = keys_.size();
+  reads_.instants = reads_.keys.size();
+}
+
+void ReadSet::expect_writes(bool contended) {
+  writes_ = true;
+  if (contended) reservations_.activate(store_.wall_ms(), store_.random());
+}
+
+// True: it was not reserving and now is, so the run should start again.
+bool ReadSet::expect_long_run() {
+  reservations_.expect_long_run();
+  if (!writes_ || !reservations_.permitted() || reservations_.active()) return false;
+  reservations_.activate(store_.wall_ms(), store_.random());
+  return true;
+}
+
+// The test saves most commands a reading of the clock.
+Store::Reserve ReadSet::read_reservation() const {
+  return reservations_.active() ? reservations_.for_read(store_.wall_ms()) : std::nullopt;
+}
+
+base::Result<model::TxnReply> ReadSet::send_reads(std::span<const KeyRead> keys) {
+  // Contended keys, such as those of a queue, are read before the keys that they lead to.
+  const bool reserves = conflicts() > 0 || reservations_.long_run() || !reservations_.was_granted();
+  const auto reservation = reserves ? read_reservation() : std::nullopt;
+  std::vector<model::TxnOp> gets;
+  gets.reserve(keys.size());
+  for (const auto& wanted : keys) gets.push_back(get_op(store_.table(), wanted));
+  auto reply = store_.transact(std::move(gets), reservation);
+  if (!reservation) return reply;
+  if (!reply && reply.error().code == base::Code::denied && reservations_.deny()) return send_reads(keys);
+  for (const auto& wanted : keys) reservations_.hold_key(store_.partition_of(wanted.key), store_.table(), wanted.key);
+  if (reply) reservations_.granted(store_.now(), *reservation);
+  return reply;
+}
+
+base::Result<model::TxnReply> ReadSet::send_commit(std::vector<model::TxnOp> ops, bool drain) {
+  if (!reservations_.active()) return store_.commit(std::move(ops), {}, drain);
+  auto unnamed = reservations_.held_partitions();
+  for (auto op = ops.begin(); op != ops.end() && !unnamed.empty(); ++op)
+    if (!op->key.empty()) unnamed.erase(store_.partition_of(op->key));
+  auto reply = store_.commit(std::move(ops), reservations_.for_commit(store_.wall_ms()), drain);
+  if (reply) reservations_.committed(unnamed);
+  return reply;
+}
+
+void ReadSet::renew_if_due() {
+  if (!reservations_.renewal_due(store_.now())) return;
+  if (const auto reservation = read_reservation()) store_.renew(reservations_.held_reads(), *reservation);
+  reservations_.renewed(store_.now());
 }
 
 }  // namespace cantle::respgate

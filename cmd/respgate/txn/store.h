@@ -72,8 +72,8 @@ class Store {
   virtual base::Status sleep_for(base::Duration) { return base::ok(); }
   // Reports the run's memory. False: the gateway has too little, so the run must end and free it.
   virtual bool use_memory(size_t bytes) = 0;
-  virtual base::Status
-  begin_run() = 0;  // waits for the table's map if it is unknown, and for memory after such a refusal
+  // Waits for the table's map if it is unknown, and for memory if use_memory() has refused it.
+  virtual base::Status begin_run() = 0;
 
   client::RetryScope::Check retry_check;  // applies to its requests
 };

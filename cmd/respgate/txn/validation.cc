@@ -4,6 +4,7 @@
 #include <span>
 #include <utility>
 
+#include "lib/client/txn/logic/read_set.h"
 #include "lib/client/txn/logic/read_stamp.h"
 
 namespace cantle::respgate {
@@ -16,33 +17,17 @@ std::span<model::TxnOp> validation_piece(std::vector<model::TxnOp>& checks, size
   return std::span(checks).subspan(first, std::min(kValidatedKeys, checks.size() - first));
 }
 
-// False: one of them is no longer absent.
-base::Result<bool> stamp_absent_keys(Store& store, std::span<model::TxnOp> checks) {
-  std::vector<model::TxnOp*> absent;
-  std::vector<model::TxnOp> gets;
-  for (auto& check : checks) {
-    if (!check.expect || !check.expect->absent) continue;
-    absent.push_back(&check);
-    gets.push_back({.table = check.table, .key = check.key, .head = 0, .with_stamp = true});
-  }
-  if (gets.empty()) return true;
-  TRY_ASSIGN(const auto reply, store.transact(std::move(gets), {}));
-  for (size_t i = 0; i < absent.size(); ++i) {
-    const auto& state = reply.values[i];
-    if (state.found) return false;
-    *absent[i] = client::check_of_read(store.table(), absent[i]->key, state);
-  }
-  return true;
-}
-
 }  // namespace
 
 base::Result<model::TxnReply> validate_in_pieces(Store& store, std::vector<model::TxnOp> checks,
                                                  const std::function<void()>& before_piece) {
   for (size_t first = 0; first < checks.size(); first += kValidatedKeys) {
     before_piece();
-    TRY_ASSIGN(const bool still_absent, stamp_absent_keys(store, validation_piece(checks, first)));
-    if (!still_absent) return model::TxnReply{};
+    const auto piece = validation_piece(checks, first);
+    auto gets = client::gets_of_absent_keys(piece);
+    if (gets.empty()) continue;
+    TRY_ASSIGN(const auto reply, store.transact(std::move(gets), {}));
+    if (!client::stamp_absent_keys(piece, reply.values)) return model::TxnReply{};
   }
   for (size_t first = 0; first < checks.size(); first += kValidatedKeys) {
     before_piece();

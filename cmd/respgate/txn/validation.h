@@ -1,7 +1,4 @@
-// Validates the reads of a run without writes in several requests, without locks.
-//
-// A version or stamp that is still current has been current since it was read. So if all were read before the first
-// check, all held at that instant. Absence proves no such thing, so absent keys are first read again with stamps.
+// Validates the reads of a run without writes in several requests; client::gets_of_absent_keys() explains the method.
 #pragma once
 
 #include <functional>

@@ -154,7 +154,7 @@ void Workspace::check_time() {
   if (!started_) started_ = running;
   if (const auto limit = large_ ? kLargeRunTimeMax : kRunTimeMax; running - *started_ > limit)
     refuse("the transaction ran for more than " + std::to_string(limit.count()) + " seconds");
-  reads.reserver.renew_if_due();
+  reads.renew_if_due();
 }
 
 void Workspace::check_size() {

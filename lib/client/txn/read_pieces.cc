@@ -5,7 +5,7 @@
 #include <span>
 #include <utility>
 
-#include "lib/client/txn/logic/read_stamp.h"
+#include "lib/client/txn/logic/read_set.h"
 
 namespace cantle::client {
 
@@ -33,17 +33,8 @@ io::Task<model::TxnReply> read_in_pieces(std::vector<model::TxnOp> ops, SendPiec
 }
 
 io::Task<model::TxnReply> check_in_pieces(std::vector<model::TxnOp> checks, SendPiece send) {
-  const auto checks_absence = [](const model::TxnOp& check) { return check.expect && check.expect->absent; };
-  std::vector<model::TxnOp> gets;
-  for (const auto& check : checks)
-    if (checks_absence(check)) gets.push_back({.table = check.table, .key = check.key, .head = 0, .with_stamp = true});
-  CO_TRY_ASSIGN(const auto stamped, co_await read_in_pieces(std::move(gets), send));
-  auto state = stamped.values.begin();
-  for (auto& check : checks) {
-    if (!checks_absence(check)) continue;
-    if (state->found) co_return model::TxnReply{};
-    check = check_of_read(check.table, check.key, *state++);
-  }
+  CO_TRY_ASSIGN(const auto stamped, co_await read_in_pieces(gets_of_absent_keys(checks), send));
+  if (!stamp_absent_keys(checks, stamped.values)) co_return model::TxnReply{};
   co_return co_await read_in_pieces(std::move(checks), std::move(send));
 }
 

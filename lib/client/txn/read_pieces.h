@@ -17,8 +17,7 @@ io::Task<model::TxnReply> send_txn(Client& client, std::vector<model::TxnOp> ops
 // The reply has the values of all gets, which can be from different instants. It does not say which check failed.
 io::Task<model::TxnReply> read_in_pieces(std::vector<model::TxnOp> ops, SendPiece send);
 
-// Commits only if all the checks of earlier reads held at one instant. A version or stamp that is still current has
-// been current since it was read. Absence proves no such thing, so absent keys are first read again with stamps.
+// Commits only if all the checks of earlier reads held at one instant; see gets_of_absent_keys().
 io::Task<model::TxnReply> check_in_pieces(std::vector<model::TxnOp> checks, SendPiece send);
 
 }  // namespace cantle::client

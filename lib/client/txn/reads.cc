@@ -5,8 +5,8 @@
 
 #include "lib/client/cancellation.h"
 #include "lib/client/reserved_access.h"
+#include "lib/client/txn/logic/read_stamp.h"
 #include "lib/client/txn/read_pieces.h"
-#include "lib/client/txn/renewer.h"
 #include "lib/common/base/retryable.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/model/map/table_config.h"
@@ -16,21 +16,83 @@ namespace cantle::client {
 
 constexpr size_t kScannedRecordOverhead = 32;
 
+// Renews the reservations of one run of a large transaction, in the background. Destroying it ends the renewals.
+//
+// It stops after kLargeTxnTimeout or the transaction's timeout, whichever is longer, so a stuck caller cannot block
+// writers forever. Failures are ignored, because only progress depends on a reservation.
+class TxnReads::Renewer {
+ public:
+  Renewer(Client& client, base::Duration timeout, Reservations run)
+      : client_(client),
+        timeout_(timeout),
+        run_(std::move(run)),
+        until_(client.loop().now() + std::max(timeout, model::kLargeTxnTimeout)) {}
+
+  // Notes gets or range checks whose keys have been reserved.
+  static void add(const std::shared_ptr<Renewer>& self, const std::vector<model::TxnOp>& reads) {
+    for (const auto& op : reads) {
+      const auto map = self->client_.map_in_hand(op.table);
+      const auto* partition = map ? map->find(model::txn_routing_key(*map, op)) : nullptr;
+      if (partition == nullptr) continue;
+      if (!self->run_.holds_partitions()) io::spawn(renew(self->client_, self), [](const base::Status&) {});
+      op.key.empty() ? self->run_.hold_range(partition->id, op) : self->run_.hold_key(partition->id, op.table, op.key);
+    }
+  }
+  // Call it before the commit, whose locks a renewal would wait for. The coordinator renews from then on.
+  void stop() { until_ = {}; }
+  void release() {
+    const Cancellation::Scope always({});
+    stop();
+    released_ = true;
+    const TxnOptions options{.timeout = timeout_, .reservation = run_.for_commit(client_.loop().wall_ms())};
+    if (run_.holds_partitions()) client_.txn(run_.held_reads(), options, [](const base::Result<model::TxnReply>&) {});
+  }
+
+ private:
+  static io::Task<> renew(Client& client, std::weak_ptr<Renewer> weak) {
+    for (;;) {
+      co_await io::sleep(client, kReservationRenewal);
+      const auto self = weak.lock();
+      if (!self || client.loop().now() >= self->until_) co_return base::ok();
+      const TxnOptions options{
+          .timeout = self->timeout_, .reservation = self->run_.for_read(client.loop().wall_ms()), .renew = true};
+      const auto reply = co_await send_txn(client, self->run_.held_reads(), options);
+      if (!self->released_) continue;
+      if (reply) self->release();  // the renewal may have arrived after the release
+      co_return base::ok();
+    }
+  }
+
+  Client& client_;
+  const base::Duration timeout_;
+  Reservations run_;
+  base::Instant until_;
+  bool released_ = false;
+};
+
+std::vector<TxnReads::Name> TxnReads::names_of(const std::vector<model::TxnOp>& gets) {
+  std::vector<Name> names;
+  names.reserve(gets.size());
+  for (const auto& op : gets) names.emplace_back(op.table, op.key, op.head);
+  return names;
+}
+
 io::Task<TxnReads::States> TxnReads::get(TxnBuilder gets) {
   // Reserving keys one by one could outlast the first reservation. If this is refused, they are read as usual.
   if (!expected_.empty()) {
     const auto reserved = co_await fetch(TxnBuilder{std::exchange(expected_, {})}, true);
     if (!reserved && base::is_retryable(reserved.error().code)) co_return base::fail(reserved.error());
   }
-  TxnBuilder unread{.dimensions = gets.dimensions};
-  for (const auto& op : gets.ops)
-    if (!keys_.contains({op.table, op.key, op.head})) unread.ops.push_back(op);
+  const auto names = names_of(gets.ops);
+  TxnBuilder unread{.dimensions = std::move(gets.dimensions)};
+  for (size_t i = 0; i < names.size(); ++i)
+    if (!reads_.keys.contains(names[i])) unread.ops.push_back(std::move(gets.ops[i]));
   if (!unread.ops.empty()) CO_TRY(co_await fetch(std::move(unread), false));
   States values;
-  for (const auto& op : gets.ops) {
-    auto& read = keys_.at({op.table, op.key, op.head});
-    if (!std::exchange(read.used, true)) get_bytes_ += read.state.value.size();
-    values.push_back(read.state);
+  for (const auto& name : names) {
+    auto& read = reads_.keys.at(name);
+    if (reads_.use(read)) get_bytes_ += read.state().value.size();
+    values.push_back(read.state());
   }
   if (get_bytes_ <= model::kLargeTxnBytesMax) co_return values;
   co_return base::fail(base::Code::too_large, "the transaction's gets exceed " +
@@ -50,36 +112,38 @@ io::Task<model::TxnReply> TxnReads::get_piece(TxnBuilder gets) {
 }
 
 io::Task<> TxnReads::fetch(TxnBuilder gets, bool must_reserve) {
-  const auto& ops = gets.ops;
-  auto read = must_reserve ? read_in_pieces(ops, std::bind_front(&TxnReads::reserve_piece, this)) : send(gets, true);
+  auto names = names_of(gets.ops);
+  auto read = must_reserve ? read_in_pieces(std::move(gets.ops), std::bind_front(&TxnReads::reserve_piece, this))
+                           : send(std::move(gets), true);
   CO_TRY_ASSIGN(auto reply, co_await read);
-  if (reply.values.size() != ops.size()) co_return base::fail(base::Code::malformed, "incomplete read");
-  if (!must_reserve) ++requests_;  // otherwise each piece counts
-  for (size_t i = 0; i < ops.size(); ++i)
-    keys_[{ops[i].table, ops[i].key, ops[i].head}].state = std::move(reply.values[i]);
+  if (reply.values.size() != names.size()) co_return base::fail(base::Code::malformed, "incomplete read");
+  if (!must_reserve) ++reads_.instants;  // otherwise each piece counts
+  for (size_t i = 0; i < names.size(); ++i)
+    reads_.keys[std::move(names[i])].value = std::make_unique<model::TxnValue>(std::move(reply.values[i]));
   co_return base::ok();
 }
 
 io::Task<model::TxnReply> TxnReads::reserve_piece(std::vector<model::TxnOp> gets) {
-  auto reply = co_await reserve(TxnBuilder{std::move(gets)});
-  if (reply) ++requests_;
+  const TxnBuilder piece{std::move(gets)};
+  auto reply = co_await reserve(piece);
+  if (reply) ++reads_.instants;
   co_return reply;
 }
 
-io::Task<model::TxnReply> TxnReads::reserve(TxnBuilder reads) {
+io::Task<model::TxnReply> TxnReads::reserve(const TxnBuilder& reads) {
   const TxnOptions options{.timeout = timeout_,
                            .dimensions = reads.dimensions,
-                           .reservation = contention_.for_read(client_.loop().wall_ms())};
+                           .reservation = reservations_.for_read(client_.loop().wall_ms())};
   const auto renewer = renewer_;
   auto reply = co_await send_txn(client_, reads.ops, options);
-  if (reply && renewer) renewer->add(reads.ops);
+  if (reply && renewer) Renewer::add(renewer, reads.ops);
   co_return reply;
 }
 
 TxnOptions TxnReads::commit_options(const TxnBuilder& txn) {
   return {.timeout = timeout_,
           .dimensions = txn.dimensions,
-          .reservation = contention_.for_commit(client_.loop().wall_ms()),
+          .reservation = reservations_.for_commit(client_.loop().wall_ms()),
           .timeout_is_default = timeout_is_default_};
 }
 
@@ -100,7 +164,7 @@ io::Task<model::TxnReply> TxnReads::send(TxnBuilder txn, bool hold) {
 io::Task<TxnScanResult> TxnReads::scan(model::ScanRequest request, KeyTest omit) {
   request.consistent = false;
   request.with_stamp = true;
-  request.reservation = contention_.for_read(client_.loop().wall_ms());
+  request.reservation = reservations_.for_read(client_.loop().wall_ms());
   return scan_pages(std::move(request), std::move(omit));
 }
 
@@ -143,11 +207,11 @@ base::Status TxnReads::add_page(const model::ScanRequest& request, model::ScanRe
   if (result.dimensions != 0 && !(request.begin.empty() && request.end.empty()))
     return base::fail(base::Code::invalid, "a spatial table cannot be scanned by prefix or key range; use a box");
   if (request.with_stamp == true) {
-    if (ranges_.size() == model::kTxnKeysMax)
+    if (reads_.ranges.size() == model::kTxnKeysMax)
       return base::fail(base::Code::too_large, "the transaction's scans exceed " + std::to_string(model::kTxnKeysMax) +
                                                    " pages; scan fewer ranges or partitions");
-    ranges_.push_back({.op = model::TxnOpKind::unchanged, .table = request.table, .stamp = page.stamp});
-    if (renewer_ && request.reservation) renewer_->add({ranges_.back()});
+    const auto& check = reads_.add_range(request.table, page.stamp);
+    if (renewer_ && request.reservation) Renewer::add(renewer_, {check});
   }
   for (auto& record : page.records) {
     if (progress.omit && progress.omit(record.key)) {
@@ -164,15 +228,16 @@ base::Status TxnReads::add_page(const model::ScanRequest& request, model::ScanRe
 }
 
 std::vector<model::TxnOp> TxnReads::checks() const {
-  auto ops = ranges_;
-  for (const auto& [name, read] : keys_)
-    if (read.used) ops.push_back(check_of_read(std::get<0>(name), std::get<1>(name), read.state));
+  auto ops = reads_.ranges;
+  reads_.for_each_used([&](const Name& name, const RecordedRead& read) {
+    ops.push_back(check_of_read(std::get<0>(name), std::get<1>(name), read.state()));
+  });
   return ops;
 }
 
 io::Task<TxnReads::Verdict> TxnReads::commit(TxnBuilder txn) {
   // A failed check ends the reservations, after which busy keys could never be confirmed.
-  if (contention_.reserves() && std::ranges::any_of(txn.ops, model::is_check, &model::TxnOp::op)) {
+  if (reservations_.active() && std::ranges::any_of(txn.ops, model::is_check, &model::TxnOp::op)) {
     auto verdict = co_await confirm(TxnBuilder());
     if (!verdict || !*verdict) co_return verdict;
   }
@@ -183,13 +248,12 @@ io::Task<TxnReads::Verdict> TxnReads::finish(TxnBuilder txn, bool hold) {
   const size_t own_ops = txn.ops.size();
   TxnBuilder all{std::move(txn.ops), std::move(txn.dimensions)};
   std::ranges::move(checks(), std::back_inserter(all.ops));
-  // One request of gets is consistent by itself, but a scan page is not.
-  if (all.ops.empty() || (own_ops == 0 && requests_ <= 1 && ranges_.empty() && (hold || !contention_.reserves())))
+  if (all.ops.empty() || (own_ops == 0 && reads_.is_snapshot() && (hold || !reservations_.active())))
     co_return Verdict(model::TxnReply{.committed = true});
   const auto fits = model::check_txn(all.ops);
   const bool large = !fits && fits.error().code == base::Code::too_large, in_pieces = large && own_ops == 0;
   large_ = large_ || large;
-  auto held = hold && contention_.reserves() && !large ? all.ops : std::vector<model::TxnOp>();
+  auto held = hold && reservations_.active() && !large ? all.ops : std::vector<model::TxnOp>();
   if (renewer_ && !hold && !in_pieces) renewer_->stop();
   const auto check_piece = [this](std::vector<model::TxnOp> ops) {
     return send_txn(client_, std::move(ops), {.timeout = timeout_});
@@ -204,7 +268,7 @@ io::Task<TxnReads::Verdict> TxnReads::finish(TxnBuilder txn, bool hold) {
     co_return Verdict();
   }
   // The caller's check may have failed only because it was computed from inconsistent reads.
-  if (!reply->committed && !contention_.reserves()) {
+  if (!reply->committed && !reservations_.active()) {
     auto confirmed = co_await commit(TxnBuilder());
     if (!confirmed || !*confirmed) co_return confirmed;
   }
@@ -215,26 +279,23 @@ io::Task<TxnReads::Verdict> TxnReads::finish(TxnBuilder txn, bool hold) {
 void TxnReads::release(std::vector<model::TxnOp> reads) {
   const Cancellation::Scope always({});  // others may be waiting for the keys of a cancelled transaction
   if (renewer_) return std::exchange(renewer_, nullptr)->release();
-  for (const auto& [name, read] : keys_)
-    if (!read.used) reads.push_back({.table = std::get<0>(name), .key = std::get<1>(name), .head = 0});
-  if (contention_.reserves() && !reads.empty())
+  for (const auto& [name, read] : reads_.keys)
+    if (read.used == 0) reads.push_back({.table = std::get<0>(name), .key = std::get<1>(name), .head = 0});
+  if (reservations_.active() && !reads.empty())
     client_.txn(std::move(reads), commit_options({}), [](const base::Result<model::TxnReply>&) {});
 }
 
 void TxnReads::next_run() {
-  contention_.conflict(client_.loop().wall_ms(), client_.loop().random());
-  if (large_) {
-    contention_.conflicts = std::max(contention_.conflicts, kConflictsBeforeReserving);
-    contention_.last_run_ms = model::kReservationMaxMs;  // selects the longest hold
-    renewer_ = std::make_shared<Renewer>(client_, timeout_, contention_);
-  }
+  if (large_) reservations_.expect_long_run();
+  reservations_.conflict(client_.loop().wall_ms(), client_.loop().random());
+  if (large_) renewer_ = std::make_shared<Renewer>(client_, timeout_, reservations_);
   expected_.clear();
-  for (const auto& [name, read] : keys_)
-    if (read.used && contention_.reserves())
+  if (reservations_.active())
+    reads_.for_each_used([this](const Name& name, const RecordedRead&) {
       expected_.push_back({.table = std::get<0>(name), .key = std::get<1>(name), .head = std::get<2>(name)});
-  keys_.clear();
-  ranges_.clear();
-  requests_ = scan_bytes_ = get_bytes_ = 0;
+    });
+  reads_.clear();
+  scan_bytes_ = get_bytes_ = 0;
 }
 
 }  // namespace cantle::client

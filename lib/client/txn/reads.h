@@ -2,15 +2,15 @@
 // reserves what it reads. A large one, whose commit exceeds one request, does so after its first conflict.
 //
 //   TxnReads txn(client, timeout);
-//   co_await txn.get({gets});  co_await txn.scan(range);  co_await txn.commit({writes});  // after a conflict, read
-//   again
+//   co_await txn.get({gets});
+//   co_await txn.scan(range);
+//   co_await txn.commit({writes});  // after a conflict, read again
 //
 // Run one task at a time, and keep this object until it has ended. The timeout applies to each request. Reads can come
 // from different instants until commit() has confirmed them.
 #pragma once
 
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -19,14 +19,13 @@
 #include <vector>
 
 #include "lib/client/client.h"
+#include "lib/client/txn/logic/read_set.h"
 #include "lib/client/txn_builder.h"
 #include "lib/common/io/task.h"
 
 namespace cantle::client {
 
 constexpr size_t kTxnScanBytesMax = size_t{64} << 20;
-
-class Renewer;
 
 class TxnReads {
  public:
@@ -37,7 +36,7 @@ class TxnReads {
   // `scan_bytes_max` limits the records that one run scans.
   TxnReads(Client& client, base::Duration timeout, const Contention& earlier = {},
            size_t scan_bytes_max = kTxnScanBytesMax)
-      : client_(client), timeout_(timeout), scan_bytes_max_(scan_bytes_max), contention_(earlier) {}
+      : client_(client), timeout_(timeout), scan_bytes_max_(scan_bytes_max), reservations_(earlier) {}
 
   void set_timeout_is_default(bool is_default) { timeout_is_default_ = is_default; }  // see TxnOptions
   // Lets commits write reserved keys. The caller must refuse those of the application.
@@ -62,15 +61,12 @@ class TxnReads {
   void abandon() { release(checks()); }
 
   std::vector<model::TxnOp> checks() const;
-  const Contention& contention() const { return contention_; }
+  Contention contention() const { return reservations_.contention(); }
   bool is_large() const { return large_; }  // known once a run has tried to commit
 
  private:
   using Name = std::tuple<std::string, std::string, std::optional<uint32_t>>;  // table, key and head
-  struct Read {
-    model::TxnValue state{};
-    bool used = false;
-  };
+  class Renewer;
   struct Scan {
     uint32_t limit = 0;
     KeyTest omit{};
@@ -78,10 +74,11 @@ class TxnReads {
     TxnScanResult result{};
   };
 
+  static std::vector<Name> names_of(const std::vector<model::TxnOp>& gets);
   io::Task<model::TxnReply> get_piece(TxnBuilder gets);
   io::Task<> fetch(TxnBuilder gets, bool must_reserve);
   io::Task<model::TxnReply> reserve_piece(std::vector<model::TxnOp> gets);
-  io::Task<model::TxnReply> reserve(TxnBuilder reads);
+  io::Task<model::TxnReply> reserve(const TxnBuilder& reads);
   io::Task<model::TxnReply> send(TxnBuilder txn, bool hold);
   TxnOptions commit_options(const TxnBuilder& txn);
   io::Task<TxnScanResult> scan_pages(model::ScanRequest request, KeyTest omit);
@@ -95,11 +92,10 @@ class TxnReads {
   const size_t scan_bytes_max_;
   bool timeout_is_default_ = false, large_ = false, allows_reserved_ = false;
   std::shared_ptr<Renewer> renewer_;  // while a large run reserves
-  Contention contention_;
-  std::map<Name, Read> keys_;
-  std::vector<model::TxnOp> ranges_;    // a check for each page
+  Reservations reservations_;
+  ReadSet<Name> reads_;
   std::vector<model::TxnOp> expected_;  // the previous run's gets, to reserve together
-  size_t requests_ = 0, scan_bytes_ = 0, get_bytes_ = 0;
+  size_t scan_bytes_ = 0, get_bytes_ = 0;
 };
 
 }  // namespace cantle::client
