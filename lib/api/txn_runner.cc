@@ -3,6 +3,7 @@
 #include <absl/strings/str_replace.h>
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "lib/api/convert.h"
@@ -66,6 +67,11 @@ Error read_error(Error error) {
 
 Error already_ended() { return {ErrorCode::invalid, "the transaction has ended; begin a new one"}; }
 
+template <class T>
+Result<T> public_result(base::Result<Result<T>> result) {
+  return result ? std::move(*result) : to_public(result.error());
+}
+
 }  // namespace
 
 TxnRunner::TxnRunner(std::shared_ptr<IoThread> thread, Duration default_timeout, const TxnOptions& options)
@@ -73,47 +79,48 @@ TxnRunner::TxnRunner(std::shared_ptr<IoThread> thread, Duration default_timeout,
       timeout_(to_internal(options.timeout.value_or(default_timeout))),
       timeout_is_default_(!options.timeout) {}
 
-void TxnRunner::step(std::function<void()> body) {
+void TxnRunner::step(std::function<void(const Self&)> body) {
   steps_.add([self = shared_from_this(), body = std::move(body)] {
-    if (!self->ended_) body();
+    if (!self->ended_) body(self);
     self->steps_.step_done();
   });
 }
 
+// A task is not thread-safe, so it starts only on the client's thread, although a step can start on any.
 template <class T>
-void TxnRunner::step(Callback<T> done, std::function<void(const Callback<T>&)> body) {
-  steps_.add([self = shared_from_this(), done = std::move(done), body = std::move(body)] {
-    const Callback<T> finished = [self, done](Result<T> result) {
+void TxnRunner::step(StepKind kind, Step<T> task, Callback<T> done) {
+  auto run = [this, task = std::make_shared<Step<T>>(std::move(task))](Session& session, const Callback<T>& reply) {
+    attach(session);
+    io::spawn(std::move(*task), [reply](base::Result<Result<T>> result) { reply(public_result(std::move(result))); });
+  };
+  steps_.add([this, self = shared_from_this(), kind, run = std::move(run), done = std::move(done)] {
+    const auto answer = [self, done](Result<T> result) {
       self->steps_.step_done();
       done(std::move(result));
     };
-    self->ended_ ? finished(already_ended()) : body(finished);
+    if (ended_) return answer(already_ended());
+    if (failure_ && kind == StepKind::read) return answer(*failure_);
+    ended_ = kind == StepKind::finish;  // unless start_next_run() succeeds
+    auto replied = [this, answer](Result<T> result) { answer(result ? std::move(result) : fail(result.error())); };
+    const client::Cancellation::Scope scope(cancellation_);
+    // The pending requests may all be waiting for this run's reservations, so max_pending must not refuse a finish.
+    kind == StepKind::finish ? thread_->request_unlimited<T>(std::move(replied), run)
+                             : thread_->request<T>(std::move(replied), run);
   });
 }
 
-// Runs the task of `begin` on the client's thread. `done` must keep this object alive.
-template <class T>
-void TxnRunner::call(std::function<io::Task<T>()> begin, Callback<T> done) {
-  auto run = [this, begin = std::move(begin)](Session& session, const Callback<T>& reply) {
-    if (!reads_) reads_ = std::make_shared<client::TxnReads>(session.internal(), timeout_);
-    reads_->set_timeout_is_default(timeout_is_default_);
-    reads_->allow_reserved();  // for claim(); add() refuses such keys
-    io::spawn(begin(), [reads = reads_, reply](base::Result<T> result) {
-      result ? reply(std::move(*result)) : reply(to_public(result.error()));
-    });
-  };
-  const client::Cancellation::Scope scope(cancellation_);
-  // The pending requests may all be waiting for this run's reservations.
-  finishing_ ? thread_->request_unlimited(std::move(done), std::move(run))
-             : thread_->request(std::move(done), std::move(run));
+void TxnRunner::attach(Session& session) {
+  if (std::exchange(session_, &session) != nullptr) return;
+  reads_ = std::make_unique<client::TxnReads>(session.internal(), timeout_);
+  reads_->set_timeout_is_default(timeout_is_default_);
+  reads_->allow_reserved();  // for claim(); add() refuses such keys
 }
 
+// Returns the first error of the run.
 Error TxnRunner::fail(const Error& error) {
   if (!failure_) failure_ = error;
-  return error;
+  return *failure_;
 }
-
-Error TxnRunner::fail(const base::Error& error) { return fail(to_public(error)); }
 
 // In a forked child, the mutex and the queue may be locked, so every entry point tests inherited() first.
 Status TxnRunner::change(const std::function<base::Status()>& apply) {
@@ -128,7 +135,7 @@ Status TxnRunner::change(const std::function<base::Status()>& apply) {
 void TxnRunner::refuse(const Error& error) {
   refusal_ = error;
   buffer_ = WriteBuffer();
-  step([this, error] { fail(error); });
+  step([error](const Self& self) { self->fail(error); });
 }
 
 Status TxnRunner::status() {
@@ -166,7 +173,7 @@ Status TxnRunner::begin_savepoint() {
 
 Status TxnRunner::end_savepoint(bool undo) {
   return change([this, undo] {
-    if (undo) step([this] { scans_.clear(); });  // deleted records may be back
+    if (undo) step([](const Self& self) { self->scans_.clear(); });  // deleted records may be back
     return buffer_.end_savepoint(undo);
   });
 }
@@ -174,29 +181,29 @@ Status TxnRunner::end_savepoint(bool undo) {
 void TxnRunner::read(std::vector<TxnOp> gets, Isolation isolation, Callback<RecordHeads> done) {
   if (thread_->inherited()) return done(forked_error());
   const std::lock_guard lock(mutex_);
-  const auto wanted = prepare_read(std::move(gets), isolation);
-  step<RecordHeads>(std::move(done), [this, wanted](const auto& then) { start_read(wanted, then); });
+  step(StepKind::read, run_read(prepare_read(std::move(gets), isolation)), std::move(done));
 }
 
 void TxnRunner::claim(std::optional<std::string> expected, TxnOp write, Callback<bool> done) {
   if (thread_->inherited()) return done(forked_error());
   const std::lock_guard lock(mutex_);
-  const auto wanted = prepare_read({TxnOp::get(write.table, write.key)}, Isolation::serializable);
+  auto wanted = prepare_read({TxnOp::get(write.table, write.key)}, Isolation::serializable);
   last_writes_.push_back(std::move(write));
-  step<bool>(std::move(done), [this, wanted, expected = std::move(expected)](const auto& then) {
-    start_read(wanted, [this, expected, then](const Result<RecordHeads>& records) {
-      if (!records) return then(records.error());
-      const auto& found = records->front();
-      claim_lost_ = claim_lost_ || (found ? found->value != expected : expected.has_value());
-      then(!claim_lost_);
-    });
-  });
+  step(StepKind::read, run_claim(std::move(wanted), std::move(expected)), std::move(done));
 }
 
-// The caller holds the mutex. After a refusal, start_read() does not use the result.
-std::shared_ptr<const TxnRunner::Read> TxnRunner::prepare_read(std::vector<TxnOp> gets, Isolation isolation) {
-  const auto wanted = std::make_shared<Read>(Read{std::move(gets), isolation});
-  if (const auto found = refusal_ ? base::ok() : find_own_writes(*wanted); !found) refuse(to_public(found.error()));
+TxnRunner::Step<bool> TxnRunner::run_claim(Read wanted, std::optional<std::string> expected) {
+  CO_TRY_ASSIGN(const auto records, co_await run_read(std::move(wanted)));
+  if (!records) co_return records.error();
+  const auto& found = records->front();
+  claim_lost_ = claim_lost_ || (found ? found->value != expected : expected.has_value());
+  co_return !claim_lost_;
+}
+
+// The caller holds the mutex. After a refusal, the result is not used.
+TxnRunner::Read TxnRunner::prepare_read(std::vector<TxnOp> gets, Isolation isolation) {
+  Read wanted{std::move(gets), isolation};
+  if (const auto found = refusal_ ? base::ok() : find_own_writes(wanted); !found) refuse(to_public(found.error()));
   return wanted;
 }
 
@@ -209,45 +216,38 @@ base::Status TxnRunner::find_own_writes(Read& wanted) {
   return base::ok();
 }
 
-void TxnRunner::start_read(const std::shared_ptr<const Read>& wanted, const Callback<RecordHeads>& done) {
-  if (failure_) return done(*failure_);
-  client::TxnBuilder needed{.dimensions = wanted->stored.dimensions};
-  for (size_t i = 0; i < wanted->own.size(); ++i) {
-    const auto& own = wanted->own[i];
+TxnRunner::Step<RecordHeads> TxnRunner::run_read(Read wanted) {
+  client::TxnBuilder needed{.dimensions = wanted.stored.dimensions};
+  for (size_t i = 0; i < wanted.own.size(); ++i) {
+    const auto& own = wanted.own[i];
     if (own && !default_ttls_ms_.contains(own->op.table)) {
-      const auto resume = [this, wanted, table = own->op.table, done](const Result<uint64_t>& ttl_ms) {
-        if (!ttl_ms) return done(fail(ttl_ms.error()));
-        default_ttls_ms_[table] = ttl_ms.value();
-        start_read(wanted, done);
-      };
-      const client::Cancellation::Scope scope(cancellation_);
-      return thread_->request<uint64_t>(resume, &Session::default_ttl_ms, own->op.table,
-                                        std::chrono::duration_cast<Duration>(timeout_));
+      const auto ttl_ms = co_await io::await_value<Result<uint64_t>>([&](const auto& done) {
+        session_->default_ttl_ms(own->op.table, std::chrono::duration_cast<Duration>(timeout_),
+                                 client::Cancellation::carry(done));
+      });
+      if (!ttl_ms) co_return ttl_ms.error();
+      default_ttls_ms_[own->op.table] = ttl_ms.value();
     }
     if (own && own->replaced) continue;
-    needed.ops.push_back(wanted->stored.ops[i]);
+    needed.ops.push_back(wanted.stored.ops[i]);
     if (own) needed.ops.back().head.reset();
   }
-  call<std::vector<model::TxnValue>>(
-      [this, snapshot = wanted->isolation == Isolation::snapshot, needed = std::move(needed)] {
-        return snapshot ? reads_->snapshot_get(needed) : reads_->get(needed);
-      },
-      [this, wanted, done](auto values) {
-        done(values ? with_own_writes(*wanted, std::move(values).value()) : fail(read_error(values.error())));
-      });
+  const bool snapshot = wanted.isolation == Isolation::snapshot;
+  auto request = snapshot ? reads_->snapshot_get(std::move(needed)) : reads_->get(std::move(needed));
+  auto values = co_await request;
+  if (!values) co_return read_error(to_public(values.error()));
+  co_return with_own_writes(wanted, std::move(*values));
 }
 
 // `values` lacks the records that the transaction has replaced.
-Result<RecordHeads> TxnRunner::with_own_writes(const Read& wanted, std::vector<model::TxnValue> values) {
+base::Result<RecordHeads> TxnRunner::with_own_writes(const Read& wanted, std::vector<model::TxnValue> values) {
   RecordHeads records(wanted.gets.size());
   auto next = values.begin();
   for (size_t i = 0; i < records.size(); ++i) {
     const auto& op = wanted.stored.ops[i];
     const auto& own = wanted.own[i];
     auto state = own && own->replaced ? model::TxnValue{} : std::move(*next++);
-    const auto applied =
-        own ? apply_own_writes(*own, default_ttls_ms_.at(op.table), state, op.head.value_or(UINT32_MAX)) : base::ok();
-    if (!applied) return fail(applied.error());
+    if (own) TRY(apply_own_writes(*own, default_ttls_ms_.at(op.table), state, op.head.value_or(UINT32_MAX)));
     const auto length = state.length.value_or(state.value.size());
     if (op.head && *op.head < state.value.size()) state.value.resize(*op.head);
     auto record = txn_record(wanted.gets[i].key, std::move(state));
@@ -260,19 +260,18 @@ Result<RecordHeads> TxnRunner::with_own_writes(const Read& wanted, std::vector<m
 
 void TxnRunner::scan(const std::string& table, const ScanOptions& options, Isolation isolation, Callback<Page> done) {
   if (thread_->inherited()) return done(forked_error());
-  const auto request = imported_txn_scan(table, options);
+  auto request = imported_txn_scan(table, options);
   const std::lock_guard lock(mutex_);
-  const auto changes = std::make_shared<WriteChanges>(request ? buffer_.take_changes(table) : WriteChanges{});
-  step<Page>(std::move(done), [this, request, isolation, changes](const auto& then) {
-    if (failure_) return then(*failure_);
-    if (!request) return then(fail(request.error()));
-    scanned_writes_[request->table].update(std::exchange(*changes, {}));
-    start_scan(*request, isolation, then);
-  });
+  // The scan then returns the run's first error instead of starting.
+  if (!request) step([error = to_public(request.error())](const Self& self) { self->fail(error); });
+  auto changes = request ? buffer_.take_changes(table) : WriteChanges{};
+  step(StepKind::read, run_scan(std::move(request).value_or(model::ScanRequest()), isolation, std::move(changes)),
+       std::move(done));
 }
 
-void TxnRunner::start_scan(const model::ScanRequest& request, Isolation isolation, const Callback<Page>& done) {
-  auto* own = &scanned_writes_.at(request.table);
+TxnRunner::Step<Page> TxnRunner::run_scan(model::ScanRequest request, Isolation isolation, WriteChanges changes) {
+  auto* own = &scanned_writes_[request.table];
+  own->update(std::exchange(changes, {}));
   const ScanName name{request.table,  request.begin,   request.end, request.box.value_or(""),
                       request.cursor, request.reverse, isolation};
   const auto deleted = [own](std::string_view key) { return own->deletes(key); };
@@ -284,98 +283,69 @@ void TxnRunner::start_scan(const model::ScanRequest& request, Isolation isolatio
                       ? progress.cursor
                       : model::cursor_after(model::key_mapping(*progress.map), request, *(live - 1));
   }
-  const auto begin = [this, rest, isolation, deleted] {
-    return isolation == Isolation::snapshot ? reads_->snapshot_scan(rest, deleted) : reads_->scan(rest, deleted);
-  };
-  call<client::TxnScanResult>(begin, [this, request, own, name, cursor = rest.cursor, done](auto stored) {
-    if (!stored) return done(fail(stored.error()));
-    if (request.limit != 0) {
-      ScanProgress progress{cursor, {}, stored->map};
-      for (const auto& record : stored->page.records)
-        if (progress.keys.size() < request.limit) progress.keys.push_back(record.key);
-      scans_[name] = std::move(progress);
-    }
-    auto page = own->merge(request, std::move(stored).value());
-    page ? done(std::move(*page)) : done(fail(page.error()));
-  });
+  auto pages = isolation == Isolation::snapshot ? reads_->snapshot_scan(rest, deleted) : reads_->scan(rest, deleted);
+  CO_TRY_ASSIGN(auto stored, co_await pages);
+  if (request.limit != 0) {
+    ScanProgress progress{rest.cursor, {}, stored.map};
+    for (const auto& record : stored.page.records)
+      if (progress.keys.size() < request.limit) progress.keys.push_back(record.key);
+    scans_[name] = std::move(progress);
+  }
+  co_return own->merge(request, std::move(stored));
 }
 
-// A failed run is confirmed too, because it may have failed only through reads from different states.
 void TxnRunner::finish(bool commit, Callback<bool> done) {
   if (thread_->inherited()) return done(forked_error());
   const std::lock_guard lock(mutex_);
   for (const auto& write : std::exchange(last_writes_, {}))
     if (const auto added = refusal_ || !commit ? base::ok() : buffer_.add(write, txn_wall_ms()); !added)
       refuse(to_public(added.error()));
-  const auto buffer = std::make_shared<WriteBuffer>(std::exchange(buffer_, WriteBuffer()));
   refusal_.reset();
   ++pending_finishes_;
   const auto finished = [this, done = std::move(done)](Result<bool> result) {
     --pending_finishes_;
     done(std::move(result));
   };
-  step<bool>(finished, [this, commit, buffer](const auto& then) {
-    finishing_ = true;
-    scanned_writes_.clear();
-    if (!commit || failure_ || claim_lost_) return send_commit(client::TxnBuilder{}, then);
-    delete_ranges_and_commit(buffer, std::make_shared<std::vector<model::ScanRequest>>(buffer->scans_for_deletes()),
-                             then);
-  });
+  step<bool>(StepKind::finish, run_finish(commit, std::exchange(buffer_, WriteBuffer())), finished);
 }
 
-// The commit checks these scans like any other, so no key that is inserted meanwhile can survive.
-void TxnRunner::delete_ranges_and_commit(const std::shared_ptr<WriteBuffer>& buffer,
-                                         const std::shared_ptr<std::vector<model::ScanRequest>>& scans,
-                                         const Callback<bool>& done) {
-  if (scans->empty()) return check_and_commit(buffer, done);
-  call<client::TxnScanResult>([this, scans] { return reads_->scan(scans->back()); },
-                              [this, buffer, scans, done](Result<client::TxnScanResult> scanned) {
-                                const auto table = std::move(scans->back().table);
-                                scans->pop_back();
-                                const auto removed =
-                                    scanned ? remove_scanned(*buffer, table, std::move(scanned.value())) : base::ok();
-                                if (scanned && removed) return delete_ranges_and_commit(buffer, scans, done);
-                                fail(range_delete_error(table, scanned ? to_public(removed.error()) : scanned.error()));
-                                send_commit(client::TxnBuilder{}, done);
-                              });
+// A failed run is confirmed too, because it may have failed only through reads from different states.
+TxnRunner::Step<bool> TxnRunner::run_finish(bool commit, WriteBuffer buffer) {
+  scanned_writes_.clear();
+  client::TxnBuilder txn;
+  if (commit && !failure_ && !claim_lost_) {
+    auto built = public_result(co_await build_commit(buffer));
+    if (built)
+      txn = std::move(built).value();
+    else
+      fail(built.error());
+  }
+  CO_TRY_ASSIGN(const auto reply, co_await reads_->commit(txn));
+  if (!reply) co_return co_await start_next_run();
+  if (reply->failed) {
+    const auto& check = txn.ops.at(*reply->failed);
+    fail(failed_check(check, txn.dimensions.at(check.table), txn.origins.at(*reply->failed)));
+  }
+  co_return failure_ ? Result<bool>(*failure_) : true;
 }
 
-void TxnRunner::check_and_commit(const std::shared_ptr<WriteBuffer>& buffer, const Callback<bool>& done) {
-  auto gets = buffer->reads_for_checks();
-  if (gets.ops.empty()) return send_commit(buffer->take_commit({}), done);
-  call<std::vector<model::TxnValue>>([this, gets = std::move(gets)] { return reads_->get_in_pieces(gets); },
-                                     [this, buffer, done](auto values) {
-                                       if (values)
-                                         return send_commit(buffer->take_commit(std::move(values).value()), done);
-                                       fail(values.error());
-                                       send_commit(client::TxnBuilder{}, done);
-                                     });
+TxnRunner::Step<client::TxnBuilder> TxnRunner::build_commit(WriteBuffer& buffer) {
+  // The commit checks these scans like any other, so no key that is inserted meanwhile can survive.
+  const auto scans = buffer.scans_for_deletes();
+  for (const auto& request : std::views::reverse(scans)) {
+    auto scanned = co_await reads_->scan(request);
+    const auto removed =
+        scanned ? remove_scanned(buffer, request.table, std::move(*scanned)) : base::fail(scanned.error());
+    if (!removed) co_return range_delete_error(request.table, to_public(removed.error()));
+  }
+  auto gets = buffer.reads_for_checks();
+  if (gets.ops.empty()) co_return buffer.take_commit({});
+  CO_TRY_ASSIGN(auto values, co_await reads_->get_in_pieces(std::move(gets)));
+  co_return buffer.take_commit(std::move(values));
 }
 
-void TxnRunner::send_commit(Result<client::TxnBuilder> built, const Callback<bool>& done) {
-  if (!built) fail(built.error());
-  const auto txn = std::make_shared<const client::TxnBuilder>(built ? std::move(built).value() : client::TxnBuilder{});
-  call<client::TxnReads::Verdict>(
-      [this, txn] { return reads_->commit(*txn); },
-      [this, txn, done](const auto& verdict) {
-        if (!verdict) return done(end(fail(verdict.error())));
-        const auto& reply = verdict.value();
-        if (!reply) return start_next_run(done);
-        if (reply->failed) {
-          const auto& check = txn->ops.at(*reply->failed);
-          fail(failed_check(check, txn->dimensions.at(check.table), txn->origins.at(*reply->failed)));
-        }
-        done(end(true));
-      });
-}
-
-Result<bool> TxnRunner::end(Result<bool> outcome) {
-  ended_ = true;
-  return failure_ ? *failure_ : std::move(outcome);
-}
-
-void TxnRunner::start_next_run(const Callback<bool>& done) {
-  finishing_ = claim_lost_ = false;
+TxnRunner::Step<bool> TxnRunner::start_next_run() {
+  claim_lost_ = false;
   failure_.reset();
   scans_.clear();
   const auto now = Clock::now();
@@ -384,29 +354,27 @@ void TxnRunner::start_next_run(const Callback<bool>& done) {
   const auto deadline =
       began_ + (large && timeout_is_default_ ? std::max(timeout_, model::kLargeTxnTimeout) : timeout_);
   if (now >= deadline)
-    return done(
-        end(to_public({base::Code::unavailable, "the transaction conflicted with other writes until its timeout (" +
-                                                    std::to_string(runs_) + " runs); nothing was applied" +
-                                                    (large ? "" : starvation_hint(run_time))})));
-  const Callback<std::monostate> begin = [this, done](const Status& paused) {
-    ++runs_;
-    run_began_ = Clock::now();
-    done(paused ? Result<bool>(false) : end(paused.error()));
-  };
+    co_return base::fail(base::Code::unavailable, "the transaction conflicted with other writes until its timeout (" +
+                                                      std::to_string(runs_) + " runs); nothing was applied" +
+                                                      (large ? "" : starvation_hint(run_time)));
   // A run that reserves waits at the servers instead. If conflicts continue, reserving has no effect.
-  if ((large || runs_ >= client::kConflictsBeforeReserving) &&
-      runs_ < client::kConflictsBeforeReserving + kUnpausedRuns)
-    return begin(std::monostate());
-  thread_->request_unlimited(begin, &Session::pause,
-                             std::min<base::Duration>(deadline - now, pause_after_conflict(run_time, runs_, timeout_)));
+  const bool reserves = large || runs_ >= client::kConflictsBeforeReserving;
+  if (!reserves || runs_ >= client::kConflictsBeforeReserving + kUnpausedRuns) {
+    const auto pause = std::min<base::Duration>(deadline - now, pause_after_conflict(run_time, runs_, timeout_));
+    co_await io::wait([&](const io::Wake& wake) { session_->pause(pause, [wake](const Status&) { wake(); }); });
+  }
+  ++runs_;
+  run_began_ = Clock::now();
+  ended_ = false;
+  co_return false;
 }
 
 void TxnRunner::abandon() {
   if (thread_->inherited()) return;
   if (pending_finishes_ == 0) cancellation_.cancel();
-  step([this] {
-    ended_ = true;
-    thread_->post([self = shared_from_this()](Session&) {
+  step([](const Self& self) {
+    self->ended_ = true;
+    self->thread_->post([self](Session&) {
       if (self->reads_) self->reads_->abandon();
     });
   });

@@ -7,7 +7,8 @@
 //   * Calls take effect in the order in which they are made, also if the caller does not wait for them.
 //   * The first error of a run prevents its commit, even if the caller ignores it or rolls back to a savepoint.
 //   * A write is buffered, or refused, before add() returns. A read takes along the writes that it must see.
-// Threads: any. Ownership: pending calls keep it alive.
+// Threads: any. Each read, scan or finish is one request to the IoThread, and runs there as a task.
+// Ownership: pending calls keep it alive.
 #pragma once
 
 #include <atomic>
@@ -15,6 +16,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -59,6 +61,11 @@ class TxnRunner : public std::enable_shared_from_this<TxnRunner> {
 
  private:
   using Clock = std::chrono::steady_clock;
+  using Self = std::shared_ptr<TxnRunner>;
+  // A task can fail with an internal error, or return a public one.
+  template <class T>
+  using Step = io::Task<Result<T>>;
+  enum class StepKind : uint8_t { read, finish };
 
   // Lets a repeated scan with a limit start after the records that the run has deleted, as when it empties a queue.
   using ScanName = std::tuple<std::string, std::string, std::string, std::string, std::string, bool, Isolation>;
@@ -76,26 +83,21 @@ class TxnRunner : public std::enable_shared_from_this<TxnRunner> {
 
   Status change(const std::function<base::Status()>& apply);
   void refuse(const Error& error);
-  void step(std::function<void()> body);
+  void step(std::function<void(const Self&)> body);
   template <class T>
-  void step(Callback<T> done, std::function<void(const Callback<T>&)> body);
-  template <class T>
-  void call(std::function<io::Task<T>()> begin, Callback<T> done);
+  void step(StepKind kind, Step<T> task, Callback<T> done);
+  void attach(Session& session);
   Error fail(const Error& error);
-  Error fail(const base::Error& error);
 
-  std::shared_ptr<const Read> prepare_read(std::vector<TxnOp> gets, Isolation isolation);
+  Read prepare_read(std::vector<TxnOp> gets, Isolation isolation);
   base::Status find_own_writes(Read& wanted);
-  void start_read(const std::shared_ptr<const Read>& wanted, const Callback<RecordHeads>& done);
-  Result<RecordHeads> with_own_writes(const Read& wanted, std::vector<model::TxnValue> values);
-  void start_scan(const model::ScanRequest& request, Isolation isolation, const Callback<Page>& done);
-  void delete_ranges_and_commit(const std::shared_ptr<WriteBuffer>& buffer,
-                                const std::shared_ptr<std::vector<model::ScanRequest>>& scans,
-                                const Callback<bool>& done);
-  void check_and_commit(const std::shared_ptr<WriteBuffer>& buffer, const Callback<bool>& done);
-  void send_commit(Result<client::TxnBuilder> built, const Callback<bool>& done);
-  Result<bool> end(Result<bool> outcome);
-  void start_next_run(const Callback<bool>& done);
+  Step<RecordHeads> run_read(Read wanted);
+  base::Result<RecordHeads> with_own_writes(const Read& wanted, std::vector<model::TxnValue> values);
+  Step<bool> run_claim(Read wanted, std::optional<std::string> expected);
+  Step<Page> run_scan(model::ScanRequest request, Isolation isolation, WriteChanges changes);
+  Step<bool> run_finish(bool commit, WriteBuffer buffer);
+  Step<client::TxnBuilder> build_commit(WriteBuffer& buffer);
+  Step<bool> start_next_run();
 
   const std::shared_ptr<IoThread> thread_;
   const base::Duration timeout_;
@@ -107,10 +109,10 @@ class TxnRunner : public std::enable_shared_from_this<TxnRunner> {
   WriteBuffer buffer_;
   std::vector<TxnOp> last_writes_;  // of claim()
   std::optional<Error> refusal_;
-  SerialQueue steps_;       // only the current step uses the members below
-  bool finishing_ = false;  // the run's commit has begun
+  SerialQueue steps_;  // only the current step uses the members below
   bool claim_lost_ = false;
-  std::shared_ptr<client::TxnReads> reads_;          // for all runs; used only on the client's thread
+  Session* session_ = nullptr;  // these two serve all runs, and are used only on the client's thread
+  std::unique_ptr<client::TxnReads> reads_;
   std::map<std::string, uint64_t> default_ttls_ms_;  // by table
   std::map<ScanName, ScanProgress> scans_;
   std::map<std::string, ScannedWrites> scanned_writes_;  // by table
