@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <map>
+#include <tuple>
 #include <utility>
+#include <vector>
 
 #include "cmd/respgate/sweep/tree_sweep.h"
 #include "lib/common/base/bytes.h"
@@ -41,14 +43,7 @@ class Sweeper::Pass {
     scan_.level = model::Level::linearizable;
     scan_.keys_only = true;
     scan_.limit = static_cast<uint32_t>(std::min<size_t>(options_.listed_max, 1000));
-    session_.client().with_map(options_.table, {}, [this, early](const base::Result<client::MapPtr>& map) {
-      if (!map) return finish(base::fail(map.error()));
-      const auto& settings = (*map)->options;
-      if (model::redis_format(settings) != model::RedisFormat::paged || settings.contains(model::kRestoringOption))
-        return finish(base::ok());
-      mapping_ = &model::key_mapping(**map);
-      early ? plan(true) : take_lock();
-    });
+    tasks_.run(run(early), [this](const base::Status& status) { finish(status); });
   }
 
   base::Duration rest() const { return std::max(options_.interval, kSweepRestFactor * listing_time_); }
@@ -57,25 +52,50 @@ class Sweeper::Pass {
   }
 
  private:
+  io::Task<> run(bool early) {
+    CO_TRY_ASSIGN(const auto map, co_await io::await_result<client::MapPtr>([this](const auto& done) {
+                    session_.client().with_map(options_.table, {}, done);
+                  }));
+    if (model::redis_format(map->options) != model::RedisFormat::paged ||
+        map->options.contains(model::kRestoringOption))
+      co_return base::ok();
+    mapping_ = &model::key_mapping(*map);
+    bool search = early;
+    if (!early) {
+      CO_TRY_ASSIGN(search, co_await take_lock());
+    }
+    plan(search);
+    if (ranges_.empty()) co_return base::ok();
+    while (!ranges_.empty()) {
+      CO_TRY(co_await list());
+      std::vector<io::Task<>> workers;
+      while (workers.size() < kTreeSweepsMax) workers.push_back(sweep_trees());
+      std::ignore = co_await io::when_all(std::move(workers));
+    }
+    if (status_) sweeper_.counts_.passes++;
+    co_return status_;
+  }
+
   // The lock expires shortly before this gateway's next pass.
   uint64_t lock_ms() const { return 1 + static_cast<uint64_t>(base::to_ms(std::min(rest(), kSweepLockMax))) * 9 / 10; }
 
-  void take_lock() {
+  // False: another gateway has it.
+  io::Task<bool> take_lock() {
     model::Expect unlocked;
     unlocked.absent = true;
-    const auto taken = [this](const base::Result<model::WriteReply>& reply) {
-      if (!reply && reply.error().code == base::Code::condition_failed) {
-        sweeper_.searched_until_ = sweeper_.loop_.wall_ms() - static_cast<uint64_t>(base::to_ms(options_.interval));
-        return plan(false);
-      }
-      // A full table or server takes no lock, but needs the sweep most.
-      if (!reply && (reply.error().code != base::Code::read_only || reply.error().detail == model::kStandbyDetail))
-        return finish(base::fail(reply.error()));
-      if (reply) renewal_.start(options_.interval / 2);
-      plan(true);
-    };
-    session_.client().cas(options_.table, lock_key_, unlocked, std::string(),
-                          {.timeout = options_.timeout, .ttl_ms = lock_ms()}, taken);
+    const auto reply = co_await io::await_result<model::WriteReply>([&](const auto& done) {
+      session_.client().cas(options_.table, lock_key_, unlocked, std::string(),
+                            {.timeout = options_.timeout, .ttl_ms = lock_ms()}, done);
+    });
+    if (!reply && reply.error().code == base::Code::condition_failed) {
+      sweeper_.searched_until_ = sweeper_.loop_.wall_ms() - static_cast<uint64_t>(base::to_ms(options_.interval));
+      co_return false;
+    }
+    // A full table or server takes no lock, but needs the sweep most.
+    if (!reply && (reply.error().code != base::Code::read_only || reply.error().detail == model::kStandbyDetail))
+      co_return base::fail(reply.error());
+    if (reply) renewal_.start(options_.interval / 2);
+    co_return true;
   }
 
   void renew_lock() {
@@ -91,20 +111,20 @@ class Sweeper::Pass {
     } else if (search) {
       ranges_.add({});
     }
-    if (ranges_.empty()) return finish(base::ok());
-    list();
   }
 
-  void list() {
-    const auto began = sweeper_.loop_.now();
-    model::ScanCursor start;
-    base::put_u32_be(start.bound, static_cast<uint32_t>(ranges_.all().begin()->first));
-    if (auto last = model::decode_cursor(scan_.cursor); !last || last->bound < start.bound)
-      scan_.cursor = model::encode_cursor(start);
-    session_.client().scan(scan_, options_.timeout, [this, began](const base::Result<model::ScanReply>& page) {
+  io::Task<> list() {
+    for (size_t listed = 0; listed < options_.listed_max && !ranges_.empty();) {
+      const auto began = sweeper_.loop_.now();
+      model::ScanCursor start;
+      base::put_u32_be(start.bound, static_cast<uint32_t>(ranges_.all().begin()->first));
+      if (auto last = model::decode_cursor(scan_.cursor); !last || last->bound < start.bound)
+        scan_.cursor = model::encode_cursor(start);
+      const auto page = co_await io::await_result<model::ScanReply>(
+          [this](const auto& done) { session_.client().scan(scan_, options_.timeout, done); });
       if (!page) {
         postpone_rest();
-        return finish(base::fail(page.error()));
+        co_return base::fail(page.error());
       }
       listing_time_ += sweeper_.loop_.now() - began;
       for (const auto& record : page->records) {
@@ -115,37 +135,26 @@ class Sweeper::Pass {
       scan_.cursor = page->cursor;
       const auto next = model::decode_cursor(scan_.cursor);
       ranges_.erase_below(next ? hash_of(next->bound) : model::kHashValues);
-      listed_ += page->records.size();
-      if (listed_ < options_.listed_max && !ranges_.empty()) return list();
-      listed_ = 0;
-      sweep_trees();
-    });
-  }
-
-  void sweep_trees() {
-    const TreeSweep::Target target{session_.client(), options_.table, options_.timeout, sweeper_.counts_.deleted};
-    while (!waiting_.empty() && running_.size() < kTreeSweepsMax) {
-      auto next = waiting_.extract(waiting_.begin());
-      running_.try_emplace(next.key(), target, next.key(), std::move(next.mapped()),
-                           [this, tree = next.key()](const base::Status& status) { swept(tree, status); });
+      listed += page->records.size();
     }
-    if (!running_.empty()) return;
-    if (!ranges_.empty()) return list();
-    if (status_) sweeper_.counts_.passes++;
-    finish(status_);
+    co_return base::ok();
   }
 
   // One damaged, busy or unavailable tree must not keep the others from being swept.
-  void swept(TreeId tree, const base::Status& status) {
-    running_.erase(tree);
-    if (!status) {
+  io::Task<> sweep_trees() {
+    const SweepTarget target{session_.client(), options_.table, options_.timeout, sweeper_.counts_.deleted};
+    while (!waiting_.empty()) {
+      auto next = waiting_.extract(waiting_.begin());
+      const auto tree = next.key();
+      const auto status = co_await sweep_tree(target, tree, std::move(next.mapped()));
+      if (status) continue;
       if (status_ || status.error().code == base::Code::corrupt) status_ = status;
       if (status.error().code != base::Code::corrupt) sweeper_.note(garbage_of(*mapping_, tree));
       if (status.error().code == base::Code::denied || status.error().code == base::Code::cancelled ||
           status.error().detail == model::kStandbyDetail)
         postpone_rest();
     }
-    sweep_trees();
+    co_return base::ok();
   }
 
   void postpone_rest() {
@@ -170,11 +179,10 @@ class Sweeper::Pass {
   model::ScanRequest scan_;
   const model::KeyMapping* mapping_ = nullptr;
   HashRanges ranges_;  // not yet listed
-  size_t listed_ = 0;
   base::Duration listing_time_{};
   std::map<TreeId, PageMarks> waiting_;
-  std::map<TreeId, TreeSweep> running_;
   base::Status status_ = base::ok();
+  io::Tasks tasks_;
 };
 
 Sweeper::Sweeper(io::Loop& loop, gateway::Discovery discovery, SweepOptions options)

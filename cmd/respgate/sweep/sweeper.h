@@ -1,4 +1,4 @@
-// Sweeper: periodically lists the table's pages and owners, and runs a TreeSweep for each tree.
+// Sweeper: periodically lists the table's pages and owners, and runs sweep_tree() for each tree.
 //
 // It starts once a client has written. Each pass opens a session with the gateway's own credentials or, if the servers
 // have refused those, with the token of the latest writer. A lock record with a TTL keeps other gateways from repeating
