@@ -133,6 +133,30 @@ TEST_F(RespTransaction, AConflictEndsOnlyTheCommandOfAClientThatGaveUp) {
   EXPECT_EQ(show({"mget", "a", "b"}), "[newer, once]");
 }
 
+TEST_F(RespTransaction, ACloseDuringASharedCommitLeavesTheOutcomeUnknownForTheOthers) {
+  for (const bool closes : {false, true}) {
+    io::Sender leaving, staying;
+    auto first = unit_of({"append", "a", "1"}), second = unit_of({"append", "b", "1"});
+    first.sender = &leaving;
+    second.sender = &staying;
+    int commits = 0;
+    // The first attempt of the commit gets no reply, so the cluster client asks whether it may retry.
+    store_.before_request = [&](const MemoryStore::Ops& ops) -> base::Status {
+      if (ops[0].op != model::TxnOpKind::put) return base::ok();
+      ++commits;
+      if (closes) leaving.closed(base::Instant() + io::Sender::kSilence);
+      const auto may_retry = store_.retry_check.lock();
+      if (!may_retry || (*may_retry)(io::Sender::kSilence)) return base::ok();
+      return base::fail(base::Code::outcome_unknown, "no reply");
+    };
+    run_transaction(store_, {&first, &second});
+    EXPECT_EQ(commits, 1);
+    EXPECT_TRUE(second.finished);
+    EXPECT_TRUE(show_reply(second.reply).starts_with(closes ? "OUTCOMEUNKNOWN" : "1")) << show_reply(second.reply);
+    EXPECT_FALSE(staying.cancelled());
+  }
+}
+
 TEST(Sender, RetriesEndWhenTheClientHasClosed) {
   const auto closed_after = [](base::Duration silence) {
     const auto start = base::Instant() + std::chrono::hours(1);
