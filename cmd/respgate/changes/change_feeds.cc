@@ -1,14 +1,89 @@
 #include "cmd/respgate/changes/change_feeds.h"
 
-#include "cmd/respgate/changes/watch_barrier.h"
+#include "lib/client/watch/watch.h"
 #include "lib/common/base/log.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/io/task.h"
 #include "lib/common/io/timer.h"
+#include "lib/common/model/key_mapping.h"
+#include "lib/common/model/read_stamp.h"
 
 namespace cantle::respgate {
 
 namespace {
+
 constexpr size_t kChangesPerTurn = 1000;
+constexpr size_t kBarrierReadKeys = 1000;
+constexpr std::chrono::milliseconds kBarrierPoll{10};
+
+// Finds out when a watch has returned every change of some keys that was committed before the barrier began. It reads
+// the keys at their leaders, which waits for any transaction that is writing them, and then compares those log
+// positions with the watch's.
+struct WatchBarrier {
+  // Call it when the watch has advanced and its events have been handled.
+  void check() {
+    if (const auto open = watch.lock())
+      std::erase_if(targets, [&](const auto& target) { return open->has_passed(target.first, target.second); });
+    if (reads == 0 && targets.empty()) finish(base::ok());
+  }
+  void finish(const base::Status& status) {
+    if (done) std::exchange(done, nullptr)(status);
+  }
+  bool finished() const { return !done; }
+
+  const Table table;
+  std::weak_ptr<client::Watch> watch;  // it may end at any time
+  client::Done<base::Nothing> done;
+  std::map<std::string, model::Lsn> targets{};
+  size_t reads = 0;  // in progress
+};
+
+void read_barrier_targets(const std::shared_ptr<WatchBarrier>& barrier, std::vector<std::string> keys) {
+  ++barrier->reads;
+  const auto add_targets = [barrier](const base::Result<Snapshot>& read) {
+    if (!read) return barrier->finish(base::fail(read.error()));
+    for (const auto& [key, state] : *read) {
+      const auto lsn = lsn_of_read(state);
+      if (!lsn) return barrier->finish(base::fail(lsn.error()));
+      barrier->targets[key] = *lsn;
+    }
+    --barrier->reads;
+    barrier->check();
+  };
+  barrier->table.read_stamps(std::move(keys), {.timeout = barrier->table.timeout()}, add_targets);
+}
+
+io::Task<> run_barrier(std::shared_ptr<WatchBarrier> barrier, std::set<std::string> keys) {
+  const auto& table = barrier->table;
+  const auto map = table.client().map_in_hand(table.name());
+  // A read of one partition needs no validation, so busy keys cannot make it fail or take locks.
+  std::map<model::PartitionId, std::vector<std::string>> by_partition;
+  for (const auto& key : keys) {
+    const auto* partition = map ? model::find_by_key(*map, key) : nullptr;
+    auto& part = by_partition[partition != nullptr ? partition->id : model::PartitionId()];
+    part.push_back(key);
+    if (part.size() == kBarrierReadKeys) read_barrier_targets(barrier, std::exchange(part, {}));
+  }
+  for (auto& [partition, part] : by_partition)
+    if (!part.empty()) read_barrier_targets(barrier, std::move(part));
+  // The log of an absent key may end with records that are not changes, and those do not end a watch's long poll.
+  for (const auto deadline = table.client().loop().now() + table.timeout();;) {
+    co_await io::sleep(table.client(), kBarrierPoll);
+    barrier->check();
+    if (barrier->finished()) co_return base::ok();
+    const auto watch = barrier->watch.lock();
+    if (!watch || table.client().loop().now() >= deadline)
+      co_return base::fail(base::Code::unavailable, "cannot follow the changes of a partition");
+    if (barrier->reads == 0) watch->resync();
+  }
+}
+
+}  // namespace
+
+base::Result<model::Lsn> lsn_of_read(const model::TxnValue& state) {
+  if (state.found) return model::quorum_lsn(state.version);
+  TRY_ASSIGN(const auto stamp, model::decode_stamp(state.stamp.value_or("")));
+  return stamp.lsn;
 }
 
 struct ChangeFeeds::Feed {
@@ -68,7 +143,7 @@ void ChangeFeeds::catch_up(const Table& table, const std::set<std::string>& keys
   const auto feed = feeds_.find(&table.client());
   const auto barrier =
       std::make_shared<WatchBarrier>(table, feed != feeds_.end() ? feed->second->watch : nullptr, std::move(done));
-  barrier->start(keys);
+  io::spawn(run_barrier(barrier, keys), [barrier](const base::Status& status) { barrier->finish(status); });
   if (feed == feeds_.end()) return;
   std::erase_if(feed->second->barriers, [](const auto& each) { return each->finished(); });
   feed->second->barriers.push_back(barrier);

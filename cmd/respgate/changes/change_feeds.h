@@ -11,6 +11,9 @@
 
 namespace cantle::respgate {
 
+// The position in its key's log of a state that was read with a stamp.
+base::Result<model::Lsn> lsn_of_read(const model::TxnValue& state);
+
 class ChangeFeeds {
  public:
   using Clients = std::set<uint64_t>;
@@ -24,7 +27,8 @@ class ChangeFeeds {
   // Calls `done`, possibly from inside the call, when the token's watch has caught up. The error is a reply.
   void join(uint64_t id, const Table& table, const client::Done<base::Nothing>& done);
   void leave(uint64_t id);
-  // Calls `done` when the token's watch has reported every change of the stored keys so far; see WatchBarrier.
+  // Calls `done` when the token's watch has reported every change of the stored keys so far. It is called once, within
+  // the table's timeout, and never from inside this call.
   void catch_up(const Table& table, const std::set<std::string>& keys, client::Done<base::Nothing> done);
   bool covers(uint64_t id) const;  // it has joined successfully
   std::vector<uint64_t> clients() const;

@@ -1,7 +1,6 @@
 #include "cmd/respgate/changes/event_stream.h"
 
 #include "cmd/respgate/changes/keyspace_events.h"
-#include "cmd/respgate/changes/watch_barrier.h"
 #include "cmd/respgate/txn/name_records.h"
 
 namespace cantle::respgate {

@@ -2,10 +2,13 @@
 
 #include <algorithm>
 
-#include "cmd/respgate/blocking/push_back.h"
 #include "cmd/respgate/commands/arguments.h"
 #include "cmd/respgate/commands/discovery.h"
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/printable.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::respgate {
 
@@ -14,6 +17,7 @@ namespace {
 constexpr size_t kPipelineReserve = 16;
 // Values above this mean size could push a merged read over its limit.
 constexpr size_t kLargeReplyBytes = model::kTxnReadBytesMax / kGroupOpsMax;
+constexpr base::Duration kPushBackTimeout = std::chrono::minutes(1);
 
 // A web page can send an HTTP request whose body would be read as inline commands.
 bool is_http(const Args& args) { return is_word(args[0], "post") || is_word(args[0], "host:"); }
@@ -30,7 +34,43 @@ bool is_plain_data_command(const Command* command) {
   return command != nullptr && std::holds_alternative<DataHandler>(command->handler) && !command->has(Command::script);
 }
 
+// Returns the elements that blocking pops took for a client that has disconnected. It runs the steps in order, retries
+// them for up to a minute, and logs and counts those that fail.
+io::Task<size_t> push_back_elements(Executor& executor, Table table, std::vector<Step> steps) {
+  auto& client = table.client();
+  const auto deadline = client.loop().now() + kPushBackTimeout;
+  base::Backoff backoff(std::chrono::milliseconds(10), std::chrono::seconds(1));
+  size_t failed = 0;
+  for (auto step = steps.begin(); step != steps.end();) {
+    Unit unit{.steps = {*step}};
+    co_await io::wait([&](const io::Wake& wake) { executor.submit(table, {&unit}, wake); });
+    const bool repeatable = unit.error && is_try_again(*unit.error) && unit.error->code != base::Code::outcome_unknown;
+    if (!unit.finished || (repeatable && client.loop().now() < deadline)) {
+      co_await io::sleep(client, backoff.next());
+      continue;
+    }
+    if (unit.reply.kind == Reply::Kind::error) {
+      ++failed;
+      base::log(base::Level::error, "push_back_failed",
+                {{"db", step->db}, {"key", base::excerpt(step->args[1])}, {"error", unit.reply.text}});
+    }
+    ++step;
+  }
+  co_return failed;
+}
+
 }  // namespace
+
+// The caller is a member, so this pointer keeps the whole pipeline alive.
+CallerPtr Pipeline::shared_caller() { return {shared_from_this(), &caller_}; }
+
+// Wraps a callback so that the pipeline lives as long as the callback does.
+template <class Next>
+auto Pipeline::later(Next next) {
+  return [alive = shared_caller(), next = std::move(next)]<class... Results>(Results&&... results) {
+    next(std::forward<Results>(results)...);
+  };
+}
 
 Pipeline::Pipeline(GatewayState& gateway, ClientLink& link, std::string peer)
     : caller_{gateway, link, ++gateway.last_client_id, std::move(peer)} {
@@ -95,10 +135,10 @@ void Pipeline::fill_batch() {
     if (!admitted) return log_in_without_token(command);
     if (async && command != nullptr) return run_async(*command);
     if (prerequisite != nullptr)
-      return prerequisite(start_async(), [self = shared_from_this()] {
-        self->prerequisite_met_ = true;
-        self->batch_ran();
-      });
+      return prerequisite(start_async(), later([this] {
+                            prerequisite_met_ = true;
+                            batch_ran();
+                          }));
     add_unit(admit(caller_, command, take_request()));
     auto& unit = batch_.back().unit;
     after_blocking = after_blocking || may_block(unit);
@@ -116,7 +156,7 @@ bool Pipeline::may_discover(const Command* command) const {
 void Pipeline::follow_up() {
   const auto next = std::move(caller_.followups.front());
   caller_.followups.erase(caller_.followups.begin());
-  next(start_async(), [this, self = shared_from_this(), at = batch_.size() - 1](const Outcome& outcome) {
+  const auto done = later([this, at = batch_.size() - 1](const Outcome& outcome) {
     if (!outcome) {
       abort_unit(batch_[at].unit, outcome.error());
       caller_.followups.clear();
@@ -125,6 +165,7 @@ void Pipeline::follow_up() {
     busy_ = false;
     submit(window_);
   });
+  next(start_async(), done);
 }
 
 Args Pipeline::take_request() {
@@ -142,12 +183,12 @@ void Pipeline::add_unit(Unit&& unit) {
 
 CallerPtr Pipeline::start_async() {
   busy_ = true;
-  return {shared_from_this(), &caller_};
+  return shared_caller();
 }
 
 // If this succeeds, the request is still waiting.
 void Pipeline::log_in_without_token(const Command* command) {
-  authenticate(start_async(), "", [this, self = shared_from_this(), command](const Outcome& outcome) {
+  const auto done = later([this, command](const Outcome& outcome) {
     const bool needs_token = !outcome && outcome.error().text.starts_with("NOAUTH");
     caller_.discovery_only = needs_token && caller_.gateway.options.open_discovery;
     if (!outcome && !may_discover(command)) {
@@ -160,24 +201,26 @@ void Pipeline::log_in_without_token(const Command* command) {
     }
     batch_ran();
   });
+  authenticate(start_async(), "", done);
 }
 
 // Earlier requests run first.
 void Pipeline::await_rights() {
   if (!batch_.empty()) return;
-  refresh_rights(start_async(), [self = shared_from_this()] {
-    self->rights_refreshed_ = true;
-    self->batch_ran();
-    self->rights_refreshed_ = false;  // a congested connection resumes later, and must check again
+  const auto done = later([this] {
+    rights_refreshed_ = true;
+    batch_ran();
+    rights_refreshed_ = false;  // a congested connection resumes later, and must check again
   });
+  refresh_rights(start_async(), done);
 }
 
 void Pipeline::run_async(const Command& command) {
   caller_.last_command = command.name;
-  const auto done = [this, self = shared_from_this(), name = command.name](Outcome outcome) {
+  const auto done = later([this, name = command.name](Outcome outcome) {
     add_unit({.name = name, .resp3 = caller_.resp3, .reply = reply_of(std::move(outcome)), .finished = true});
     batch_ran();
-  };
+  });
   std::get<AsyncHandler>(command.handler)(start_async(), take_request(), done);
 }
 
@@ -194,7 +237,7 @@ void Pipeline::submit(size_t count) {
   }
   if (units.empty() || !caller_.table) return batch_ran();
   busy_ = true;
-  std::function<void()> done = [self = shared_from_this()] { self->batch_ran(); };
+  std::function<void()> done = later([this] { batch_ran(); });
   if (caller_.tracking) done = [this, units, done] { caller_.gateway.tracker.ran(caller_, units, done); };
   auto& executor = caller_.gateway.executor;
   if (caller_.snapshot)
@@ -251,19 +294,19 @@ bool Pipeline::block(Unit& unit) {
   if (unit.abandoned) return true;
   if (!wait.retry.empty()) unit.steps[0].args = std::move(wait.retry);
   // The time spent blocked does not count as the command's duration.
-  const auto retry = [this, self = shared_from_this()] {
+  const auto retry = later([this] {
     batch_start_ = caller_.gateway.loop.now();
     batch_.front().unit.finished = false;
     batch_.front().unit.timeouts = 0;
     busy_ = true;
-    caller_.gateway.settings.refresh(*caller_.table, [self] { self->submit(1); });
-  };
-  const auto end = [this, self = shared_from_this()](Reply reply) {
+    caller_.gateway.settings.refresh(*caller_.table, later([this] { submit(1); }));
+  });
+  const auto end = later([this](Reply reply) {
     batch_start_ = caller_.gateway.loop.now();
     caller_.ticket = 0;
     batch_.front().unit.reply = std::move(reply);
     batch_ran();
-  };
+  });
   const auto ticket = caller_.gateway.blocker.add({*caller_.table, may_write(unit), retry, end}, wait);
   if (!ticket) abort_unit(unit, ticket.error());
   caller_.ticket = ticket.value_or(0);
@@ -274,7 +317,7 @@ bool Pipeline::block(Unit& unit) {
 void Pipeline::await_turn(Unit& unit, const Wait& wait) {
   unit.finished = false;
   unit.had_turn = true;
-  const auto resume = [self = shared_from_this()](const auto&...) { self->batch_ran(); };
+  const auto resume = later([this](const auto&...) { batch_ran(); });
   busy_ = caller_.gateway.blocker.add({*caller_.table, false, resume, resume}, wait).has_value();
 }
 
@@ -313,11 +356,11 @@ void Pipeline::discard_batch() {
   if (undo.empty()) return;
   busy_ = true;
   state.push_backs += undo.size();
-  push_back_elements(state.executor, *caller_.table, std::move(undo),
-                     [self = shared_from_this(), &state](size_t failed) {
-                       state.failed_push_backs += failed;
-                       self->caller_.table->client().defer([self] { self->batch_ran(); });
-                     });
+  const auto pushed = later([this](const base::Result<size_t>& failed) {
+    caller_.gateway.failed_push_backs += *failed;
+    caller_.table->client().defer(later([this] { batch_ran(); }));
+  });
+  io::spawn(push_back_elements(state.executor, *caller_.table, std::move(undo)), pushed);
 }
 
 void Pipeline::drain() {

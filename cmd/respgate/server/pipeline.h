@@ -47,6 +47,9 @@ class Pipeline : public std::enable_shared_from_this<Pipeline> {
   void follow_up();
   void add_unit(Unit&& unit);
   Args take_request();
+  CallerPtr shared_caller();
+  template <class Next>
+  auto later(Next next);
   CallerPtr start_async();
   void log_in_without_token(const Command* command);
   void await_rights();

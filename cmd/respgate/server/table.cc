@@ -1,8 +1,10 @@
 #include "cmd/respgate/server/table.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "lib/common/io/loop.h"
+#include "lib/common/io/task.h"
 #include "lib/common/model/map/redis_format.h"
 #include "lib/gateway/table_rights.h"
 
@@ -19,6 +21,32 @@ std::unexpected<base::Error> needs_new_table(const std::string& name, const char
                     "table " + name + " " + problem + "; create it with zkctl table create " + name + " --redis");
 }
 
+io::Task<client::MapPtr> map_of(const Table& table, decltype(model::Metadata::txnseq) at_least) {
+  co_return co_await io::await_result<client::MapPtr>(
+      [&](const auto& done) { table.client().with_map(table.name(), at_least, done); });
+}
+
+// The copy of the table keeps the session open.
+io::Task<> verify_table(Table table, gateway::Session& session) {
+  auto& client = table.client();
+  const auto deadline = client.loop().now() + table.timeout();
+  // The table may have been converted since. If fetching its map fails, the cached map stays.
+  if (const auto cached = client.map_in_hand(table.name()); cached && !check_redis_table(*cached)) {
+    const auto latest = co_await io::await_result<client::MapPtr>(
+        [&](const auto& done) { client.maps().fetch(table.name(), nullptr, {}, client::kMapTimeout, done); });
+    if (latest) std::ignore = co_await map_of(table, (*latest)->txnseq);
+  }
+  auto map = co_await map_of(table, {});
+  while (!map && is_try_again(map.error()) && client.loop().now() + kMapRetryDelay < deadline) {
+    co_await io::sleep(client, kMapRetryDelay);
+    map = co_await map_of(table, {});
+  }
+  if (map) co_return table.check_cached_map();
+  if (map.error().detail == rpc::kUnauthenticated) session.rejected = true;
+  if (map.error().code == Code::no_such_table) co_return needs_new_table(table.name(), "does not exist");
+  co_return base::fail(map.error());
+}
+
 }  // namespace
 
 base::Status check_redis_table(const model::Metadata& map) {
@@ -32,10 +60,7 @@ base::Status check_redis_table(const model::Metadata& map) {
 }
 
 void Table::verify(client::Done<base::Nothing> done) const {
-  const auto deadline = client().loop().now() + timeout_;
-  if (const auto map = client().map_in_hand(name_); !map || check_redis_table(*map))
-    return verify_until(deadline, std::move(done));
-  refresh_map([self = *this, deadline, done = std::move(done)] { self.verify_until(deadline, done); });
+  io::spawn(verify_table(*this, session_), std::move(done));
 }
 
 base::Status Table::check_cached_map() const {
@@ -43,27 +68,6 @@ base::Status Table::check_cached_map() const {
   auto suitable = map ? check_redis_table(*map) : base::ok();
   if (!suitable) client().refresh_in_background(name_);  // it may have been converted since
   return suitable;
-}
-
-void Table::refresh_map(const std::function<void()>& done) const {
-  client().maps().fetch(
-      name_, nullptr, {}, client::kMapTimeout, [self = *this, done](const base::Result<client::MapPtr>& map) {
-        if (!map) return done();
-        self.client().with_map(self.name_, (*map)->txnseq, [done](const base::Result<client::MapPtr>&) { done(); });
-      });
-}
-
-void Table::verify_until(base::Instant deadline, client::Done<base::Nothing> done) const {
-  client().with_map(name_, {}, [self = *this, deadline, done = std::move(done)](base::Result<client::MapPtr> map) {
-    if (!map && is_try_again(map.error()) && self.client().loop().now() + kMapRetryDelay < deadline)
-      return self.client().after(kMapRetryDelay, [self, deadline, done] { self.verify_until(deadline, done); });
-    if (!map && map.error().detail == rpc::kUnauthenticated) self.session_.rejected = true;
-    if (!map && map.error().code != Code::no_such_table) return done(base::fail(map.error()));
-    if (!map) return done(needs_new_table(self.name_, "does not exist"));
-    const auto suitable = check_redis_table(**map);
-    if (!suitable) self.client().refresh_in_background(self.name_);
-    done(suitable);
-  });
 }
 
 void Table::read(std::vector<std::string> keys, const client::TxnOptions& options, client::Done<Snapshot> done) const {

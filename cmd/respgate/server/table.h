@@ -54,11 +54,8 @@ class Table {
   }
 
  private:
-  // Fetches the map again. If that fails, the cached map stays.
-  void refresh_map(const std::function<void()>& done) const;
   void read_each(model::TxnOp get, std::vector<std::string> keys, const client::TxnOptions& options,
                  client::Done<Snapshot> done) const;
-  void verify_until(base::Instant deadline, client::Done<base::Nothing> done) const;
 
   gateway::Session& session_;
   gateway::Session::Lease lease_;

@@ -312,7 +312,8 @@ base::Result<bool> ReadSet::update_to_snapshot() {
   constexpr int kRoundsMax = 8;
   std::vector<model::TxnOp> checks;
   checks.reserve(reads_.keys.size());
-  for (const auto& [key, read] : reads_.keys) checks.push_back(client::check_of_read(store_.table(), key, read.state()));
+  for (const auto& [key, read] : reads_.keys)
+    checks.push_back(client::check_of_read(store_.table(), key, read.state()));
   std::vector<KeyRead> busy;
   for (int round = 0; round < kRoundsMax; ++round) {
     TRY_ASSIGN(const auto changed, take_changed_keys(store_, checks));

@@ -3,8 +3,8 @@
 // Keys that the run is expected to need wait in a queue, and each request takes as many of them as fit. A run that
 // keeps reading keys one by one becomes a trial run, which fills that queue: it sees every unread key as absent.
 //
-// A transaction reserves after repeated conflicts, in a long run that writes or has conflicted, and in its first request
-// if its keys are contended.
+// A transaction reserves after repeated conflicts, in a long run that writes or has conflicted, and in its first
+// request if its keys are contended.
 //
 // Invariants
 //   * Within a run, a key keeps the version that the run first used.

@@ -1,7 +1,7 @@
 // The state of an optimistic transaction, for the client library and the Redis gateway. It does no I/O.
 //
-// A transaction is a series of runs. A run reads keys and ranges, and its commit checks that they are unchanged. After a
-// conflict, the next run begins. ReadSet holds what the commit must check, so serializability depends on it.
+// A transaction is a series of runs. A run reads keys and ranges, and its commit checks that they are unchanged. After
+// a conflict, the next run begins. ReadSet holds what the commit must check, so serializability depends on it.
 // Reservations decides when reads make other writers wait, so only progress depends on it.
 #pragma once
 
