@@ -46,15 +46,14 @@ struct Command {
   enum Flag : uint32_t {
     read = 1,
     write = 2,
-    script = 4,        // runs a script
-    no_auth = 8,       // allowed before authentication
-    unqueued = 16,     // runs at once in MULTI
-    blocking = 32,     // may call View::block()
-    blind = 64,        // does not read its keys, so they are not prefetched
-    stores = 128,      // likewise, but only its first key
-    metadata = 256,    // needs only the type and expiry time of its keys
-    keyspace = 512,    // scans the table
-    no_script = 1024,  // COMMAND reports it as noscript, as Redis 7.0 does, although scripts may call it
+    script = 4,      // runs a script
+    no_auth = 8,     // allowed before authentication
+    unqueued = 16,   // runs at once in MULTI
+    blocking = 32,   // may call View::block()
+    blind = 64,      // does not read its keys, so they are not prefetched
+    stores = 128,    // likewise, but only its first key
+    metadata = 256,  // needs only the type and expiry time of its keys
+    keyspace = 512,  // scans the table
     pubsub = 2048,
     internal = 4096,             // the gateway's own work on shared records
     keeps_ttl = 1U << 13,        // neither reads nor sets its key's TTL, so its commit need not check it

@@ -10,8 +10,7 @@ bool has_movable_keys(const Command& command) { return command.keys.count_at > 0
 Reply describe_command(const Command* command) {
   if (command == nullptr) return Reply::null();
   const auto none = Reply::array({}, Reply::Kind::set);
-  const bool in_scripts = std::holds_alternative<DataHandler>(command->handler) && !command->has(Command::script) &&
-                          !command->has(Command::no_script);
+  const bool in_scripts = std::holds_alternative<DataHandler>(command->handler) && !command->has(Command::script);
   auto flags = none;
   for (const auto& [name, applies] : {std::pair{"write", command->has(Command::write)},
                                       {"readonly", command->has(Command::read)},
