@@ -1,6 +1,4 @@
 // INFO, SLOWLOG and LATENCY. A field that has no meaning for a gateway is left out.
-#include "cmd/respgate/commands/info.h"
-
 #include <sys/resource.h>
 #include <sys/utsname.h>
 #include <unistd.h>
@@ -184,6 +182,14 @@ void sentinel_section(const GatewayState& state, InfoText& info) {
                   ",sentinels=" + std::to_string(view.sentinels.size() + 1));
 }
 
+bool wants_info_section(const Args& args, std::string_view lower_case_name) {
+  const auto asked = [&](std::string_view word) {
+    return std::any_of(args.begin() + 1, args.end(), [&](const auto& arg) { return is_word(arg, word); });
+  };
+  if (asked(lower_case_name) || asked("all") || asked("everything")) return true;
+  return (args.size() == 1 || asked("default")) && lower_case_name != "commandstats";
+}
+
 Outcome info_command(Caller& caller, const Args& args) {
   using Section = std::pair<const char*, void (*)(const GatewayState&, InfoText&)>;
   static constexpr Section kSentinelSections[] = {{"Server", server_section}, {"Sentinel", sentinel_section}};
@@ -294,14 +300,6 @@ Prerequisite before_latency(const Caller&, const Args& args) {
 Prerequisite before_slowlog(const Caller&, const Args&) { return in_parallel<refresh_access, refresh_clock>; }
 
 }  // namespace
-
-bool wants_info_section(const Args& args, std::string_view lower_case_name) {
-  const auto asked = [&](std::string_view word) {
-    return std::any_of(args.begin() + 1, args.end(), [&](const auto& arg) { return is_word(arg, word); });
-  };
-  if (asked(lower_case_name) || asked("all") || asked("everything")) return true;
-  return (args.size() == 1 || asked("default")) && lower_case_name != "commandstats";
-}
 
 Commands info_commands() {
   return {

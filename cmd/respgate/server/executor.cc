@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "cmd/respgate/server/plain_mget.h"
 #include "cmd/respgate/server/plain_request.h"
 #include "cmd/respgate/server/transaction.h"
 #include "cmd/respgate/txn/prefetch.h"
@@ -19,6 +18,7 @@ constexpr std::chrono::milliseconds kCommitDelay{2}, kContendedCommitDelay{8};
 constexpr size_t kContendedKeysMax = 65536, kContendedKeysPerJob = 64;
 constexpr size_t kRunningPartsMax = kFibersMax / 4;  // each may need a fiber
 constexpr size_t kReplyingPartsMax = 16;             // of one job; each may collect kGroupReplyBytes
+constexpr size_t kPlainMgetKeysMax = 256;            // a transaction yields to other commands, and counts its memory
 
 bool only_overwrites(const Unit* unit) {
   return !unit->exec && !unit->steps[0].ready && unit->event_classes.empty() &&
@@ -39,6 +39,46 @@ bool read_one_key(const std::vector<Unit*>& units) {
     const auto& step = unit->steps[0];
     return step.command->keys.last == 1 && step.command->name != "get" && step.args[1] == units[0]->steps[0].args[1];
   });
+}
+
+bool finish_plain_mget(Unit& unit, std::vector<model::TxnValue>& values) {
+  if (std::ranges::any_of(values, [](const model::TxnValue& state) { return is_tagged(state.value); })) return false;
+  unit.reply = {.kind = Reply::Kind::array};
+  unit.reply.items.reserve(values.size());
+  unit.hits = unit.misses = 0;
+  for (auto& state : values) {
+    ++(state.found ? unit.hits : unit.misses);
+    unit.reply.items.push_back(state.found ? Reply::bulk(std::move(state.value)) : Reply::null());
+    unit.reply.item_bytes += unit.reply.items.back().bytes();
+  }
+  unit.finished = true;
+  return true;
+}
+
+// An MGET of ordinary strings is one atomic read. Like a plain request, it needs no fiber or workspace.
+// False unless the job is a single MGET of ordinary keys. Otherwise it takes the job, and passes it to `run` if a
+// value must be decoded or the values do not fit in one read.
+bool send_plain_mget(UnitJob& job, GroupCommit::RunSeparately run) {
+  const auto& unit = *job.units[0];
+  if (job.units.size() > 1 || unit.exec || unit.abandoned || unit.lists_keys) return false;
+  const auto& step = unit.steps[0];
+  if (step.ready || step.command->name != "mget" || step.args.size() - 1 > kPlainMgetKeysMax) return false;
+  std::vector<model::TxnOp> gets(step.args.size() - 1);
+  for (size_t i = 0; i < gets.size(); ++i) {
+    gets[i].table = job.table.name();
+    gets[i].key = stored_key(step.db, step.args[i + 1]);
+    if (is_digest_key(gets[i].key)) return false;
+  }
+  const auto sent = std::make_shared<UnitJob>(std::move(job));
+  sent->table.transact(std::move(gets), {.timeout = sent->table.timeout()},
+                       [sent, run = std::move(run)](base::Result<model::TxnReply> reply) {
+                         if (!reply && reply.error().code != base::Code::too_large)
+                           abort_unit(*sent->units[0], resp_error(reply.error(), false));
+                         else if (!reply || !finish_plain_mget(*sent->units[0], reply->values))
+                           return run(*sent);
+                         sent->done();
+                       });
+  return true;
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Client::txn() with what the client adds: scans, stamps and retry tokens. See cantle-txn(7).
+// Client::txn() with what the client adds: scans, stamps and retry tokens. See lib/design/transactions.md.
 #pragma once
 
 #include "lib/client/client.h"
